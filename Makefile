@@ -11,7 +11,7 @@ WAITING_TESTS := ^(IntegrationTests|SupervisorTests|ClientTests)[.]
 
 PACKAGES := pkg-config make tzdata libseccomp-dev libcap-dev libnl-3-dev libnl-route-3-dev libsqlite3-dev libgnutls28-dev \
   libmicrohttpd-dev libcurl4-gnutls-dev libarchive-dev libyaml-dev libcrypt-dev zlib1g-dev libjemalloc-dev \
-  iproute2 iptables curl python3 zsh default-jre-headless gcc libc6-dev libcap2-bin stress-ng fiu-utils libfiu0 e2fsprogs
+  iproute2 iptables curl python3 zsh default-jre-headless gcc libc6-dev libcap2-bin stress-ng e2fsprogs
 
 .DEFAULT_GOAL := help
 

@@ -4,12 +4,9 @@ import Testing
   /// As libfaketime does, with which clocks are tried out: the standard library finds no arguments then.
   @Test func argumentsAreFoundWhereALibraryHasMovedTheEnvironment() async throws {
     try await Scratch.with { scratch in
-      let source = try scratch.write(
-        "move.c",
+      let library = try await scratch.library(
+        "move",
         "#include <stdlib.h>\n__attribute__((constructor)) static void move(void) { setenv(\"MOVED\", \"1\", 1); }\n")
-      let library = scratch.folder + "/move.so"
-      let made = try await scratch.run("/usr/bin/cc", ["-shared", "-fPIC", "-o", library, source])
-      try #require(made.code == 0, "\(made)")
       let outcome = try await scratch.run(
         try Programs.path("serai"), ["version"], environment: ["LD_PRELOAD": library])
       #expect(outcome.output.hasPrefix("Serai v"), "\(outcome)")

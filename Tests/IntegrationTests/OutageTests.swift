@@ -56,8 +56,8 @@ import Testing
   /// Builds a library that, loaded before the C library, adds the seconds in a file to the wall clock and leaves the other
   /// clocks alone: what setting the clock of a host does to one process.
   private static func settableClock(_ scratch: Scratch) async throws -> String {
-    let source = try scratch.write(
-      "clock.c",
+    try await scratch.library(
+      "clock",
       """
       #include <fcntl.h>
       #include <stdlib.h>
@@ -80,10 +80,6 @@ import Testing
       }
 
       """)
-    let library = scratch.folder + "/clock.so"
-    let outcome = try await scratch.run("/usr/bin/cc", ["-shared", "-fPIC", "-O1", "-o", library, source])
-    try #require(outcome.code == 0, "\(outcome)")
-    return library
   }
 
   /// A client without servers for a whole minute: tasks go on, one ends, one is restarted by its policy, and all of it is

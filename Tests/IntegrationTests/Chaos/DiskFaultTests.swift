@@ -8,51 +8,53 @@ import Testing
 /// Disks of real processes that fail, fill up and lose power.
 @Suite(.timeLimit(.minutes(30)), .enabled(if: isRoot, "mounts file systems and preloads libraries: needs root"))
 struct DiskFaultTests {
-  private static let preload = ["/usr/lib/fiu/fiu_run_preload.so", "/usr/lib/fiu/fiu_posix_preload.so"]
-  /// Only where a person asks for it (`make chaos`), as processes may stand still at their start under libfiu.
-  private static let hasFaultInjection =
-    getenv("SERAI_CHAOS_SECONDS") != nil && preload.allSatisfy { Files.exists($0) } && Files.exists("/usr/bin/fiu-ctrl")
-
-  /// Makes a call of the C library fail in a running process (libfiu), or lets it succeed again.
-  private static func inject(
-    _ scratch: Scratch, _ agent: Agent, _ call: String, errno: Int32?
-  ) async throws {
-    let order = errno.map { "enable name=\(call),failinfo=\($0)" } ?? "disable name=\(call)"
-    let outcome = try await scratch.run(
-      "/usr/bin/fiu-ctrl", ["-f", "\(scratch.folder)/fiu", "-c", order, "\(try agent.pid)"])
-    try #require(outcome.code == 0, "fiu-ctrl: \(outcome)")
+  /// Makes all of a running server's writes at a place in a file fail, or succeed again.
+  private static func fail(_ scratch: Scratch, _ server: Agent, errno: Int32?) throws {
+    let path = "\(scratch.folder)/errno-\(try server.pid)"
+    if let errno { try Files.replace(path, with: Array("\(errno)".utf8)) } else { try Files.remove(path) }
   }
 
+  /// Three servers whose writes can be made to fail. By a library of the test's own: under libfiu, processes that load
+  /// others stand still now and then.
   private static func group(_ scratch: Scratch) async throws -> ServerGroup {
-    let group = try ServerGroup(
-      scratch, 3,
-      environment: ["LD_PRELOAD": preload.joined(separator: " "), "FIU_CTRL_FIFO": "\(scratch.folder)/fiu"])
-    for server in group.servers { try await launch(server) }
-    _ = try await group.leader()
-    return group
-  }
-
-  /// libfiu looks for what it stands in for when that is first called, with a lock held that a thread needs which loads a
-  /// library meanwhile: such a process never gets on, and is started again.
-  private static func launch(_ server: Agent) async throws {
-    func starts() -> Int { server.logText.split(separator: "\n").count { $0.contains("agent is ready") } }
-    let before = starts()
-    for _ in 0..<20 {
-      try server.launch()
-      do {
-        return try await until("it is ready", within: 3) { starts() > before }
-      } catch {
-        try await server.kill()
+    let library = try await scratch.library(
+      "disk",
+      """
+      #include <errno.h>
+      #include <fcntl.h>
+      #include <stdio.h>
+      #include <stdlib.h>
+      #include <sys/syscall.h>
+      #include <unistd.h>
+      static int failure(void) {
+        char path[4096], text[16] = {0};
+        const char *folder = getenv("ERRNO_FOLDER");
+        if (!folder) return 0;
+        snprintf(path, sizeof path, "%s/errno-%d", folder, getpid());
+        int file = open(path, O_RDONLY | O_CLOEXEC);
+        if (file < 0) return 0;
+        long size = read(file, text, sizeof text - 1);
+        close(file);
+        return size > 0 ? atoi(text) : 0;
       }
-    }
-    throw Failure("\(server.label) has stood still at each of 20 starts under libfiu")
+      ssize_t pwrite(int file, const void *bytes, size_t count, off_t place) {
+        int error = failure();
+        if (!error) return syscall(SYS_pwrite64, file, bytes, count, place);
+        errno = error;
+        return -1;
+      }
+      ssize_t pwrite64(int file, const void *bytes, size_t count, off_t place) { return pwrite(file, bytes, count, place); }
+
+      """)
+    let group = try ServerGroup(
+      scratch, 3, environment: ["LD_PRELOAD": library, "ERRNO_FOLDER": scratch.folder])
+    try await group.start()
+    return group
   }
 
   /// After a failed write the kernel may have dropped what was to be written and say yes to the next one: a server that
   /// tries again acknowledges what is nowhere. The entries are written and synced by one call.
-  @Test(.enabled(if: hasFaultInjection, "`make chaos` makes calls fail by libfiu: apt-get install fiu-utils libfiu0"))
-  func aServerWhoseDiskFailedOnceWritesNothingUntilItIsStartedAnew() async throws {
-    let call = "posix/io/rw/pwrite"
+  @Test func aServerWhoseDiskFailedOnceWritesNothingUntilItIsStartedAnew() async throws {
     try await Scratch.with { scratch in
       let group = try await Self.group(scratch)
       var made: [String] = []
@@ -64,7 +66,7 @@ struct DiskFaultTests {
         return true
       }
       for number in 0..<10 { try #require(await make("before-\(number)")) }
-      try await Self.inject(scratch, failing, call, errno: EIO)
+      try Self.fail(scratch, failing, errno: EIO)
       // Whether the write on which it fails is made, only a majority knows.
       try await until("another server leads", orSay: { group.logs }) {
         _ = await make("during-\(made.count)")
@@ -74,7 +76,7 @@ struct DiskFaultTests {
         failing.logText.contains("EIO") && failing.logText.contains("can't be written")
       }
       // The disk says yes again, but nobody knows what is on it.
-      try await Self.inject(scratch, failing, call, errno: nil)
+      try Self.fail(scratch, failing, errno: nil)
       for number in 0..<10 { try #require(await make("after-\(number)")) }
       let direct = try await failing.request(
         .get, "/v1/operator/raft/configuration?stale", timeout: .seconds(5))
@@ -82,28 +84,26 @@ struct DiskFaultTests {
       try #require(try await group.leader() !== failing)
       try #require(!failing.logText.contains("the disk takes writes again"))
       try await failing.kill()
-      try await Self.launch(failing)
-      try await failing.waitUntilHealthy()
+      try await failing.start()
       try await until("it has everything", orSay: { failing.logText }) {
         try await failing.namespaces().isSuperset(of: made)
       }
     }
   }
 
-  @Test(.enabled(if: hasFaultInjection, "`make chaos` makes calls fail by libfiu: apt-get install fiu-utils libfiu0"))
-  func aServerWithoutRoomForAWriteLeavesTheWorkToOthersAndComesBack() async throws {
+  @Test func aServerWithoutRoomForAWriteLeavesTheWorkToOthersAndComesBack() async throws {
     try await Scratch.with { scratch in
       let group = try await Self.group(scratch)
       let full = try await group.leader()
       let other = try #require(group.others(than: full).first)
       try await other.make(namespace: "before")
-      try await Self.inject(scratch, full, "posix/io/rw/pwrite", errno: ENOSPC)
+      try Self.fail(scratch, full, errno: ENOSPC)
       try await until("another server leads", orSay: { group.logs }) {
         _ = await other.makeNamespace("during")
         return try await group.leader() !== full
       }
       try await other.make(namespace: "meanwhile")
-      try await Self.inject(scratch, full, "posix/io/rw/pwrite", errno: nil)
+      try Self.fail(scratch, full, errno: nil)
       try await until("it goes on without being started anew", orSay: { full.logText }) {
         let found = try await full.ownNamespaces()
         return full.logText.contains("the disk takes writes again") && found.contains("meanwhile")

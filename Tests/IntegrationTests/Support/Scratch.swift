@@ -77,6 +77,14 @@ final class Scratch: Sendable {
     return "\(folder)/\(file)"
   }
 
+  /// Builds a library for `LD_PRELOAD` from a text in C.
+  func library(_ name: String, _ text: String) async throws -> String {
+    let path = "\(folder)/\(name).so"
+    let made = try await run("/usr/bin/cc", ["-shared", "-fPIC", "-O1", "-o", path, try write("\(name).c", text)])
+    try #require(made.code == 0, "\(made)")
+    return path
+  }
+
   /// Runs a program to its end.
   /// - Parameter folder: where it runs; the test's own folder when nil.
   func run(
