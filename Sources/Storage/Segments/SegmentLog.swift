@@ -147,26 +147,27 @@ struct SegmentLog: ~Copyable, Sendable {
     try makeRoom(for: size)
     let place = segments.count - 1
     try clean(place)
-    let segment = segments[place]
+    // Not the whole segment: while a second reference to its offsets lives, adding one copies all of them.
+    let (file, salt, start) = (segments[place].file, segments[place].salt, segments[place].end)
     var bytes: [UInt8] = []
     bytes.reserveCapacity(size)
     var offsets: [UInt32] = []
     offsets.reserveCapacity(records.count)
     for (distance, record) in records.enumerated() {
-      offsets.append(UInt32(segment.end + bytes.count))
-      SegmentFormat.append(record, distance: distance, salt: segment.salt, to: &bytes)
+      offsets.append(UInt32(start + bytes.count))
+      SegmentFormat.append(record, distance: distance, salt: salt, to: &bytes)
     }
-    segments[place].written = max(segment.written, segment.end + size)
-    if try !appendToTail(bytes, of: segment) {
-      try segment.file.write(bytes, at: segment.end)
-      try segment.file.sync()
+    segments[place].written = max(segments[place].written, start + size)
+    if try !appendToTail(bytes, of: segments[place]) {
+      try file.write(bytes, at: start)
+      try file.sync()
     }
     last = LogPosition(index: end.index, term: end.term)
     segments[place].offsets += offsets
     segments[place].end += size
     segments[place].written = segments[place].end
     segments[place].last = last
-    if segment.capacity > 0, segments[place].end > segment.capacity / 2 { spare.prepare() }
+    if segments[place].capacity > 0, start + size > segments[place].capacity / 2 { spare.prepare() }
   }
 
   /// False where only the page cache takes what is written.
