@@ -53,11 +53,11 @@ extension Replica {
   /// Hands the core what was enqueued, before anything else can get into its log.
   mutating func flush() {
     guard !unproposed.isEmpty else { return }
-    let proposals = unproposed
+    let (proposals, bytes) = (unproposed, unproposedBytes)
     unproposed.removeAll(keepingCapacity: true)
     unproposedBytes = 0
     let expected = core.last.index + 1
-    batches.append(Batch(last: core.last.index + UInt64(proposals.count), reader: state.reader))
+    batches.append(Batch(last: core.last.index + UInt64(proposals.count), bytes: bytes, reader: state.reader))
     let result = core.propose(proposals, now: last.monotonic, jitter: last.jitter)
     // It was asked before each of them, and nothing has happened to it since.
     guard case .success(expected) = result else {

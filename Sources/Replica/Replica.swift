@@ -82,7 +82,9 @@ public struct Replica: Sendable {
   struct Batch: Sendable {
     /// The index of the last of them.
     let last: UInt64
-    /// The state as of it.
+    /// What they take in the log together.
+    let bytes: Int
+    /// The state as of the last.
     let reader: StateReader
   }
 
@@ -160,8 +162,11 @@ public struct Replica: Sendable {
   /// Whether `takeOutput` has something to give that is there already, without applying anything.
   public var hasOutput: Bool { !output.isEmpty }
 
+  /// A batch goes beside another one only when it is about as large. A few entries right behind many would take the disks as
+  /// long, and hold the place that all who come after them wait for.
   private mutating func flushIfDue() {
-    if batches.count < configuration.batchesOnTheWay { flush() }
+    guard batches.count < configuration.batchesOnTheWay else { return }
+    if unproposedBytes >= (batches.last?.bytes ?? 0) / 8 * 7 { flush() }
   }
 
   /// What there is to do since the last call.

@@ -90,6 +90,21 @@ import Testing
     #expect(group.applied(one) == Array(1...20))
   }
 
+  @Test func aFewEntriesBehindManyWaitForOthersOrForTheDisk() throws {
+    var (group, one, writes) = slowServer()
+    group.call(one) { replica, now in
+      for number: UInt64 in 2...9 { replica.propose(node(number), token: number, at: now) }
+    }
+    for number: UInt64 in 10...12 { group.propose(one, node(number), token: number) }
+    #expect(group.writes[one] == writes + 1)
+    group.sync(one)
+    #expect(group.writes[one] == writes + 2)
+    for number: UInt64 in 13...15 { group.propose(one, node(number), token: number) }
+    #expect(group.writes[one] == writes + 3, "as many go beside them")
+    group.sync(one)
+    #expect(group.applied(one) == Array(1...15))
+  }
+
   /// The leader waits for a follower's disk, and nobody for its state.
   @Test func aFollowerWritesWhatIsNewBeforeItAppliesWhatIsCommitted() throws {
     var group = Group(voters: 3)

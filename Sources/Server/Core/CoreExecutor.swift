@@ -60,7 +60,7 @@ final class CoreExecutor: SerialExecutor, Sendable {
   private let runner = Atomic<UInt64>(0)
   private static let gatheringNanoseconds: Int64 = 5_000_000
   /// Where turns take longer than this, the executor's thread does them, beside the others.
-  private static let helpNanoseconds: Int64 = 200_000
+  private static let helpNanoseconds: Int64 = 2_000_000
   /// The executor's thread may be this late for a turn that is due. Deadlines are computed anew in every turn and differ by
   /// a few nanoseconds each time: without this, most turns of others would wake the thread for nothing.
   private static let toleranceNanoseconds: Int64 = 500_000

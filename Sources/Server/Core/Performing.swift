@@ -13,10 +13,9 @@ extension ServerCore {
   /// - Returns: whether this thread is about to write to the disk itself, so that nothing should be done before.
   @discardableResult
   func performUrgent(_ output: ReplicaOutput) -> Bool {
-    let isLone = output.writes.count == 1 && output.writes[0].isLone && !inbox.hasCalls
-    let isHelped = isLone && links.isFollowedUp && disk.takesHelp
-    // Where little is written, the other servers have the longer way; else the disk has.
-    if isLone { links.send(output.messages) }
+    let isHelped = isWorthWaiting(for: output.writes) && links.isFollowedUp && disk.takesHelp
+    // The other servers have the longer way.
+    links.send(output.messages)
     for write in output.writes {
       let (number, epoch) = (write.number, epoch)
       disk.write(write, epoch: epoch, isHelped: isHelped, send: { [links] in links.send($0) }) {
@@ -25,8 +24,14 @@ extension ServerCore {
         executor.help()
       }
     }
-    if !isLone { links.send(output.messages) }
     return isHelped
+  }
+
+  /// Whether the thread that brought these writes has nothing better to do than to wait for the disk. That is so on a follower,
+  /// whose leader gathers the next entries meanwhile.
+  private func isWorthWaiting(for writes: [Output.Write]) -> Bool {
+    guard !writes.isEmpty, !inbox.hasCalls else { return false }
+    return wasLeading ? writes.count == 1 && writes[0].isLone : writes.allSatisfy { $0.hardState == nil }
   }
 
   /// - Returns: as `performUrgent`.

@@ -22,12 +22,12 @@ extension State {
       // Ready nodes register again whenever they go to another server: ten such events would leave room for no other.
       if old.value.status != .ready {
         let message = old.value.status == .down ? "Node reregistered after having been down" : "Node reregistered"
-        addEvent(message, subsystem: "Cluster", to: &node)
+        stamp.addEvent(message, subsystem: "Cluster", to: &node)
       }
     } else {
       node.createIndex = reader.index
       node.events = []
-      addEvent("Node registered", subsystem: "Cluster", to: &node)
+      stamp.addEvent("Node registered", subsystem: "Cluster", to: &node)
     }
     node.statusUpdatedAt = reader.time.nanoseconds / 1_000_000_000
     node.modifyIndex = reader.index
@@ -40,14 +40,22 @@ extension State {
     put(payload.evaluations, &changes)
   }
 
-  private func addEvent(_ message: String, subsystem: String, to node: inout Node) {
-    var event = NodeEvent()
-    event.message = message
-    event.subsystem = subsystem
-    event.timestamp = reader.time
-    event.createIndex = reader.index
-    node.add(event)
+  /// Which entry is being applied: all that a change of a node needs of the state, which is too large to hand on for each.
+  private struct Stamp {
+    let index: UInt64
+    let time: Timestamp
+
+    func addEvent(_ message: String, subsystem: String, to node: inout Node) {
+      var event = NodeEvent()
+      event.message = message
+      event.subsystem = subsystem
+      event.timestamp = time
+      event.createIndex = index
+      node.add(event)
+    }
   }
+
+  private var stamp: Stamp { Stamp(index: reader.index, time: reader.time) }
 
   mutating func apply(_ payload: NodeDeregistration, _ changes: inout Changes) throws(StateError) {
     for id in payload.nodes where reader.nodes[id] == nil { throw .noSuchNode(id) }
@@ -60,11 +68,11 @@ extension State {
     let slots = try payload.updates.map { update throws(StateError) in try slot(of: update.node) }
     changes.records.reserveCapacity(slots.count + payload.evaluations.count)
     for (update, slot) in zip(payload.updates, slots) {
-      change(slot, &changes) { state, node in
+      change(slot, &changes) { stamp, node in
         node.status = update.status
-        node.statusUpdatedAt = state.reader.time.nanoseconds / 1_000_000_000
-        if update.missedHeartbeat { node.lastMissedHeartbeatIndex = state.reader.index }
-        if !update.message.isEmpty { state.addEvent(update.message, subsystem: "Cluster", to: &node) }
+        node.statusUpdatedAt = stamp.time.nanoseconds / 1_000_000_000
+        if update.missedHeartbeat { node.lastMissedHeartbeatIndex = stamp.index }
+        if !update.message.isEmpty { stamp.addEvent(update.message, subsystem: "Cluster", to: &node) }
       }
     }
     put(payload.evaluations, &changes)
@@ -75,38 +83,38 @@ extension State {
     guard payload.eligibility == .ineligible || !columns.flags[slot].contains(.draining) else {
       throw .malformed("node \(payload.node) is being drained; end the drain to make it eligible")
     }
-    change(slot, &changes) { state, node in
+    change(slot, &changes) { stamp, node in
       guard node.schedulingEligibility != payload.eligibility else { return }
       node.schedulingEligibility = payload.eligibility
       let message = payload.eligibility == .eligible ? "eligible" : "ineligible"
-      state.addEvent("Node marked as \(message) for scheduling", subsystem: "Cluster", to: &node)
+      stamp.addEvent("Node marked as \(message) for scheduling", subsystem: "Cluster", to: &node)
     }
     put(payload.evaluations, &changes)
   }
 
   mutating func apply(_ payload: NodeDrainUpdate, _ changes: inout Changes) throws(StateError) {
-    change(try slot(of: payload.node), &changes) { state, node in
+    change(try slot(of: payload.node), &changes) { stamp, node in
       let wasDraining = node.drainStrategy != nil
       var last = node.lastDrain ?? DrainMetadata()
       if let strategy = payload.strategy {
         if !wasDraining {
           last = DrainMetadata()
-          last.startedAt = state.reader.time
+          last.startedAt = stamp.time
         }
         last.status = .draining
         node.schedulingEligibility = .ineligible
         var strategy = strategy
-        if strategy.startedAt.isZero { strategy.startedAt = node.drainStrategy?.startedAt ?? state.reader.time }
+        if strategy.startedAt.isZero { strategy.startedAt = node.drainStrategy?.startedAt ?? stamp.time }
         node.drainStrategy = strategy
-        state.addEvent("Node drain strategy set", subsystem: "Drain", to: &node)
+        stamp.addEvent("Node drain strategy set", subsystem: "Drain", to: &node)
       } else {
         last.status = payload.completed ? .complete : .canceled
         node.drainStrategy = nil
         if payload.markEligible { node.schedulingEligibility = .eligible }
-        state.addEvent(
+        stamp.addEvent(
           payload.completed ? "Node drain complete" : "Node drain disabled", subsystem: "Drain", to: &node)
       }
-      last.updatedAt = state.reader.time
+      last.updatedAt = stamp.time
       if !payload.meta.isEmpty { last.meta = payload.meta }
       if wasDraining || payload.strategy != nil { node.lastDrain = last }
       node.drain = node.drainStrategy != nil
@@ -120,10 +128,10 @@ extension State {
   }
 
   private mutating func change(
-    _ slot: Int, _ changes: inout Changes, _ body: (borrowing State, inout Node) -> Void
+    _ slot: Int, _ changes: inout Changes, _ body: (Stamp, inout Node) -> Void
   ) {
     guard var node = columns.nodes[slot]?.value else { return }
-    body(self, &node)
+    body(stamp, &node)
     node.modifyIndex = reader.index
     put(node, at: slot, &changes)
   }
