@@ -74,9 +74,10 @@ extension RaftCore {
     held = []
     writing = []
     writtenThrough = nextWrite - 1
+    if delivered < recovered.base.index || isOverruled(by: recovered.base) { delivered = recovered.base.index }
+    reportedMembership = min(reportedMembership, recovered.entries.last?.index ?? recovered.base.index)
     log = Log(base: recovered.base, entries: recovered.entries)
     durable = log.last
-    if delivered < recovered.base.index { delivered = recovered.base.index }
     // What was handed out was on disk. Anything beyond may be an entry that a newer leader has overruled: what is
     // committed at its place is to be heard from that leader again.
     #if DELIBERATE_BUGS

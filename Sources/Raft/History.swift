@@ -31,6 +31,15 @@ extension RaftCore {
   /// made anew, or is its own word as one of those whom it was made of: the leader's log may have something else there.
   var isLogOfOlderCluster: Bool { History.number(of: log.lastTerm) < History.number(of: term) }
 
+  /// Whether a leader's snapshot shows that the end of this server's log was overruled before the cluster was made anew.
+  ///
+  /// Each survivor counts its whole log as committed. One that had led, and was replaced with entries on their way, has a
+  /// longer log of an older term: nobody was ever told that those entries were made (§3.6.1), and it gives them up.
+  func isOverruled(by snapshot: Position) -> Bool {
+    isLogOfOlderCluster && snapshot.term > log.lastTerm
+      && History.number(of: snapshot.term) == History.number(of: log.lastTerm)
+  }
+
   /// Whether a message is of a cluster that this server does not belong to, or not any more. An answer from a newer one says
   /// that its own was given up.
   mutating func isOfAnotherCluster(_ message: Message) -> Bool {

@@ -111,15 +111,11 @@ extension RaftCore {
     acceptLeader(from)
     guard !isStorageFull else { return }
     let offered = piece.snapshot
-    if isLogOfOlderCluster, offered.position.index <= commit, !log.contains(offered.position) {
+    if isLogOfOlderCluster, hasReached(offered.position), !log.contains(offered.position) {
       isolateFromOtherEntries()
       return
     }
-    var isHere = offered.position.index <= commit || log.contains(offered.position)
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .takesOlderSnapshots { isHere = false }
-    #endif
-    if isHere {
+    if hasReached(offered.position) {
       // Figure 5.3 step 6: what it describes is here already, entries behind it included.
       if offered.position.index <= durable { setCommit(offered.position.index) }
       reply(.matched(index: min(commit, durable)), piece, to: from)
@@ -142,6 +138,14 @@ extension RaftCore {
     output.tasks.append(.writePiece(piece))
   }
 
+  /// Whether a snapshot of this place has nothing that is new here.
+  private func hasReached(_ position: Position) -> Bool {
+    #if DELIBERATE_BUGS
+      if DeliberateBug.active == .takesOlderSnapshots { return false }
+    #endif
+    return log.contains(position) || position.index <= commit && !isOverruled(by: position)
+  }
+
   private mutating func reply(_ outcome: AppendReply.Outcome, _ piece: SnapshotPiece, to: ServerID) {
     send(.appendReply(AppendReply(outcome: outcome, round: piece.round, sent: piece.sent)), to: to)
   }
@@ -156,11 +160,7 @@ extension RaftCore {
     incoming = current
     if succeeded, current.stored == current.snapshot.size {
       let position = current.snapshot.position
-      var isHere = position.index <= commit || log.contains(position)
-      #if DELIBERATE_BUGS
-        if DeliberateBug.active == .takesOlderSnapshots { isHere = false }
-      #endif
-      if isHere {
+      if hasReached(position) {
         // The entries have come meanwhile, from a leader that still had them, and may be acknowledged: to install the
         // snapshot now would take them, and those behind them, back.
         incoming = nil
@@ -197,7 +197,7 @@ extension RaftCore {
     delivered = snapshot.position.index
     self.snapshot = snapshot
     memberships = [(snapshot.membershipIndex, snapshot.membership)]
-    reportedMembership = max(reportedMembership, snapshot.membershipIndex)
+    reportedMembership = snapshot.membershipIndex
     rebuildPeers()
     output.events.append(.membership(snapshot.membership, index: snapshot.membershipIndex))
     if leader == current.from {

@@ -36,7 +36,9 @@ extension Replica {
 
   /// Takes the state of another server's snapshot, if the core has gone on to it.
   private mutating func adopt(_ installed: State, of snapshot: Snapshot) {
-    guard core.delivered == snapshot.position.index, snapshot.position.index > applied.index else { return }
+    // After an outage a survivor may go back to a shorter log of a newer term.
+    let isNewer = snapshot.position.index > applied.index || snapshot.position.term > applied.term
+    guard core.delivered == snapshot.position.index, isNewer else { return }
     state = installed
     committed = installed.reader
     applied = snapshot.position

@@ -53,6 +53,8 @@ public struct SnapshotStore: Sendable {
   }
 
   /// The stored snapshots, newest first. The newest that reads without an error is the one to start from.
+  ///
+  /// By term first, as logs are compared: after an outage a longer log may have given way to one of a newer term.
   public func list() throws(StorageError) -> [SnapshotDescription] {
     try Files.names(in: folder).compactMap { name in
       guard name.hasPrefix("snapshot-"), !name.hasSuffix(".tmp") else { return nil }
@@ -61,7 +63,7 @@ public struct SnapshotStore: Sendable {
         return nil
       }
       return SnapshotDescription(position: LogPosition(index: index, term: term), path: folder + "/" + name)
-    }.sorted { ($0.position.index, $0.position.term) > ($1.position.index, $1.position.term) }
+    }.sorted { ($0.position.term, $0.position.index) > ($1.position.term, $1.position.index) }
   }
 
   /// Begins a snapshot that contains the log up to `position`.

@@ -268,6 +268,40 @@ import Testing
     }
   }
 
+  /// One of the two had led, and has more entries than the other, which a later leader has overruled.
+  @Test func survivorsWhoseLogsEndOtherwiseMakeOneCluster() async throws {
+    try await ServerGroup.ofThree { _, group, deposed, other in
+      let rest = group.others(than: deposed)
+      try await deposed.make(namespace: "before")
+      for server in rest { try server.signal(SIGSTOP) }
+      await withTaskGroup { tasks in
+        for number in 0..<20 {
+          tasks.addTask { _ = await deposed.makeNamespace("lost-\(number)", timeout: .seconds(1)) }
+        }
+      }
+      for server in group.servers { try await server.kill() }
+      for server in rest { try server.launch() }
+      try await other.make(namespace: "later")
+      for server in rest { try await server.kill() }
+      let survivors = [deposed, other]
+      let peers = "[\"\(deposed.rpcAddress)\", \"\(other.rpcAddress)\"]"
+      for server in survivors {
+        try Files.makeDirectories("\(server.dataFolder)/server/raft", permissions: 0o755)
+        try Files.replace("\(server.dataFolder)/server/raft/peers.json", with: Array(peers.utf8))
+        try server.launch()
+      }
+      try await deposed.make(namespace: "anew")
+      let expected = try await other.namespaces()
+      try #require(expected.isSuperset(of: ["before", "later", "anew"]) && !expected.contains("lost-19"))
+      try #require(try await deposed.namespaces() == expected)
+      // What it has given up is still among its snapshots.
+      try await deposed.kill()
+      try await deposed.start()
+      try await other.make(namespace: "again")
+      try #require(try await deposed.namespaces() == expected.union(["again"]))
+    }
+  }
+
   @Test func snapshotsAreSavedAgainAndAgainAndTheOldestGo() async throws {
     try await Scratch.with { scratch in
       let agent = try Agent(scratch, .server)

@@ -92,6 +92,30 @@ import Testing
     #expect(group.core(leader).role == .leader && group.texts(leader).count == 6)
   }
 
+  @Test(arguments: [5, 9] as [UInt64]) func aSurvivorGivesUpWhatANewerTermHadOverruled(last: UInt64) throws {
+    var group = Group(voters: 2)
+    let (deposed, other) = (id(1), id(2))
+    for (server, end) in [(deposed, Position(index: last, term: 2)), (other, Position(index: 5, term: 3))] {
+      let snapshot = Snapshot(
+        position: end, membership: members([1, 2]), membershipIndex: end.index, size: 1, checksum: end.term)
+      group.add(
+        server, RaftCore.Recovered(hardState: HardState(term: end.term).inNewCluster, snapshot: snapshot, base: end),
+        starts: 2)
+    }
+    group.run(milliseconds: 2_000)
+    let snapshot = try #require(group.core(other).snapshot)
+    group.call(other) { $0.pieceRead([0], of: snapshot, offset: 0, for: deposed, now: $1, jitter: $2) }
+    group.deliver()
+    for case .writePiece(let piece) in group.tasks[deposed] ?? [] {
+      group.call(deposed) { $0.pieceWritten(piece, succeeded: true, now: $1, jitter: $2) }
+    }
+    group.call(deposed) { $0.installed(snapshot, succeeded: true, now: $1, jitter: $2) }
+    group.propose(other, "anew")
+    group.run(milliseconds: 200)
+    #expect(group.core(deposed).quarantine == nil)
+    #expect(group.texts(deposed) == ["anew"] && group.texts(other) == ["anew"])
+  }
+
   @Test func aServerThatCommittedWhatTheClusterHasNotTakesNoPart() {
     var group = outage()
     // The first can't be reached until the old majority has gone on with what only it has.

@@ -136,7 +136,7 @@ final class ServerDisk: Sendable {
     let opening = try await log.current()
     let (snapshot, state) = try newestSnapshot()
     let reached = snapshot?.position.index ?? 0
-    guard opening.compacted.index <= reached else {
+    guard (opening.compacted.term, opening.compacted.index) <= (snapshot?.position.term ?? 0, reached) else {
       throw ServerError(
         .unavailable,
         "the log begins after entry \(opening.compacted.index), but the newest readable snapshot in "
@@ -144,7 +144,7 @@ final class ServerDisk: Sendable {
     }
     var base = Position(opening.compacted)
     var entries = try await readAll(from: opening.compacted.index + 1, through: opening.last.index)
-    if let snapshot, base.index < reached {
+    if let snapshot, base != snapshot.position {
       let ours = entries.first { $0.index == reached }
       if ours?.term != snapshot.position.term {
         // It came from another server, and this one ended before the log was replaced by it.
