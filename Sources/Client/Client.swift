@@ -95,6 +95,7 @@ public actor Client {
       client: ServerLink.Client(
         node: { [weak self] in await self?.node ?? Node() }, secretID: secretID,
         received: { [weak self] message in await self?.received(message) }, updates: updates,
+        hasAllocations: { [weak self] in await self?.runners.isEmpty == false },
         isReached: { [weak self] reached in await self?.serversAreReached(reached) }),
       log: log.named("rpc"))
     self.servers = servers

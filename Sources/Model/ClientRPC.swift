@@ -91,6 +91,8 @@ public struct NodeRegisterRequest: Record {
   public var secretID: Identifier = .none
   /// Made anew at each start of an agent: tells a client that comes back from one that has a copy of its data directory.
   public var process: Identifier = .none
+  /// Servers that do not know the node are to answer "not found": they may be another cluster's.
+  public var onlyIfKnown = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -107,6 +109,7 @@ public struct NodeRegisterRequest: Record {
     v.field(1, "Node", &node)
     v.field(2, "SecretID", &secretID)
     v.field(3, "Process", &process)
+    v.field(4, "OnlyIfKnown", &onlyIfKnown)
   }
 }
 

@@ -139,6 +139,29 @@ import Transport
     }
   }
 
+  @Test(.enabled(if: isRoot, needsRoot)) func aClientPrefersTheServersThatKnowIt() async throws {
+    try await Scratch.with { scratch in
+      let (own, foreign) = (try Agent(scratch, .server, label: "own"), try Agent(scratch, .server, label: "foreign"))
+      let client = try Agent(scratch, .clientOf([foreign, own]), label: "client")
+      try await own.start()
+      try await client.start()
+      try await own.submit("sleeper", shellJob("sleeper", script: "sleep 86400"))
+      _ = try await own.allocation(of: "sleeper", being: "running")
+      let task = try await eventually("the task's process is found") { tasks(scratch).first?.pid }
+      try await foreign.start()
+      try await client.restart()
+      try await own.submit("later", shellJob("later", script: "sleep 86400"))
+      _ = try await own.allocation(of: "later", being: "running")
+      try #require(tasks(scratch).contains { $0.pid == task }, "the task was left alone")
+      try #require(try await foreign.get("/v1/nodes").arrayValue == [])
+      // As where an operator has begun anew with empty servers.
+      try await own.kill()
+      try await until("it goes to the only server there is", orSay: { client.logText }) {
+        try await foreign.get("/v1/nodes").arrayValue?.count == 1 && tasks(scratch).isEmpty
+      }
+    }
+  }
+
   @Test func aSavedStateIsInspectedAndRestoredHereAndInANewCluster() async throws {
     try await Scratch.with { scratch in
       let group = try ServerGroup(scratch, 3)

@@ -15,6 +15,8 @@ actor ServerLink {
     /// Takes one message of the stream; returns when it is dealt with.
     var received: @Sendable (NodeAllocationsMessage) async -> Void
     var updates: UpdateQueue
+    /// Whether the node has allocations, which end when it registers at servers that don't know them.
+    var hasAllocations: @Sendable () async -> Bool
     /// Told when servers were reached, and when they are not any more.
     var isReached: @Sendable (Bool) async -> Void
   }
@@ -29,6 +31,8 @@ actor ServerLink {
   private var configured: Set<String>
   /// Servers that were not known when this client chose its own.
   private var fresh: Set<String> = []
+  /// Servers that did not know this node, since it was registered last.
+  private var strangers: Set<String> = []
   private var registered: RPCConnection?
   /// To a server that answered while this client was registered nowhere.
   private var makeshift: RPCConnection?
@@ -176,6 +180,7 @@ actor ServerLink {
           delay = Self.retryDelays.first
           wasRegistered = true
         }
+        continue
       } catch {
         if isClosed { return }
         if let error = error as? RPCError, error.code == .cancelled {
@@ -207,19 +212,31 @@ actor ServerLink {
     return max(Self.retryDelays.first, min(Self.retryDelays.longest, .nanoseconds(heartbeat.ttl.count / 2)))
   }
 
-  /// Connects to the first server that answers, registers and serves until something breaks.
+  /// Connects to the first server that answers, registers and serves until something breaks. Returns only from a server that
+  /// does not know this node, when another one is to be asked at once.
   private func serveOneConnection(onRegistered: () -> Void) async throws {
     guard !servers.isEmpty else {
       throw RPCError(.invalid, "no servers are configured: set client { servers = [\"host:4647\"] }")
     }
-    let (address, connection) = try await endpoint.connect(
-      toAnyOf: servers, patience: Self.patience, timeout: Self.beatTimeout)
+    let (address, connection) = try await connectStrangersLast()
     hasFoundServer = true
     // Those before it did not answer: they come last from now on.
     if let place = servers.firstIndex(of: address) { servers = Array(servers[place...] + servers[..<place]) }
     defer { connection.close(RPCError(.unavailable, "the client goes to another server")) }
     let node = await client.node()
-    let answer = try await register(node, over: connection)
+    let hasCluster = await client.hasAllocations() || heartbeat != nil
+    let answer: NodeHeartbeatResponse
+    do {
+      answer = try await register(
+        node, over: connection, onlyIfKnown: hasCluster && servers.count > 1 && !strangers.contains(address))
+    } catch let error as RPCError where error.code == .notFound {
+      strangers.insert(address)
+      log.warn(
+        "a server does not know this node: asking the others first. If it is another cluster's, take it out of client.servers",
+        (key: "server", value: address))
+      return
+    }
+    strangers = []
     onRegistered()
     isNow(connection)
     await client.isReached(true)
@@ -233,6 +250,18 @@ actor ServerLink {
     }
   }
 
+  /// A server that does not know this node may have lost its data and made a cluster of its own, where every task would end. It
+  /// is believed only when no other one answers, or all that do say the same.
+  private func connectStrangersLast() async throws(RPCError) -> (address: String, connection: RPCConnection) {
+    let others = servers.filter { !strangers.contains($0) }
+    if !strangers.isEmpty,
+      let found = try? await endpoint.connect(toAnyOf: others, patience: Self.patience, timeout: Self.beatTimeout)
+    {
+      return found
+    }
+    return try await endpoint.connect(toAnyOf: servers, patience: Self.patience, timeout: Self.beatTimeout)
+  }
+
   private func isNow(_ connection: RPCConnection) {
     registered = connection
     makeshift?.close(RPCError(.unavailable, "the client is registered at a server again"))
@@ -242,8 +271,11 @@ actor ServerLink {
 
   private func lost() { registered = nil }
 
-  private func register(_ node: Node, over connection: RPCConnection) async throws -> NodeHeartbeatResponse {
-    let request = NodeRegisterRequest(node: node, secretID: client.secretID, process: process)
+  private func register(_ node: Node, over connection: RPCConnection, onlyIfKnown: Bool = false) async throws
+    -> NodeHeartbeatResponse
+  {
+    var request = NodeRegisterRequest(node: node, secretID: client.secretID, process: process)
+    request.onlyIfKnown = onlyIfKnown
     let answer: NodeHeartbeatResponse = try await Self.call(ClientRPC.register, request, over: connection)
     learn(answer.servers)
     heard(answer)

@@ -101,7 +101,6 @@ extension AllocationRunner {
     _ stored: Stored, found: [String: Found], after previous: AllocationRunner? = nil,
     awaiting awaited: [Predecessor] = []
   ) async {
-    let now = Moment.now
     for (name, local) in stored.tasks {
       guard var member = machine.members[name]?.machine else { continue }
       local.restore(&member, state: stored.states[name] ?? TaskState())

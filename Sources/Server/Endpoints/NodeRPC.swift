@@ -179,6 +179,9 @@ extension Server {
         payload.node.secretID = request.secretID
         payload.node.status = .ready
         let before = state.node(request.node.id)?.value
+        if before == nil, request.onlyIfKnown {
+          throw ServerError(.notFound, "node \(request.node.id) is not registered")
+        }
         if before == nil || before?.status != .ready || before?.computedClass != request.node.computeClass() {
           payload.evaluations = systemEvaluations(state)
         }
