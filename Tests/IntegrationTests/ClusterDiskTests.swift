@@ -20,7 +20,11 @@ import Testing
       let full = try await group.leader()
       try await full.make(namespace: "before")
       let filler = "\(full.dataFolder)/filler"
+      try await until("there is a key of variables") { Files.exists("\(full.dataFolder)/server/variables.key") }
       fill(filler)
+      try await until("the first variable needs no room beside the log", orSay: { full.logText }) {
+        try await full.request(.put, "/v1/var/first", body: "{\"Items\": {\"a\": \"b\"}}").status == .ok
+      }
       // What is preallocated still takes some entries; each of these carries 60 KB.
       let description = String(repeating: "x", count: 250)
       let others = group.others(than: full)

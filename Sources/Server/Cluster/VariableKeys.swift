@@ -215,6 +215,9 @@ extension Server {
   /// get a vote.
   func spreadVariableKeys() async {
     guard let variableKeys else { return }
+    // The first is made before anybody needs it: by then the disk may have room in the log's files only. Whoever writes a
+    // variable is told if it can't be.
+    if variableKeys.opening == nil { _ = try? await variableCipher() }
     for peer in standing.peers where peer.id != id && !variableKeys.isHeld(by: ServerID(peer.id)) {
       guard links.pool.contains(where: { $0.id == peer.id && $0.status == .alive }) else { continue }
       _ = await exchangeKeys(variableKeys, with: peer.id)
