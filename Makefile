@@ -11,7 +11,7 @@ WAITING_TESTS := ^(IntegrationTests|SupervisorTests|ClientTests)[.]
 
 PACKAGES := pkg-config make tzdata libseccomp-dev libcap-dev libnl-3-dev libnl-route-3-dev libsqlite3-dev libgnutls28-dev \
   libmicrohttpd-dev libcurl4-gnutls-dev libarchive-dev libyaml-dev libcrypt-dev zlib1g-dev libjemalloc-dev \
-  iproute2 iptables curl python3 zsh default-jre-headless gcc libc6-dev libcap2-bin stress-ng e2fsprogs
+  iproute2 iptables curl python3 zsh default-jre-headless gcc libc6-dev libcap2-bin stress-ng e2fsprogs libfaketime
 
 .DEFAULT_GOAL := help
 
@@ -65,9 +65,14 @@ failover: setup ## kill the leader of three and of five servers, and of etcd, 50
 	SERAI_FAILOVER_ROUNDS=50 $(SWIFT) test --skip-build --no-parallel --filter FailoverTests
 
 CHAOS_SECONDS ?= 300
-chaos: setup ## three and five servers as processes in network namespaces, harmed for CHAOS_SECONDS each, and failing disks; as root
+chaos: setup ## three and five servers as processes in network namespaces, harmed for CHAOS_SECONDS each, failing disks, wrong clocks; as root
 	$(SWIFT) build --build-tests
-	SERAI_CHAOS_SECONDS=$(CHAOS_SECONDS) $(SWIFT) test --skip-build --no-parallel --filter 'ChaosTests|DiskFaultTests'
+	SERAI_CHAOS_SECONDS=$(CHAOS_SECONDS) $(SWIFT) test --skip-build --no-parallel --filter 'ChaosTests|DiskFaultTests|ClockFaultTests'
+
+SOAK_SECONDS ?= 600
+soak: setup ## three servers that write for SOAK_SECONDS while every core is busy: there must be no election
+	$(SWIFT) build --build-tests
+	SERAI_SOAK_SECONDS=$(SOAK_SECONDS) $(SWIFT) test --skip-build --no-parallel --filter SoakTests
 
 run: setup ## build, start a development agent, run the example job, show its status and log, stop
 	$(SWIFT) build --product serai
@@ -99,7 +104,7 @@ bench-isolation: ## time from a start request to a task's first instruction, as 
 clean: ## remove what was built
 	rm -rf $(BUILD)
 
-.PHONY: help setup build test unit sim sim-bugs failover chaos run release format lint clean bench-isolation
+.PHONY: help setup build test unit sim sim-bugs failover chaos soak run release format lint clean bench-isolation
 
 include Tests/IsolationProbes/isolation.mk
 include Tests/V2/v2.mk

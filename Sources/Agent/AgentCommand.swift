@@ -1,5 +1,6 @@
 internal import Codec
 internal import Glibc
+internal import HTTP
 internal import Linux
 internal import Log
 internal import Model
@@ -27,6 +28,8 @@ public enum AgentCommand {
         temporary = configuration.dataDir
       }
       try ConfigurationCheck.run(configuration, object)
+      // While there is one thread: under libfiu, one that loads a library and one that begins its work wait for each other.
+      try HTTPServer.loadLibrary()
       let logger = try makeLogger(configuration)
       for option in UnusedOptions(in: object).withoutEffect {
         logger.warn("this option has no effect in this version", ("option", option))

@@ -28,15 +28,12 @@ import Testing
       try await agent.start()
       try await agent.submit("stays", Self.counter("stays"))
       let stays = try await agent.allocation(of: "stays", being: "running")
-      func shift() async throws -> Int64 {
-        let answer = try await agent.request(.get, "/v1/metrics")
-        let date = try #require(try answer.json["Timestamp"]?.stringValue.flatMap { Timestamp(parsing: $0) })
-        return (date.nanoseconds - Clock.realtimeNanoseconds) / 1_000_000_000
-      }
-      try #require(abs(try await shift()) < 60)
+      try #require(abs(try await agent.secondsAhead()) < 60)
       for (round, hours) in [3, -3, 0].enumerated() {
         try scratch.write("clock", "\(hours * 3600)")
-        try await until("the agent sees the new time") { abs(try await shift() - Int64(hours) * 3600) < 60 }
+        try await until("the agent sees the new time") {
+          abs(try await agent.secondsAhead() - Int64(hours) * 3600) < 60
+        }
         // Several heartbeats with what they may be late by: were they judged by the wall clock, the node would be down.
         let begin = Clock.monotonicNanoseconds
         while Clock.monotonicNanoseconds - begin < 6_000_000_000 {

@@ -33,6 +33,13 @@ public final class HTTPServer: Sendable {
     try self.init(configuration: configuration, dispatch: { request in .onPool { await handler(request) } })
   }
 
+  /// Loads libmicrohttpd, which `start` does otherwise.
+  /// - Throws: naming the package to install.
+  public static func loadLibrary() throws(HTTPServerError) {
+    guard let problem = serai_mhd_load() else { return }
+    throw HTTPServerError(operation: "start", object: "the HTTP server", errno: 0, advice: String(cString: problem))
+  }
+
   /// Binds every address and begins to serve. On an error nothing is left bound.
   ///
   /// - Returns: the addresses with the ports that the kernel chose, in the configuration's order.
@@ -146,10 +153,7 @@ final class ServerCore: Sendable {
   }
 
   private func begin(_ listeners: [Int32]) throws(HTTPServerError) {
-    if let problem = serai_mhd_load() {
-      throw HTTPServerError(
-        operation: "start", object: "the HTTP server", errno: 0, advice: String(cString: problem))
-    }
+    try HTTPServer.loadLibrary()
     guard let pointer = startDaemon() else {
       throw HTTPServerError(
         operation: "start", object: "the HTTP server", errno: 0,

@@ -29,34 +29,25 @@ struct ChaosTests {
       let task = try await eventually("the task's process is found") { Self.tasks(scratch).first?.pid }
 
       let clients = RegisterClients(group.servers)
-      let running = Task { await clients.run(6) }
       let deadline = Clock.monotonicNanoseconds + Self.seconds * 1_000_000_000
       var faults: [String: Int] = [:]
-      let order = Fault.allCases.shuffled()
-      var turn = 0
-      while Clock.monotonicNanoseconds < deadline {
-        let before = clients.acknowledged
-        try await until("writes go through", orSay: { group.logs }) { clients.acknowledged > before + 5 }
-        let fault = order[turn % order.count]
-        turn += 1
-        faults["\(fault)", default: 0] += 1
-        try await Self.harm(fault, group, network)
+      try await clients.requireLinearizable {
+        let order = Fault.allCases.shuffled()
+        var turn = 0
+        while Clock.monotonicNanoseconds < deadline {
+          try await clients.waitForWrites(6)
+          let fault = order[turn % order.count]
+          turn += 1
+          faults["\(fault)", default: 0] += 1
+          try await Self.harm(fault, group, network)
+        }
+        try await clients.waitForWrites(20)
       }
-      try await until("writes go through at the end", orSay: { group.logs }) { [now = clients.acknowledged] in
-        clients.acknowledged > now + 20
-      }
-      clients.stop()
-      await running.value
-      for server in group.servers { try await server.waitUntilHealthy() }
-      await clients.readAll()
-      let verdict = clients.check()
       print(
-        "chaos: \(count) servers, \(Self.seconds) s, \(verdict.calls) calls, \(clients.acknowledged) acknowledged writes; longest "
+        "chaos: \(count) servers, \(Self.seconds) s, \(clients.acknowledged) acknowledged writes; longest "
           + "time without one \(clients.longestGap / 1_000_000) ms; "
           + faults.sorted { $0.key < $1.key }.map { "\($0.value) \($0.key)" }.joined(separator: ", "))
       let file = try scratch.write("history.jsonl", clients.lines)
-      try #require(verdict.violated.isEmpty, "not linearizable: \(verdict.violated)\n\(clients.lines)")
-      try #require(verdict.undecided.isEmpty, "not decided: \(verdict.undecided)")
       if let oracles = getenv("SERAI_ORACLES").map({ String(cString: $0) }) {
         let second = try await scratch.run("/usr/bin/python3", ["\(oracles)/linear/wgl.py", file])
         try #require(second.code == 0, "another checker: \(second)")

@@ -47,7 +47,7 @@ struct DiskFaultTests {
 
       """)
     let group = try ServerGroup(
-      scratch, 3, environment: ["LD_PRELOAD": library, "ERRNO_FOLDER": scratch.folder])
+      scratch, 3, environment: { _ in ["LD_PRELOAD": library, "ERRNO_FOLDER": scratch.folder] })
     try await group.start()
     return group
   }

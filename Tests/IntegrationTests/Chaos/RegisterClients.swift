@@ -35,7 +35,7 @@ final class RegisterClients: Sendable {
   }
 
   /// Runs `count` clients until `stop`.
-  func run(_ count: Int) async {
+  private func run(_ count: Int) async {
     await withTaskGroup(of: Void.self) { group in
       for process in 0..<count {
         group.addTask {
@@ -45,7 +45,30 @@ final class RegisterClients: Sendable {
     }
   }
 
-  func stop() { contents.withLock { $0.isDone = true } }
+  private func stop() { contents.withLock { $0.isDone = true } }
+
+  /// Runs six clients while something is done to the servers, and requires that what they were told could have happened.
+  func requireLinearizable(during body: () async throws -> Void) async throws {
+    async let running: Void = run(6)
+    do {
+      defer { stop() }
+      try await body()
+    }
+    await running
+    for server in servers { try await server.waitUntilHealthy() }
+    await readAll()
+    let verdict = check()
+    try #require(verdict.violated.isEmpty, "not linearizable: \(verdict.violated)\n\(lines)")
+    try #require(verdict.undecided.isEmpty, "not decided: \(verdict.undecided)")
+  }
+
+  /// Waits until so many more writes are acknowledged.
+  func waitForWrites(_ count: Int) async throws {
+    let before = acknowledged
+    try await until("writes go through", orSay: { ServerGroup(self.servers).logs }) {
+      self.acknowledged >= before + count
+    }
+  }
 
   /// Writes that were acknowledged.
   var acknowledged: Int {
@@ -129,14 +152,14 @@ final class RegisterClients: Sendable {
   // MARK: afterwards
 
   /// Reads every register once more through each server.
-  func readAll() async {
+  private func readAll() async {
     for register in Set(contents.withLock { $0.records.map(\.register) }).sorted() {
       for server in servers { await read(register, 99, from: server) }
     }
   }
 
   /// The registers whose history could not have happened, or (`undecided`) for which the search was given up.
-  func check() -> (violated: [String], undecided: [String], calls: Int) {
+  private func check() -> (violated: [String], undecided: [String]) {
     var histories: [String: History] = [:]
     for record in contents.withLock({ $0.records }) {
       histories[record.register, default: History()].calls.append(record.call)
@@ -149,7 +172,7 @@ final class RegisterClients: Sendable {
       case .undecided: undecided.append(register)
       }
     }
-    return (violated, undecided, histories.values.reduce(0) { $0 + $1.calls.count })
+    return (violated, undecided)
   }
 
   /// The history as lines of JSON for another checker: each call, and what was answered.

@@ -14,7 +14,7 @@ struct ServerGroup: Sendable {
   /// Servers that find each other by gossip and make a cluster together; none has begun.
   init(
     _ scratch: Scratch, _ count: Int, settings: String = "", serverSettings: String = "",
-    environment: [String: String] = [:], network: TunnelNetwork? = nil
+    environment: (_ label: String) throws -> [String: String] = { _ in [:] }, network: TunnelNetwork? = nil
   ) throws {
     var servers: [Agent] = []
     for number in 1...count {
@@ -28,7 +28,8 @@ struct ServerGroup: Sendable {
               retry_interval = "200ms"
             }
             \(serverSettings)
-            """, expect: count, environment: environment, on: network.map { .init($0, number) } ?? .init()))
+            """, expect: count, environment: try environment("s\(number)"),
+          on: network.map { .init($0, number) } ?? .init()))
     }
     self.servers = servers
   }
@@ -88,6 +89,17 @@ extension Agent {
   /// The members of the cluster, as this server knows them.
   func peers() async throws -> [JSONValue] {
     try await get("/v1/operator/raft/configuration?stale")["Servers"]?.arrayValue ?? []
+  }
+
+  /// How far this agent's wall clock is ahead of the machine's.
+  func secondsAhead() async throws -> Int64 {
+    let date = try #require(try await get("/v1/metrics")["Timestamp"]?.stringValue.flatMap { Timestamp(parsing: $0) })
+    return (date.nanoseconds - Clock.realtimeNanoseconds) / 1_000_000_000
+  }
+
+  /// The term that this server is in.
+  func term() async throws -> Int {
+    try #require(try await get("/v1/agent/self")["stats"]?["raft"]?["term"]?.stringValue.flatMap { Int($0) })
   }
 
   /// Makes a namespace. Nil when the answer does not say whether it was made, or says that it was not.
