@@ -203,14 +203,16 @@ public final class Membership: Sendable {
 private final class ChangeSink: Sendable {
   private let logger: Logger
   private let onChange: @Sendable (ServerMemberChange) -> Void
-  private let after = Mutex<(@Sendable () -> Void)?>(nil)
+  /// A closure that lies in a `Mutex` by itself is wrapped once more at each access; in a struct it is not.
+  private struct Action { let run: @Sendable () -> Void }
+  private let after = Mutex<Action?>(nil)
 
   init(logger: Logger, onChange: @escaping @Sendable (ServerMemberChange) -> Void) {
     self.logger = logger
     self.onChange = onChange
   }
 
-  func afterEach(_ action: @escaping @Sendable () -> Void) { after.withLock { $0 = action } }
+  func afterEach(_ action: @escaping @Sendable () -> Void) { after.withLock { $0 = Action(run: action) } }
 
   func take(_ event: MembershipEvent) {
     switch event {
@@ -229,7 +231,7 @@ private final class ChangeSink: Sendable {
         ("name", member.name), ("versions", "\(member.protocolMin) to \(member.protocolMax)"))
     }
     if let change = ServerMemberChange(event) { onChange(change) }
-    after.withLock { $0 }?()
+    after.withLock { $0 }?.run()
   }
 }
 

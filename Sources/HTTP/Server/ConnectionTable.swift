@@ -27,7 +27,6 @@ final class ConnectionTable: Sendable {
   private let listeners = Mutex<[Int32]>([])
   /// Turned away and told why: closed at the next sweep, when the words have arrived. The watch thread's own.
   private let farewells = Mutex<[Int32]>([])
-  private let adopt = Mutex<Adopt?>(nil)
   private let epoll: Int32
   private let wake: Int32
   private let thread = Mutex<JoinableThread?>(nil)
@@ -59,7 +58,6 @@ final class ConnectionTable: Sendable {
 
   /// Begins to accept. The listeners are the table's from here on, unless this throws.
   func start(listeners sockets: [Int32], adopt: @escaping Adopt) throws(HTTPServerError) {
-    self.adopt.withLock { $0 = adopt }
     for socket in sockets {
       // Edge-triggered: an accept that failed for want of descriptors is repeated by time, not in a loop.
       let result = serai_net_epoll_control(epoll, 1, socket, SERAI_NET_EPOLLIN | SERAI_NET_EPOLLET, Self.listenToken)
@@ -70,7 +68,7 @@ final class ConnectionTable: Sendable {
     }
     listeners.withLock { $0 = sockets }
     do throws(SystemError) {
-      let started = try JoinableThread(named: "http-watch", stackBytes: 0) { self.run() }
+      let started = try JoinableThread(named: "http-watch", stackBytes: 0) { self.run(adopt) }
       thread.withLock { $0 = started }
     } catch {
       listeners.withLock { $0 = [] }
@@ -93,7 +91,6 @@ final class ConnectionTable: Sendable {
     state.withLock { $0.stopping = true }
     serai_net_eventfd_signal(wake)
     thread.withLock { $0.take() }?.join()
-    adopt.withLock { $0 = nil }
     closeFarewells()
   }
 
@@ -120,10 +117,12 @@ final class ConnectionTable: Sendable {
 
   // MARK: The thread
 
-  private func run() {
+  /// - Parameter adopt: handed down and not kept in a `Mutex`, where a closure is wrapped once more at each access: the stack
+  ///   would grow with every connection there ever was.
+  private func run(_ adopt: Adopt) {
     var ready = [serai_net_ready](repeating: serai_net_ready(), count: 64)
     var lastSweep = UInt64(Clock.monotonicNanoseconds)
-    acceptWaiting()
+    acceptWaiting(adopt)
     while true {
       let idle = state.withLock { $0.connections.isEmpty && !$0.acceptLater } && farewells.withLock { $0.isEmpty }
       // Without connections there are no deadlines; the first one wakes the thread.
@@ -137,7 +136,7 @@ final class ConnectionTable: Sendable {
         }
       }
       if state.withLock({ $0.stopping }) { return }
-      if accepting { acceptWaiting() }
+      if accepting { acceptWaiting(adopt) }
       let now = UInt64(Clock.monotonicNanoseconds)
       if now &- lastSweep >= 900_000_000 {
         lastSweep = now
@@ -147,17 +146,17 @@ final class ConnectionTable: Sendable {
     }
   }
 
-  private func acceptWaiting() {
+  private func acceptWaiting(_ adopt: Adopt) {
     state.withLock { $0.acceptLater = false }
     listeners.withLock { listeners in
       for listener in listeners {
-        while acceptOne(listener) {}
+        while acceptOne(listener, adopt) {}
       }
     }
   }
 
   /// False when nothing more can be accepted now.
-  private func acceptOne(_ listener: Int32) -> Bool {
+  private func acceptOne(_ listener: Int32, _ adopt: Adopt) -> Bool {
     guard state.withLock({ $0.connections.count }) < maxConnections else {
       state.withLock { $0.acceptLater = true }
       return false
@@ -165,7 +164,7 @@ final class ConnectionTable: Sendable {
     var address = serai_net_address()
     let descriptor = serai_net_accept(listener, &address)
     switch descriptor {
-    case 0...: meet(descriptor, &address)
+    case 0...: meet(descriptor, &address, adopt)
     case -EAGAIN: return false
     case -EMFILE, -ENFILE, -ENOMEM, -ENOBUFS:
       state.withLock { $0.acceptLater = true }
@@ -176,7 +175,7 @@ final class ConnectionTable: Sendable {
     return true
   }
 
-  private func meet(_ descriptor: Int32, _ address: inout serai_net_address) {
+  private func meet(_ descriptor: Int32, _ address: inout serai_net_address, _ adopt: Adopt) {
     let host = hostText(&address)
     let deadline = UInt64(Clock.monotonicNanoseconds) &+ headerTimeout
     let connection = state.withLock { state -> ServerConnection? in
@@ -198,8 +197,7 @@ final class ConnectionTable: Sendable {
     }
     // Small responses must not wait for the acknowledgement of the one before.
     _ = serai_net_no_delay(descriptor)
-    let adopt = adopt.withLock { $0 }
-    if adopt?(descriptor, &address) != true {
+    if !adopt(descriptor, &address) {
       state.withLock { state in
         state.arriving[descriptor] = nil
         state.remove(connection)
