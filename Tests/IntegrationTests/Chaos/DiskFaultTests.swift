@@ -14,8 +14,8 @@ struct DiskFaultTests {
     if let errno { try Files.replace(path, with: Array("\(errno)".utf8)) } else { try Files.remove(path) }
   }
 
-  /// Three servers whose writes can be made to fail. By a library of the test's own: under libfiu, processes that load
-  /// others stand still now and then.
+  /// Three servers whose writes can be made to fail. By a library of the test's own: libfiu does the same by hand, but
+  /// takes its lock and the loader's in either order, which a test must not depend on.
   private static func group(_ scratch: Scratch) async throws -> ServerGroup {
     let library = try await scratch.library(
       "disk",

@@ -1,16 +1,26 @@
-// Lets the program run under libfaketime (`faketime --exclude-monotonic`), with which wall clocks are tried out.
+// Lets the program run under libfaketime (`faketime --exclude-monotonic`) and libfiu (`fiu-run -x`), with which wrong clocks
+// and failing disks are tried out.
 //
-// jemalloc makes two calls with its locks held, from its first allocation on, that libfaketime stands in for; and libfaketime
-// allocates. The program would wait for itself before `main`. So these calls are answered here in the form that jemalloc
-// makes them, and in every other by whoever would have answered.
+// jemalloc makes calls that these libraries stand in for, with its locks held and its lists half changed; and they allocate.
+// The program would wait for itself before `main`, or crash when a thread ends. So these calls are answered here: those for
+// memory always, the others in the form that jemalloc makes them.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <sys/mman.h>
 #include <sys/syscall.h>
 #include <sys/timerfd.h>
 #include <time.h>
 #include <unistd.h>
+
+void *mmap(void *place, size_t size, int protection, int flags, int file, off_t offset) {
+  return (void *)syscall(SYS_mmap, place, size, (long)protection, (long)flags, (long)file, offset);
+}
+
+int munmap(void *place, size_t size) { return (int)syscall(SYS_munmap, place, size); }
+
+int madvise(void *place, size_t size, int advice) { return (int)syscall(SYS_madvise, place, size, advice); }
 
 int clock_gettime(clockid_t clock, struct timespec *time) {
   if (clock == CLOCK_MONOTONIC_COARSE) return (int)syscall(SYS_clock_gettime, clock, time);
