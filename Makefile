@@ -46,9 +46,12 @@ unit: setup ## tests that need neither root nor a running agent nor long simulat
 	$(SWIFT) build --build-tests
 	$(SWIFT) test --skip-build $(WIDTH) $(or $(PARALLEL),2) --skip '$(WAITING_TESTS)' $(addprefix --skip ,$(LONG_SUITES))
 
-SIM := $(BUILD)/release/serai-sim
-sim: setup ## 5,000 simulated groups of servers and 500 whole clusters, with faults; what fails is printed shrunk, to replay
-	$(SWIFT) build -c release --product serai-sim
+# In a folder of its own, so that it can be built while tests run.
+SIM := $(BUILD)/sim/release/serai-sim
+sim-build: setup
+	$(SWIFT) build -c release --product serai-sim --scratch-path $(BUILD)/sim
+
+sim: sim-build ## 5,000 simulated groups of servers and 500 whole clusters, with faults; what fails is printed shrunk, to replay
 	@clusters=$$(mktemp); trap 'rm -f $$clusters' EXIT; failed=0; \
 	$(SIM) --cluster --seeds 1..500 >$$clusters 2>&1 & \
 	$(SIM) --seeds 1..2000 || failed=1; \
@@ -104,7 +107,7 @@ bench-isolation: ## time from a start request to a task's first instruction, as 
 clean: ## remove what was built
 	rm -rf $(BUILD)
 
-.PHONY: help setup build test unit sim sim-bugs failover chaos soak run release format lint clean bench-isolation
+.PHONY: help setup build test unit sim-build sim sim-bugs failover chaos soak run release format lint clean bench-isolation
 
 include Tests/IsolationProbes/isolation.mk
 include Tests/V2/v2.mk
