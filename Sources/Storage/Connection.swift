@@ -2,14 +2,20 @@ import CSQLite
 
 /// An open SQLite database; the only owner of its handle, so it is closed exactly once.
 ///
-/// Every store of this module is a WAL database with `synchronous=FULL`: a COMMIT that returned is on the disk
+/// Every database of this module has `synchronous=FULL`: a COMMIT that returned is on the disk
 /// (sqlite.org/pragma.html#pragma_synchronous), which is what law 7 of the design asks.
 ///
 /// Sendable though it holds a C pointer: the handle never leaves this value, the value can't be copied, and SQLite in
 /// its multi-thread mode (SQLITE_OPEN_NOMUTEX) allows any thread to use a connection as long as only one does at a
 /// time, which exclusive ownership guarantees.
 struct Connection: ~Copyable, @unchecked Sendable {
-  enum Mode { case readWriteCreate, readOnly }
+  enum Mode {
+    /// With a write-ahead log.
+    case readWriteCreate
+    /// For a file that is thrown away after a crash: no journal on disk, so each byte is written once.
+    case draft
+    case readOnly
+  }
 
   private let handle: OpaquePointer
   let path: String
@@ -28,19 +34,18 @@ struct Connection: ~Copyable, @unchecked Sendable {
     let access = mode == .readOnly ? SQLITE_OPEN_READONLY : SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE
     let code = sqlite3_open_v2(path, &opened, access | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE, nil)
     guard code == SQLITE_OK, let opened else {
-      let detail = opened.map { String(cString: sqlite3_errmsg($0)) } ?? ""
-      if let opened { sqlite3_close_v2(opened) }
-      throw .sqlite(code, "open database", path, detail: detail)
+      defer { sqlite3_close_v2(opened) }
+      throw .sqlite(code, "open database", path, handle: opened)
     }
     let connection = Connection(owning: opened, path: path)
     // A reader may meet a checkpoint that holds a lock for a moment.
     sqlite3_busy_timeout(opened, 5_000)
-    if mode == .readWriteCreate {
-      try connection.configureForWriting()
-    } else {
-      try connection.execute("PRAGMA query_only=ON")
+    switch mode {
+    case .readWriteCreate: try connection.configureForWriting()
+    case .draft: try connection.execute("PRAGMA page_size=16384; PRAGMA journal_mode=MEMORY; PRAGMA synchronous=FULL")
+    case .readOnly: try connection.execute("PRAGMA query_only=ON; PRAGMA cell_size_check=ON")
     }
-    try identity.checkOrStamp(connection, create: mode == .readWriteCreate)
+    try identity.checkOrStamp(connection, create: mode != .readOnly)
     return connection
   }
 
@@ -116,7 +121,7 @@ struct Connection: ~Copyable, @unchecked Sendable {
   }
 
   private borrowing func failure(_ code: Int32, _ operation: String) -> StorageError {
-    .sqlite(code, operation, path, detail: String(cString: sqlite3_errmsg(handle)))
+    .sqlite(code, operation, path, handle: handle)
   }
 }
 

@@ -59,6 +59,12 @@ enum Files {
     }
   }
 
+  /// An empty file that only this user can read. Whoever still has one of that name open writes to the old one.
+  static func create(anew path: String) throws(StorageError) -> Descriptor {
+    try remove(path)
+    return try Descriptor(opening: path, flags: O_WRONLY | O_CREAT | O_EXCL)
+  }
+
   /// Replaces a file at once: readers see the old or the new contents, also after a crash.
   static func replace(_ path: String, with bytes: [UInt8]) throws(StorageError) {
     let temporary = path + ".tmp"

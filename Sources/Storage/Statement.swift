@@ -58,10 +58,9 @@ struct Statement: ~Copyable, @unchecked Sendable {
       sqlite3_reset(handle)
       return false
     case let code:
-      let detail = sqlite3_db_handle(handle).map { String(cString: sqlite3_errmsg($0)) } ?? ""
       let sql = sqlite3_sql(handle).map { String(cString: $0) } ?? "statement"
-      sqlite3_reset(handle)
-      throw .sqlite(code, sql, path, detail: detail)
+      defer { sqlite3_reset(handle) }
+      throw .sqlite(code, sql, path, handle: sqlite3_db_handle(handle))
     }
   }
 

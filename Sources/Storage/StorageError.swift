@@ -64,7 +64,15 @@ public struct StorageError: Error, Hashable, Sendable, CustomStringConvertible {
   }
 
   /// From a SQLite extended result code (sqlite.org/rescode.html).
-  static func sqlite(_ code: Int32, _ operation: String, _ path: String, detail: String) -> StorageError {
+  /// - Parameter handle: the connection that has just failed, which knows more.
+  static func sqlite(_ code: Int32, _ operation: String, _ path: String, handle: OpaquePointer?) -> StorageError {
+    var detail = handle.map { String(cString: sqlite3_errmsg($0)) } ?? ""
+    if code == SQLITE_IOERR | 4 << 8 { detail += " in fsync" }  // IOERR_FSYNC
+    if [SQLITE_IOERR, SQLITE_CANTOPEN].contains(code & 0xff), case let number = sqlite3_system_errno(handle),
+      number != 0
+    {
+      detail += ", \(errnoName(number))"
+    }
     let (reason, advice) = meaning(ofSQLite: code)
     return StorageError(reason, operation, path, code: sqliteName(code), detail: detail, advice: advice(path))
   }

@@ -47,7 +47,9 @@ import Testing
     }
     let first = try await TestServer(small)
     try await fill(first)
-    try await eventually("a snapshot is on disk") { try names(in: first.path + "/snapshots").count > 0 }
+    try await eventually("a snapshot is on disk") {
+      try names(in: first.path + "/snapshots").contains { !$0.hasSuffix(".tmp") }
+    }
     // Entries behind the snapshot.
     try await first.run(makeJob("later"))
     let before = contents(first.reader)
@@ -57,6 +59,22 @@ import Testing
     try await second.run(makeJob("afterwards"))
     #expect(second.reader.job(JobKey("default", "afterwards")) != nil)
     try await second.remove()
+  }
+
+  @Test func aSnapshotFromADataDirectoryCanBeRestoredElsewhere() async throws {
+    let first = try await TestServer { $0.snapshotThreshold = 5 }
+    try await fill(first)
+    let folder = first.path + "/snapshots"
+    try await eventually("a snapshot is on disk") { try names(in: folder).contains { !$0.hasSuffix(".tmp") } }
+    await first.stop()
+    let path = "\(folder)/\(try #require(try names(in: folder).filter { !$0.hasSuffix(".tmp") }.max()))"
+    let other = try await TestServer()
+    let database = try Files.read(path, limit: 1 << 20)
+    await #expect(throws: ServerError.self) { try await other.server.restoreSnapshot(database) }
+    _ = try await other.server.restoreSnapshot(SnapshotTool.restorable(path, limit: 1 << 20))
+    #expect(other.reader.nodes.count > 0)
+    try await other.remove()
+    try Files.removeTree(first.path)
   }
 
   @Test func workThatWasLeftIsGoneOnWith() async throws {

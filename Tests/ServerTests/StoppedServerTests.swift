@@ -112,7 +112,7 @@ import Testing
     _ = try await running.server.register(request, namespace: "default")
     let saved = try await running.server.saveSnapshot()
     let path = "\(running.path)/copy.snap"
-    try Files.replace(path, with: try Files.read(saved.path, limit: 64 << 20), permissions: 0o600)
+    try Files.replace(path, with: try Files.read(saved.file.path, limit: 64 << 20), permissions: 0o600)
     #expect(contains("hunter2", in: try Files.read(path, limit: 64 << 20)))
     let before = try SnapshotTool.inspect(path)
 
@@ -147,7 +147,7 @@ import Testing
     let running = try await TestServer()
     try await makeNamespace("kept", running)
     let saved = try await running.server.saveSnapshot()
-    var file = try Files.read(saved.path, limit: 64 << 20)
+    var file = try Files.read(saved.file.path, limit: 64 << 20)
     file[file.count / 2] ^= 0xFF
     let refused = await #expect(throws: ServerError.self) { _ = try await running.server.restoreSnapshot(file) }
     #expect(refused?.message.contains("copy it again from where it was saved") == true)
@@ -160,7 +160,7 @@ import Testing
     let old = try await TestServer()
     for number in 0..<40 { try await makeNamespace("n\(number)", old) }
     let saved = try await old.server.saveSnapshot()
-    let file = try Files.read(saved.path, limit: 64 << 20)
+    let file = try Files.read(saved.file.path, limit: 64 << 20)
     try await old.remove()
 
     let new = try await TestServer()

@@ -278,7 +278,7 @@ import Testing
     let server = try await TestServer { $0.variableKeyFile = file.file }
     for path in ["a", "b"] { _ = try await set(server, path, ["k": "old"]) }
     let saved = try await server.server.saveSnapshot()
-    let snapshot = try Files.read(saved.path, limit: 64 << 20)
+    let snapshot = try Files.read(saved.file.path, limit: 64 << 20)
     let old = try #require(try server.server.rootKeys().first)
     _ = try await server.server.rotateRootKey(isFull: true)
     #expect(try await server.server.restoreSnapshot(snapshot).unreadableVariables == 0)

@@ -71,12 +71,13 @@ let operatorSnapshotRestore = Command(
     """
 ) { invocation in
   let path = try invocation.onlyArgument()
+  let bytes: [UInt8]
   do {
-    _ = try SnapshotTool.inspect(path)
+    bytes = try SnapshotTool.restorable(path, limit: 2 << 30)
   } catch {
     throw CommandFailure("\(error)")
   }
-  let headers = try invocation.client.send(snapshotPath, bytes: try LocalFile.read(path, limit: 2 << 30))
+  let headers = try invocation.client.send(snapshotPath, bytes: bytes)
   invocation.terminal.print("Snapshot Restored")
   if let count = headers["X-Serai-Unreadable-Variables"] {
     invocation.terminal.printError(

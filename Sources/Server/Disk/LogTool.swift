@@ -47,7 +47,7 @@ public enum LogTool {
       var state = State()
       var reached: UInt64 = 0
       if let newest = usable.first {
-        state = try SnapshotFile.read(newest, of: snapshots).state
+        state = try SnapshotFile.read(newest).state
         reached = newest.position.index
       }
       guard store.compacted.index <= reached else {

@@ -191,8 +191,8 @@ final class ServerDisk: Sendable {
   private func newestSnapshot() throws -> (Snapshot?, State) {
     for description in try snapshots.list() {
       do {
-        let contents = try SnapshotFile.read(description, of: snapshots)
-        let (size, checksum) = try snapshots.measure(description)
+        let contents = try SnapshotFile.read(description)
+        let (size, checksum) = try SnapshotSource(description.path).measure()
         let snapshot = Snapshot(
           position: Position(description.position), membership: contents.membership?.membership ?? .none,
           membershipIndex: contents.membership?.index ?? 0, size: size, checksum: checksum)
@@ -355,7 +355,7 @@ final class ServerDisk: Sendable {
     onThread({ completion(nil) }) { [self] in
       do {
         let description = try snapshots.adopt(at: LogPosition(snapshot.position), checksum: snapshot.checksum)
-        let contents = try SnapshotFile.read(description, of: snapshots)
+        let contents = try SnapshotFile.read(description)
         log.install(LogPosition(snapshot.position)) { [logger] result in
           if case .failure(let error) = result {
             logger.error("the log can't be replaced by a snapshot", ("error", "\(error)"))
@@ -372,8 +372,8 @@ final class ServerDisk: Sendable {
     }
   }
 
-  /// A new folder beside the snapshots.
-  func folder(for purpose: String) -> String {
+  /// A new name beside the snapshots.
+  func path(for purpose: String) -> String {
     var random = SystemRandomNumberGenerator()
     return "\(snapshots.folder)/\(purpose)-\(Identifier(using: &random))"
   }

@@ -17,22 +17,31 @@ enum SnapshotFile {
     let membership: (index: UInt64, membership: Membership)?
   }
 
-  /// Writes a snapshot. Blocks on the disk.
+  /// Writes a server's snapshot. Blocks on the disk.
   static func write(_ order: SnapshotOrder, to store: SnapshotStore) throws(StorageError) -> Snapshot {
-    var writer = try store.makeWriter(
-      at: LogPosition(index: order.position.index, term: order.position.term))
+    try write(order, with: SnapshotWriter(at: LogPosition(order.position), in: store))
+  }
+
+  /// Writes a saved state in the place of what is at `path`, whole or not at all. Blocks on the disk.
+  static func save(_ order: SnapshotOrder, to path: String) throws(StorageError) -> Snapshot {
+    try write(order, with: SnapshotWriter(at: LogPosition(order.position), savingTo: path))
+  }
+
+  private static func write(_ order: SnapshotOrder, with writer: consuming SnapshotWriter) throws(StorageError)
+    -> Snapshot
+  {
     var encoder = StateEncoder(order.reader)
     while let chunk = encoder.next() { try writer.write(chunk) }
     try writer.write(encode(order.membershipIndex, order.membership))
-    let (size, checksum) = try store.measure(try writer.finish())
+    let (size, checksum) = try writer.finish()
     return Snapshot(
       position: order.position, membership: order.membership, membershipIndex: order.membershipIndex, size: size,
       checksum: checksum)
   }
 
   /// Reads a snapshot. Blocks on the disk.
-  static func read(_ description: SnapshotDescription, of store: SnapshotStore) throws -> Contents {
-    var reader = try store.makeReader(of: description)
+  static func read(_ description: SnapshotDescription) throws -> Contents {
+    var reader = try SnapshotReader(description)
     var decoder = StateDecoder()
     var membership: (UInt64, Membership)?
     while let chunk = try reader.next() {

@@ -1,13 +1,11 @@
 public import Codec
-internal import Glibc
-internal import Linux
 internal import Model
 internal import Raft
 internal import Replica
 internal import State
 internal import Storage
 
-/// Looks into snapshot files without a server.
+/// Looks into saved states, and into the snapshots in a data directory, without a server.
 public enum SnapshotTool {
   /// What a snapshot's file says of itself.
   public struct Inspection: Sendable {
@@ -32,13 +30,13 @@ public enum SnapshotTool {
   /// Reads a file from end to end, with all its checksums.
   /// - Throws: `ServerError` saying what is wrong with it.
   public static func inspect(_ path: String) throws(ServerError) -> Inspection {
-    try read(path) { description, store in
-      let contents = try SnapshotFile.read(description, of: store)
-      let (size, checksum) = try store.measure(description)
+    try read(path) { description in
+      let contents = try SnapshotFile.read(description)
+      let (size, checksum) = try SnapshotSource(path).measure()
       let state = contents.state.reader
       return Inspection(
         index: description.position.index, term: description.position.term, size: size, checksum: checksum,
-        version: SnapshotStore.format, stateIndex: state.index,
+        version: SnapshotFormat.version, stateIndex: state.index,
         counts: [
           ("Allocs", state.allocations.count), ("Deployments", state.deployments.count),
           ("Evals", state.evaluations.count), ("Jobs", state.jobs.count), ("Namespaces", state.namespaces.count),
@@ -48,10 +46,24 @@ public enum SnapshotTool {
     }
   }
 
+  /// A file as `Server.restoreSnapshot` takes it.
+  /// - Parameter limit: in bytes.
+  /// - Throws: `ServerError` saying what is wrong with it.
+  public static func restorable(_ path: String, limit: Int) throws(ServerError) -> [UInt8] {
+    let size = try inspect(path).size
+    guard size <= limit else {
+      throw ServerError(.invalid, "\(path) has \(size) bytes, and \(limit) can be restored")
+    }
+    return try read(path) { _ in
+      var source = try SnapshotSource(path)
+      return try source.read(Int(size))
+    }
+  }
+
   /// The records of a snapshot as JSON. Variables are encrypted, so only their paths are shown; nodes' secrets are not.
   /// - Throws: `ServerError` saying what is wrong with the file.
   public static func state(_ path: String) throws(ServerError) -> JSONValue {
-    try read(path) { description, store in try json(of: SnapshotFile.read(description, of: store).state.reader) }
+    try read(path) { description in try json(of: SnapshotFile.read(description).state.reader) }
   }
 
   /// The records of a state as JSON, with its secrets as `state` has them.
@@ -80,40 +92,35 @@ public enum SnapshotTool {
   /// Puts the same snapshot without its secrets (`StateReader.withoutSecrets`) in the place of a file, whole or not at all.
   /// - Throws: `ServerError` saying what is wrong with the file, which then is as it was.
   public static func redact(_ path: String) throws(ServerError) {
-    try read(path) { description, store in
-      let contents = try SnapshotFile.read(description, of: store)
-      let folder = "\(path).redacting"
-      // What is left of one that was interrupted.
-      try Files.removeTree(folder)
-      defer { try? Files.removeTree(folder) }
-      let redacted = try SnapshotStore(folder: folder)
-      _ = try SnapshotFile.write(
+    try read(path) { description in
+      let contents = try SnapshotFile.read(description)
+      _ = try SnapshotFile.save(
         SnapshotOrder(
           position: Position(description.position), reader: contents.state.reader.withoutSecrets(),
           membership: contents.membership?.membership ?? .none, membershipIndex: contents.membership?.index ?? 0),
-        to: redacted)
-      guard let written = try redacted.list().first, rename(written.path, path) == 0 else {
-        throw ServerError(.unavailable, "\(path) can't be replaced: \(Linux.Errno(rawValue: errno))")
-      }
+        to: path)
     }
   }
 
   private static func read<Value>(
-    _ path: String, _ body: (SnapshotDescription, SnapshotStore) throws -> Value
+    _ path: String, _ body: (SnapshotDescription) throws -> Value
   ) throws(ServerError) -> Value {
     do {
-      let head = try FileDescriptor.open(path).read(upTo: 32)
-      guard let position = SnapshotStore.position(inHeader: head) else {
+      var source = try SnapshotSource(path)
+      guard let position = SnapshotFormat.position(inHeader: try source.read(SnapshotFormat.headerBytes)) else {
         throw ServerError(.invalid, "\(path) is no snapshot: `serai operator snapshot save` makes one")
       }
-      let parts = path.split(separator: "/", omittingEmptySubsequences: false)
-      let folder = parts.count > 1 ? parts.dropLast().joined(separator: "/") : "."
-      return try body(SnapshotDescription(position: position, path: path), SnapshotStore(reading: folder))
+      return try body(SnapshotDescription(position: position, path: path))
     } catch let error as ServerError {
       throw error
     } catch let error as StorageError where error.reason == .corrupt {
       throw ServerError(
         .invalid, "\(path) is not whole (\(error.detail)): copy it again from where it was saved, or take another one")
+    } catch let error as StorageError where error.reason == .inaccessible {
+      // What it advises is about a server's own files.
+      throw ServerError(
+        .invalid,
+        "\(error.operation) \(error.path) failed: \(error.code) (\(error.detail)): check its name and permissions")
     } catch {
       throw ServerError(.invalid, "\(path) can't be read: \(error)")
     }

@@ -8,38 +8,24 @@ internal import Storage
 
 /// Snapshots that leave the server, or come back to it, as files of their own.
 extension ServerDisk {
-  /// A snapshot in a folder of its own, which whoever asked for it removes.
-  struct Exported: Sendable {
-    let folder: String
-    let path: String
-    let size: UInt64
-  }
-
-  /// Writes a snapshot to a folder of its own.
-  func export(_ order: SnapshotOrder) async throws -> Exported {
-    try await blocking { [folder = folder(for: "export")] in
-      let store = try SnapshotStore(folder: folder)
-      let snapshot = try SnapshotFile.write(order, to: store)
-      guard let written = try store.list().first else {
-        throw ServerError(.internal, "the snapshot that was written to \(folder) is not there")
-      }
-      return Exported(folder: folder, path: written.path, size: snapshot.size)
-    }
+  /// Writes a saved state beside the snapshots.
+  func export(_ order: SnapshotOrder) async throws -> (file: TemporaryFile, size: UInt64) {
+    let file = TemporaryFile(path(for: "export"))
+    return (file, try await blocking { try SnapshotFile.save(order, to: file.path).size })
   }
 
   /// The state's pieces in a snapshot's file.
   /// - Throws: `ServerError` for a file that is none, or not whole; `ServerError` naming what to do.
   func pieces(of file: [UInt8]) async throws -> [[UInt8]] {
-    try await blocking { [folder = folder(for: "import")] in
-      defer { try? Files.removeTree(folder) }
-      let store = try SnapshotStore(folder: folder)
-      guard let position = SnapshotStore.position(inHeader: file) else {
+    try await blocking { [copy = TemporaryFile(path(for: "import"))] in
+      // A database is none either: SQLite is not given files that come over the network.
+      guard let position = SnapshotFormat.position(inHeader: file) else {
         throw ServerError(.invalid, "this is no snapshot: `serai operator snapshot save` makes one")
       }
-      try store.store(file, at: 0)
+      try Files.replace(copy.path, with: file, permissions: 0o600)
       var pieces: [[UInt8]] = []
       do {
-        var reader = try store.makeReader(of: try store.adopt(at: position))
+        var reader = try SnapshotReader(SnapshotDescription(position: position, path: copy.path))
         var decoder = StateDecoder()
         while let chunk = try reader.next() {
           guard !SnapshotFile.isMetadata(chunk) else { continue }
@@ -58,4 +44,12 @@ extension ServerDisk {
       return pieces
     }
   }
+}
+
+/// A file that goes with the last who knows of it: a snapshot that was asked for is not always sent, as after HEAD.
+final class TemporaryFile: Sendable {
+  let path: String
+
+  init(_ path: String) { self.path = path }
+  deinit { try? Files.remove(path) }
 }

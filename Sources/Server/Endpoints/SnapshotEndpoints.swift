@@ -12,16 +12,15 @@ extension Server {
     public let size: UInt64
     /// The index of the state in it.
     public let index: UInt64
-    let folder: TemporaryFolder
-    let path: String
+    let file: TemporaryFile
     let disk: ServerDisk
 
     /// Hands over the file piece by piece; it is read on other threads.
     public func read(_ take: (_ bytes: [UInt8]) async throws -> Void) async throws {
       var offset: Int64 = 0
       while true {
-        let bytes = try await disk.blocking { [path, offset] in
-          try FileDescriptor.open(path).read(upTo: 1 << 20, at: offset)
+        let bytes = try await disk.blocking { [file, offset] in
+          try FileDescriptor.open(file.path).read(upTo: 1 << 20, at: offset)
         }
         if bytes.isEmpty { return }
         try await take(bytes)
@@ -34,9 +33,7 @@ extension Server {
   public func saveSnapshot() async throws -> SavedSnapshot {
     let order = await core.snapshotOrder()
     let exported = try await disk.export(order)
-    return SavedSnapshot(
-      size: exported.size, index: order.reader.index, folder: TemporaryFolder(exported.folder), path: exported.path,
-      disk: disk)
+    return SavedSnapshot(size: exported.size, index: order.reader.index, file: exported.file, disk: disk)
   }
 
   /// Puts the state of a snapshot in the place of the present one, on all servers. Everything that happened since the
@@ -75,12 +72,4 @@ extension Server {
     end.pieces = pieces.count
     return try await core.propose(.restoreEnd(end)).reader.index
   }
-}
-
-/// A folder that goes with the last who knows of it: a snapshot that was asked for is not always sent, as after HEAD.
-final class TemporaryFolder: Sendable {
-  private let path: String
-
-  init(_ path: String) { self.path = path }
-  deinit { try? Files.removeTree(path) }
 }
