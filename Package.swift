@@ -156,7 +156,7 @@ let testPrograms: [Target] = [
 ]
 
 let testTargets: [Target] = [
-  tests("RaftTests", ["Raft", "Simulation"]),
+  tests("RaftTests", ["Raft", "Simulation", "Linux"]),
   tests("ReplicaTests", ["Replica", "Raft", "State", "Scheduler", "Model", "Codec"]),
   tests("LayoutTests", []),
   tests(
@@ -172,7 +172,7 @@ let testTargets: [Target] = [
   tests("YAMLTests", ["YAML"]),
   tests("GossipTests", ["Gossip"]),
   tests("TLSTests", ["TLS"]),
-  tests("MembershipTests", ["Membership", "Gossip", "Model", "Codec", "Linux", "Log"]),
+  tests("MembershipTests", ["Membership", "Gossip", "Model", "Codec", "Linux", "Log", "Transport"]),
   tests("CommandLineTests", ["CommandLine", "HTTP", "Codec", "Model"]),
   tests("LinuxTests", ["Linux"]),
   tests("IsolationTests", ["Isolation", "Linux"]),

@@ -72,7 +72,7 @@ final class Agent: Sendable {
         logger: logger.named("server"), clock: { Timestamp(nanoseconds: Clock.realtimeNanoseconds) })
       parts.withLock { $0.server = server }
       server.attach(endpoint)
-      let membership = try startMembership(server, identity, paths.directory.serverPath, rpcPort)
+      let membership = try startMembership(server, endpoint, identity, paths.directory.serverPath, rpcPort)
       parts.withLock { $0.membership = membership }
     }
     let http = try makeHTTPServer()
@@ -183,7 +183,7 @@ final class Agent: Sendable {
         do { try await Task.sleep(for: Self.pause(join.retryInterval)) } catch { return }
         if await client.hasFoundServer { return }
       }
-      onFailure.call("retry_join reached no server in \(join.retryMax) attempts (retry_max)")
+      onFailure.action?("retry_join reached no server in \(join.retryMax) attempts (retry_max)")
     }
     parts.withLock { $0.joining.append(task) }
   }
@@ -194,17 +194,17 @@ final class Agent: Sendable {
   // MARK: the pool of servers
 
   private func startMembership(
-    _ server: Server, _ id: Identifier, _ folder: String, _ rpcPort: UInt16
+    _ server: Server, _ endpoint: RPCEndpoint, _ id: Identifier, _ folder: String, _ rpcPort: UInt16
   ) throws -> Membership {
     var configuration = try settings.membership(folder: folder, id: id, rpcPort: rpcPort)
     let logger = logger.named("gossip")
     do throws(MembershipError) {
-      return try Membership(configuration, logger: logger) { server.poolChanged($0) }
+      return try Membership(configuration, beside: endpoint, logger: logger) { server.poolChanged($0) }
     } catch {
       // A development agent has nobody to gossip with: it takes another port when a second one runs on this host.
       guard settings.isDevelopment, configuration.port == MembershipConfiguration.defaultPort else { throw error }
       configuration.port = 0
-      return try Membership(configuration, logger: logger) { server.poolChanged($0) }
+      return try Membership(configuration, beside: endpoint, logger: logger) { server.poolChanged($0) }
     }
   }
 
@@ -227,7 +227,7 @@ final class Agent: Sendable {
         // Nobody asked for these: they are tried for a while, for a server that was in a pool belongs there.
         _ = await Self.retry(previous, membership, max: 10, every: .seconds(5), logger)
       } else if await !Self.retry(joins.retry + previous, membership, max: joins.max, every: joins.interval, logger) {
-        onFailure.call("retry_join reached no server in \(joins.max) attempts (retry_max)")
+        onFailure.action?("retry_join reached no server in \(joins.max) attempts (retry_max)")
       }
     }
     parts.withLock { $0.joining.append(task) }
@@ -256,7 +256,7 @@ final class Agent: Sendable {
   }
 
   /// What ends the agent when it can't go on.
-  private let onFailure = FailureAction()
+  private let onFailure = Callback<@Sendable (String) -> Void>()
 
   /// Sets what is done when the agent finds, while it runs, that it can't go on.
   func whenFailed(_ action: @escaping @Sendable (String) -> Void) { onFailure.set(action) }
@@ -324,13 +324,6 @@ final class Agent: Sendable {
     }
     logger.info("configuration reloaded", ("log_level", configuration.logLevel))
   }
-}
-
-/// An action that is set later than the one who calls it exists.
-private final class FailureAction: Sendable {
-  private let action = Mutex<(@Sendable (String) -> Void)?>(nil)
-  func set(_ action: @escaping @Sendable (String) -> Void) { self.action.withLock { $0 = action } }
-  func call(_ reason: String) { action.withLock { $0 }?(reason) }
 }
 
 /// The agent's data directory, given up when the last reference goes.

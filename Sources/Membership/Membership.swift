@@ -6,7 +6,7 @@ public import Log
 public import Model
 internal import Synchronization
 internal import TLS
-internal import Transport
+public import Transport
 
 /// A server's part in the gossip pool: the core (`GossipCore`), its sockets, its files, and its servers by name.
 public final class Membership: Sendable {
@@ -20,8 +20,7 @@ public final class Membership: Sendable {
 
   private let configuration: MembershipConfiguration
   private let driver: GossipDriver
-  private let listener: FrameListener
-  private let reactor: Reactor
+  private let listener: Listener
   private let disk: DiskWriter
   private let logger: Logger
   /// What was on disk at the start.
@@ -31,10 +30,12 @@ public final class Membership: Sendable {
   public let port: UInt16
 
   /// Binds the sockets and becomes a pool of one.
-  /// - Parameter onChange: told of every change of another server, in order, on gossip's own thread: it must not block.
+  /// - Parameters:
+  ///   - endpoint: whose thread serves gossip, too. When it is closed, gossip ends.
+  ///   - onChange: told of every change of another server, in order, on that thread: it must not block.
   /// - Throws: `MembershipError` for addresses, keys and files that can't be used.
   public init(
-    _ configuration: MembershipConfiguration, logger: Logger,
+    _ configuration: MembershipConfiguration, beside endpoint: RPCEndpoint, logger: Logger,
     onChange: @escaping @Sendable (ServerMemberChange) -> Void
   ) throws(MembershipError) {
     let now = Clock.realtimeNanoseconds
@@ -64,15 +65,16 @@ public final class Membership: Sendable {
       let core = GossipCore(
         ourselves, configuration: configuration.gossip, keys: keys, cipher: .aesGCM, session: UInt64(clamping: now),
         seed: seed, now: UInt64(Clock.monotonicNanoseconds))
-      reactor = try Reactor(named: "gossip")
       let changes = ChangeSink(logger: logger, onChange: onChange)
-      driver = GossipDriver(
-        core: core, socket: sockets.packets, reactor: reactor, logger: logger, onEvent: { changes.take($0) },
+      let driver = GossipDriver(
+        core: core, socket: sockets.packets, reactor: endpoint.reactor, logger: logger, onEvent: { changes.take($0) },
         onKeys: { disk.write(keyFile, KeyRingFile.encode($0)) })
-      listener = FrameListener(sockets.listener, driver: driver)
-      changes.afterEach { [weak self] in self?.remember() }
+      self.driver = driver
       try driver.register()
-      try listener.register()
+      listener = try Listener(sockets.listener, on: endpoint.reactor) { driver.accepted($0, $1) }
+      changes.afterEach.set { [weak self] in self?.remember() }
+      // Those who knew this server may have found it again by now.
+      if members.count > 1 { remember() }
     } catch {
       throw MembershipError("gossip can't start: \(error)")
     }
@@ -165,21 +167,7 @@ public final class Membership: Sendable {
   /// Stops without a goodbye: to the others this server will have failed, or be back before it has.
   public func stop() async {
     listener.close()
-    await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
-      let reactor = reactor
-      let work: @Sendable () -> Void = {
-        reactor.stop()
-        continuation.resume()
-      }
-      do throws(SystemError) {
-        try DetachedThread.start(named: "gossip-stop", work)
-      } catch {
-        // No thread to be had: late is worse than blocking one thread of the pool for a moment.
-        work()
-      }
-    }
-    driver.end()
-    for source in reactor.clear() { source.abandon() }
+    await withCheckedContinuation { driver.give(.stop($0)) }
     await disk.flush()
   }
 
@@ -203,16 +191,12 @@ public final class Membership: Sendable {
 private final class ChangeSink: Sendable {
   private let logger: Logger
   private let onChange: @Sendable (ServerMemberChange) -> Void
-  /// A closure that lies in a `Mutex` by itself is wrapped once more at each access; in a struct it is not.
-  private struct Action { let run: @Sendable () -> Void }
-  private let after = Mutex<Action?>(nil)
+  let afterEach = Callback<@Sendable () -> Void>()
 
   init(logger: Logger, onChange: @escaping @Sendable (ServerMemberChange) -> Void) {
     self.logger = logger
     self.onChange = onChange
   }
-
-  func afterEach(_ action: @escaping @Sendable () -> Void) { after.withLock { $0 = Action(run: action) } }
 
   func take(_ event: MembershipEvent) {
     switch event {
@@ -231,7 +215,7 @@ private final class ChangeSink: Sendable {
         ("name", member.name), ("versions", "\(member.protocolMin) to \(member.protocolMax)"))
     }
     if let change = ServerMemberChange(event) { onChange(change) }
-    after.withLock { $0 }?.run()
+    afterEach.action?()
   }
 }
 

@@ -5,6 +5,7 @@ import Log
 import Model
 import Synchronization
 import Testing
+import Transport
 
 @testable import Membership
 
@@ -13,6 +14,8 @@ final class Pool {
   let folder: String
   private(set) var servers: [Membership] = []
   let changes = Changes()
+  /// Its thread serves all of them.
+  let endpoint: RPCEndpoint
 
   final class Changes: Sendable {
     private let all = Mutex<[Int: [ServerMemberChange]]>([:])
@@ -21,6 +24,9 @@ final class Pool {
   }
 
   init() throws {
+    endpoint = try RPCEndpoint(
+      configuration: RPCConfiguration(ourselves: RPCPeer(role: .server, region: "global", name: "pool")),
+      handler: { $0.body })
     folder = "/var/tmp/serai-gossip-" + (try Randomness.bytes(6).map { String($0, radix: 16) }.joined())
     try Files.makeDirectories(folder)
   }
@@ -57,7 +63,8 @@ final class Pool {
   {
     var configuration = try configuration(index, key: key)
     change(&configuration)
-    let server = try Membership(configuration, logger: .silent) { [changes] in changes.add($0, index) }
+    let server = try Membership(configuration, beside: endpoint, logger: .silent) { [changes] in changes.add($0, index)
+    }
     servers.append(server)
     return server
   }
@@ -73,6 +80,7 @@ final class Pool {
       result = .failure(error)
     }
     for server in pool.servers { await server.stop() }
+    await pool.endpoint.close()
     try Files.removeTree(pool.folder)
     try result.get()
   }
@@ -92,6 +100,25 @@ final class Pool {
 @Suite(.timeLimit(.minutes(5))) struct PoolTests {
   private func status(_ name: String, at server: Membership) -> ServerMember.Status? {
     server.servers.first { $0.name == name }?.status
+  }
+
+  @Test func aServerThatStopsLeavesItsPortsAndTheThreadToOthers() async throws {
+    try await Pool.with { pool in
+      let (one, two) = (try pool.start(1), try pool.start(2))
+      await one.stop()
+      #expect(await one.join(["127.0.0.1:\(two.port)"]).reached == 0)
+      try pool.start(3) { $0.port = one.port }
+      #expect(await two.join(["127.0.0.1:\(one.port)"]).reached == 1)
+    }
+  }
+
+  @Test func nobodyWaitsForGossipWhoseEndpointIsClosed() async throws {
+    try await Pool.with { pool in
+      let (one, two) = (try pool.start(1), try pool.start(2))
+      await pool.endpoint.close()
+      let result = await one.join(["127.0.0.1:\(two.port)"])
+      #expect(Array(result.failures.values) == ["this agent is shutting down"])
+    }
   }
 
   @Test func serversFindEachOtherFailLeaveAndComeBack() async throws {

@@ -45,7 +45,7 @@ import Testing
 
   /// False when a time had passed before it was changed, as may happen on a busy machine: that shows nothing.
   private func isTried() async throws -> Bool {
-    let reactor = try Reactor(named: "test-reactor")
+    let reactor = try Reactor()
     let start = UInt64(Clock.monotonicNanoseconds)
     let millisecond: UInt64 = 1_000_000
     // First and last time: as it was, earlier, later.

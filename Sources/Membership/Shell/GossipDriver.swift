@@ -7,7 +7,7 @@ internal import Model
 internal import Synchronization
 internal import Transport
 
-/// Runs the gossip core on a thread of its own, which is the only one that steps it: packets, frames, timers and orders
+/// Runs the gossip core on the agent's reactor, which is the only one that steps it: packets, frames, timers and orders
 /// come one after the other, and so does what follows from them.
 final class GossipDriver: Pollable {
   /// What other threads see.
@@ -29,7 +29,13 @@ final class GossipDriver: Pollable {
     case keyRing(KeyRingOperation, CheckedContinuation<KeyRingReport, Never>)
     case leave(CheckedContinuation<Void, Never>)
     case forceLeave(String, prune: Bool)
+    case stop(CheckedContinuation<Void, Never>)
   }
+
+  /// Connections served at once; a pool has no reason for more.
+  private static let connectionLimit = 256
+  /// Packets read before the reactor's other sockets have their turn: a flood must not keep heartbeats waiting.
+  private static let packetsAtOnce = 16
 
   private struct State {
     var core: GossipCore
@@ -96,7 +102,7 @@ final class GossipDriver: Pollable {
       continuation.resume(
         returning: JoinOutcome(reached: 0, failures: Dictionary(reasons, uniquingKeysWith: { first, _ in first })))
     case .keyRing(_, let continuation): continuation.resume(returning: KeyRingReport())
-    case .leave(let continuation): continuation.resume()
+    case .leave(let continuation), .stop(let continuation): continuation.resume()
     case .forceLeave: break
     }
   }
@@ -112,6 +118,7 @@ final class GossipDriver: Pollable {
   }
 
   private func take(_ order: Order) {
+    if state.withLock({ $0.isOver }) { return Self.refuse(order) }
     switch order {
     case .join(let addresses, let continuation):
       let operation = state.withLock { state in
@@ -131,12 +138,15 @@ final class GossipDriver: Pollable {
       state.withLock { $0.leaves.append(continuation) }
       step(.leave)
     case .forceLeave(let name, let prune): step(.forceLeave(name, prune: prune))
+    case .stop(let continuation):
+      end()
+      continuation.resume()
     }
   }
 
   func ready(_ events: UInt32, _ buffer: inout [UInt8]) -> Bool {
     guard let socket = state.withLock({ $0.socket }) else { return false }
-    for _ in 0..<256 {
+    for _ in 0..<Self.packetsAtOnce {
       var source = serai_net_address()
       let count = buffer.withUnsafeMutableBytes { target -> Int in
         guard let base = target.baseAddress else { return 0 }
@@ -155,9 +165,9 @@ final class GossipDriver: Pollable {
 
   // MARK: - Connections, on the reactor's thread
 
-  func accepted(_ socket: Socket, _ address: SocketAddress, limit: Int) {
+  func accepted(_ socket: Socket, _ address: SocketAddress) {
     let request = state.withLock { state -> UInt64? in
-      guard state.connections.count < limit, !state.isOver else { return nil }
+      guard state.connections.count < Self.connectionLimit, !state.isOver else { return nil }
       state.lastRequest += 1
       return state.lastRequest
     }
@@ -270,8 +280,12 @@ final class GossipDriver: Pollable {
     }
   }
 
-  /// The reactor has stopped: whoever waits is told.
-  func end() {
+  /// Lets go of the sockets; whoever waits is told.
+  private func end() {
+    alarm.time = .max
+    if case (let socket?, let token?) = state.withLock({ ($0.socket, $0.token) }) {
+      reactor.remove(token, socket.descriptor)
+    }
     let (old, connections) = state.withLock { state in
       let old = (state.orders, state.joins, state.keyRings, state.leaves)
       state.isOver = true

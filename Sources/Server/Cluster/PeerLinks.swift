@@ -193,7 +193,7 @@ final class PeerLinks: Sendable {
       for server in ended { contents.returning[server] = nil }
       return ended
     }
-    for server in ended { lost.call(server) }
+    for server in ended { lost.action?(server) }
   }
 
   /// A connection for calls.
@@ -231,7 +231,7 @@ final class PeerLinks: Sendable {
       server: server, endpoint: endpoint, inbox: inbox, logger: logger,
       address: { [weak self] in self?.address(of: server) },
       returning: { [weak self] in self?.contents.withLock { $0.returning[server] } },
-      lost: { [weak self] in self?.lost.call(server) })
+      lost: { [weak self] in self?.lost.action?(server) })
     let kept = contents.withLock { contents -> PeerLink? in
       if let first = contents.links[server] { return first }
       if contents.isClosed { return nil }
@@ -243,15 +243,7 @@ final class PeerLinks: Sendable {
   }
 
   /// Told when the way to a server broke.
-  let lost = LostAction()
-
-  final class LostAction: Sendable {
-    /// A closure that lies in a `Mutex` by itself is wrapped once more at each access; in a struct it is not.
-    private struct Action { let run: @Sendable (ServerID) -> Void }
-    private let action = Mutex<Action?>(nil)
-    func set(_ run: @escaping @Sendable (ServerID) -> Void) { action.withLock { $0 = Action(run: run) } }
-    func call(_ server: ServerID) { action.withLock { $0 }?.run(server) }
-  }
+  let lost = Callback<@Sendable (ServerID) -> Void>()
 }
 
 /// The way to one server.

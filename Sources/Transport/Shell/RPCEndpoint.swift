@@ -100,6 +100,9 @@ public final class RPCEndpoint: Sendable {
     core.reactor.followUp(action)
   }
 
+  /// That thread, for the agent's other sockets. It ends with `close`.
+  package var reactor: Reactor { core.reactor }
+
   /// Whether the caller runs on that thread, and the action runs soon.
   public var isFollowedUp: Bool { core.reactor.isFollowedUp }
 
@@ -169,10 +172,26 @@ final class EndpointCore: Sendable {
   var connectionList: [RPCConnection] { state.withLock { $0.connections.values.filter { $0.peer != nil } } }
 
   func listen(_ host: String, _ port: UInt16) throws(RPCError) -> UInt16 {
-    let listener = try Listener(endpoint: self, host: host, port: port)
-    try listener.register()
+    guard let address = SocketAddress(host: host, port: port) else {
+      throw RPCError(.invalid, "\"\(host)\" is no numeric IPv4 or IPv6 address to listen on, such as 127.0.0.1 or ::")
+    }
+    var native = address.native
+    let descriptor = serai_net_socket(serai_net_address_family(&native))
+    guard descriptor >= 0 else { throw .system("socket for", address.description, -descriptor) }
+    let socket = Socket(owning: descriptor)
+    // A restart must not wait for the old connections' TIME_WAIT; where it fails, bind says so.
+    _ = serai_net_set_option(descriptor, SOL_SOCKET, SO_REUSEADDR, 1)
+    if serai_net_address_family(&native) == AF_INET6 { _ = serai_net_accept_ipv4_too(descriptor) }
+    var result = serai_net_bind(descriptor, &native)
+    guard result == 0 else { throw .system("bind", address.description, -result) }
+    result = serai_net_listen(descriptor, 1024)
+    guard result == 0 else { throw .system("listen on", address.description, -result) }
+    var bound = serai_net_address()
+    result = serai_net_socket_name(descriptor, &bound)
+    guard result == 0 else { throw .system("getsockname of", address.description, -result) }
+    let listener = try Listener(socket, on: reactor) { [self] in accepted($0, $1) }
     state.withLock { $0.listeners.append(listener) }
-    return listener.port
+    return SocketAddress(bound).port
   }
 
   func connect(_ text: String, _ timeout: Duration) async throws(RPCError) -> RPCConnection {
@@ -295,79 +314,5 @@ final class EndpointCore: Sendable {
     }
     // What still waited for its peer's last word, or for the reactor to see its end, ends here.
     for source in reactor.clear() { source.abandon() }
-  }
-}
-
-/// A listening socket.
-final class Listener: Pollable {
-  let port: UInt16
-  private let endpoint: EndpointCore
-  private let address: String
-  private let state: Mutex<(socket: Socket?, token: UInt64?)>
-  let alarm = Alarm()
-
-  init(endpoint: EndpointCore, host: String, port: UInt16) throws(RPCError) {
-    guard let address = SocketAddress(host: host, port: port) else {
-      throw RPCError(.invalid, "\"\(host)\" is no numeric IPv4 or IPv6 address to listen on, such as 127.0.0.1 or ::")
-    }
-    var native = address.native
-    let descriptor = serai_net_socket(serai_net_address_family(&native))
-    guard descriptor >= 0 else { throw .system("socket for", address.description, -descriptor) }
-    let socket = Socket(owning: descriptor)
-    // A restart must not wait for the old connections' TIME_WAIT; where it fails, bind says so.
-    _ = serai_net_set_option(descriptor, SOL_SOCKET, SO_REUSEADDR, 1)
-    if serai_net_address_family(&native) == AF_INET6 { _ = serai_net_accept_ipv4_too(descriptor) }
-    var result = serai_net_bind(descriptor, &native)
-    guard result == 0 else { throw .system("bind", address.description, -result) }
-    result = serai_net_listen(descriptor, 1024)
-    guard result == 0 else { throw .system("listen on", address.description, -result) }
-    var bound = serai_net_address()
-    result = serai_net_socket_name(descriptor, &bound)
-    guard result == 0 else { throw .system("getsockname of", address.description, -result) }
-    self.endpoint = endpoint
-    self.address = address.description
-    self.port = SocketAddress(bound).port
-    state = Mutex((socket, nil))
-  }
-
-  func register() throws(RPCError) {
-    guard let socket = state.withLock({ $0.socket }) else { return }
-    let token = try endpoint.reactor.add(self, socket.descriptor)
-    state.withLock { $0.token = token }
-  }
-
-  func close() {
-    let (socket, token) = state.withLock { state in
-      defer { state = (nil, nil) }
-      return state
-    }
-    if let socket, let token { endpoint.reactor.remove(token, socket.descriptor) }
-  }
-
-  func ready(_ events: UInt32, _ buffer: inout [UInt8]) -> Bool {
-    guard let socket = state.withLock({ $0.socket }) else { return false }
-    for _ in 0..<64 {
-      var peer = serai_net_address()
-      let descriptor = serai_net_accept(socket.descriptor, &peer)
-      if descriptor >= 0 {
-        endpoint.accepted(Socket(owning: descriptor), SocketAddress(peer))
-      } else if descriptor == -EAGAIN {
-        return false
-      } else if descriptor == -EMFILE || descriptor == -ENFILE || descriptor == -ENOMEM || descriptor == -ENOBUFS {
-        // No new edge will come for those who wait already: look again when something may have been freed.
-        alarm.time = UInt64(Clock.monotonicNanoseconds) + 100_000_000
-        endpoint.reactor.schedule(alarm)
-        return false
-      }
-    }
-    return true
-  }
-
-  func abandon() { close() }
-
-  func timer(now: UInt64) {
-    alarm.time = .max
-    var unused: [UInt8] = []
-    while ready(0, &unused) {}
   }
 }

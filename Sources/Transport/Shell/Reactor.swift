@@ -14,7 +14,7 @@ package protocol Pollable: AnyObject, Sendable {
   func abandon()
 }
 
-/// One thread around epoll(7) that serves all sockets of an endpoint, and their timers.
+/// One thread around epoll(7) that serves an agent's sockets for RPC and gossip, and their timers.
 package final class Reactor: Sendable {
   /// Runs what may block. Returns false, and has not run it, where that can't be now.
   package typealias Blocking = (_ body: () -> Void) -> Bool
@@ -29,11 +29,9 @@ package final class Reactor: Sendable {
   }
 
   private let state = Mutex(State())
-  private let following = Mutex<Following?>(nil)
+  private let following = Callback<@Sendable (Blocking) -> Void>()
   /// The thread, as long as it is one that something follows up on; else 0.
   private let followedThread = Atomic<UInt64>(0)
-  /// A closure that lies in a `Mutex` by itself is wrapped once more at each access; in a struct it is not.
-  private struct Following { let run: @Sendable (Blocking) -> Void }
   private let standIn = StandIn()
   private let thread = Mutex<JoinableThread?>(nil)
   private let epoll: Int32
@@ -42,8 +40,7 @@ package final class Reactor: Sendable {
   /// The thread does not wake up for alarms alone more often than this; one may be late by as much.
   private static let alarmGap: UInt64 = 5_000_000
 
-  /// - Parameter name: of the thread, at most 15 bytes.
-  package init(named name: String = "rpc-reactor") throws(RPCError) {
+  init() throws(RPCError) {
     epoll = serai_net_epoll_create()
     guard epoll >= 0 else { throw .system("epoll_create for", "the RPC endpoint", -epoll) }
     wake = serai_net_eventfd()
@@ -58,7 +55,7 @@ package final class Reactor: Sendable {
       throw .system("epoll_ctl for", "the RPC endpoint", -result)
     }
     do throws(SystemError) {
-      let started = try JoinableThread(named: name, stackBytes: 0) { [self] in run() }
+      let started = try JoinableThread(named: "rpc-reactor", stackBytes: 0) { [self] in run() }
       thread.withLock { $0 = started }
     } catch {
       close(epoll)
@@ -113,7 +110,7 @@ package final class Reactor: Sendable {
 
   /// `RPCEndpoint.followUp`.
   package func followUp(_ action: @escaping @Sendable (Blocking) -> Void) {
-    following.withLock { $0 = Following(run: action) }
+    following.set(action)
     serai_net_eventfd_signal(wake)
   }
 
@@ -121,7 +118,7 @@ package final class Reactor: Sendable {
   package var isFollowedUp: Bool { followedThread.load(ordering: .relaxed) == UInt64(pthread_self()) }
 
   /// Ends the thread and waits for it; not from the thread itself.
-  package func stop() {
+  func stop() {
     state.withLock { $0.stopping = true }
     serai_net_eventfd_signal(wake)
     thread.withLock { $0.take() }?.join()
@@ -129,7 +126,7 @@ package final class Reactor: Sendable {
   }
 
   /// Lets go of what it still watches; after `stop`.
-  package func clear() -> [any Pollable] {
+  func clear() -> [any Pollable] {
     state.withLock { state in
       defer { state.sources = [:] }
       return Array(state.sources.values)
@@ -156,11 +153,11 @@ package final class Reactor: Sendable {
           serve(ready[index].token, ready[index].events, &buffer, &unfinished)
         }
       }
-      if let action = following.withLock({ $0 }) {
+      if let action = following.action {
         // What was handled before somebody wanted to follow up on it woke whom it had to.
         followedThread.store(UInt64(pthread_self()), ordering: .relaxed)
         // What is left to read here, nobody else knows of.
-        action.run { body in !isStandIn && unfinished.isEmpty && block(body) }
+        action { body in !isStandIn && unfinished.isEmpty && block(body) }
       }
       let (stopping, next) = state.withLock { state in
         state.sleepsUntil = 0
