@@ -11,7 +11,8 @@ WAITING_TESTS := ^(IntegrationTests|SupervisorTests|ClientTests)[.]
 
 PACKAGES := pkg-config make tzdata libseccomp-dev libcap-dev libnl-3-dev libnl-route-3-dev libsqlite3-dev libgnutls28-dev \
   libmicrohttpd-dev libcurl4-gnutls-dev libarchive-dev libyaml-dev libcrypt-dev zlib1g-dev libjemalloc-dev \
-  iproute2 iptables curl python3 zsh default-jre-headless gcc libc6-dev libcap2-bin stress-ng e2fsprogs libfaketime
+  iproute2 iptables curl python3 zsh default-jre-headless gcc libc6-dev libcap2-bin stress-ng e2fsprogs libfaketime \
+  fiu-utils
 
 .DEFAULT_GOAL := help
 
@@ -24,10 +25,18 @@ setup: ## install what is missing from Debian's packages
 	  [ $$(id -u) = 0 ] || { echo "run 'make setup' as root, or install these packages:$$missing"; exit 1; }; \
 	  apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -yq --no-install-recommends $$missing; fi
 
+# Unpacked and not installed: the one package would start a service, the other bring a hundred more.
+etcd: $(BUILD)/etcd ## unpack Debian's etcd and its quorum cases, which tests compare with
+$(BUILD)/etcd: | setup
+	rm -rf $@.new && mkdir -p $@.new
+	cd $@.new && get() { apt-get download -q etcd-server golang-etcd-server-dev; } && { get || { apt-get update -q && get; }; }
+	cd $@.new && for package in *.deb; do dpkg -x $$package . && rm $$package || exit 1; done
+	mv $@.new $@
+
 build: setup ## debug build of everything
 	$(SWIFT) build
 
-test: setup ## install what is missing, build, run every test; as root also those that need root; what failed stands at the end
+test: setup etcd ## install what is missing, build, run every test; as root also those that need root; what failed stands at the end
 	$(SWIFT) build --build-tests
 	@set -o pipefail; mkdir -p $(BUILD); : >$(BUILD)/test.log; failed=0; \
 	run() { $(SWIFT) test --skip-build "$$@" 2>&1 | tee -a $(BUILD)/test.log || failed=1; }; \
@@ -63,7 +72,7 @@ sim-bugs: setup ## proof that the simulator can fail: every deliberate mistake, 
 	$(SWIFT) build -c release --product serai-sim --scratch-path $(BUILD)/bugs -Xswiftc -DDELIBERATE_BUGS
 	$(BUILD)/bugs/release/serai-sim --bugs --seeds 1..20000
 
-failover: setup ## kill the leader of three and of five servers, and of etcd, 50 times each; print how long nobody could write
+failover: setup etcd ## kill the leader of three and of five servers, and of etcd, 50 times each; print how long nobody could write
 	$(SWIFT) build --build-tests
 	SERAI_FAILOVER_ROUNDS=50 $(SWIFT) test --skip-build --no-parallel --filter FailoverTests
 
@@ -107,7 +116,7 @@ bench-isolation: ## time from a start request to a task's first instruction, as 
 clean: ## remove what was built
 	rm -rf $(BUILD)
 
-.PHONY: help setup build test unit sim-build sim sim-bugs failover chaos soak run release format lint clean bench-isolation
+.PHONY: help setup etcd build test unit sim-build sim sim-bugs failover chaos soak run release format lint clean bench-isolation
 
 include Tests/IsolationProbes/isolation.mk
 include Tests/V2/v2.mk

@@ -44,10 +44,10 @@ import Testing
     return p50
   }
 
+  private static let etcd = Programs.packageFolder + "/.build/etcd/usr/bin/etcd"
+
   /// The same done to etcd with its defaults, in the same run.
-  @Test(
-    .enabled(if: FailoverTests.rounds > 3, "compares only when `make failover` measures"),
-    .enabled(if: Files.exists("/usr/bin/etcd"), "compares with etcd: apt-get install etcd-server"))
+  @Test(.enabled(if: Files.exists(etcd), "compares with etcd: `make etcd` unpacks it"))
   func anotherImplementation() async throws {
     try await Scratch.with { scratch in
       let ports = try (0..<6).map { _ in try FreePorts.next() }
@@ -58,7 +58,7 @@ import Testing
         let log = try FileDescriptor.open(
           "\(scratch.folder)/etcd\(number).log", [.writeOnly, .create, .append], permissions: 0o644)
         var request = SpawnRequest(
-          path: "/usr/bin/etcd",
+          path: Self.etcd,
           arguments: [
             "etcd", "--name", "n\(number)", "--data-dir", "\(scratch.folder)/etcd\(number)", "--listen-client-urls",
             client, "--advertise-client-urls", client, "--listen-peer-urls", peer, "--initial-advertise-peer-urls",

@@ -3,6 +3,7 @@ import Testing
 @testable import Raft
 
 /// The claims of the Raft paper (extended version, 2014) and of Ongaro's dissertation, one by one, with their section.
+/// With `ElectionScenarioTests` and `ReplicationScenarioTests` they cover the 26 scenarios of etcd's `raft_paper_test.go`.
 @Suite struct PaperTests {
   // MARK: 5.1
 

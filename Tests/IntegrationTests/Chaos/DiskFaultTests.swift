@@ -8,102 +8,109 @@ import Testing
 /// Disks of real processes that fail, fill up and lose power.
 @Suite(.timeLimit(.minutes(30)), .enabled(if: isRoot, "mounts file systems and preloads libraries: needs root"))
 struct DiskFaultTests {
-  /// Makes all of a running server's writes at a place in a file fail, or succeed again.
-  private static func fail(_ scratch: Scratch, _ server: Agent, errno: Int32?) throws {
-    let path = "\(scratch.folder)/errno-\(try server.pid)"
-    if let errno { try Files.replace(path, with: Array("\(errno)".utf8)) } else { try Files.remove(path) }
+  private static let hasLibfiu = ConditionTrait.enabled(
+    if: Files.exists("/usr/bin/fiu-ctrl"), "makes calls fail by libfiu: `make setup` installs it")
+
+  /// Calls of the C library, by libfiu's names for them.
+  enum Calls: String, CaseIterable {
+    /// Entries are written and synced by this one call.
+    case writes = "posix/io/rw/pwrite"
+    /// `fsync` and `fdatasync`: of votes, snapshots and new files of the log.
+    case syncs = "posix/io/sync/*"
   }
 
-  /// Three servers whose writes can be made to fail. By a library of the test's own: libfiu does the same by hand, but
-  /// takes its lock and the loader's in either order, which a test must not depend on.
-  private static func group(_ scratch: Scratch) async throws -> ServerGroup {
-    let library = try await scratch.library(
-      "disk",
-      """
-      #include <errno.h>
-      #include <fcntl.h>
-      #include <stdio.h>
-      #include <stdlib.h>
-      #include <sys/syscall.h>
-      #include <unistd.h>
-      static int failure(void) {
-        char path[4096], text[16] = {0};
-        const char *folder = getenv("ERRNO_FOLDER");
-        if (!folder) return 0;
-        snprintf(path, sizeof path, "%s/errno-%d", folder, getpid());
-        int file = open(path, O_RDONLY | O_CLOEXEC);
-        if (file < 0) return 0;
-        long size = read(file, text, sizeof text - 1);
-        close(file);
-        return size > 0 ? atoi(text) : 0;
-      }
-      ssize_t pwrite(int file, const void *bytes, size_t count, off_t place) {
-        int error = failure();
-        if (!error) return syscall(SYS_pwrite64, file, bytes, count, place);
-        errno = error;
-        return -1;
-      }
-      ssize_t pwrite64(int file, const void *bytes, size_t count, off_t place) { return pwrite(file, bytes, count, place); }
+  /// Makes calls fail in a running server, or with nil succeed again.
+  private static func fail(_ calls: Calls, of server: Agent, errno: Int32?, _ scratch: Scratch) async throws {
+    let order = errno.map { "enable name=\(calls.rawValue),failinfo=\($0)" } ?? "disable name=\(calls.rawValue)"
+    let outcome = try await scratch.run(
+      "/usr/bin/fiu-ctrl", ["-f", "\(scratch.folder)/fiu", "-c", order, "\(try server.pid)"])
+    try #require(outcome.code == 0, "fiu-ctrl: \(outcome)")
+  }
 
-      """)
-    let group = try ServerGroup(
-      scratch, 3, environment: { _ in ["LD_PRELOAD": library, "ERRNO_FOLDER": scratch.folder] })
+  /// Servers that run as under `fiu-run -x`.
+  private static func group(_ scratch: Scratch, of count: Int = 3, settings: String = "") async throws -> ServerGroup {
+    let environment = [
+      "LD_PRELOAD": "/usr/lib/fiu/fiu_run_preload.so /usr/lib/fiu/fiu_posix_preload.so",
+      "FIU_CTRL_FIFO": "\(scratch.folder)/fiu",
+    ]
+    let group = try ServerGroup(scratch, count, serverSettings: settings, environment: { _ in environment })
     try await group.start()
     return group
   }
 
-  /// After a failed write the kernel may have dropped what was to be written and say yes to the next one: a server that
-  /// tries again acknowledges what is nowhere. The entries are written and synced by one call.
-  @Test func aServerWhoseDiskFailedOnceWritesNothingUntilItIsStartedAnew() async throws {
+  /// After a failed sync the kernel may have dropped what was to be written and say yes to the next one: a server that
+  /// tries again acknowledges what is nowhere.
+  @Test(hasLibfiu, arguments: Calls.allCases)
+  func aServerWhoseDiskFailedOnceAcknowledgesNothingUntilItIsStartedAnew(calls: Calls) async throws {
     try await Scratch.with { scratch in
       let group = try await Self.group(scratch)
-      var made: [String] = []
       let failing = try await group.leader()
-      let other = try #require(group.others(than: failing).first)
-      func make(_ name: String) async -> Bool {
-        guard await other.makeNamespace(name)?.status == .ok else { return false }
-        made.append(name)
-        return true
+      let others = group.others(than: failing)
+      var made = (0..<10).map { "before-\($0)" }
+      for name in made { try await others[0].make(namespace: name) }
+
+      try await Self.fail(calls, of: failing, errno: EIO, scratch)
+      try await until("it says that its disk has failed", orSay: { group.logs }) {
+        // Whether the write on which it fails is made, only a majority knows.
+        let name = "during-\(made.count)"
+        if await others[0].makeNamespace(name)?.status == .ok { made.append(name) }
+        // A new term is something to sync.
+        if calls == .syncs { _ = try await others[0].serai("operator", "raft", "transfer-leadership") }
+        return failing.logText.contains(calls == .syncs ? "fsync" : "EIO")
+          && failing.logText.contains("can't be written")
       }
-      for number in 0..<10 { try #require(await make("before-\(number)")) }
-      try Self.fail(scratch, failing, errno: EIO)
-      // Whether the write on which it fails is made, only a majority knows.
-      try await until("another server leads", orSay: { group.logs }) {
-        _ = await make("during-\(made.count)")
-        return try await group.leader() !== failing
-      }
-      try await until("it says why", orSay: { failing.logText }) {
-        failing.logText.contains("EIO") && failing.logText.contains("can't be written")
-      }
+
       // The disk says yes again, but nobody knows what is on it.
-      try Self.fail(scratch, failing, errno: nil)
-      for number in 0..<10 { try #require(await make("after-\(number)")) }
-      let direct = try await failing.request(
-        .get, "/v1/operator/raft/configuration?stale", timeout: .seconds(5))
-      try #require(direct.status == .ok, "it still answers: \(direct)")
-      try #require(try await group.leader() !== failing)
-      try #require(!failing.logText.contains("the disk takes writes again"))
+      try await Self.fail(calls, of: failing, errno: nil, scratch)
+      try await others[0].make(namespace: "after")
+      try #require(try await failing.peers().count == 3, "it still answers")
+      let leader = try await group.leader(among: others)
+      try await #require(others.first { $0 !== leader }).kill()
+      let withItsHelp = await leader.makeNamespace("needs-the-failed-disk", timeout: .seconds(2))
+      try #require(withItsHelp?.status != .ok, "\(group.logs)")
+
       try await failing.kill()
       try await failing.start()
+      try await leader.make(namespace: "again")
       try await until("it has everything", orSay: { failing.logText }) {
-        try await failing.namespaces().isSuperset(of: made)
+        try await failing.ownNamespaces().isSuperset(of: made + ["after", "again"])
       }
     }
   }
 
-  @Test func aServerWithoutRoomForAWriteLeavesTheWorkToOthersAndComesBack() async throws {
+  @Test(hasLibfiu) func aSnapshotWhoseSyncFailedIsThrownAwayAndTheLogIsKept() async throws {
+    try await Scratch.with { scratch in
+      let settings = "raft_snapshot_threshold = 20\nraft_snapshot_interval = \"10ms\"\nraft_trailing_logs = 1"
+      let one = try await Self.group(scratch, of: 1, settings: settings).leader()
+      var made = ["before"]
+      try await one.make(namespace: "before")
+      try await Self.fail(.syncs, of: one, errno: EIO, scratch)
+      try await until("a snapshot fails", orSay: { one.logText }) {
+        let name = "during-\(made.count)"
+        if await one.makeNamespace(name)?.status == .ok { made.append(name) }
+        return one.logText.contains("taking a snapshot failed")
+      }
+      try await one.kill()
+      let left = try FileDescriptor.open("\(one.dataFolder)/server/snapshots", [.directory]).entries().map(\.name)
+      try #require(left.allSatisfy { $0.hasSuffix(".tmp") }, "\(left)")
+      try await one.start()
+      try #require(try await one.namespaces().isSuperset(of: made))
+    }
+  }
+
+  @Test(hasLibfiu) func aServerWithoutRoomForAWriteLeavesTheWorkToOthersAndComesBack() async throws {
     try await Scratch.with { scratch in
       let group = try await Self.group(scratch)
       let full = try await group.leader()
       let other = try #require(group.others(than: full).first)
       try await other.make(namespace: "before")
-      try Self.fail(scratch, full, errno: ENOSPC)
+      try await Self.fail(.writes, of: full, errno: ENOSPC, scratch)
       try await until("another server leads", orSay: { group.logs }) {
         _ = await other.makeNamespace("during")
         return try await group.leader() !== full
       }
       try await other.make(namespace: "meanwhile")
-      try Self.fail(scratch, full, errno: nil)
+      try await Self.fail(.writes, of: full, errno: nil, scratch)
       try await until("it goes on without being started anew", orSay: { full.logText }) {
         let found = try await full.ownNamespaces()
         return full.logText.contains("the disk takes writes again") && found.contains("meanwhile")
