@@ -5,6 +5,7 @@ internal import Linux
 internal import Log
 internal import Model
 internal import Synchronization
+internal import TLS
 
 /// The `serai agent` command.
 public enum AgentCommand {
@@ -30,6 +31,7 @@ public enum AgentCommand {
       try ConfigurationCheck.run(configuration, object)
       // While there is one thread: under libfiu, one that loads a library and one that begins its work wait for each other.
       try HTTPServer.loadLibrary()
+      TLSLibrary.load()
       let logger = try makeLogger(configuration)
       for option in UnusedOptions(in: object).withoutEffect {
         logger.warn("this option has no effect in this version", ("option", option))

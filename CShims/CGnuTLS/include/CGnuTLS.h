@@ -26,5 +26,8 @@ static inline int serai_gnutls_verify(gnutls_session_t _Nonnull session, const c
   return gnutls_certificate_verify_peers(session, data, host ? 2 : 1, status);
 }
 
+/// Loads the library unless that was done.
+void serai_gnutls_load(void);
+
 /// gnutls_free is a variable in C, which Swift takes for shared mutable state.
 void serai_gnutls_free(void *_Nullable memory);
