@@ -1,4 +1,4 @@
-// Lets the program run under libfaketime (`faketime --exclude-monotonic`) and libfiu (`fiu-run -x`), with which wrong clocks
+// Lets the program run under libfaketime (`faketime -m`) and libfiu (`fiu-run -x`), with which wrong clocks
 // and failing disks are tried out.
 //
 // jemalloc makes calls that these libraries stand in for, with its locks held and its lists half changed; and they allocate.
@@ -22,13 +22,17 @@ int munmap(void *place, size_t size) { return (int)syscall(SYS_munmap, place, si
 
 int madvise(void *place, size_t size, int advice) { return (int)syscall(SYS_madvise, place, size, advice); }
 
+// Only the wall clock is left to libfaketime, as only that one can be set on a host. Deadlines on the others go to the kernel,
+// which knows of no fake: they would never come.
 int clock_gettime(clockid_t clock, struct timespec *time) {
   if (clock == CLOCK_MONOTONIC_COARSE) return (int)syscall(SYS_clock_gettime, clock, time);
-  static _Atomic(__typeof__(clock_gettime) *) known;
-  __typeof__(clock_gettime) *next = atomic_load_explicit(&known, memory_order_relaxed);
+  static _Atomic(__typeof__(clock_gettime) *) known[2];
+  int is_wall = clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE;
+  __typeof__(clock_gettime) *next = atomic_load_explicit(&known[is_wall], memory_order_relaxed);
   if (!next) {
-    next = dlsym(RTLD_NEXT, "clock_gettime");
-    atomic_store_explicit(&known, next, memory_order_relaxed);
+    // With a version it is glibc's own.
+    next = is_wall ? dlsym(RTLD_NEXT, "clock_gettime") : dlvsym(RTLD_NEXT, "clock_gettime", "GLIBC_2.17");
+    atomic_store_explicit(&known[is_wall], next, memory_order_relaxed);
   }
   return next(clock, time);
 }

@@ -18,22 +18,18 @@ import Testing
 
   /// The wall clock is set forward and back by hours. Leases, heartbeats and delays run on a clock that is never set:
   /// nothing is lost, replaced or delayed.
-  @Test func aClockThatIsSetHurtsNobody() async throws {
+  @Test(FakeClock.isThere) func aClockThatIsSetHurtsNobody() async throws {
     try await Scratch.with { scratch in
-      let library = try await Self.settableClock(scratch)
-      let clock = try scratch.write("clock", "0")
       let agent = try Agent(
-        scratch, .both, serverSettings: "heartbeat_grace = \"3s\"\nmin_heartbeat_ttl = \"1s\"",
-        environment: ["LD_PRELOAD": library, "CLOCK_OFFSET_FILE": clock])
+        scratch, .both, label: "one", serverSettings: "heartbeat_grace = \"3s\"\nmin_heartbeat_ttl = \"1s\"",
+        environment: FakeClock.environment(of: "one", scratch))
       try await agent.start()
+      try FakeClock.cleanUp(after: agent, scratch)
       try await agent.submit("stays", Self.counter("stays"))
       let stays = try await agent.allocation(of: "stays", being: "running")
       try #require(abs(try await agent.secondsAhead()) < 60)
       for (round, hours) in [3, -3, 0].enumerated() {
-        try scratch.write("clock", "\(hours * 3600)")
-        try await until("the agent sees the new time") {
-          abs(try await agent.secondsAhead() - Int64(hours) * 3600) < 60
-        }
+        try await FakeClock.set(of: agent, ahead: Int64(hours), scratch)
         // Several heartbeats with what they may be late by: were they judged by the wall clock, the node would be down.
         let begin = Clock.monotonicNanoseconds
         while Clock.monotonicNanoseconds - begin < 6_000_000_000 {
@@ -48,35 +44,6 @@ import Testing
       }
       for name in ["stays", "round-0", "round-1", "round-2"] { try await agent.stop(name) }
     }
-  }
-
-  /// Builds a library that, loaded before the C library, adds the seconds in a file to the wall clock and leaves the other
-  /// clocks alone: what setting the clock of a host does to one process.
-  private static func settableClock(_ scratch: Scratch) async throws -> String {
-    try await scratch.library(
-      "clock",
-      """
-      #include <fcntl.h>
-      #include <stdlib.h>
-      #include <sys/syscall.h>
-      #include <time.h>
-      #include <unistd.h>
-      static long offset(void) {
-        char text[32] = {0};
-        const char *path = getenv("CLOCK_OFFSET_FILE");
-        int file = path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-        if (file < 0) return 0;
-        long size = read(file, text, sizeof text - 1);
-        close(file);
-        return size > 0 ? atol(text) : 0;
-      }
-      int clock_gettime(clockid_t clock, struct timespec *time) {
-        int result = syscall(SYS_clock_gettime, clock, time);
-        if (result == 0 && clock == CLOCK_REALTIME) time->tv_sec += offset();
-        return result;
-      }
-
-      """)
   }
 
   /// A client without servers for a whole minute: tasks go on, one ends, one is restarted by its policy, and all of it is
