@@ -150,7 +150,7 @@ extension RaftCore {
     send(.appendReply(AppendReply(outcome: outcome, round: piece.round, sent: piece.sent)), to: to)
   }
 
-  /// A piece is on disk, or (`succeeded` false) could not be written: then it is asked for again.
+  /// A piece is on disk, or (`succeeded` false) could not be written: then the leader sends it again, later.
   public mutating func pieceWritten(_ piece: SnapshotPiece, succeeded: Bool, now: UInt64, jitter: UInt64) {
     advance(now, jitter)
     guard var current = incoming, current.snapshot == piece.snapshot, current.isWriting, current.stored == piece.offset
@@ -158,7 +158,9 @@ extension RaftCore {
     current.isWriting = false
     if succeeded { current.stored += UInt64(piece.bytes.count) }
     incoming = current
-    if succeeded, current.stored == current.snapshot.size {
+    // An answer would bring the piece again at once, to a disk that is as full as before: `askAgain` sees to it.
+    guard succeeded else { return }
+    if current.stored == current.snapshot.size {
       let position = current.snapshot.position
       if hasReached(position) {
         // The entries have come meanwhile, from a leader that still had them, and may be acknowledged: to install the

@@ -176,7 +176,8 @@ import Testing
   }
 
   /// Compacts the leader's log behind a snapshot of 60 bytes and gives a follower that needs it the pieces.
-  @Test func aFollowerFarBehindGetsTheSnapshotInPieces() throws {
+  /// - Parameter failures: how often its disk refuses the second piece.
+  @Test(arguments: [0, 3]) func aFollowerFarBehindGetsTheSnapshotInPieces(failures: Int) throws {
     var limits = Limits()
     limits.trailingEntries = 2
     limits.pieceBytes = 25
@@ -200,6 +201,7 @@ import Testing
     group.cut = []
     var stored: [UInt8] = []
     var offsets: [UInt64] = []
+    var refusedAt: [UInt64] = []
     for _ in 0..<200 {
       group.run(milliseconds: 10)
       for task in group.tasks.removeValue(forKey: id(1)) ?? [] {
@@ -209,6 +211,10 @@ import Testing
       }
       for task in group.tasks.removeValue(forKey: id(3)) ?? [] {
         switch task {
+        case .writePiece(let piece) where piece.offset == 25 && refusedAt.count < failures:
+          if let last = refusedAt.last { #expect(group.now - last > limits.electionTimeout / 2, "it is left in peace") }
+          refusedAt.append(group.now)
+          group.call(id(3)) { $0.pieceWritten(piece, succeeded: false, now: $1, jitter: $2) }
         case .writePiece(let piece):
           offsets.append(piece.offset)
           stored += piece.bytes
