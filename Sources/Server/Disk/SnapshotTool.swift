@@ -116,8 +116,11 @@ public enum SnapshotTool {
     } catch let error as StorageError where error.reason == .corrupt {
       throw ServerError(
         .invalid, "\(path) is not whole (\(error.detail)): copy it again from where it was saved, or take another one")
+    } catch let error as StorageError where error.reason == .foreign {
+      // What these errors advise is about a server's own files.
+      throw ServerError(
+        .invalid, "\(path) is no snapshot of this version (\(error.detail)): use the serai that saved it")
     } catch let error as StorageError where error.reason == .inaccessible {
-      // What it advises is about a server's own files.
       throw ServerError(
         .invalid,
         "\(error.operation) \(error.path) failed: \(error.code) (\(error.detail)): check its name and permissions")
