@@ -8,6 +8,10 @@ PARALLEL ?=
 WIDTH = --experimental-maximum-parallelization-width
 TEST_FLAGS ?= $(if $(PARALLEL),$(WIDTH) $(PARALLEL),--no-parallel)
 WAITING_TESTS := ^(IntegrationTests|SupervisorTests|ClientTests)[.]
+# Simulations and searches, which look at no clock: they get the processor time that is left while those wait.
+COMPUTING_SUITES := RaftTests.SimulationTests RaftTests.ClusterSimulationTests RaftTests.HistoryTests ReplicaTests.HistoryTests \
+  GossipTests.DetectionTests SchedulerTests.PreemptionSearchTests SchedulerTests.HistoryPropertyTests \
+  IsolationTests.FilterCompactionTests SchedulerTests.PropertyTests StateTests.PropertyTests
 
 PACKAGES := pkg-config make tzdata libseccomp-dev libcap-dev libnl-3-dev libnl-route-3-dev libsqlite3-dev libgnutls28-dev \
   libmicrohttpd-dev libcurl4-gnutls-dev libarchive-dev libyaml-dev libcrypt-dev zlib1g-dev libjemalloc-dev \
@@ -40,27 +44,26 @@ test: setup etcd ## install what is missing, build, run every test; as root also
 	$(SWIFT) build --build-tests
 	@set -o pipefail; mkdir -p $(BUILD); : >$(BUILD)/test.log; failed=0; \
 	run() { $(SWIFT) test --skip-build "$$@" 2>&1 | tee -a $(BUILD)/test.log || failed=1; }; \
-	run $(WIDTH) $(or $(PARALLEL),2) --skip '$(WAITING_TESTS)'; \
+	run $(WIDTH) $(or $(PARALLEL),2) --skip '$(WAITING_TESTS)' $(addprefix --skip ,$(COMPUTING_SUITES)); \
+	nice -n 19 $(abspath $(BUILD))/debug/seraiPackageTests.xctest --testing-library swift-testing --no-parallel \
+	  $(addprefix --filter ,$(COMPUTING_SUITES)) >$(BUILD)/computing.log 2>&1 & \
+	trap "kill $$! 2>/dev/null" INT TERM; \
 	run $(TEST_FLAGS) --filter '$(WAITING_TESTS)'; \
+	wait $$! || failed=1; tee -a $(BUILD)/test.log <$(BUILD)/computing.log; \
 	if [ $$failed = 1 ]; then \
 	  echo "what failed (all of it is in $(BUILD)/test.log):"; grep -a '✘' $(BUILD)/test.log || tail -n 20 $(BUILD)/test.log; \
 	  exit 1; fi
 
-# Not in `make unit`: simulations and searches, each of which takes longer than all the others together.
-LONG_SUITES := RaftTests.SimulationTests RaftTests.ClusterSimulationTests RaftTests.HistoryTests ReplicaTests.HistoryTests \
-  GossipTests.DetectionTests SchedulerTests.PreemptionSearchTests SchedulerTests.HistoryPropertyTests \
-  ServerTests.DeploymentBehaviourTests ServerTests.DrainBehaviourTests IsolationTests.FilterCompactionTests \
-  HCLTests.LinearTimeTests SchedulerTests.PropertyTests StateTests.PropertyTests
+# Not in `make unit`: each of them takes longer than all the others together.
+LONG_SUITES := $(COMPUTING_SUITES) ServerTests.DeploymentBehaviourTests ServerTests.DrainBehaviourTests HCLTests.LinearTimeTests
 unit: setup ## tests that need neither root nor a running agent nor long simulations: under a minute on two free cores
 	$(SWIFT) build --build-tests
 	$(SWIFT) test --skip-build $(WIDTH) $(or $(PARALLEL),2) --skip '$(WAITING_TESTS)' $(addprefix --skip ,$(LONG_SUITES))
 
 # In a folder of its own, so that it can be built while tests run.
 SIM := $(BUILD)/sim/release/serai-sim
-sim-build: setup
+sim: setup ## 5,000 simulated groups of servers and 500 whole clusters, with faults; what fails is printed shrunk, to replay
 	$(SWIFT) build -c release --product serai-sim --scratch-path $(BUILD)/sim
-
-sim: sim-build ## 5,000 simulated groups of servers and 500 whole clusters, with faults; what fails is printed shrunk, to replay
 	@clusters=$$(mktemp); trap 'rm -f $$clusters' EXIT; failed=0; \
 	$(SIM) --cluster --seeds 1..500 >$$clusters 2>&1 & \
 	$(SIM) --seeds 1..2000 || failed=1; \
@@ -116,7 +119,7 @@ bench-isolation: ## time from a start request to a task's first instruction, as 
 clean: ## remove what was built
 	rm -rf $(BUILD)
 
-.PHONY: help setup etcd build test unit sim-build sim sim-bugs failover chaos soak run release format lint clean bench-isolation
+.PHONY: help setup etcd build test unit sim sim-bugs failover chaos soak run release format lint clean bench-isolation
 
 include Tests/IsolationProbes/isolation.mk
 include Tests/V2/v2.mk
