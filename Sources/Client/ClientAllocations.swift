@@ -168,6 +168,6 @@ extension Client {
 
 extension Allocation {
   /// The servers think that nothing of it runs any more.
-  fileprivate var isGivenUp: Bool { [.complete, .failed, .lost].contains(clientStatus) }
+  var isGivenUp: Bool { [.complete, .failed, .lost].contains(clientStatus) }
   fileprivate var mayBegin: Bool { desiredStatus == .run && !isGivenUp }
 }

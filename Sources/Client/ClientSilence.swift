@@ -28,7 +28,7 @@ extension Client {
     for (id, runner) in runners {
       guard let limit = await runner.stopOnClientAfter, silent >= limit, await !runner.isStopping else { continue }
       log.warn("end an allocation that may not run without servers", (key: "alloc_id", value: id.description))
-      await runner.endInSilence()
+      await runner.stop()
     }
     return .milliseconds(500)
   }

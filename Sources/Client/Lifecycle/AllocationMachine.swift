@@ -233,6 +233,9 @@ struct AllocationMachine: Sendable {
     return (.pending, "No tasks have started")
   }
 
+  /// Whether all main tasks have ended: what is left only cleans up after them.
+  var hasDoneItsWork: Bool { members.values.allSatisfy { $0.stage != .main || $0.machine.isDead } }
+
   private mutating func watchHealth(_ now: Moment, _ effects: inout [Effect]) {
     guard var watch = health, watch.verdict == nil, !stopAsked else { return }
     let watched = order.compactMap { members[$0] }.filter { $0.stage == .main || $0.stage.isSidecar }

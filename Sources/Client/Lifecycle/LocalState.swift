@@ -83,8 +83,8 @@ struct AllocationLocalState: Record {
   var healthDeadline = Timestamp(nanoseconds: 0)
   /// The first of the host ids that the allocation's users are; 0 for none.
   var firstUserID = 0
-  /// It was ended because no server was reached.
-  var endedInSilence = false
+  /// It was stopped before its tasks had ended by themselves.
+  var wasBrokenOff = false
 
   init() {}
 
@@ -96,6 +96,6 @@ struct AllocationLocalState: Record {
     v.field(5, "HealthDecidedAt", &healthDecidedAt)
     v.field(6, "HealthDeadline", &healthDeadline)
     v.field(7, "FirstUserID", &firstUserID)
-    v.field(8, "EndedInSilence", &endedInSilence)
+    v.field(8, "WasBrokenOff", &wasBrokenOff)
   }
 }

@@ -45,8 +45,8 @@ actor AllocationRunner {
   var lastReport: AllocationClientUpdate?
   var samples: [String: UsageSample] = [:]
   var portsChecked = false
-  /// It was ended because no server was reached.
-  var endedInSilence = false
+  /// It was stopped before its tasks had ended by themselves.
+  var wasBrokenOff = false
   /// The first of the host ids that the allocation's users are; 0 before it has any.
   var firstUserID: UInt32 = 0
   /// Set-ups that are under way, and the last one of each task.

@@ -108,7 +108,7 @@ extension AllocationRunner {
     }
     machine.stopAsked = stored.local.stopAsked || allocation.desiredStatus != .run
     machine.finished = stored.local.finished
-    endedInSilence = stored.local.endedInSilence
+    wasBrokenOff = stored.local.wasBrokenOff
     // One that was restored before may wait for this one already.
     if machine.finished { resumeFinishWaiters() }
     watchedDeployment = stored.local.deploymentID

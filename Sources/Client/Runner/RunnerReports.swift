@@ -23,7 +23,7 @@ extension AllocationRunner {
     local.healthDecidedAt = machine.health?.decidedAt ?? .zeroValue
     local.healthDeadline = machine.health?.deadline ?? .zeroValue
     local.firstUserID = Int(firstUserID)
-    local.endedInSilence = endedInSilence
+    local.wasBrokenOff = wasBrokenOff
     var changes: [ClientChange] = [.put(.allocationState, key: id.description, Binary.encode(local))]
     for (name, member) in machine.members {
       let key = Bucket.taskKey(allocation: id.description, task: name)
@@ -38,9 +38,9 @@ extension AllocationRunner {
     var update = AllocationClientUpdate()
     update.id = id
     (update.clientStatus, update.clientDescription) = machine.status
-    // Work that was broken off is not done.
-    if endedInSilence, update.clientStatus == .complete, allocation.desiredStatus == .run, plan.job.type == .batch {
-      (update.clientStatus, update.clientDescription) = (.lost, "Ended by its client, which reached no server")
+    // Work that was broken off is not done, should the servers still want it: none was reached, or an older state is restored.
+    if wasBrokenOff, update.clientStatus == .complete, allocation.desiredStatus == .run, plan.job.type == .batch {
+      (update.clientStatus, update.clientDescription) = (.lost, "Stopped before its work was done")
     }
     update.taskStates = machine.members.mapValues(\.machine.state)
     update.deploymentID = watchedDeployment

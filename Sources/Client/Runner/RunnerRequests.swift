@@ -29,8 +29,9 @@ extension AllocationRunner {
       // Later delays are none by the settings; one that is running ends now.
       for name in machine.order { handle(.timer(.task(name, .shutdownDelay))) }
     }
-    if newer.desiredStatus != .run {
-      handle(.stop)
+    // Wanted and yet ended, while it runs here: so a saved state has it that was restored after an older one.
+    if newer.desiredStatus != .run || newer.isGivenUp && !machine.finished {
+      stop()
     } else if newer.deploymentID != before.deploymentID || newer.deploymentID != watchedDeployment {
       watchHealth(.now)
     } else {
@@ -53,11 +54,8 @@ extension AllocationRunner {
       || (ours.deploymentStatus?.healthy != nil && servers.deploymentStatus?.healthy == nil)
   }
 
-  func stop() { handle(.stop) }
-
-  /// Ends it because no server was reached for as long as it may run without one.
-  func endInSilence() {
-    endedInSilence = true
+  func stop() {
+    if !machine.hasDoneItsWork { wasBrokenOff = true }
     handle(.stop)
   }
 
