@@ -4,9 +4,9 @@ public import State
 
 /// Evaluations that wait for room, and which of them it is worth trying again when some appears.
 ///
-/// Woken is who could be placed on the node with what is free there (or could be made free, where the job may preempt),
-/// in a class that suits, in the job's datacenters and pool. They are in the order of the CPU they ask for, so those that
-/// are too large for a node aren't even looked at.
+/// Woken is who could be placed on the node with what is free there (or could be made free, where the job may preempt
+/// or an update replaces what it has there), in a class that suits, in the job's datacenters and pool. They are in the order of
+/// the CPU they ask for, so those that are too large for a node aren't even looked at.
 public struct BlockedEvaluations: Sendable {
   private struct Entry {
     /// The least of what the groups that wait ask for.
@@ -22,6 +22,8 @@ public struct BlockedEvaluations: Sendable {
     let evaluation: Evaluation
     /// Of the groups that wait.
     let asks: [Demand]
+    /// What older versions of these groups hold, by node: the room of what is replaced is its successor's.
+    let replaceable: [Identifier: [Demand]]
     let datacenters: [String]
     let pool: String
     let mayPreempt: Bool
@@ -49,7 +51,8 @@ public struct BlockedEvaluations: Sendable {
   /// Adds an evaluation, or replaces what is known of it.
   public mutating func insert(_ evaluation: Evaluation, state: StateReader) {
     remove(evaluation.id)
-    let job = state.job(JobKey(evaluation.namespace, evaluation.jobID))?.spec.value
+    let jobKey = JobKey(evaluation.namespace, evaluation.jobID)
+    let job = state.job(jobKey)?.spec.value
     var asks: [Demand] = []
     for group in job?.taskGroups ?? [] where evaluation.failedTGAllocs[group.name] != nil {
       asks.append(Demand(of: group))
@@ -57,11 +60,17 @@ public struct BlockedEvaluations: Sendable {
     // Without knowing what is missing, any room may be enough.
     if asks.isEmpty { asks = [Demand(cpu: 0, memory: 0, disk: 0)] }
     let mayPreempt = job.map { PreemptionSwitch.isOn(for: $0, state) } ?? false
-    // Who may preempt is looked at whatever is free.
-    let key = Entry(cpu: mayPreempt ? .min : asks.map(\.cpu).min() ?? 0, id: evaluation.id)
+    var replaceable: [Identifier: [Demand]] = [:]
+    for allocation in state.allocations(ofJob: jobKey) where !allocation.value.isTerminal {
+      let (old, group) = (allocation.value.job.value, allocation.value.groupName)
+      guard old.jobModifyIndex != job?.jobModifyIndex, evaluation.failedTGAllocs[group] != nil else { continue }
+      replaceable[allocation.value.nodeID, default: []].append(allocation.value.demand)
+    }
+    // Who may make room is looked at whatever is free.
+    let key = Entry(cpu: mayPreempt || !replaceable.isEmpty ? .min : asks.map(\.cpu).min() ?? 0, id: evaluation.id)
     waiting[evaluation.id] = Waiting(
-      evaluation: evaluation, asks: asks, datacenters: job?.datacenters ?? [], pool: job?.nodePool ?? "",
-      mayPreempt: mayPreempt, priority: job?.priority ?? 50, key: key)
+      evaluation: evaluation, asks: asks, replaceable: replaceable, datacenters: job?.datacenters ?? [],
+      pool: job?.nodePool ?? "", mayPreempt: mayPreempt, priority: job?.priority ?? 50, key: key)
     order.insert(key, at: position(of: key))
   }
 
@@ -94,20 +103,24 @@ public struct BlockedEvaluations: Sendable {
       for entry in order {
         if entry.cpu > free.cpu { break }
         guard let waiting = waiting[entry.id], !found.contains(entry.id) else { continue }
-        if mayFit(waiting, slot, free, columns) { found.insert(entry.id) }
+        if mayFit(waiting, node, slot, free, columns) { found.insert(entry.id) }
       }
     }
     return found.sorted()
   }
 
-  private func mayFit(_ waiting: Waiting, _ slot: Int, _ free: Demand, _ columns: NodeColumns) -> Bool {
+  private func mayFit(_ waiting: Waiting, _ node: Identifier, _ slot: Int, _ free: Demand, _ columns: NodeColumns)
+    -> Bool
+  {
     var free = free
+    func gain(_ room: Demand) {
+      free = Demand(cpu: free.cpu + room.cpu, memory: free.memory + room.memory, disk: free.disk + room.disk)
+    }
+    for room in waiting.replaceable[node] ?? [] { gain(room) }
     if waiting.mayPreempt {
       for held in columns.held[slot]
       where held.isStopping || Int(held.priority) + NodePreemption.priorityGap <= waiting.priority {
-        free.cpu += held.demand.cpu
-        free.memory += held.demand.memory
-        free.disk += held.demand.disk
+        gain(held.demand)
       }
     }
     let hasRoom = waiting.asks.contains { $0.cpu <= free.cpu && $0.memory <= free.memory && $0.disk <= free.disk }

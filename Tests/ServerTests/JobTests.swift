@@ -129,6 +129,22 @@ import Testing
     try await server.remove()
   }
 
+  @Test func aBlockedUpdateWakesWhenItFitsWithTheRoomOfWhatItReplaces() async throws {
+    let server = try await TestServer()
+    let node = try await FakeNode(server, "one")
+    try await server.run(makeJob("other", cpu: 500))
+    try await server.run(makeJob("agent", cpu: 400) { $0.type = .system })
+    try await node.runAll(server)
+    let update = try await server.run(makeJob("agent", cpu: 800) { $0.type = .system })
+    #expect(!update.blockedEval.isNone)
+    _ = try await server.server.deregister(JobKey("default", "other"), purge: false)
+    try await server.settle()
+    try await node.runAll(server)
+    #expect(server.running("agent").map(\.demand.cpu) == [800])
+    await node.close()
+    try await server.remove()
+  }
+
   @Test func theIndexIsEnforcedWhenTheRequestSaysSo() async throws {
     let server = try await TestServer()
     var request = JobRegisterRequest()
