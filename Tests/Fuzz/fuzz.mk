@@ -1,6 +1,6 @@
-# make fuzz-hcl | fuzz-text | fuzz-gossip | fuzz-records | fuzz-supervisor [FUZZ_SECONDS=600]: feeds a parser random input until
-# something crashes, hangs or eats memory. The corpus stays in .build/fuzz-<name>/corpus; a find is written beside it and
-# replayed with .build/fuzz-<name>/fuzz FILE.
+# make fuzz-hcl | fuzz-text | fuzz-gossip | fuzz-consensus | fuzz-transport | fuzz-records | fuzz-supervisor [FUZZ_SECONDS=600]:
+# feeds a parser random input until something crashes, hangs or eats memory. The corpus stays in .build/fuzz-<name>/corpus; a
+# find is written beside it and replayed with .build/fuzz-<name>/fuzz FILE.
 
 FUZZ_SECONDS ?= 600
 FUZZ_MEMORY ?= 2048
@@ -9,7 +9,7 @@ FUZZ_MEMORY ?= 2048
 fuzz_run = SWIFT_BACKTRACE=enable=no .build/fuzz-$(1)/fuzz -max_total_time=$(FUZZ_SECONDS) -max_len=4096 -timeout=10 \
   -rss_limit_mb=$(FUZZ_MEMORY) -artifact_prefix=.build/fuzz-$(1)/ .build/fuzz-$(1)/corpus
 
-.PHONY: fuzz-hcl fuzz-text fuzz-gossip fuzz-records fuzz-supervisor
+.PHONY: fuzz-hcl fuzz-text fuzz-gossip fuzz-consensus fuzz-transport fuzz-records fuzz-supervisor
 
 fuzz-hcl: ## fuzzes the HCL module for FUZZ_SECONDS
 	Tests/Fuzz/build.sh Tests/Fuzz/HCL/FuzzHCL.swift
@@ -24,6 +24,14 @@ fuzz-text: ## fuzzes cron expressions, time zone files and filters for FUZZ_SECO
 fuzz-gossip: ## fuzzes the gossip core's packets and frames for FUZZ_SECONDS
 	Tests/Fuzz/build.sh Tests/Fuzz/Gossip/FuzzGossip.swift
 	$(call fuzz_run,gossip)
+
+fuzz-consensus: ## fuzzes the messages between servers, and the core that gets them, for FUZZ_SECONDS
+	Tests/Fuzz/build.sh Tests/Fuzz/Consensus/FuzzConsensus.swift
+	$(call fuzz_run,consensus)
+
+fuzz-transport: ## fuzzes the frames of RPC connections for FUZZ_SECONDS
+	Tests/Fuzz/build.sh Tests/Fuzz/Transport/FuzzTransport.swift
+	$(call fuzz_run,transport)
 
 fuzz-records: ## fuzzes the binary and JSON readers of records for FUZZ_SECONDS
 	Tests/Fuzz/build.sh Tests/Fuzz/Records/FuzzRecords.swift

@@ -1,8 +1,6 @@
 import Raft
 import Testing
 
-@testable import Server
-
 /// The consensus on the wire. Whatever comes over a connection must leave a server running.
 @Suite struct MessageCodecTests {
   private static let members = Membership([
@@ -69,12 +67,15 @@ import Testing
     func append(_ previous: Position, _ entries: [Entry]) -> Message.Body {
       .append(Append(previous: previous, entries: entries, commit: 0, round: 0, sent: 0))
     }
+    var endless = Self.snapshot
+    endless.position.index = .max
     let impossible = [
       Self.message(append(.zero, [late])), Self.message(append(.zero, [late, early]), term: 5),
       Self.message(append(Position(index: 3, term: 5), [])),
       Self.message(append(Position(index: .max, term: 1), [early])),
       Self.message(.snapshot(SnapshotPiece(snapshot: Self.snapshot, offset: 0, bytes: [], round: 0, sent: 0)), term: 2),
       Self.message(.voteReply(granted: false), term: .max),
+      Self.message(.snapshot(SnapshotPiece(snapshot: endless, offset: 0, bytes: [], round: 0, sent: 0))),
     ]
     for message in impossible { #expect(MessageCodec.decode(Self.bytes(of: message)) == nil) }
   }

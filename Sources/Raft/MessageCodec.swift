@@ -1,20 +1,19 @@
-internal import Raft
-
 /// Messages of the consensus as bytes, for the connections between servers.
 ///
 /// Numbers are eight little-endian bytes, byte strings have their length before them. The first byte is the format's
 /// version: a server that gets another one drops the message, and the cluster goes on as long as a majority speaks one.
-enum MessageCodec {
+public enum MessageCodec {
   private static let version: UInt8 = 1
 
-  /// Messages as they go over a stream, each with its length before it (`ServerRPC.FrameReader`).
-  struct Framer {
+  /// Messages as they go over a stream, each with its length before it in four big-endian bytes.
+  public struct Framer: Sendable {
     private var latest: (message: Message, frame: [UInt8])?
 
-    init() {}
+    /// For a stream that has had no message.
+    public init() {}
 
     /// A leader tells every follower the same: what is written for one is for the next, but for whom it is.
-    mutating func frame(_ message: Message) -> [UInt8] {
+    public mutating func frame(_ message: Message) -> [UInt8] {
       if case .append(let append) = message.body, let (known, frame) = latest, known.term == message.term,
         known.from == message.from, case .append(let other) = known.body, append.says(what: other)
       {
@@ -118,27 +117,29 @@ enum MessageCodec {
     }
   }
 
-  /// What is above is no honest count of elections; below it, adding one can't overflow.
-  private static let latestTerm: UInt64 = 1 << 62
+  /// What is above is no honest count of elections or entries; below it, adding to one can't overflow.
+  private static let highestCount: UInt64 = 1 << 62
 
   /// Nil for bytes that are no message of this version, or one that no server in its right mind sends: the core relies on
   /// what it is told being consistent in itself.
-  static func decode(_ bytes: [UInt8]) -> Message? {
+  public static func decode(_ bytes: [UInt8]) -> Message? {
     var reader = Reader(bytes)
     guard reader.byte() == version else { return nil }
     let from = ServerID(reader.number())
     let to = ServerID(reader.number())
     let term = reader.number()
     let incarnation = Incarnation(count: reader.number(), bits: reader.number())
-    guard term <= latestTerm, let body = body(&reader), reader.isWhole, isPossible(body, in: term) else { return nil }
+    guard term <= highestCount, let body = body(&reader), reader.isWhole, isPossible(body, in: term) else { return nil }
     return Message(from: from, to: to, term: term, incarnation: incarnation, body: body)
   }
 
-  /// Whether nothing in a message is newer than its sender's term.
+  /// Whether nothing in a message is newer than its sender's term, and a snapshot has its own configuration in it.
   private static func isPossible(_ body: Message.Body, in term: UInt64) -> Bool {
     switch body {
     case .append(let request): max(request.previous.term, request.entries.last?.term ?? 0) <= term
-    case .snapshot(let piece): piece.snapshot.position.term <= term
+    case .snapshot(let piece):
+      piece.snapshot.position.term <= term && piece.snapshot.position.index <= highestCount
+        && piece.snapshot.membershipIndex <= piece.snapshot.position.index
     default: true
     }
   }
@@ -169,7 +170,7 @@ enum MessageCodec {
     let (commit, round, sent, count) = (reader.number(), reader.number(), reader.number(), reader.number())
     var entries: [Entry] = []
     // Every entry takes at least 17 bytes: a wrong count must not make us reserve what is not there.
-    guard count <= UInt64(reader.left / 17), previous.index <= .max - count else { return nil }
+    guard count <= UInt64(reader.left / 17), previous.index <= highestCount else { return nil }
     entries.reserveCapacity(Int(count))
     for place in 0..<count {
       let term = reader.number()
