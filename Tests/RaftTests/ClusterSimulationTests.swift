@@ -30,7 +30,8 @@ import Testing
   func whatOnceFailed(seed: UInt64) {
     var plan = Plan(cluster: seed)
     // As it was then.
-    (plan.hasConstraints, plan.changesScheduler) = (false, false)
+    (plan.hasConstraints, plan.changesScheduler, plan.restoresStates) = (false, false, false)
+    plan.wakesInVain = true
     #expect(Simulator(plan).run().failure == nil)
   }
 
@@ -44,7 +45,22 @@ import Testing
       220,  // the simulator's own: a node that only a leader of the past had heard of
       115,  // the simulator's own: a rollout with a failed allocation waits for its progress deadline
     ] as [UInt64])
-  func whatFailedLater(seed: UInt64) { #expect(Simulator(Plan(cluster: seed)).run().failure == nil) }
+  func whatFailedLater(seed: UInt64) {
+    var plan = Plan(cluster: seed)
+    (plan.restoresStates, plan.wakesInVain) = (false, true)
+    #expect(Simulator(plan).run().failure == nil)
+  }
+
+  /// Found by 100,000 short runs.
+  @Test(
+    arguments: [
+      1_281  // an update that fitted only with the room of what it replaces was not woken when it did
+    ] as [UInt64])
+  func whatFailedInAShortRun(seed: UInt64) {
+    var plan = Plan(cluster: seed)
+    plan.shorten(to: 5_000_000_000)
+    #expect(Simulator(plan).run().failure == nil)
+  }
 
   @Test func aClusterReplaysExactly() {
     var first: [String] = []

@@ -38,6 +38,8 @@ public enum ShellBug: String, CaseIterable, Sendable {
 
   /// An agent begins what is new before what it takes the place of has ended: ports, cores and memory are there twice.
   case beginsBeforeEnd
+  /// An agent that was given up for dead and comes back begins what is new while the lost still have their ports.
+  case reusesPortsOfTheLost
   /// An agent believes a server that lags: what it was told to run since ends.
   case takesOlderLists
   /// An agent says once what has become of an allocation, whether it was heard or not.
@@ -52,7 +54,8 @@ public enum ShellBug: String, CaseIterable, Sendable {
   /// Whether it needs worker nodes to show.
   public var isOfClusters: Bool {
     switch self {
-    case .beginsBeforeEnd, .takesOlderLists, .reportsOnce, .answersChangesBeforeCommit, .readsAnywhere,
+    case .beginsBeforeEnd, .reusesPortsOfTheLost, .takesOlderLists, .reportsOnce, .answersChangesBeforeCommit,
+      .readsAnywhere,
       .ignoresReturningNodes:
       true
     default: false

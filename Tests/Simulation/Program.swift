@@ -9,7 +9,8 @@ public func runSimulations(_ arguments: [String]) -> Int32 {
   var shellBug: ShellBug?
   var isBugHunt = false
   var isUntilFirst = false
-  var family = Family.registers
+  var family = Family.cluster
+  var duration = UInt64.max
   var rest = arguments.dropFirst()
   while let argument = rest.popFirst() {
     switch argument {
@@ -22,6 +23,9 @@ public func runSimulations(_ arguments: [String]) -> Int32 {
         return usage()
       }
       seeds = first...last
+    case "--seconds":
+      guard let seconds = rest.popFirst().flatMap({ UInt8($0) }), seconds > 0 else { return usage() }
+      duration = UInt64(seconds) * 1_000_000_000
     case "--trace": isTraced = true
     case "--messages":
       isTraced = true
@@ -37,6 +41,7 @@ public func runSimulations(_ arguments: [String]) -> Int32 {
       #endif
     case "--bugs": isBugHunt = true
     case "--cluster": family = .cluster
+    case "--registers": family = .registers
     case "--elections": family = .elections
     case "--minority": family = .minority
     case "--until-first": isUntilFirst = true
@@ -45,18 +50,21 @@ public func runSimulations(_ arguments: [String]) -> Int32 {
   }
   if isBugHunt { return huntBugs(upTo: seeds.count == 100 ? 5_000 : seeds.upperBound) }
   if isUntilFirst { return untilFirstFailure(seeds, bug: shellBug, family) }
-  return run(seeds, bug: shellBug, family, isTraced: isTraced, hasMessages: hasMessages)
+  return run(seeds, bug: shellBug, family, within: duration, isTraced: isTraced, hasMessages: hasMessages)
 }
 
 private func usage() -> Int32 {
   print(
     """
-    Usage: serai-sim [--cluster | --elections | --minority] [--seed N | --seeds A..B] [--trace] [--messages] [--bug NAME | --bugs]
-      --cluster     whole servers, worker nodes and jobs; without: consensus with a few registers
-      --elections   the same as without, but one disturbed election after the other
-      --minority    the same as without, but only servers that the others can do without are in trouble
+    Usage: serai-sim [--cluster | --registers | --elections | --minority] [--seed N | --seeds A..B] [--seconds S]
+                     [--trace] [--messages] [--bug NAME | --bugs]
+      --cluster     whole servers, worker nodes and jobs; this unless another is named
+      --registers   consensus alone, with a few registers: more faults in less time
+      --elections   registers, and one disturbed election after the other
+      --minority    registers, and only servers that the others can do without are in trouble
       --seed N      one run
       --seeds A..B  the runs from A to B; 1..100 without
+      --seconds S   faults end after S simulated seconds, instead of 20 in clusters and 8 with registers
       --trace       print everything that happens but messages
       --messages    these too
       --bug NAME    with a deliberate mistake
@@ -66,7 +74,8 @@ private func usage() -> Int32 {
 }
 
 private func run(
-  _ seeds: ClosedRange<UInt64>, bug: ShellBug?, _ family: Family, isTraced: Bool, hasMessages: Bool
+  _ seeds: ClosedRange<UInt64>, bug: ShellBug?, _ family: Family, within duration: UInt64, isTraced: Bool,
+  hasMessages: Bool
 ) -> Int32 {
   let began = seconds()
   var events = 0
@@ -81,7 +90,8 @@ private func run(
   var gaps: [UInt64] = []
   var failed: [UInt64] = []
   for seed in seeds {
-    let plan = Plan(family, seed: seed)
+    var plan = Plan(family, seed: seed)
+    plan.shorten(to: duration)
     let simulator = Simulator(plan, bug: bug, trace: isTraced ? { print($0) } : nil)
     simulator.noteMessages = hasMessages
     let result = simulator.run()
@@ -99,6 +109,7 @@ private func run(
       failed.append(seed)
       print("seed \(seed) failed: \(failure)")
       if failed.count == 1 { explain(plan, bug) }
+      fflush(nil)
       if failed.count >= 20 { break }
     }
   }
@@ -163,11 +174,11 @@ private let ofElections = [
 private let ofMinorities = ["preVotesAgainstLeaders", "acceptsOlderStarts", "overlooksLostEntries"]
 
 private func firstFailure(of name: String, upTo last: UInt64) -> (seed: UInt64, failure: String?) {
-  let kind =
+  let family: Family =
     ShellBug(rawValue: name)?.isOfClusters == true
-    ? "--cluster " : ofElections.contains(name) ? "--elections " : ofMinorities.contains(name) ? "--minority " : ""
+    ? .cluster : ofElections.contains(name) ? .elections : ofMinorities.contains(name) ? .minority : .registers
   let command =
-    "SWIFT_BACKTRACE=enable=no /proc/\(getpid())/exe \(kind)--seeds 1..\(last) --bug \(name) --until-first 2>&1"
+    "SWIFT_BACKTRACE=enable=no /proc/\(getpid())/exe --\(family) --seeds 1..\(last) --bug \(name) --until-first 2>&1"
   guard let pipe = popen(command, "r") else { return (0, "can't run \(command)") }
   var seed: UInt64 = 0
   var failure: String?

@@ -73,7 +73,7 @@ extension ClusterWorkload {
     case (.report(_, let sent), let answer):
       nodes[place].isReporting = false
       var isHeard = simulator.bug == .reportsOnce
-      if case .done = answer { isHeard = true }
+      if case .done(let index) = answer { (isHeard, nodes[place].reportedAt) = (true, index) }
       if isHeard {
         for update in sent where nodes[place].reports[update.id] == update { nodes[place].reports[update.id] = nil }
       }
@@ -125,6 +125,7 @@ extension ClusterWorkload {
         }
         // Back after having been given up for a while: what it is now has to be said once more.
         if allocation.value.clientStatus == .unknown, nodes[place].reports[id] == nil { note(id, on: place) }
+        if nodes[place].hasToRepeat(for: allocation.value) { note(id, on: place) }
       }
     }
     let known = Set(list.map(\.value.id))
@@ -147,7 +148,7 @@ extension ClusterWorkload {
     switch run.phase {
     case .waiting:
       let isHeldUp =
-        nodes[place].hasGivenUp
+        nodes[place].hasGivenUp && simulator.bug != .reusesPortsOfTheLost
         || run.allocation.value.startsAfter.contains { other in
           nodes[place].runs[other].map { $0.phase != .ended } ?? false
         }

@@ -13,6 +13,8 @@ enum CallRequest {
   case change(Change)
   /// What a variable holds, as nobody can have overtaken it.
   case readVariable(Int)
+  /// The whole state, likewise.
+  case saveState
 
   /// What an operator changes.
   enum Change {
@@ -31,6 +33,7 @@ enum CallRequest {
     case configureScheduler(spreads: Bool, preempts: Bool)
     /// Takes a server out for as long as its process lives.
     case removeServer(Int)
+    case restore(RestoreStep)
   }
 }
 
@@ -56,6 +59,8 @@ enum CallAnswer {
   case heartbeat(Nanoseconds, isKnown: Bool)
   case allocations(index: UInt64, [Shared<StoredAllocation>])
   case variable(value: UInt64, index: UInt64)
+  /// Which of the saved states it is.
+  case saved(Int)
   /// The state does not allow it; nothing has happened.
   case refused(StateError)
   /// Nothing has happened; ask that host, or any.

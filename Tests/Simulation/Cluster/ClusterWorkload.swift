@@ -15,6 +15,7 @@ final class ClusterWorkload: Workload {
   private var nextCall = 1
   var histories = [History](repeating: History(), count: ClusterWorkload.variables)
   var nextValue: UInt64 = 1
+  var savedStates: [SavedState] = []
   var check: StateCheck
   /// The highest index that somebody was told is done.
   private var acknowledged: UInt64 = 0
@@ -30,15 +31,15 @@ final class ClusterWorkload: Workload {
   static let jobs = 6
   /// How long a client waits for an answer.
   static let patience: UInt64 = 2_000_000_000
-  /// A state is hashed at every so many indexes.
-  private static let hashEvery: UInt64 = 8
+  /// A state is hashed at every so many indexes, when a server begins with it or is sent it, and in the end.
+  private static let hashEvery: UInt64 = 64
 
   init(_ simulator: Simulator, nodes: Int, operators: Int) {
     self.simulator = simulator
     self.operators = [Operator](repeating: Operator(), count: operators)
     compared = [UInt64](repeating: 0, count: simulator.plan.hosts)
     check = StateCheck()
-    gossip = [GossipHost](repeating: GossipHost(), count: simulator.plan.hosts)
+    gossip = (0..<simulator.plan.hosts).map { _ in GossipHost() }
     serverBits = RandomBits(seed: simulator.random.next())
     for place in 0..<nodes { self.nodes.append(SimulatedNode(place: place, random: &simulator.random)) }
   }
@@ -107,16 +108,17 @@ final class ClusterWorkload: Workload {
   }
 
   /// - Parameter reader: the state as of entry `index`, which is this one or was committed together with it.
-  private func published(_ applied: Applied, _ reader: StateReader, at index: UInt64, _ host: Host) {
+  private func published(_ applied: Applied, _ reader: Shared<StateReader>, at index: UInt64, _ host: Host) {
     compareEntries(host)
     if check.index < applied.position.index {
-      if let found = check.look(at: reader, index: applied.position.index, changes: applied.changes) {
+      checkSilence(applied.changes)
+      if simulator.trace != nil, let story = account(of: applied.changes) { simulator.note(story) }
+      if let found = check.look(at: reader.value, index: applied.position.index, changes: applied.changes) {
         simulator.checker.fail("entry \(applied.position.index): \(found)")
       }
-      checkSilence(applied.changes)
     }
     if applied.position.index == index, index % Self.hashEvery == 0 {
-      simulator.checker.state(at: index, is: checksum(reader.encoded), on: host.id)
+      simulator.checker.state(at: index, is: checksum(reader.value.encoded), on: host.id)
     }
     guard let token = applied.token, calls[Int(token)] != nil else { return }
     acknowledged = max(acknowledged, applied.position.index)
@@ -128,6 +130,8 @@ final class ClusterWorkload: Workload {
     let least: UInt64 = 700_000_000
     guard !simulator.hosts.contains(where: { $0.leapedAt > 0 && now < $0.leapedAt + 6_000_000_000 }) else { return }
     for case .node(let node) in changes.records where node.value.status == .down {
+      // A saved state may have it so.
+      guard check.isUp(node.value.id) else { continue }
       guard let known = nodes.first(where: { $0.id == node.value.id }), known.heardAt > 0, now < known.heardAt + least
       else { continue }
       let silence = (now - known.heardAt) / 1_000_000
@@ -166,15 +170,14 @@ final class ClusterWorkload: Workload {
   }
 
   private func readAnswered(_ token: Int, _ isConfirmed: Bool, _ host: Host) {
-    guard let call = calls[token], case .readVariable(let key) = call.request, let server = server(on: host) else {
-      return
-    }
+    guard let call = calls[token], let server = server(on: host) else { return }
     guard isConfirmed else { return reply(token, .redirect(nil)) }
     if server.replica.core.role != .leader {
       simulator.result.coverage.note(.readAtFollower)
     } else {
       simulator.result.coverage.note(simulator.plan.usesLease ? .readByLease : .readByRound)
     }
+    guard case .readVariable(let key) = call.request else { return reply(token, save(server.replica.committed)) }
     let stored = server.replica.committed.variable(key)
     reply(token, .variable(value: stored.value, index: stored.index))
   }
@@ -255,7 +258,8 @@ final class ClusterWorkload: Workload {
       nodes[place].host = simulator.random.below(simulator.hosts.count)
       start(agent: place)
     }
-    for number in operators.indices { later(.operate(number), after: simulator.random.below(3_000_000_000 as UInt64)) }
+    let latest = simulator.plan.operatorsBegin
+    for number in operators.indices { later(.operate(number), after: simulator.random.below(latest)) }
   }
 
   func heal() {
@@ -295,8 +299,11 @@ final class ClusterWorkload: Workload {
   }
 
   func finish() -> Bool {
-    for host in simulator.hosts { compareEntries(host) }
-    if let leader = simulator.leaderHost, let server = server(on: leader), server.replica.isLeading,
+    for host in simulator.hosts {
+      compareEntries(host)
+      checkHash(host)
+    }
+    if let leader = simulator.leaderHost, let server = server(on: leader), server.isLeading,
       server.applied < acknowledged
     {
       simulator.checker.fail("\(acknowledged) was acknowledged, the leader's state ends at \(server.applied)")

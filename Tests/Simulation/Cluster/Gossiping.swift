@@ -12,13 +12,14 @@ enum GossipEvent {
   case request([UInt8], exchange: UInt64, from: Int, life: Int)
   /// Nil: no connection, no answer.
   case answer([UInt8]?, exchange: UInt64, life: Int)
-  case timer
-  /// The leader looks after the members.
-  case care
+  /// `due`: the time that it was set for.
+  case timer(due: UInt64)
+  /// The leader looks after the members; `life` is that of the process that has set the timer.
+  case care(life: UInt64)
 }
 
 /// A server's gossip, which ends with the process.
-struct GossipHost {
+final class GossipHost {
   var core: GossipCore?
   /// The time of the timer that is on its way; `.max` when none is.
   var timer: UInt64 = .max
@@ -26,6 +27,7 @@ struct GossipHost {
   var autopilot = Autopilot()
   var isLeading = false
   var nextJoin: UInt64 = 0
+  var life: UInt64 = 0
 }
 
 /// Servers find each other by gossip, and the leader makes members of them, as the real shell has it done.
@@ -55,12 +57,13 @@ extension ClusterWorkload {
     let ourselves = Gossip.Member(
       name: "host\(place).global", address: Self.address(place),
       tags: ["id": "\(host.id.rawValue)", "life": "\(life)"], incarnation: life)
-    gossip[place] = GossipHost(
-      core: GossipCore(
-        ourselves, configuration: Self.configuration, keys: keys, cipher: Self.noCipher, session: life,
-        seed: simulator.random.next(), now: host.clock.monotonic(now)))
+    gossip[place] = GossipHost()
+    gossip[place].life = life
+    gossip[place].core = GossipCore(
+      ourselves, configuration: Self.configuration, keys: keys, cipher: Self.noCipher, session: life,
+      seed: simulator.random.next(), now: host.clock.monotonic(now))
     step(place, .tick)
-    later(.gossip(place, .care), after: Self.careInterval)
+    later(.gossip(place, .care(life: life)), after: Self.careInterval)
   }
 
   func endGossip(on host: Host) { gossip[host.place] = GossipHost() }
@@ -70,7 +73,7 @@ extension ClusterWorkload {
 
   func happen(_ event: GossipEvent, on place: Int) {
     let host = simulator.hosts[place]
-    guard gossip[place].core != nil else {
+    guard host.server != nil else {
       if case .request(_, let exchange, let source, let life) = event { refuse(exchange, to: source, life) }
       return
     }
@@ -85,12 +88,14 @@ extension ClusterWorkload {
     case .answer(let bytes, let exchange, let life):
       guard life == host.epoch else { return }
       step(place, bytes.map { .answered(exchange: exchange, $0) } ?? .exchangeFailed(exchange, "no connection"))
-    case .timer:
+    case .timer(let due):
+      guard due == gossip[place].timer || simulator.plan.wakesInVain else { return }
       gossip[place].timer = .max
       step(place, .tick)
-    case .care:
+    case .care(let life):
+      guard life == gossip[place].life || simulator.plan.wakesInVain else { return }
       care(host)
-      later(.gossip(place, .care), after: Self.careInterval)
+      later(.gossip(place, event), after: Self.careInterval)
     }
   }
 
@@ -106,7 +111,7 @@ extension ClusterWorkload {
     let time = max(now + 1, host.clock.real(of: timer, from: now))
     guard time < gossip[place].timer else { return }
     gossip[place].timer = time
-    simulator.queue.put(.workload(.gossip(place, .timer)), at: time)
+    simulator.queue.put(.workload(.gossip(place, .timer(due: time))), at: time)
   }
 
   private func perform(_ output: GossipCore.Output, _ host: Host, _ asking: (source: Int, life: Int)?) {
@@ -146,7 +151,7 @@ extension ClusterWorkload {
       let others = simulator.hosts.indices.filter { $0 != host.place }.map(Self.address)
       step(host.place, .join(operation: now, others))
     }
-    guard let server = server(on: host), server.replica.isLeading else {
+    guard let server = server(on: host), server.isLeading else {
       gossip[host.place].isLeading = false
       return
     }

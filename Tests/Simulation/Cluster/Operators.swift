@@ -9,8 +9,6 @@ struct Operator {
   var key = 0
   var began: UInt64 = 0
   var what: Operation?
-  /// What a swap has read.
-  var read: (value: UInt64, index: UInt64)?
 }
 
 extension ClusterWorkload {
@@ -19,9 +17,8 @@ extension ClusterWorkload {
     operators[number].isWaiting = true
     operators[number].began = now
     operators[number].what = nil
-    operators[number].read = nil
     let request = draw(number)
-    simulator.note("operator \(number): \(request)")
+    simulator.note("operator \(number): \(account(of: request))")
     call(request, from: .operator_(number), to: simulator.random.below(simulator.hosts.count))
   }
 
@@ -32,6 +29,7 @@ extension ClusterWorkload {
       return .change(
         .configureScheduler(spreads: simulator.random.chance(500), preempts: simulator.random.chance(700)))
     }
+    if simulator.plan.restoresStates, simulator.random.chance(60) { return drawSaveOrRestore() }
     switch simulator.random.below(20) {
     case 0..<5: return .change(.register(drawJob(job)))
     case 5, 6: return .change(.scale(job, count: simulator.random.below(6)))
@@ -164,19 +162,16 @@ extension ClusterWorkload {
     case (.readVariable(let key), .variable(let value, let index)):
       if case .swap(_, let new)? = operators[number].what {
         operators[number].what = .swap(expected: value, new: new)
-        operators[number].read = (value, index)
-        // The swap itself begins here; the read before it is no part of the history.
-        operators[number].began = now
-        self.call(
-          .change(.swapVariable(key, new, index: index)), from: .operator_(number),
-          to: simulator.random.below(simulator.hosts.count))
-        return
+        return goOn(number, with: .change(.swapVariable(key, new, index: index)))
       }
       record(number, .value(value))
     case (.change(.writeVariable(_, let value)), .done): record(number, .value(value))
     case (.change(.swapVariable), .done): record(number, .swapped(true))
     case (.change(.swapVariable), .refused): record(number, .swapped(false))
     case (.change(.writeVariable), .unknown), (.change(.swapVariable), .unknown): record(number, nil)
+    case (.saveState, .saved(let state)): saved(state, by: number)
+    case (.change(.restore(let step)), _):
+      if let next = restored(step, answer, by: number) { return goOn(number, with: next) }
     default: break
     }
     if case .done = answer { simulator.result.acknowledged += 1 }
@@ -184,10 +179,20 @@ extension ClusterWorkload {
     later(.operate(number), after: simulator.random.between(20_000_000, 800_000_000))
   }
 
+  /// What counts for the histories begins here: the steps before it are no part of them.
+  private func goOn(_ number: Int, with request: CallRequest) {
+    operators[number].began = now
+    call(request, from: .operator_(number), to: simulator.random.below(simulator.hosts.count))
+  }
+
   private func record(_ number: Int, _ outcome: Outcome?) {
-    let about = operators[number]
-    guard let what = about.what else { return }
-    histories[about.key].calls.append(
-      History.Call(operation: what, began: about.began, ended: outcome == nil ? nil : now, outcome: outcome))
+    if let what = operators[number].what { record(what, of: operators[number].key, by: number, outcome) }
+  }
+
+  /// - Parameter outcome: nil when nobody knows.
+  func record(_ what: Operation, of key: Int, by number: Int, _ outcome: Outcome?) {
+    histories[key].calls.append(
+      History.Call(operation: what, began: operators[number].began, ended: outcome == nil ? nil : now, outcome: outcome)
+    )
   }
 }

@@ -19,8 +19,13 @@ final class ReplicaServer: SimulatedServer {
   }
 
   var core: RaftCore { replica.core }
-  var nextDeadline: UInt64 { replica.nextDeadline }
+  var role: RaftCore.Role { replica.core.role }
+  var nextDeadline: UInt64 { look { $0.nextDeadline } }
+  var isLeading: Bool { look { $0.isLeading } }
   var applied: UInt64 { replica.applied.index }
+
+  /// To ask the replica the plain way copies all of it, which was a sixth of a run.
+  private func look<Value>(_ body: (inout Replica) -> Value) -> Value { body(&replica) }
 
   func take(_ input: ServerInput, at moment: Moment) {
     let instant = Instant(moment)
@@ -48,9 +53,13 @@ final class ReplicaServer: SimulatedServer {
     let urgent = replica.takeUrgentOutput()
     let taken = replica.takeOutput()
     if let order = taken.snapshot { due = order }
-    let effects =
-      taken.publications.map { Effect.publication($0, replica.committed, at: replica.applied.index) }
-      + taken.failures.map { .failure(token: $0.token, $0.failure) } + taken.reads.map { .readAnswer($0) }
+    var effects: [Effect] = []
+    if !taken.publications.isEmpty {
+      let state = Shared(replica.committed)
+      for publication in taken.publications { effects.append(.publication(publication, state, at: applied)) }
+    }
+    for (token, failure) in taken.failures { effects.append(.failure(token: token, failure)) }
+    for read in taken.reads { effects.append(.readAnswer(read)) }
     return ServerOutput(
       messages: urgent.messages + taken.messages, writes: urgent.writes + taken.writes, tasks: taken.tasks,
       events: taken.events, effects: effects,
@@ -115,7 +124,7 @@ extension StateReader {
   var encoded: [UInt8] {
     var encoder = StateEncoder(self)
     var bytes: [UInt8] = []
-    while let piece = encoder.next() { bytes += piece }
+    while let piece = encoder.next(bytes: 32 << 10) { bytes += piece }
     return bytes
   }
 }

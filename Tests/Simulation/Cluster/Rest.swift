@@ -19,7 +19,7 @@ extension ClusterWorkload {
   /// The first thing that is not as it should be in the end.
   private var unrest: String? {
     if let waiting = operators.firstIndex(where: \.isWaiting) { return "operator \(waiting) waits" }
-    guard let leader = simulator.leaderHost, let server = server(on: leader), server.replica.isLeading else {
+    guard let leader = simulator.leaderHost, let server = server(on: leader), server.isLeading else {
       return "nobody leads"
     }
     let state = server.replica.committed

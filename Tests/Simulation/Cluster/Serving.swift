@@ -17,7 +17,7 @@ extension ClusterWorkload {
     case .readVariable(let key) where simulator.bug == .readsAnywhere:
       let stored = server.replica.committed.variable(key)
       reply(number, .variable(value: stored.value, index: stored.index))
-    case .readVariable:
+    case .readVariable, .saveState:
       simulator.order(host) { _, moment in
         server.read(token: UInt64(number), simulator.plan.usesLease ? .lease : .linearizable, at: moment)
       }
@@ -32,7 +32,7 @@ extension ClusterWorkload {
     case .report(let place, let updates):
       propose(number, server, host) { state in self.reports(updates, from: self.nodes[place].id, state) }
     case .change(.collectGarbage):
-      guard server.replica.isLeading else { return reply(number, .redirect(nil)) }
+      guard server.isLeading else { return reply(number, .redirect(nil)) }
       server.collectGarbage()
       simulator.give([], to: host)
       reply(number, .done(index: 0))
@@ -43,7 +43,7 @@ extension ClusterWorkload {
 
   /// `make` sees the state with everything that is on its way; nil for what makes no sense there.
   private func propose(_ number: Int, _ server: ReplicaServer, _ host: Host, _ make: (StateReader) -> LogEntry?) {
-    guard server.replica.isLeading else {
+    guard server.isLeading else {
       let leader = server.core.leader.map { Int($0.rawValue) - 1 }
       return reply(number, .redirect(leader == host.place ? nil : leader))
     }
@@ -61,7 +61,7 @@ extension ClusterWorkload {
 
   /// As `operator raft remove-peer` does it.
   private func remove(_ id: ServerID, _ number: Int, _ server: ReplicaServer, _ host: Host) {
-    guard server.replica.isLeading else { return reply(number, .redirect(nil)) }
+    guard server.isLeading else { return reply(number, .redirect(nil)) }
     let members = server.core.membership.membership
     // The leader itself may be the one; the last voter may not.
     guard members.member(id) != nil, members.voters != [id] else { return reply(number, .done(index: 0)) }
@@ -78,7 +78,7 @@ extension ClusterWorkload {
   }
 
   private func heartbeat(_ number: Int, _ place: Int, _ server: ReplicaServer, _ host: Host) {
-    guard server.replica.isLeading else {
+    guard server.isLeading else {
       let leader = server.core.leader.map { Int($0.rawValue) - 1 }
       return reply(number, .redirect(leader == host.place ? nil : leader))
     }
@@ -91,7 +91,7 @@ extension ClusterWorkload {
       if node.status == .ready || simulator.bug == .ignoresReturningNodes {
         // A leader that was replaced and does not know it yet hears of nodes in vain.
         let isReplaced = simulator.hosts.contains { other in
-          other.core.map { $0.role == .leader && $0.term > server.core.term } ?? false
+          other !== host && other.server?.role == .leader && other.core?.term ?? 0 > server.core.term
         }
         if !isReplaced { nodes[place].heardAt = now }
         reply(number, .heartbeat(ttl, isKnown: true))
@@ -203,11 +203,12 @@ extension ClusterWorkload {
       payload.configuration.preemptionConfig.batchSchedulerEnabled = preempts
       payload.configuration.preemptionConfig.sysBatchSchedulerEnabled = preempts
       return .schedulerConfiguration(payload)
+    case .restore(let step): return entry(for: step)
     case .collectGarbage, .removeServer: return nil
     }
   }
 
-  private func variable(_ place: Int, _ value: UInt64) -> VariableChange {
+  func variable(_ place: Int, _ value: UInt64) -> VariableChange {
     var payload = VariableChange()
     payload.namespace = "default"
     payload.path = "v/\(place)"

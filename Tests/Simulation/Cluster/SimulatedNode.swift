@@ -40,6 +40,8 @@ struct SimulatedNode {
   var host = 0
   /// The index of the newest list of allocations: an older one is a server's that lags.
   var index: UInt64 = 0
+  /// The index of the entry with its last report: a list from there on knows all that it has said.
+  var reportedAt: UInt64 = 0
   var runs: [Identifier: Run] = [:]
   var reports: [Identifier: AllocationStatusChange] = [:]
   var isReporting = false
@@ -49,6 +51,15 @@ struct SimulatedNode {
 
   /// Whether something runs that the servers do not count any more: until it has ended nothing else begins.
   var hasGivenUp: Bool { runs.values.contains { $0.isGivenUp && $0.phase != .ended && $0.phase != .waiting } }
+
+  /// Whether the servers have forgotten what they were told of something that runs: an older state was restored.
+  func hasToRepeat(for allocation: StoredAllocation) -> Bool {
+    guard index >= reportedAt, reports[allocation.id] == nil, let run = runs[allocation.id], run.phase == .running
+    else { return false }
+    let lacksHealth =
+      run.isHealthy != nil && !allocation.deploymentID.isNone && allocation.deploymentStatus?.healthy == nil
+    return allocation.clientStatus == .pending || lacksHealth
+  }
 
   /// What holds the machine's resources now.
   var held: [Run] { runs.values.filter { $0.phase != .ended && $0.phase != .waiting } }

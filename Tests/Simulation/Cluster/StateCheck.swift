@@ -9,9 +9,12 @@ struct StateCheck {
   /// Every node as it was when the entry was made that is looked at: the tables may be of a later one.
   private var nodes: [Identifier: Node] = [:]
 
+  func isUp(_ node: Identifier) -> Bool { nodes[node].map { $0.status != .down } ?? false }
+
   /// What is wrong with a state; nil for nothing. Only what the entry touched is looked at.
   mutating func look(at reader: StateReader, index: UInt64, changes: Changes) -> String? {
     self.index = index
+    if changes.isRestoration { return lookAtWhole(reader, restoredAt: changes.index) }
     var nodes: Set<Identifier> = []
     var jobs: Set<JobKey> = []
     for record in changes.records {
@@ -39,12 +42,22 @@ struct StateCheck {
     return nil
   }
 
+  private mutating func lookAtWhole(_ reader: StateReader, restoredAt index: UInt64) -> String? {
+    nodes = [:]
+    for (id, node) in reader.nodes {
+      // One that has changed since comes with that entry.
+      if node.value.modifyIndex <= index { nodes[id] = node.value }
+      if let found = Self.node(id, reader) { return found }
+    }
+    return nil
+  }
+
   /// What is placed is placed on a node that takes allocations and that the job wants, at the cost of nobody but those of
   /// clearly lower priority.
   private func placement(_ allocation: StoredAllocation, _ reader: StateReader) -> String? {
     let job = allocation.job.value
     guard let node = nodes[allocation.nodeID], let group = allocation.group else { return nil }
-    let what = "\(Self.describe(allocation)) was placed on \(node.name), which"
+    let what = "\(account(of: allocation)) was placed on \(node.name), which"
     if node.status != .ready { return "\(what) is \(node.status)" }
     if node.drainStrategy != nil { return "\(what) is being drained" }
     if node.schedulingEligibility != .eligible { return "\(what) is not eligible" }
@@ -52,7 +65,7 @@ struct StateCheck {
     for id in allocation.preemptedAllocations {
       guard let victim = reader.allocation(id)?.value else { continue }
       let (higher, lower) = (job.priority ?? 50, victim.job.value.priority ?? 50)
-      if lower + 10 > higher { return "\(Self.describe(allocation)) of priority \(higher) preempts one of \(lower)" }
+      if lower + 10 > higher { return "\(account(of: allocation)) of priority \(higher) preempts one of \(lower)" }
     }
     return nil
   }
@@ -87,7 +100,7 @@ struct StateCheck {
     for allocation in now {
       for thing in things(of: allocation) {
         if let other = owners.updateValue(allocation, forKey: thing) {
-          return "\(thing) of \(node.name) is held by \(describe(other)) and \(describe(allocation))"
+          return "\(thing) of \(node.name) is held by \(account(of: other)) and \(account(of: allocation))"
         }
       }
     }
@@ -109,11 +122,7 @@ struct StateCheck {
   }
 
   private static func list(_ allocations: [StoredAllocation]) -> String {
-    ": " + allocations.map(describe).joined(separator: ", ")
-  }
-
-  private static func describe(_ allocation: StoredAllocation) -> String {
-    "\(allocation.name) \(allocation.id) (\(allocation.desiredStatus), \(allocation.clientStatus))"
+    ": " + allocations.map(account(of:)).joined(separator: ", ")
   }
 
   private static func things(of allocation: StoredAllocation) -> [String] {
@@ -137,7 +146,8 @@ struct StateCheck {
       guard let other = seen.updateValue(allocation, forKey: name) else { continue }
       let isBack = !other.allocStates.isEmpty || !allocation.allocStates.isEmpty
       if isBack { continue }
-      return "two allocations are \(name): \(describe(other)) and \(describe(allocation))\(account(of: key, reader))"
+      return
+        "two allocations are \(name): \(account(of: other)) and \(account(of: allocation))\(account(of: key, reader))"
     }
     return nil
   }
@@ -147,7 +157,7 @@ struct StateCheck {
     let others = held.map(\.allocation.value)
     for thing in things(of: run.allocation.value) {
       if let other = others.first(where: { things(of: $0).contains(thing) }) {
-        return "\(describe(run.allocation.value)) is to begin with \(thing), which \(describe(other)) still has"
+        return "\(account(of: run.allocation.value)) is to begin with \(thing), which \(account(of: other)) still has"
       }
     }
     if let found = exceeded(others + [run.allocation.value], node) { return found }

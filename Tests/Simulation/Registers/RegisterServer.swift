@@ -30,6 +30,7 @@ final class RegisterServer: SimulatedServer {
     }
   }
 
+  var role: RaftCore.Role { core.role }
   var nextDeadline: UInt64 { core.nextDeadline }
   var applied: UInt64 { machine.applied }
 

@@ -35,8 +35,7 @@ struct Checker {
 
   /// State Machine Safety: no two servers apply different entries at an index.
   mutating func applied(_ entry: Entry, by host: ServerID, inTerm term: UInt64) {
-    var hash = mix(entry.term, UInt64(entry.kind))
-    for byte in entry.bytes { hash = mix(hash, UInt64(byte)) }
+    let hash = mix(mix(entry.term, UInt64(entry.kind)), checksum(entry.bytes))
     if let known = committed[entry.index] {
       if known != hash {
         fail("server \(host) applied another entry \(entry.index) of term \(entry.term) than others did")

@@ -56,6 +56,11 @@ public enum Occurrence: Int, CaseIterable, Sendable {
   case autopilotChange
   case autopilotConfigured
   case memberRemoved
+  case stateSaved
+  /// A saved state took the place of the present one.
+  case stateRestored
+  /// Some pieces of a saved state were in the log, and the others never came.
+  case restorationBrokenOff
 
   // Elections.
   case voterCrash

@@ -35,7 +35,7 @@ extension Simulator {
     let time = host.clock.real(of: deadline, from: now)
     if time < host.scheduledTick {
       host.scheduledTick = time
-      queue.put(.tick(host: host.place, epoch: host.epoch), at: time)
+      queue.put(.tick(host: host.place, epoch: host.epoch, due: time), at: time)
     }
   }
 

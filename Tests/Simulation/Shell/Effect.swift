@@ -12,7 +12,7 @@ enum Effect {
   /// The whole state was replaced by a snapshot.
   case replaced
   /// Cluster: a step of the state that others may see, and that state, as of the entry `at`.
-  case publication(Publication, StateReader, at: UInt64)
+  case publication(Publication, Shared<StateReader>, at: UInt64)
   /// Cluster: a proposal that came to nothing, or may have.
   case failure(token: UInt64, ProposalFailure)
   /// Cluster: a read that can be answered, or not.
@@ -35,7 +35,7 @@ enum WorkloadEvent {
   case giveUp(client: Int, operation: Int)
   /// Cluster: a call reaches a server, its answer comes back, or it is given up.
   case call(Int)
-  case answer(Int, CallAnswer)
+  indirect case answer(Int, CallAnswer)
   case expired(Int)
   case node(Int, epoch: Int, NodeEvent)
   case operate(Int)

@@ -59,7 +59,8 @@ struct EventQueue {
 /// before one is dropped.
 enum Event {
   case message(slot: Int)
-  case tick(host: Int, epoch: Int)
+  /// `due`: the time that it was set for.
+  case tick(host: Int, epoch: Int, due: UInt64)
   case synced(host: Int, epoch: Int)
   case workload(WorkloadEvent)
   case fault(Int)

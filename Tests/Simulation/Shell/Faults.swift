@@ -91,6 +91,8 @@ public struct Plan: Sendable {
   public var clients: Int
   /// When faults end, in nanoseconds; then the cluster must come to rest.
   public var duration: UInt64 = 8_000_000_000
+  /// By when all operators of a cluster have begun, in nanoseconds.
+  public var operatorsBegin: UInt64 = 3_000_000_000
   /// Of a thousand messages.
   public var lost = 0
   /// Of a thousand messages.
@@ -121,10 +123,14 @@ public struct Plan: Sendable {
   public var sharesMachine = false
   /// Election timeouts differ by so many nanoseconds at most, so that several servers stand at once; 0: as they should.
   public var spread: UInt64 = 0
+  /// Timers that were set anew go off at their old time, too: servers are called far more often than they ask for.
+  public var wakesInVain = true
   /// Jobs ask for nodes of some racks, and for hosts of their own.
   public var hasConstraints = false
   /// Operators let more kinds of jobs preempt others, and choose how nodes are ranked.
   public var changesScheduler = false
+  /// Operators save the state, and restore what was saved.
+  public var restoresStates = false
 
   /// A fault and its moment in nanoseconds.
   public struct Timed: Sendable {
@@ -170,6 +176,8 @@ public struct Plan: Sendable {
     var more = Random(seed: seed &* 0xA24B_AED4_963E_E407 &+ 5)
     hasConstraints = more.chance(400)
     changesScheduler = more.chance(400)
+    restoresStates = more.chance(400)
+    wakesInVain = more.chance(50)
     duration = 20_000_000_000
     snapshotEvery = random.between(30, 400)
     for place in faults.indices { faults[place].at = faults[place].at * 5 / 2 }
@@ -327,6 +335,14 @@ public struct Plan: Sendable {
     case .minority: self.init(minority: seed)
     case .cluster: self.init(cluster: seed)
     }
+  }
+
+  /// Faults end earlier, and those that were to come later never do.
+  public mutating func shorten(to duration: UInt64) {
+    guard duration < self.duration else { return }
+    self.duration = duration
+    operatorsBegin = min(operatorsBegin, duration / 6)
+    faults.removeAll { $0.at > duration }
   }
 
   private func draw(_ kind: Int, _ random: inout Random) -> Fault {

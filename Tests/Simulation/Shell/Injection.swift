@@ -2,7 +2,7 @@ import Raft
 
 extension Simulator {
   var leaderHost: Host? {
-    hosts.filter { $0.core?.role == .leader }.max { ($0.core?.term ?? 0) < ($1.core?.term ?? 0) }
+    hosts.filter { $0.server?.role == .leader }.max { ($0.core?.term ?? 0) < ($1.core?.term ?? 0) }
   }
 
   /// Makes a fault happen, and later its end: both are events of the plan's numbering, the end a closure of time only.

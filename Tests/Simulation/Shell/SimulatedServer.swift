@@ -45,6 +45,8 @@ struct ServerOutput {
 /// One process: the real core with the state that it replicates. The simulator is its disk, network and clock.
 protocol SimulatedServer: AnyObject {
   var core: RaftCore { get }
+  /// That of `core`, which is not copied for it.
+  var role: RaftCore.Role { get }
   var nextDeadline: UInt64 { get }
   /// The last entry that the state contains.
   var applied: UInt64 { get }

@@ -153,9 +153,9 @@ public final class Simulator {
       slots[slot] = nil
       freeSlots.append(slot)
       give([.message(message)], to: host)
-    case .tick(let place, let epoch):
+    case .tick(let place, let epoch, let due):
       let host = hosts[place]
-      guard host.epoch == epoch, !defer_(event, host) else { return }
+      guard host.epoch == epoch, due == host.scheduledTick || plan.wakesInVain, !defer_(event, host) else { return }
       host.scheduledTick = .max
       give([.tick], to: host)
       checkOffice(of: host)
@@ -169,7 +169,9 @@ public final class Simulator {
   /// Who leads without a majority's answers keeps clients waiting whom another could serve (§6.2). A host that stood still
   /// asks before it gives up. Only in the first configuration: of a voter that joins later a leader may never have heard.
   private func checkOffice(of host: Host) {
-    guard let core = host.core, core.role == .leader, !core.decidesAlone, core.membership.index <= 1 else { return }
+    guard host.server?.role == .leader, let core = host.core, !core.decidesAlone, core.membership.index <= 1 else {
+      return
+    }
     let patience = 4 * limits.electionTimeout
     guard core.sinceContact > patience, now > max(host.pausedUntil, host.leapedAt) + patience else { return }
     checker.fail("\(host.id) leads term \(core.term) and has not heard of a majority for \(core.sinceContact) ns")

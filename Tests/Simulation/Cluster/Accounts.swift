@@ -28,3 +28,33 @@ func account(of key: JobKey, _ state: StateReader) -> String {
   }
   return text
 }
+
+/// What an entry has done to nodes, allocations and deployments, in one line; nil for nothing.
+func account(of changes: Changes) -> String? {
+  if changes.isRestoration { return "entry \(changes.index): a saved state is in force" }
+  let parts = changes.records.compactMap { record -> String? in
+    switch record {
+    case .node(let node): "\(node.value.name) \(node.value.status)"
+    case .allocation(let allocation): account(of: allocation.value)
+    case .deployment(let deployment): "deployment of \(deployment.value.jobID) \(deployment.value.status)"
+    default: nil
+    }
+  }
+  return parts.isEmpty ? nil : "entry \(changes.index): " + parts.joined(separator: ", ")
+}
+
+func account(of allocation: StoredAllocation) -> String {
+  "\(allocation.name) \(allocation.id.description.prefix(8)) on \(allocation.nodeName) "
+    + "(\(allocation.desiredStatus), \(allocation.clientStatus))"
+}
+
+/// In one line: a whole job would fill a page.
+func account(of request: CallRequest) -> String {
+  guard case .change(let change) = request else { return "\(request)" }
+  guard case .register(let job) = change else { return "\(change)" }
+  let group = job.taskGroups[0]
+  let demand = Demand(of: group)
+  return
+    "register(\(job.id), priority \(job.priority ?? 0), \(group.count ?? 0) of \(demand.cpu) MHz, \(demand.memory) MB, "
+    + "ports \(group.networks.flatMap(\.reservedPorts).map(\.value)), \(job.update?.canary ?? 0) canaries)"
+}
