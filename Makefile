@@ -29,18 +29,18 @@ setup: ## install what is missing from Debian's packages
 	  [ $$(id -u) = 0 ] || { echo "run 'make setup' as root, or install these packages:$$missing"; exit 1; }; \
 	  apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -yq --no-install-recommends $$missing; fi
 
-# Unpacked and not installed: the one package would start a service, the other bring a hundred more.
-etcd: $(BUILD)/etcd ## unpack Debian's etcd and its quorum cases, which tests compare with
-$(BUILD)/etcd: | setup
+# Unpacked and not installed: two of the packages would start a service, the third bring a hundred more.
+peers: $(BUILD)/peers ## unpack what tests compare with: Debian's etcd, its quorum cases, and Serf
+$(BUILD)/peers: | setup
 	rm -rf $@.new && mkdir -p $@.new
-	cd $@.new && get() { apt-get download -q etcd-server golang-etcd-server-dev; } && { get || { apt-get update -q && get; }; }
+	cd $@.new && get() { apt-get download -q etcd-server golang-etcd-server-dev serf; } && { get || { apt-get update -q && get; }; }
 	cd $@.new && for package in *.deb; do dpkg -x $$package . && rm $$package || exit 1; done
 	mv $@.new $@
 
 build: setup ## debug build of everything
 	$(SWIFT) build
 
-test: setup etcd ## install what is missing, build, run every test; as root also those that need root; what failed stands at the end
+test: setup peers ## install what is missing, build, run every test; as root also those that need root; what failed stands at the end
 	$(SWIFT) build --build-tests
 	@set -o pipefail; mkdir -p $(BUILD); : >$(BUILD)/test.log; failed=0; \
 	run() { $(SWIFT) test --skip-build "$$@" 2>&1 | tee -a $(BUILD)/test.log || failed=1; }; \
@@ -62,11 +62,12 @@ unit: setup ## tests that need neither root nor a running agent nor long simulat
 
 # In a folder of its own, so that it can be built while tests run.
 SIM := $(BUILD)/sim/release/serai-sim
-sim: setup ## 5,000 simulated groups of servers and 500 whole clusters, with faults; what fails is printed shrunk, to replay
-	$(SWIFT) build -c release --product serai-sim --scratch-path $(BUILD)/sim
+sim: setup ## 2,000 simulated clusters and 5,000 runs of the consensus alone, with faults; what fails is printed shrunk, to replay
+	$(SWIFT) build $(RELEASE_FLAGS) --product serai-sim --scratch-path $(BUILD)/sim
 	@clusters=$$(mktemp); trap 'rm -f $$clusters' EXIT; failed=0; \
-	$(SIM) --cluster --seeds 1..500 >$$clusters 2>&1 & \
-	$(SIM) --seeds 1..2000 || failed=1; \
+	$(SIM) --seeds 1..1200 >$$clusters 2>&1 & \
+	$(SIM) --seeds 1201..2000 || failed=1; \
+	$(SIM) --registers --seeds 1..2000 || failed=1; \
 	$(SIM) --elections --seeds 1..2000 || failed=1; \
 	$(SIM) --minority --seeds 1..1000 || failed=1; \
 	wait $$! || failed=1; cat $$clusters; exit $$failed
@@ -75,7 +76,7 @@ sim-bugs: setup ## proof that the simulator can fail: every deliberate mistake, 
 	$(SWIFT) build -c release --product serai-sim --scratch-path $(BUILD)/bugs -Xswiftc -DDELIBERATE_BUGS
 	$(BUILD)/bugs/release/serai-sim --bugs --seeds 1..20000
 
-failover: setup etcd ## kill the leader of three and of five servers, and of etcd, 50 times each; print how long nobody could write
+failover: setup peers ## kill the leader of three and of five servers, and of etcd, 50 times each; print how long nobody could write
 	$(SWIFT) build --build-tests
 	SERAI_FAILOVER_ROUNDS=50 $(SWIFT) test --skip-build --no-parallel --filter FailoverTests
 
@@ -119,7 +120,7 @@ bench-isolation: ## time from a start request to a task's first instruction, as 
 clean: ## remove what was built
 	rm -rf $(BUILD)
 
-.PHONY: help setup etcd build test unit sim sim-bugs failover chaos soak run release format lint clean bench-isolation
+.PHONY: help setup peers build test unit sim sim-bugs failover chaos soak run release format lint clean bench-isolation
 
 include Tests/IsolationProbes/isolation.mk
 include Tests/V2/v2.mk

@@ -44,10 +44,10 @@ import Testing
     return p50
   }
 
-  private static let etcd = Programs.packageFolder + "/.build/etcd/usr/bin/etcd"
+  private static let etcd = Programs.packageFolder + "/.build/peers/usr/bin/etcd"
 
   /// The same done to etcd with its defaults, in the same run.
-  @Test(.enabled(if: Files.exists(etcd), "compares with etcd: `make etcd` unpacks it"))
+  @Test(.enabled(if: Files.exists(etcd), "compares with etcd: `make peers` unpacks it"))
   func anotherImplementation() async throws {
     try await Scratch.with { scratch in
       let ports = try (0..<6).map { _ in try FreePorts.next() }

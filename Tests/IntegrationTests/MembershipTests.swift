@@ -22,13 +22,6 @@ import Testing
         """)
   }
 
-  /// Status by name, as one server tells it.
-  private func members(_ agent: Agent) async throws -> [String: String] {
-    let list = try await agent.get("/v1/agent/members")["Members"]?.arrayValue ?? []
-    return Dictionary(
-      list.map { ($0["Name"]?.stringValue ?? "", $0["Status"]?.stringValue ?? "") }, uniquingKeysWith: { $1 })
-  }
-
   @Test func killedServerFailsAndOneThatIsStoppedWithAGoodbyeLeaves() async throws {
     try await Scratch.with { scratch in
       let one = try server(scratch, 1)
@@ -37,7 +30,7 @@ import Testing
       let all = [one, two, three]
       for agent in all { try await agent.start() }
       try await until("all three see three") {
-        for agent in all where try await members(agent).values.filter({ $0 == "alive" }).count != 3 { return false }
+        for agent in all where try await agent.members().values.filter({ $0 == "alive" }).count != 3 { return false }
         return true
       }
       let table = try await two.succeeds("server", "members")
@@ -45,25 +38,25 @@ import Testing
 
       try await three.kill()
       try await until("the killed one has failed") {
-        let (first, second) = (try await members(one)["s3.global"], try await members(two)["s3.global"])
+        let (first, second) = (try await one.members()["s3.global"], try await two.members()["s3.global"])
         return first == "failed" && second == "failed"
       }
       try await three.start()
       try await until("it is back without an operator") {
-        let (first, second) = (try await members(one)["s3.global"], try await members(two)["s3.global"])
+        let (first, second) = (try await one.members()["s3.global"], try await two.members()["s3.global"])
         return first == "alive" && second == "alive"
       }
       try await two.terminate()
       try await until("the one that said goodbye has left") {
-        let (first, second) = (try await members(one)["s2.global"], try await members(three)["s2.global"])
+        let (first, second) = (try await one.members()["s2.global"], try await three.members()["s2.global"])
         return first == "left" && second == "left"
       }
       try await three.kill()
-      try await until("it has failed again") { try await members(one)["s3.global"] == "failed" }
+      try await until("it has failed again") { try await one.members()["s3.global"] == "failed" }
       let mistyped = try await one.serai("server", "force-leave", "s3")
       #expect(mistyped.code == 1 && mistyped.errors.contains("No server is called \"s3\""), "\(mistyped)")
       try await one.succeeds("server", "force-leave", "-prune", "s3.global")
-      try await until("it is forgotten") { try await members(one)["s3.global"] == nil }
+      try await until("it is forgotten") { try await one.members()["s3.global"] == nil }
     }
   }
 
@@ -78,7 +71,7 @@ import Testing
       let refused = try await other.serai("server", "join", "127.0.0.1:\(one.serfPort)")
       try #require(refused.code == 1 && refused.errors.contains("encrypt"), "\(refused)")
       try await until("both see both") {
-        for agent in [one, two] where try await members(agent).count != 2 { return false }
+        for agent in [one, two] where try await agent.members().count != 2 { return false }
         return true
       }
 
@@ -94,7 +87,7 @@ import Testing
       try await two.start()
       let again = try await two.succeeds("server", "join", "127.0.0.1:\(one.serfPort)")
       try #require(again.contains("Joined 1"))
-      try #require(try await members(other).count == 1)
+      try #require(try await other.members().count == 1)
     }
   }
 

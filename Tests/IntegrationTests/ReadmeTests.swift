@@ -136,6 +136,43 @@ import Testing
     }
   }
 
+  /// As it stands there, with its names and addresses, in a network and with processes of the test's own. Each server in turn
+  /// loses its link, and so does whoever leads.
+  @Test func theThreeServersInNamespacesGoOnWhenALinkIsDown() async throws {
+    let blocks = try readme.section("Three servers").blocks
+    let setUp = try #require(blocks.first { $0.first?.hasPrefix("ip link add") == true })
+    try await Scratch.with { scratch in
+      for block in blocks where block.first?.hasPrefix("# s") == true {
+        let file = block.dropFirst().joined(separator: "\n").replacing("/tmp/serai", with: scratch.folder)
+        try scratch.write(String(block[0].dropFirst(2)), file)
+      }
+      let script = """
+        set -e
+        PATH=\(Files.parent(of: try Programs.path("serai"))):$PATH
+        mkdir -p /run/netns && mount -t tmpfs none /run/netns
+        \(setUp.joined(separator: "\n"))
+        at() { NOMAD_ADDR=http://10.77.0.$1:$((3 + $1))646 timeout 3 serai "${@:2}"; }
+        again() { until "$@" >/dev/null 2>&1; do sleep 0.05; done; }
+        three() { [ "$(serai operator raft list-peers | grep -c ' true ')" = 3 ]; }
+        leads() { at $1 operator raft transfer-leadership -peer-address 10.77.0.$1:$((3 + $1))647 || true
+          at $1 operator raft list-peers | grep "^s$1.* leader "; }
+        again three
+        for n in 1 2 3; do
+          again leads $n
+          ip link set serai$n down
+          again at $((n % 3 + 1)) namespace apply without-s$n
+          ip link set serai$n up
+          again at $n namespace status without-s$n
+        done
+        again at 1 namespace status without-s3
+        again at 3 namespace status without-s1
+        """
+      let outcome = try await scratch.run(
+        "/usr/bin/unshare", ["--net", "--pid", "--mount-proc", "--kill-child", "bash", "-c", script])
+      try #require(outcome.code == 0, "\(outcome)")
+    }
+  }
+
   @Test func everyCommandOfTLSAndGossipWorks() async throws {
     let section = try readme.section("TLS and gossip")
     try #require(section.shown.count >= 4)

@@ -5,9 +5,9 @@ import Testing
 /// The quorum cases of etcd's raft library, whose answers no one here wrote.
 @Suite struct QuorumTests {
   static let folder =
-    Files.parent(of: #filePath) + "/../../.build/etcd/usr/share/gocode/src/go.etcd.io/etcd/raft/quorum/testdata"
+    Files.parent(of: #filePath) + "/../../.build/peers/usr/share/gocode/src/go.etcd.io/etcd/raft/quorum/testdata"
 
-  @Test(.enabled(if: Files.exists(folder), "reads etcd's files: `make etcd` unpacks them"))
+  @Test(.enabled(if: Files.exists(folder), "reads etcd's files: `make peers` unpacks them"))
   func etcdsCasesAgree() throws {
     let cases = try ["majority_commit", "majority_vote", "joint_commit", "joint_vote"].flatMap { name in
       let text = String(decoding: try Files.read("\(Self.folder)/\(name).txt", limit: 1 << 20), as: UTF8.self)

@@ -116,9 +116,11 @@ final class Scratch: Sendable {
   }
 
   /// Starts a program that is killed when the test ends; what it prints is in a log file of its own.
-  func launch(_ path: String, _ arguments: [String]) throws {
+  @discardableResult
+  func launch(_ path: String, _ arguments: [String]) throws -> (pid: Int32, log: String) {
     let number = try Randomness.bytes(4).map { String($0) }.joined(separator: ".")
-    let log = try FileDescriptor.open("\(folder)/\(number).log", [.writeOnly, .create, .append], permissions: 0o644)
+    let logPath = "\(folder)/\(number).log"
+    let log = try FileDescriptor.open(logPath, [.writeOnly, .create, .append], permissions: 0o644)
     var request = SpawnRequest(path: path, arguments: [path] + arguments, environment: Self.environment())
     request.streams = [nil, log.number, log.number]
     request.newSession = true
@@ -130,6 +132,7 @@ final class Scratch: Sendable {
         return waitpid(pid, &status, WNOHANG) == pid
       }
     }
+    return (pid, logPath)
   }
 
   /// The environment of the programs that tests start: nothing of the user's own settings reaches them.

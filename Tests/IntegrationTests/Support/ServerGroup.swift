@@ -91,6 +91,12 @@ extension Agent {
     try await get("/v1/operator/raft/configuration?stale")["Servers"]?.arrayValue ?? []
   }
 
+  /// The status of each server of the gossip's pool by its name, as this one tells it.
+  func members() async throws -> [String: String] {
+    let list = try await get("/v1/agent/members")["Members"]?.arrayValue ?? []
+    return Dictionary(list.map { ($0["Name"]?.stringValue ?? "", $0["Status"]?.stringValue ?? "") }) { $1 }
+  }
+
   /// How far this agent's wall clock is ahead of the machine's.
   func secondsAhead() async throws -> Int64 {
     let date = try #require(try await get("/v1/metrics")["Timestamp"]?.stringValue.flatMap { Timestamp(parsing: $0) })
