@@ -12,8 +12,9 @@ extension APIRequest {
   ///   - keys: what a change of can be news.
   ///   - index: the index of the answer in a state; the query waits until it is greater than the one it gave.
   func read(
-    _ context: APIContext, watching keys: [WatchKey], index: @escaping @Sendable (StateReader) -> UInt64
+    _ context: APIContext, watching keys: [WatchKey], index changed: @escaping @Sendable (StateReader) -> UInt64
   ) async throws(APIError) -> (state: StateReader, index: UInt64) {
+    @Sendable func index(_ state: StateReader) -> UInt64 { max(changed(state), state.restoredAt) }
     let server = try context.theServer()
     guard let blocking = try blocking() else {
       let state = server.reader

@@ -38,6 +38,8 @@ struct SnapshotHeader: Record {
   var autopilotConfiguration: StoredAutopilotConfiguration?
   /// Nil for none.
   var indexOffset: UInt64?
+  /// Nil for never.
+  var restoredAt: UInt64?
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Format", &format)
@@ -47,6 +49,7 @@ struct SnapshotHeader: Record {
     v.field(5, "SchedulerConfiguration", &schedulerConfiguration)
     v.field(6, "AutopilotConfiguration", &autopilotConfiguration)
     v.field(7, "IndexOffset", &indexOffset)
+    v.field(8, "RestoredAt", &restoredAt)
   }
 }
 
@@ -315,6 +318,7 @@ public struct StateEncoder: Sendable {
       header.schedulerConfiguration = reader.schedulerConfiguration
       header.autopilotConfiguration = reader.changedAutopilotConfiguration.map { StoredAutopilotConfiguration($0) }
       header.indexOffset = reader.indexOffset == 0 ? nil : reader.indexOffset
+      header.restoredAt = reader.restoredAt == 0 ? nil : reader.restoredAt
       item(Tag.header, header)
       stage = .namespaces(reader.namespaces.makeIterator())
     case .namespaces(var iterator):
@@ -491,6 +495,7 @@ public struct StateDecoder: Sendable {
       state.reader.schedulerConfiguration = header.schedulerConfiguration
       state.reader.changedAutopilotConfiguration = header.autopilotConfiguration?.configuration
       state.reader.indexOffset = header.indexOffset ?? 0
+      state.reader.restoredAt = header.restoredAt ?? 0
     case Tag.namespace:
       let record = try decode(Namespace.self)
       state.reader.namespaces.set(Name(record.name), Shared(record))

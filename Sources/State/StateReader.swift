@@ -33,6 +33,9 @@ public struct StateReader: Sendable {
   /// By how much the index of the state is ahead of that of the log's entry: 0 until a snapshot whose indexes were higher
   /// was restored.
   public internal(set) var indexOffset: UInt64 = 0
+  /// The index at which a saved state last took the place of the one before; 0 for never. Its records keep their older indexes,
+  /// and yet each may have changed then: no blocking query has an index below this one.
+  public internal(set) var restoredAt: UInt64 = 0
   /// A restoration that is going on.
   var staged: StagedRestore?
   /// Which restoration is going on, or was broken off and has left its pieces here; `none` where they were cleared away.

@@ -63,6 +63,34 @@ import Testing
     }
   }
 
+  /// The record that comes back has an older index than the one that they know.
+  @Test func whoWaitsForAChangeOfARecordHearsOfTheRestoredOne() async throws {
+    try await Scratch.with { scratch in
+      let agent = try await Agent.development(scratch)
+      let template = """
+        template {
+          data        = "{{ with nomadVar \\"nap\\" }}SECONDS_OF_NAP={{ .seconds }}{{ end }}"
+          destination = "local/nap.env"
+          env         = true
+          splay       = "0s"
+        }
+        """
+      try await agent.succeeds("var", "put", "nap", "seconds=1001")
+      try await agent.submit("nap", shellJob("nap", script: "exec sleep $SECONDS_OF_NAP", task: template))
+      try await runs(["1001"], agent)
+      let saved = try await save(agent, as: "short")
+      try await agent.succeeds("var", "put", "-force", "nap", "seconds=1002")
+      try await runs(["1002"], agent)
+      let known = try #require(try await agent.request(.get, "/v1/var/nap").index)
+      async let waited = agent.request(.get, "/v1/var/nap?index=\(known)&wait=5m")
+
+      try await agent.succeeds("operator", "snapshot", "restore", saved)
+      let answer = try await waited
+      try #require(try answer.json["Items"]?["seconds"] == "1001" && answer.index ?? 0 > known, "\(answer)")
+      try await runs(["1001"], agent)
+    }
+  }
+
   private func save(_ agent: Agent, as name: String) async throws -> String {
     let file = "\(agent.scratch.folder)/\(name).snap"
     try await agent.succeeds("operator", "snapshot", "save", file)

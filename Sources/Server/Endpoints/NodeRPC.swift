@@ -256,7 +256,7 @@ extension Server {
     let key = ServiceKey(request.namespace, request.name)
     let namesAll = request.name.isEmpty
     @Sendable func index(_ state: StateReader) -> UInt64 {
-      namesAll ? state.index(of: .services) : state.index(ofService: key)
+      max(namesAll ? state.index(of: .services) : state.index(ofService: key), state.restoredAt)
     }
     let state = await reader(
       watching: [namesAll ? .table(.services) : .service(key)], deadline: now + min(request.wait, .minutes(5))

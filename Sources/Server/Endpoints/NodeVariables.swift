@@ -23,7 +23,7 @@ extension Server {
     @Sendable func index(_ state: StateReader) -> UInt64 {
       guard state.isAtWork(request.nodeID, in: request.namespace) else { return 1 }
       let changed = request.isPrefix ? nil : state.variables[key]?.value.modifyIndex
-      return changed ?? state.index(of: .variables)
+      return max(changed ?? state.index(of: .variables), state.restoredAt)
     }
     let state = await reader(
       watching: [request.isPrefix ? .table(.variables) : .variable(key), .nodeAllocations(request.nodeID)],

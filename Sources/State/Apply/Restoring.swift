@@ -54,6 +54,7 @@ extension State {
     reader.index = index
     reader.time = time
     reader.indexOffset = offset
+    reader.restoredAt = index
     reader.staged = nil
     // Whoever waits for a change of any table has one.
     let highest = Table.allCases.map { Int($0.rawValue) }.max() ?? 0
