@@ -31,6 +31,36 @@ import Testing
     #expect(group.cores.values.contains { $0.role == .leader && $0.id != id(1) })
   }
 
+  @Test func oneServerThatGrowsToTwoCommitsNothingAlone() {
+    var group = Group(voters: 1)
+    group.add(id(2))
+    group.call(id(1)) { _ = $0.changeMembership(to: members([1, 2]), now: $1, jitter: $2) }
+    group.cut = [id(2)]
+    group.propose(id(1), "a")
+    group.run(milliseconds: 100)
+    #expect(group.texts(id(1)).isEmpty)
+    group.cut = []
+    group.run(milliseconds: 200)
+    #expect(group.texts(id(1)) == ["a"] && group.texts(id(2)) == ["a"])
+  }
+
+  /// §4.1: servers answer candidates without a look at their own configuration.
+  @Test func aLearnerThatHasNotHeardOfItsPromotionVotes() {
+    var group = Group(voters: 2)
+    group.elect(id(1))
+    group.add(id(3))
+    group.call(id(1)) { _ = $0.changeMembership(to: members([1, 2], learners: [3]), now: $1, jitter: $2) }
+    group.run(milliseconds: 300)
+    group.cut = [id(3)]
+    group.call(id(1)) { _ = $0.changeMembership(to: members([1, 2, 3]), now: $1, jitter: $2) }
+    group.run(milliseconds: 100)
+    #expect(group.core(id(3)).membership.membership == members([1, 2], learners: [3]))
+    group.cut = [id(1)]
+    group.run(milliseconds: 1_000)
+    #expect(group.core(id(2)).role == .leader)
+    #expect(group.core(id(3)).membership.membership == members([1, 2, 3]))
+  }
+
   /// A vote is counted on from the moment that nobody needs the older configuration any more: whoever fails then, a majority
   /// of those who are shown with a vote goes on.
   @Test func aVoteIsShownWhenItCanBeCountedOn() {
@@ -176,8 +206,11 @@ import Testing
   }
 
   /// Compacts the leader's log behind a snapshot of 60 bytes and gives a follower that needs it the pieces.
-  /// - Parameter failures: how often its disk refuses the second piece.
-  @Test(arguments: [0, 3]) func aFollowerFarBehindGetsTheSnapshotInPieces(failures: Int) throws {
+  /// - Parameters:
+  ///   - failures: how often its disk refuses the second piece.
+  ///   - isWordLost: the leader does not hear that it was installed, and has to learn it from the answer to a heartbeat.
+  @Test(arguments: [0, 3], [false, true])
+  func aFollowerFarBehindGetsTheSnapshotInPieces(failures: Int, isWordLost: Bool) throws {
     var limits = Limits()
     limits.trailingEntries = 2
     limits.pieceBytes = 25
@@ -222,6 +255,7 @@ import Testing
         case .install(let installed):
           #expect(installed == snapshot)
           group.call(id(3)) { $0.installed(installed, succeeded: true, now: $1, jitter: $2) }
+          if isWordLost { group.mail.removeAll { $0.from == id(3) } }
         default: break
         }
       }

@@ -44,6 +44,8 @@ public enum ShellBug: String, CaseIterable, Sendable {
   case takesOlderLists
   /// An agent says once what has become of an allocation, whether it was heard or not.
   case reportsOnce
+  /// An agent does not say again what a restored state has forgotten.
+  case repeatsNothing
   /// An operator is told that a change is done when it is in the leader's log.
   case answersChangesBeforeCommit
   /// Variables are read from any server, as it is.
@@ -54,7 +56,8 @@ public enum ShellBug: String, CaseIterable, Sendable {
   /// Whether it needs worker nodes to show.
   public var isOfClusters: Bool {
     switch self {
-    case .beginsBeforeEnd, .reusesPortsOfTheLost, .takesOlderLists, .reportsOnce, .answersChangesBeforeCommit,
+    case .beginsBeforeEnd, .reusesPortsOfTheLost, .takesOlderLists, .reportsOnce, .repeatsNothing,
+      .answersChangesBeforeCommit,
       .readsAnywhere,
       .ignoresReturningNodes:
       true

@@ -126,7 +126,7 @@ private func run(
     "\(acknowledged) operations acknowledged, \(elections) elections, \(changes) changes of members, \(installed) snapshots "
       + "installed, \(quarantined) servers in quarantine; without a leader p50 \(gap(500)) ms, p99 \(gap(990)) ms")
   print(Occurrence.allCases.map { "\($0) \(coverage[$0])" }.joined(separator: ", "))
-  let missing = seeds.count >= 500 && bug == nil ? coverage.missing(from: family) : []
+  let missing = seeds.count >= 500 && bug == nil && duration == .max ? coverage.missing(from: family) : []
   for what in missing { print("never happened: \(what)") }
   return failed.isEmpty && missing.isEmpty ? 0 : 1
 }

@@ -125,7 +125,7 @@ extension ClusterWorkload {
         }
         // Back after having been given up for a while: what it is now has to be said once more.
         if allocation.value.clientStatus == .unknown, nodes[place].reports[id] == nil { note(id, on: place) }
-        if nodes[place].hasToRepeat(for: allocation.value) { note(id, on: place) }
+        if nodes[place].hasToRepeat(for: allocation.value), simulator.bug != .repeatsNothing { note(id, on: place) }
       }
     }
     let known = Set(list.map(\.value.id))
