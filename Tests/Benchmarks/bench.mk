@@ -16,7 +16,7 @@ bench: release ## release build, then every figure beside its peer, its floor an
 	for program in stamp pause flood hello; do \
 	  $(BENCH_CC) -O2 -static -nostdlib -ffreestanding -fno-stack-protector \
 	    -o $(BENCH)/$$program $(BENCH_SOURCES)/$$program.c || exit 1; done
-	for program in floor launch place commits; do \
+	for program in floor launch place commits replicate; do \
 	  $(BENCH_CC) -O2 -Wall -o $(BENCH)/$$program $(BENCH_SOURCES)/$$program.c -lm || exit 1; done
 	for product in $(BENCH_PRODUCTS); do \
 	  $(SWIFT) build $(RELEASE_FLAGS) --product $$product \

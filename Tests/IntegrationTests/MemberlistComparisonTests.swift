@@ -32,13 +32,14 @@ struct MemberlistComparisonTests {
     try await Scratch.with { scratch in
       let group = try ServerGroup(scratch, 3)
       let (ours, victim) = (group.servers.prefix(2), group.servers[2])
-      let port = try FreePorts.next()
+      let (port, thirdPort) = (try FreePorts.next(), try FreePorts.next())
       let theirs = try [port, FreePorts.next()].map { try Peer(scratch, "p\($0)", port: $0, joining: port) }
       try await group.start()
       var times: (theirs: [Int64], ours: [Int64]) = ([], [])
       for round in 1...Self.rounds {
         if round > 1 { try await victim.start() }
-        let third = try Peer(scratch, "third\(round)", port: try FreePorts.next(), joining: port)
+        // The same one again: with every member that it has ever known, memberlist waits for more accusers.
+        let third = try Peer(scratch, "third", port: thirdPort, joining: port)
         try await until("both pools have three") {
           try await statuses(of: victim, ours) == ["alive"] && theirs.allSatisfy { $0.count("Join") == 2 + round }
         }

@@ -53,56 +53,53 @@ struct Commits {
           (
             http: try run("serai", clients, leader), gateway: try run("gateway", clients, peerLeader),
             rpc: try run("rpc", clients, leader + 1, [ClientRPC.emitEvents, events]),
-            grpc: try run("grpc", clients, peerLeader)
+            grpc: try run("grpc", clients, peerLeader),
+            floor: try outcome(of: "replicate", [place.folder, "\(count)", "\(clients)", "0.5", "\(Self.bytes)"])
           )
         }
         let (http, gateway) = (Outcome.median(turns.map { $0.http }), Outcome.median(turns.map { $0.gateway }))
         let (rpc, grpc) = (Outcome.median(turns.map { $0.rpc }), Outcome.median(turns.map { $0.grpc }))
+        let floor = Outcome.median(turns.map { $0.floor })
         let what = "\(count) server\(count == 1 ? "" : "s"), \(clients) client\(clients == 1 ? "" : "s")"
         print(
           "  \(what), HTTP: serai \(http.text); etcd \(gateway.text)  [\(figure(http.share)), \(figure(gateway.share)) %]"
         )
         print("  \(what), RPC:  serai \(rpc.text); etcd \(grpc.text)  [\(figure(rpc.share)), \(figure(grpc.share)) %]")
+        print("  \(what), floor: \(floor.text)")
         fflush(nil)
         for (name, ours, theirs) in [("HTTP", http, gateway), ("RPC", rpc, grpc)] {
           if count == 3, clients == 256 {
             rows.append(
               Row(
                 what: "writes of 256 B over \(name), \(what)", unit: "/s", peer: ("etcd", theirs.perSecond),
-                ours: ours.perSecond, budget: .timesPeer(8), isRate: true))
+                floor: floor.perSecond, ours: ours.perSecond, budget: .timesPeer(8), isRate: true))
           }
           if count == 3, clients == 1 {
             rows.append(
               Row(
                 what: "latency of such a write over \(name), \(what)", unit: "ms", peer: ("etcd", theirs.p50),
-                ours: ours.p50, budget: .timesPeer(2.5)))
+                floor: floor.p50, ours: ours.p50, budget: .timesPeer(2.5)))
           }
         }
       }
     }
-    try others()
+    // hashicorp/raft with clients in its own process, where a program for that is at hand.
+    if let peer = getenv("SERAI_RAFT_PEER").map({ String(cString: $0) }) {
+      print("  peer:\n" + (try Child.output(of: peer, ["-store", "bolt", "-n", "3000"])))
+    }
     return rows
   }
 
   func run(_ mode: String, _ clients: Int, _ port: Int, _ call: [String] = []) throws -> Outcome {
-    let output = try Child.output(
-      of: "\(place.programs)/commits",
-      [mode, "\(clients)", "\(min(clients, Self.connections))", "2", "\(Self.bytes)", "\(port)"] + call)
-    let words = output.split(whereSeparator: \.isWhitespace).compactMap { Double($0) }
-    guard words.count == 4 else { throw Failure("commits \(mode) printed: \(output)") }
-    return Outcome(perSecond: words[0], p50: words[1] / 1000, p99: words[2] / 1000, share: words[3])
+    try outcome(
+      of: "commits", [mode, "\(clients)", "\(min(clients, Self.connections))", "2", "\(Self.bytes)", "\(port)"] + call)
   }
 
-  /// The least that the kernel allows and another implementation, where their programs are at hand.
-  private func others() throws {
-    if let floor = getenv("SERAI_RAFT_FLOOR").map({ String(cString: $0) }) {
-      for (clients, count) in [(1, 1), (1, 3), (256, 3)] {
-        print("  floor: " + (try Child.output(of: floor, ["\(clients)", "2", "\(count)"])), terminator: "")
-      }
-    }
-    if let peer = getenv("SERAI_RAFT_PEER").map({ String(cString: $0) }) {
-      print("  peer:\n" + (try Child.output(of: peer, ["-store", "bolt", "-n", "3000"])))
-    }
+  private func outcome(of program: String, _ arguments: [String]) throws -> Outcome {
+    let output = try Child.output(of: "\(place.programs)/\(program)", arguments)
+    let words = output.split(whereSeparator: \.isWhitespace).compactMap { Double($0) }
+    guard words.count == 4 else { throw Failure("\(program) \(arguments.joined(separator: " ")) printed: \(output)") }
+    return Outcome(perSecond: words[0], p50: words[1] / 1000, p99: words[2] / 1000, share: words[3])
   }
 
   /// Registers a node for each client and writes a file of the calls with which they report an event of 256 bytes.
