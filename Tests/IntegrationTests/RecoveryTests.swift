@@ -133,7 +133,10 @@ import Testing
       try await agent.kill()
       // Nobody is left who could see how the others end.
       let all = "all=$(find /sys/fs/cgroup/*/\(scratch.name) -name cgroup.procs -exec cat {} + | sort -u)"
-      let killed = try await scratch.run("/bin/sh", ["-c", "\(all); kill -STOP $all; kill -KILL $all; echo $all"])
+      // The supervisor last: stopped children that it leaves behind are woken by the kernel, with a SIGHUP (setpgid(2)).
+      let last = try #require(agent.supervisor).pid
+      let script = "\(all); kill -STOP $all; kill -KILL $(echo \"$all\" | grep -vx \(last)) \(last); echo $all"
+      let killed = try await scratch.run("/bin/sh", ["-c", script])
       let pids = killed.output.split { $0 == " " || $0 == "\n" }
       try await until("the host has forgotten them", orSay: { "\(killed)" }) {
         !pids.isEmpty && pids.allSatisfy { !Files.exists("/proc/\($0)") }
