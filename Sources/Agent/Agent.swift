@@ -219,6 +219,8 @@ final class Agent: Sendable {
             + result.failures.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value)" }.joined(separator: "; "))
       }
       logger.info("joined the pool", ("servers", "\(result.reached)"))
+      let task = Task { await membership.keepAsking(result.failures.keys.sorted()) }
+      parts.withLock { $0.joining.append(task) }
     }
     let previous = membership.previousAddresses
     guard !joins.retry.isEmpty || !previous.isEmpty else { return }
@@ -243,6 +245,7 @@ final class Agent: Sendable {
       let result = await membership.join(addresses)
       if result.reached > 0 {
         logger.info("joined the pool", ("servers", "\(result.reached)"))
+        await membership.keepAsking(result.failures.keys.sorted())
         return true
       }
       if max > 0, attempt >= max { return false }

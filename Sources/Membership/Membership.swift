@@ -140,6 +140,20 @@ public final class Membership: Sendable {
     return result
   }
 
+  /// Goes on asking at addresses where a join found nobody, as often and as long as a failed member is asked. Servers that begin
+  /// while the network is parted find those of their own part only, and would stay two pools for good.
+  ///
+  /// Returns when all were found, or the task is cancelled.
+  public func keepAsking(_ addresses: [String]) async {
+    let (pause, patience) = (configuration.gossip.reconnectInterval, configuration.gossip.failedRetention)
+    var missing = addresses
+    for _ in 0..<patience / pause {
+      guard !missing.isEmpty, (try? await Task.sleep(for: .nanoseconds(pause))) != nil else { return }
+      let known = Set(members.map(\.address.description))
+      missing = await join(missing.filter { !known.contains($0) }).failures.keys.sorted()
+    }
+  }
+
   /// Takes a failed server for one that left; one that lives objects and stays.
   /// - Parameter prune: forgets it, too.
   /// - Returns: false if there is no such server.

@@ -225,6 +225,19 @@ final class Pool {
     }
   }
 
+  @Test func aPoolThatWasOutOfReachAtTheJoinIsFoundLater() async throws {
+    try await Pool.with { pool in
+      let (one, two, away) = (try pool.start(1), try pool.start(2), try pool.start(3))
+      await away.stop()
+      let result = await one.join([two, away].map { "127.0.0.1:\($0.port)" })
+      try #require(result.reached == 1)
+      let three = try pool.start(3) { $0.port = away.port }
+      _ = await (try pool.start(4)).join(["127.0.0.1:\(three.port)"])
+      await one.keepAsking(result.failures.keys.sorted())
+      try await pool.until("the two pools are one") { two.members.count == 4 && three.members.count == 4 }
+    }
+  }
+
   @Test func addressesThatReachNobodyAreNamed() async throws {
     try await Pool.with { pool in
       let one = try pool.start(1)

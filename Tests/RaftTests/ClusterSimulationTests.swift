@@ -54,7 +54,8 @@ import Testing
   /// Found by 100,000 short runs.
   @Test(
     arguments: [
-      1_281  // an update that fitted only with the room of what it replaces was not woken when it did
+      1_281,  // an update that fitted only with the room of what it replaces was not woken when it did
+      41_410,  // servers that began while the network was parted stayed two pools of gossip
     ] as [UInt64])
   func whatFailedInAShortRun(seed: UInt64) {
     var plan = Plan(cluster: seed)

@@ -145,11 +145,15 @@ extension ClusterWorkload {
   // MARK: the leader's care
 
   private func care(_ host: Host) {
-    // Whoever knows nobody looks for others, as `retry_join` does.
-    if now >= gossip[host.place].nextJoin, gossip[host.place].core?.members.count == 1 {
+    // Everybody looks for those whom it has not found yet, as `retry_join` does.
+    if now >= gossip[host.place].nextJoin, let known = gossip[host.place].core?.members,
+      known.count < simulator.hosts.count
+    {
       gossip[host.place].nextJoin = now + 1_000_000_000
-      let others = simulator.hosts.indices.filter { $0 != host.place }.map(Self.address)
-      step(host.place, .join(operation: now, others))
+      let missing = simulator.hosts.indices.map(Self.address).filter { address in
+        !known.contains { $0.address == address }
+      }
+      step(host.place, .join(operation: now, missing))
     }
     guard let server = server(on: host), server.isLeading else {
       gossip[host.place].isLeading = false
