@@ -51,6 +51,9 @@ import Testing
     #expect(Simulator(plan).run().failure == nil)
   }
 
+  /// The simulator's own: it believed a deposed leader that refused a swap because of a write that never came about.
+  @Test func whatWasNoFailure() { #expect(Simulator(Plan(cluster: 906)).run().failure == nil) }
+
   /// Found by 100,000 short runs.
   @Test(
     arguments: [

@@ -63,6 +63,9 @@ enum CallAnswer {
   case saved(Int)
   /// The state does not allow it; nothing has happened.
   case refused(StateError)
+  /// The same, by a state that may never be committed. A real server says nothing before it knows, so this says nothing of what
+  /// a variable holds.
+  case refusedInAdvance
   /// Nothing has happened; ask that host, or any.
   case redirect(Int?)
   /// Nobody knows.

@@ -101,7 +101,7 @@ final class ClusterWorkload: Workload {
     case .publication(.replaced, _, _):
       compared[host.place] = max(compared[host.place], server(on: host)?.applied ?? 0)
       checkHash(host)
-    case .failure(let token, let failure): failed(Int(token), failure)
+    case .failure(let token, let failure): failed(Int(token), failure, host)
     case .readAnswer(let read): readAnswered(Int(truncatingIfNeeded: read.token), read.isConfirmed, host)
     case .committed, .read, .replaced: break
     }
@@ -157,17 +157,23 @@ final class ClusterWorkload: Workload {
     simulator.checker.state(at: server.applied, is: checksum(server.replica.committed.encoded), on: host.id)
   }
 
-  private func failed(_ token: Int, _ failure: ProposalFailure) {
+  private func failed(_ token: Int, _ failure: ProposalFailure, _ host: Host) {
     switch failure {
     case .notLeader(let leader): reply(token, .redirect(leader.map { Int($0.rawValue) - 1 }))
     case .transferring(let target): reply(token, .redirect(Int(target.rawValue) - 1))
     case .busy, .storage, .overruled, .tooLarge: reply(token, .redirect(nil))
-    case .refused(let error): reply(token, .refused(error))
+    case .refused(let error):
+      guard let server = server(on: host) else { return reply(token, .refused(error)) }
+      let isAhead = server.replica.state.reader.index > server.replica.committed.index
+      reply(token, isAhead || isReplaced(server) ? .refusedInAdvance : .refused(error))
     case .uncertain:
       simulator.result.coverage.note(.unknownOutcome)
       reply(token, .unknown)
     }
   }
+
+  /// Whether another server leads, or has led, a newer term than the one that this one still believes in.
+  private func isReplaced(_ server: ReplicaServer) -> Bool { simulator.checker.newestTermLed > server.core.term }
 
   private func readAnswered(_ token: Int, _ isConfirmed: Bool, _ host: Host) {
     guard let call = calls[token], let server = server(on: host) else { return }

@@ -15,6 +15,8 @@ struct Checker {
   private var memberships: [UInt64] = []
   private(set) var failure: String?
 
+  var newestTermLed: UInt64 { leaders.keys.max() ?? 0 }
+
   mutating func fail(_ what: String) { if failure == nil { failure = what } }
 
   /// Dissertation figure 3.2, Election Safety: at most one leader a term.
