@@ -148,6 +148,7 @@ public final class Membership: Sendable {
     let (pause, patience) = (configuration.gossip.reconnectInterval, configuration.gossip.failedRetention)
     var missing = addresses
     for _ in 0..<patience / pause {
+      // Nobody tells when one of them can be reached; the sleep fails only when the task is cancelled.
       guard !missing.isEmpty, (try? await Task.sleep(for: .nanoseconds(pause))) != nil else { return }
       let known = Set(members.map(\.address.description))
       missing = await join(missing.filter { !known.contains($0) }).failures.keys.sorted()
