@@ -93,7 +93,7 @@ soak: setup ## three servers that write for SOAK_SECONDS while every core is bus
 run: setup ## build, start a development agent, run the example job, show its status and log, stop
 	$(SWIFT) build --product serai
 	$(SWIFT) build --product serai-supervisor
-	./Tests/run-example.sh $(BUILD)/debug
+	./Tests/Support/run-example.sh $(BUILD)/debug
 
 # A position-dependent program needs no relocation of its 44,000 pointers at every start, and so no private copy of the
 # pages they are in; nobody looks its symbols up.
@@ -114,7 +114,7 @@ lint: ## fail where the sources leave the project's format or a public declarati
 bench-isolation: ## time from a start request to a task's first instruction, as root
 	$(SWIFT) build -c release --product isolation-bench
 	$(SWIFT) build -c release --product serai-supervisor -Xswiftc -static-executable --scratch-path $(BUILD)/static
-	cc -O2 -static -nostdlib -fno-stack-protector -o $(BUILD)/stamp Tests/isolation-bench/stamp.c
+	cc -O2 -static -nostdlib -fno-stack-protector -o $(BUILD)/stamp Tests/Benchmarks/isolation-bench/stamp.c
 	$(BUILD)/release/isolation-bench $(CURDIR)/$(BUILD)/static/release/serai-supervisor $(BUILD)/stamp
 
 clean: ## remove what was built
@@ -122,8 +122,8 @@ clean: ## remove what was built
 
 .PHONY: help setup peers build test unit sim sim-bugs failover chaos soak run release format lint clean bench-isolation
 
-include Tests/IsolationProbes/isolation.mk
-include Tests/V2/v2.mk
+include Tests/Isolation/Probes/isolation.mk
+include Tests/Isolation/V2/v2.mk
 include Tests/Benchmarks/bench.mk
 include Tests/Benchmarks/scheduler.mk
 include Tests/Fuzz/fuzz.mk

@@ -1,7 +1,7 @@
 // swift-tools-version: 6.1
 import PackageDescription
 
-// The layers and what each module is for: Sources/README.md. A test (Tests/LayoutTests) reads the import lines and
+// The layers and what each module is for: Sources/README.md. A test (Tests/Unit/LayoutTests) reads the import lines and
 // fails when a module imports what its row there does not allow; the dependencies below only tell SwiftPM the build order.
 
 let strict: [SwiftSetting] = [
@@ -16,8 +16,10 @@ func module(_ name: String, _ dependencies: [String] = [], documents: [String] =
     name: name, dependencies: dependencies.map { .init(stringLiteral: $0) }, exclude: documents, swiftSettings: strict)
 }
 
-func tests(_ name: String, _ dependencies: [String]) -> Target {
-  .testTarget(name: name, dependencies: dependencies.map { .init(stringLiteral: $0) }, swiftSettings: strict)
+func tests(_ name: String, _ dependencies: [String], path: String? = nil) -> Target {
+  .testTarget(
+    name: name, dependencies: dependencies.map { .init(stringLiteral: $0) }, path: path ?? "Tests/Unit/\(name)",
+    swiftSettings: strict)
 }
 
 func library(_ name: String, _ package: String) -> Target {
@@ -114,17 +116,20 @@ let executables: [Target] = [
 let testPrograms: [Target] = [
   .target(
     name: "Simulation", dependencies: ["Codec", "Gossip", "Model", "Raft", "Replica", "Scheduler", "State"],
-    path: "Tests/Simulation", exclude: ["README.md"], swiftSettings: strict),
-  .target(name: "CTunnel", path: "Tests/CTunnel"),
+    path: "Tests/Simulation/Simulator", swiftSettings: strict),
+  .target(name: "CTunnel", path: "Tests/Support/CTunnel"),
   .target(
-    name: "TestJobfiles", dependencies: ["HCL", "Jobspec", "Model"], path: "Tests/TestJobfiles", swiftSettings: strict),
+    name: "TestJobfiles", dependencies: ["HCL", "Jobspec", "Model"], path: "Tests/Support/TestJobfiles",
+    swiftSettings: strict),
   .executableTarget(
-    name: "serai-sim", dependencies: ["Simulation"], path: "Tests/serai-sim", swiftSettings: strict),
+    name: "serai-sim", dependencies: ["Simulation"], path: "Tests/Simulation/serai-sim", swiftSettings: strict),
   .target(
-    name: "IsolationAttempts", dependencies: ["Linux"], path: "Tests/IsolationAttempts", swiftSettings: strict),
-  .target(name: "HCLOracleProtocol", dependencies: ["HCL"], path: "Tests/HCLOracleProtocol", swiftSettings: strict),
+    name: "IsolationAttempts", dependencies: ["Linux"], path: "Tests/Isolation/Attempts", swiftSettings: strict),
+  .target(
+    name: "HCLOracleProtocol", dependencies: ["HCL"], path: "Tests/Conformance/HCLOracleProtocol", swiftSettings: strict
+  ),
   .executableTarget(
-    name: "serai-hcl", dependencies: ["HCLOracleProtocol"], path: "Tests/serai-hcl", swiftSettings: strict),
+    name: "serai-hcl", dependencies: ["HCLOracleProtocol"], path: "Tests/Conformance/serai-hcl", swiftSettings: strict),
   .executableTarget(
     name: "codec-bench", dependencies: ["Codec", "Model"], path: "Tests/Benchmarks/codec", swiftSettings: strict),
   .executableTarget(
@@ -134,25 +139,28 @@ let testPrograms: [Target] = [
     ],
     path: "Tests/Benchmarks/serai-bench", swiftSettings: strict),
   .executableTarget(
-    name: "net-bench", dependencies: ["HTTP", "Transport"], path: "Tests/NetBench", swiftSettings: strict),
+    name: "net-bench", dependencies: ["HTTP", "Transport"], path: "Tests/Benchmarks/net-bench", swiftSettings: strict),
   .executableTarget(
-    name: "isolation-bench", dependencies: ["Supervisor", "Isolation", "Linux"], path: "Tests/isolation-bench",
+    name: "isolation-bench", dependencies: ["Supervisor", "Isolation", "Linux"],
+    path: "Tests/Benchmarks/isolation-bench",
     exclude: ["stamp.c"], swiftSettings: strict),
   .executableTarget(
-    name: "serai-device-test", dependencies: ["Devices", "Model", "Codec", "Linux"], path: "Tests/serai-device-test",
+    name: "serai-device-test", dependencies: ["Devices", "Model", "Codec", "Linux"],
+    path: "Tests/Support/serai-device-test",
     swiftSettings: strict),
   .executableTarget(
-    name: "serai-hcldec", dependencies: ["HCL", "Linux"], path: "Tests/serai-hcldec", swiftSettings: strict),
+    name: "serai-hcldec", dependencies: ["HCL", "Linux"], path: "Tests/Conformance/serai-hcldec", swiftSettings: strict),
   .target(
-    name: "TemplateOracleProtocol", dependencies: ["TemplateEngine"], path: "Tests/TemplateOracleProtocol",
+    name: "TemplateOracleProtocol", dependencies: ["TemplateEngine"], path: "Tests/Conformance/TemplateOracleProtocol",
     swiftSettings: strict),
   .executableTarget(
-    name: "serai-template", dependencies: ["TemplateEngine", "TemplateOracleProtocol"], path: "Tests/serai-template",
+    name: "serai-template", dependencies: ["TemplateEngine", "TemplateOracleProtocol"],
+    path: "Tests/Conformance/serai-template",
     swiftSettings: strict),
   .executableTarget(
     name: "serai-scheduler-bench",
     dependencies: ["Replica", "Raft", "Scheduler", "State", "Storage", "Model", "Codec"],
-    path: "Tests/serai-scheduler-bench", swiftSettings: strict),
+    path: "Tests/Benchmarks/serai-scheduler-bench", swiftSettings: strict),
 ]
 
 let testTargets: [Target] = [
@@ -165,7 +173,7 @@ let testTargets: [Target] = [
       "HTTP", "CTunnel", "Codec", "Model", "Linux", "Simulation", "Transport", "IsolationAttempts", "serai",
       "serai-supervisor",
       "serai-device-test",
-    ]),
+    ], path: "Tests/Integration"),
   tests("LogTests", ["Log"]),
   tests("BaseEncodingTests", ["BaseEncoding"]),
   tests("DigestsTests", ["BaseEncoding", "Digests"]),
@@ -176,7 +184,9 @@ let testTargets: [Target] = [
   tests("CommandLineTests", ["CommandLine", "HTTP", "Codec", "Model"]),
   tests("LinuxTests", ["Linux"]),
   tests("IsolationTests", ["Isolation", "Linux"]),
-  tests("SupervisorTests", ["Supervisor", "Isolation", "Linux", "IsolationAttempts", "serai-supervisor"]),
+  tests(
+    "SupervisorTests", ["Supervisor", "Isolation", "Linux", "IsolationAttempts", "serai-supervisor"],
+    path: "Tests/Isolation/SupervisorTests"),
   tests("CodecTests", ["Codec"]),
   tests("ArtifactTests", ["Artifact", "Digests", "HTTP", "Linux"]),
   tests("DriversTests", ["Drivers", "Isolation", "Linux", "Supervisor", "Codec", "Model"]),

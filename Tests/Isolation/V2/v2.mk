@@ -30,6 +30,6 @@ test-v2-run: v2-setup
 	  if [ "$$part" = rest ]; then filter='$(V2_FILTER)'; skip="SupervisorTests[.]($$named)/"; fi; \
 	  echo "part: $$part"; \
 	  ACCEL=$(V2_ACCEL) SECONDS_AT_MOST=$(V2_SECONDS) FILTER="$$filter" SKIP="$$skip" \
-	    ./Tests/V2/run.sh $(BUILD)/v2 $(V2_BUNDLE) || failed="$$failed $$part"; \
+	    ./Tests/Isolation/V2/run.sh $(BUILD)/v2 $(V2_BUNDLE) || failed="$$failed $$part"; \
 	done; \
 	[ -z "$$failed" ] || { echo "failed:$$failed"; exit 1; }

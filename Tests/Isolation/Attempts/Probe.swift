@@ -1,9 +1,9 @@
 internal import Glibc
 internal import Linux
 
-/// The program of Tests/IsolationProbes, built with the system's C compiler, static so that it runs in any root.
+/// The program of Tests/Isolation/Probes, built with the system's C compiler, static so that it runs in any root.
 public enum Probe {
-  private static let folder = Files.parent(of: Files.parent(of: #filePath)) + "/IsolationProbes"
+  private static let folder = Files.parent(of: Files.parent(of: #filePath)) + "/Probes"
   private static let attempts = Result {
     let sources = try FileDescriptor.open("\(folder)/attempts", [.readOnly, .directory]).entries().map(\.name)
       .filter { $0.hasSuffix(".c") }.sorted()

@@ -1,4 +1,4 @@
-/// One thing that a task must not be able to do, tried by the probe of Tests/IsolationProbes under the same name.
+/// One thing that a task must not be able to do, tried by the probe of Tests/Isolation/Probes under the same name.
 public struct Attempt: Sendable {
   /// The check's number in the isolation reference.
   public var check: String

@@ -36,7 +36,7 @@ import Testing
   }
 
   @Test func everyCommandOfASentenceIsOneAndHasItsFlags() throws {
-    var folder = #filePath.split(separator: "/").dropLast(3).joined(separator: "/")
+    var folder = #filePath.split(separator: "/").dropLast(4).joined(separator: "/")
     folder = "/" + folder
     let text = String(decoding: try LocalFile.read(folder + "/README.md"), as: UTF8.self)
     var count = 0

@@ -92,7 +92,7 @@ func importedModules(of source: String) -> [String] {
 }
 
 func sourcesFolder(_ file: String = #filePath) -> String {
-  file.split(separator: "/", omittingEmptySubsequences: false).dropLast(3).joined(separator: "/") + "/Sources"
+  file.split(separator: "/", omittingEmptySubsequences: false).dropLast(4).joined(separator: "/") + "/Sources"
 }
 
 func trimmed(_ text: some StringProtocol) -> String {

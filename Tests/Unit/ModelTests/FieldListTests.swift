@@ -72,9 +72,9 @@ struct FieldListTests {
   ]
 
   @Test func theListAboveIsComplete() throws {
-    let sources = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../Sources/Model")
+    let sources = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../../Sources/Model")
     var names: Set<String> = []
-    for file in try FileManager.default.contentsOfDirectory(atPath: sources.path) where file.hasSuffix(".swift") {
+    for file in try FileManager.default.subpathsOfDirectory(atPath: sources.path) where file.hasSuffix(".swift") {
       let text = try String(contentsOf: sources.appending(path: file), encoding: .utf8)
       for line in text.split(separator: "\n") where line.hasPrefix("public struct ") && line.contains(": Record") {
         names.insert(String(line.dropFirst("public struct ".count).prefix { $0 != ":" }))
