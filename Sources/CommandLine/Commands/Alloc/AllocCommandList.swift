@@ -1,0 +1,4 @@
+/// The commands of `serai alloc`.
+let allocCommands: [Command] = [
+  allocStatus, allocLogs, allocFS, allocStop, allocRestart, allocSignal, allocExec, allocChecks,
+]

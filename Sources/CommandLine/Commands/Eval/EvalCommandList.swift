@@ -1,0 +1,4 @@
+/// The commands of `serai eval`.
+let evalCommands: [Command] = [
+  evalStatus, evalList, evalDelete,
+]

@@ -1,0 +1,4 @@
+/// The commands that belong to no noun.
+let generalCommands: [Command] = [
+  monitor, format, status, version, completion,
+]

@@ -1,0 +1,4 @@
+/// The commands of `serai server`.
+let serverCommands: [Command] = [
+  serverMembers, serverJoin, serverForceLeave,
+]

@@ -1,0 +1,4 @@
+/// The commands of `serai service`.
+let serviceCommands: [Command] = [
+  serviceList, serviceInfo, serviceDelete,
+]

@@ -1,0 +1,4 @@
+/// The commands of `serai tls`.
+let tlsCommands: [Command] = [
+  tlsCACreate, tlsCAInfo, tlsCertCreate, tlsCertInfo,
+]

@@ -1,0 +1,4 @@
+/// The commands of `serai var`.
+let variableCommands: [Command] = [
+  variableList, variableGet, variableInit, variablePut, variablePurge, variableLock,
+]
