@@ -40,17 +40,17 @@ public struct API: Sendable {
   /// that each take the other for that one must not hand a request to and fro.
   private static let maximumHops = 4
   /// The largest body that is read in no time.
-  private static let briefBodyBytes = 16 << 10
+  private static let inlineBodyBytes = 16 << 10
   /// How long a change waits for a leader.
-  private static let patience = Duration.seconds(5)
+  private static let leaderTimeout = Duration.seconds(5)
 
   /// Finds what answers a request.
   public func handling(of request: HTTPRequest) -> HTTPHandling {
     let found = router.find(request.method, request.target.segments)
-    if case .route(let route, _) = found, !route.isBrief || request.body.count > Self.briefBodyBytes {
+    if case .route(let route, _) = found, !route.runsInline || request.body.count > Self.inlineBodyBytes {
       return .onPool { await respond(to: request, found) }
     }
-    return .brief { await respond(to: request, found) }
+    return .inline { await respond(to: request, found) }
   }
 
   /// Answers one request.
@@ -109,16 +109,17 @@ public struct API: Sendable {
       switch route.place {
       case .server where request.isReading:
         // What this server can't store, it does not know.
-        if server.standing.isStorageFull, request.http.headers[Self.forwardedHeader] == nil, try !request.flag("stale"),
-          case .there(let leader) = try await server.leaderPlace(until: ContinuousClock.now + Self.patience)
+        if server.raftStatus.isStorageFull, request.http.headers[Self.forwardedHeader] == nil,
+          try !request.flag("stale"),
+          case .there(let leader) = try await server.leaderPlace(until: ContinuousClock.now + Self.leaderTimeout)
         {
           return try await forward(request.http, to: leader)
         }
         if try !request.flag("stale") {
           try await server.confirmRead(isConsistent: try request.flag("consistent"))
         }
-        return withStanding(of: server, try await route.handle(request, context))
-      case .server, .leader: return withStanding(of: server, try await answerOnLeader(route, request, server))
+        return withRaftStatus(of: server, try await route.handle(request, context))
+      case .server, .leader: return withRaftStatus(of: server, try await answerOnLeader(route, request, server))
       case .agent, .anyServer, .allocation, .queriedAllocation, .node: return try await route.handle(request, context)
       }
     }
@@ -147,7 +148,7 @@ public struct API: Sendable {
   /// Has the leader answer, through a change of leaders too, as long as it is certain that nothing has happened yet.
   private func answerOnLeader(_ route: Route, _ request: APIRequest, _ server: Server) async throws -> HTTPResponse {
     let isForwarded = request.http.headers[Self.forwardedHeader] != nil
-    let deadline = ContinuousClock.now + Self.patience
+    let deadline = ContinuousClock.now + Self.leaderTimeout
     while true {
       do {
         guard !isForwarded, case .there(let leader) = try await server.leaderPlace(until: deadline) else {
@@ -185,13 +186,13 @@ public struct API: Sendable {
   }
 
   /// Says how new the state is that an answer comes from.
-  private func withStanding(of server: Server, _ response: HTTPResponse) -> HTTPResponse {
-    let standing = server.standing
+  private func withRaftStatus(of server: Server, _ response: HTTPResponse) -> HTTPResponse {
+    let raftStatus = server.raftStatus
     // The leader's own answers say so already.
-    guard !standing.isLeading, response.headers["X-Nomad-LastContact"] != nil else { return response }
+    guard !raftStatus.isLeading, response.headers["X-Nomad-LastContact"] != nil else { return response }
     var response = response
     response.headers["X-Nomad-LastContact"] = "\(server.lastContact)"
-    response.headers["X-Nomad-KnownLeader"] = standing.leader == nil ? "false" : "true"
+    response.headers["X-Nomad-KnownLeader"] = raftStatus.leader == nil ? "false" : "true"
     return response
   }
 

@@ -33,7 +33,7 @@ public struct APIContext: Sendable {
   }
 
   /// Whether the server knows who leads, as answers say it.
-  var knowsLeader: Bool { server?.standing.leader != nil }
+  var knowsLeader: Bool { server?.raftStatus.leader != nil }
 
   /// The server, for routes that are only reached where there is one.
   func theServer() throws(APIError) -> Server {

@@ -41,8 +41,8 @@ struct Route: Sendable {
   /// Whether the route changes nothing although its method says so.
   var onlyReads = false
   /// Whether the route has work for a fraction of a millisecond at most, however large the state is: one record is read or
-  /// changed. See `HTTPHandling.brief`.
-  var isBrief = false
+  /// changed. See `HTTPHandling.inline`.
+  var runsInline = false
   let handle: @Sendable (APIRequest, APIContext) async throws -> HTTPResponse
 
   init(
@@ -75,9 +75,9 @@ struct Route: Sendable {
   }
 
   /// The same route, answered on the thread that read the request.
-  func brief() -> Route {
+  func inline() -> Route {
     var route = self
-    route.isBrief = true
+    route.runsInline = true
     return route
   }
 

@@ -141,7 +141,7 @@ final class Agent: Sendable {
     configuration.responseHeaders = settings.configuration.httpHeaders
     return try HTTPServer(configuration: configuration) { [weak self] request in
       guard let api = self?.parts.withLock({ $0.api }) else {
-        return .brief { .text("the agent is starting: ask again", status: .serviceUnavailable) }
+        return .inline { .text("the agent is starting: ask again", status: .serviceUnavailable) }
       }
       return api.handling(of: request)
     }

@@ -174,7 +174,7 @@ public actor Client {
     silence?.watch.cancel()
     if endingTasks {
       for runner in runners.values { await runner.stop() }
-      context?.firstWord.speak()
+      context?.initialSync.speak()
       // The servers hear of the ends as long as the connection stands.
       await withTaskGroup(of: Void.self) { group in
         for runner in runners.values { group.addTask { await runner.destroy() } }
@@ -182,7 +182,7 @@ public actor Client {
       runners = [:]
     }
     for runner in runners.values { await runner.detach() }
-    context?.firstWord.speak()
+    context?.initialSync.speak()
     await devices.stop()
     await servers?.close()
     if endingTasks, let supervisor = try? await link.connection() {

@@ -64,7 +64,7 @@ extension Client {
       let wanted = Set(message.allocations.map(\.id))
       for id in runners.keys where !wanted.contains(id) { await remove(id) }
       for id in unexplained.keys where !wanted.contains(id) { endOrphans(of: id) }
-      context?.firstWord.speak()
+      context?.initialSync.speak()
     }
     // Those that don't begin may have tasks of which only the supervisor knows, which end now.
     for allocation in added where !allocation.mayBegin { abandon(allocation) }

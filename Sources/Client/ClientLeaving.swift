@@ -4,7 +4,7 @@ internal import Model
 
 extension Client {
   /// How long no server may answer before the drain is given up.
-  private static let drainPatience = Duration.seconds(30)
+  private static let drainTimeout = Duration.seconds(30)
   /// Between two questions whether the drain is done.
   private static let drainPause = Duration.milliseconds(500)
 
@@ -17,14 +17,14 @@ extension Client {
     guard let drain = configuration.drainOnShutdown, !configuration.isDevelopment, let servers else { return }
     var request = NodeDrainRequest(nodeID: identity.id, secretID: identity.secretID, drainSpec: drain)
     log.info("draining this node before the agent ends")
-    var end = ContinuousClock.now + Self.drainPatience
+    var end = ContinuousClock.now + Self.drainTimeout
     while ContinuousClock.now < end {
       do {
         let connection = try await servers.connection(timeout: ServerLink.callTimeout)
         let answer: NodeDrainResponse = try await ServerLink.call(ClientRPC.drain, request, over: connection)
         if answer.isDrained { return log.info("this node is drained") }
         request.drainSpec = nil
-        end = ContinuousClock.now + Self.drainPatience
+        end = ContinuousClock.now + Self.drainTimeout
       } catch {
         log.warn("ask the servers to drain this node, trying again", (key: "error", value: "\(error)"))
       }

@@ -94,7 +94,7 @@ public actor SupervisorLink {
   /// next one is asked, and finds it.
   /// - Parameter mounts: for the mounts of the sandbox that are handed over, in their order.
   public func start(_ spec: TaskSpec, mounts: [Int32] = []) async throws(SupervisorError) -> TaskStatus {
-    let deadline = ContinuousClock.now + Self.patience
+    let deadline = ContinuousClock.now + Self.retryTimeout
     while true {
       do throws(SupervisorError) {
         let client = try await connection()
@@ -135,7 +135,7 @@ public actor SupervisorLink {
   private func ask(
     _ request: @Sendable (SupervisorClient) async throws(SupervisorError) -> Void
   ) async throws(SupervisorError) {
-    let deadline = ContinuousClock.now + Self.patience
+    let deadline = ContinuousClock.now + Self.retryTimeout
     while true {
       do throws(SupervisorError) {
         return try await request(try await connection())
@@ -146,7 +146,7 @@ public actor SupervisorLink {
   }
 
   /// How long a request is repeated for want of a supervisor.
-  private static let patience = Duration.seconds(20)
+  private static let retryTimeout = Duration.seconds(20)
 
   /// Whether the connection is what failed and there is time for another; waits until its end can have been noticed.
   private func mayAskAgain(after error: SupervisorError, until deadline: ContinuousClock.Instant) async -> Bool {

@@ -96,7 +96,7 @@ public func cloneSibling() throws(SystemError) -> CloneResult {
 public func exitNow(_ code: Int32) -> Never { serai_exit(code) }
 
 /// Calls that change this process. All of them act on the calling thread alone or need a process with one thread.
-public enum Myself {
+public enum CurrentProcess {
   /// Blocks exactly these signals.
   public static func blockSignals(_ signals: [Int32]) throws(SystemError) {
     try check(serai_block_signals(signals.reduce(into: 0) { $0 |= 1 << UInt64($1 - 1) }), "sigprocmask")

@@ -49,7 +49,7 @@ public final class UserNamespaceHelper: Sendable {
   }
 }
 
-extension Myself {
+extension CurrentProcess {
   /// setfsuid(2) and setfsgid(2): as whom files are made and opened.
   public static func setFileSystemIDs(uid: UInt32, gid: UInt32) throws(SystemError) {
     try check(serai_setfsids(uid, gid), "setfsuid", "\(uid)")

@@ -145,9 +145,9 @@ public final class Membership: Sendable {
   ///
   /// Returns when all were found, or the task is cancelled.
   public func keepAsking(_ addresses: [String]) async {
-    let (pause, patience) = (configuration.gossip.reconnectInterval, configuration.gossip.failedRetention)
+    let (pause, retention) = (configuration.gossip.reconnectInterval, configuration.gossip.failedRetention)
     var missing = addresses
-    for _ in 0..<patience / pause {
+    for _ in 0..<retention / pause {
       // Nobody tells when one of them can be reached; the sleep fails only when the task is cancelled.
       guard !missing.isEmpty, (try? await Task.sleep(for: .nanoseconds(pause))) != nil else { return }
       let known = Set(members.map(\.address.description))

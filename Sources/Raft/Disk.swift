@@ -37,18 +37,18 @@ extension RaftCore {
 
   /// A leader whose disk stands still can hand out nothing that the others commit, and its heartbeats go on: it leaves its
   /// office to one of them (§3.10), as nobody else would miss it.
-  mutating func leaveStandingDisk() {
+  mutating func stepDownOnStalledDisk() {
     guard commit > durable, durable == diskMark.durable else {
       diskMark = (durable, now)
       return
     }
-    guard now >= diskMark.since + limits.diskPatience, transfer == nil else { return }
+    guard now >= diskMark.since + limits.diskStallTimeout, transfer == nil else { return }
     // Whoever shares the disk can't win, and another one that is asked too soon is silent as well.
-    diskMark.since = now + 9 * limits.diskPatience
+    diskMark.since = now + 9 * limits.diskStallTimeout
     guard case .success(let heir) = transferLeadership(to: nil, now: now, jitter: jitter) else { return }
     output.events.append(
       .handingOver(
-        "this server's disk has taken nothing for \(limits.diskPatience / 1_000_000) ms, which the others have written: server "
+        "this server's disk has taken nothing for \(limits.diskStallTimeout / 1_000_000) ms, which the others have written: server "
           + "\(heir) is to lead"))
   }
 

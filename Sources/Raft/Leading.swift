@@ -53,7 +53,7 @@ extension RaftCore {
     unansweredRounds += 1
     if !reads.isEmpty { round += 1 }
     heartbeat()
-    leaveStandingDisk()
+    stepDownOnStalledDisk()
   }
 
   /// When the newest request was sent that a majority has answered.

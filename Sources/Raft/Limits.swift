@@ -9,7 +9,7 @@ public struct Limits: Sendable {
   /// How often a follower gets entries whose answer no majority needs, where all servers share a machine.
   public var spareInterval: UInt64 = 10_000_000
   /// How long a leader's disk may take nothing while others write before one of them is to lead.
-  public var diskPatience: UInt64 = 1_000_000_000
+  public var diskStallTimeout: UInt64 = 1_000_000_000
   /// By how much, in thousandths, two servers' clocks may differ in speed; the lease is shorter by it (§6.4.1).
   public var clockDrift: UInt64 = 100
   /// The bytes of entries that go into one request.

@@ -238,7 +238,7 @@ extension Replica {
     for entry in pending[settled...] {
       if let token = entry.token { undecided.append(Undecided(position: entry.position, token: token)) }
     }
-    if !undecided.isEmpty { undecidedUntil = last.monotonic + configuration.patience }
+    if !undecided.isEmpty { undecidedUntil = last.monotonic + configuration.proposalTimeout }
     rewind()
   }
 

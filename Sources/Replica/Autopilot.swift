@@ -113,7 +113,7 @@ public struct Autopilot: Sendable {
     last: UInt64, servers: [AutopilotServer], configuration: AutopilotConfiguration, now: UInt64
   ) -> [AutopilotHealth] {
     // A follower is heard of every few heartbeats only: what is shorter than that says nothing.
-    let patience = max(UInt64(max(0, configuration.contactThreshold.count)), 500_000_000)
+    let contactTimeout = max(UInt64(max(0, configuration.contactThreshold.count)), 500_000_000)
     var result: [AutopilotHealth] = []
     for member in membership.members {
       let known = progress.first { $0.id == member.id }
@@ -121,7 +121,7 @@ public struct Autopilot: Sendable {
       let (match, silence) = (known?.match ?? 0, known?.sinceContact ?? .max)
       let isHealthy =
         member.id == leader
-        || silence <= patience && match + configuration.maxTrailingLogs >= last && server?.state != .failed
+        || silence <= contactTimeout && match + configuration.maxTrailingLogs >= last && server?.state != .failed
           && server?.state != .left && known?.isDiskFull != true
       if since[member.id]?.isHealthy != isHealthy { since[member.id] = (isHealthy, now) }
       result.append(

@@ -37,7 +37,7 @@ public struct ReplicaConfiguration: Sendable {
   /// the next one: a write to a disk and a message cost as much for a hundred entries as for one.
   public var batchesOnTheWay = 2
   /// How long a proposal of a leader that lost its office is waited for: the next one may yet commit it.
-  public var patience: UInt64 = 2_000_000_000
+  public var proposalTimeout: UInt64 = 2_000_000_000
   /// Nanoseconds of any clock, to measure how long an evaluation took. What comes of it is recorded and decides nothing,
   /// but it is in the log: a simulation that compares logs leaves it at 0.
   public var stopwatch: @Sendable () -> Int64 = { 0 }

@@ -23,10 +23,10 @@ public final class Server: Sendable {
   let logger: Logger
   private let clock: @Sendable () -> Timestamp
   let clients = Mutex<[Identifier: ConnectedClient]>([:])
-  let promise = Promise()
-  let foreign = Complaints()
-  let disagreeing = Complaints()
-  let silent = Silence()
+  let bootstrapReservation = BootstrapReservation()
+  let foreign = LogOnce()
+  let disagreeing = LogOnce()
+  let silent = UnresponsiveServers()
   let variableKeys: VariableKeys?
   private let work = Mutex<[Task<Void, Never>]>([])
 
@@ -87,21 +87,21 @@ public final class Server: Sendable {
   /// However long that takes: a disk that fails says so (`problem`), and one that is only slow, or a machine that is busy with
   /// the tasks of this very agent, is no reason to leave them alone.
   private func waitWhileAlone() async throws(ServerError) {
-    let patience = Duration.seconds(30)
-    var complaint = ContinuousClock.now + patience
+    let timeout = Duration.seconds(30)
+    var nextWarning = ContinuousClock.now + timeout
     // The first standing is that of the first turn.
     while !Task.isCancelled {
-      let standing = standing
-      if standing.term > 0 || !standing.peers.isEmpty || !standing.id.isNone {
-        guard standing.isAlone, standing.problem.isEmpty else { return }
-        if standing.isLeading {
-          logger.info("server is leading", ("term", "\(standing.term)"), ("index", "\(reader.index)"))
+      let raftStatus = raftStatus
+      if raftStatus.term > 0 || !raftStatus.peers.isEmpty || !raftStatus.id.isNone {
+        guard raftStatus.isAlone, raftStatus.problem.isEmpty else { return }
+        if raftStatus.isLeading {
+          logger.info("server is leading", ("term", "\(raftStatus.term)"), ("index", "\(reader.index)"))
           return
         }
       }
-      if ContinuousClock.now > complaint {
+      if ContinuousClock.now > nextWarning {
         logger.warn("the server's log is not written yet: look at the disk that it is on, and at what else runs here")
-        complaint += patience
+        nextWarning += timeout
       }
       do { try await Task.sleep(for: .milliseconds(1)) } catch { break }
     }
@@ -115,11 +115,11 @@ public final class Server: Sendable {
       executor.help()
       disk.help(block)
     }
-    if standing.isBlank, configuration.bootstrapExpect > 1 {
+    if raftStatus.isBlank, configuration.bootstrapExpect > 1 {
       logger.info(
         "no cluster yet: one is made, or joined, when the servers have found each other",
         ("bootstrap_expect", "\(configuration.bootstrapExpect)"))
-    } else if standing.isBlank {
+    } else if raftStatus.isBlank {
       logger.info("no cluster yet: this server waits to be joined to one (the first servers need bootstrap_expect)")
     }
     let task = Task { [weak self] in
@@ -145,7 +145,7 @@ public final class Server: Sendable {
   // MARK: the cluster
 
   /// What this server knows of its cluster now.
-  public var standing: ServerStanding { core.standing.current }
+  public var raftStatus: RaftStatus { core.raftStatus.current }
 
   /// Takes in what gossip learned of another server. Never blocks; changes of one server come in order.
   public func poolChanged(_ change: ServerMemberChange) {

@@ -3,7 +3,7 @@ public import Model
 
 /// A list in which an element may be several times, in order. An element is there twice while an allocation that is being
 /// stopped and the one that waits for its place both hold it.
-public struct Bag<Element: Comparable & Hashable & Sendable>: Sendable, Hashable {
+public struct Multiset<Element: Comparable & Hashable & Sendable>: Sendable, Hashable {
   /// Ascending.
   public private(set) var elements: [Element] = []
 
@@ -57,13 +57,13 @@ public struct DeviceInstance: Hashable, Sendable, Comparable {
 /// What a node's allocations hold one by one: cores, devices and volumes. (Ports have a column of their own.)
 public struct NamedUse: Sendable, Hashable {
   /// By number.
-  public private(set) var cores = Bag<UInt16>()
+  public private(set) var cores = Multiset<UInt16>()
   /// Of every group.
-  public private(set) var devices = Bag<DeviceInstance>()
+  public private(set) var devices = Multiset<DeviceInstance>()
   /// Host volumes that somebody may write to.
-  public private(set) var writtenVolumes = Bag<Name>()
+  public private(set) var writtenVolumes = Multiset<Name>()
   /// Host volumes that one writer has for itself.
-  public private(set) var exclusiveVolumes = Bag<Name>()
+  public private(set) var exclusiveVolumes = Multiset<Name>()
 
   /// Nothing is held.
   public init() {}

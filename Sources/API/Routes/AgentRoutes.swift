@@ -83,8 +83,9 @@ let agentRoutes: [Route] = [
     }
     return try request.json(try await HostReport.make(context))
   },
-  Route([.get], "/v1/status/leader", .anyServer) { request, context in try request.json(context.agent.leader) }.brief(),
-  Route([.get], "/v1/status/peers", .anyServer) { request, context in try request.json(context.agent.peers) }.brief(),
+  Route([.get], "/v1/status/leader", .anyServer) { request, context in try request.json(context.agent.leader) }
+    .inline(),
+  Route([.get], "/v1/status/peers", .anyServer) { request, context in try request.json(context.agent.peers) }.inline(),
   Route([.get], "/v1/regions", .anyServer) { request, context in
     // Those of every server that is known, also of one that is away.
     let regions = Set(context.agent.members.compactMap { $0.tags["region"] } + [context.agent.region])
@@ -113,7 +114,7 @@ private func statistics(_ context: APIContext) async -> [String: [String: String
       "version": context.agent.version, "server": "\(context.server != nil)", "client": "\(context.client != nil)",
     ],
     "nomad": [
-      "server": "\(context.server != nil)", "leader": "\(context.server?.standing.isLeading ?? false)",
+      "server": "\(context.server != nil)", "leader": "\(context.server?.raftStatus.isLeading ?? false)",
       "leader_addr": context.agent.leader,
       "bootstrap": "\(context.agent.members.contains { $0.tags["bootstrap"] == "1" })",
       "known_regions": "\(Set(context.agent.members.compactMap { $0.tags["region"] }).count)",
@@ -121,18 +122,18 @@ private func statistics(_ context: APIContext) async -> [String: [String: String
     "runtime": HostReport.runtime(),
   ]
   if let server = context.server {
-    let standing = server.standing
+    let raftStatus = server.raftStatus
     stats["raft"] = [
-      "applied_index": "\(standing.appliedIndex)", "commit_index": "\(standing.commitIndex)",
-      "last_log_index": "\(standing.lastIndex)", "last_log_term": "\(standing.lastTerm)",
-      "last_snapshot_index": "\(standing.snapshotIndex)", "last_snapshot_term": "\(standing.snapshotTerm)",
-      "latest_configuration_index": "\(standing.membershipIndex)", "latest_configuration": configuration(standing),
+      "applied_index": "\(raftStatus.appliedIndex)", "commit_index": "\(raftStatus.commitIndex)",
+      "last_log_index": "\(raftStatus.lastIndex)", "last_log_term": "\(raftStatus.lastTerm)",
+      "last_snapshot_index": "\(raftStatus.snapshotIndex)", "last_snapshot_term": "\(raftStatus.snapshotTerm)",
+      "latest_configuration_index": "\(raftStatus.membershipIndex)", "latest_configuration": configuration(raftStatus),
       "protocol_version": "3", "snapshot_version_max": "1",
-      "fsm_pending": "\(standing.commitIndex - standing.appliedIndex)",
-      "last_contact": server.lastContact == 0 ? "0" : "\(server.lastContact)ms", "term": "\(standing.term)",
-      "state": standing.isLeading ? "Leader" : "Follower", "num_peers": "\(max(1, standing.peers.count) - 1)",
+      "fsm_pending": "\(raftStatus.commitIndex - raftStatus.appliedIndex)",
+      "last_contact": server.lastContact == 0 ? "0" : "\(server.lastContact)ms", "term": "\(raftStatus.term)",
+      "state": raftStatus.isLeading ? "Leader" : "Follower", "num_peers": "\(max(1, raftStatus.peers.count) - 1)",
     ]
-    if !standing.problem.isEmpty { stats["raft"]?["problem"] = standing.problem }
+    if !raftStatus.problem.isEmpty { stats["raft"]?["problem"] = raftStatus.problem }
   }
   if let membership = context.membership {
     // Tools that know Serf ask for its queues of events and queries, which this pool has none of.
@@ -152,8 +153,8 @@ private func statistics(_ context: APIContext) async -> [String: [String: String
 }
 
 /// The members, each as `Suffrage:Voter ID:<id> Address:<address>`: the form in which tools read it.
-private func configuration(_ standing: ServerStanding) -> String {
-  let peers = standing.peers.map {
+private func configuration(_ raftStatus: RaftStatus) -> String {
+  let peers = raftStatus.peers.map {
     "{Suffrage:\($0.isVoter ? "Voter" : "Nonvoter") ID:\($0.id) Address:\($0.address)}"
   }
   return "[" + peers.joined(separator: " ") + "]"

@@ -32,7 +32,7 @@ let allocationRoutes: [Route] = [
     let response = try await context.theServer().stopAllocation(
       try request.identifier("id", "alloc"), noShutdownDelay: try request.flag("no_shutdown_delay"))
     return try request.json(response, headers: request.indexHeaders(response.index))
-  }.brief(),
+  }.inline(),
   Route([.get], "/v1/allocation/:id/services", .server) { request, context in
     let id = try request.identifier("id", "alloc")
     let (state, index) = try await request.read(context, watching: [.allocation(id)]) {
@@ -144,14 +144,14 @@ let deploymentRoutes: [Route] = [
   Route([.put, .post], "/v1/deployment/fail/:id", .server) { request, context in
     let response = try await context.theServer().failDeployment(try request.identifier("id", "deployment"))
     return try request.json(response, headers: request.indexHeaders(response.index))
-  }.brief(),
+  }.inline(),
   Route([.put, .post], "/v1/deployment/pause/:id", .server) { request, context in
     let body = try request.requiredBody(DeploymentPauseRequest.self)
     let response = try await context.theServer().setDeployment(
       try request.identifier("id", "deployment"), body.pause ? .paused : .running,
       body.pause ? "Deployment is paused" : "Deployment is running")
     return try request.json(response, headers: request.indexHeaders(response.index))
-  }.brief(),
+  }.inline(),
   Route([.put, .post], "/v1/deployment/unblock/:id", .server) { request, context in
     let id = try request.identifier("id", "deployment")
     guard try context.theServer().reader.deployment(id) != nil else { throw APIError.notFound("deployment not found") }
@@ -163,12 +163,12 @@ let deploymentRoutes: [Route] = [
     let body = try request.requiredBody(DeploymentPromoteRequest.self)
     let response = try await context.theServer().promoteDeployment(body, try request.identifier("id", "deployment"))
     return try request.json(response, headers: request.indexHeaders(response.index))
-  }.brief(),
+  }.inline(),
   Route([.put, .post], "/v1/deployment/allocation-health/:id", .server) { request, context in
     let body = try request.requiredBody(DeploymentAllocHealthRequest.self)
     let response = try await context.theServer().setAllocationHealth(body, try request.identifier("id", "deployment"))
     return try request.json(response, headers: request.indexHeaders(response.index))
-  }.brief(),
+  }.inline(),
   Route([.get], "/v1/deployment/:id", .server) { request, context in
     let id = try request.identifier("id", "deployment")
     let (state, index) = try await request.read(context, watching: [.deployment(id)]) {
@@ -178,7 +178,7 @@ let deploymentRoutes: [Route] = [
       return request.missing("deployment not found", index: index)
     }
     return try request.json(deployment, headers: request.indexHeaders(index))
-  }.brief(),
+  }.inline(),
 ]
 
 extension AllocationListStub {

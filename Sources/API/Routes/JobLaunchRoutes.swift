@@ -10,7 +10,7 @@ let jobLaunchRoutes: [Route] = [
     let response = try await context.theServer().dispatch(
       request.jobKey, body, idempotencyToken: request.query["idempotency_token"] ?? "")
     return try request.json(response, headers: request.indexHeaders(response.index))
-  }.brief(),
+  }.inline(),
   Route([.put, .post], "/v1/job/:id*/dispatch/payload", .server) { request, context in
     // For senders that know nothing of this interface, such as webhooks: whatever the body is, the job gets it.
     var dispatch = JobDispatchRequest()
@@ -18,9 +18,9 @@ let jobLaunchRoutes: [Route] = [
     let response = try await context.theServer().dispatch(
       request.jobKey, dispatch, idempotencyToken: request.query["idempotency_token"] ?? "")
     return try request.json(response, headers: request.indexHeaders(response.index))
-  }.brief(),
+  }.inline(),
   Route([.put, .post], "/v1/job/:id*/periodic/force", .server) { request, context in
     let response = try await context.theServer().forcePeriodic(request.jobKey)
     return try request.json(response, headers: request.indexHeaders(response.index))
-  }.brief(),
+  }.inline(),
 ]

@@ -70,7 +70,7 @@ let jobRoutes: [Route] = [
     let body = try request.body(JobEvaluateRequest.self)
     if !body.jobID.isEmpty, body.jobID != request.parameter("id") { throw APIError.badRequest("Job ID does not match") }
     return try request.answer(try await context.theServer().evaluate(request.jobKey, body.evalOptions))
-  }.brief(),
+  }.inline(),
   Route(put, "/v1/job/:id*/revert", .server) { request, context in
     let body = try request.requiredBody(JobRevertRequest.self)
     try requireJobID(request, body.jobID)
@@ -81,7 +81,7 @@ let jobRoutes: [Route] = [
     try requireJobID(request, body.jobID)
     let response = try await context.theServer().setStability(request.jobKey, body)
     return try request.json(response, headers: request.indexHeaders(response.index))
-  }.brief(),
+  }.inline(),
   Route([.get], "/v1/job/:id*/submission", .server) { request, context in
     let key = request.jobKey
     let (state, index) = try await request.read(context, watching: [.job(key)]) {

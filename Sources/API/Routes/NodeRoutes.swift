@@ -42,11 +42,11 @@ let nodeRoutes: [Route] = [
     }
     guard let pool = state.nodePool(name)?.value else { return request.missing("node pool not found", index: index) }
     return try request.json(pool, headers: request.indexHeaders(index))
-  }.brief(),
+  }.inline(),
   Route([.put, .post], "/v1/node/pools", .server) { request, context in
     let pool = try request.requiredBody(NodePool.self)
     return request.empty(index: try await context.theServer().upsertNodePool(pool))
-  }.brief(),
+  }.inline(),
   Route([.put, .post], "/v1/node/pool/:name", .server) { request, context in
     var pool = try request.requiredBody(NodePool.self)
     if pool.name.isEmpty { pool.name = request.parameter("name") }
@@ -54,10 +54,10 @@ let nodeRoutes: [Route] = [
       throw APIError.badRequest("Node pool name does not match request path")
     }
     return request.empty(index: try await context.theServer().upsertNodePool(pool))
-  }.brief(),
+  }.inline(),
   Route([.delete], "/v1/node/pool/:name", .server) { request, context in
     request.empty(index: try await context.theServer().deleteNodePool(request.parameter("name")))
-  }.brief(),
+  }.inline(),
   Route([.get], "/v1/node/:id/allocations", .server) { request, context in
     let id = try request.identifier("id", "node")
     let (state, index) = try await request.read(context, watching: [.nodeAllocations(id)]) {
@@ -78,14 +78,14 @@ let nodeRoutes: [Route] = [
     }
     let index = try await context.theServer().setEligibility(try request.identifier("id", "node"), eligibility)
     return try request.nodeUpdate([], index)
-  }.brief(),
+  }.inline(),
   Route([.put, .post], "/v1/node/:id/drain", .server) { request, context in
     var body = try request.body(NodeUpdateDrainRequest.self)
     // The form that clients of old send: with a flag and without a body.
     if request.query["enable"] != nil { body.drainSpec = try request.flag("enable") ? DrainSpec() : nil }
     let result = try await context.theServer().drain(try request.identifier("id", "node"), body)
     return try request.nodeUpdate(result.evaluations, result.index)
-  }.brief(),
+  }.inline(),
   Route([.put, .post], "/v1/node/:id/purge", .server) { request, context in
     let result = try await context.theServer().purgeNode(try request.identifier("id", "node"))
     return try request.nodeUpdate(result.evaluations, result.index)
@@ -130,11 +130,11 @@ let namespaceRoutes: [Route] = [
   Route([.put, .post], "/v1/namespaces", .server) { request, context in
     let namespace = try request.requiredBody(Namespace.self)
     return request.empty(index: try await context.theServer().upsertNamespace(namespace))
-  }.brief(),
+  }.inline(),
   Route([.put, .post], "/v1/namespace", .server) { request, context in
     let namespace = try request.requiredBody(Namespace.self)
     return request.empty(index: try await context.theServer().upsertNamespace(namespace))
-  }.brief(),
+  }.inline(),
   Route([.get], "/v1/namespace/:name", .server) { request, context in
     let name = request.parameter("name")
     let (state, index) = try await request.read(context, watching: [.namespace(name)]) {
@@ -144,7 +144,7 @@ let namespaceRoutes: [Route] = [
       return request.missing("Namespace not found", index: index)
     }
     return try request.json(namespace, headers: request.indexHeaders(index))
-  }.brief(),
+  }.inline(),
   Route([.put, .post], "/v1/namespace/:name", .server) { request, context in
     var namespace = try request.requiredBody(Namespace.self)
     if namespace.name.isEmpty { namespace.name = request.parameter("name") }
@@ -152,10 +152,10 @@ let namespaceRoutes: [Route] = [
       throw APIError.badRequest("Namespace name does not match request path")
     }
     return request.empty(index: try await context.theServer().upsertNamespace(namespace))
-  }.brief(),
+  }.inline(),
   Route([.delete], "/v1/namespace/:name", .server) { request, context in
     request.empty(index: try await context.theServer().deleteNamespace(request.parameter("name")))
-  }.brief(),
+  }.inline(),
 ]
 
 extension APIRequest {

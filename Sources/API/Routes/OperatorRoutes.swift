@@ -37,16 +37,16 @@ let operatorRoutes: [Route] = [
   },
   Route([.get], "/v1/operator/raft/configuration", .server) { request, context in
     let server = try context.theServer()
-    let standing = server.standing
+    let raftStatus = server.raftStatus
     var answer = RaftConfiguration()
-    answer.index = standing.membershipIndex
-    answer.servers = standing.peers.map { peer in
+    answer.index = raftStatus.membershipIndex
+    answer.servers = raftStatus.peers.map { peer in
       var member = RaftConfiguration.Server()
       member.id = peer.id
       let name = server.name(of: peer.id)
       member.node = name.isEmpty ? "(unknown)" : name
       member.address = server.address(of: peer.id)
-      member.leader = peer.id == standing.leader
+      member.leader = peer.id == raftStatus.leader
       member.voter = peer.isVoter
       return member
     }.sorted { $0.node < $1.node }

@@ -9,7 +9,7 @@ let scalingRoutes: [Route] = [
     let body = try request.requiredBody(ScalingRequest.self)
     let response = try await context.theServer().scale(request.jobKey, body, namespace: request.namespace)
     return try request.answer(response)
-  }.brief(),
+  }.inline(),
   Route([.get], "/v1/job/:id*/scale", .server, jobScale),
   Route([.get], "/v1/scaling/policies", .server) { request, context in
     let (state, index) = try await request.read(context, watching: [.table(.jobs)]) { $0.index(of: .jobs) }

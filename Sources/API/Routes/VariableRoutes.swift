@@ -22,7 +22,7 @@ let variableRoutes: [Route] = [
       return request.missing("variable not found", index: index)
     }
     return try request.json(variable, headers: request.indexHeaders(index))
-  }.brief(),
+  }.inline(),
   Route([.put, .post], "/v1/var/:path*", .server) { request, context in
     let body = try request.requiredBody(Variable.self)
     let key = request.variableKey(of: body)
@@ -38,14 +38,14 @@ let variableRoutes: [Route] = [
         : try await server.changeLock(body, key, operation)
       return try request.json(variable, headers: request.indexHeaders(variable.modifyIndex))
     }
-  }.brief(),
+  }.inline(),
   Route([.delete], "/v1/var/:path*", .server) { request, context in
     try await answer(request) {
       let index = try await context.theServer().deleteVariable(
         request.variableKey, expecting: try request.checkedIndex())
       return request.empty(index: index)
     }
-  }.brief(),
+  }.inline(),
 ]
 
 extension APIRequest {

@@ -43,7 +43,7 @@ actor ServerLink {
   private var waiters: [UInt64: CheckedContinuation<RPCConnection?, Never>] = [:]
   private var nextWaiter: UInt64 = 0
   /// Calls that wait for something to happen.
-  private var patientCalls = 0
+  private var blockingCalls = 0
   private var work: [Task<Void, Never>] = []
   private var isClosed = false
 
@@ -53,7 +53,7 @@ actor ServerLink {
   /// counts as lost.
   static let beatTimeout = Duration.seconds(3)
   /// How long a server may say nothing before the next one is asked, too.
-  static let patience = Duration.milliseconds(200)
+  static let hedgeDelay = Duration.milliseconds(200)
   /// Pauses between attempts at a connection grow from the first to the second, then stay.
   static let retryDelays = (first: Duration.milliseconds(250), longest: Duration.seconds(15))
 
@@ -106,7 +106,7 @@ actor ServerLink {
     let probe: RPCConnection
     do throws(RPCError) {
       probe = try await endpoint.connect(
-        toAnyOf: complete, patience: Self.patience, timeout: Self.beatTimeout
+        toAnyOf: complete, hedgeDelay: Self.hedgeDelay, timeout: Self.beatTimeout
       ).connection
     } catch {
       throw RPCError(.invalid, "none of these servers answers, so nothing was changed: \(error.message)")
@@ -145,7 +145,7 @@ actor ServerLink {
   func anyConnection() async throws(RPCError) -> RPCConnection {
     if let known = usableConnection { return known }
     let made = try await endpoint.connect(
-      toAnyOf: servers, patience: Self.patience, timeout: Self.beatTimeout
+      toAnyOf: servers, hedgeDelay: Self.hedgeDelay, timeout: Self.beatTimeout
     ).connection
     // Another request may have been quicker.
     if let known = usableConnection {
@@ -255,11 +255,11 @@ actor ServerLink {
   private func connectStrangersLast() async throws(RPCError) -> (address: String, connection: RPCConnection) {
     let others = servers.filter { !strangers.contains($0) }
     if !strangers.isEmpty,
-      let found = try? await endpoint.connect(toAnyOf: others, patience: Self.patience, timeout: Self.beatTimeout)
+      let found = try? await endpoint.connect(toAnyOf: others, hedgeDelay: Self.hedgeDelay, timeout: Self.beatTimeout)
     {
       return found
     }
-    return try await endpoint.connect(toAnyOf: servers, patience: Self.patience, timeout: Self.beatTimeout)
+    return try await endpoint.connect(toAnyOf: servers, hedgeDelay: Self.hedgeDelay, timeout: Self.beatTimeout)
   }
 
   private func isNow(_ connection: RPCConnection) {
@@ -314,7 +314,7 @@ actor ServerLink {
   private func movesToFreshServer(from connection: RPCConnection) -> Bool {
     defer { fresh = [] }
     guard let chosen = fresh.randomElement(), Int.random(in: 0..<servers.count) < fresh.count,
-      connection.streamCount <= 1 + patientCalls
+      connection.streamCount <= 1 + blockingCalls
     else { return false }
     servers.removeAll { $0 == chosen }
     servers.insert(chosen, at: min(1, servers.count))
@@ -384,12 +384,12 @@ actor ServerLink {
   }
 
   /// A call whose answer may wait for something to happen: it keeps this client from no other server.
-  func patientCall<Request: Record, Answer: Record>(
+  func blockingCall<Request: Record, Answer: Record>(
     _ method: String, _ request: Request, timeout: Duration
   ) async throws -> Answer {
     let connection = try await connection(timeout: .seconds(5))
-    patientCalls += 1
-    defer { patientCalls -= 1 }
+    blockingCalls += 1
+    defer { blockingCalls -= 1 }
     return try await Self.call(method, request, over: connection, timeout: timeout)
   }
 

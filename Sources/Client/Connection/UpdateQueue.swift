@@ -27,9 +27,9 @@ final class UpdateQueue: Sendable {
 
   private let state = Mutex(State())
   /// How long events wait.
-  private let patience: Duration
+  private let batchInterval: Duration
 
-  init(patience: Duration = .milliseconds(50)) { self.patience = patience }
+  init(batchInterval: Duration = .milliseconds(50)) { self.batchInterval = batchInterval }
 
   /// Replaces what waits for the same allocation.
   func put(_ update: AllocationClientUpdate, atOnce: Bool = true) {
@@ -43,8 +43,8 @@ final class UpdateQueue: Sendable {
     }
     taker?.resume()
     guard isFirst else { return }
-    Task { [weak self, patience] in
-      try? await Task.sleep(for: patience)
+    Task { [weak self, batchInterval] in
+      try? await Task.sleep(for: batchInterval)
       self?.state.withLock { state in
         state.isTimed = false
         return state.order.isEmpty ? nil : state.becomeDue()

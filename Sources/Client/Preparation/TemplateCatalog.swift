@@ -22,7 +22,7 @@ actor TemplateCatalog {
   /// heartbeats need it, too.
   private static let mostWaiting = 1024
   /// An answer that nobody has looked at for this long is followed no more.
-  private static let patience = Duration.seconds(10)
+  private static let idleTTL = Duration.seconds(10)
   /// Between two attempts while no server answers, and between two looks for news.
   private static let pause = Duration.seconds(1)
 
@@ -73,7 +73,7 @@ actor TemplateCatalog {
 
   private func follow(_ query: ServerQuery) async {
     while let entry = entries[query] {
-      if ContinuousClock.now - entry.lastUse > Self.patience { break }
+      if ContinuousClock.now - entry.lastUse > Self.idleTTL { break }
       let answer: ServerAnswer?
       if waiting < Self.mostWaiting {
         waiting += 1
@@ -81,7 +81,7 @@ actor TemplateCatalog {
         waiting -= 1
       } else {
         // Not all in one moment.
-        try? await Task.sleep(for: Self.patience * Double.random(in: 0.5...1))
+        try? await Task.sleep(for: Self.idleTTL * Double.random(in: 0.5...1))
         answer = await ask(query, since: entry.answer.index)
       }
       if let answer {
@@ -134,6 +134,6 @@ actor TemplateCatalog {
     _ method: String, _ request: Request, _ wait: Nanoseconds
   ) async -> Answer? {
     // Whoever needs it tries again, and by then perhaps with another server.
-    try? await servers.patientCall(method, request, timeout: .nanoseconds(wait.count) + ServerLink.callTimeout)
+    try? await servers.blockingCall(method, request, timeout: .nanoseconds(wait.count) + ServerLink.callTimeout)
   }
 }

@@ -123,7 +123,7 @@ extension AllocationRunner {
     let isGone = found.values.allSatisfy(\.hasEnded) && !machine.finished && !machine.stopAsked && mayRunElsewhere
     guard isGone || waitsForOthers else { return goOn(stored.local, besides: found) }
     Task {
-      if isGone { await context.firstWord.wait() }
+      if isGone { await context.initialSync.wait() }
       if isDestroyed { return }
       if waitsForOthers, await !wait(for: awaited, takingOverFrom: previous) { return }
       goOn(stored.local, besides: found)
@@ -189,7 +189,7 @@ extension AllocationRunner {
           watchExit(name, handle, driver)
           beginDiskWatch()
         }
-        if found == .unknown, mayRunElsewhere { await context.firstWord.wait() }
+        if found == .unknown, mayRunElsewhere { await context.initialSync.wait() }
         if isDestroyed { return }
         self.handle(.task(name, .recovered(found, attempt: attempt)))
         if case .running = found {

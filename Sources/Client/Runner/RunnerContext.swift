@@ -30,7 +30,7 @@ struct RunnerContext: Sendable {
   /// Asks the services how they do.
   let probe = ServiceProbe()
   /// Whether the servers have said what is to run here.
-  let firstWord = FirstWord()
+  let initialSync = InitialSync()
   /// What templates learn from the servers; nil without servers.
   var catalog: TemplateCatalog?
   /// Brings data from other nodes; nil without servers.

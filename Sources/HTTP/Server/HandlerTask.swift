@@ -37,7 +37,7 @@ final class HandlerTask: TaskExecutor {
   /// Begins to answer the request.
   func start(_ request: HTTPRequest) {
     let handling = server.dispatch(request)
-    let task = Task(executorPreference: handling.isBrief ? self : nil) { await self.run(request, handling.answer) }
+    let task = Task(executorPreference: handling.runsInline ? self : nil) { await self.run(request, handling.answer) }
     let isCancelled = state.withLock { state in
       state.task = task
       return state.isCancelled

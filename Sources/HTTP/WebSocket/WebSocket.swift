@@ -15,7 +15,7 @@ public final class WebSocket: Sendable {
   }
 
   /// How long a server waits for the other side's goodbye.
-  private static let patience = Duration.seconds(2)
+  private static let closeTimeout = Duration.seconds(2)
 
   private let socket: HTTPUpgradedSocket
   private let side: WebSocketSide
@@ -120,7 +120,7 @@ public final class WebSocket: Sendable {
   /// Reads and drops what still comes.
   private func waitForGoodbye() async {
     let timer = Task { [socket] in
-      try await Task.sleep(for: Self.patience)
+      try await Task.sleep(for: Self.closeTimeout)
       socket.close()
     }
     defer { timer.cancel() }

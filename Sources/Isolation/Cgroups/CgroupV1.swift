@@ -309,7 +309,7 @@ public struct CgroupV1: CgroupDriver, Equatable {
       Self.usageNames.map { controller, name in
         guard let mount = mounts[controller] else { return nil }
         return try? OpenFile(FileDescriptor.open("\(mount)/\(path)/\(name)"))
-      }, briefCount: UsageFile.memoryPeak.rawValue)
+      }, shortFileCount: UsageFile.memoryPeak.rawValue)
   }
 
   /// See `CgroupDriver`.

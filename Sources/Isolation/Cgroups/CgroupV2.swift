@@ -169,7 +169,7 @@ public struct CgroupV2: CgroupDriver, Equatable {
   public func usageFiles(_ path: String) -> UsageFiles? {
     UsageFiles(
       Self.usageNames.map { name in try? OpenFile(FileDescriptor.open(file(path, "\(name)"))) },
-      briefCount: UsageFile.memoryPeak.rawValue)
+      shortFileCount: UsageFile.memoryPeak.rawValue)
   }
 
   /// See `CgroupDriver`.

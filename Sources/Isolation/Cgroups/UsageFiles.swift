@@ -6,13 +6,13 @@ public final class UsageFiles {
   static let longest = 8192
 
   private let files: [OpenFile?]
-  private let briefCount: Int
+  private let shortFileCount: Int
   private var last: CgroupStatistics?
 
-  /// - Parameter briefCount: how many of them, from the first on, have less than 512 bytes.
-  init(_ files: [OpenFile?], briefCount: Int) {
+  /// - Parameter shortFileCount: how many of them, from the first on, have less than 512 bytes.
+  init(_ files: [OpenFile?], shortFileCount: Int) {
     self.files = files
-    self.briefCount = briefCount
+    self.shortFileCount = shortFileCount
   }
 
   /// How many there are open.
@@ -29,7 +29,7 @@ public final class UsageFiles {
     let result = body(last) { place in
       guard let open = files[place] else { return [] }
       // The long ones are only read where something has changed.
-      if place >= briefCount && buffer.count < Self.longest { buffer = [UInt8](repeating: 0, count: Self.longest) }
+      if place >= shortFileCount && buffer.count < Self.longest { buffer = [UInt8](repeating: 0, count: Self.longest) }
       guard let count = open.descriptor.readSmall(into: &buffer) else {
         // ENODEV: the group has been removed.
         isGone = true

@@ -52,7 +52,7 @@ extension Child {
       child.isFiltered = true
       // It has said why.
       guard builder.build() else { exitNow(127) }
-      try Myself.changeDirectory("/")
+      try CurrentProcess.changeDirectory("/")
       let rest = child.plan.steps.dropFirst(child.plan.buildingCount)
       // The old root is still being detached: it is gone before anything follows a path that the job names.
       let meanwhile = rest.prefix { $0 != .descriptors }

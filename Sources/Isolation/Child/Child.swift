@@ -136,20 +136,20 @@ public struct Child {
     switch step {
     case .signals:
       // The supervisor handles none and ignores only this one.
-      Myself.defaultBrokenPipes()
-      try Myself.blockSignals([])
+      CurrentProcess.defaultBrokenPipes()
+      try CurrentProcess.blockSignals([])
     case .cgroup:
       try enterCgroup()
     case .hostCgroups(let override): try cgroups.attachSelf(to: override)
     case .session:
-      try Myself.newSession()
+      try CurrentProcess.newSession()
     case .oomScore(let score):
       try Files.writeControl("/proc/self/oom_score_adj", "\(score)")
     case .networkNamespace(let path):
-      try Myself.join(try FileDescriptor.open(path), .network)
-    case .loopback: try Myself.bringLoopbackUp()
+      try CurrentProcess.join(try FileDescriptor.open(path), .network)
+    case .loopback: try CurrentProcess.bringLoopbackUp()
     case .cgroupNamespace:
-      try Myself.unshare(.cgroup)
+      try CurrentProcess.unshare(.cgroup)
     case .mountPropagation(let slave):
       try takePropagatedMounts()
       try MountTree.separate(slave: slave)
@@ -183,7 +183,7 @@ public struct Child {
     case .file(let file): try write(file)
     case .pivot: try pivot()
     case .hostname(let name):
-      try Myself.setHostname(name)
+      try CurrentProcess.setHostname(name)
     case .resourceLimit(let limit): try apply(limit)
     case .user(let name, let users, let groups): try lookUp(name, deniedUsers: users, deniedGroups: groups)
     case .streams: try placeStreams()
@@ -200,29 +200,29 @@ public struct Child {
     case .boundingSet(let mask):
       for number in Int32(0)..<64 where mask & (1 << UInt64(number)) == 0 {
         // The first that the kernel does not know is behind its last.
-        if !(try Myself.dropFromBoundingSet(number)) { break }
+        if !(try CurrentProcess.dropFromBoundingSet(number)) { break }
       }
     case .identity:
       try becomeUser()
       // Changing ids makes a process dumpable again: until execve the task could trace us and read what we hold.
-      try Myself.setDumpable(false)
+      try CurrentProcess.setDumpable(false)
     case .capabilities(let mask, let ambient): try setCapabilities(mask, ambient: ambient)
-    case .umask(let mask): Myself.setUmask(mask)
+    case .umask(let mask): CurrentProcess.setUmask(mask)
     case .workingDirectory(let path): try enterWorkingDirectory(path)
     case .noNewPrivileges:
-      try Myself.setNoNewPrivileges()
+      try CurrentProcess.setNoNewPrivileges()
     case .landlock(let policy, let signals): try restrictFiles(policy, signals: signals)
     case .command(let command): program = try findProgram(command)
     case .gate: try waitForSupervisor()
     case .descriptors:
       // 3 and 4 are the init's; it closes them before the task runs. 5 is the init itself, gone with execve.
-      try Myself.closeDescriptors(from: plan.usesInit ? 6 : 5)
+      try CurrentProcess.closeDescriptors(from: plan.usesInit ? 6 : 5)
     case .seccomp(let logging):
       if isFiltered { return }
       guard let filter = resources.filter else {
         throw SystemError("seccomp", "", .invalidArgument, advice: "the supervisor has no filter for this task")
       }
-      for program in filter.programs { try Myself.installFilter(program, logging: logging) }
+      for program in filter.programs { try CurrentProcess.installFilter(program, logging: logging) }
     case .execute(let command, let useInit): try execute(command, useInit: useInit)
     }
   }
@@ -234,7 +234,7 @@ public struct Child {
       throw SystemError("join", "task", .badDescriptor, advice: "the plan is for a command inside a task")
     }
     keepHostAccounts()
-    try Myself.join(try FileDescriptor.duplicate(of: number), namespaces)
+    try CurrentProcess.join(try FileDescriptor.duplicate(of: number), namespaces)
     isInRoot = namespaces.contains(.mount)
     guard namespaces.contains(.pid) else { return }
     switch try cloneSibling() {
@@ -254,13 +254,13 @@ public struct Child {
 
   private func apply(_ limit: ResourceLimit) throws(SystemError) {
     let number = limit.resource.rawValue
-    let (_, hard) = try Myself.limit(number)
+    let (_, hard) = try CurrentProcess.limit(number)
     do {
-      try Myself.setLimit(number, soft: min(limit.soft, limit.hard), hard: limit.hard)
+      try CurrentProcess.setLimit(number, soft: min(limit.soft, limit.hard), hard: limit.hard)
     } catch {
       // Only CAP_SYS_RESOURCE can raise a hard limit, and not every host gives it to root.
       guard error.errno == .notPermitted else { throw error }
-      try Myself.setLimit(number, soft: min(limit.soft, hard), hard: min(limit.hard, hard))
+      try CurrentProcess.setLimit(number, soft: min(limit.soft, hard), hard: min(limit.hard, hard))
       let what = "\(limit.resource) \(limit.hard) is above this host's hard limit and was set to \(hard)"
       send(Report(isFailure: false, step: .resourceLimit, errno: error.errno, object: what))
     }

@@ -8,7 +8,7 @@ extension Child {
       // be written to, and still be called /proc/sys.
       let directory = try FileDescriptor.open("/", [.path, .directory]).open(
         beneath: path, [.path, .directory], resolve: [.inRoot, .noMagicLinks])
-      try Myself.changeDirectory(directory)
+      try CurrentProcess.changeDirectory(directory)
     } catch {
       let advice =
         switch error.errno {
@@ -19,7 +19,7 @@ extension Child {
       throw SystemError("chdir", path, error.errno, advice: advice)
     }
     // "(unreachable)" would mean that the path led out of the root.
-    if !(try Myself.workingDirectory().hasPrefix("/")) {
+    if !(try CurrentProcess.workingDirectory().hasPrefix("/")) {
       throw SystemError("chdir", path, .permissionDenied, advice: "it lies outside the task's root")
     }
   }
@@ -43,7 +43,7 @@ extension Child {
     let candidates = Self.candidates(for: command, root: root)
     var refusal = (errno: Errno.noSuchFile, reason: "")
     for path in candidates {
-      guard let errno = Myself.refusalToExecute(path) else {
+      guard let errno = CurrentProcess.refusalToExecute(path) else {
         if (try? FileStatus.of(path).kind) != .directory { return path }
         refusal = (.permissionDenied, "\(path) is a directory; ")
         continue
@@ -75,9 +75,9 @@ extension Child {
     let arguments = [command.name] + command.arguments
     do {
       if useInit {
-        try Myself.execute(.file(5), arguments: ["serai-init", program] + arguments, environment: environment)
+        try CurrentProcess.execute(.file(5), arguments: ["serai-init", program] + arguments, environment: environment)
       } else {
-        try Myself.execute(.path(program), arguments: arguments, environment: environment)
+        try CurrentProcess.execute(.path(program), arguments: arguments, environment: environment)
       }
     } catch {
       let isTooLong = error.errno == .argumentListTooLong

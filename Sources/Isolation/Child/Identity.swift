@@ -85,11 +85,11 @@ extension Child {
     for number in numbers {
       sources.append(try FileDescriptor.duplicate(of: number, lowest: Int32(numbers.count)).release())
     }
-    for (target, number) in sources.enumerated() { try Myself.place(number, at: Int32(target)) }
-    try Myself.setCloseOnExec(5)
+    for (target, number) in sources.enumerated() { try CurrentProcess.place(number, at: Int32(target)) }
+    try CurrentProcess.setCloseOnExec(5)
     if !plan.usesInit {
-      try Myself.setCloseOnExec(InTaskInit.reportDescriptor)
-      try Myself.setCloseOnExec(InTaskInit.statusDescriptor)
+      try CurrentProcess.setCloseOnExec(InTaskInit.reportDescriptor)
+      try CurrentProcess.setCloseOnExec(InTaskInit.statusDescriptor)
     }
     streamsPlaced = true
     if isInRoot { try takeOwnNull() }
@@ -110,7 +110,7 @@ extension Child {
       let status = try FileDescriptor.duplicate(of: number).status()
       guard status.kind == .characterDevice, (status.deviceMajor, status.deviceMinor) == (1, 3) else { continue }
       let own = try FileDescriptor.open("/dev/null", [.readWrite])
-      try Myself.place(own.number, at: number)
+      try CurrentProcess.place(own.number, at: number)
     }
   }
 
@@ -118,22 +118,24 @@ extension Child {
     guard let account else { return }
     // The capabilities that the plan gives are cut out of what is left after the change of ids.
     let setsCapabilities = plan.steps.contains { if case .capabilities = $0 { true } else { false } }
-    if setsCapabilities { try Myself.keepCapabilities(true) }
+    if setsCapabilities { try CurrentProcess.keepCapabilities(true) }
     // Always, also with none: the supervisor's own groups must not be inherited.
-    try Myself.setGroups(account.groups)
-    try Myself.setGroup(account.gid)
-    try Myself.setUser(account.uid)
+    try CurrentProcess.setGroups(account.groups)
+    try CurrentProcess.setGroup(account.gid)
+    try CurrentProcess.setUser(account.uid)
   }
 
   /// Root gets the given set, another user only what is made ambient: with the rest it could reach into the files and
   /// processes of other users.
   func setCapabilities(_ mask: UInt64, ambient: UInt64) throws(SystemError) {
-    try Myself.clearAmbientCapabilities()
+    try CurrentProcess.clearAmbientCapabilities()
     let isRoot = account.map { $0.uid == 0 } ?? true
-    let keep = try Myself.capabilities().permitted & (isRoot ? mask : ambient)
-    try Myself.setCapabilities(effective: keep, permitted: keep, inheritable: isRoot ? 0 : keep)
+    let keep = try CurrentProcess.capabilities().permitted & (isRoot ? mask : ambient)
+    try CurrentProcess.setCapabilities(effective: keep, permitted: keep, inheritable: isRoot ? 0 : keep)
     if isRoot { return }
-    for number in Int32(0)..<64 where keep & (1 << UInt64(number)) != 0 { try Myself.raiseAmbientCapability(number) }
+    for number in Int32(0)..<64 where keep & (1 << UInt64(number)) != 0 {
+      try CurrentProcess.raiseAmbientCapability(number)
+    }
   }
 
   /// The second wall of a task with host ids: even a descriptor that leads out of its root opens nothing there.

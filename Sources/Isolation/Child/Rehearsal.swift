@@ -33,6 +33,6 @@ extension Child {
     try? child.lookUp("nobody", deniedUsers: [], deniedGroups: [])
     _ = try? child.findProgram(sandbox.command)
     // There is no such file to execute: it comes back.
-    _ = try? Myself.execute(.file(-1), arguments: [], environment: child.environment(of: sandbox.command))
+    _ = try? CurrentProcess.execute(.file(-1), arguments: [], environment: child.environment(of: sandbox.command))
   }
 }

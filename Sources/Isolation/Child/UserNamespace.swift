@@ -15,7 +15,7 @@ extension Child {
     firstID = range.firstID
     idCount = range.count
     // Files are made as the task's root (see `asTaskRoot`), with the privileges of the host's.
-    try Myself.keepCapabilitiesAcrossIDs(true)
+    try CurrentProcess.keepCapabilitiesAcrossIDs(true)
   }
 
   /// Gives a mount the task's ids: what belongs to n on disk belongs to n in the task.
@@ -26,15 +26,15 @@ extension Child {
   /// Runs `body` with the file ids of the task's root: on an idmapped mount nothing can be made with ids of the host.
   func asTaskRoot<Result: ~Copyable>(_ body: () throws(SystemError) -> Result) throws(SystemError) -> Result {
     if firstID == 0 { return try body() }
-    try Myself.setFileSystemIDs(uid: firstID, gid: firstID)
+    try CurrentProcess.setFileSystemIDs(uid: firstID, gid: firstID)
     let result: Result
     do {
       result = try body()
     } catch {
-      try Myself.setFileSystemIDs(uid: 0, gid: 0)
+      try CurrentProcess.setFileSystemIDs(uid: 0, gid: 0)
       throw error
     }
-    try Myself.setFileSystemIDs(uid: 0, gid: 0)
+    try CurrentProcess.setFileSystemIDs(uid: 0, gid: 0)
     return result
   }
 
@@ -58,13 +58,13 @@ extension Child {
   mutating func enterUserNamespace() throws(SystemError) {
     if let number = resources.joined {
       // Its limits are set already.
-      return try Myself.join(try FileDescriptor.duplicate(of: number), .user, key: SeccompFilter.entryKey)
+      return try CurrentProcess.join(try FileDescriptor.duplicate(of: number), .user, key: SeccompFilter.entryKey)
     }
     guard let namespace = userNamespace, let userLimits else {
       throw SystemError("setns", "user", .badDescriptor, advice: "the plan makes no user namespace")
     }
     endNamespaceHelper()
-    try Myself.join(namespace.descriptor, .user, key: SeccompFilter.entryKey)
+    try CurrentProcess.join(namespace.descriptor, .user, key: SeccompFilter.entryKey)
     self.userNamespace = nil
     // None inside: what a nested one opens up in the kernel is not the task's business. The setting is that of the
     // namespace we are in; whoever opens the file for writing must have its CAP_SYS_RESOURCE, as we do for a moment.

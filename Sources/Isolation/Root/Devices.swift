@@ -142,8 +142,8 @@ public enum Templates {
   /// Makes what is missing below an existing directory that only root can enter.
   public static func prepare(at path: String, cgroups: any CgroupDriver) throws(SystemError) {
     let root = try FileDescriptor.open(path, [.readOnly, .directory, .noFollow])
-    let mask = Myself.setUmask(0)
-    defer { Myself.setUmask(mask) }
+    let mask = CurrentProcess.setUmask(0)
+    defer { CurrentProcess.setUmask(mask) }
     _ = try root.open(beneath: emptyFile, [.readOnly, .create], permissions: 0o444)
     _ = try root.ensureDirectory(emptyDirectory, permissions: 0o555)
     _ = try root.ensureDirectory(base, permissions: 0o755)

@@ -13,12 +13,12 @@ extension Child {
     // Such a task is refused when its user is looked up.
     if idOutsideOfNamespace(account) != nil { account = Self.nobody }
     if account.uid == 0 { return try body() }
-    let (effective, permitted, inheritable) = try Myself.capabilities()
+    let (effective, permitted, inheritable) = try CurrentProcess.capabilities()
     // The supervisor's own groups, which nothing needs from here on, may be let to read more.
-    try Myself.setGroups(account.groups.map(hostID))
-    try Myself.setFileSystemIDs(uid: hostID(account.uid), gid: hostID(account.gid))
+    try CurrentProcess.setGroups(account.groups.map(hostID))
+    try CurrentProcess.setFileSystemIDs(uid: hostID(account.uid), gid: hostID(account.gid))
     // Changing the ids does not always take them.
-    try Myself.setCapabilities(
+    try CurrentProcess.setCapabilities(
       effective: effective & ~Self.readingAnything, permitted: permitted, inheritable: inheritable)
     let mount: DetachedMount
     do {
@@ -33,8 +33,8 @@ extension Child {
 
   private static func readAnything(_ effective: UInt64, _ permitted: UInt64, _ inheritable: UInt64) throws(SystemError)
   {
-    try Myself.setFileSystemIDs(uid: 0, gid: 0)
-    try Myself.setCapabilities(effective: effective, permitted: permitted, inheritable: inheritable)
+    try CurrentProcess.setFileSystemIDs(uid: 0, gid: 0)
+    try CurrentProcess.setCapabilities(effective: effective, permitted: permitted, inheritable: inheritable)
   }
 
   private static let nobody = Account(name: "nobody", uid: 65534, gid: 65534, groups: [], home: "/")

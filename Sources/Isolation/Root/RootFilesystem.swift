@@ -528,11 +528,11 @@ extension Child {
 
   mutating func pivot() throws(SystemError) {
     let root = try rootFile()
-    try Myself.changeDirectory(root.descriptor)
+    try CurrentProcess.changeDirectory(root.descriptor)
     try MountTree.pivotToWorkingDirectory()
     if !isBuilder {
       try MountTree.detachOldRoot()
-      try Myself.changeDirectory("/")
+      try CurrentProcess.changeDirectory("/")
     }
     isInRoot = true
     let now = try FileDescriptor.open("/", [.path, .directory]).status()

@@ -114,9 +114,9 @@ struct Heartbeats {
         if node.status == .initializing { continue }
         change.status = .initializing
         change.message = "Node heartbeat missed, like those of many others: what runs on it is not replaced yet"
-      } else if node.status != .disconnected, let patience = Disconnection.longest(on: id, state) {
+      } else if node.status != .disconnected, let lostAfter = Disconnection.longest(on: id, state) {
         change.status = .disconnected
-        deadlines[id] = now + patience
+        deadlines[id] = now + lostAfter
       }
       silence.update.updates.append(change)
     }

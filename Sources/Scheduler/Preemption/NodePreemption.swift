@@ -33,7 +33,7 @@ struct NodePreemption {
 
   struct Solution {
     let victims: [Identifier]
-    let sacrifice: Sacrifice
+    let sacrifice: PreemptionCost
   }
 
   /// Whether the group asks for things that are held one by one: quantities alone don't say then who has to go.
@@ -118,7 +118,7 @@ struct NodePreemption {
   mutating func estimate() -> PreemptionSearch.Estimate? {
     guard var estimate = search.estimate(ask: ask, need: need, among: candidates) else { return nil }
     if asksNamedThings {
-      estimate.sacrifice = Sacrifice(priorities: estimate.sacrifice.priorities, distance: 0)
+      estimate.sacrifice = PreemptionCost(priorities: estimate.sacrifice.priorities, distance: 0)
       estimate.isExact = false
     }
     return estimate
@@ -152,7 +152,7 @@ struct NodePreemption {
     priorities.sort(by: >)
     return Solution(
       victims: victims,
-      sacrifice: Sacrifice(priorities: priorities, distance: Sacrifice.distance(ask: ask, freed: total)))
+      sacrifice: PreemptionCost(priorities: priorities, distance: PreemptionCost.distance(ask: ask, freed: total)))
   }
 
   // MARK: Ports, volumes, cores, devices

@@ -25,7 +25,7 @@ struct PreemptionRanking {
   /// Nodes from which the same would have to go.
   private struct Group: Ranked {
     /// The smallest, or as long as it isn't exact, no larger than that.
-    var sacrifice: Sacrifice
+    var sacrifice: PreemptionCost
     var isExact: Bool
     var members: Heap<Member>
 
@@ -126,7 +126,7 @@ struct PreemptionRanking {
 
   private mutating func best(
     index: Int, ranking: GroupRanking, use: NodeUse, stopped: Set<Identifier>, random: inout RandomBits
-  ) -> (choice: GroupRanking.Choice, sacrifice: Sacrifice)? {
+  ) -> (choice: GroupRanking.Choice, sacrifice: PreemptionCost)? {
     while let (slot, solution) = front(ranking, use, stopped) {
       if let choice = preemption.choice(slot, solution, index: index, use: use, stopped: stopped, random: &random) {
         return (choice, solution.sacrifice)

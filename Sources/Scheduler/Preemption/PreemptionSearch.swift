@@ -3,12 +3,12 @@ import State
 
 /// What a preemption costs, the smaller the better: first how many allocations are sacrificed at each priority, the
 /// highest priority first; then how far what is freed is from what is asked.
-struct Sacrifice: Comparable {
+struct PreemptionCost: Comparable {
   /// The victims' priorities, highest first.
   let priorities: [Int16]
   let distance: Double
 
-  static func < (left: Sacrifice, right: Sacrifice) -> Bool {
+  static func < (left: PreemptionCost, right: PreemptionCost) -> Bool {
     if left.priorities == right.priorities { return left.distance < right.distance }
     // In descending order, fewer of the highest priority that differs is what comes first lexicographically.
     return left.priorities.lexicographicallyPrecedes(right.priorities)
@@ -36,7 +36,7 @@ struct Sacrifice: Comparable {
   }
 }
 
-/// Finds the smallest sacrifice (`Sacrifice`) that frees what is needed on one node.
+/// Finds the smallest sacrifice (`PreemptionCost`) that frees what is needed on one node.
 ///
 /// The priorities are gone through from the highest down. At each the number of victims is raised from 0 until the rest can
 /// be had from what lies below, so the first number that works is the smallest; among sets of equal numbers the distance
@@ -226,7 +226,7 @@ struct PreemptionSearch {
   /// All levels are decided: takes the set if it is better than the best.
   private mutating func conclude(_ freed: Amounts, _ total: Demand) -> Bool {
     if any(freed .< need) { return false }
-    let distance = Sacrifice.distance(ask: ask, freed: total)
+    let distance = PreemptionCost.distance(ask: ask, freed: total)
     if let known = bestDistance {
       for place in counts.indices where counts[place] != bestCounts[place] {
         if counts[place] > bestCounts[place] { return true }
@@ -293,7 +293,7 @@ struct PreemptionSearch {
 extension PreemptionSearch {
   /// The smallest sacrifice, or one that is no larger than it.
   struct Estimate {
-    var sacrifice: Sacrifice
+    var sacrifice: PreemptionCost
     var isExact: Bool
   }
 
@@ -310,8 +310,8 @@ extension PreemptionSearch {
   mutating func estimate(ask: Demand, need wanted: Amounts, among candidates: [Candidate]) -> Estimate? {
     let isLacking = wanted .> 0
     if !any(isLacking) {
-      let distance = Sacrifice.distance(ask: ask, freed: Demand(cpu: 0, memory: 0, disk: 0))
-      return Estimate(sacrifice: Sacrifice(priorities: [], distance: distance), isExact: true)
+      let distance = PreemptionCost.distance(ask: ask, freed: Demand(cpu: 0, memory: 0, disk: 0))
+      return Estimate(sacrifice: PreemptionCost(priorities: [], distance: distance), isExact: true)
     }
     let need = Amounts(repeating: .min).replacing(with: wanted, where: isLacking)
     addUp(candidates)
@@ -322,7 +322,7 @@ extension PreemptionSearch {
         continue
       }
       if let distance = leastDistance(ask, need, rank.priority, candidates) {
-        return Estimate(sacrifice: Sacrifice(priorities: [rank.priority], distance: distance), isExact: true)
+        return Estimate(sacrifice: PreemptionCost(priorities: [rank.priority], distance: distance), isExact: true)
       }
       var count = 1
       while count < rank.size,
@@ -331,7 +331,7 @@ extension PreemptionSearch {
         count += 1
       }
       let priorities = Array(repeating: rank.priority, count: count)
-      return Estimate(sacrifice: Sacrifice(priorities: priorities, distance: 0), isExact: false)
+      return Estimate(sacrifice: PreemptionCost(priorities: priorities, distance: 0), isExact: false)
     }
     return nil
   }
@@ -355,7 +355,7 @@ extension PreemptionSearch {
   private func leastDistance(_ ask: Demand, _ need: Amounts, _ priority: Int16, _ candidates: [Candidate]) -> Double? {
     var least: Double?
     for candidate in candidates where candidate.priority == priority && !any(candidate.freed .< need) {
-      least = min(least ?? .infinity, Sacrifice.distance(ask: ask, freed: candidate.demand))
+      least = min(least ?? .infinity, PreemptionCost.distance(ask: ask, freed: candidate.demand))
     }
     return least
   }

@@ -529,7 +529,7 @@ struct GroupRanking {
   /// The same of a node where somebody has to go first: by the sacrifice alone such nodes are compared.
   /// - Parameter free: what is free when they have gone.
   mutating func explanation(
-    of slot: Int, free: NodeUse.Free, sacrifice: Sacrifice, _ columns: NodeColumns
+    of slot: Int, free: NodeUse.Free, sacrifice: PreemptionCost, _ columns: NodeColumns
   ) -> NodeScoreMeta {
     let own = ownScore(slot, free: free, collisions: collisions[slot] ?? 0, columns)
     var meta = own.shown(of: columns.ids[slot], final: sacrifice.score)

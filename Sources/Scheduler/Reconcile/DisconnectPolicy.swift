@@ -8,8 +8,8 @@ public enum Disconnection {
   public static func longest(on node: Identifier, _ state: StateReader) -> Nanoseconds? {
     var longest: Nanoseconds?
     for allocation in state.allocations(onNode: node) where !allocation.value.isTerminal {
-      guard let group = allocation.value.group, let patience = DisconnectPolicy(group).lostAfter else { continue }
-      longest = max(longest ?? .zero, patience)
+      guard let group = allocation.value.group, let lostAfter = DisconnectPolicy(group).lostAfter else { continue }
+      longest = max(longest ?? .zero, lostAfter)
     }
     return longest
   }

@@ -16,22 +16,22 @@ public enum Place: Sendable {
 /// How servers that don't lead answer what only the leader can.
 extension Server {
   /// How long a request waits for a leader.
-  public static let patience = Duration.seconds(5)
+  public static let requestTimeout = Duration.seconds(5)
 
   /// Where the leader is now; waits for one to be elected.
   /// - Throws: `.notLeader` when there is none for a while; nothing has been asked then.
   public func leaderPlace(until deadline: ContinuousClock.Instant) async throws(ServerError) -> Place {
     while true {
-      let standing = standing
-      if standing.isLeading || standing.isTakingOver { return .here }
-      if standing.wasTakenOut { break }
-      if let leader = standing.leader, leader != id {
+      let raftStatus = raftStatus
+      if raftStatus.isLeading || raftStatus.isTakingOver { return .here }
+      if raftStatus.wasTakenOut { break }
+      if let leader = raftStatus.leader, leader != id {
         // A leader that can't be reached is about to be replaced.
         if let connection = try? await links.connection(to: ServerID(leader)) { return .there(connection) }
       }
       guard ContinuousClock.now < deadline, await pause() else { break }
     }
-    throw ServerError(.notLeader, standing.withoutLeader)
+    throw ServerError(.notLeader, raftStatus.withoutLeader)
   }
 
   /// A moment in which a leader may be elected; false when the task is cancelled.
@@ -42,13 +42,13 @@ extension Server {
   /// - Throws: `.notLeader` when there is no leader for a while.
   public func confirmRead(isConsistent: Bool) async throws(ServerError) {
     // Nobody can have overtaken the only server.
-    if standing.isAlone, standing.isLeading { return }
-    let deadline = ContinuousClock.now + Self.patience
+    if raftStatus.isAlone, raftStatus.isLeading { return }
+    let deadline = ContinuousClock.now + Self.requestTimeout
     while true {
       do throws(ServerError) {
         return try await core.confirmRead(isConsistent ? .linearizable : .lease)
       } catch {
-        guard error.kind == .notLeader, !standing.wasTakenOut, ContinuousClock.now < deadline, await pause() else {
+        guard error.kind == .notLeader, !raftStatus.wasTakenOut, ContinuousClock.now < deadline, await pause() else {
           throw error
         }
       }
@@ -67,10 +67,12 @@ extension Server {
   func asLeader(
     _ request: RPCRequest, isForwarded: Bool, _ local: () async throws -> [UInt8]
   ) async throws -> [UInt8] {
-    let deadline = ContinuousClock.now + Self.patience
+    let deadline = ContinuousClock.now + Self.requestTimeout
     // No election takes that long: this server is cut off, and the client has others to ask.
-    if !isForwarded, let since = standing.leaderless, Clock.monotonicNanoseconds - since > ServerCore.electionPatience {
-      throw RPCError(.noLeader, standing.withoutLeader)
+    if !isForwarded, let since = raftStatus.leaderless,
+      Clock.monotonicNanoseconds - since > ServerCore.electionWaitTimeout
+    {
+      throw RPCError(.noLeader, raftStatus.withoutLeader)
     }
     while true {
       do {
@@ -83,7 +85,7 @@ extension Server {
           call.method = request.method
           call.body = Blob(request.body)
           return try await connection.call(
-            method: ServerRPC.forward, body: Binary.encode(call), timeout: Self.patience)
+            method: ServerRPC.forward, body: Binary.encode(call), timeout: Self.requestTimeout)
         }
       } catch {
         guard !isForwarded, mayBeRepeated(error), ContinuousClock.now < deadline, await pause() else {
@@ -106,10 +108,10 @@ extension Server {
   // MARK: where they are
 
   /// Where the leader takes RPC; empty while nobody is known to lead.
-  public var leaderAddress: String { standing.leader.map { address(of: $0) } ?? "" }
+  public var leaderAddress: String { raftStatus.leader.map { address(of: $0) } ?? "" }
 
   /// Where the members take RPC.
-  public var peerAddresses: [String] { standing.peers.map { address(of: $0.id) } }
+  public var peerAddresses: [String] { raftStatus.peers.map { address(of: $0.id) } }
 
   /// Where a member takes RPC now.
   public func address(of server: Identifier) -> String {
@@ -118,15 +120,15 @@ extension Server {
 
   /// How long ago the leader was heard of, in milliseconds; 0 on the leader.
   public var lastContact: Int64 {
-    let standing = standing
-    return standing.isLeading ? 0 : max(0, Clock.bootNanoseconds - standing.contact) / 1_000_000
+    let raftStatus = raftStatus
+    return raftStatus.isLeading ? 0 : max(0, Clock.bootNanoseconds - raftStatus.contact) / 1_000_000
   }
 
   /// The connection to a server by its name in the pool or its id, or to the leader by "leader"; nil for this one.
   public func connection(toServer name: String) async throws(ServerError) -> RPCConnection? {
     let wanted: Identifier? =
       switch name {
-      case "leader": standing.leader
+      case "leader": raftStatus.leader
       case configuration.name: id
       default: poolMembers.first { $0.name == name }?.id ?? Identifier(name)
       }
@@ -145,18 +147,18 @@ extension Server {
   /// - Parameter process: only a client counts that is another process than this one; `none` for any client.
   public func connection(toServerOf node: Identifier, besides process: Identifier = .none) async -> RPCConnection? {
     let body = Array((process.isNone ? "\(node)" : "\(node) \(process)").utf8)
-    let patience = Duration.seconds(2)
+    let requestTimeout = Duration.seconds(2)
     // A client that registers waits for this, maybe because the server it had stands still. One that does not first has to ask
     // its client, which may be far away.
-    let sign = process.isNone ? patience : .milliseconds(150)
+    let sign = process.isNone ? requestTimeout : .milliseconds(150)
     return await withTaskGroup(of: RPCConnection?.self) { group in
-      for peer in standing.peers where peer.id != id {
+      for peer in raftStatus.peers where peer.id != id {
         group.addTask { [links] in
           guard
             let connection = try? await links.connection(
               to: peer.serverID, timeout: min(sign, PeerLinks.connectTimeout)),
             (try? await connection.call(method: ServerRPC.probe, body: [], timeout: sign)) != nil,
-            let answer = try? await connection.call(method: ServerRPC.hasNode, body: body, timeout: patience)
+            let answer = try? await connection.call(method: ServerRPC.hasNode, body: body, timeout: requestTimeout)
           else { return nil }
           return answer == [1] ? connection : nil
         }

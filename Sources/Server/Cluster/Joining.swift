@@ -7,7 +7,7 @@ internal import Synchronization
 internal import Transport
 
 /// To whom a server that has no cluster yet has given its word that it will be in theirs.
-final class Promise: Sendable {
+final class BootstrapReservation: Sendable {
   /// Who asked for it makes the cluster within a fraction of this time, or not at all.
   static let seconds: Int64 = 30
 
@@ -26,7 +26,7 @@ final class Promise: Sendable {
 }
 
 /// Servers that the log has a complaint about: one is enough.
-final class Complaints: Sendable {
+final class LogOnce: Sendable {
   private let known = Mutex<Set<Identifier>>([])
 
   func contains(_ server: Identifier) -> Bool { known.withLock { $0.contains(server) } }
@@ -36,8 +36,8 @@ final class Complaints: Sendable {
 }
 
 /// Servers that gossip takes for alive and that do not answer.
-final class Silence: Sendable {
-  private struct Spell {
+final class UnresponsiveServers: Sendable {
+  private struct Outage {
     var begin: Int64
     /// When it was asked last.
     var last: Int64
@@ -45,23 +45,23 @@ final class Silence: Sendable {
   }
 
   /// One that has just begun, or has just ended, is silent for a moment, too.
-  private static let patience: Int64 = 5_000_000_000
+  private static let warningInterval: Int64 = 5_000_000_000
   /// One that was not asked for this long was gone meanwhile.
   private static let absence: Int64 = 60_000_000_000
 
-  private let known = Mutex<[Identifier: Spell]>([:])
+  private let known = Mutex<[Identifier: Outage]>([:])
 
   /// Notes that it did not answer.
   /// - Parameter now: on CLOCK_MONOTONIC.
   /// - Returns: whether the log is to say so: once, until it answers again.
   func goesOn(_ server: Identifier, at now: Int64 = Clock.monotonicNanoseconds) -> Bool {
     known.withLock { known in
-      var spell = known[server] ?? Spell(begin: now, last: now)
-      if now - spell.last > Self.absence { spell = Spell(begin: now, last: now) }
-      spell.last = now
-      let isDue = !spell.isReported && now - spell.begin >= Self.patience
-      if isDue { spell.isReported = true }
-      known[server] = spell
+      var outage = known[server] ?? Outage(begin: now, last: now)
+      if now - outage.last > Self.absence { outage = Outage(begin: now, last: now) }
+      outage.last = now
+      let isDue = !outage.isReported && now - outage.begin >= Self.warningInterval
+      if isDue { outage.isReported = true }
+      known[server] = outage
       return isDue
     }
   }
@@ -76,10 +76,10 @@ extension Server {
 
   /// Makes a cluster when it is time for one, or asks new servers whether they may become members.
   func lookForServers() async {
-    let standing = standing
-    if standing.isBlank, standing.problem.isEmpty {
+    let raftStatus = raftStatus
+    if raftStatus.isBlank, raftStatus.problem.isEmpty {
       await bootstrapIfComplete()
-    } else if standing.isLeading {
+    } else if raftStatus.isLeading {
       await askCandidates()
       await spreadVariableKeys()
     }
@@ -88,7 +88,7 @@ extension Server {
   /// As leader: a server with a part in another cluster has entries that this one doesn't know, and must not become a
   /// member: one of the two logs would be lost.
   private func askCandidates() async {
-    let members = Set(standing.peers.map(\.serverID))
+    let members = Set(raftStatus.peers.map(\.serverID))
     for candidate in links.unknownCandidates {
       guard let answer = await probeCandidate(candidate) else { continue }
       let known = Set(answer.members.map { ServerID($0) })
@@ -154,7 +154,7 @@ extension Server {
   private func bootstrapIfComplete() async {
     let expect = configuration.bootstrapExpect
     guard expect > 1 else { return }
-    await complainOfOtherExpectations(than: expect)
+    await logMismatchedBootstrapExpect(than: expect)
     let others = links.pool.filter {
       $0.status == .alive && $0.region == configuration.region && !$0.id.isNone && $0.expect == expect
     }
@@ -162,19 +162,19 @@ extension Server {
     // Servers beyond the expected number join a moment later.
     let chosen = Array(others.sorted { ServerID($0.id) < ServerID($1.id) }.prefix(expect - 1))
     let began = Clock.monotonicNanoseconds
-    guard promise.give(to: id) == id else { return }
+    guard bootstrapReservation.give(to: id) == id else { return }
     // One that has a cluster already will have this server, too.
     for server in links.pool where server.status == .alive && server.region == configuration.region {
       guard let answer = await probeCandidate(server), answer.isBlank else { return }
     }
-    var request = PromiseRequest()
+    var request = BootstrapReservationRequest()
     request.proposer = id
     for server in chosen {
-      guard let bytes = try? await ask(server, ServerRPC.promise, Binary.encode(request)),
-        let answer = try? Binary.decode(PromiseAnswer.self, from: bytes), answer.isPromised
+      guard let bytes = try? await ask(server, ServerRPC.bootstrapReservation, Binary.encode(request)),
+        let answer = try? Binary.decode(BootstrapReservationAnswer.self, from: bytes), answer.isReserved
       else { return }
     }
-    guard Clock.monotonicNanoseconds - began < Promise.seconds * 1_000_000_000 / 3 else { return }
+    guard Clock.monotonicNanoseconds - began < BootstrapReservation.seconds * 1_000_000_000 / 3 else { return }
     let servers = [(id, configuration.advertisedRPCAddress)] + chosen.map { ($0.id, $0.rpcAddress) }
     if let problem = await core.bootstrap(servers) {
       logger.error("the cluster could not be made", ("error", problem))
@@ -184,7 +184,7 @@ extension Server {
   }
 
   /// Servers that wait for different numbers wait for ever.
-  private func complainOfOtherExpectations(than expect: Int) async {
+  private func logMismatchedBootstrapExpect(than expect: Int) async {
     for other in links.pool
     where other.status == .alive && other.region == configuration.region && other.expect > 1 && other.expect != expect
       && !disagreeing.contains(other.id)
@@ -203,18 +203,18 @@ extension Server {
     var answer = ProbeAnswer()
     answer.id = id
     answer.isBlank = await core.isBlank
-    answer.members = standing.peers.map(\.id)
+    answer.members = raftStatus.peers.map(\.id)
     return answer
   }
 
-  func answerPromise(_ request: PromiseRequest) async -> PromiseAnswer {
-    var answer = PromiseAnswer()
+  func answerBootstrapReservation(_ request: BootstrapReservationRequest) async -> BootstrapReservationAnswer {
+    var answer = BootstrapReservationAnswer()
     if await !core.isBlank {
       answer.reason = "this server has a cluster already"
     } else {
-      let holder = promise.give(to: request.proposer)
-      answer.isPromised = holder == request.proposer
-      if !answer.isPromised { answer.reason = "server \(holder) has its word" }
+      let holder = bootstrapReservation.give(to: request.proposer)
+      answer.isReserved = holder == request.proposer
+      if !answer.isReserved { answer.reason = "server \(holder) has its word" }
     }
     return answer
   }

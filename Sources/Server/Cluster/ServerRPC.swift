@@ -11,8 +11,8 @@ enum ServerRPC {
   static let forward = "Server.Forward"
   /// Nothing → `ProbeAnswer`.
   static let probe = "Server.Probe"
-  /// `PromiseRequest` → `PromiseAnswer`.
-  static let promise = "Server.Promise"
+  /// `BootstrapReservationRequest` → `BootstrapReservationAnswer`.
+  static let bootstrapReservation = "Server.Promise"
   /// The id of a node as text → one byte: whether its client is connected to the server that is asked. With a second id
   /// after a space: whether that client is another process than the one with this id, and answers.
   static let hasNode = "Server.HasNode"
@@ -84,19 +84,19 @@ struct ProbeAnswer: Record {
 }
 
 /// A server asks another to become a member of the cluster that it is about to make, and of no other.
-struct PromiseRequest: Record {
+struct BootstrapReservationRequest: Record {
   var proposer: Identifier = .none
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) { v.field(1, "Proposer", &proposer) }
 }
 
 /// The answer.
-struct PromiseAnswer: Record {
-  var isPromised = false
+struct BootstrapReservationAnswer: Record {
+  var isReserved = false
   var reason = ""
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
-    v.field(1, "IsPromised", &isPromised)
+    v.field(1, "IsPromised", &isReserved)
     v.field(2, "Reason", &reason)
   }
 }

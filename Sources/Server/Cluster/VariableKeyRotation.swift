@@ -76,7 +76,7 @@ extension Server {
     // Where one server still has it in the end, the others get it back.
     defer { variableKeys.doubtHolders() }
     repeat {
-      for peer in standing.peers where peer.id != self.id { try await haveForgotten(id, by: peer) }
+      for peer in raftStatus.peers where peer.id != self.id { try await haveForgotten(id, by: peer) }
       // The last one: until then the others would give it back.
       try await forgetVariableKey(id)
       // Two of them may have exchanged their keys in the same moment.
@@ -85,11 +85,11 @@ extension Server {
     logger.info("a key of variables was removed", ("id", "\(id)"))
   }
 
-  private func haveForgotten(_ key: Identifier, by peer: ServerStanding.Peer) async throws(ServerError) {
+  private func haveForgotten(_ key: Identifier, by peer: RaftStatus.Peer) async throws(ServerError) {
     do {
       let connection = try await links.connection(to: peer.serverID)
       _ = try await connection.call(
-        method: ServerRPC.forgetVariableKey, body: Array("\(key)".utf8), timeout: Self.keyPatience)
+        method: ServerRPC.forgetVariableKey, body: Array("\(key)".utf8), timeout: Self.keyExchangeTimeout)
     } catch {
       throw ServerError(.unavailable, "server \(shown(peer.id)) still has key \(key) (\(error)): try again")
     }
@@ -108,7 +108,7 @@ extension Server {
 
   /// The keys, where they are for the leader to change.
   private func ownVariableKeys() throws(ServerError) -> VariableKeys {
-    guard standing.isLeading else { throw ServerError(.notLeader, standing.withoutLeader) }
+    guard raftStatus.isLeading else { throw ServerError(.notLeader, raftStatus.withoutLeader) }
     guard configuration.variableCipher == nil, let variableKeys else {
       throw ServerError(
         .invalid,
@@ -119,7 +119,7 @@ extension Server {
   }
 
   private func exchangeKeysWithAll(_ variableKeys: VariableKeys) async throws(ServerError) {
-    for peer in standing.peers where peer.id != id {
+    for peer in raftStatus.peers where peer.id != id {
       guard await exchangeKeys(variableKeys, with: peer.id) else {
         throw ServerError(
           .unavailable,

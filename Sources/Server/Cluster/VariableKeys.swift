@@ -164,7 +164,7 @@ final class VariableKeys: Sendable {
 
 /// How servers come to have the same keys.
 extension Server {
-  static let keyPatience = Duration.seconds(2)
+  static let keyExchangeTimeout = Duration.seconds(2)
 
   /// What variables are encrypted with.
   /// - Throws: `.unavailable` while no majority of the servers can keep a key.
@@ -178,13 +178,13 @@ extension Server {
     }
   }
 
-  private var votingServers: Set<Identifier> { Set(standing.peers.filter(\.isVoter).map(\.id)) }
+  private var votingServers: Set<Identifier> { Set(raftStatus.peers.filter(\.isVoter).map(\.id)) }
 
   /// Asks the other members for their keys until a majority has the same ones; makes the first where nobody has any.
   func shareVariableKeys(_ variableKeys: VariableKeys) async throws(ServerError) {
     while true {
       let voters = votingServers
-      guard !voters.isEmpty else { throw ServerError(.notLeader, standing.withoutLeader) }
+      guard !voters.isEmpty else { throw ServerError(.notLeader, raftStatus.withoutLeader) }
       let known = variableKeys.ring
       let answering = await withTaskGroup(of: Identifier?.self) { group in
         for voter in voters where voter != id {
@@ -218,7 +218,7 @@ extension Server {
     // The first is made before anybody needs it: by then the disk may have room in the log's files only. Whoever writes a
     // variable is told if it can't be.
     if variableKeys.opening == nil { _ = try? await variableCipher() }
-    for peer in standing.peers where peer.id != id && !variableKeys.isHeld(by: ServerID(peer.id)) {
+    for peer in raftStatus.peers where peer.id != id && !variableKeys.isHeld(by: ServerID(peer.id)) {
       guard links.pool.contains(where: { $0.id == peer.id && $0.status == .alive }) else { continue }
       _ = await exchangeKeys(variableKeys, with: peer.id)
     }
@@ -237,7 +237,7 @@ extension Server {
       let connection = try await links.connection(to: ServerID(peer))
       let ours = variableKeys.ring
       let bytes = try await connection.call(
-        method: ServerRPC.variableKeys, body: Binary.encode(ours), timeout: Self.keyPatience)
+        method: ServerRPC.variableKeys, body: Binary.encode(ours), timeout: Self.keyExchangeTimeout)
       try await take(try Binary.decode(VariableKeyRing.self, from: bytes), variableKeys)
       variableKeys.note(ours, heldBy: ServerID(peer))
       return true

@@ -27,15 +27,15 @@ extension ServerCore {
     if reports.isEmpty { return }
     let waiting = reports
     reports = []
-    var (changes, words) = (NodeStatusUpdate(), ClientWords())
+    var (changes, words) = (NodeStatusUpdate(), AllocationUpdateBatch())
     var (reporters, speakers): ([Completion], [Completion]) = ([], [])
     func proposeEvents() {
       propose(.nodeStatusUpdate(changes), for: reporters)
       (changes, reporters) = (NodeStatusUpdate(), [])
     }
-    func proposeWords() {
+    func proposeUpdates() {
       propose(.allocationClientUpdates(words.entry(replica.state.reader, random: &random)), for: speakers)
-      (words, speakers) = (ClientWords(), [])
+      (words, speakers) = (AllocationUpdateBatch(), [])
     }
     for (report, completion) in waiting {
       do throws(ServerError) {
@@ -49,14 +49,14 @@ extension ServerCore {
             words.add(try request.changes(in: replica.state.reader), from: request.nodeID, replica.state.reader)
           }
           speakers.append(completion)
-          if words.count >= Self.changesPerEntry { proposeWords() }
+          if words.count >= Self.changesPerEntry { proposeUpdates() }
         }
       } catch {
         refuse(error, completion)
       }
     }
     if !reporters.isEmpty { proposeEvents() }
-    if !speakers.isEmpty { proposeWords() }
+    if !speakers.isEmpty { proposeUpdates() }
   }
 
   private func propose(_ entry: LogEntry, for reporters: [Completion]) {

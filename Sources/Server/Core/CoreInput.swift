@@ -46,16 +46,16 @@ final class CoreInbox: Sendable {
   }
 
   /// - Parameters:
-  ///   - isPatient: whether it may wait a few milliseconds for others like it.
+  ///   - canBeBatched: whether it may wait a few milliseconds for others like it.
   ///   - isHelped: as above.
   /// - Returns: false when the core has stopped and takes nothing any more.
   @discardableResult
-  func give(isPatient: Bool = false, isHelped: Bool = false, _ call: @escaping Call) -> Bool {
+  func give(canBeBatched: Bool = false, isHelped: Bool = false, _ call: @escaping Call) -> Bool {
     let isTaken = contents.withLock { contents in
       if !contents.isClosed { contents.calls.append(call) }
       return !contents.isClosed
     }
-    if isTaken { if isPatient { executor.wakeSoon() } else { executor.wake(isHelped: isHelped) } }
+    if isTaken { if canBeBatched { executor.wakeSoon() } else { executor.wake(isHelped: isHelped) } }
     return isTaken
   }
 

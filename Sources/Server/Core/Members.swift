@@ -25,11 +25,11 @@ extension ServerCore {
       leaderless = nil
       return
     }
-    if leaderless == nil, replica.core.wasTakenOut { logger.warn(ServerStanding.takenOut) }
+    if leaderless == nil, replica.core.wasTakenOut { logger.warn(RaftStatus.takenOut) }
     let now = Clock.monotonicNanoseconds
     let since = leaderless ?? now
     leaderless = since
-    if replica.core.wasTakenOut || now - since > Self.electionPatience { feeds.closeAll() }
+    if replica.core.wasTakenOut || now - since > Self.electionWaitTimeout { feeds.closeAll() }
   }
 
   /// Requests may wait for an answer of the server that led, and it may stand still instead of being gone.
@@ -41,7 +41,7 @@ extension ServerCore {
   }
 
   /// How long clients stay with a server without a leader, in nanoseconds: an election is over by then.
-  static let electionPatience: Int64 = 2_000_000_000
+  static let electionWaitTimeout: Int64 = 2_000_000_000
 
   /// Gossip knows another server, or knows it otherwise than before.
   func poolChanged() {

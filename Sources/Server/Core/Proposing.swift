@@ -95,11 +95,11 @@ extension ServerCore {
 
   /// Changes that no majority has written for this long, in nanoseconds: the others answer, and something is wrong with their
   /// disks, which may be known. At most twice as long passes until whoever waits is told.
-  var writingPatience: Int64 { look { $0.core.majorityHasRoom } ? 30_000_000_000 : 1_000_000_000 }
+  var writeTimeout: Int64 { look { $0.core.majorityHasRoom } ? 30_000_000_000 : 1_000_000_000 }
 
   func giveUpWaiting() {
     let now = Clock.monotonicNanoseconds
-    guard now - proposalMark.time > writingPatience else { return }
+    guard now - proposalMark.time > writeTimeout else { return }
     let late = proposals.filter { $0.key < proposalMark.token }
     proposalMark = (nextToken, now)
     for (token, completion) in late {
@@ -181,7 +181,7 @@ extension ServerCore {
     guard isConfirmed else {
       throw ServerError(
         .notLeader,
-        standing.current.withoutLeader(
+        raftStatus.current.withoutLeader(
           because: "nobody can say whether this server's state is the newest (`?stale` reads it all the same). "))
     }
   }

@@ -40,7 +40,7 @@ actor ServerCore {
   nonisolated let committed: CommittedState
   nonisolated let watches = WatchList()
   nonisolated let events = EventBroker()
-  nonisolated let standing = StandingBoard()
+  nonisolated let raftStatus = RaftStatusCache()
   nonisolated let inbox: CoreInbox
 
   let id: Identifier
@@ -210,9 +210,9 @@ actor ServerCore {
     // Most turns of a server with many clients are heartbeats, which change nothing that others look at.
     if isQuiet, isStanding { return CoreExecutor.Turn(next: nextTurn(), isBusy: isBusy) }
     isStanding = true
-    var new = look { ServerStanding($0, id: id, members: &shownMembers, now: Clock.bootNanoseconds) }
+    var new = look { RaftStatus($0, id: id, members: &shownMembers, now: Clock.bootNanoseconds) }
     new.leaderless = leaderless
-    standing.publish(new)
+    raftStatus.publish(new)
     return CoreExecutor.Turn(next: nextTurn(), isBusy: isBusy)
   }
 
@@ -235,7 +235,7 @@ actor ServerCore {
     let deadline = look { $0.nextDeadline }
     if deadline != .max { next = min(next, now + max(0, Int64(clamping: deadline) - max(0, monotonic()))) }
     for read in reads.values { next = min(next, read.until) }
-    if !proposals.isEmpty { next = min(next, proposalMark.time + writingPatience + 1) }
+    if !proposals.isEmpty { next = min(next, proposalMark.time + writeTimeout + 1) }
     return next
   }
 

@@ -20,12 +20,12 @@ extension Server {
 
   private func take<Body: Record>(_ request: RPCRequest, _ reply: RPCReply, _ call: Call<Body>) -> Bool {
     // What can't be read is refused where everything else is.
-    guard core.standing.isLeading, let body = try? Binary.decode(Body.self, from: request.body),
+    guard core.raftStatus.isLeading, let body = try? Binary.decode(Body.self, from: request.body),
       let work = call(request, reply, body)
     else { return false }
     // Nobody waits for the answer to a heartbeat.
     core.inbox.give(
-      isPatient: request.method == ClientRPC.updateStatus, isHelped: request.connection.isFollowedUp, work)
+      canBeBatched: request.method == ClientRPC.updateStatus, isHelped: request.connection.isFollowedUp, work)
     return true
   }
 

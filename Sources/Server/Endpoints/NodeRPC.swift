@@ -18,9 +18,9 @@ extension Server {
     case ServerRPC.probe:
       try requireServer(request)
       return Binary.encode(await answerProbe())
-    case ServerRPC.promise:
+    case ServerRPC.bootstrapReservation:
       try requireServer(request)
-      return Binary.encode(await answerPromise(try decoded(request)))
+      return Binary.encode(await answerBootstrapReservation(try decoded(request)))
     case ServerRPC.variableKeys:
       try requireServer(request)
       return Binary.encode(try await answerKeys(try decoded(request)))
@@ -76,7 +76,7 @@ extension Server {
   ) async throws -> [UInt8] {
     guard let connection else { return bytes }
     remember(connection, for: node, process: process)
-    if !standing.isLeading, let answer = try? Binary.decode(NodeHeartbeatResponse.self, from: bytes) {
+    if !raftStatus.isLeading, let answer = try? Binary.decode(NodeHeartbeatResponse.self, from: bytes) {
       await catchUp(to: answer.index)
     }
     return bytes

@@ -12,9 +12,9 @@ extension Server {
   public func removePeer(id: Identifier?, address: String?) async throws(ServerError) {
     let named = try member(id: id, address: address)
     let member = ServerID(named)
-    let deadline = ContinuousClock.now + Self.patience
+    let deadline = ContinuousClock.now + Self.requestTimeout
     let began = core.monotonicNow
-    if named == self.id, standing.peers.contains(where: { $0.isVoter && $0.id != named }) {
+    if named == self.id, raftStatus.peers.contains(where: { $0.isVoter && $0.id != named }) {
       try await retried(since: began, until: deadline) { core throws(ServerError) in
         try core.requireMajority(without: member, since: began)
       }
@@ -26,11 +26,11 @@ extension Server {
     try await retried(since: began, until: deadline) { core throws(ServerError) in
       try core.removeMember(member, since: began)
     }
-    while standing.peers.contains(where: { $0.serverID == member }) {
+    while raftStatus.peers.contains(where: { $0.serverID == member }) {
       guard ContinuousClock.now < deadline, await pause() else {
         throw ServerError(
           .uncertain,
-          "no majority has agreed to it within \(Self.patience): look at `serai operator raft list-peers` before you repeat it"
+          "no majority has agreed to it within \(Self.requestTimeout): look at `serai operator raft list-peers` before you repeat it"
         )
       }
     }
@@ -46,48 +46,48 @@ extension Server {
         return try await ask(core)
       } catch {
         // The others answer within a few heartbeats, and another change, such as a new server's vote, is soon through.
-        let mayPass = standing.isChanging || core.monotonicNow - began < ServerCore.electionPatience / 2
+        let mayPass = raftStatus.isChanging || core.monotonicNow - began < ServerCore.electionWaitTimeout / 2
         guard error.kind == .conflict, mayPass, ContinuousClock.now < deadline, await pause() else { throw error }
       }
     }
   }
 
   /// Hands leadership to another member; without a name to the one that is furthest. Returns when it leads.
-  /// - Parameter patience: how long that may take.
+  /// - Parameter requestTimeout: how long that may take.
   /// - Returns: who leads.
   public func transferLeadership(
-    id: Identifier?, address: String?, patience: Duration = Server.patience
+    id: Identifier?, address: String?, requestTimeout: Duration = Server.requestTimeout
   ) async throws(ServerError) -> Identifier {
     let target = id == nil && address == nil ? nil : try member(id: id, address: address)
     if let target {
       guard target != self.id else { throw ServerError(.invalid, "\(name(of: target)) leads already") }
-      guard standing.peers.contains(where: { $0.id == target && $0.isVoter }) else {
+      guard raftStatus.peers.contains(where: { $0.id == target && $0.isVoter }) else {
         throw ServerError(
           .invalid, "\(name(of: target)) has no vote and can't lead: it gets one when it has been stable for a while")
       }
     }
     let chosen = try await core.transferLeadership(to: target.map { ServerID($0) })
-    let deadline = ContinuousClock.now + patience
+    let deadline = ContinuousClock.now + requestTimeout
     while true {
-      let standing = standing
-      if let leader = standing.leader, leader != self.id { return leader }
+      let raftStatus = raftStatus
+      if let leader = raftStatus.leader, leader != self.id { return leader }
       // It may have lost its office since it was looked at: then somebody is just taking over.
-      if standing.leader == self.id, await !core.isHandingOver, self.standing.leader == self.id { break }
+      if raftStatus.leader == self.id, await !core.isHandingOver, self.raftStatus.leader == self.id { break }
       guard ContinuousClock.now < deadline, await pause() else { break }
     }
-    let peer = standing.peers.first { $0.serverID == chosen }.map { name(of: $0.id) } ?? "\(chosen)"
+    let peer = raftStatus.peers.first { $0.serverID == chosen }.map { name(of: $0.id) } ?? "\(chosen)"
     throw ServerError(
       .unavailable,
-      "\(peer) did not take over in time\(standing.isLeading ? ", and \(configuration.name) leads on" : ""): see whether it is "
+      "\(peer) did not take over in time\(raftStatus.isLeading ? ", and \(configuration.name) leads on" : ""): see whether it is "
         + "healthy with `serai operator autopilot health`")
   }
 
   /// Before this server stops: has another one lead, so that nobody need find out by its silence that it is gone.
   public func handOver() async {
-    guard standing.leader == id, standing.peers.contains(where: { $0.isVoter && $0.id != id }) else { return }
+    guard raftStatus.leader == id, raftStatus.peers.contains(where: { $0.isVoter && $0.id != id }) else { return }
     do throws(ServerError) {
       // When all servers stop at once nobody takes over; and otherwise the others elect one when this one is gone.
-      let heir = try await transferLeadership(id: nil, address: nil, patience: .seconds(1))
+      let heir = try await transferLeadership(id: nil, address: nil, requestTimeout: .seconds(1))
       logger.info("another server leads from now on", ("name", name(of: heir)))
       // The others hear of it with its heartbeats; until then they ask here, and have to be told that it is another one.
       let heartbeats = 4 * configuration.raftLimits.heartbeatInterval
@@ -99,15 +99,15 @@ extension Server {
   }
 
   private func member(id: Identifier?, address: String?) throws(ServerError) -> Identifier {
-    let standing = standing
+    let raftStatus = raftStatus
     if let id {
-      guard let found = standing.peers.first(where: { ServerID($0.id) == ServerID(id) }) else {
+      guard let found = raftStatus.peers.first(where: { ServerID($0.id) == ServerID(id) }) else {
         throw ServerError(.notFound, "id \"\(id)\" was not found in the Raft configuration")
       }
       return found.id
     }
     guard let address else { throw ServerError(.invalid, "Must specify either ?id with the server's ID or ?address") }
-    let found = standing.members(at: address) { self.address(of: $0.id) }
+    let found = raftStatus.members(at: address) { self.address(of: $0.id) }
     guard let member = found.first else {
       throw ServerError(.notFound, "address \"\(address)\" was not found in the Raft configuration")
     }
@@ -171,7 +171,7 @@ extension Server {
       let silence =
         member.sinceContact == .max ? now - Int64(clamping: member.since) : Int64(clamping: member.sinceContact)
       health.lastContact = Nanoseconds(max(0, silence)).description
-      health.lastTerm = standing.term
+      health.lastTerm = raftStatus.term
       health.lastIndex = member.match
       health.stableSince = self.now + Nanoseconds(Int64(clamping: member.since) - now)
       // The pool's members are the others.

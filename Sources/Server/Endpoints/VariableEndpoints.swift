@@ -135,7 +135,7 @@ extension Server {
     if let variable = try opened(stored) { return variable }
     // One of the others may have a key that this server was not told of, and be the only one: from its operator's hand.
     if let variableKeys {
-      for peer in standing.peers where peer.id != id {
+      for peer in raftStatus.peers where peer.id != id {
         _ = await exchangeKeys(variableKeys, with: peer.id)
         if let variable = try opened(stored) { return variable }
       }
@@ -152,7 +152,7 @@ extension Server {
     func unreadable() -> Int { variables.filter { (try? opened($0.1.value)) == nil }.count }
     let ours = unreadable()
     guard ours > 0, let variableKeys else { return ours }
-    for peer in standing.peers where peer.id != id { _ = await exchangeKeys(variableKeys, with: peer.id) }
+    for peer in raftStatus.peers where peer.id != id { _ = await exchangeKeys(variableKeys, with: peer.id) }
     return unreadable()
   }
 

@@ -61,13 +61,13 @@ public struct SupervisorLauncher: Sendable {
         startAgainAt = now + (now - begin)
       }
     }
-    let why = lastWords().map { "it said \"\($0)\"" } ?? last.message
+    let why = lastOutput().map { "it said \"\($0)\"" } ?? last.message
     throw SupervisorError(
       .disconnected, "the supervisor did not come up within \(startSeconds) s: \(why); see \(logFile ?? "its log")")
   }
 
   /// The last line of the supervisor's log, which says why it has ended.
-  private func lastWords() -> String? {
+  private func lastOutput() -> String? {
     guard let logFile, let size = try? FileStatus.of(logFile).size,
       let bytes = try? FileDescriptor.open(logFile).read(upTo: 4096, at: max(0, Int64(size) - 4096))
     else { return nil }

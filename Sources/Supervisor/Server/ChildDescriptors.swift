@@ -30,8 +30,8 @@ enum ChildDescriptors {
     let end = first + Int32(numbers.count)
     var aside: [Int32] = []
     for number in numbers { aside.append(try FileDescriptor.duplicate(of: number, lowest: end).release()) }
-    for (index, number) in aside.enumerated() { try Myself.place(number, at: first + Int32(index)) }
-    try Myself.renewDescriptors(below: UInt32(end))
+    for (index, number) in aside.enumerated() { try CurrentProcess.place(number, at: first + Int32(index)) }
+    try CurrentProcess.renewDescriptors(below: UInt32(end))
     return numbers.indices.map { first + Int32($0) }
   }
 }

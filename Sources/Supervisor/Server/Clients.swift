@@ -137,7 +137,7 @@ extension SupervisorServer {
       isStopping = true
       return .done
     case .upgrade(let path):
-      guard Myself.refusalToExecute(path) == nil else {
+      guard CurrentProcess.refusalToExecute(path) == nil else {
         throw SupervisorError(.invalidRequest, "\(path) cannot be executed")
       }
       upgradeTo = path

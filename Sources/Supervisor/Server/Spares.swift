@@ -133,7 +133,7 @@ extension SupervisorServer {
       let ours = UnixSocket(adopting: FileDescriptor(adopting: pair.first))
       let theirs = FileDescriptor(adopting: pair.second)
       let group = try openCgroup(cgroup, limits: preparation.limits)
-      let hostname = try Myself.hostname()
+      let hostname = try CurrentProcess.hostname()
       switch try cloneProcess(namespaces: beginning.cloneNamespaces, cgroup: group?.descriptor.number) {
       case .child:
         let kept = ChildDescriptors.keep([
@@ -186,7 +186,7 @@ extension SupervisorServer {
   func takeSpare(for plan: Plan) -> Spare? {
     if spares.isEmpty { return nil }
     if (try? haveMountsChanged()) != false { replaceSpares() }
-    let hostname = try? Myself.hostname()
+    let hostname = try? CurrentProcess.hostname()
     for spare in spares where spare.hostname != hostname { discard(spare) }
     for spare in spares where !spare.isReady { hear(spare) }
     // Somebody may have ended one whose socket has not been looked at since.

@@ -25,19 +25,19 @@ public enum SupervisorProgram {
       // The caller waits for this process; the supervisor is its child and belongs to nobody.
       if case .parent = try cloneProcess(namespaces: []) { return 0 }
       // Fails only for a leader of a session, which a new child is not.
-      try Myself.newSession()
+      try CurrentProcess.newSession()
     }
     try hideProgramFile(&options)
-    Myself.setUmask(0o022)
+    CurrentProcess.setUmask(0o022)
     // Eight descriptors a task: as many as this host allows. A task's own limits are the job's.
-    let files = try Myself.limit(ResourceLimit.Resource.openFiles.rawValue)
-    try Myself.setLimit(ResourceLimit.Resource.openFiles.rawValue, soft: files.hard, hard: files.hard)
+    let files = try CurrentProcess.limit(ResourceLimit.Resource.openFiles.rawValue)
+    try CurrentProcess.setLimit(ResourceLimit.Resource.openFiles.rawValue, soft: files.hard, hard: files.hard)
     // Whoever started us may ignore signals that tasks must not ignore.
-    Myself.resetSignalDispositions()
-    Myself.ignoreBrokenPipes()
-    try Myself.changeDirectory("/")
+    CurrentProcess.resetSignalDispositions()
+    CurrentProcess.ignoreBrokenPipes()
+    try CurrentProcess.changeDirectory("/")
     // Tasks must not be able to read our descriptors or memory, also those that run as root with host ids.
-    try Myself.setDumpable(false)
+    try CurrentProcess.setDumpable(false)
 
     let runtime = RuntimeDirectory(path: options.runtime)
     try runtime.prepare()
@@ -123,7 +123,7 @@ public enum SupervisorProgram {
       try image.set(.readOnly)
       let file = image.intoDescriptor()
       try file.setCloseOnExec(false)
-      try Myself.execute(
+      try CurrentProcess.execute(
         .file(file.number),
         arguments: ["serai-supervisor"] + options.arguments
           + ["-executable", options.executable, "-image", "\(file.number)"],
@@ -140,7 +140,7 @@ public enum SupervisorProgram {
   private static func become(_ executable: String, _ server: SupervisorServer, _ options: Options) throws(SystemError) {
     try server.lock.descriptor.setCloseOnExec(false)
     try server.listener.socket.descriptor.setCloseOnExec(false)
-    try Myself.execute(
+    try CurrentProcess.execute(
       .path(executable),
       arguments: [
         "serai-supervisor", "-runtime", options.runtime, "-cgroup", options.cgroup, "-inherited",

@@ -75,7 +75,7 @@ final class SupervisorServer {
     self.cgroupName = cgroupName
     self.executable = executable
     self.idleLimitNanoseconds = idleLimitNanoseconds
-    usageFileLimit = Int(clamping: try Myself.limit(ResourceLimit.Resource.openFiles.rawValue).hard / 5 * 2)
+    usageFileLimit = Int(clamping: try CurrentProcess.limit(ResourceLimit.Resource.openFiles.rawValue).hard / 5 * 2)
     self.listener = OpenSocket(listener)
     self.lock = OpenFile(lock)
     let queue = try EventQueue()

@@ -3,11 +3,11 @@ extension RPCEndpoint {
   /// also when it has said nothing for a while. A host that is down says nothing, and three of them in a row would cost three
   /// whole timeouts.
   /// - Parameters:
-  ///   - patience: how long one peer may be silent before the next is asked, too.
+  ///   - hedgeDelay: how long one peer may be silent before the next is asked, too.
   ///   - timeout: how long each may take.
   /// - Throws: what each of them failed with, when all did.
   public func connect(
-    toAnyOf addresses: [String], patience: Duration, timeout: Duration
+    toAnyOf addresses: [String], hedgeDelay: Duration, timeout: Duration
   ) async throws(RPCError) -> (address: String, connection: RPCConnection) {
     enum Event: Sendable {
       case ended(String, Result<RPCConnection, RPCError>)
@@ -31,7 +31,7 @@ extension RPCEndpoint {
         }
         group.addTask {
           // Cancelled when nobody is waited for any more.
-          try? await Task.sleep(for: patience)
+          try? await Task.sleep(for: hedgeDelay)
           return .silent(number)
         }
       }

@@ -32,7 +32,7 @@ package final class Reactor: Sendable {
   private let following = Callback<@Sendable (Blocking) -> Void>()
   /// The thread, as long as it is one that something follows up on; else 0.
   private let followedThread = Atomic<UInt64>(0)
-  private let standIn = StandIn()
+  private let backupPoller = BackupPoller()
   private let thread = Mutex<JoinableThread?>(nil)
   private let epoll: Int32
   private let wake: Int32
@@ -122,7 +122,7 @@ package final class Reactor: Sendable {
     state.withLock { $0.stopping = true }
     serai_net_eventfd_signal(wake)
     thread.withLock { $0.take() }?.join()
-    standIn.stop()
+    backupPoller.stop()
   }
 
   /// Lets go of what it still watches; after `stop`.
@@ -133,8 +133,8 @@ package final class Reactor: Sendable {
     }
   }
 
-  /// - Parameter isStandIn: the reactor's own thread is held up, and this one makes room when it is back.
-  private func run(isStandIn: Bool = false) {
+  /// - Parameter isBackupPoller: the reactor's own thread is held up, and this one makes room when it is back.
+  private func run(isBackupPoller: Bool = false) {
     var ready = [serai_net_ready](repeating: serai_net_ready(), count: 64)
     var buffer = [UInt8](repeating: 0, count: 256 << 10)
     var unfinished: [UInt64] = []
@@ -157,13 +157,13 @@ package final class Reactor: Sendable {
         // What was handled before somebody wanted to follow up on it woke whom it had to.
         followedThread.store(UInt64(pthread_self()), ordering: .relaxed)
         // What is left to read here, nobody else knows of.
-        action { body in !isStandIn && unfinished.isEmpty && block(body) }
+        action { body in !isBackupPoller && unfinished.isEmpty && block(body) }
       }
       let (stopping, next) = state.withLock { state in
         state.sleepsUntil = 0
         return (state.stopping, state.alarms.first)
       }
-      if stopping || isStandIn && unfinished.isEmpty && standIn.isToLeave { return }
+      if stopping || isBackupPoller && unfinished.isEmpty && backupPoller.isToLeave { return }
       if next < .max {
         let now = UInt64(Clock.monotonicNanoseconds)
         if next <= now {
@@ -175,9 +175,11 @@ package final class Reactor: Sendable {
   }
 
   private func block(_ body: () -> Void) -> Bool {
-    guard standIn.isThere || standIn.start(named: "rpc-stand-in", serve: { [weak self] in self?.run(isStandIn: true) })
+    guard
+      backupPoller.isThere
+        || backupPoller.start(named: "rpc-stand-in", serve: { [weak self] in self?.run(isBackupPoller: true) })
     else { return false }
-    standIn.replace(during: body) { serai_net_eventfd_signal(wake) }
+    backupPoller.replace(during: body) { serai_net_eventfd_signal(wake) }
     return true
   }
 

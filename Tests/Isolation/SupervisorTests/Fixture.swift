@@ -9,7 +9,7 @@ let isRoot = geteuid() == 0
 let needsRoot: Comment = "starts isolated tasks: needs root"
 
 /// How many times longer than elsewhere tests wait for what must come about: SERAI_PATIENCE, in an emulated machine.
-let patience = getenv("SERAI_PATIENCE").flatMap { Int(String(cString: $0)) } ?? 1
+let timeoutFactor = getenv("SERAI_PATIENCE").flatMap { Int(String(cString: $0)) } ?? 1
 
 /// A supervisor of its own, with a runtime directory, a cgroup and a task area that exist for one test only.
 final class Fixture: Sendable {
@@ -27,7 +27,7 @@ final class Fixture: Sendable {
       executable: try Self.supervisorPath(), runtimeDirectory: "\(Self.runtimeParent)/\(name)", cgroup: name,
       logFile: base + "/supervisor.log")
     launcher.idleMilliseconds = idleMilliseconds
-    launcher.startSeconds *= Int64(patience)
+    launcher.startSeconds *= Int64(timeoutFactor)
     self.launcher = launcher
   }
 
@@ -127,20 +127,20 @@ func withSupervisor(
 extension SupervisorClient {
   /// Waits until the task has ended, at most `seconds`.
   func exit(of id: String, seconds: Int = 20) async throws -> TaskExit {
-    let deadline = Clock.monotonicNanoseconds + Int64(seconds * patience) * 1_000_000_000
+    let deadline = Clock.monotonicNanoseconds + Int64(seconds * timeoutFactor) * 1_000_000_000
     while Clock.monotonicNanoseconds < deadline {
       for task in try await list() where task.id == id {
         if case .exited(let exit) = task.state { return exit }
       }
       try await Task.sleep(for: .milliseconds(5))
     }
-    throw SupervisorError(.system, "task \(id) did not end within \(seconds * patience) s")
+    throw SupervisorError(.system, "task \(id) did not end within \(seconds * timeoutFactor) s")
   }
 }
 
 /// Polls until a condition holds.
 func eventually(seconds: Int = 60, _ condition: () async throws -> Bool) async throws -> Bool {
-  let deadline = Clock.monotonicNanoseconds + Int64(seconds * patience) * 1_000_000_000
+  let deadline = Clock.monotonicNanoseconds + Int64(seconds * timeoutFactor) * 1_000_000_000
   while Clock.monotonicNanoseconds < deadline {
     if try await condition() { return true }
     try await Task.sleep(for: .milliseconds(5))

@@ -14,7 +14,7 @@ import Testing
 
   @Test func newsGoesAtOnceAndTakesWhatWaitsAlong() async throws {
     // Nothing but news can end this wait.
-    let queue = UpdateQueue(patience: .seconds(3600))
+    let queue = UpdateQueue(batchInterval: .seconds(3600))
     queue.put(Self.update(1), atOnce: false)
     queue.put(Self.update(2), atOnce: false)
     async let taken = queue.take()
@@ -24,7 +24,7 @@ import Testing
   }
 
   @Test func eventsGoAfterAMoment() async throws {
-    let queue = UpdateQueue(patience: .milliseconds(1))
+    let queue = UpdateQueue(batchInterval: .milliseconds(1))
     for round in UInt8(1)...3 {
       queue.put(Self.update(round), atOnce: false)
       #expect(await queue.take() == [Self.update(round)])
@@ -32,7 +32,7 @@ import Testing
   }
 
   @Test func whatCouldNotBeSentIsTakenAgainUnlessThereIsNewer() async throws {
-    let queue = UpdateQueue(patience: .seconds(3600))
+    let queue = UpdateQueue(batchInterval: .seconds(3600))
     queue.put(Self.update(1), atOnce: true)
     queue.put(Self.update(2), atOnce: true)
     let taken = try #require(await queue.take())
@@ -42,7 +42,7 @@ import Testing
   }
 
   @Test func theLatestWordIsConfirmedAndNoEarlierOne() async throws {
-    let queue = UpdateQueue(patience: .seconds(3600))
+    let queue = UpdateQueue(batchInterval: .seconds(3600))
     let (one, two) = (Self.update(1), Self.update(2))
     queue.put(one)
     queue.put(two)
@@ -54,7 +54,7 @@ import Testing
   }
 
   @Test func noMoreThanTheLimitAtOnce() async throws {
-    let queue = UpdateQueue(patience: .seconds(3600))
+    let queue = UpdateQueue(batchInterval: .seconds(3600))
     for number in UInt8(1)...3 { queue.put(Self.update(number), atOnce: true) }
     #expect(await queue.take(limit: 2)?.count == 2)
     #expect(await queue.take(limit: 2) == [Self.update(3)])

@@ -160,7 +160,7 @@ struct PluginFolder {
 
   static func with(_ body: (PluginFolder) async throws -> Void) async throws {
     // As the agent: a plugin may end while it is written to.
-    Myself.ignoreBrokenPipes()
+    CurrentProcess.ignoreBrokenPipes()
     var template = Array("/tmp/serai-devices-XXXXXX".utf8CString)
     try #require(mkdtemp(&template) != nil)
     let folder = PluginFolder(path: String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self))

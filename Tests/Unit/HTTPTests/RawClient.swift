@@ -134,22 +134,22 @@ extension String {
 extension HTTPServer {
   /// A server that handles each request in the same way.
   convenience init(
-    configuration: HTTPServerConfiguration, isBrief: Bool, handler: @escaping Handler
+    configuration: HTTPServerConfiguration, runsInline: Bool, handler: @escaping Handler
   ) throws(HTTPServerError) {
     try self.init(
       configuration: configuration,
-      dispatch: { request in isBrief ? .brief { await handler(request) } : .onPool { await handler(request) } })
+      dispatch: { request in runsInline ? .inline { await handler(request) } : .onPool { await handler(request) } })
   }
 }
 
 /// Starts a server on a free port, runs the body, and stops the server whatever happens.
 func withServer(
-  _ adjust: (inout HTTPServerConfiguration) -> Void = { _ in }, isBrief: Bool = false,
+  _ adjust: (inout HTTPServerConfiguration) -> Void = { _ in }, runsInline: Bool = false,
   handler: @escaping HTTPServer.Handler, _ body: (HTTPServer, UInt16) async throws -> Void
 ) async throws {
   var configuration = HTTPServerConfiguration(addresses: [.tcp(host: "127.0.0.1", port: 0)])
   adjust(&configuration)
-  let server = try HTTPServer(configuration: configuration, isBrief: isBrief, handler: handler)
+  let server = try HTTPServer(configuration: configuration, runsInline: runsInline, handler: handler)
   try server.start()
   guard case .tcp(_, let port) = server.addresses.first else {
     Issue.record("no address")

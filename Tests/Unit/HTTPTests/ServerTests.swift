@@ -26,8 +26,8 @@ import Testing
     }
   }
 
-  @Test(arguments: [false, true]) func aConnectionServesRequestAfterRequest(isBrief: Bool) async throws {
-    try await withServer(isBrief: isBrief, handler: { .text($0.target.path) }) { server, port in
+  @Test(arguments: [false, true]) func aConnectionServesRequestAfterRequest(runsInline: Bool) async throws {
+    try await withServer(runsInline: runsInline, handler: { .text($0.target.path) }) { server, port in
       let client = try RawClient(port: port)
       for index in 0..<50 {
         let response = await client.exchange("GET /\(index) HTTP/1.1\r\nHost: h\r\n\r\n")
@@ -40,10 +40,10 @@ import Testing
     }
   }
 
-  @Test(arguments: [false, true]) func headGetsTheLengthAndNoBody(isBrief: Bool) async throws {
+  @Test(arguments: [false, true]) func headGetsTheLengthAndNoBody(runsInline: Bool) async throws {
     let produced = Atomic<Bool>(false)
     try await withServer(
-      isBrief: isBrief,
+      runsInline: runsInline,
       handler: { request in
         if request.target.path == "/stream" {
           return HTTPResponse(body: .stream { _ in produced.store(true, ordering: .relaxed) })
@@ -95,10 +95,10 @@ import Testing
     }
   }
 
-  @Test(arguments: [false, true]) func aStreamDeliversEachWriteAtOnce(isBrief: Bool) async throws {
+  @Test(arguments: [false, true]) func aStreamDeliversEachWriteAtOnce(runsInline: Bool) async throws {
     let (gate, open) = AsyncStream.makeStream(of: Void.self)
     try await withServer(
-      isBrief: isBrief,
+      runsInline: runsInline,
       handler: { _ in
         HTTPResponse(
           body: .stream { writer in
@@ -123,10 +123,10 @@ import Testing
     }
   }
 
-  @Test(arguments: [false, true]) func aProducerThatThrowsCutsTheConnection(isBrief: Bool) async throws {
+  @Test(arguments: [false, true]) func aProducerThatThrowsCutsTheConnection(runsInline: Bool) async throws {
     struct Broken: Error {}
     try await withServer(
-      isBrief: isBrief,
+      runsInline: runsInline,
       handler: { _ in
         HTTPResponse(
           body: .stream { writer in
@@ -176,11 +176,11 @@ import Testing
     }
   }
 
-  @Test func aBriefHandlerStaysOnTheThreadThatReadTheRequest() async throws {
+  @Test func anInlineHandlerStaysOnTheThreadThatReadTheRequest() async throws {
     let threads = Mutex<Set<pthread_t>>([])
     let note: @Sendable () -> Void = { threads.withLock { _ = $0.insert(pthread_self()) } }
     try await withServer(
-      { $0.threads = 1 }, isBrief: true,
+      { $0.threads = 1 }, runsInline: true,
       handler: { _ in
         note()
         // Nobody waits for this to be over: it is what suspends the connection, as a commit does.
@@ -196,11 +196,11 @@ import Testing
   }
 
   /// The connection is resumed for the handler, which goes on although nobody is there any more.
-  @Test func aBriefHandlerEndsAlsoWhenItsClientHasLeft() async throws {
+  @Test func anInlineHandlerEndsAlsoWhenItsClientHasLeft() async throws {
     let gate = Gate()
     let started = Atomic<Int>(0), ended = Atomic<Int>(0)
     try await withServer(
-      isBrief: true,
+      runsInline: true,
       handler: { _ in
         started.add(1, ordering: .relaxed)
         for _ in 0..<3 { await gate.wait() }
@@ -216,10 +216,10 @@ import Testing
     }
   }
 
-  @Test(arguments: [false, true]) func aClientThatLeavesCancelsItsHandler(isBrief: Bool) async throws {
+  @Test(arguments: [false, true]) func aClientThatLeavesCancelsItsHandler(runsInline: Bool) async throws {
     let started = Atomic<Int>(0), cancelled = Atomic<Int>(0)
     try await withServer(
-      isBrief: isBrief,
+      runsInline: runsInline,
       handler: { _ in
         started.add(1, ordering: .relaxed)
         // Longer than the test waits: only a cancellation ends it in time.
@@ -253,10 +253,10 @@ import Testing
     }
   }
 
-  @Test(arguments: [false, true]) func largeTextIsCompressedForWhoAcceptsIt(isBrief: Bool) async throws {
+  @Test(arguments: [false, true]) func largeTextIsCompressedForWhoAcceptsIt(runsInline: Bool) async throws {
     let text = String(repeating: "{\"ID\":\"example\",\"Status\":\"running\"}\n", count: 1000)
     try await withServer(
-      isBrief: isBrief,
+      runsInline: runsInline,
       handler: { request in
         request.target.path == "/binary"
           ? HTTPResponse(headers: ["Content-Type": "application/octet-stream"], bytes: Array(text.utf8)) : .text(text)
@@ -329,7 +329,7 @@ import Testing
     }
   }
 
-  @Test(arguments: [false, true]) func aThousandBlockingRequestsNeedFewThreads(isBrief: Bool) async throws {
+  @Test(arguments: [false, true]) func aThousandBlockingRequestsNeedFewThreads(runsInline: Bool) async throws {
     let waiting = Atomic<Int>(0)
     let gate = Gate()
     /// Those of the HTTP library: other tests run threads of their own at the same time.
@@ -340,7 +340,7 @@ import Testing
     }
     let before = try threads()
     try await withServer(
-      { $0.maxConnectionsPerClient = 0 }, isBrief: isBrief,
+      { $0.maxConnectionsPerClient = 0 }, runsInline: runsInline,
       handler: { _ in
         waiting.add(1, ordering: .relaxed)
         await gate.wait()
@@ -361,9 +361,11 @@ import Testing
     }
   }
 
-  @Test(arguments: [false, true]) func aServerStopsUnderFireWithoutHarm(isBrief: Bool) async throws {
+  @Test(arguments: [false, true]) func aServerStopsUnderFireWithoutHarm(runsInline: Bool) async throws {
     for _ in 0..<5 {
-      try await withServer({ $0.maxConnectionsPerClient = 0 }, isBrief: isBrief, handler: { .text($0.target.path) }) {
+      try await withServer(
+        { $0.maxConnectionsPerClient = 0 }, runsInline: runsInline, handler: { .text($0.target.path) }
+      ) {
         server, port in
         let clients = try (0..<8).map { _ in try RawClient(port: port) }
         await withTaskGroup(of: Void.self) { group in
@@ -385,13 +387,13 @@ import Testing
     }
   }
 
-  @Test(arguments: [false, true]) func stoppingDrainsThenCancelsThenCuts(isBrief: Bool) async throws {
+  @Test(arguments: [false, true]) func stoppingDrainsThenCancelsThenCuts(runsInline: Bool) async throws {
     let phases = Mutex<[String]>([])
     var configuration = HTTPServerConfiguration(addresses: [.tcp(host: "127.0.0.1", port: 0)])
     configuration.threads = 1
     let stubborn = Gate()
     let server = try HTTPServer(
-      configuration: configuration, isBrief: isBrief,
+      configuration: configuration, runsInline: runsInline,
       handler: { request in
         phases.withLock { $0.append("began") }
         switch request.target.path {

@@ -61,22 +61,22 @@ import Testing
     }
   }
 
-  private static func sacrifice(_ ask: Demand, _ victims: [StoredAllocation]) -> Sacrifice {
+  private static func sacrifice(_ ask: Demand, _ victims: [StoredAllocation]) -> PreemptionCost {
     var freed = Demand(cpu: 0, memory: 0, disk: 0)
     for victim in victims {
       freed.cpu += victim.demand.cpu
       freed.memory += victim.demand.memory
       freed.disk += victim.demand.disk
     }
-    return Sacrifice(
+    return PreemptionCost(
       priorities: victims.map { Int16($0.priority) }.sorted(by: >),
-      distance: victims.isEmpty ? 0 : Sacrifice.distance(ask: ask, freed: freed))
+      distance: victims.isEmpty ? 0 : PreemptionCost.distance(ask: ask, freed: freed))
   }
 
   /// Nil where no node can take the job, whoever goes.
-  private static func smallest(_ job: Job, _ state: StateReader) -> Sacrifice? {
+  private static func smallest(_ job: Job, _ state: StateReader) -> PreemptionCost? {
     let ask = Demand(of: job.taskGroups[0])
-    var best: Sacrifice?
+    var best: PreemptionCost?
     for (id, node) in state.nodes {
       let holding = state.allocations(onNode: id).map(\.value).filter(\.holdsResources)
       let candidates = holding.indices.filter { holding[$0].priority + 10 <= job.priority ?? 50 }

@@ -19,14 +19,14 @@ import Testing
 
   @Test func distances() throws {
     for value in try Self.file()["distance"].list {
-      let distance = Sacrifice.distance(ask: Self.demand(value["ask"]), freed: Self.demand(value["alloc"]))
+      let distance = PreemptionCost.distance(ask: Self.demand(value["ask"]), freed: Self.demand(value["alloc"]))
       let expected = try #require(Double(value["distance"].text ?? ""))
       #expect(abs(distance - expected) < 0.0006)
     }
   }
 
   /// Where the expected set is another one than ours, why: bandwidth is not a resource here, and a set is compared by the
-  /// order of `Sacrifice`.
+  /// order of `PreemptionCost`.
   private static let differences: [String: (expected: Set<Int>, why: String)] = [
     "two NICs: the port is held on eth1 by high priority, so bandwidth is freed on eth0": (
       [], "the port is free on the address asked for, and only bandwidth is short"

@@ -20,9 +20,9 @@ import Testing
     chosen.reduce(0) { $0 + $1.freed[dimension] }
   }
 
-  /// Every subset, the smallest sacrifice by the order of `Sacrifice`.
-  private static func exhaustive(_ ask: Demand, _ need: Amounts, _ candidates: [Candidate]) -> Sacrifice? {
-    var best: Sacrifice?
+  /// Every subset, the smallest sacrifice by the order of `PreemptionCost`.
+  private static func exhaustive(_ ask: Demand, _ need: Amounts, _ candidates: [Candidate]) -> PreemptionCost? {
+    var best: PreemptionCost?
     for mask in 0..<(1 << candidates.count) {
       let chosen = candidates.indices.filter { mask & (1 << $0) != 0 }
       let isEnough = need.indices.allSatisfy { dimension in
@@ -36,15 +36,15 @@ import Testing
     return best
   }
 
-  private static func sacrifice(_ ask: Demand, _ victims: [Candidate]) -> Sacrifice {
+  private static func sacrifice(_ ask: Demand, _ victims: [Candidate]) -> PreemptionCost {
     var freed = Demand(cpu: 0, memory: 0, disk: 0)
     for victim in victims {
       freed.cpu += victim.demand.cpu
       freed.memory += victim.demand.memory
       freed.disk += victim.demand.disk
     }
-    return Sacrifice(
-      priorities: victims.map(\.priority).sorted(by: >), distance: Sacrifice.distance(ask: ask, freed: freed))
+    return PreemptionCost(
+      priorities: victims.map(\.priority).sorted(by: >), distance: PreemptionCost.distance(ask: ask, freed: freed))
   }
 
   /// 8,000 generated nodes with up to nine allocations, one to five dimensions short, few and many priorities.
@@ -125,6 +125,6 @@ import Testing
       ([50, 20], [50, 50], true), ([20], [20], false),
     ] as [([Int16], [Int16], Bool)]) func higherPrioritiesCountFirst(left: [Int16], right: [Int16], isLess: Bool)
   {
-    #expect((Sacrifice(priorities: left, distance: 0) < Sacrifice(priorities: right, distance: 0)) == isLess)
+    #expect((PreemptionCost(priorities: left, distance: 0) < PreemptionCost(priorities: right, distance: 0)) == isLess)
   }
 }

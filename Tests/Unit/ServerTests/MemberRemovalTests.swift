@@ -22,7 +22,7 @@ import Testing
       server.links.setJoinable(member.id, true)
       server.poolChanged(.joined(member))
     }
-    func isMember(_ member: ServerMember) -> Bool { server.standing.peers.contains { $0.id == member.id } }
+    func isMember(_ member: ServerMember) -> Bool { server.raftStatus.peers.contains { $0.id == member.id } }
     let gone = Self.server(2, logFormat: logFormat)
     join(gone)
     try await eventually("a new server is a member") { isMember(gone) }

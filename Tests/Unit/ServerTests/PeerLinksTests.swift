@@ -29,7 +29,7 @@ import Transport
   }
 
   @Test func aSilentServerIsReportedOnceUntilItAnswersOrWasAway() {
-    let silent = Silence()
+    let silent = UnresponsiveServers()
     let server = Identifier(high: 1, low: 1)
     func reports(_ seconds: [Int64]) -> [Int64] { seconds.filter { silent.goesOn(server, at: $0 * 1_000_000_000) } }
     #expect(reports([100, 104, 105, 106, 160]) == [105])

@@ -39,7 +39,7 @@ import Testing
     let node = try await FakeNode(running, "one")
     try await running.run(makeJob("web"))
     try await makeNamespace("early", running)
-    let before = running.server.standing.lastIndex
+    let before = running.server.raftStatus.lastIndex
     try await makeNamespace("late", running)
     await node.close()
     await running.stop()
@@ -66,7 +66,7 @@ import Testing
     let folder = try makeTemporaryDirectory()
     let running = try await server(in: folder, snapshots: true)
     for number in 0..<20 { try await makeNamespace("n\(number)", running) }
-    try await eventually("the log begins behind a snapshot") { running.server.standing.snapshotIndex > 5 }
+    try await eventually("the log begins behind a snapshot") { running.server.raftStatus.snapshotIndex > 5 }
     await running.stop()
     #expect(names(try LogTool.state(ofServer: folder)).count == 21)
     let error = #expect(throws: ServerError.self) { try LogTool.state(ofServer: folder, through: 2) }

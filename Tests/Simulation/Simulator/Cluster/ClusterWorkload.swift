@@ -30,7 +30,7 @@ final class ClusterWorkload: Workload {
   static let variables = 4
   static let jobs = 6
   /// How long a client waits for an answer.
-  static let patience: UInt64 = 2_000_000_000
+  static let timeout: UInt64 = 2_000_000_000
   /// A state is hashed at every so many indexes, when a server begins with it or is sent it, and in the end.
   private static let hashEvery: UInt64 = 64
 
@@ -195,7 +195,7 @@ final class ClusterWorkload: Workload {
     nextCall += 1
     calls[number] = Call(caller: caller, request: request, host: host)
     later(.call(number), after: travel())
-    later(.expired(number), after: Self.patience)
+    later(.expired(number), after: Self.timeout)
   }
 
   private func travel() -> UInt64 { simulator.random.between(50_000, 1_500_000) }

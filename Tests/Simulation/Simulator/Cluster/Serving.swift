@@ -121,7 +121,7 @@ extension ClusterWorkload {
   }
 
   private func reports(_ updates: [AllocationStatusChange], from node: Identifier, _ state: StateReader) -> LogEntry {
-    var words = ClientWords()
+    var words = AllocationUpdateBatch()
     words.add(updates, from: node, state)
     return .allocationClientUpdates(words.entry(state, random: &simulator.random))
   }

@@ -172,8 +172,8 @@ public final class Simulator {
     guard host.server?.role == .leader, let core = host.core, !core.decidesAlone, core.membership.index <= 1 else {
       return
     }
-    let patience = 4 * limits.electionTimeout
-    guard core.sinceContact > patience, now > max(host.pausedUntil, host.leapedAt) + patience else { return }
+    let timeout = 4 * limits.electionTimeout
+    guard core.sinceContact > timeout, now > max(host.pausedUntil, host.leapedAt) + timeout else { return }
     checker.fail("\(host.id) leads term \(core.term) and has not heard of a majority for \(core.sinceContact) ns")
   }
 

@@ -256,7 +256,7 @@ extension PlayedCluster {
         "\(client.registration.name) says \(change.id.short) is \(change.clientStatus) \(change.deploymentStatus?.healthy.map { $0 ? "healthy" : "unhealthy" } ?? "")"
       )
     }
-    var words = ClientWords()
+    var words = AllocationUpdateBatch()
     words.add(changes, from: node, reader)
     propose(.allocationClientUpdates(words.entry(reader, random: &random)))
   }

@@ -4,7 +4,7 @@ internal import Replica
 internal import Synchronization
 
 /// What a server knows of its cluster at one moment.
-public struct ServerStanding: Sendable {
+public struct RaftStatus: Sendable {
   /// One member of the cluster.
   public struct Peer: Sendable {
     /// Its identity; the second half is missing where only an operator named it.
@@ -97,21 +97,21 @@ public struct ServerStanding: Sendable {
 }
 
 /// The newest standing, for readers on any thread.
-final class StandingBoard: Sendable {
-  private let standing = Mutex(ServerStanding())
+final class RaftStatusCache: Sendable {
+  private let raftStatus = Mutex(RaftStatus())
   private let leads = Atomic(false)
 
-  var current: ServerStanding { standing.withLock { $0 } }
+  var current: RaftStatus { raftStatus.withLock { $0 } }
 
-  /// `ServerStanding.isLeading`, for those who ask a thousand times a second.
+  /// `RaftStatus.isLeading`, for those who ask a thousand times a second.
   var isLeading: Bool { leads.load(ordering: .relaxed) }
 
-  func publish(_ new: ServerStanding) {
-    standing.withLock { standing in
-      let contact = standing.contact
-      standing = new
+  func publish(_ new: RaftStatus) {
+    raftStatus.withLock { raftStatus in
+      let contact = raftStatus.contact
+      raftStatus = new
       // Who has led knew the newest until its majority was lost, however long ago it followed somebody.
-      standing.contact = max(new.contact, contact)
+      raftStatus.contact = max(new.contact, contact)
     }
     leads.store(new.isLeading, ordering: .relaxed)
   }
@@ -120,21 +120,21 @@ final class StandingBoard: Sendable {
 /// The members as a standing shows them, made when they change and not at every turn of the core.
 struct ShownMembers {
   private var membership = Membership.none
-  fileprivate var peers: [ServerStanding.Peer] = []
+  fileprivate var peers: [RaftStatus.Peer] = []
 
   mutating func show(_ new: Membership) {
     if new == membership { return }
     membership = new
     peers = new.members.map { member in
       let place = MemberAddress(member.address)
-      return ServerStanding.Peer(
+      return RaftStatus.Peer(
         id: place.id.isNone ? Identifier(high: member.id.rawValue, low: 0) : place.id, address: place.address,
         isVoter: member.role == .voter)
     }
   }
 }
 
-extension ServerStanding {
+extension RaftStatus {
   /// What a replica knows.
   init(_ replica: borrowing Replica, id: Identifier, members: inout ShownMembers, now: Int64) {
     self.id = id

@@ -5,7 +5,7 @@ import Testing
 @testable import API
 
 /// Routes that are answered on the thread that read the request, asked over a connection.
-@Suite(.timeLimit(.minutes(10))) struct BriefRouteTests {
+@Suite(.timeLimit(.minutes(10))) struct InlineRouteTests {
   /// One after the other: method, target, body, and what the status is to be.
   private static let requests: [(HTTPMethod, String, String, Int)] = [
     (.get, "/v1/namespace/db", "", 404),
@@ -23,11 +23,11 @@ import Testing
   ]
 
   @Test func answersAreTheSameAsOnThePool() async throws {
-    #expect(API.routes.contains { $0.isBrief })
-    let brief = try await answers { api, request in api.handling(of: request) }
+    #expect(API.routes.contains { $0.runsInline })
+    let inline = try await answers { api, request in api.handling(of: request) }
     let pool = try await answers { api, request in .onPool { await api.respond(to: request) } }
-    #expect(brief == pool)
-    #expect(brief.map(\.status) == Self.requests.map(\.3))
+    #expect(inline == pool)
+    #expect(inline.map(\.status) == Self.requests.map(\.3))
   }
 
   private struct Seen: Equatable {

@@ -6,9 +6,9 @@ internal import Synchronization
 /// What blocks is often over sooner than a thread could be woken to do it. So a reactor's thread may do it itself, and this
 /// one sees to the sockets where it takes long after all. It looks now and then while such things are done, and is woken for
 /// none of them but the first.
-final class StandIn: Sendable {
+final class BackupPoller: Sendable {
   /// How often this thread looks, in nanoseconds, and so how long the other one may be away: up to twice that.
-  private static let patience: Int64 = 5_000_000
+  private static let pollInterval: Int64 = 5_000_000
   /// In `awaySince`: this thread has taken the place.
   private static let isReplaced: Int64 = -1
 
@@ -68,7 +68,7 @@ final class StandIn: Sendable {
       repeat {
         known = absences.load(ordering: .relaxed)
         let since = awaySince.load(ordering: .acquiring)
-        _ = wakeUp.wait(until: Clock.monotonicNanoseconds + Self.patience)
+        _ = wakeUp.wait(until: Clock.monotonicNanoseconds + Self.pollInterval)
         if isEnding.load(ordering: .acquiring) { return }
         // The same absence as before: the times of two are never equal.
         let isLong =

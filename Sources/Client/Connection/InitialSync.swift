@@ -2,7 +2,7 @@ internal import Synchronization
 
 /// Until the servers have said which allocations this node is to have, what is not running here may be running elsewhere: it
 /// was replaced if this node was not heard of for long enough.
-final class FirstWord: Sendable {
+final class InitialSync: Sendable {
   private struct State {
     var isSpoken = false
     var waiting: [CheckedContinuation<Void, Never>] = []

@@ -3,7 +3,7 @@ internal import Model
 public import State
 
 /// What clients say about their allocations, as an entry of the log: one for all who speak at the same time.
-public struct ClientWords {
+public struct AllocationUpdateBatch {
   private var payload = AllocationClientUpdates()
   /// Jobs that need an evaluation.
   private var jobs: [JobKey: EvaluationTrigger] = [:]
