@@ -219,11 +219,29 @@ let testTargets: [Target] = [
   tests("AgentTests", ["Agent", "Client", "HCL", "HCLSchema", "Linux", "Log", "Model", "Codec", "Server"]),
 ]
 
+/// The targets that `roots` need, directly or not.
+func targets(neededBy roots: [String], among all: [Target]) -> [Target] {
+  var needed: Set<String> = []
+  var pending: [String] = roots
+  while let name = pending.popLast() {
+    guard needed.insert(name).inserted, let target = all.first(where: { $0.name == name }) else { continue }
+    for case .byNameItem(let dependency, _) in target.dependencies { pending.append(dependency) }
+  }
+  return all.filter { needed.contains($0.name) }
+}
+
+let allTargets: [Target] = shims + modules + executables + testPrograms + testTargets
+
+// SwiftPM builds every test target into one bundle. SERAI_TARGETS=A,B leaves out what those targets do not need, which
+// is how `make test FILTER=…` gets by with a fraction of the build.
+let selectedTargets: [Target] =
+  Context.environment["SERAI_TARGETS"].map {
+    targets(neededBy: $0.split(separator: ",").map(String.init), among: allTargets)
+  } ?? allTargets
+
 let package = Package(
   name: "serai",
-  products: [
-    .executable(name: "serai", targets: ["serai"]),
-    .executable(name: "serai-supervisor", targets: ["serai-supervisor"]),
-  ],
-  targets: shims + modules + executables + testPrograms + testTargets
+  products: executables.filter { program in selectedTargets.contains { $0.name == program.name } }
+    .map { .executable(name: $0.name, targets: [$0.name]) },
+  targets: selectedTargets
 )
