@@ -2,13 +2,12 @@
 SHELL := /bin/bash
 SWIFT ?= swift
 BUILD := .build
-# Tests that start agents and tasks and wait for what becomes of them run one after the other unless PARALLEL says how many at
-# a time: beside others that compute they see their deadlines pass.
+# Tests that start agents and tasks run one at a time unless PARALLEL says otherwise: under load they miss their deadlines.
 PARALLEL ?=
 WIDTH = --experimental-maximum-parallelization-width
 TEST_FLAGS ?= $(if $(PARALLEL),$(WIDTH) $(PARALLEL),--no-parallel)
 WAITING_TESTS := ^(IntegrationTests|SupervisorTests|ClientTests)[.]
-# Simulations and searches, which look at no clock: they get the processor time that is left while those wait.
+# Simulations and searches do not depend on the clock, so they run at low priority while those tests wait.
 COMPUTING_SUITES := RaftTests.SimulationTests RaftTests.ClusterSimulationTests RaftTests.HistoryTests ReplicaTests.HistoryTests \
   GossipTests.DetectionTests SchedulerTests.PreemptionSearchTests SchedulerTests.HistoryPropertyTests \
   IsolationTests.FilterCompactionTests SchedulerTests.PropertyTests StateTests.PropertyTests
@@ -16,7 +15,7 @@ COMPUTING_SUITES := RaftTests.SimulationTests RaftTests.ClusterSimulationTests R
 PACKAGES := pkg-config make tzdata libseccomp-dev libcap-dev libnl-3-dev libnl-route-3-dev libsqlite3-dev libgnutls28-dev \
   libmicrohttpd-dev libcurl4-gnutls-dev libarchive-dev libyaml-dev libcrypt-dev zlib1g-dev libjemalloc-dev \
   iproute2 iptables curl python3 zsh default-jre-headless gcc libc6-dev libcap2-bin stress-ng e2fsprogs libfaketime \
-  fiu-utils
+  fiu-utils openssl jq busybox git shellcheck python3-pip
 
 .DEFAULT_GOAL := help
 
@@ -40,7 +39,15 @@ $(BUILD)/peers: | setup
 build: setup ## debug build of everything
 	$(SWIFT) build
 
-test: setup peers ## install what is missing, build, run every test; as root also those that need root; what failed stands at the end
+ifdef FILTER
+# The test targets whose name or source matches FILTER. Package.swift leaves out the others; with no match it builds all.
+FILTER_TARGETS := $(shell for folder in Tests/Unit/* Tests/Isolation/SupervisorTests Tests/Integration; do \
+  name=$$(basename $$folder Tests)Tests; \
+  { echo $$name; grep -rhE '(struct|func) ' $$folder; } | grep -qE '$(FILTER)' && echo $$name; done | paste -sd,)
+test: setup peers
+	$(if $(FILTER_TARGETS),SERAI_TARGETS=$(FILTER_TARGETS)) $(SWIFT) test $(TEST_FLAGS) --filter '$(FILTER)'
+else
+test: setup peers ## build and run the tests, as root also those that need it; FILTER=regex runs only matching suites or tests
 	$(SWIFT) build --build-tests
 	@set -o pipefail; mkdir -p $(BUILD); : >$(BUILD)/test.log; failed=0; \
 	run() { $(SWIFT) test --skip-build "$$@" 2>&1 | tee -a $(BUILD)/test.log || failed=1; }; \
@@ -53,6 +60,20 @@ test: setup peers ## install what is missing, build, run every test; as root als
 	if [ $$failed = 1 ]; then \
 	  echo "what failed (all of it is in $(BUILD)/test.log):"; grep -a '✘' $(BUILD)/test.log || tail -n 20 $(BUILD)/test.log; \
 	  exit 1; fi
+endif
+
+test-long: ## what takes too long for CI: the full simulations, failovers, chaos, the soak and the race test; as root
+	$(MAKE) sim failover chaos soak race
+
+NOMAD ?= $(shell command -v nomad)
+test-nomad: setup ## the same jobs, API requests and commands on Serai and on the Nomad in PATH, or NOMAD=/path; as root
+	@[ -n "$(NOMAD)" ] || { echo "no nomad in PATH: install it, or name it with NOMAD=/path/to/nomad"; exit 1; }
+	$(SWIFT) build --product serai
+	$(SWIFT) build --product serai-supervisor
+	Tests/Conformance/Nomad/compare.py $(abspath $(BUILD))/debug/serai --nomad $(abspath $(NOMAD))
+
+docs: setup ## regenerate docs/reference from the tables in the code
+	SERAI_WRITE_DOCS=1 SERAI_TARGETS=DocumentationTests $(SWIFT) test --filter ReferenceTests
 
 # Not in `make unit`: each of them takes longer than all the others together.
 LONG_SUITES := $(COMPUTING_SUITES) ServerTests.DeploymentBehaviourTests ServerTests.DrainBehaviourTests HCLTests.LinearTimeTests
@@ -99,17 +120,25 @@ run: setup ## build, start a development agent, run the example job, show its st
 # pages they are in; nobody looks its symbols up.
 RELEASE_FLAGS := -c release --static-swift-stdlib -Xlinker -no-pie -Xlinker --no-export-dynamic
 
-release: setup ## optimised serai (Swift library linked statically) and serai-supervisor (fully static) in .build/dist
+release: setup ## optimised and stripped serai (Swift library linked statically) and serai-supervisor (fully static) in .build/dist
 	$(SWIFT) build $(RELEASE_FLAGS) --product serai
 	$(SWIFT) build -c release --product serai-supervisor -Xswiftc -static-executable --scratch-path $(BUILD)/static
 	mkdir -p $(BUILD)/dist
-	install $(BUILD)/release/serai $(BUILD)/static/release/serai-supervisor $(BUILD)/dist/
+	install -s $(BUILD)/release/serai $(BUILD)/static/release/serai-supervisor $(BUILD)/dist/
 
 format: ## rewrite the sources in the project's format
 	$(SWIFT) format format --in-place --recursive --parallel Package.swift Sources Tests
 
-lint: ## fail where the sources leave the project's format or a public declaration says nothing of itself
+# Debian 12 has no package of ruff.
+$(BUILD)/ruff: | setup
+	python3 -m pip install --quiet --target $@ 'ruff>=0.6,<1'
+
+lint: setup $(BUILD)/ruff ## check Swift (format and documentation), C, shell and Python
 	$(SWIFT) format lint --strict --recursive --parallel Package.swift Sources Tests
+	find CShims Tests -name '*.c' | while read -r file; do \
+	  clang -fsyntax-only -Wall -Wextra -Werror -I"$$(dirname "$$file")/include" "$$file" || exit 1; done
+	shellcheck .ci/run Tests/Isolation/V2/init $$(find Tests -name '*.sh')
+	$(BUILD)/ruff/bin/ruff check --no-cache --select E4,E7,E9,F Tests
 
 bench-isolation: ## time from a start request to a task's first instruction, as root
 	$(SWIFT) build -c release --product isolation-bench
@@ -120,7 +149,7 @@ bench-isolation: ## time from a start request to a task's first instruction, as 
 clean: ## remove what was built
 	rm -rf $(BUILD)
 
-.PHONY: help setup peers build test unit sim sim-bugs failover chaos soak run release format lint clean bench-isolation
+.PHONY: help setup peers build test test-long test-nomad docs unit sim sim-bugs failover chaos soak run release format lint clean bench-isolation
 
 include Tests/Isolation/Probes/isolation.mk
 include Tests/Isolation/V2/v2.mk

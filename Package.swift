@@ -11,9 +11,9 @@ let strict: [SwiftSetting] = [
   .enableUpcomingFeature("MemberImportVisibility"),
 ]
 
-func module(_ name: String, _ dependencies: [String] = [], documents: [String] = []) -> Target {
+func module(_ name: String, _ dependencies: [String] = []) -> Target {
   .target(
-    name: name, dependencies: dependencies.map { .init(stringLiteral: $0) }, exclude: documents, swiftSettings: strict)
+    name: name, dependencies: dependencies.map { .init(stringLiteral: $0) }, swiftSettings: strict)
 }
 
 func tests(_ name: String, _ dependencies: [String], path: String? = nil) -> Target {
@@ -46,7 +46,7 @@ let shims: [Target] = [
 let modules: [Target] = [
   module("Linux", ["CLinux"]),
   module("Log", ["Linux"]),
-  module("Isolation", ["Linux", "Codec", "CSeccomp", "CCap"], documents: ["README.md"]),
+  module("Isolation", ["Linux", "Codec", "CSeccomp", "CCap"]),
   module("BaseEncoding"),
   module("Digests", ["CGnuTLS", "CCrypt"]),
   module("YAML", ["CYAML"]),
@@ -64,7 +64,7 @@ let modules: [Target] = [
   module("HCLSchema", ["HCL", "Codec"]),
   module("Jobspec", ["HCL", "HCLSchema", "Model", "Codec"]),
   module("State", ["Model", "Codec"]),
-  module("Scheduler", ["Codec", "Model", "State", "RegularExpression"], documents: ["README.md"]),
+  module("Scheduler", ["Codec", "Model", "State", "RegularExpression"]),
   module("Replica", ["Codec", "Cron", "Model", "Raft", "Scheduler", "State"]),
   module("Transport", ["Linux", "Codec", "TLS", "CNet"]),
   module("Storage", ["Linux", "Codec", "CSQLite"]),
@@ -167,6 +167,7 @@ let testTargets: [Target] = [
   tests("RaftTests", ["Raft", "Simulation", "Linux"]),
   tests("ReplicaTests", ["Replica", "Raft", "State", "Scheduler", "Model", "Codec"]),
   tests("LayoutTests", []),
+  tests("DocumentationTests", ["API", "Agent", "CommandLine", "HCLSchema", "HTTP", "Jobspec", "Linux"]),
   tests(
     "IntegrationTests",
     [

@@ -1,4 +1,4 @@
-# `make bench`: the figures of the design beside those of other programs and of what the kernel cannot do without.
+# `make bench`: Serai's figures beside those of other programs and the kernel's floor.
 #   ROUNDS=50 for a shorter run; PARTS="starts commands" for some of: starts roots commands density logs evaluations commits heartbeats
 #   million encoding.
 BENCH_PACKAGES := crun runc bubblewrap etcd-server

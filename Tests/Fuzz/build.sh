@@ -1,6 +1,8 @@
 #!/bin/sh
 # build.sh SOURCE: builds a libFuzzer target as .build/fuzz-<name>/fuzz, with every module that its source imports, at first or
 # at second hand. The modules are found by their import lines, so nothing has to be listed here when one gets a new import.
+# Lists of files and flags are split into words on purpose; no name in them has a space.
+# shellcheck disable=SC2013,SC2046,SC2086
 set -eu
 cd "$(dirname "$0")/../.."
 source=$1

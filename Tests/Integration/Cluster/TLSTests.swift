@@ -185,7 +185,6 @@ import Testing
       }
       let mode = try FileStatus.of("\(certificates.folder)/nomad-agent-ca-key.pem").permissions
       try #require(mode & 0o777 == 0o600)
-      guard Files.exists("/usr/bin/openssl") else { return }
       let verified = try await scratch.run(
         "/usr/bin/openssl",
         [

@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # The second root's PID 1: runs the tests and says how they ended.
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8
 hostname v2
@@ -9,7 +10,7 @@ ip link set lo up
 echo 20000 > /proc/sys/kernel/ns_last_pid
 echo "cgroup controllers: $(cat /sys/fs/cgroup/cgroup.controllers)"
 export SERAI_PATIENCE=5
-"$bundle" --testing-library swift-testing --no-parallel ${filter:+--filter "$filter"} ${skip:+--skip "$skip"} < /dev/null
+"${bundle:?}" --testing-library swift-testing --no-parallel ${filter:+--filter "$filter"} ${skip:+--skip "$skip"} < /dev/null
 status=$?
 echo
 echo "SERAI-V2-STATUS $status"

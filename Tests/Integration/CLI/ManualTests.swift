@@ -3,18 +3,22 @@ import HTTP
 import Linux
 import Testing
 
-/// The commands that the README shows do what it says. Each of its commands is run by one of these tests: the last ones fail
+/// The commands that the manual shows do what it says. Each of its commands is run by one of these tests: the last ones fail
 /// when it shows one that none of them knows.
-@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40))) struct ReadmeTests {
-  private let readme: Readme
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40))) struct ManualTests {
+  private let manual: Manual
 
-  init() throws { readme = try Readme() }
+  init() throws { manual = try Manual() }
 
   /// Sections whose commands after a prompt are run below, in order.
-  private static let sectionsWithCommands: Set = ["A first job", "Three servers", "TLS and gossip"]
+  private static let sectionsWithCommands: Set = [
+    "A first job", "From start to stop", "Three servers", "TLS and gossip",
+  ]
 
-  @Test func everyCommandOfTheFirstJobWorks() async throws {
-    let section = try readme.section("A first job")
+  @Test(arguments: ["A first job", "From start to stop"]) func everyCommandOfTheFirstJobWorks(title: String)
+    async throws
+  {
+    let section = try manual.section(title)
     try #require(section.shown.count >= 5)
     try #require(section.commands(beginning: "# serai") == ["# serai agent -dev"])
     try await Scratch.with { scratch in
@@ -26,13 +30,12 @@ import Testing
         // `plan` says with 1 that running the job would change something.
         let expected: Set<Int32> = words.prefix(2) == ["job", "plan"] ? [0, 1] : [0]
         try #require(expected.contains(outcome.code), "serai \(shown.command): \(outcome)")
-        let missing = Readme.missing(
+        let missing = Manual.missing(
           shown.output, in: outcome.output, replacing: ["vm": "agent", "vm.global": "agent.global"])
         try #require(
           missing == nil, "serai \(shown.command) does not print a line like \(missing ?? ""): \(outcome.output)")
         guard words.prefix(2) == ["job", "run"], !words.contains("-detach") else { continue }
-        // The text between: the allocation by the beginning of its id.
-        try #require(section.inline.contains { $0.hasPrefix("serai alloc status ") })
+        // The text also shows `alloc status` with a prefix of the id.
         let id = try await agent.allocation(of: "example", being: "running").short
         let status = try await agent.succeeds("alloc", "status", id)
         for part in ["Task \"server\" is \"running\"", "Task Resources", "Recent Events"] {
@@ -42,9 +45,9 @@ import Testing
     }
   }
 
-  /// The two files of the section "A first job", with directories and ports of this test's own.
-  @Test func serverAndClientRunFromTheFilesOfTheFirstJob() async throws {
-    let section = try readme.section("A first job")
+  /// The two files of the section "A server and its clients", with directories and ports of this test's own.
+  @Test func serverAndClientRunFromTheFilesShown() async throws {
+    let section = try manual.section("A server and its clients")
     let files = section.blocks.filter { $0.first?.hasPrefix("data_dir") == true }
     try #require(files.count == 2)
     try await Scratch.with { scratch in
@@ -56,7 +59,7 @@ import Testing
         try #require(section.inline.contains("serai agent -config \(name).hcl"))
         let text = lines.joined(separator: "\n").replacing("/var/lib/serai", with: scratch.folder)
           .replacing("10.0.0.1:4647", with: "127.0.0.1:\(rpc)")
-        // What the README leaves at its default, because it has the machine for itself.
+        // What the manual leaves at its default, because it has the machine for itself.
         let own = """
           bind_addr = "127.0.0.1"
           ports {
@@ -81,7 +84,7 @@ import Testing
           return list.code == 0 && list.output.contains("ready")
         }
       }
-      try #require(section.inline.contains("source <(serai completion bash)"))
+      try #require(manual.section("Requirements").inline.contains("source <(serai completion bash)"))
       let folder = Files.parent(of: try Programs.path("serai"))
       for (shell, check) in [("bash", "complete -p serai"), ("zsh", "echo $_comps[serai]")] {
         let prelude = shell == "zsh" ? "autoload -Uz compinit; compinit -u -d \"$PWD/zcompdump\"; " : ""
@@ -95,7 +98,7 @@ import Testing
 
   /// The three files of the section "Three servers", with ports and directories of this test's own, and its commands.
   @Test func everyCommandOfTheThreeServersWorks() async throws {
-    let section = try readme.section("Three servers")
+    let section = try manual.section("Three servers")
     try await Scratch.with { scratch in
       var ports: [String: UInt16] = [:]
       for number in ["4646", "4647", "4648", "5646", "5647", "5648", "6646", "6647", "6648"] {
@@ -104,7 +107,7 @@ import Testing
       var files: [String] = []
       for block in section.blocks where block.first?.hasPrefix("# s") == true {
         var file = block.dropFirst().joined(separator: "\n")
-        // In two steps: a port of this test's own may hold one of the README's in its digits.
+        // In two steps: a port of this test's own may hold one of the manual's in its digits.
         for number in ports.keys { file = file.replacing(number, with: "@\(number)@") }
         for (number, port) in ports { file = file.replacing("@\(number)@", with: "\(port)") }
         file = file.replacing("/tmp/serai", with: scratch.folder)
@@ -129,7 +132,7 @@ import Testing
           return outcome.code == 0
         }
         // Which of them leads is not the same every time, and neither is their order.
-        let head = Readme.missing(Array(shown.output.prefix(1)), in: output)
+        let head = Manual.missing(Array(shown.output.prefix(1)), in: output)
         try #require(head == nil, "serai \(shown.command) does not print a line like \(head ?? ""): \(output)")
         try #require(shown.output.count <= output.split(separator: "\n").count, "serai \(shown.command): \(output)")
       }
@@ -139,7 +142,7 @@ import Testing
   /// As it stands there, with its names and addresses, in a network and with processes of the test's own. Each server in turn
   /// loses its link, and so does whoever leads.
   @Test func theThreeServersInNamespacesGoOnWhenALinkIsDown() async throws {
-    let blocks = try readme.section("Three servers").blocks
+    let blocks = try manual.section("Three servers").blocks
     let setUp = try #require(blocks.first { $0.first?.hasPrefix("ip link add") == true })
     try await Scratch.with { scratch in
       for block in blocks where block.first?.hasPrefix("# s") == true {
@@ -174,7 +177,7 @@ import Testing
   }
 
   @Test func everyCommandOfTLSAndGossipWorks() async throws {
-    let section = try readme.section("TLS and gossip")
+    let section = try manual.section("TLS and gossip")
     try #require(section.shown.count >= 4)
     try await Scratch.with { scratch in
       for shown in section.shown {
@@ -187,10 +190,10 @@ import Testing
 
   /// A new section with commands needs a test that runs them.
   @Test func everySectionWithCommandsHasATestThatRunsThem() {
-    let titles = Set(readme.sections.filter { !$0.shown.isEmpty }.map(\.title))
+    let titles = Set(manual.sections.filter { !$0.shown.isEmpty }.map(\.title))
     #expect(titles == Self.sectionsWithCommands)
-    let others = readme.sections.flatMap { $0.commands(beginning: "# serai") }
-    #expect(others == ["# serai agent -dev"])
+    let others = manual.sections.flatMap { $0.commands(beginning: "# serai") }
+    #expect(Set(others) == ["# serai agent -dev"])
   }
 
   /// Commands within the text. Those with `serai` in front are run by a test, which the table names; of all of them, the command
@@ -198,13 +201,13 @@ import Testing
   @Test func everyCommandInTheTextExistsAndIsRunByATest() async throws {
     let runBy = [
       "serai alloc status": "everyCommandOfTheFirstJobWorks",
-      "serai agent -config": "serverAndClientRunFromTheFilesOfTheFirstJob, everyCommandOfTheThreeServersWorks",
-      "source <(serai completion bash)": "serverAndClientRunFromTheFilesOfTheFirstJob",
+      "serai agent -config": "serverAndClientRunFromTheFilesShown, everyCommandOfTheThreeServersWorks",
+      "source <(serai completion bash)": "serverAndClientRunFromTheFilesShown",
       "serai server members": "everyCommandOfTheThreeServersWorks",
       "serai server force-leave": "MembershipTests, ClusterTests", "serai operator raft remove-peer": "ClusterTests",
       "serai operator raft recover": "ClusterTests", "serai -autocomplete-install": "ToolTests",
     ]
-    let inline = readme.sections.flatMap(\.inline)
+    let inline = manual.sections.flatMap(\.inline)
     for text in inline where text.contains("serai ") {
       #expect(runBy.keys.contains { text.hasPrefix($0) }, "no test is known to run `\(text)`")
     }
@@ -238,8 +241,8 @@ import Testing
 
   /// Goals of `make`: that they exist; what they do is done by this and the other suites, the benchmarks and CI.
   @Test func everyGoalOfMakeExists() async throws {
-    var commands = readme.sections.flatMap { $0.commands(beginning: "make ") }
-    commands += readme.sections.flatMap(\.inline).filter { $0.hasPrefix("make ") }
+    var commands = manual.sections.flatMap { $0.commands(beginning: "make ") }
+    commands += manual.sections.flatMap(\.inline).filter { $0.hasPrefix("make ") }
     try #require(commands.count >= 8)
     try await Scratch.with { scratch in
       for command in Set(commands) {

@@ -2,8 +2,8 @@ import Testing
 
 @testable import CommandLine
 
-/// What the README's sentences tell people to type exists. Its blocks of commands are executed by IntegrationTests.
-@Suite struct ReadmeCommandTests {
+/// What the manual's sentences tell people to type exists. Its blocks of commands are executed by IntegrationTests.
+@Suite struct CommandMentionTests {
   /// The texts between single backticks, outside of blocks.
   private static func spans(_ text: String) -> [String] {
     var isBlock = false
@@ -36,11 +36,8 @@ import Testing
   }
 
   @Test func everyCommandOfASentenceIsOneAndHasItsFlags() throws {
-    var folder = #filePath.split(separator: "/").dropLast(4).joined(separator: "/")
-    folder = "/" + folder
-    let text = String(decoding: try LocalFile.read(folder + "/README.md"), as: UTF8.self)
     var count = 0
-    for span in Self.spans(text) {
+    for span in try Pages.written().map(Pages.text).flatMap(Self.spans) {
       guard let words = Self.words(span) else { continue }
       count += 1
       let path = Array(words.prefix { !$0.hasPrefix("-") })

@@ -1,8 +1,8 @@
 import Linux
 
-/// README.md as its tests see it: which commands it shows, under which heading, and what they are said to print.
-struct Readme {
-  /// A command and the lines that the README shows below it.
+/// The pages of the manual that show commands: which commands it shows, under which heading, and what they are said to print.
+struct Manual {
+  /// A command and the lines that the manual shows below it.
   struct Shown {
     var command: String
     var output: [String]
@@ -72,10 +72,14 @@ struct Readme {
   var sections: [Section] = []
 
   init() throws {
+    for page in ["README.md", "docs/first-job.md", "docs/operations.md", "docs/contributing.md"] {
+      read(try Files.readText("\(Programs.packageFolder)/\(page)"))
+    }
+  }
+
+  private mutating func read(_ page: String) {
     var section = Section(title: "")
-    for line in try Files.readText(Programs.packageFolder + "/README.md").split(
-      separator: "\n", omittingEmptySubsequences: false)
-    {
+    for line in page.split(separator: "\n", omittingEmptySubsequences: false) {
       if line.hasPrefix("## ") {
         sections.append(section)
         section = Section(title: String(line.dropFirst(3)))
@@ -88,7 +92,7 @@ struct Readme {
 
   func section(_ title: String) throws -> Section {
     guard let section = sections.first(where: { $0.title == title }) else {
-      throw Failure("README.md has no section \"\(title)\"")
+      throw Failure("the manual has no section \"\(title)\"")
     }
     return section
   }

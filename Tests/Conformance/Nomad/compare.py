@@ -1,0 +1,182 @@
+#!/usr/bin/env python3
+"""Runs the same checks against a Serai development agent and, if one is named, a real Nomad.
+
+Every job in jobs/ must complete, and every line that api.sh prints must begin with "ok". With Nomad's program at hand,
+cli.sh also runs its commands against Serai. Needs root. Each agent runs in a network namespace that has no way out.
+"""
+
+import argparse
+import contextlib
+import json
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.request
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+HERE: Path = Path(__file__).resolve().parent
+ADDRESS: str = "http://127.0.0.1:4646"
+ENVIRONMENT: dict[str, str] = {
+    "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+    "HOME": "/root",
+    "USER": "root",
+    "LANG": "C.UTF-8",
+    "NOMAD_ADDR": ADDRESS,
+    "CHECKPOINT_DISABLE": "1",
+}
+
+# Nomad gives a raw_exec task the agent's HOME, and its JVM would need a root that takes minutes to link.
+NOT_FOR_NOMAD: set[str] = {"raw-exec-home", "java-xms"}
+
+# No update check, cloud probe or Consul, and a small task root: Nomad links every file of it.
+NOMAD_CONFIGURATION: str = """
+disable_update_check = true
+consul {
+  auto_advertise   = false
+  server_auto_join = false
+  client_auto_join = false
+}
+client {
+  cpu_total_compute = 100000
+  options = {
+    "fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean,consul,vault"
+    "driver.allowlist"     = "exec,raw_exec"
+  }
+  chroot_env = {
+    "/bin/" = "/bin", "/usr/bin" = "/usr/bin", "/etc/passwd" = "/etc/passwd", "/lib64/" = "/lib64"
+    "/usr/lib/x86_64-linux-gnu" = "/lib/x86_64-linux-gnu"
+  }
+}
+"""
+
+
+def get(path: str) -> Any:
+    """The JSON that the agent answers at `path`."""
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with opener.open(ADDRESS + path, timeout=30) as answer:
+        return json.load(answer)
+
+
+def wait_until(condition: Callable[[], bool], seconds: float) -> bool:
+    """Polls until `condition` holds. An agent that does not answer yet counts as false."""
+    deadline = time.monotonic() + seconds
+    while time.monotonic() < deadline:
+        with contextlib.suppress(OSError):
+            if condition():
+                return True
+        time.sleep(0.1)
+    return False
+
+
+def run(*command: str | Path, **variables: str) -> subprocess.CompletedProcess[str]:
+    """Runs a command against the agent and captures what it prints."""
+    return subprocess.run(
+        command, env=ENVIRONMENT | variables, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False
+    )
+
+
+@contextlib.contextmanager
+def development_agent(program: Path, configuration: str) -> Iterator[None]:
+    """A fresh `agent -dev` whose node is ready."""
+    with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryFile("w+") as log:
+        file = Path(folder, "agent.hcl")
+        file.write_text(configuration)
+        command = [program, "agent", "-dev", "-config", file]
+        with subprocess.Popen(command, env=ENVIRONMENT, stdout=log, stderr=log) as agent:
+            try:
+                if not wait_until(lambda: any(node["Status"] == "ready" for node in get("/v1/nodes")), 60):
+                    log.seek(0)
+                    sys.exit(f"{program} did not become ready:\n{log.read()}")
+                yield
+            finally:
+                agent.send_signal(signal.SIGINT)
+                try:
+                    agent.wait(60)
+                except subprocess.TimeoutExpired:
+                    agent.kill()
+
+
+def job_problem(program: Path, file: Path) -> str | None:
+    """Runs a batch job, which is named as its file. Returns why it did not complete."""
+    name = file.name.removesuffix(".nomad.hcl")
+    submitted = run(program, "job", "run", "-detach", file)
+    if submitted.returncode != 0:
+        return submitted.stdout
+
+    def statuses() -> set[str]:
+        return {allocation["ClientStatus"] for allocation in get(f"/v1/job/{name}/allocations")}
+
+    if wait_until(lambda: bool(statuses() & {"complete", "failed"}), 90) and statuses() == {"complete"}:
+        return None
+    report = f"its allocations are {sorted(statuses())}\n"
+    for allocation in get(f"/v1/job/{name}/allocations"):
+        for task, state in (allocation["TaskStates"] or {}).items():
+            report += "".join(f"  {task}: {event['DisplayMessage']}\n" for event in state["Events"])
+            for stream in ("-stdout", "-stderr"):
+                report += run(program, "alloc", "logs", stream, allocation["ID"], task).stdout[-1000:]
+    return report
+
+
+def check_agent(program: Path, configuration: str, skipped: set[str]) -> dict[str, str | None]:
+    """The problem of each job and API check; None for those that pass."""
+    files = {file.name.removesuffix(".nomad.hcl"): file for file in sorted(HERE.glob("jobs/*.nomad.hcl"))}
+    names = [name for name in files if name not in skipped]
+    with development_agent(program, configuration), ThreadPoolExecutor(8) as pool:
+        api = pool.submit(run, HERE / "api.sh")
+        results = dict(zip(names, pool.map(lambda name: job_problem(program, files[name]), names), strict=True))
+        lines = api.result().stdout.splitlines()
+    results["api.sh"] = None if lines and all(line.startswith("ok") for line in lines) else "\n".join(lines)
+    return results
+
+
+def enter_network_namespace() -> None:
+    """Starts this program again in a network namespace of its own."""
+    if "SERAI_IN_NAMESPACE" in os.environ:
+        return
+    setup = """
+        ip link set lo up && ip link add eth0 up type veth peer name peer0 && ip link set peer0 up &&
+        ip address add 10.99.0.1/24 dev eth0 && ip route add default dev eth0 && exec "$@"
+    """
+    command = ["unshare", "--net", "sh", "-c", setup, "sh", sys.executable, *sys.argv]
+    os.execvpe(command[0], command, ENVIRONMENT | {"SERAI_IN_NAMESPACE": "1"})
+
+
+def main() -> int:
+    """Prints one row for each check, then what failed."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("serai", type=Path)
+    parser.add_argument("--nomad", type=Path)
+    parser.add_argument("--cgroup-parent", default="serai-conformance")
+    arguments = parser.parse_args()
+    enter_network_namespace()
+
+    configuration = f'client {{\n cpu_total_compute = 100000\n cgroup_parent = "{arguments.cgroup_parent}"\n}}\n'
+    columns = {"serai": check_agent(arguments.serai, configuration, set())}
+    if arguments.nomad:
+        columns["nomad"] = check_agent(arguments.nomad, NOMAD_CONFIGURATION, NOT_FOR_NOMAD)
+        with development_agent(arguments.serai, configuration):
+            commands = run(HERE / "cli.sh", NOMAD=str(arguments.nomad))
+        columns["serai"]["cli.sh"] = commands.stdout if commands.returncode else None
+
+    print(f"{'':28}" + "".join(f"{agent:8}" for agent in columns))
+    for name in columns["serai"]:
+        cells = ["-" if name not in column else "ok" if column[name] is None else "FAILED" for column in columns.values()]
+        print(f"{name:28}" + "".join(f"{cell:8}" for cell in cells))
+    failures = [
+        f"{name} on {agent}: {problem}"
+        for agent, column in columns.items()
+        for name, problem in column.items()
+        if problem is not None
+    ]
+    print("\n".join(failures))
+    return 1 if failures else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,14 @@
+import Glibc
+import Linux
+import Testing
+
+/// Suites are skipped where root or a tool is missing. In CI that must not pass unnoticed.
+@Suite(.enabled(if: getenv("CI") != nil, "only CI must run every test")) struct PrerequisiteTests {
+  @Test func theTestsRunAsRoot() { #expect(isRoot) }
+
+  @Test(arguments: [
+    "/usr/sbin/mkfs.ext4", "/usr/share/zoneinfo/UTC", Programs.packageFolder + "/.build/peers/usr/bin/etcd",
+    Programs.packageFolder + "/.build/peers/usr/bin/serf",
+  ])
+  func whatSuitesAreSkippedWithoutIsInstalled(path: String) { #expect(Files.exists(path)) }
+}
