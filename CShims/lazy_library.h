@@ -36,22 +36,39 @@
   }
 
 #define LAZY_FIND(name)                                                                                               \
-  if (!(lazy_slot_##name = dlsym(library, #name))) {                                                                  \
-    fprintf(stderr, "serai: " LAZY_LIBRARY " has no " #name ": install a newer " LAZY_PACKAGE "\n");                  \
-    abort();                                                                                                          \
+  if (!dlsym(library, #name)) {                                                                                       \
+    snprintf(lazy_problem, sizeof lazy_problem, LAZY_LIBRARY " has no " #name ": install a newer " LAZY_PACKAGE);     \
+    return;                                                                                                           \
   }
+#define LAZY_FILL(name) lazy_slot_##name = dlsym(library, #name);
 
 static pthread_once_t lazy_once = PTHREAD_ONCE_INIT;
 static void *lazy_handle;
+static char lazy_problem[512];
 LAZY_FUNCTIONS(LAZY_FUNCTION)
 
 static void lazy_load_once(void) {
-  // A program that was linked to it would not have started without it.
   void *library = dlopen(LAZY_LIBRARY, RTLD_NOW | RTLD_LOCAL);
   if (!library) {
-    fprintf(stderr, "serai: %s: install the package " LAZY_PACKAGE "\n", dlerror());
-    abort();
+    snprintf(lazy_problem, sizeof lazy_problem, "%.400s: install the package " LAZY_PACKAGE, dlerror());
+    return;
   }
   LAZY_FUNCTIONS(LAZY_FIND)
+  LAZY_FUNCTIONS(LAZY_FILL)
   lazy_handle = library;
+}
+
+// Loads the library once. Returns NULL, or a message that names the package to install. Code that runs in an agent calls
+// this before the library's first function, so that a missing library fails one task or request.
+static const char *lazy_try_load(void) {
+  pthread_once(&lazy_once, lazy_load_once);
+  return lazy_problem[0] ? lazy_problem : NULL;
+}
+
+// For a function that was called without that check: it has no way to return an error, so the program exits.
+static void lazy_load_or_exit(void) {
+  const char *problem = lazy_try_load();
+  if (!problem) return;
+  fprintf(stderr, "serai: %s\n", problem);
+  _exit(1);
 }

@@ -4,13 +4,11 @@
 #define LAZY_FUNCTIONS(DO)                                                                                            \
   DO(archive_entry_filetype)                                                                                          \
   DO(archive_entry_hardlink)                                                                                          \
-  DO(archive_entry_hardlink_utf8)                                                                                     \
   DO(archive_entry_pathname)                                                                                          \
-  DO(archive_entry_pathname_utf8)                                                                                     \
   DO(archive_entry_perm)                                                                                              \
   DO(archive_entry_symlink)                                                                                           \
-  DO(archive_entry_symlink_utf8)                                                                                      \
   DO(archive_error_string)                                                                                            \
+  DO(archive_filter_count)                                                                                            \
   DO(archive_read_data)                                                                                               \
   DO(archive_read_free)                                                                                               \
   DO(archive_read_new)                                                                                                \
@@ -26,5 +24,20 @@
   DO(archive_read_support_format_zip)
 #include "../lazy_library.h"
 
+#include <locale.h>
+
 LAZY_HIDDEN void serai_archive_load(void);
-void serai_archive_load(void) { pthread_once(&lazy_once, lazy_load_once); }
+void serai_archive_load(void) { lazy_load_or_exit(); }
+
+const char *serai_archive_try_load(void);
+const char *serai_archive_try_load(void) { return lazy_try_load(); }
+
+static pthread_once_t locale_once = PTHREAD_ONCE_INIT;
+static locale_t utf8_locale;
+static void make_locale(void) { utf8_locale = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0); }
+
+void serai_archive_use_utf8(void);
+void serai_archive_use_utf8(void) {
+  pthread_once(&locale_once, make_locale);
+  if (utf8_locale) uselocale(utf8_locale);
+}

@@ -48,7 +48,7 @@
   DO(gnutls_rnd)                                                                                                      \
   DO(gnutls_server_name_set)                                                                                          \
   DO(gnutls_session_get_ptr)                                                                                          \
-  DO(gnutls_session_set_verify_cert)                                                                                  \
+  DO(gnutls_session_set_verify_cert2)                                                                                 \
   DO(gnutls_strerror)                                                                                                 \
   DO(gnutls_transport_set_errno)                                                                                      \
   DO(gnutls_transport_set_ptr)                                                                                        \
@@ -88,7 +88,10 @@
 #include "../lazy_library.h"
 
 LAZY_HIDDEN void serai_gnutls_load(void);
-void serai_gnutls_load(void) { pthread_once(&lazy_once, lazy_load_once); }
+void serai_gnutls_load(void) { lazy_load_or_exit(); }
+
+const char *serai_gnutls_try_load(void);
+const char *serai_gnutls_try_load(void) { return lazy_try_load(); }
 
 void serai_gnutls_free(void *memory);
 void serai_gnutls_free(void *memory) {

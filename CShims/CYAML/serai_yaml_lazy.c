@@ -11,4 +11,7 @@
 #include "../lazy_library.h"
 
 LAZY_HIDDEN void serai_yaml_load(void);
-void serai_yaml_load(void) { pthread_once(&lazy_once, lazy_load_once); }
+void serai_yaml_load(void) { lazy_load_or_exit(); }
+
+const char *serai_yaml_try_load(void);
+const char *serai_yaml_try_load(void) { return lazy_try_load(); }

@@ -149,6 +149,10 @@ private struct ArchiveReader: ~Copyable {
   static func open(
     _ file: borrowing FileDescriptor, isTree: Bool, _ what: String
   ) throws(ArtifactError) -> ArchiveReader {
+    if let problem = serai_archive_try_load() {
+      throw ArtifactError(.system, "unpack \(what): \(String(cString: problem))")
+    }
+    serai_archive_use_utf8()
     guard let archive = archive_read_new() else { throw ArtifactError(.system, "unpack \(what): no memory") }
     let reader = ArchiveReader(archive, what)
     for add in [
@@ -178,18 +182,18 @@ private struct ArchiveReader: ~Copyable {
     let result = archive_read_next_header(archive, &pointer)
     if result == ARCHIVE_EOF { return nil }
     guard result == ARCHIVE_OK || result == ARCHIVE_WARN, let pointer else { throw broken() }
-    guard let path = Self.text(archive_entry_pathname_utf8(pointer) ?? archive_entry_pathname(pointer)) else {
+    guard let path = Self.text(archive_entry_pathname(pointer)) else {
       throw ArtifactError(.refused, "\(what): an entry's name cannot be read")
     }
     let kind: Kind
-    if let target = Self.text(archive_entry_hardlink_utf8(pointer) ?? archive_entry_hardlink(pointer)) {
+    if let target = Self.text(archive_entry_hardlink(pointer)) {
       kind = .hardLink(target)
     } else {
       switch UInt32(archive_entry_filetype(pointer)) {
       case UInt32(SERAI_ARCHIVE_REGULAR): kind = .file
       case UInt32(SERAI_ARCHIVE_DIRECTORY): kind = .directory
       case UInt32(SERAI_ARCHIVE_LINK):
-        kind = .symbolicLink(Self.text(archive_entry_symlink_utf8(pointer) ?? archive_entry_symlink(pointer)) ?? "")
+        kind = .symbolicLink(Self.text(archive_entry_symlink(pointer)) ?? "")
       default: kind = .other
       }
     }

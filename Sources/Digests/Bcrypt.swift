@@ -18,6 +18,7 @@ public enum Bcrypt {
     guard costs.contains(cost), salt.count == 16, password.count <= maximumPasswordBytes, !password.contains(0) else {
       throw unavailable
     }
+    try DigestUnavailable.check(loading: serai_crypt_try_load(), for: "bcrypt")
     let setting = "$2a$\(cost < 10 ? "0" : "")\(cost)$" + encode(salt)
     var hash = [CChar](repeating: 0, count: 61)
     let result = (password + [0]).withUnsafeBufferPointer { bytes in

@@ -44,9 +44,19 @@ public enum DigestAlgorithm: String, Sendable, CaseIterable {
 public struct DigestUnavailable: Error, Hashable, Sendable, CustomStringConvertible {
   /// What was asked for.
   public let algorithm: String
+  /// Why the library could not be loaded; nil when it is there and refuses the algorithm.
+  var loadProblem: String?
 
   /// What to tell the user.
-  public var description: String { "the cryptographic library of this host does not compute \(algorithm)" }
+  public var description: String {
+    loadProblem.map { "\(algorithm) cannot be computed: \($0)" }
+      ?? "the cryptographic library of this host does not compute \(algorithm)"
+  }
+
+  /// Throws if `problem`, the result of loading a library, is not nil.
+  static func check(loading problem: UnsafePointer<CChar>?, for algorithm: String) throws(DigestUnavailable) {
+    if let problem { throw DigestUnavailable(algorithm: algorithm, loadProblem: String(cString: problem)) }
+  }
 }
 
 /// A digest while the bytes come.
@@ -56,6 +66,7 @@ public struct Digest: ~Copyable {
 
   /// A digest of nothing yet.
   public init(_ algorithm: DigestAlgorithm) throws(DigestUnavailable) {
+    try DigestUnavailable.check(loading: serai_gnutls_try_load(), for: algorithm.rawValue)
     var handle: gnutls_hash_hd_t?
     guard gnutls_hash_init(&handle, algorithm.digest) == 0, let handle else {
       throw DigestUnavailable(algorithm: algorithm.rawValue)
@@ -78,6 +89,7 @@ public struct Digest: ~Copyable {
 
   /// The digest of a whole message.
   public static func of(_ message: [UInt8], _ algorithm: DigestAlgorithm) throws(DigestUnavailable) -> [UInt8] {
+    try DigestUnavailable.check(loading: serai_gnutls_try_load(), for: algorithm.rawValue)
     var result = [UInt8](repeating: 0, count: algorithm.byteCount)
     guard gnutls_hash_fast(algorithm.digest, message, message.count, &result) == 0 else {
       throw DigestUnavailable(algorithm: algorithm.rawValue)
@@ -89,6 +101,7 @@ public struct Digest: ~Copyable {
   public static func hmac(
     _ message: [UInt8], key: [UInt8], _ algorithm: DigestAlgorithm
   ) throws(DigestUnavailable) -> [UInt8] {
+    try DigestUnavailable.check(loading: serai_gnutls_try_load(), for: algorithm.rawValue)
     var result = [UInt8](repeating: 0, count: algorithm.byteCount)
     guard gnutls_hmac_fast(algorithm.mac, key, key.count, message, message.count, &result) == 0 else {
       throw DigestUnavailable(algorithm: "HMAC-\(algorithm.rawValue)")

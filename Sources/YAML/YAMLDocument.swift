@@ -10,6 +10,9 @@ public enum YAMLDocument {
       // An empty array may have no address.
       var nothing: UInt8 = 0
       return withUnsafePointer(to: &nothing) { empty in
+        if let problem = serai_yaml_try_load() {
+          return .failure(YAMLError(problem: String(cString: problem), line: 1, column: 1))
+        }
         guard let handle = serai_yaml_open(bytes.baseAddress ?? empty, bytes.count) else {
           return .failure(YAMLError(problem: "there is not enough memory", line: 1, column: 1))
         }

@@ -10,3 +10,10 @@ enum {
   SERAI_ARCHIVE_LINK = AE_IFLNK,
   SERAI_ARCHIVE_DIRECTORY = AE_IFDIR,
 };
+
+/// Loads the library, once; from any thread. NULL, or a message that names the package to install and stays valid.
+const char *_Nullable serai_archive_try_load(void);
+
+/// Gives the calling thread the locale C.UTF-8. libarchive converts the names of entries to the thread's character set, and
+/// in the "C" locale it drops those that are not ASCII.
+void serai_archive_use_utf8(void);

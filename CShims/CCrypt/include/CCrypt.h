@@ -5,3 +5,6 @@
 /// for. `setting` is `$2a$`, two digits of cost, `$` and 22 digits of salt; `hash` has room for the 60 characters and a NUL.
 /// Returns 0, or -errno: -EINVAL for a setting or password that bcrypt does not take, -ENOMEM.
 int serai_bcrypt(const char *_Nonnull password, const char *_Nonnull setting, char *_Nonnull hash);
+
+/// Loads the library, once; from any thread. NULL, or a message that names the package to install and stays valid.
+const char *_Nullable serai_crypt_try_load(void);

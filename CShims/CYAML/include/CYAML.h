@@ -47,3 +47,6 @@ const char *_Nonnull serai_yaml_problem(struct serai_yaml_parser *_Nonnull parse
                                         size_t *_Nonnull column);
 
 void serai_yaml_close(struct serai_yaml_parser *_Nonnull parser);
+
+/// Loads the library, once; from any thread. NULL, or a message that names the package to install and stays valid.
+const char *_Nullable serai_yaml_try_load(void);

@@ -35,11 +35,7 @@ func retrieveCertificate(
   else { return -1 }
   let connection = Unmanaged<ServerConnection>.fromOpaque(slot).takeUnretainedValue()
   guard let security = connection.security, let certificate = security.current else { return -1 }
-  if security.clientAuthority != nil {
-    // Without a certificate of the CA, for a client of TLS, the handshake fails.
-    gnutls_certificate_server_set_request(session, GNUTLS_CERT_REQUIRE)
-    gnutls_session_set_verify_cert(session, nil, 0)
-  }
+  if security.clientAuthority != nil { serai_gnutls_require_client_certificate(session) }
   chain?.pointee = certificate.chain
   count?.pointee = certificate.count
   key?.pointee = certificate.key

@@ -25,6 +25,18 @@ enum WebSocketHandshake {
     guard let key = request.headers["Sec-WebSocket-Key"], key.utf8.count == 24, key.hasSuffix("==") else {
       return .text("Sec-WebSocket-Key is missing or not 16 bytes in base64", status: .badRequest)
     }
+    guard isSameOrigin(request) else {
+      return .text(
+        "the Origin header does not match the Host header: a page of another site may not open this WebSocket. "
+          + "A reverse proxy must pass Host on unchanged, or rewrite Origin too", status: .forbidden)
+    }
     return nil
+  }
+
+  /// Browsers apply no same-origin policy to WebSockets, so the server has to (RFC 6455 §10.2). Programs send no Origin.
+  private static func isSameOrigin(_ request: HTTPRequest) -> Bool {
+    guard let origin = request.headers["Origin"] else { return true }
+    guard let host = request.headers["Host"] else { return false }
+    return ["http://", "https://"].contains { equalsIgnoringASCIICase(origin, $0 + host) }
   }
 }

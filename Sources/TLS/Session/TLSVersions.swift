@@ -2,7 +2,7 @@
 public struct TLSProtocols: Sendable, Equatable {
   /// `tls10`, `tls11`, `tls12` or `tls13`.
   public let minimumVersion: String
-  /// IANA names of TLS 1.2 suites; empty for every one that is safe. TLS 1.3 has its own, which are always taken.
+  /// IANA names of TLS 1.2 suites; empty for all that have forward secrecy. TLS 1.3 has its own, which are always taken.
   public let cipherSuites: [String]
 
   /// Key exchange, cipher and MAC of each suite in GnuTLS' words.
@@ -56,7 +56,8 @@ public struct TLSProtocols: Sendable, Equatable {
     let order = ["tls13", "tls12", "tls11", "tls10"]
     let taken = order.prefix { $0 != minimumVersion }.map { versions[$0] ?? "" } + [versions[minimumVersion] ?? ""]
     let versionWords = "-VERS-ALL" + taken.map { ":+VERS-\($0)" }.joined()
-    guard !cipherSuites.isEmpty else { return "NORMAL:\(versionWords)" }
+    // NORMAL includes the static RSA key exchange, which has no forward secrecy.
+    guard !cipherSuites.isEmpty else { return "NORMAL:\(versionWords):-KX-ALL:+ECDHE-ECDSA:+ECDHE-RSA:+DHE-RSA" }
     let chosen = cipherSuites.compactMap { Self.suites[$0] }
     func words(_ names: [String]) -> String {
       var seen: Set<String> = []

@@ -1,0 +1,54 @@
+import Linux
+import TLS
+import Testing
+
+@testable import HTTP
+
+/// Which peers the server and the client refuse.
+@Suite(.timeLimit(.minutes(5))) struct HTTPSecurityTests {
+  private static func subject(_ name: String) -> CertificateSubject {
+    var subject = CertificateSubject(commonName: name, days: 2, now: Int(Clock.realtimeNanoseconds / 1_000_000_000))
+    subject.addresses = [[127, 0, 0, 1]]
+    return subject
+  }
+
+  @Test func aClientCertificateMustBeIssuedForClients() async throws {
+    let folder = "/tmp/serai-https-\(UInt64.random(in: 0 ... .max))"
+    try Files.makeDirectories(folder)
+    defer { try? Files.removeTree(folder) }
+    let authority = try CertificateAndKey.authority(Self.subject("ca"))
+    let own = try authority.issue(Self.subject("server"), isServer: true, isClient: false)
+    var configuration = HTTPServerConfiguration(addresses: [.tcp(host: "127.0.0.1", port: 0)])
+    configuration.security = HTTPServerSecurity(
+      certificate: try ServedCertificate(certificate: own.certificate, key: own.key),
+      clientAuthority: authority.certificate)
+    let server = try HTTPServer(configuration: configuration) { _ in HTTPResponse(bytes: []) }
+    guard case .tcp(_, let port)? = try server.start().first else { throw HTTPClientError(.other, "no port") }
+    var tls = HTTPClientConfiguration.TLS()
+    (tls.caFile, tls.certificateFile, tls.keyFile) = (folder + "/ca.pem", folder + "/cert.pem", folder + "/key.pem")
+    try Files.replace(folder + "/ca.pem", with: authority.certificate)
+    for isClient in [true, false] {
+      let shown = try authority.issue(Self.subject("caller"), isServer: !isClient, isClient: isClient)
+      try Files.replace(folder + "/cert.pem", with: shown.certificate)
+      try Files.replace(folder + "/key.pem", with: shown.key)
+      let response = try? await HTTPClient().request(HTTPClientRequest(url: "https://127.0.0.1:\(port)/"), tls: tls)
+      #expect((response?.status == .ok) == isClient)
+    }
+    await server.stop()
+  }
+
+  @Test(
+    arguments: [
+      (nil, true), ("http://agent:4646", true), ("https://AGENT:4646", true), ("http://agent:8080", false),
+      ("http://agent:4646.example", false), ("https://example.org", false), ("null", false), ("", false),
+    ] as [(String?, Bool)])
+  func aWebSocketIsOpenedOnlyFromTheSameOrigin(_ origin: String?, _ isAccepted: Bool) throws {
+    var headers: HTTPHeaders = [
+      "Host": "agent:4646", "Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Version": "13",
+      "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ==",
+    ]
+    if let origin { headers.append("Origin", origin) }
+    let request = HTTPRequest(method: .get, target: try HTTPTarget(parsing: "/exec"), headers: headers)
+    #expect(WebSocket.upgrade(request) { _ in }.status == (isAccepted ? .switchingProtocols : .forbidden))
+  }
+}
