@@ -98,11 +98,12 @@ public struct API: Sendable {
             .badGateway, "the request was handed on \(hops - 1) times and found nobody to answer it: try again")
         }
         onward.headers[Self.hopsHeader] = "\(hops)"
+        let node = await NodeCredential(of: context)
         do {
-          return try await HTTPOverRPC.forward(onward, over: connection)
+          return try await HTTPOverRPC.forward(onward, over: connection, as: node)
         } catch let error as RPCError where error.code == .unavailable && context.server == nil && request.isReading {
           guard let next = try await nextServer(for: route, request) else { throw error }
-          return try await HTTPOverRPC.forward(onward, over: next)
+          return try await HTTPOverRPC.forward(onward, over: next, as: node)
         }
       }
       guard let server = context.server else { return try await route.handle(request, context) }

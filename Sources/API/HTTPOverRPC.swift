@@ -1,5 +1,6 @@
 internal import Codec
 internal import HTTP
+internal import Model
 public import Transport
 
 /// Requests of the API handed from one agent to another over a stream of the RPC transport.
@@ -21,12 +22,15 @@ public enum HTTPOverRPC {
     var target = ""
     var headers: [Header] = []
     var remoteAddress = ""
+    var node: NodeCredential = NodeCredential()
 
     mutating func visit<V: FieldVisitor>(_ v: inout V) {
       v.field(1, "Method", &method)
       v.field(2, "Target", &target)
       v.field(3, "Headers", &headers)
       v.field(4, "RemoteAddress", &remoteAddress)
+      v.field(5, "NodeID", &node.id)
+      v.field(6, "SecretID", &node.secret)
     }
   }
 
@@ -51,8 +55,12 @@ public enum HTTPOverRPC {
   }
 
   /// Hands a request on and answers with what comes back.
-  static func forward(_ request: HTTPRequest, over connection: RPCConnection) async throws -> HTTPResponse {
+  /// - Parameter node: the identity of an agent that is only a client.
+  static func forward(
+    _ request: HTTPRequest, over connection: RPCConnection, as node: NodeCredential = NodeCredential()
+  ) async throws -> HTTPResponse {
     var message = Request()
+    message.node = node
     message.method = request.method.rawValue
     message.target = request.target.raw
     message.headers = request.headers.map { field in
@@ -106,6 +114,7 @@ public enum HTTPOverRPC {
   }
 
   /// Serves a stream of another agent; false for a stream that is none of these.
+  /// - Throws: `RPCError` with `permissionDenied` for a caller that `ForwardingAccess` does not admit.
   public static func serve(_ request: RPCRequest, _ stream: RPCStream, _ api: API) async throws -> Bool {
     guard request.method == method else { return false }
     let message = try Binary.decode(Request.self, from: request.body)
@@ -115,6 +124,9 @@ public enum HTTPOverRPC {
     } catch {
       throw RPCError(.invalid, error.message)
     }
+    try ForwardingAccess.check(
+      request.connection, node: message.node, method: HTTPMethod(rawValue: message.method), path: target.path,
+      api.context)
     let limit = largeBodies[target.path] ?? 64 << 20
     var buffer: [UInt8] = []
     while buffer.count < 4 || buffer.count - 4 < size(buffer) {

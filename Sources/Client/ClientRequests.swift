@@ -11,6 +11,8 @@ extension Client {
   public var node: Node { registeredNode }
   /// The node's id; the same over restarts of the agent on one data directory.
   public var nodeID: Identifier { identity.id }
+  /// The secret with which this node authenticates itself to servers.
+  public var nodeSecret: Identifier { identity.secretID }
 
   /// The server this client is registered at now, `host:port`; nil while there is none.
   public var server: String? { get async { await servers?.server } }

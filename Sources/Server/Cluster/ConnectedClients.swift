@@ -16,6 +16,8 @@ extension Server {
   /// Remembers over which connection a node can be reached.
   /// - Parameter process: nil where the request does not tell.
   func remember(_ connection: RPCConnection, for node: Identifier, process: Identifier? = nil) {
+    // The node has shown its secret on this connection; forwarded API requests rely on that.
+    connection.tag = node
     let isNew = clients.withLock { known in
       let isNew = known[node]?.connection !== connection
       if isNew { known[node] = ConnectedClient(connection: connection, process: .none) }

@@ -1,6 +1,7 @@
 import Codec
 import HTTP
 import Log
+import Model
 import Server
 import Synchronization
 import Testing
@@ -11,18 +12,64 @@ import Transport
 /// Requests that travel from one agent to another.
 @Suite(.timeLimit(.minutes(10))) struct ForwardingTests {
   /// Two endpoints, the first of which serves an API.
-  private func pair(_ api: API) async throws -> (server: RPCEndpoint, client: RPCEndpoint, connection: RPCConnection) {
+  private func pair(
+    _ api: API, callerRole: RPCRole = .server
+  ) async throws -> (server: RPCEndpoint, client: RPCEndpoint, connection: RPCConnection) {
     let server = try RPCEndpoint(
       configuration: RPCConfiguration(ourselves: RPCPeer(role: .server, region: "global", name: "server")),
-      handler: { request in throw RPCError(.unimplemented, request.method) },
+      handler: { request in
+        guard let answer = try await api.context.server?.handle(request) else {
+          throw RPCError(.unimplemented, request.method)
+        }
+        return answer
+      },
       streamHandler: { request, stream in
         guard try await HTTPOverRPC.serve(request, stream, api) else { throw RPCError(.unimplemented, request.method) }
       })
     let client = try RPCEndpoint(
-      configuration: RPCConfiguration(ourselves: RPCPeer(role: .client, region: "global", name: "client")),
+      configuration: RPCConfiguration(ourselves: RPCPeer(role: callerRole, region: "global", name: "client")),
       handler: { request in throw RPCError(.unimplemented, request.method) })
     let port = try server.listen(address: "127.0.0.1", port: 0)
     return (server, client, try await client.connect(to: "127.0.0.1:\(port)"))
+  }
+
+  @Test func onlyServersAndRegisteredClientsAreServed() async throws {
+    let api = try await TestAPI()
+    var random = SystemRandomNumberGenerator()
+    let node = NodeCredential(id: Identifier(using: &random), secret: Identifier(using: &random))
+    func isServed(_ path: String, _ connection: RPCConnection, as node: NodeCredential = .init()) async throws -> Bool {
+      let request = HTTPRequest(method: .get, target: try HTTPTarget(parsing: path))
+      do {
+        return try await Answer(try await HTTPOverRPC.forward(request, over: connection, as: node)).status == 200
+      } catch let error as RPCError where error.code == .permissionDenied {
+        return false
+      }
+    }
+    let tool = try await pair(api.api, callerRole: .tool)
+    let first = try await pair(api.api, callerRole: .client)
+    let second = try await pair(api.api, callerRole: .client)
+    #expect(try await !isServed("/v1/jobs", tool.connection))
+    #expect(try await !isServed("/v1/status/leader", tool.connection))
+    #expect(try await !isServed("/v1/jobs", first.connection, as: node))
+    #expect(try await isServed("/v1/status/leader", first.connection))
+
+    var registration = NodeRegisterRequest()
+    registration.node.id = node.id
+    registration.node.name = "client"
+    registration.node.datacenter = "dc1"
+    registration.secretID = node.secret
+    _ = try await first.connection.call(
+      method: ClientRPC.register, body: Binary.encode(registration), timeout: .seconds(60))
+    #expect(try await isServed("/v1/jobs", first.connection), "the connection of a registered node needs no secret")
+    #expect(try await isServed("/v1/jobs", second.connection, as: node))
+    #expect(try await !isServed("/v1/jobs", second.connection, as: NodeCredential(id: node.id, secret: node.id)))
+    #expect(try await !isServed("/v1/jobs", second.connection, as: NodeCredential(id: node.id)))
+    #expect(try await !isServed("/v1/jobs", tool.connection, as: node))
+    for ends in [tool, first, second] {
+      await ends.client.close()
+      await ends.server.close()
+    }
+    try await api.remove()
   }
 
   @Test func aRequestAndItsAnswerArriveWhole() async throws {
