@@ -77,7 +77,7 @@ let modules: [Target] = [
       "Jobspec",
     ]
   ),
-  module("Artifact", ["BaseEncoding", "Digests", "Linux", "HTTP", "CArchive"]),
+  module("Artifact", ["BaseEncoding", "Digests", "Linux", "HTTP", "CArchive", "CZ"]),
   module("Membership", ["Linux", "Log", "Codec", "Model", "Gossip", "TLS", "Transport", "CNet"]),
   module("Drivers", ["Linux", "Isolation", "Supervisor", "Codec", "Model"]),
   module("Devices", ["Linux", "Codec", "Model"]),
@@ -188,7 +188,7 @@ let testTargets: [Target] = [
     "SupervisorTests", ["Supervisor", "Isolation", "Linux", "IsolationAttempts", "serai-supervisor"],
     path: "Tests/Isolation/SupervisorTests"),
   tests("CodecTests", ["Codec"]),
-  tests("ArtifactTests", ["Artifact", "Digests", "HTTP", "Linux"]),
+  tests("ArtifactTests", ["Artifact", "BaseEncoding", "Digests", "HTTP", "Linux"]),
   tests("DriversTests", ["Drivers", "Isolation", "Linux", "Supervisor", "Codec", "Model"]),
   tests(
     "ClientTests",

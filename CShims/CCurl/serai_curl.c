@@ -1,3 +1,5 @@
+// CURLOPT_PROTOCOLS is deprecated, but its replacement needs libcurl 7.85.
+#define CURL_DISABLE_DEPRECATION
 #include "include/CCurl.h"
 
 #include <dlfcn.h>
@@ -7,6 +9,7 @@
 // Every function that is used, with the type that curl.h declares for it.
 #define EACH_FUNCTION(DO)                                                                                             \
   DO(curl_global_init)                                                                                                \
+  DO(curl_version_info)                                                                                               \
   DO(curl_easy_init)                                                                                                  \
   DO(curl_easy_cleanup)                                                                                               \
   DO(curl_easy_perform)                                                                                               \
@@ -60,6 +63,8 @@ const char *serai_curl_load(void) {
   pthread_once(&once, load);
   return problem[0] ? problem : NULL;
 }
+
+unsigned int serai_curl_version(void) { return loaded.curl_version_info(CURLVERSION_FIRST)->version_num; }
 
 CURL *serai_curl_easy_init(void) { return loaded.curl_easy_init(); }
 void serai_curl_easy_cleanup(CURL *handle) { loaded.curl_easy_cleanup(handle); }
@@ -116,6 +121,12 @@ CURLcode serai_curl_set_receivers(CURL *handle, serai_curl_callback header, sera
   if (code == CURLE_OK) code = loaded.curl_easy_setopt(handle, CURLOPT_WRITEFUNCTION, body);
   if (code == CURLE_OK) code = loaded.curl_easy_setopt(handle, CURLOPT_WRITEDATA, context);
   return code;
+}
+
+CURLcode serai_curl_allow_only_http(CURL *handle) {
+  long protocols = CURLPROTO_HTTP | CURLPROTO_HTTPS;
+  CURLcode code = loaded.curl_easy_setopt(handle, CURLOPT_PROTOCOLS, protocols);
+  return code == CURLE_OK ? loaded.curl_easy_setopt(handle, CURLOPT_REDIR_PROTOCOLS, protocols) : code;
 }
 
 CURLcode serai_curl_get_long(CURL *handle, CURLINFO info, long *value) {

@@ -12,6 +12,9 @@ typedef size_t (*serai_curl_callback)(char *_Nullable bytes, size_t size, size_t
 /// Loads and initialises libcurl, once; from any thread. NULL, or what went wrong: text that stays valid.
 const char *_Nullable serai_curl_load(void);
 
+/// The version of the loaded library, as 0xXXYYZZ.
+unsigned int serai_curl_version(void);
+
 CURL *_Nullable serai_curl_easy_init(void);
 void serai_curl_easy_cleanup(CURL *_Nonnull handle);
 CURLcode serai_curl_easy_perform(CURL *_Nonnull handle);
@@ -40,6 +43,8 @@ CURLcode serai_curl_set_pointer(CURL *_Nonnull handle, CURLoption option, void *
 CURLcode serai_curl_set_body(CURL *_Nonnull handle, const void *_Nullable bytes, curl_off_t count);
 CURLcode serai_curl_set_receivers(CURL *_Nonnull handle, serai_curl_callback _Nonnull header,
                                   serai_curl_callback _Nonnull body, void *_Nullable context);
+/// Allows only HTTP and HTTPS, in redirects too.
+CURLcode serai_curl_allow_only_http(CURL *_Nonnull handle);
 CURLcode serai_curl_get_long(CURL *_Nonnull handle, CURLINFO info, long *_Nonnull value);
 curl_socket_t serai_curl_active_socket(CURL *_Nonnull handle);
 
@@ -47,5 +52,5 @@ curl_socket_t serai_curl_active_socket(CURL *_Nonnull handle);
 CURL *_Nullable serai_curl_next_done(CURLM *_Nonnull multi, CURLcode *_Nonnull result);
 
 static inline size_t serai_curl_write_pause(void) { return CURL_WRITEFUNC_PAUSE; }
-/// Any number other than the one given aborts; this one is never given.
-static inline size_t serai_curl_write_abort(void) { return CURL_WRITEFUNC_ERROR; }
+/// Any number other than the one given aborts; this one is never given. libcurl 7.87 names it CURL_WRITEFUNC_ERROR.
+static inline size_t serai_curl_write_abort(void) { return 0xFFFFFFFF; }

@@ -68,8 +68,9 @@ struct CurlHandle: ~Copyable {
       if let user = target.userInfo { try set(CURLOPT_USERPWD, user) }
     }
     try set(CURLOPT_URL, url)
-    try set(CURLOPT_PROTOCOLS_STR, "http,https")
-    try set(CURLOPT_REDIR_PROTOCOLS_STR, "http,https")
+    guard serai_curl_allow_only_http(pointer) == CURLE_OK else {
+      throw HTTPClientError(.other, "libcurl cannot be restricted to http and https: install version 7.81 or later")
+    }
     set(CURLOPT_NOSIGNAL, 1)
     set(CURLOPT_TCP_NODELAY, 1)
     set(CURLOPT_HTTP_VERSION, Int(CURL_HTTP_VERSION_1_1))
@@ -90,10 +91,34 @@ struct CurlHandle: ~Copyable {
     if request.connectsOnly { set(CURLOPT_CONNECT_ONLY, 1) }
     try setUp(configuration.tls)
     try setUp(method: request.method, body: request.body)
-    try setUp(request.headers, configuration.userAgent, hasBody: request.body != nil)
+    var headers = request.headers
+    if let signature = request.signature { try setUp(signature, for: request.url, &headers) }
+    try setUp(headers, configuration.userAgent, hasBody: request.body != nil)
+  }
+
+  private func setUp(_ signature: AWSSignature, for url: String, _ headers: inout HTTPHeaders) throws(HTTPClientError) {
+    try set(CURLOPT_AWS_SIGV4, "aws:amz:\(signature.region):\(signature.service)")
+    try set(CURLOPT_USERNAME, signature.accessKeyID)
+    try set(CURLOPT_PASSWORD, signature.secretKey)
+    if let token = signature.sessionToken { headers["x-amz-security-token"] = token }
+    // Before 7.86 libcurl signs only the date and the host name, and the latter without its port.
+    guard serai_curl_version() < 0x07_56_00 else { return }
+    guard signature.sessionToken == nil else {
+      throw HTTPClientError(
+        .other, "a session token cannot be signed by this host's libcurl: install 7.86 or later, or use a permanent key"
+      )
+    }
+    let authority = authority(of: url)
+    if !authority.hasSuffix("]"), let colon = authority.lastIndex(of: ":") {
+      headers["Host"] = String(authority[..<colon])
+    }
   }
 
   private func setUp(_ tls: HTTPClientConfiguration.TLS) throws(HTTPClientError) {
+    if tls.caFile != nil || tls.caPath != nil {
+      // libcurl has a built-in CA file and a built-in CA directory: setting one would leave the other trusted.
+      for option in [CURLOPT_CAINFO, CURLOPT_CAPATH] { _ = serai_curl_set_string(pointer, option, nil) }
+    }
     for (option, path) in [
       (CURLOPT_CAINFO, tls.caFile), (CURLOPT_CAPATH, tls.caPath), (CURLOPT_SSLCERT, tls.certificateFile),
       (CURLOPT_SSLKEY, tls.keyFile),

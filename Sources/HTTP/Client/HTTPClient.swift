@@ -17,6 +17,15 @@ public final class HTTPClient: Sendable {
   /// Sends a request and waits for the head of its response; the body is read from it. Cancelling the task ends the
   /// exchange.
   public func request(_ request: HTTPClientRequest) async throws(HTTPClientError) -> HTTPClientResponse {
+    try await self.request(request, tls: configuration.tls)
+  }
+
+  /// The same with TLS settings for this request alone.
+  public func request(
+    _ request: HTTPClientRequest, tls: HTTPClientConfiguration.TLS
+  ) async throws(HTTPClientError) -> HTTPClientResponse {
+    var configuration = configuration
+    configuration.tls = tls
     let transfer = Transfer(request: request, configuration: configuration, loop: loop)
     try loop.start(transfer)
     let head = try await transfer.waitForHead()

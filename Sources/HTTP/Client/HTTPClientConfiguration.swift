@@ -56,6 +56,8 @@ public struct HTTPClientRequest: Sendable {
   public var maxRedirects = 0
   /// Ask for a compressed body and unpack it on the way.
   public var acceptsCompression = false
+  /// The key with which the request is signed; nil for no signature.
+  public var signature: AWSSignature?
   /// Nothing is asked: the exchange is over when the connection stands.
   var connectsOnly = false
 

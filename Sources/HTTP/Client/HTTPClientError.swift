@@ -113,8 +113,10 @@ public struct HTTPClientError: Error, Sendable, CustomStringConvertible {
         + advice)
   }
 
-  private static func what(_ request: HTTPClientRequest) -> String {
-    "\(request.method) \(withoutUserInfo(request.url))"
+  /// The request as messages name it.
+  static func what(_ request: HTTPClientRequest) -> String {
+    request.connectsOnly
+      ? "TCP connection to \(authority(of: request.url))" : "\(request.method) \(withoutUserInfo(request.url))"
   }
 
   private static func server(_ request: HTTPClientRequest, _ configuration: HTTPClientConfiguration) -> String {

@@ -30,7 +30,7 @@ final class Transfer: Sendable {
   }
 
   /// Method and URL, for messages.
-  var what: String { "\(request.method) \(withoutUserInfo(request.url))" }
+  var what: String { HTTPClientError.what(request) }
 
   // MARK: For the reading task
 
