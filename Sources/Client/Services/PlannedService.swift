@@ -27,6 +27,8 @@ struct PlannedCheck: Sendable, Equatable {
   var kind = Kind.tcp
   var address = ""
   var port = 0
+  /// The name that an HTTPS check sends as SNI and expects in the certificate; nil for the address.
+  var tlsServerName: String?
   var interval = Nanoseconds.seconds(10)
   var timeout = Nanoseconds.seconds(2)
   /// Whether the allocation is healthy only while it passes; the documentation calls the others readiness checks.
@@ -109,6 +111,8 @@ struct ServicePlanner {
         path: path.hasPrefix("/") ? path : "/" + path, method: check.method.isEmpty ? "GET" : check.method.uppercased(),
         header: check.header.mapValues { text($0) }, body: text(check.body), isTLS: check.protocol == "https",
         skipsVerify: check.tlsSkipVerify)
+      let serverName = text(check.tlsServerName)
+      result.tlsServerName = serverName.isEmpty ? nil : serverName
     }
     // A task that is to end by itself has no say in how the allocation does.
     let ends = plan.group.tasks.first { $0.name == planned.follows }.map { task in

@@ -5,17 +5,17 @@ internal import Model
 /// Asks services how they do. All questions of a client share one thread, which waits for none of them: a service that does
 /// not answer costs nobody else anything.
 struct ServiceProbe: Sendable {
-  private let client = HTTPClient(configuration: Self.configuration(skipsVerify: false))
-  private let trustingClient = HTTPClient(configuration: Self.configuration(skipsVerify: true))
+  private let client = HTTPClient(configuration: Self.configuration)
 
   /// A longer answer is taken at its word before its end.
   private static let longestAnswer = 64 << 10
   /// So much of a failure's answer is shown.
   private static let longestOutput = 1 << 10
+  /// A check fails when it is redirected more often.
+  private static let maximumRedirects: Int = 10
 
-  private static func configuration(skipsVerify: Bool) -> HTTPClientConfiguration {
+  private static var configuration: HTTPClientConfiguration {
     var configuration = HTTPClientConfiguration()
-    configuration.tls.skipVerify = skipsVerify
     // What runs on this node is asked directly, and is left free for others between two questions.
     configuration.usesProxy = false
     configuration.keepsConnections = false
@@ -36,24 +36,28 @@ struct ServiceProbe: Sendable {
       case .http(let path, let method, let header, let body, let isTLS, let skipsVerify):
         var request = HTTPClientRequest(
           method: HTTPMethod(rawValue: method), url: "\(isTLS ? "https" : "http")://\(host):\(check.port)\(path)",
-          body: body.isEmpty ? nil : Array(body.utf8), timeout: timeout)
+          body: body.isEmpty && method != "POST" ? nil : Array(body.utf8), timeout: timeout)
+        request.maxRedirects = Self.maximumRedirects
         for (name, values) in header.sorted(by: { $0.key < $1.key }) {
           for value in values { request.headers.append(name, value) }
         }
-        return try await ask(request, skipsVerify ? trustingClient : client)
+        var tls = HTTPClientConfiguration.TLS()
+        tls.skipVerify = skipsVerify
+        tls.serverName = check.tlsServerName
+        return try await ask(request, tls)
       }
     } catch {
       return CheckBoard.Outcome(isSuccess: false, output: "nomad: \(error.message)")
     }
   }
 
-  /// Redirections are not followed: where they lead is no service of the job's.
+  /// The check passes when the status of the last response, after redirects, is below 400.
   private func ask(
-    _ request: HTTPClientRequest, _ client: HTTPClient
+    _ request: HTTPClientRequest, _ tls: HTTPClientConfiguration.TLS
   ) async throws(HTTPClientError) -> CheckBoard.Outcome {
-    let response = try await client.request(request)
+    let response = try await client.request(request, tls: tls)
     let status = response.status.rawValue
-    let isSuccess = (200...299).contains(status)
+    let isSuccess = (200...399).contains(status)
     var (count, shown) = (0, [UInt8]())
     var chunks = response.makeAsyncIterator()
     do throws(HTTPClientError) {

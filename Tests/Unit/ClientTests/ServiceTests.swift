@@ -248,7 +248,7 @@ import Testing
     #expect(request.contains("X-A: b\r\nX-A: c\r\n"), "\(request)")
   }
 
-  @Test func aFailureShowsStatusAndAnswerAndNobodyIsSentElsewhere() async throws {
+  @Test func aFailureShowsStatusAndAnswer() async throws {
     let server = try BadServer { connection in
       let isRedirected = Self.readRequest(connection).hasPrefix("GET /old")
       let head = isRedirected ? "302 Found\r\nLocation: /new" : "503 Service Unavailable"
@@ -257,11 +257,47 @@ import Testing
     defer { server.stop() }
     let probe = ServiceProbe()
     #expect(await probe.ask(check(server.port)) == .init(isSuccess: false, statusCode: 503, output: "no leak"))
-    #expect(await probe.ask(check(server.port, path: "/old")).statusCode == 302)
+    #expect(await probe.ask(check(server.port, path: "/old")).statusCode == 503, "the redirect leads to the failure")
     #expect(await probe.ask(check(server.port, path: nil)) == .init(isSuccess: true, output: "nomad: tcp ok"))
     server.stop()
     let refused = await probe.ask(check(server.port, path: nil))
-    #expect(!refused.isSuccess && refused.output.hasPrefix("nomad: "), "\(refused)")
+    #expect(!refused.isSuccess && refused.output.hasPrefix("nomad: TCP connection to 127.0.0.1:"), "\(refused)")
+  }
+
+  @Test func redirectsAreFollowedAndAStatusBelow400Passes() async throws {
+    let server = try BadServer { connection in
+      let heads = [
+        "GET /old ": "302 Found\r\nLocation: /new", "POST /old ": "302 Found\r\nLocation: /new", "GET /new ": "200 OK",
+        "GET /loop ": "301 Moved\r\nLocation: /loop", "GET /cached ": "304 Not Modified",
+      ]
+      let request = Self.readRequest(connection)
+      let head = heads.first { request.hasPrefix($0.key) }?.value ?? "400 Bad Request"
+      _ = Self.write(connection, "HTTP/1.1 \(head)\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
+    }
+    defer { server.stop() }
+    let probe = ServiceProbe()
+    for method in ["GET", "POST"] {
+      let outcome = await probe.ask(check(server.port, path: "/old", method: method))
+      #expect(outcome == .init(isSuccess: true, statusCode: 200, output: "nomad: http ok"), "\(method)")
+    }
+    #expect(await probe.ask(check(server.port, path: "/cached")).isSuccess)
+    #expect(await !probe.ask(check(server.port, path: "/other")).isSuccess)
+    let loop = await probe.ask(check(server.port, path: "/loop"))
+    #expect(!loop.isSuccess && loop.output.contains("redirected more than 10 times"), "\(loop)")
+  }
+
+  @Test func theTLSServerNameIsSentInTheHandshake() async throws {
+    let hello = Mutex("")
+    let server = try BadServer { connection in
+      let bytes = Self.readRequest(connection)
+      hello.withLock { $0 = bytes }
+    }
+    defer { server.stop() }
+    var check = check(server.port)
+    check.kind = .http(path: "/", method: "GET", header: [:], body: "", isTLS: true, skipsVerify: false)
+    check.tlsServerName = "web.test"
+    _ = await ServiceProbe().ask(check)
+    #expect(hello.withLock { $0 }.contains("web.test"))
   }
 
   @Test func anAnswerThatBreaksOffHasSaidHowTheServiceDoes() async throws {

@@ -52,7 +52,7 @@ extension JobValidator {
       ("failures_before_critical", check.failuresBeforeCritical != 0),
       ("failures_before_warning", check.failuresBeforeWarning != 0),
       ("initial_status", !["", "pending"].contains(check.initialStatus)),
-      ("tls_server_name", !check.tlsServerName.isEmpty), ("expose", check.expose),
+      ("expose", check.expose),
       ("advertise", !check.advertise.isEmpty),
     ])
     validateAddressMode(check.addressMode, in: group)
