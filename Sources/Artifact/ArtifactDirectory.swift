@@ -1,3 +1,4 @@
+internal import Glibc
 internal import Linux
 
 /// A directory of a task that artifacts go to. Tasks of the group may write there at the same time: every path is walked
@@ -9,39 +10,33 @@ final class ArtifactDirectory: Sendable {
 
   /// Opens `path` below `base`, making what is missing.
   /// - Parameter base: a host directory that no task can replace.
-  init(_ path: String, in base: String, owner: ArtifactOwner?) throws(ArtifactError) {
+  init(_ path: EntryPath, in base: String, owner: ArtifactOwner?) throws(ArtifactError) {
     self.owner = owner
     do throws(SystemError) {
-      var place = try FileDescriptor.open(base, [.readOnly, .directory, .noFollow])
-      for part in path.split(separator: "/") {
-        let isNew = (try? place.status(of: String(part))) == nil
-        place = try place.ensureDirectory(String(part))
-        if isNew, let owner { try place.setOwner(uid: owner.uid, gid: owner.gid) }
-      }
-      root = place
+      root = try Self.directory(path, in: try FileDescriptor.open(base, [.readOnly, .directory, .noFollow]), owner)
     } catch {
       throw ArtifactError(error, "make the destination \"\(path)\"")
     }
   }
 
-  func makeDirectory(_ path: String, permissions: UInt32, _ what: String) throws(ArtifactError) {
+  func makeDirectory(_ path: EntryPath, permissions: UInt32, _ what: String) throws(ArtifactError) {
     do throws(SystemError) {
-      let made = try directory(path)
+      let made = try Self.directory(path, in: root, owner)
       // The agent must still be able to put files there, and the task to find them.
       try made.setPermissions(permissions | 0o700)
     } catch {
-      throw ArtifactError(error, "unpack \(what)")
+      throw Self.failure(error, "unpack \(what)")
     }
   }
 
   /// A new empty file for writing; what was there is gone.
-  func makeFile(_ path: String, _ what: String) throws(ArtifactError) -> FileDescriptor {
+  func makeFile(_ path: EntryPath, _ what: String) throws(ArtifactError) -> FileDescriptor {
     do throws(SystemError) {
-      let name = Self.name(of: path)
+      let name = ExactPath(bytes: path.name.bytes)
       let parent = try place(path)
       return try parent.open(beneath: name, [.readWrite, .create, .exclusive], permissions: 0o600)
     } catch {
-      throw ArtifactError(error, "write \(path) of \(what)")
+      throw Self.failure(error, "write \(path) of \(what)")
     }
   }
 
@@ -58,41 +53,44 @@ final class ArtifactDirectory: Sendable {
     }
   }
 
-  func makeLink(_ path: String, to target: String, _ what: String) throws(ArtifactError) {
+  func makeLink(_ path: EntryPath, to target: [UInt8], _ what: String) throws(ArtifactError) {
     do throws(SystemError) {
-      let name = Self.name(of: path)
+      let name = ExactPath(bytes: path.name.bytes)
       let parent = try place(path)
-      try parent.makeSymbolicLink(name, to: target)
+      try parent.makeSymbolicLink(name, to: ExactPath(bytes: target))
+      guard let owner else { return }
+      let number = parent.number
+      let failure = name.withPath { fchownat(number, $0, owner.uid, owner.gid, AT_SYMLINK_NOFOLLOW) == 0 ? 0 : errno }
+      try parent.close()
+      if failure != 0 { throw SystemError("chown", path.description, Errno(rawValue: failure)) }
     } catch {
-      throw ArtifactError(error, "unpack \(what)")
+      throw Self.failure(error, "unpack \(what)")
     }
   }
 
   /// Copies a file that was made here before. Returns its size.
   func copy(
-    _ source: String, to path: String, permissions: UInt32, limit: Int64, _ what: String
+    _ source: EntryPath, to path: EntryPath, permissions: UInt32, limit: Int64, _ what: String
   ) throws(ArtifactError) -> Int64 {
     let target = try makeFile(path, what)
     var copied: Int64 = 0
     do throws(SystemError) {
-      let file = try root.open(beneath: source, [.readOnly, .noFollow, .nonBlocking])
-      guard try file.status().kind == .regular else { throw SystemError("link", source, .invalidArgument) }
+      let file = try root.open(beneath: ExactPath(bytes: source.bytes), [.readOnly, .noFollow, .nonBlocking])
+      guard try file.status().kind == .regular else { throw SystemError("link", source.description, .invalidArgument) }
       while true {
         let bytes = try file.read(upTo: 64 << 10, at: copied)
         if bytes.isEmpty { break }
         copied += Int64(bytes.count)
-        if copied > limit { throw SystemError("write", path, .noSpace, advice: "it is larger than this node takes") }
+        if copied > limit {
+          throw SystemError("write", path.description, .noSpace, advice: "it is larger than this node takes")
+        }
         try target.writeAll(bytes)
       }
     } catch {
-      throw ArtifactError(error, "unpack \(what)")
+      throw Self.failure(error, "unpack \(what)")
     }
     try finish(target, permissions: permissions, what)
     return copied
-  }
-
-  func open(_ name: String) throws(SystemError) -> FileDescriptor {
-    try root.open(beneath: name, [.readOnly, .noFollow])
   }
 
   func rename(_ old: String, to path: String, _ what: String) throws(ArtifactError) {
@@ -100,31 +98,37 @@ final class ArtifactDirectory: Sendable {
   }
 
   /// Removes a file of ours; one that is not there is no error.
-  func remove(_ name: String) {
-    // What cannot be removed now is when the allocation's directory is.
-    try? root.remove(name)
+  func remove(_ path: EntryPath) {
+    // What cannot be removed now goes with the allocation's directory.
+    _ = try? place(path)
   }
 
-  private static func name(of path: String) -> String { path.split(separator: "/").last.map(String.init) ?? "" }
+  /// A link or a file where a directory is needed is the artifact's fault, not the host's.
+  private static func failure(_ error: SystemError, _ what: String) -> ArtifactError {
+    guard error.errno == .notDirectory || error.errno.rawValue == ELOOP else { return ArtifactError(error, what) }
+    return ArtifactError(.refused, "\(what): \"\(error.object)\" is a link or a file: nothing is written through it")
+  }
 
   /// The directory that holds `path`, made where missing; nothing is at the path any more.
-  private func place(_ path: String) throws(SystemError) -> FileDescriptor {
-    let parts = path.split(separator: "/").map(String.init)
-    guard let name = parts.last else { throw SystemError("make", path, .invalidArgument) }
-    let parent = try directory(parts.dropLast().joined(separator: "/"))
+  private func place(_ path: EntryPath) throws(SystemError) -> FileDescriptor {
+    guard let name = path.components.last else { throw SystemError("make", path.description, .invalidArgument) }
+    let parent = try Self.directory(path.directory, in: root, owner)
     do throws(SystemError) {
-      try parent.remove(name)
+      try parent.remove(ExactPath(bytes: name))
     } catch {
       if error.errno != .noSuchFile { throw error }
     }
     return parent
   }
 
-  private func directory(_ path: String) throws(SystemError) -> FileDescriptor {
-    var place = try root.open(beneath: ".", [.readOnly, .directory])
-    for part in path.split(separator: "/") {
-      let isNew = (try? place.status(of: String(part))) == nil
-      place = try place.ensureDirectory(String(part))
+  /// Opens a directory below another, making what is missing.
+  private static func directory(
+    _ path: EntryPath, in start: borrowing FileDescriptor, _ owner: ArtifactOwner?
+  ) throws(SystemError) -> FileDescriptor {
+    var place = try start.open(beneath: ".", [.readOnly, .directory])
+    for name in path.components.map({ ExactPath(bytes: $0) }) {
+      let isNew = (try? place.status(of: name)) == nil
+      place = try place.ensureDirectory(name)
       if isNew, let owner { try place.setOwner(uid: owner.uid, gid: owner.gid) }
     }
     return place

@@ -2,11 +2,11 @@
 public struct ArtifactRequest: Sendable, Equatable {
   /// What is made of what comes.
   public enum Mode: String, Sendable {
-    /// An archive is unpacked into the destination, anything else becomes a file in it.
+    /// An archive, a repository or a prefix of objects fills the destination; anything else becomes a file in it.
     case any
     /// One file, at the destination.
     case file
-    /// An archive, unpacked into the destination.
+    /// A tree, which fills the destination.
     case directory = "dir"
   }
 
@@ -47,6 +47,14 @@ public struct ArtifactRequest: Sendable, Equatable {
 public struct ArtifactLimits: Sendable, Equatable {
   /// The whole exchange with a server.
   public var timeout = Duration.seconds(30 * 60)
+  /// A clone with its submodules.
+  public var gitTimeout: Duration = .seconds(30 * 60)
+  /// All requests for one `s3::` artifact.
+  public var s3Timeout: Duration = .seconds(30 * 60)
+  /// All requests for one `gcs::` artifact.
+  public var gcsTimeout: Duration = .seconds(30 * 60)
+  /// Variables of the agent that git and the object stores may use (`set_environment_variables`).
+  public var environment: [String: String] = [:]
   /// Bytes of a download.
   public var downloadBytes: Int64 = 100 << 30
   /// Bytes of all that is unpacked of one archive.

@@ -56,7 +56,7 @@ import Testing
     let archives = [
       Tar().file("../outside", "x").bytes, Tar().file("a/../../outside", "x").bytes,
       Tar().link("out", to: "..").file("out/outside", "x").bytes,
-      Tar().link("out", to: "/tmp").bytes, Tar().fifo("pipe").bytes,
+      Tar().link("out", to: "../x").bytes, Tar().fifo("pipe").bytes,
     ]
     for (number, archive) in archives.enumerated() {
       try await Scratch.with(["/a.tar": archive]) { scratch in

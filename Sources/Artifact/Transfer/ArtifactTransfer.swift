@@ -1,0 +1,260 @@
+internal import BaseEncoding
+internal import Digests
+internal import HTTP
+internal import Linux
+
+/// One attempt at an artifact: download, verify, unpack. It blocks, so it runs on a thread of its own.
+struct ArtifactTransfer {
+  private let request: ArtifactRequest
+  private let source: ArtifactSource
+  private let context: FetchContext
+  private let directory: ArtifactDirectory
+  /// The name of the file that is made, unless the artifact is a tree.
+  private let name: EntryPath
+
+  private static let maximumChecksumListBytes: Int = 1 << 20
+  /// Room for the header and padding of one entry of a tar file.
+  private static let tarEntryBytes: Int64 = 16 << 10
+
+  /// Checks the request and makes the destination directory.
+  init(
+    _ request: ArtifactRequest, _ limits: ArtifactLimits, isCancelled: @escaping @Sendable () -> Bool
+  ) throws(ArtifactError) {
+    self.request = request
+    source = try ArtifactSource(request.source, options: request.options, mode: request.mode)
+    context = FetchContext(
+      what: "artifact \(source.label)", limits: limits, isInsecure: request.isInsecure, isCancelled: isCancelled)
+    let destination = EntryPath(request.destination)
+    if destination.leavesRoot {
+      throw ArtifactError(.invalid, "artifact destination \"\(request.destination)\" must not contain \"..\"")
+    }
+    if request.mode == .file, destination.isEmpty {
+      throw ArtifactError(.invalid, "artifact destination \"\(request.destination)\" names no file")
+    }
+    name = request.mode == .file ? destination.name : EntryPath(source.fileName)
+    directory = try ArtifactDirectory(
+      request.mode == .file ? destination.directory : destination, in: request.directory, owner: request.owner)
+  }
+
+  func run() throws(ArtifactError) {
+    switch source.origin {
+    case .http(let url):
+      try requireFileToSuffice()
+      try unpack(try download { sink throws(ArtifactError) in try get(url, into: sink) })
+    case .hostFile(let path):
+      try requireFileToSuffice()
+      let file = try context.open(hostPath: path, as: .regular)
+      try unpack(try download(limit: .max) { sink throws(ArtifactError) in try context.read(file, into: sink) })
+    case .git(let repository): try clone(repository)
+    case .objectStore(let location): try fetch(from: try ObjectStore(location, context))
+    }
+  }
+
+  // MARK: - Trees
+
+  /// Whether the request can be met only by a tree that is not an archive.
+  private var wantsDirectory: Bool {
+    source.packing != .archive && (request.mode == .directory || !source.subdirectory.isEmpty)
+  }
+
+  private func requireFileToSuffice() throws(ArtifactError) {
+    guard wantsDirectory else { return }
+    let problem =
+      source.subdirectory.isEmpty
+      ? " and mode = \"dir\" asks for one: set mode = \"file\" or options.archive"
+      : ": nothing of it can be picked with //"
+    throw ArtifactError(.invalid, "\(source.remoteName) is no archive\(problem)")
+  }
+
+  private func refuseChecksumOfDirectory() throws(ArtifactError) {
+    guard source.checksum != nil else { return }
+    throw ArtifactError(
+      .invalid, "\(context.what): a directory has no checksum: remove the option, or fetch an archive")
+  }
+
+  private func writer(_ search: SubdirectorySearch, maximumEntries: Int = .max) throws(ArtifactError) -> TreeWriter {
+    TreeWriter(
+      into: directory, root: try search.result(context.what), onlyFile: request.mode == .file ? name : nil,
+      maximumEntries: maximumEntries, context)
+  }
+
+  private func clone(_ repository: GitRepository) throws(ArtifactError) {
+    try refuseChecksumOfDirectory()
+    let sandbox = try GitSandbox(in: request.directory, repository: repository.hostPath, context)
+    defer { sandbox.remove() }
+    let tree = try GitClone(repository, in: sandbox, context).run()
+    let walk = DirectoryWalk(context: context)
+    var search = SubdirectorySearch(source.subdirectory)
+    if !search.isSettled {
+      try walk.run(tree) { entry, _, _ in
+        if entry.path.components.first != Array(".git".utf8) { search.consider(entry.path) }
+      }
+    }
+    var writer = try writer(search)
+    try walk.run(tree) { entry, _, parent throws(ArtifactError) in
+      try writer.add(entry) { sink throws(ArtifactError) in
+        let file = try context.system { () throws(SystemError) in
+          OpenFile(try parent.descriptor.open(beneath: ExactPath(bytes: entry.path.name.bytes), [.nonBlocking]))
+        }
+        try context.read(file, into: sink)
+      }
+    }
+    try writer.finish()
+  }
+
+  /// Fetches the object of the key, or else all objects below it.
+  private func fetch(from store: ObjectStore) throws(ArtifactError) {
+    let key = store.location.key
+    let isPrefix = key.isEmpty || key.hasSuffix("/")
+    var absence = context.refusal("there are no objects below \"\(key)\"")
+    if !isPrefix, !wantsDirectory {
+      var isAbsent = false
+      do throws(ArtifactError) {
+        return try unpack(
+          try download { sink throws(ArtifactError) in
+            guard let error = try store.read(key, into: sink) else { return }
+            isAbsent = true
+            throw error
+          })
+      } catch {
+        guard isAbsent, request.mode == .any, source.packing == .none, source.checksum == nil else { throw error }
+        absence = error
+      }
+    }
+    try refuseChecksumOfDirectory()
+    let prefix = isPrefix ? key : key + "/"
+    let objects = try store.keys(prefix: prefix).map { key in
+      let kind: TreeEntry.Kind = key.hasSuffix("/") ? .directory : .file
+      let path = EntryPath(bytes: Array(key.utf8.dropFirst(prefix.utf8.count)))
+      return (key: key, entry: TreeEntry(path: path, kind: kind, permissions: key.hasSuffix("/") ? 0o755 : 0o644))
+    }
+    guard !objects.isEmpty else { throw absence }
+    var search = SubdirectorySearch(source.subdirectory)
+    for object in objects { search.consider(object.entry.path) }
+    var writer = try writer(search)
+    for object in objects {
+      try writer.add(object.entry) { sink throws(ArtifactError) in
+        if let error = try store.read(object.key, into: sink) { throw error }
+      }
+    }
+    try writer.finish()
+  }
+
+  // MARK: - Single downloads
+
+  /// A verified download under a temporary name in the destination; the name is removed when this goes.
+  private final class Download {
+    let name: EntryPath = EntryPath(".\(UInt64.random(in: .min ... .max)).part")
+    let file: OpenFile
+    private let directory: ArtifactDirectory
+
+    init(in directory: ArtifactDirectory, _ what: String) throws(ArtifactError) {
+      self.directory = directory
+      file = OpenFile(try directory.makeFile(name, what))
+    }
+
+    deinit { directory.remove(name) }
+  }
+
+  private func download(
+    limit: Int64? = nil, _ content: (TreeWriter.Sink) throws(ArtifactError) -> Void
+  ) throws(ArtifactError) -> Download {
+    let expected = try expectedDigest()
+    var digest: Digest
+    do throws(DigestUnavailable) {
+      digest = try Digest(expected?.algorithm ?? .sha256)
+    } catch {
+      throw ArtifactError(.system, "\(context.what): \(error)")
+    }
+    let download = try Download(in: directory, context.what)
+    let limit = limit ?? context.limits.downloadBytes
+    var total: Int64 = 0
+    try content { bytes throws(ArtifactError) in
+      total += Int64(bytes.count)
+      guard total <= limit else { throw context.tooLarge(limit, isUnpacked: false) }
+      if expected != nil { digest.add(bytes) }
+      try context.append(bytes, to: download.file)
+    }
+    let found = digest.value()
+    if let expected, expected.bytes != found {
+      throw context.refusal(
+        "the checksum does not match: expected \(Base16.text(expected.bytes)), what came has \(Base16.text(found))")
+    }
+    return download
+  }
+
+  private func unpack(_ download: Download) throws(ArtifactError) {
+    defer { withExtendedLifetime(download) {} }
+    switch source.packing {
+    case .none:
+      try directory.finish(download.file.descriptor, permissions: 0o644, context.what)
+      try directory.rename(download.name.description, to: name.description, context.what)
+    case .archive: try unpackArchive(download.file)
+    case .compressed(let format):
+      var writer = try writer(SubdirectorySearch(EntryPath("")))
+      try writer.add(TreeEntry(path: name, kind: .file, permissions: 0o644)) { sink throws(ArtifactError) in
+        if format == .gzip { return try Gunzip.read(download.file, context, into: sink) }
+        let reader = try ArchiveReader(download.file, compression: format, context)
+        if try reader.next() != nil { try reader.read(into: sink) }
+      }
+    }
+  }
+
+  private func unpackArchive(_ file: OpenFile) throws(ArtifactError) {
+    if Gunzip.hasMember(file) { try verifyGzip(file) }
+    var search = SubdirectorySearch(source.subdirectory)
+    if !search.isSettled {
+      let reader = try ArchiveReader(file, compression: nil, context)
+      while !search.isSettled, let entry = try reader.next() { search.consider(entry.path) }
+    }
+    var writer = try writer(search, maximumEntries: context.limits.files)
+    let reader = try ArchiveReader(file, compression: nil, context)
+    while let entry = try reader.next() {
+      try writer.add(entry) { sink throws(ArtifactError) in try reader.read(into: sink) }
+    }
+    try writer.finish()
+  }
+
+  /// Checks the CRC before anything is unpacked. It gives up early on an archive that cannot fit anyway.
+  private func verifyGzip(_ file: OpenFile) throws(ArtifactError) {
+    let limits = context.limits
+    let overhead = (Int64(Int32(clamping: limits.files)) + 1) * Self.tarEntryBytes
+    var total = -overhead
+    try Gunzip.read(file, context) { bytes throws(ArtifactError) in
+      total += Int64(bytes.count)
+      if source.subdirectory.isEmpty, total > limits.unpackedBytes {
+        throw context.tooLarge(limits.unpackedBytes, isUnpacked: true)
+      }
+    }
+  }
+
+  /// The digest that the download must have; a list of checksums is fetched first.
+  private func expectedDigest() throws(ArtifactError) -> (algorithm: DigestAlgorithm, bytes: [UInt8])? {
+    guard let checksum = source.checksum else { return nil }
+    switch checksum.expectation {
+    case .digest(let algorithm, let bytes): return (algorithm, bytes)
+    case .listed(let url):
+      guard url.hasPrefix("http://") || url.hasPrefix("https://") else {
+        throw ArtifactError(.invalid, "artifact checksum \"file:\(url)\": only http and https are fetched")
+      }
+      var bytes: [UInt8] = []
+      try get(url.escapedForURL) { more throws(ArtifactError) in
+        bytes += more
+        if bytes.count > Self.maximumChecksumListBytes { throw context.refusal("the list of checksums is too long") }
+      }
+      let list = String(decoding: bytes, as: UTF8.self)
+      let found = Checksum.find(source.remoteName, inList: list) ?? Checksum.find(source.fileName, inList: list)
+      guard case .digest(let algorithm, let digest)? = found?.expectation else {
+        throw ArtifactError(.refused, "\(url) has no checksum of \(source.remoteName)")
+      }
+      return (algorithm, digest)
+    }
+  }
+
+  private func get(_ url: String, into sink: TreeWriter.Sink) throws(ArtifactError) {
+    var get = HTTPClientRequest(url: url, timeout: context.limits.timeout)
+    for (name, value) in request.headers.sorted(by: { $0.key < $1.key }) { get.headers.append(name, value) }
+    get.maxRedirects = 10
+    if let rejection = try HTTPDownload.run(get, context, into: sink) { throw rejection.error(context) }
+  }
+}

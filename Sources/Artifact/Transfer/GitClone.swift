@@ -1,0 +1,101 @@
+internal import Glibc
+internal import Linux
+internal import Synchronization
+
+/// Clones a repository with its submodules, by the host's git in a `GitSandbox`.
+struct GitClone: Sendable {
+  private let repository: GitRepository
+  private let sandbox: GitSandbox
+  private let context: FetchContext
+  private let deadline: ContinuousClock.Instant
+
+  private static let program: String = "/usr/bin/git"
+  private static let proxyVariables: [String] = ["http_proxy", "https_proxy", "all_proxy", "no_proxy"]
+  /// A server can make git print without end.
+  private static let maximumOutputBytes: UInt64 = 16 << 20
+
+  init(_ repository: GitRepository, in sandbox: GitSandbox, _ context: FetchContext) {
+    self.repository = repository
+    self.sandbox = sandbox
+    self.context = context
+    deadline = .now + context.limits.gitTimeout
+  }
+
+  /// Returns the work tree.
+  func run() throws(ArtifactError) -> OpenFile {
+    guard Files.exists(Self.program) else {
+      throw ArtifactError(.system, "\(context.what): there is no \(Self.program): install the package git")
+    }
+    // A repository of this host belongs to another user than the one who clones it.
+    try sandbox.write(".gitconfig", Array("[safe]\ndirectory = *\n[advice]\ndetachedHead = false\n".utf8))
+    if let key = repository.sshKey { try sandbox.write("key", key) }
+    let knownHosts = Self.variable("HOME").flatMap { try? Files.read($0 + "/.ssh/known_hosts") }
+    try sandbox.write("known_hosts", knownHosts ?? [])
+    let url = repository.hostPath == nil ? repository.url : "file://" + sandbox.repositoryPath
+    let depth = repository.depth.map { ["--depth=\($0)"] } ?? []
+    let ref = repository.ref
+    if let ref, !depth.isEmpty, !Self.isCommit(ref) {
+      try git(["clone", "--quiet", "--branch=\(ref)"] + depth + ["--", url, "tree"])
+    } else {
+      try git(["clone", "--quiet"] + depth + ["--", url, "tree"])
+      if let ref, !depth.isEmpty { try git(["-C", "tree", "fetch", "--quiet"] + depth + ["origin", ref]) }
+      if let ref { try git(["-C", "tree", "checkout", "--quiet", ref, "--"]) }
+    }
+    if sandbox.home.descriptor.has("tree/.gitmodules") {
+      try git(["-C", "tree", "submodule", "--quiet", "update", "--init", "--recursive"] + depth)
+    }
+    return try context.system { () throws(SystemError) in
+      OpenFile(try sandbox.home.descriptor.open(beneath: "tree", [.readOnly, .directory]))
+    }
+  }
+
+  /// Whether a ref is a full commit id, which `clone --branch` does not take.
+  private static func isCommit(_ ref: String) -> Bool { [40, 64].contains(ref.count) && ref.allSatisfy(\.isHexDigit) }
+
+  private static func variable(_ name: String) -> String? { getenv(name).map { String(cString: $0) } }
+
+  private var environment: [String] {
+    var all = ["PATH": "/usr/local/bin:/usr/bin:/bin"]
+    for name in Self.proxyVariables + Self.proxyVariables.map({ $0.uppercased() }) { all[name] = Self.variable(name) }
+    all.merge(context.limits.environment) { _, passed in passed }
+    all["HOME"] = sandbox.homePath
+    all["TMPDIR"] = sandbox.homePath
+    all["GIT_TERMINAL_PROMPT"] = "0"
+    all["GIT_ALLOW_PROTOCOL"] = "http:https:ssh:git" + (repository.hostPath == nil ? "" : ":file")
+    all["GIT_SSH_COMMAND"] =
+      (all["GIT_SSH_COMMAND"] ?? "ssh") + " -o BatchMode=yes -o UserKnownHostsFile=\"$HOME/known_hosts\""
+      + (repository.sshKey == nil ? "" : " -o IdentitiesOnly=yes -i \"$HOME/key\"")
+    if context.isInsecure { all["GIT_SSL_NO_VERIFY"] = "1" }
+    return all.map { "\($0.key)=\($0.value)" }
+  }
+
+  private func git(_ arguments: [String]) throws(ArtifactError) {
+    let output = try context.system { () throws(SystemError) in OpenFile(try FileDescriptor.memory(name: "git")) }
+    let ticks = Atomic<Int>(0)
+    let status = try sandbox.run(
+      [Self.program, "-C", sandbox.homePath] + arguments, environment: environment, output: output
+    ) {
+      if context.isCancelled() { return ArtifactError(.cancelled, "\(context.what): no longer wanted") }
+      if ContinuousClock.now > deadline { return context.refusal("git took longer than client.artifact.git_timeout") }
+      if Self.size(of: output) > Self.maximumOutputBytes { return context.refusal("git printed too many messages") }
+      guard ticks.add(1, ordering: .relaxed).newValue % 10 == 0, isTooLarge else { return nil }
+      return context.tooLarge(context.limits.unpackedBytes, isUnpacked: false)
+    }
+    guard status.exitCode != 0 else { return }
+    let start = Int64(clamping: Self.size(of: output)) - 1000
+    let tail = (try? output.descriptor.read(upTo: 1000, at: max(0, start))) ?? []
+    let words = tail.split { $0 <= 0x20 || $0 == 0x7F }.map { String(decoding: $0, as: UTF8.self) }
+    throw context.refusal("git failed: \(words.joined(separator: " "))")
+  }
+
+  private static func size(of file: OpenFile) -> UInt64 { (try? file.descriptor.status().size) ?? 0 }
+
+  /// Whether the clone so far exceeds the limit. The exact count is made when it is copied.
+  private var isTooLarge: Bool {
+    var left = UInt64(clamping: context.limits.unpackedBytes)
+    let tree = try? sandbox.home.descriptor.open(beneath: "tree", [.readOnly, .directory])
+    guard let tree else { return false }
+    try? DirectoryWalk(context: context).run(OpenFile(tree)) { _, size, _ in left -= min(left, size) }
+    return left == 0
+  }
+}

@@ -1,0 +1,56 @@
+internal import HTTP
+
+/// One GET whose body is streamed.
+enum HTTPDownload {
+  /// A response that is not a success.
+  struct Rejection {
+    var status: HTTPStatus
+    var headers: HTTPHeaders
+    /// The beginning of the body.
+    var body: [UInt8]
+
+    /// - Parameter detail: appended to the message.
+    func error(_ context: FetchContext, detail: String = "") -> ArtifactError {
+      let isTemporary = status.rawValue >= 500 || [408, 429].contains(status.rawValue)
+      return ArtifactError(
+        isTemporary ? .temporary : .refused, "\(context.what): the server answered \(status)\(detail)")
+    }
+  }
+
+  private static let rejectionBytes: Int = 4096
+
+  /// Passes the body of a successful response to the sink and returns nil; returns any other response.
+  static func run(
+    _ request: HTTPClientRequest, _ context: FetchContext, into sink: TreeWriter.Sink
+  ) throws(ArtifactError) -> Rejection? {
+    var configuration = HTTPClientConfiguration()
+    configuration.tls.skipVerify = context.isInsecure
+    var isSuccess = false
+    var body: [UInt8] = []
+    var failure: ArtifactError?
+    do throws(HTTPClientError) {
+      let head = try HTTPClient.performStreaming(request, configuration: configuration) { head in
+        isSuccess = head.status.isSuccess
+      } chunk: { bytes throws(HTTPClientError) in
+        do throws(ArtifactError) {
+          try context.checkCancellation()
+          if isSuccess { try sink(bytes) } else { body += bytes.prefix(rejectionBytes - body.count) }
+        } catch {
+          failure = error
+          throw HTTPClientError(.cancelled, error.message)
+        }
+      }
+      return isSuccess ? nil : Rejection(status: head.status, headers: head.headers, body: body)
+    } catch {
+      let kind: ArtifactError.Kind =
+        switch error.kind {
+        case .nameNotFound, .unreachable, .timedOut, .broken: .temporary
+        case .malformedURL: .invalid
+        case .limit, .tls: .refused
+        case .cancelled: .cancelled
+        case .other: .system
+        }
+      throw failure ?? ArtifactError(kind, error.message)
+    }
+  }
+}
