@@ -7,6 +7,8 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <stdio.h>
+#include <string.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
@@ -19,6 +21,8 @@ struct ring {
 static struct ring todo, done;
 static uint32_t unfinished;
 static int wake_thread = -1, wake_loop = -1;
+// For looking at a pipe's bytes without consuming them. Empty between jobs.
+static int peek_pipe[2] = {-1, -1};
 
 static int push(struct ring *ring, const struct serai_writer_job *job) {
   uint32_t tail = atomic_load_explicit(&ring->tail, memory_order_relaxed);
@@ -98,12 +102,27 @@ static int32_t move(const struct serai_writer_job *job) {
   return (int32_t)r;
 }
 
+// Moves bytes up to and including the first line feed. They stay in the task's pipe until they are in the file, so a
+// supervisor that is killed loses none.
+static int32_t move_line(struct serai_writer_job *job) {
+  static char seen[16384];
+  job->line_end = 0;
+  ssize_t r = tee(job->pipe, peek_pipe[1], job->count < sizeof seen ? job->count : sizeof seen, SPLICE_F_NONBLOCK);
+  if (r > 0) r = read(peek_pipe[0], seen, sizeof seen);
+  if (r <= 0) return r < 0 ? (errno == EINTR ? -EAGAIN : -errno) : 0;
+  const char *end = memchr(seen, '\n', (size_t)r);
+  job->count = (uint32_t)(end ? end - seen + 1 : r);
+  int32_t moved = move(job);
+  job->line_end = end && moved == (int32_t)job->count;
+  return moved;
+}
+
 static void *writer_main(void *ignored) {
   (void)ignored;
   for (;;) {
     struct serai_writer_job job;
     while (pop(&todo, &job)) {
-      job.result = move(&job);
+      job.result = job.line_end ? move_line(&job) : move(&job);
       push(&done, &job);
       ring_bell(wake_loop);
     }
@@ -114,6 +133,7 @@ static void *writer_main(void *ignored) {
 
 int serai_writer_start(void) {
   if (wake_loop >= 0) return -EALREADY;
+  if (peek_pipe[0] < 0 && pipe2(peek_pipe, O_CLOEXEC | O_NONBLOCK) < 0) return -errno;
   wake_thread = eventfd(0, EFD_CLOEXEC);
   if (wake_thread < 0) return -errno;
   wake_loop = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -149,4 +169,15 @@ int serai_writer_take(struct serai_writer_job *job) {
   if (!pop(&done, job)) return 0;
   unfinished--;
   return 1;
+}
+
+int serai_open_unnamed(int directory) {
+  int file = openat(directory, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+  return file < 0 ? -errno : file;
+}
+
+int serai_link_unnamed(int file, int directory, const char *name) {
+  char path[32];
+  snprintf(path, sizeof path, "/proc/self/fd/%d", file);
+  return linkat(AT_FDCWD, path, directory, name, AT_SYMLINK_FOLLOW) < 0 ? -errno : 0;
 }

@@ -14,6 +14,8 @@ public struct PipeWriter: ~Copyable {
     public var moved: Int
     /// Why nothing was moved.
     public var errno: Errno?
+    /// Whether a job with `untilLineEnd` stopped at a line feed.
+    public var isAtLineEnd: Bool
   }
 
   /// Starts the thread.
@@ -23,14 +25,18 @@ public struct PipeWriter: ~Copyable {
 
   /// Asks to move up to `count` bytes that are in the pipe into `file` at `offset` (nil: to throw them away). Both
   /// descriptors must stay open until the outcome is taken.
-  public borrowing func submit(token: UInt64, pipe: Int32, file: Int32?, offset: Int64, count: Int) throws(SystemError)
-  {
+  ///
+  /// - Parameter untilLineEnd: stop after the first line feed.
+  public borrowing func submit(
+    token: UInt64, pipe: Int32, file: Int32?, offset: Int64, count: Int, untilLineEnd: Bool = false
+  ) throws(SystemError) {
     var job = serai_writer_job()
     job.token = token
     job.pipe = pipe
     job.file = file ?? -1
     job.offset = offset
     job.count = UInt32(count)
+    job.line_end = untilLineEnd ? 1 : 0
     try check(serai_writer_submit(&job), "submit to the writer thread", advice: "too many unfinished jobs")
   }
 
@@ -39,7 +45,8 @@ public struct PipeWriter: ~Copyable {
     var job = serai_writer_job()
     guard serai_writer_take(&job) == 1 else { return nil }
     return Outcome(
-      token: job.token, moved: Int(max(job.result, 0)), errno: job.result < 0 ? Errno(rawValue: -job.result) : nil)
+      token: job.token, moved: Int(max(job.result, 0)), errno: job.result < 0 ? Errno(rawValue: -job.result) : nil,
+      isAtLineEnd: job.line_end != 0)
   }
 
   /// Silences `descriptor`.

@@ -10,10 +10,17 @@ struct serai_writer_job {
   int pipe, file;
   int64_t offset;
   uint32_t count;
+  /// Nonzero: stop after the first line feed. In the result: whether the job stopped at one.
+  int32_t line_end;
   /// Result: bytes moved, 0 at the end of the pipe (no writer is left), -errno.
   int32_t result;
 };
 enum { SERAI_WRITER_SLOTS = 4096 };
+
+/// A new regular file without a name (O_TMPFILE) in a directory, open for writing: its descriptor or -errno.
+int serai_open_unnamed(int directory);
+/// Gives such a file a name that is not taken (-EEXIST).
+int serai_link_unnamed(int file, int directory, const char *_Nonnull name);
 
 /// Starts the thread. Returns the eventfd that becomes readable when results wait, or -errno. Once per process.
 int serai_writer_start(void);

@@ -2,6 +2,7 @@ internal import Codec
 internal import Drivers
 internal import Linux
 public import Model
+internal import Supervisor
 
 /// The files of one allocation, as the API shows them: read only, never outside of the allocation's directory, never a
 /// task's secrets. Tasks write there at any time, so every path is opened by openat2(2) beneath the directory, and no
@@ -27,6 +28,19 @@ public struct AllocationFiles: Sendable {
           infos.append(Self.info(entry.name, status))
         }
         return infos.sorted { $0.name < $1.name }
+      } catch {
+        throw Self.error(error, path)
+      }
+    }
+  }
+
+  /// The sizes of the supervisor's log files whose names begin with `prefix`; a task's own files are left out.
+  func logSizes(prefix: String) async throws(ClientError) -> [String: Int64] {
+    let (directory, path) = (directory, "alloc/logs")
+    return try await work.run { () throws(ClientError) in
+      let folder = try Self.open(path, beneath: directory, [.readOnly, .directory])
+      do throws(SystemError) {
+        return try LogFiles.sizes(in: folder, prefix: prefix)
       } catch {
         throw Self.error(error, path)
       }

@@ -60,17 +60,16 @@ public struct LogReader: Sendable {
   static func sizes(
     _ files: AllocationFiles, _ prefix: String
   ) async throws(ClientError) -> [(index: Int, size: Int64)] {
-    let infos: [AllocFileInfo]
+    let sizes: [String: Int64]
     do throws(ClientError) {
-      infos = try await files.list("alloc/logs")
+      sizes = try await files.logSizes(prefix: prefix)
     } catch {
       // The allocation has not begun yet: it has no log so far.
       if error.code == .notFound { return [] }
       throw error
     }
-    return infos.compactMap { info in
-      guard info.name.hasPrefix(prefix), let index = Int(info.name.dropFirst(prefix.count)) else { return nil }
-      return (index, info.size)
+    return sizes.compactMap { name, size in
+      Int(String(decoding: name.utf8.dropFirst(prefix.utf8.count), as: UTF8.self)).map { (index: $0, size: size) }
     }.sorted { $0.index < $1.index }
   }
 

@@ -28,10 +28,19 @@ struct LogRotation: Equatable {
   /// How many bytes the current file still takes.
   var room: Int64 { maxFileBytes - offset }
 
-  /// Counts written bytes; true when the file is full and the next one begins.
-  mutating func wrote(_ count: Int64) -> Bool {
+  /// A file ends at the first line end within this many bytes of its limit, or at the limit if there is none.
+  private var lineWindow: Int64 { min(maxFileBytes / 16, 64 << 10) }
+  /// Whether the current file ends with the next line end.
+  var awaitsLineEnd: Bool { room <= lineWindow }
+  /// How many bytes the next write may have.
+  var nextCount: Int64 { awaitsLineEnd ? room : room - lineWindow }
+
+  /// Counts written bytes; true when the file is complete and the next one begins.
+  ///
+  /// - Parameter isAtLineEnd: the write was to stop at a line end, and did.
+  mutating func wrote(_ count: Int64, isAtLineEnd: Bool = false) -> Bool {
     offset += count
-    if offset < maxFileBytes { return false }
+    if offset < maxFileBytes && !isAtLineEnd { return false }
     advance()
     return true
   }
@@ -72,6 +81,8 @@ final class LogStream {
   private let directory: String
   private var rotation: LogRotation
   private var file: Int32 = -1
+  /// The stream's files that have not expired. The directory is not listed again: tasks can fill it.
+  private var files: [String: FileStatus]
   /// What its pipe is called in the event queue.
   var token: UInt64 = 0
   /// Nobody waits for its end any more.
@@ -93,22 +104,24 @@ final class LogStream {
   static func open(_ spec: LogSpec, in task: TaskDirectory) throws(SystemError) -> (output: LogStream, error: LogStream)
   {
     let folder = try open(spec.directory)
-    let names = try folder.entries().map(\.name)
+    let files = try LogFiles.adopt(in: folder)
     return (
-      try LogStream(fifo: task.outputPath, spec, "stdout", folder, names),
-      try LogStream(fifo: task.errorPath, spec, "stderr", folder, names)
+      try LogStream(fifo: task.outputPath, spec, "stdout", files),
+      try LogStream(fifo: task.errorPath, spec, "stderr", files)
     )
   }
 
   private init(
-    fifo: String, _ spec: LogSpec, _ stream: String, _ folder: borrowing FileDescriptor, _ names: [String]
+    fifo: String, _ spec: LogSpec, _ stream: String, _ all: [String: FileStatus]
   ) throws(SystemError) {
     pipe = try FileDescriptor.open(fifo, [.readOnly, .nonBlocking, .noFollow])
     directory = spec.directory
+    let prefix = "\(spec.task).\(stream)"
+    files = all.filter { $0.key.utf8.starts(with: prefix.utf8) }
     rotation = LogRotation(
-      prefix: "\(spec.task).\(stream)", maxFiles: Int(spec.maxFiles),
-      maxFileBytes: Int64(clamping: spec.maxFileBytes), existing: names
-    ) { name in (try? folder.status(of: name)).map { Int64(clamping: $0.size) } ?? 0 }
+      prefix: prefix, maxFiles: Int(spec.maxFiles), maxFileBytes: Int64(clamping: spec.maxFileBytes),
+      existing: Array(all.keys)
+    ) { name in Int64(clamping: all[name]?.size ?? 0) }
   }
 
   /// Makes the file, if there is none: whoever follows the log of a task that runs need not wait for the first byte.
@@ -130,34 +143,36 @@ final class LogStream {
 
   private func openFile(now: Int64) {
     do {
-      // A task may have planted something under this name: no link is followed, and only a plain file is written.
       let directory = try Self.open(directory)
-      let opened = try directory.open(
-        beneath: rotation.fileName, [.writeOnly, .create, .nonBlocking, .noControllingTerminal], permissions: 0o644)
-      guard try opened.status().kind == .regular else {
-        throw SystemError("open", rotation.fileName, .invalidArgument)
+      let name = rotation.fileName
+      let opened: OpenFile
+      if let listed = files[name], let existing = LogFiles.reopen(name, listed, in: directory) {
+        opened = existing
+      } else {
+        opened = try LogFiles.create(name, in: directory)
+        files[name] = try opened.descriptor.status()
       }
-      try opened.setPermissions(0o644)
-      file = opened.release()
-      if rotation.current >= rotation.maxFiles {
-        for name in rotation.expired(try directory.entries().map(\.name)) { try? directory.remove(name) }
+      file = try FileDescriptor.duplicate(of: opened.descriptor.number).release()
+      for name in rotation.expired(Array(files.keys)) {
+        try? directory.remove(name)
+        files[name] = nil
       }
     } catch {
-      // A full disk, or a name that is no file: the output is lost, the task is not.
+      // A full disk, or a name that a task keeps taking: the output is lost, the task is not.
       discardUntil = now + 1_000_000_000
     }
   }
 
-  /// The next job for the writer thread: file (nil: throw away), offset, count.
-  func nextJob(now: Int64) -> (file: Int32?, offset: Int64, count: Int) {
+  /// The next job for the writer thread: file (nil: throw away), offset, count, and whether to stop at a line end.
+  func nextJob(now: Int64) -> (file: Int32?, offset: Int64, count: Int, untilLineEnd: Bool) {
     if file < 0 && now >= discardUntil { openFile(now: now) }
     isDiscarding = file < 0 || now < discardUntil
-    if isDiscarding { return (nil, 0, Self.bytesPerTurn) }
-    return (file, rotation.offset, Int(min(rotation.room, Int64(Self.bytesPerTurn))))
+    if isDiscarding { return (nil, 0, Self.bytesPerTurn, false) }
+    return (file, rotation.offset, Int(min(rotation.nextCount, Int64(Self.bytesPerTurn))), rotation.awaitsLineEnd)
   }
 
   /// Takes the result of the job that was made last.
-  func finished(moved: Int, errno: Errno?, now: Int64) {
+  func finished(moved: Int, isAtLineEnd: Bool, errno: Errno?, now: Int64) {
     isBusy = false
     if let errno {
       if errno != .wouldBlock { discardUntil = now + 1_000_000_000 }
@@ -171,7 +186,7 @@ final class LogStream {
       lostBytes += UInt64(moved)
       return
     }
-    if rotation.wrote(Int64(moved)) {
+    if rotation.wrote(Int64(moved), isAtLineEnd: isAtLineEnd) {
       closeFile()
       openFile(now: now)
     }

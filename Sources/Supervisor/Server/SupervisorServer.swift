@@ -197,7 +197,9 @@ final class SupervisorServer {
     let job = stream.nextJob(now: Clock.monotonicNanoseconds)
     stream.isBusy = true
     do {
-      try writer.submit(token: token, pipe: stream.pipe.number, file: job.file, offset: job.offset, count: job.count)
+      try writer.submit(
+        token: token, pipe: stream.pipe.number, file: job.file, offset: job.offset, count: job.count,
+        untilLineEnd: job.untilLineEnd)
     } catch {
       // The queue is full: more than 4,096 streams are waiting for a disk. Ask again when one is done.
       stream.isBusy = false
@@ -215,7 +217,7 @@ final class SupervisorServer {
     let now = Clock.monotonicNanoseconds
     while let outcome = writer.next() {
       guard case .log(let task, let stream)? = sources[outcome.token] else { continue }
-      stream.finished(moved: outcome.moved, errno: outcome.errno, now: now)
+      stream.finished(moved: outcome.moved, isAtLineEnd: outcome.isAtLineEnd, errno: outcome.errno, now: now)
       if stream.isAbandoned {
         unwatch(stream.pipe.number, token: outcome.token)
       } else if stream.isFinished {

@@ -205,13 +205,13 @@ import Testing
       spec.logs?.maxFileBytes = 4096
       _ = try await client.start(spec)
       _ = try await client.exit(of: spec.id)
-      // 20,000 bytes in files of exactly 4,096: 0...3 full, 4 the rest; the newest three stay.
+      // 20,000 bytes in files that end at the first line end past 3,840: 0...4 full, 5 the rest; the newest three stay.
       let directory = try FileDescriptor.open(fixture.base + "/alloc/logs", [.readOnly, .directory])
       let names = try directory.entries().map(\.name).filter { $0.hasPrefix("rotate.stdout") }.sorted()
-      #expect(names == ["rotate.stdout.2", "rotate.stdout.3", "rotate.stdout.4"])
-      #expect(fixture.log("rotate", "stdout", 2).utf8.count == 4096)
-      #expect(fixture.log("rotate", "stdout", 4).hasSuffix("000001999\n"))
-      #expect(fixture.log("rotate", "stdout", 4).utf8.count == 20_000 - 4 * 4096)
+      #expect(names == ["rotate.stdout.3", "rotate.stdout.4", "rotate.stdout.5"])
+      let logs = (3...5).map { fixture.log("rotate", "stdout", $0) }
+      #expect(logs.map(\.utf8.count) == [3850, 3850, 750] && logs.allSatisfy { $0.hasSuffix("\n") })
+      #expect(logs.joined().split(separator: "\n").map { Int($0) } == Array(1155..<2000))
     }
   }
 
@@ -234,6 +234,28 @@ import Testing
       _ = try await client.start(spec)
       #expect(try await client.exit(of: spec.id).exitCode == 0)
       #expect(try Files.readText(fixture.base + "/marker") == "untouched")
+      #expect(fixture.log("planted") == "secret\n")
+    }
+  }
+
+  @Test func laterLogNamesAreTakenBackAndEarlierReleasesLogsContinued() async throws {
+    try await withSupervisor { fixture, client in
+      let logs = fixture.base + "/alloc/logs"
+      var spec = try fixture.task(
+        "t",
+        """
+        cd /logs; ln -s \(fixture.base)/marker t.stdout.1; mkdir -p t.stdout.2/inner; echo own > t.stdout.3
+        printf aaaabbbbbbbbccccccccdd
+        """
+      ) { $0.mounts = [.bind(logs, at: "/logs")] }
+      spec.logs?.maxFileBytes = 8
+      try #require(chmod(logs, 0o1777) == 0)
+      try Files.replace(logs + "/t.stdout.0", with: Array("old\n".utf8))
+      _ = try await client.start(spec)
+      #expect(try await client.exit(of: spec.id).exitCode == 0)
+      #expect((0...3).map { fixture.log("t", "stdout", $0) } == ["old\naaaa", "bbbbbbbb", "cccccccc", "dd"])
+      for number in 0...3 { #expect(try FileStatus.of("\(logs)/t.stdout.\(number)").uid == LogFiles.owner) }
+      #expect(!Files.exists(fixture.base + "/marker"))
     }
   }
 

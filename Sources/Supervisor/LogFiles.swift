@@ -1,0 +1,106 @@
+public import Linux
+
+/// The supervisor's files in a log directory, where tasks may keep files of their own.
+///
+/// The directory is sticky, and the supervisor's files belong to an id that no user namespace of a task maps: not even a
+/// task's root can change, rename or remove them. The owner also tells them from files that a task has given such a name.
+public enum LogFiles {
+  /// The user and group id of the supervisor's log files.
+  public static let owner: UInt32 = 0x7FFF_FFFE
+
+  /// The supervisor's files whose names begin with `prefix`, with their sizes.
+  ///
+  /// In a directory where no log has `owner`, the logs are those of the directory's own owner: an earlier release wrote
+  /// them, or a supervisor that may not change owners.
+  public static func sizes(in directory: borrowing FileDescriptor, prefix: String) throws(SystemError)
+    -> [String: Int64]
+  {
+    var sizes: [String: Int64] = [:]
+    for (name, status) in try all(in: directory) where name.utf8.starts(with: prefix.utf8) {
+      sizes[name] = Int64(clamping: status.size)
+    }
+    return sizes
+  }
+
+  /// The supervisor's files of all tasks; those of an earlier release are given to `owner`.
+  static func adopt(in directory: borrowing FileDescriptor) throws(SystemError) -> [String: FileStatus] {
+    let files = try all(in: directory)
+    for (name, status) in files where status.uid != owner {
+      // Where owners cannot be changed the files are recognized as they are.
+      try? directory.open(beneath: name, [.path]).setOwner(uid: owner, gid: owner)
+    }
+    return files
+  }
+
+  private static func all(in directory: borrowing FileDescriptor) throws(SystemError) -> [String: FileStatus] {
+    var names: [String] = []
+    try directory.visitEntries { entry in
+      if isLogName(entry.name) { names.append(entry.name) }
+      return true
+    }
+    let earlierOwner = try directory.status().uid
+    var (current, earlier): ([String: FileStatus], [String: FileStatus]) = ([:], [:])
+    for name in names {
+      guard let status = try? directory.status(of: name), status.kind == .regular else { continue }
+      if status.uid == owner {
+        current[name] = status
+      } else if status.uid == earlierOwner {
+        earlier[name] = status
+      }
+    }
+    return current.isEmpty ? earlier : current
+  }
+
+  /// Whether a name has the form `<task>.stdout.<n>` or `<task>.stderr.<n>`.
+  private static func isLogName(_ name: String) -> Bool {
+    let parts = name.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
+    guard parts.count >= 3, let number = parts.last, !number.isEmpty else { return false }
+    let stream = parts[parts.count - 2]
+    return number.allSatisfy { $0 >= 48 && $0 <= 57 }
+      && (stream.elementsEqual("stdout".utf8) || stream.elementsEqual("stderr".utf8))
+  }
+
+  /// Opens a file that `adopt` has listed, for writing; nil when the name is no longer that file's.
+  static func reopen(_ name: String, _ listed: FileStatus, in directory: borrowing FileDescriptor) -> OpenFile? {
+    guard let file = try? OpenFile(directory.open(beneath: name, [.writeOnly, .nonBlocking, .noControllingTerminal])),
+      let status = try? file.descriptor.status(), status.kind == .regular, status.inode == listed.inode
+    else { return nil }
+    return file
+  }
+
+  /// Makes an empty log file, open for writing. Whatever a task has put under its name is removed, never written to.
+  static func create(_ name: String, in directory: borrowing FileDescriptor) throws(SystemError) -> OpenFile {
+    // A task may take the name again between two calls; the caller tries later.
+    for _ in 0..<8 {
+      do throws(SystemError) {
+        return try createExclusively(name, in: directory)
+      } catch {
+        guard error.errno == .fileExists else { throw error }
+      }
+      do throws(SystemError) {
+        try directory.remove(name)
+      } catch {
+        if error.errno == .isDirectory {
+          try directory.rename(name, to: "displaced-\(UInt64.random(in: .min ... .max))")
+        }
+      }
+    }
+    throw SystemError("create", name, .fileExists, advice: "a task keeps taking the name of this log file")
+  }
+
+  private static func createExclusively(_ name: String, in directory: borrowing FileDescriptor) throws(SystemError)
+    -> OpenFile
+  {
+    // The name comes last where the file system allows: until the file has its owner, a task's root could open it.
+    let unnamed = try? OpenFile(directory.makeUnnamedFile())
+    let file =
+      if let unnamed { unnamed } else {
+        OpenFile(try directory.open(beneath: name, [.writeOnly, .create, .exclusive]))
+      }
+    try file.descriptor.setPermissions(0o644)
+    // Where owners cannot be changed no task has ids of its own, and the sticky directory protects the file.
+    try? file.descriptor.setOwner(uid: owner, gid: owner)
+    if unnamed != nil { try directory.link(file.descriptor, as: name) }
+    return file
+  }
+}
