@@ -82,6 +82,10 @@ public struct Child {
   var newPlaces: [String] = []
   /// Links of the host's that are there, too.
   var linkedPlaces: [String] = []
+  /// The host's mount points when this child's mounts were separated from them.
+  var hostMounts: [[UInt8]] = []
+  /// Overlays of mounts below chroot entries that have an upper layer.
+  var writableSubmounts: [OpenFile] = []
   /// What to execute, once found.
   var program = ""
 
@@ -153,6 +157,7 @@ public struct Child {
     case .mountPropagation(let slave):
       try takePropagatedMounts()
       try MountTree.separate(slave: slave)
+      if plan.hasOwnRoot { hostMounts = try Self.hostMountPoints() }
     case .userNamespace(let range):
       if let prepared {
         if prepared.range == range { return }
@@ -164,8 +169,10 @@ public struct Child {
       keepHostAccounts()
       try openRoot(path)
     case .chrootEntry(let entry, let layers, let readOnly, let reader):
-      if try usePrepared(entry, layers: layers, readOnly: readOnly, reader: reader) { return }
-      try addEntry(entry, layers: layers, readOnly: readOnly, reader: reader)
+      if try !usePrepared(entry, layers: layers, readOnly: readOnly, reader: reader) {
+        try addEntry(entry, layers: layers, readOnly: readOnly, reader: reader)
+      }
+      addSubmounts(of: entry, layers: layers, readOnly: readOnly, reader: reader)
     case .mountProc(let hidePID): try mountProc(hidePID: hidePID)
     case .placeProc(let readOnly):
       try place(proc, at: "/proc")
@@ -181,7 +188,9 @@ public struct Child {
     case .readOnlyRoot: try makeRootReadOnly()
     case .mount(let mount): try addMount(mount)
     case .file(let file): try write(file)
-    case .pivot: try pivot()
+    case .pivot:
+      try pinAccountFiles()
+      try pivot()
     case .hostname(let name):
       try CurrentProcess.setHostname(name)
     case .resourceLimit(let limit): try apply(limit)

@@ -60,6 +60,8 @@ struct Prepared {
   var range: UserNamespace?
   var entries: [ChrootEntry: Entry] = [:]
   var devices: Devices?
+  /// The host's accounts at the time: the overlays read with the ids and groups that their reader had then.
+  var accountsVersion: [FileStatus?] = Child.hostAccountsVersion
 }
 
 extension Child {
@@ -126,8 +128,7 @@ extension Child {
         entry.entry, lower: object, layer: try Self.ensureLayer(path, like: status), reader: entry.reader)
     }
     if notes.isOne { return nil }
-    // Every start looks its user up in them: for the kernel, too, the second time is quicker.
-    for name in ["passwd", "group"] where entry.entry.target == "/etc" { _ = mount.descriptor.has(name) }
+    // No name is looked up in it yet: the overlay would keep showing that file after the host has replaced it.
     try mount.attach(to: try FileDescriptor.open("\(resources.templates)/\(Templates.ready)/\(number)", [.path]))
     return Prepared.Entry(
       mount: OpenFile(mount.intoDescriptor()), isReadOnly: entry.isReadOnly, reader: entry.reader, layer: layer,
@@ -139,6 +140,7 @@ extension Child {
     _ entry: ChrootEntry, layers: String, readOnly: Bool, reader: String
   ) throws(SystemError) -> Bool {
     guard let ready = prepared?.entries[entry], ready.isReadOnly == readOnly, ready.reader == reader,
+      reader == "nobody" || prepared?.accountsVersion == Self.hostAccountsVersion,
       // The host may have another directory there by now.
       let status = try? FileStatus.of(entry.source, followLink: false), status.device == ready.device,
       status.inode == ready.inode

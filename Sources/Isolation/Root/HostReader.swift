@@ -8,7 +8,12 @@ extension Child {
   /// Runs `body`, which mounts an overlay, with no more rights over files than the task's user has on the host: the kernel
   /// opens what lies below an overlay as whoever has mounted it, whatever rights the task has above. Among ids of its own a
   /// task may be root, or hold root's capabilities: there it reads of the host's files what nobody can.
-  func asReader(_ user: String, _ body: () throws(SystemError) -> DetachedMount) throws(SystemError) -> DetachedMount {
+  ///
+  /// - Parameter user: nil: root.
+  func asReader<Result: ~Copyable>(
+    _ user: String?, _ body: () throws(SystemError) -> Result
+  ) throws(SystemError) -> Result {
+    guard let user else { return try body() }
     var account = Self.hostAccount(user, isRootNobody: firstID != 0)
     // Such a task is refused when its user is looked up.
     if idOutsideOfNamespace(account) != nil { account = Self.nobody }
@@ -20,15 +25,15 @@ extension Child {
     // Changing the ids does not always take them.
     try CurrentProcess.setCapabilities(
       effective: effective & ~Self.readingAnything, permitted: permitted, inheritable: inheritable)
-    let mount: DetachedMount
+    let result: Result
     do {
-      mount = try body()
+      result = try body()
     } catch {
       try Self.readAnything(effective, permitted, inheritable)
       throw error
     }
     try Self.readAnything(effective, permitted, inheritable)
-    return mount
+    return result
   }
 
   private static func readAnything(_ effective: UInt64, _ permitted: UInt64, _ inheritable: UInt64) throws(SystemError)
@@ -36,6 +41,9 @@ extension Child {
     try CurrentProcess.setFileSystemIDs(uid: 0, gid: 0)
     try CurrentProcess.setCapabilities(effective: effective, permitted: permitted, inheritable: inheritable)
   }
+
+  /// Changes when the host's accounts do.
+  static var hostAccountsVersion: [FileStatus?] { ["/etc/passwd", "/etc/group"].map { try? FileStatus.of($0) } }
 
   private static let nobody = Account(name: "nobody", uid: 65534, gid: 65534, groups: [], home: "/")
 

@@ -15,6 +15,7 @@ extension Child {
     let root = OpenFile(mount.intoDescriptor())
     self.root = root
     makePlaces(in: root)
+    try replaceRunLink()
   }
 
   /// The task's "/", for steps that come after `rootDirectory`.
@@ -112,16 +113,31 @@ extension Child {
     }
     switch status.kind {
     case .directory:
-      if readOnly {
-        try addReadOnly(entry, reader: reader)
+      let target = try openTarget(entry.target, directory: true, followLinks: false)
+      let own = try ownFiles(entry, at: target)
+      if readOnly && !needsUpperLayer(for: own) {
+        let source = try FileDescriptor.open(entry.source, [.path, .directory])
+        try readOnlyOverlay(entry, source, reader: reader, below: own).attach(to: target)
       } else {
-        try addOverlay(entry, status, layers: layers, reader: reader)
+        try overlay(entry, status, layers: layers, reader: reader, below: own).attach(to: target)
       }
-    case .regular: try addFile(entry)
+    case .regular: try addFile(entry, status)
     default:
       throw SystemError(
         "lay in", entry.source, .invalidArgument, advice: "it is neither a directory, a file nor a link")
     }
+  }
+
+  /// Whether an overlay that could do without an upper layer gets one, so that the task can write beside the job's files in
+  /// it. Not with the host's ids: there an overlay with an upper layer reads the host's directory as root.
+  func needsUpperLayer(for own: OpenFile?) -> Bool {
+    own != nil && userNamespace != nil && !plan.steps.contains(.readOnlyRoot)
+  }
+
+  /// Attaches a mount where it goes away with the old root. Before Linux 6.15 only an attached mount can be cloned or be a
+  /// layer, and dropping each by itself would cost a grace period of the kernel's.
+  func stage(_ mount: borrowing DetachedMount) throws(SystemError) {
+    try mount.attach(to: try FileDescriptor.open("\(resources.templates)/\(Templates.stage)", [.path, .directory]))
   }
 
   private func addLink(_ entry: ChrootEntry, _ text: String) throws(SystemError) {
@@ -146,14 +162,16 @@ extension Child {
 
   /// A file of an overlay of its directory, of which the task is shown nothing else: the file alone could only be bound, and
   /// its inode would be the host's, on which a task can hold locks and watch who opens it.
-  private func addFile(_ entry: ChrootEntry) throws(SystemError) {
+  private func addFile(_ entry: ChrootEntry, _ status: FileStatus) throws(SystemError) {
     let target = try openTarget(entry.target, directory: false, followLinks: false)
     let folder = Files.parent(of: entry.source)
+    if try FileStatus.of(folder).mountID != status.mountID {
+      return try snapshot(of: try FileDescriptor.open(entry.source, [.path]), entry, reader: nil).attach(to: target)
+    }
     let name = String(entry.source.split(separator: "/").last ?? "")
     // As root: a file that the node names by itself is meant, also where its directory is closed.
     let directory = try readOnlyOverlay(entry, try FileDescriptor.open(folder, [.path, .directory]), reader: nil)
-    // Before Linux 6.15 only what is in the tree can be cloned.
-    try directory.attach(to: try FileDescriptor.open("\(resources.templates)/\(Templates.stage)", [.path, .directory]))
+    try stage(directory)
     let file = try directory.descriptor.open(beneath: name, [.path], resolve: [.beneath, .noSymlinks])
     let mount = try DetachedMount.clone(file, recursive: false)
     try mount.set([.readOnly, .noSetuid, .noDevices])
@@ -161,17 +179,15 @@ extension Child {
   }
 
   /// The host's directory below, the task's own layer above: the task may write, and the host never sees it.
-  private func addOverlay(
-    _ entry: ChrootEntry, _ status: FileStatus, layers: String, reader: String
-  ) throws(SystemError) {
-    let target = try openTarget(entry.target, directory: true, followLinks: false)
+  private func overlay(
+    _ entry: ChrootEntry, _ status: FileStatus, layers: String, reader: String, below own: OpenFile?
+  ) throws(SystemError) -> DetachedMount {
     let layerName = Self.layerName(of: entry.target)
     do {
       let lower = try FileDescriptor.open(entry.source, [.path, .directory])
       let layer = "\(layers)/\(layerName)"
       let place = try Self.ensureLayer(layer, like: status)
-      try overlay(entry, lower: lower, layer: place, reader: reader, below: ownFiles(entry, at: target)).attach(
-        to: target)
+      return try overlay(entry, lower: lower, layer: place, reader: reader, below: own)
     } catch {
       throw SystemError(error.operation, "\(entry.source) at \(entry.target)", error.errno, advice: error.object)
     }
@@ -225,39 +241,45 @@ extension Child {
     return mount
   }
 
-  /// The overlay, or a read-only bind where this file system cannot be a layer; the latter is reported.
+  /// The overlay. Where this file system cannot be a layer: with `orBind` a read-only bind, which is reported; else an error.
   func overlay(
     _ entry: ChrootEntry, lower object: borrowing FileDescriptor, layer place: borrowing FileDescriptor, reader: String,
-    below own: OpenFile? = nil
+    below own: OpenFile? = nil, orBind: Bool = true
   ) throws(SystemError) -> DetachedMount {
-    if userNamespace == nil {
-      do {
+    do throws(SystemError) {
+      if userNamespace == nil {
         return try Self.overlay(
           lower: object, own, upper: try place.open(beneath: "upper", [.path, .directory]),
           work: try place.open(beneath: "work", [.path, .directory]))
+      }
+      do throws(SystemError) {
+        return try mappedOverlay(entry, object, layer: place, reader: reader, below: own)
       } catch {
-        return try readOnlyInstead(entry, object, error)
+        guard error.errno == .invalidArgument else { throw error }
       }
-    }
-    let bottom = try lower(entry, object, recursive: false)
-    let top = try DetachedMount.clone(place, recursive: false)
-    do throws(SystemError) {
-      try mapIDs(of: top)
-      // Before Linux 6.15 a layer must be in the tree. On every kernel it is cheaper to drop all of them at once, with the
-      // old root, than each by itself: the kernel waits for a grace period each time.
-      let stage = "\(resources.templates)/\(Templates.stage)"
-      try bottom.attach(to: try FileDescriptor.open(stage, [.path, .directory]))
-      try top.attach(to: try FileDescriptor.open(stage, [.path, .directory]))
-      // Where the file system cannot map ids its files are not the task's root's.
-      guard try bottom.descriptor.status().uid >= firstID else {
-        return try overlay(bottom: bottom.descriptor, own, top: top)
-      }
-      let readable = try readOnlyOverlay(entry, object, reader: reader)
-      try readable.attach(to: try FileDescriptor.open(stage, [.path, .directory]))
-      return try overlay(bottom: readable.descriptor, own, top: top)
+      return try unmappedOverlay(entry, object, layer: place, reader: reader, hasOwnFiles: own != nil)
     } catch {
+      guard orBind else { throw error }
       return try readOnlyInstead(entry, object, error)
     }
+  }
+
+  private func mappedOverlay(
+    _ entry: ChrootEntry, _ object: borrowing FileDescriptor, layer: borrowing FileDescriptor, reader: String,
+    below own: OpenFile?
+  ) throws(SystemError) -> DetachedMount {
+    let bottom = try lower(entry, object, recursive: false)
+    let top = try DetachedMount.clone(layer, recursive: false)
+    try mapIDs(of: top)
+    try stage(bottom)
+    try stage(top)
+    // Where the file system cannot map ids its files are not the task's root's.
+    guard try bottom.descriptor.status().uid >= firstID else {
+      return try overlay(bottom: bottom.descriptor, own, top: top)
+    }
+    let readable = try readOnlyOverlay(base: try base(nil), lower: bottom.descriptor, reader: reader)
+    try stage(readable)
+    return try overlay(bottom: readable.descriptor, own, top: top)
   }
 
   private func overlay(
@@ -274,23 +296,25 @@ extension Child {
   /// An overlay without an upper layer: the same files as in the host's directory, but inodes of the overlay's own. On the
   /// host's inodes a task could hold locks that programs of the host wait for, and watch (inotify) who opens what.
   ///
-  /// - Parameter reader: the user of the host as whom it looks into the directory; nil: root.
+  /// - Parameters:
+  ///   - reader: the user of the host as whom it looks into the directory; nil: root.
+  ///   - orBind: whether a read-only bind is made where no overlay is possible.
   func readOnlyOverlay(
-    _ entry: ChrootEntry, _ object: borrowing FileDescriptor, reader: String?, below own: OpenFile? = nil
+    _ entry: ChrootEntry, _ object: borrowing FileDescriptor, reader: String?, below own: OpenFile? = nil,
+    orBind: Bool = true
   ) throws(SystemError) -> DetachedMount {
-    if userNamespace == nil {
-      do {
-        return try readOnlyOverlay(base: try base(own), lower: object, reader: reader)
-      } catch {
-        return try readOnlyInstead(entry, object, error)
-      }
-    }
-    let bottom = try lower(entry, object, recursive: false)
     do throws(SystemError) {
-      try bottom.attach(
-        to: try FileDescriptor.open("\(resources.templates)/\(Templates.stage)", [.path, .directory]))
-      return try readOnlyOverlay(base: try base(own), lower: bottom.descriptor, reader: reader)
+      if userNamespace == nil { return try readOnlyOverlay(base: try base(own), lower: object, reader: reader) }
+      let bottom = try lower(entry, object, recursive: false)
+      try stage(bottom)
+      do throws(SystemError) {
+        return try readOnlyOverlay(base: try base(own), lower: bottom.descriptor, reader: reader)
+      } catch {
+        guard error.errno == .invalidArgument else { throw error }
+      }
+      return try unmappedOverlay(entry, object, reader: reader, hasOwnFiles: own != nil)
     } catch {
+      guard orBind else { throw error }
       return try readOnlyInstead(entry, object, error)
     }
   }
@@ -303,12 +327,12 @@ extension Child {
     let mount = try DetachedMount.clone(path: path, recursive: false)
     // For the looks of one directory's owner.
     try? mapIDs(of: mount)
-    try mount.attach(to: try FileDescriptor.open("\(resources.templates)/\(Templates.stage)", [.path, .directory]))
+    try stage(mount)
     return OpenFile(mount.intoDescriptor())
   }
 
   /// Two layers, because the kernel wants at least two where none can be written to.
-  private func readOnlyOverlay(
+  func readOnlyOverlay(
     base: OpenFile, lower: borrowing FileDescriptor, reader: String?
   ) throws(SystemError) -> DetachedMount {
     let layers = "/proc/self/fd/\(base.descriptor.number):/proc/self/fd/\(lower.number)"
@@ -317,11 +341,10 @@ extension Child {
         type: "overlay", options: [("source", "overlay"), ("lowerdir", layers)],
         attributes: [.readOnly, .noSetuid, .noDevices])
     }
-    guard let reader else { return try mount() }
     return try asReader(reader, mount)
   }
 
-  private static func overlay(
+  static func overlay(
     lower: borrowing FileDescriptor, _ own: OpenFile?, upper: borrowing FileDescriptor, work: borrowing FileDescriptor
   ) throws(SystemError) -> DetachedMount {
     // Descriptor paths: no separator to escape, nothing to swap, and no host path in the task's mountinfo.
@@ -342,12 +365,6 @@ extension Child {
         isFailure: false, step: .chrootEntry, errno: error.errno,
         object: "\(entry.source): no overlay is possible here (\(error.operation)); it is read-only in the task"))
     return try readOnly(entry, object)
-  }
-
-  private func addReadOnly(_ entry: ChrootEntry, reader: String) throws(SystemError) {
-    let target = try openTarget(entry.target, directory: true, followLinks: false)
-    let source = try FileDescriptor.open(entry.source, [.path, .directory])
-    try readOnlyOverlay(entry, source, reader: reader, below: ownFiles(entry, at: target)).attach(to: target)
   }
 
   private func readOnly(_ entry: ChrootEntry, _ object: borrowing FileDescriptor) throws(SystemError) -> DetachedMount {
@@ -502,6 +519,7 @@ extension Child {
       guard (try? FileStatus.of(entry.source, followLink: false).kind) == .directory else { continue }
       try DetachedMount.set([.readOnly], mountOf: try openTarget(entry.target, directory: true, followLinks: false))
     }
+    for mount in writableSubmounts { try DetachedMount.set([.readOnly], mountOf: mount.descriptor) }
     try DetachedMount.set([.readOnly], mountOf: root.descriptor)
   }
 
