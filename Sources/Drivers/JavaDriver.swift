@@ -59,7 +59,8 @@ public struct JavaDriver: SupervisedDriver {
     if !task.environment.contains(where: { $0.hasPrefix("JAVA_HOME=") }) {
       task.environment.append("JAVA_HOME=\(runtime.home)")
     }
-    let arguments = heapOption(for: task, config) + config.arguments
+    let heap = JavaHeap.option(for: task.resources, options: config.options, environment: task.environment)
+    let arguments = (heap.map { [$0] } ?? []) + config.arguments
     var sandbox = try isolation.sandbox(
       for: task, command: Command(runtime.program, arguments: arguments), config: config.isolation)
     let isThere = isolation.settings.chroot.contains { entry in
@@ -67,22 +68,6 @@ public struct JavaDriver: SupervisedDriver {
     }
     if !isThere { sandbox.root?.entries.append(ChrootEntry(runtime.home)) }
     return sandbox
-  }
-
-  /// `-Xmx` for a job that says nothing about its heap: three quarters of the task's memory, and at least 64 MiB less
-  /// than all of it, for the runtime's own needs; never less than half.
-  private func heapOption(for task: TaskStart, _ config: Config) -> [String] {
-    let memory =
-      task.resources.memoryReservationBytes > 0 ? task.resources.memoryReservationBytes : task.resources.memoryBytes
-    let fromEnvironment = task.environment
-      .filter { $0.hasPrefix("JAVA_TOOL_OPTIONS=") || $0.hasPrefix("JDK_JAVA_OPTIONS=") }
-      .flatMap { $0.drop { $0 != "=" }.dropFirst().split(separator: " ").map(String.init) }
-    let isTold = (config.options + fromEnvironment).contains { option in
-      ["-Xmx", "-XX:MaxHeapSize=", "-XX:MaxRAM"].contains { option.hasPrefix($0) }
-    }
-    if isTold || memory <= 0 { return [] }
-    let heap = max(memory / 2, memory - max(memory / 4, 64 << 20))
-    return ["-Xmx\(heap >> 20)m"]
   }
 
   /// The `config` block.

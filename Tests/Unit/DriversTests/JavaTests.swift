@@ -71,6 +71,18 @@ import Testing
     #expect(try sandbox(["class": "x"], memory: memory << 20).command.arguments.first == "-Xmx\(heap)m")
   }
 
+  @Test(arguments: [
+    ("-Xms64m", "-Xmx192m"), ("-Xms240m", "-Xmx240m"), ("-Xms1G", "-Xmx1024m"), ("-XX:MinHeapSize=204801k", "-Xmx201m"),
+    ("-XX:InitialHeapSize=209715200", "-Xmx200m"), ("-XX:InitialRAMPercentage=87.5", "-Xmx224m"),
+    ("-Xmn200m", "-Xmx226m"), ("-Xms9223372036854775807t", "x"), ("@local/options", "x"), ("-mx1g", "x"),
+  ])
+  func theHeapNeverContradictsTheJobsOptions(_ option: String, _ first: String) throws {
+    let given = try sandbox(["class": "x", "jvm_options": [.string(option)]]).command.arguments
+    #expect(given.first { $0 != option } == first)
+    let inherited = try sandbox(["class": "x"], environment: ["_JAVA_OPTIONS=-Da=b\t\"\(option)\""])
+    #expect(inherited.command.arguments.first == first)
+  }
+
   @Test func aHeapThatTheJobChoosesStays() throws {
     for option in ["-Xmx10m", "-XX:MaxRAMPercentage=50", "-XX:MaxHeapSize=1g"] {
       #expect(try sandbox(["class": "x", "jvm_options": [.string(option)]]).command.arguments == [option, "x"])
