@@ -1,6 +1,7 @@
 internal import Codec
 internal import Isolation
 internal import Linux
+internal import Supervisor
 
 /// How a driver with isolated tasks turns a start request into a sandbox.
 struct IsolatedTasks: Sendable {
@@ -16,12 +17,15 @@ struct IsolatedTasks: Sendable {
       taskDirectory: task.directories.task, layersDirectory: task.directories.layers, entries: settings.chroot,
       stagingDirectory: task.directories.staging)
     sandbox.isRootReadOnly = config.isRootReadOnly
-    // The logs are the supervisor's, which writes them from outside: tasks read them (a sidecar that ships them), and can
-    // neither replace nor remove their own or their siblings'.
+    sandbox.user = try user(of: task)
+    sandbox.userNamespace = try userIDs(of: task, config).range
+    let writesLogs = sandbox.userNamespace != nil || !mayActAsRoot(task, config)
+    // A mount of its own, so that it cannot be renamed. Its sticky bit and the owner of the supervisor's files protect
+    // those from every task but one with the rights of the host's root.
     sandbox.mounts =
       [
         .bind(task.directories.shared, at: "/alloc", hasTaskIDs: true),
-        .bind(task.directories.logs, at: "/alloc/logs", readOnly: true, hasTaskIDs: true),
+        .bind(task.directories.logs, at: "/alloc/logs", readOnly: !writesLogs, hasTaskIDs: true),
       ] + config.mounts
     if task.directories.secretsMount != nil {
       sandbox.mounts.insert(Mount(source: .handedOver, target: "/secrets", attributes: [.noExecute]), at: 0)
@@ -43,8 +47,6 @@ struct IsolatedTasks: Sendable {
     sandbox.usesInit = config.usesInit
     sandbox.oomScoreAdjustment = config.oomScoreAdjustment
     sandbox.resourceLimits += config.resourceLimits
-    sandbox.user = try user(of: task)
-    sandbox.userNamespace = try userIDs(of: task, config).range
     sandbox.mounts += task.volumes.map { $0.mount(hasTaskIDs: sandbox.userNamespace != nil) }
     sandbox.devices = task.devices
     // What is denied are host ids: those of the allocation's own range are nobody's.
@@ -54,6 +56,11 @@ struct IsolatedTasks: Sendable {
       try refuseRightsOfRoot(to: task, config)
     }
     sandbox.deniedUserIDs += idsOfDeniedUsers()
+    if writesLogs && sandbox.userNamespace == nil {
+      // The job's own /etc/passwd may give its user any id.
+      if !sandbox.deniedUserIDs.contains(0...0) { sandbox.deniedUserIDs.append(0...0) }
+      sandbox.deniedUserIDs.append(LogFiles.owner...LogFiles.owner)
+    }
     sandbox.limits = task.resources.cgroupLimits
     sandbox.limits.ioWeight = config.ioWeight
     sandbox.limits.hugePages = config.hugePages
@@ -107,13 +114,26 @@ struct IsolatedTasks: Sendable {
     "chown", "dac_override", "dac_read_search", "fowner", "fsetid", "setfcap", "setgid", "setuid",
   ]
 
+  private static func rightsOfRoot(in config: IsolationConfig) -> [String] {
+    config.addedCapabilities.filter { name in
+      rightsOfRoot.contains { Capability.number(of: $0) == Capability.number(of: name) }
+    }
+  }
+
+  /// Whether a task with the host's ids may be root, or do with files what root can.
+  private func mayActAsRoot(_ task: TaskStart, _ config: IsolationConfig) -> Bool {
+    if !config.noNewPrivileges || !Self.rightsOfRoot(in: config).isEmpty { return true }
+    if task.user.isEmpty || settings.deniedUsers.contains("root") { return false }
+    // A user that the host does not know is defined by the job.
+    let accounts = Accounts(passwd: (try? Files.read("/etc/passwd")) ?? [], group: [])
+    return (accounts.account(task.user)?.uid ?? 0) == 0
+  }
+
   /// The default of `allow_caps` has most of them, which is harmless among ids of an allocation's own. With the host's a
   /// job would get around the denylist by them.
   private func refuseRightsOfRoot(to task: TaskStart, _ config: IsolationConfig) throws(DriverError) {
     guard settings.deniedUsers.contains("root") else { return }
-    let names = config.addedCapabilities.filter { name in
-      Self.rightsOfRoot.contains { Capability.number(of: $0) == Capability.number(of: name) }
-    }
+    let names = Self.rightsOfRoot(in: config)
     if names.isEmpty { return }
     throw DriverError(
       .configuration,

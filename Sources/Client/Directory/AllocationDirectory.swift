@@ -5,9 +5,9 @@ internal import Linux
 /// The directories of one allocation on the host:
 ///
 ///     <alloc dir>/<id>/            0700 root; 0711 where a task of the host's file system is another user
-///       alloc/{data,logs,tmp}      0777: shared by the tasks of the group
-///       <task>/                    0755 root: the root directory of an isolated task
-///         local  tmp               0777 (tmp with the sticky bit)
+///       alloc/{data,logs,tmp}      0777: shared by the tasks of the group (logs and tmp with the sticky bit)
+///       <task>/                    0755, the task's user: the root directory of an isolated task
+///         local  tmp               0777, the task's user (tmp with the sticky bit)
 ///         secrets                  0700, the task's user
 ///       .layers/<task>/            0700 root: what the task writes into the overlays of its root
 ///
@@ -35,21 +35,21 @@ struct AllocationDirectory: Sendable {
     let shared = try root.ensureDirectory("alloc", permissions: 0o777)
     try shared.setPermissions(0o777)
     for name in ["data", "logs", "tmp"] {
-      try Self.ensureOwn(name, in: shared, permissions: name == "tmp" ? 0o1777 : 0o777)
+      try Self.ensureOwn(name, in: shared, permissions: name == "data" ? 0o777 : 0o1777)
     }
     let layers = try root.ensureDirectory(Self.layersName, permissions: 0o700)
     try layers.setPermissions(0o700)
   }
 
   /// Makes sure that a task's directories are there with their modes.
-  /// - Parameter owner: whom `secrets` belongs to.
+  /// - Parameter owner: the task's user, whom they belong to.
   func ensure(task name: String, owner: (uid: UInt32, gid: UInt32)) throws(SystemError) {
     let root = try FileDescriptor.open(path, [.readOnly, .directory, .noFollow])
     let task = try root.ensureDirectory(name, permissions: 0o755)
     try task.setPermissions(0o755)
-    try task.setOwner(uid: 0, gid: 0, toleratingUnprivileged: true)
-    try Self.ensureOwn("local", in: task, permissions: 0o777)
-    try Self.ensureOwn("tmp", in: task, permissions: 0o1777)
+    try task.setOwner(uid: owner.uid, gid: owner.gid, toleratingUnprivileged: true)
+    try Self.ensureOwn("local", in: task, permissions: 0o777, owner: owner)
+    try Self.ensureOwn("tmp", in: task, permissions: 0o1777, owner: owner)
     let secrets = try task.ensureDirectory("secrets", permissions: 0o700)
     try secrets.setPermissions(0o700)
     try secrets.setOwner(uid: owner.uid, gid: owner.gid, toleratingUnprivileged: true)
@@ -69,11 +69,16 @@ struct AllocationDirectory: Sendable {
 
   /// A directory that tasks may do with as they like. One that has put something else in its place keeps that, and
   /// neither it nor the tasks beside it are kept from starting again.
+  ///
+  /// - Parameter owner: whom it is given to. Once it is that user's, its mode is theirs to change.
   private static func ensureOwn(
-    _ name: String, in place: borrowing FileDescriptor, permissions: UInt32
+    _ name: String, in place: borrowing FileDescriptor, permissions: UInt32, owner: (uid: UInt32, gid: UInt32)? = nil
   ) throws(SystemError) {
     do throws(SystemError) {
-      try place.ensureDirectory(name, permissions: permissions).setPermissions(permissions)
+      let directory = try place.ensureDirectory(name, permissions: permissions)
+      if let owner, owner.uid != geteuid(), try directory.status().uid == owner.uid { return }
+      try directory.setPermissions(permissions)
+      if let owner { try directory.setOwner(uid: owner.uid, gid: owner.gid, toleratingUnprivileged: true) }
     } catch {
       if error.errno != .notDirectory && error.errno != .tooManyLinks { throw error }
     }

@@ -13,6 +13,8 @@ struct TaskPath: Equatable, Sendable {
   var relative: String
   /// What holds `base`, where it is no directory of the host.
   private var holder: SecretsMount?
+  /// The task's directory, which belongs to the task's user.
+  private var taskDirectory: String
 
   /// nil for a path that leads out of the task's directories.
   init?(_ path: String, _ directories: TaskDirectories) {
@@ -23,6 +25,7 @@ struct TaskPath: Equatable, Sendable {
     if path.utf8.contains(0) { return nil }
     guard var parts = Self.resolved(path.split(separator: "/"), directories) else { return nil }
     base = directories.task
+    taskDirectory = directories.task
     if let mount = directories.secretsMount, parts.first == "secrets" {
       parts.removeFirst()
       base = mount.path
@@ -84,8 +87,23 @@ struct TaskPath: Equatable, Sendable {
   /// Whether the regular file there has these bytes.
   func holds(_ bytes: [UInt8]) -> Bool { (try? read(limit: bytes.count)) == bytes }
 
+  /// The ids that a file there must have on the host to belong to a user of the task.
+  func hostIDs(uid: UInt32, gid: UInt32) -> (uid: UInt32, gid: UInt32) {
+    (holder?.hostID(uid) ?? uid, holder?.hostID(gid) ?? gid)
+  }
+
+  /// Gives something new at a path below `base` to its owner: by default the task's user.
+  private func give(
+    _ file: borrowing FileDescriptor, at path: String, to owner: (uid: UInt32, gid: UInt32)? = nil
+  ) throws(SystemError) {
+    if owner == nil, base == taskDirectory, AllocationDirectory.accountPaths.contains(path) { return }
+    let user = try FileStatus.of(taskDirectory, followLink: false)
+    let (uid, gid) = hostIDs(uid: owner?.uid ?? user.uid, gid: owner?.gid ?? user.gid)
+    try file.setOwner(uid: uid, gid: gid)
+  }
+
   /// Puts a file there, in the place of any that is there, making directories; no link is followed.
-  /// - Parameter owner: whom the file belongs to; nil for root.
+  /// - Parameter owner: whom the file belongs to; nil for the task's user, who also gets the directories that are made.
   /// - Returns: whether the file has changed.
   @discardableResult
   func write(
@@ -97,7 +115,11 @@ struct TaskPath: Equatable, Sendable {
     }
     if holds(bytes) { return false }
     var place = try FileDescriptor.open(base, [.readOnly, .directory, .noFollow])
-    for part in parts { place = try place.ensureDirectory(part) }
+    for (index, part) in parts.enumerated() {
+      let isNew = (try? place.status(of: part)) == nil
+      place = try place.ensureDirectory(part)
+      if isNew { try give(place, at: parts[...index].joined(separator: "/")) }
+    }
     let temporary = ".\(name).new"
     do throws(SystemError) {
       try place.remove(temporary)
@@ -111,10 +133,7 @@ struct TaskPath: Equatable, Sendable {
     }
     // Never set-user-id: on the host the file may be root's.
     try file.setPermissions(permissions & 0o777)
-    if owner != nil || holder != nil {
-      let (uid, gid) = owner ?? (0, 0)
-      try file.setOwner(uid: holder?.hostID(uid) ?? uid, gid: holder?.hostID(gid) ?? gid)
-    }
+    try give(file, at: relative, to: owner)
     try place.rename(temporary, to: name)
     return true
   }

@@ -20,7 +20,8 @@ struct PreparationFailure: Error {
 /// 3. the payload of a dispatch is in the task's local directory;
 /// 4. artifacts are downloaded (once in an allocation: a restarted task finds what it has made of them);
 /// 5. templates are rendered;
-/// 6. a command that came with the task, by 4 or 5, may be run: neither a download nor a template has that permission.
+/// 6. a command that came with the task, by 4 or 5, may be run: neither a download nor a template has that permission;
+/// 7. the root of an isolated task has /run, /var/run and /var/tmp.
 struct TaskPreparation: Sendable {
   let task: JobTask
   let driver: any TaskDriver
@@ -69,6 +70,7 @@ struct TaskPreparation: Sendable {
     }
     let outcome = try await renderTemplates(report: report)
     try await makeCommandExecutable()
+    try await completeRoot()
     return outcome
   }
 
@@ -97,10 +99,22 @@ struct TaskPreparation: Sendable {
         try directory.ensure(task: name, owner: (owner.uid, owner.gid))
         try secrets?.give(to: owner.uid, gid: owner.gid)
         for place in places { try directory.ensurePlace(place, inTask: name) }
-        return owner
+        // An agent that is not root keeps the directory.
+        let given = try FileStatus.of(directory.task(name).task)
+        return ArtifactOwner(uid: given.uid, gid: given.gid)
       }
     } catch {
       throw Self.failure("build the task's directory: \(error)", isTemporary: true)
+    }
+  }
+
+  private func completeRoot() async throws(PreparationFailure) {
+    guard driver.capabilities.isolation != .none else { return }
+    let (directory, name) = (directory, task.name)
+    do throws(SystemError) {
+      try await work.run { () throws(SystemError) in try directory.completeRoot(of: name) }
+    } catch {
+      throw Self.failure("build the task's root directory: \(error)", isTemporary: true)
     }
   }
 
@@ -144,12 +158,13 @@ struct TaskPreparation: Sendable {
     guard let place = TaskPath(destination, directories) else {
       throw Self.failure("artifact \(source): destination \"\(destination)\" leads out of the task's directories")
     }
+    let owner = place.hostIDs(uid: account.uid, gid: account.gid)
     let request = ArtifactRequest(
       source: source, options: artifact.getterOptions.mapValues { interpolation($0) },
       headers: artifact.getterHeaders.mapValues { interpolation($0) },
       mode: ArtifactRequest.Mode(rawValue: artifact.getterMode ?? "") ?? .any,
       isInsecure: artifact.getterInsecure ?? false, directory: place.base, destination: place.relative,
-      owner: artifact.chown ? account : nil)
+      owner: ArtifactOwner(uid: owner.uid, gid: owner.gid))
     var limits = artifactLimits
     if let diskMB {
       limits.downloadBytes = min(limits.downloadBytes, Int64(diskMB) << 20)

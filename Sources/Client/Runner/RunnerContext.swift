@@ -19,7 +19,7 @@ struct RunnerContext: Sendable {
   var updates: UpdateQueue
   var log: Logger
 
-  /// What the agent was started with, less what no task should see: the base of a raw_exec task's environment.
+  /// What the agent was started with, less what no task should see: what tasks inherit from.
   var hostEnvironment: [String: String]
   /// Which host ids each allocation's users are.
   var identifiers: UserIDRanges
@@ -50,7 +50,9 @@ struct RunnerContext: Sendable {
   /// - Parameter denied: more names, of the option `env.denylist`.
   static func hostEnvironment(denied: String?) -> [String: String] {
     let more = Set((denied ?? "").split(separator: ",").map { trimmed($0) })
-    var result: [String: String] = [:]
+    // A service manager may start the agent without them.
+    var result = account(String(geteuid())).map { HostVariables.variables(of: $0) } ?? [:]
+    for name in more { result[name] = nil }
     for line in (HostFiles.text("/proc/self/environ") ?? "").split(separator: "\0") {
       guard let equals = line.firstIndex(of: "=") else { continue }
       let name = String(line[..<equals])

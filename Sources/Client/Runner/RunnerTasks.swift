@@ -15,13 +15,19 @@ extension AllocationRunner {
     var input = plan.environmentInput(
       for: task, region: context.configuration.region, datacenter: context.datacenter)
     switch driver.capabilities.isolation {
-    case .image: input.base = ["PATH": RunnerContext.defaultPath]
+    case .image:
+      input.base = HostVariables.isolated(
+        host: context.hostEnvironment, inheriting: context.configuration.options["env.inherit"])
     case .none:
       let directories = directory.task(task.name)
       input.allocationDirectory = directories.shared
       input.taskDirectory = directories.local
       input.secretsDirectory = directories.secrets
-      input.base = ["PATH": RunnerContext.defaultPath].merging(context.hostEnvironment) { _, host in host }
+      input.base = HostVariables.unisolated(host: context.hostEnvironment, account: nil)
+      if !task.user.isEmpty {
+        let user = TaskEnvironment(input, node: context.nodeValues).interpolation(task.user)
+        input.base = HostVariables.unisolated(host: context.hostEnvironment, account: RunnerContext.account(user))
+      }
     }
     // There for the job's own variables to name, and above them in the end: what says which devices the task holds is not
     // the job's to say.

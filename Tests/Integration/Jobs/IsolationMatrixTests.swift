@@ -84,7 +84,8 @@ import Testing
     "write-setting=write:/proc/sys/kernel/hostname",
     "write-core-pattern=write:/proc/sys/kernel/core_pattern", "read-keys=read:/proc/keys",
     "read-init=read:/proc/1/environ", "list-init=list:/proc/1/fd", "list-firmware=list:/sys/firmware",
-    "read-disk=read:/dev/vda", "read-kernel-log=read:/dev/kmsg", "link-log=link:/alloc/logs/link",
+    "read-disk=read:/dev/vda", "read-kernel-log=read:/dev/kmsg", "link-log=link:/alloc/logs/t.stdout.0",
+    "write-log=write:/alloc/logs/t.stdout.0",
     "new-device=write:/dev/new", "write-memory=write:/sys/fs/cgroup/memory/memory.limit_in_bytes",
   ]
 

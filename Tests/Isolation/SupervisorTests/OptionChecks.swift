@@ -244,7 +244,7 @@ import Testing
     }
   }
 
-  /// The mounts that the drivers make: a sidecar reads its siblings' logs, and nobody changes them.
+  /// The mounts that the drivers make for the host's root: a sidecar reads its siblings' logs, and nobody changes them.
   @Test func logsAreReadButNotWritten() async throws {
     try await withSupervisor { fixture, client in
       func spec(_ id: String, _ script: String) throws -> TaskSpec {

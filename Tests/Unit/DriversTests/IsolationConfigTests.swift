@@ -113,7 +113,8 @@ import Testing
   @Test func aDeniedUserIsDeniedByItsNumber() throws {
     var settings = IsolationSettings()
     settings.deniedUsers = ["root", "daemon"]
-    #expect(try sandbox(["userns": "host"], settings) { $0.user = "1" }.deniedUserIDs == [0...0, 1...1])
+    let denied = try sandbox(["userns": "host"], settings) { $0.user = "1" }.deniedUserIDs
+    #expect(denied == [0...0, 1...1, LogFiles.owner...LogFiles.owner])
     #expect(throws: DriverError.self) { try sandbox([:], settings) { $0.user = "daemon" } }
   }
 

@@ -24,10 +24,11 @@ import Testing
     #expect(
       sandbox.mounts == [
         .bind("/data/alloc/x/alloc", at: "/alloc", hasTaskIDs: true),
-        .bind("/data/alloc/x/alloc/logs", at: "/alloc/logs", readOnly: true, hasTaskIDs: true),
+        .bind("/data/alloc/x/alloc/logs", at: "/alloc/logs", hasTaskIDs: true),
       ])
     #expect(sandbox.user == "nobody" && sandbox.limits.memoryBytes == 64 << 20 && sandbox.limits.cpuShares == 100)
-    #expect(sandbox.namespaces.isSuperset(of: [.mount, .pid, .ipc]) && sandbox.deniedUserIDs == [0...0])
+    #expect(sandbox.namespaces.isSuperset(of: [.mount, .pid, .ipc]))
+    #expect(sandbox.deniedUserIDs == [0...0, LogFiles.owner...LogFiles.owner])
     _ = try Plan(sandbox)
   }
 
