@@ -36,6 +36,7 @@ public enum AgentCommand {
       for option in UnusedOptions(in: object).withoutEffect {
         logger.warn("this option has no effect in this version", ("option", option))
       }
+      for warning in ConfigurationCheck.warnings(configuration) { logger.warn(warning) }
       let settings = Settings(
         configuration, isDevelopment: isDevelopment, version: SeraiVersion.text, files: flags["config"] ?? [])
       let agent = Agent(settings: settings, object: object, logger: logger)
@@ -51,16 +52,18 @@ public enum AgentCommand {
   }
 
   /// Looks at configuration files as an agent that is started with them does, and says what is wrong with them.
+  /// Address templates are not evaluated, so that the files of another host can be checked.
   /// - Parameter paths: files and folders, in the order of `-config`.
   /// - Returns: the exit status: 0 when an agent would start.
   public static func validate(_ paths: [String]) -> Int32 {
     let (output, errors) = (DescriptorSink(descriptor: STDOUT_FILENO), DescriptorSink(descriptor: STDERR_FILENO))
     do {
-      let (configuration, object) = try load(["config": paths], isDevelopment: false)
+      let (configuration, object) = try read(["config": paths], isDevelopment: false)
       try ConfigurationCheck.run(configuration, object)
       for option in UnusedOptions(in: object).withoutEffect {
         errors.write(line: "\(option): this option has no effect in this version")
       }
+      for warning in ConfigurationCheck.warnings(configuration) { errors.write(line: warning) }
       output.write(line: "Configuration is valid!")
       return 0
     } catch {
@@ -69,21 +72,27 @@ public enum AgentCommand {
     }
   }
 
-  /// Files, then flags, over the defaults (those of `-dev` where that is given).
+  /// The configuration, with its address templates evaluated on this host.
   static func load(
+    _ flags: [String: [String]], isDevelopment: Bool
+  ) throws(ConfigurationError) -> (AgentConfiguration, JSONObject) {
+    var (configuration, object) = try read(flags, isDevelopment: isDevelopment)
+    try AddressTemplate.fill(&configuration)
+    return (configuration, object)
+  }
+
+  /// Files, then flags, over the defaults (those of `-dev` where that is given).
+  private static func read(
     _ flags: [String: [String]], isDevelopment: Bool
   ) throws(ConfigurationError) -> (AgentConfiguration, JSONObject) {
     var object = isDevelopment ? developmentDefaults : JSONObject()
     object = merged(object, with: try ConfigurationFiles.read(flags["config"] ?? []))
     object = merged(object, with: try AgentFlags.overlay(flags))
-    var configuration: AgentConfiguration
     do throws(CodecError) {
-      configuration = try JSON.decode(AgentConfiguration.self, from: JSON.encode(object))
+      return (try JSON.decode(AgentConfiguration.self, from: JSON.encode(object)), object)
     } catch {
       throw ConfigurationError("the configuration can't be used: \(error)")
     }
-    try AddressTemplate.fill(&configuration)
-    return (configuration, object)
   }
 
   private static let developmentDefaults: JSONObject = [

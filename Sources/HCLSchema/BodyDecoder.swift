@@ -9,12 +9,15 @@ public struct BodyDecoder {
   /// What was found wrong, in the order of the file.
   public private(set) var diagnostics: [Diagnostic] = []
   private let context: EvaluationContext
+  /// The file, if it is read by the rules of HCL 1.
+  var version1Source: SourceFile?
 
   /// - Parameter context: the variables and functions that expressions see.
   public init(context: EvaluationContext) { self.context = context }
 
   /// The JSON object that `body` becomes.
   public mutating func object(_ body: Body, schema: BlockSchema, labels: Labels? = nil) -> JSONObject {
+    let body = normalized(body, schema)
     var result = JSONObject()
     if let labels { readLabels(labels, schema, into: &result) }
     var singles: [String: SourceRange] = [:]
@@ -93,7 +96,8 @@ public struct BodyDecoder {
     switch nested.kind {
     case .one(let schema):
       guard isFirst(block, &singles) else { return }
-      result[nested.key] = .object(object(block.body, schema: schema(), labels: Labels(of: block)))
+      let members = object(block.body, schema: schema(), labels: Labels(of: block))
+      store(members, as: nested.key, in: &result)
     case .many(let schema):
       let value = JSONValue.object(object(block.body, schema: schema(), labels: Labels(of: block)))
       result[nested.key] = .array((result[nested.key]?.arrayValue ?? []) + [value])
@@ -112,12 +116,13 @@ public struct BodyDecoder {
     case .stringsMap: readMap(block, nested, .stringsMap, into: &result, &singles)
     case .free:
       guard isFirst(block, &singles) else { return }
-      result[nested.key] = .object(freeObject(block.body))
+      let members = freeObject(block.body)
+      store(members, as: nested.key, in: &result)
     }
   }
 
   private mutating func isFirst(_ block: Block, _ singles: inout [String: SourceRange]) -> Bool {
-    if let before = singles[block.type] {
+    if let before = singles[block.type], version1Source == nil {
       report(
         "Duplicate \(block.type) block",
         "Only one \(block.type) block is allowed here; another is on line \(before.start.line).", block.headerRange)
@@ -142,7 +147,7 @@ public struct BodyDecoder {
         report("Unsupported block", "A \(block.type) block holds only name = value lines.", inner.headerRange)
       }
     }
-    result[nested.key] = .object(members)
+    store(members, as: nested.key, in: &result)
   }
 
   /// Whatever stands in a block whose content belongs to somebody else, a driver for example.
@@ -167,7 +172,7 @@ public struct BodyDecoder {
 
   /// In JSON a block is written as a property whose value is an object or a list of objects, with one more level of
   /// objects for each label. Nil when `attribute` is no such thing.
-  private func bodies(from attribute: HCL.Attribute, _ nested: NestedSchema) -> [Block]? {
+  func bodies(from attribute: HCL.Attribute, _ nested: NestedSchema) -> [Block]? {
     let labelCount: Int
     switch nested.kind {
     case .one(let schema), .many(let schema), .keyed(let schema): labelCount = schema().labels.count
@@ -342,7 +347,7 @@ public struct BodyDecoder {
     report("Unsupported block type", detail, block.typeRange)
   }
 
-  private mutating func report(_ summary: String, _ detail: String, _ range: SourceRange) {
+  mutating func report(_ summary: String, _ detail: String, _ range: SourceRange) {
     diagnostics.append(Diagnostic(.error, summary, detail, subject: range))
   }
 }

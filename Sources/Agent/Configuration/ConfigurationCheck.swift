@@ -40,7 +40,7 @@ enum ConfigurationCheck {
     for (name, address) in [
       ("http", configuration.advertise.http), ("rpc", configuration.advertise.rpc),
       ("serf", configuration.advertise.serf),
-    ] where !address.isEmpty {
+    ] where !address.isEmpty && !address.contains("{{") {
       do throws(RPCError) {
         _ = try Resolver.split(address)
       } catch {
@@ -108,6 +108,18 @@ enum ConfigurationCheck {
     }
   }
 
+  /// Options that are accepted but have no effect because of another option.
+  static func warnings(_ configuration: AgentConfiguration) -> [String] {
+    let tls = configuration.tls
+    return [
+      ("verify_https_client", tls.verifyHTTPSClient && !tls.enableHTTP, "http"),
+      ("verify_server_hostname", tls.verifyServerHostname && !tls.enableRPC, "rpc"),
+      ("rpc_upgrade_mode", tls.rpcUpgradeMode && !tls.enableRPC, "rpc"),
+    ].filter(\.1).map {
+      "tls.\($0.0) has no effect without tls.\($0.2) = true: connections are not encrypted or verified"
+    }
+  }
+
   /// What a client's configuration names must be on this host when the agent starts: a task that finds out later can't help it.
   static func host(_ client: ClientSection) throws(ConfigurationError) {
     var problems: [String] = []
@@ -130,9 +142,6 @@ enum ConfigurationCheck {
           "tls.\(name) is missing: name a PEM file (`serai tls ca create` and `tls cert create` make them)")
       }
     }
-    if tls.verifyHTTPSClient, !tls.enableHTTP { problems.append("tls.verify_https_client needs tls.http = true") }
-    if tls.verifyServerHostname, !tls.enableRPC { problems.append("tls.verify_server_hostname needs tls.rpc = true") }
-    if tls.rpcUpgradeMode, !tls.enableRPC { problems.append("tls.rpc_upgrade_mode needs tls.rpc = true") }
     return problems
   }
 

@@ -22,14 +22,10 @@ enum ConfigurationFiles {
     return result
   }
 
-  /// The configuration in one text. JSON is told from HCL by its first character, whatever the file is called.
+  /// The configuration in one text. JSON is told from HCL 1 by its first character, whatever the file is called.
   static func parse(_ source: SourceFile) throws(ConfigurationError) -> JSONObject {
-    let isJSON = source.bytes.first { !" \t\r\n".utf8.contains($0) } == UInt8(ascii: "{")
-    let parsed = isJSON ? HCLParser.parseJSON(source) : HCLParser.parse(source, asFirstVersion: true)
-    var diagnostics = parsed.diagnostics
-    var decoder = BodyDecoder(context: EvaluationContext())
-    let object = decoder.object(parsed.result, schema: agentSchema)
-    diagnostics += decoder.diagnostics
+    let parsed = BodyDecoder.decodeVersion1(source, schema: agentSchema)
+    let (object, diagnostics) = (parsed.result, parsed.diagnostics)
     guard !diagnostics.hasErrors else {
       throw ConfigurationError(DiagnosticRenderer([source]).render(diagnostics.filter { $0.severity == .error }))
     }

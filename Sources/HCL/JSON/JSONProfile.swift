@@ -5,11 +5,12 @@ extension HCLParser {
   ///
   /// JSON does not tell blocks from attributes: where a block is expected, the attribute's value is an object (or a list of
   /// them), with one more object level for each label. Properties named `//` are comments.
-  public static func parseJSON(_ source: SourceFile) -> Parsed<Body> {
+  /// - Parameter hasTemplates: false for the JSON form of HCL 1, in which strings are plain text.
+  public static func parseJSON(_ source: SourceFile, hasTemplates: Bool = true) -> Parsed<Body> {
     let empty = SourceRange(file: source.name, start: .start, end: .start)
     do throws(Diagnostic) {
       let root = try JSONReader.parse(source)
-      var profile = JSONProfile(source)
+      var profile = JSONProfile(source, hasTemplates: hasTemplates)
       let body = profile.body(root)
       return Parsed(result: body, diagnostics: profile.diagnostics)
     } catch {
@@ -20,10 +21,12 @@ extension HCLParser {
 
 private struct JSONProfile {
   let source: SourceFile
+  let hasTemplates: Bool
   var diagnostics: [Diagnostic] = []
 
-  init(_ source: SourceFile) {
+  init(_ source: SourceFile, hasTemplates: Bool) {
     self.source = source
+    self.hasTemplates = hasTemplates
   }
 
   mutating func body(_ root: JSONNode) -> Body {
@@ -72,7 +75,7 @@ private struct JSONProfile {
   }
 
   private mutating func template(_ text: String, _ range: SourceRange) -> Expression {
-    guard text.utf8.contains(where: { $0 == UInt8(ascii: "$") || $0 == UInt8(ascii: "%") }) else {
+    guard hasTemplates, text.utf8.contains(where: { $0 == UInt8(ascii: "$") || $0 == UInt8(ascii: "%") }) else {
       return .constant(.string(text), range: range)
     }
     // Places inside of the string can't be told exactly once escapes are resolved: they all point to the string.

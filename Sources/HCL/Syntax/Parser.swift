@@ -5,6 +5,12 @@ public struct Parsed<Result: Sendable>: Sendable {
   /// Everything that is wrong, in source order.
   public var diagnostics: [Diagnostic]
 
+  /// A result with its diagnostics.
+  public init(result: Result, diagnostics: [Diagnostic]) {
+    self.result = result
+    self.diagnostics = diagnostics
+  }
+
   /// The result, or all diagnostics thrown when there is an error among them.
   public func get() throws(Diagnostics) -> Result {
     if diagnostics.hasErrors { throw Diagnostics(diagnostics) }

@@ -1,0 +1,103 @@
+import Codec
+import Testing
+
+@testable import Agent
+
+/// Configuration files are HCL 1. The expected values are what Nomad 1.11.3 shows in `/v1/agent/self`.
+@Suite struct Version1Tests {
+  private func meta(_ lines: String) throws -> [String: String] {
+    try configuration(try parse("client {\n meta {\n\(lines)\n}\n}")).client.meta
+  }
+
+  @Test(arguments: [
+    (#""${HOME}""#, "${HOME}"), (#""${foo("x\n")}""#, #"${foo("x\n")}"#), (#""$${x}""#, "$${x}"),
+    (#""%{ x""#, "%{ x"), (#""\x41\101\u00e9\t\"\\""#, "AAé\t\"\\"), ("1.50", "1.50"), ("0x10", "0x10"),
+    ("-3", "-3"), ("true", "true"), ("<<EOT\n k\\n\nEOT", " k\\n\n"),
+    ("<<-EOT\n    a ${x}\n      b\n    EOT", "a ${x}\n  b\n"),
+  ])
+  func valuesAreLiteral(text: String, value: String) throws {
+    #expect(try meta("rack.name = \(text)") == ["rack.name": value])
+  }
+
+  @Test func dottedKeysNeedNoQuotesInObjects() throws {
+    let client = try configuration(try parse("client { options = { driver.raw_exec.enable = \"1\" a.b = 2 } }")).client
+    #expect(client.options == ["driver.raw_exec.enable": "1", "a.b": "2"])
+  }
+
+  @Test func repeatedBlocksAreMerged() throws {
+    let client = try configuration(
+      try parse(
+        """
+        client { node_class = "one", servers = ["a"], reserved { cpu = 10 } meta { a = "1" } }
+        client { node_pool = "two", servers = ["b"], reserved { memory = 20 } meta { b = "2" } }
+        """)
+    ).client
+    #expect(client.nodeClass == "one" && client.nodePool == "two" && client.servers == ["a", "b"])
+    #expect(client.reserved.cpu == 10 && client.reserved.memoryMB == 20 && client.meta == ["a": "1", "b": "2"])
+  }
+
+  @Test(arguments: [
+    "\"client\" { \"enabled\" = true host_volume data { path = \"/srv\" } }",
+    "client # comment\n/* another */ {\n enabled =\n 1\n host_volume { data { path = \"/srv\" } } }",
+    "Client = { Enabled = \"true\", host_volume \"data\" { path = \"/srv\" }, }",
+    "\u{FEFF}client {\r\n enabled = true\r\n host_volume \"data\" { path = \"/srv\" }\r\n}\r\n",
+  ])
+  func blocksHaveSeveralSpellings(text: String) throws {
+    let client = try configuration(try parse(text)).client
+    #expect(client.enabled && client.hostVolumes["data"]?.path == "/srv")
+  }
+
+  @Test func numbersMayBeHexadecimalOrOctal() throws {
+    let ports = try configuration(try parse("ports { http = 0x1226 rpc = 011047 serf = \"4648\" }")).ports
+    #expect(ports.http == 4646 && ports.rpc == 4647 && ports.serf == 4648)
+  }
+
+  @Test func stringsInJSONAreLiteral() throws {
+    let client = try configuration(try parse(#"{"client": {"meta": {"home": "${HOME}"}}}"#)).client
+    #expect(client.meta == ["home": "${HOME}"])
+  }
+
+  @Test func expressionsOfHCL2StillWork() throws {
+    #expect(try configuration(try parse("ports {\n  http = 4000 + 1\n  rpc = null\n}")).ports.http == 4001)
+  }
+
+  @Test(arguments: [
+    ("name = \"a\"\nname = \"b\"", "Duplicate argument"), ("a.b = 1\nname = word", "Invalid value"),
+    ("name = \"${x\"", "Unterminated string"), ("name = \"\\q\"", "Invalid escape"), ("/* ", "Unterminated comment"),
+    ("client {", "Unclosed block"), ("}", "Unexpected closing brace"), ("name = <<EOT\nx", "Unterminated heredoc"),
+    ("a = [1 2]", "Missing item separator"), ("a = 0x", "Invalid number"), ("client { enabled = 2 }", "Unsuitable"),
+    ("a = " + String(repeating: "[", count: 10_000), "Nested too deeply"),
+  ])
+  func errorsNameTheirCause(text: String, message: String) {
+    #expect(refusal(text).contains(message))
+  }
+
+  @Test func everyPrefixOfAFileIsParsedOrRefused() {
+    let text = Array(
+      "client { meta { a.b = \"${x}\\u00e9\\101\" c = <<-E\n x\n E\n d = [-0x1, {e = 1.5e+3}] } } /* */".utf8)
+    for count in 0...text.count {
+      #expect(!refusal(String(decoding: text[..<count], as: UTF8.self)).isEmpty, "data_dir is missing at least")
+    }
+  }
+
+  @Test func tlsOptionsWithoutTLSAreWarnings() throws {
+    let text =
+      "data_dir = \"/d\"\nclient { enabled = true }\ntls { verify_server_hostname = true verify_https_client = true }"
+    #expect(refusal(text).isEmpty)
+    let warnings = ConfigurationCheck.warnings(try configuration(try parse(text)))
+    #expect(warnings.count == 2 && warnings[0].contains("tls.http") && warnings[1].contains("tls.rpc"))
+  }
+
+  @Test func validationDoesNotLookAtThisHost() throws {
+    let folder = try Folder([
+      "agent.hcl": """
+      data_dir  = "/d"
+      bind_addr = "{{ GetInterfaceIP \\"absent7\\" }}"
+      advertise { http = "{{ GetInterfaceIP \\"absent7\\" }}:4646" }
+      client { enabled = true }
+      """
+    ])
+    #expect(AgentCommand.validate([folder.path]) == 0)
+    #expect(throws: ConfigurationError.self) { try AgentCommand.load(["config": [folder.path]], isDevelopment: false) }
+  }
+}
