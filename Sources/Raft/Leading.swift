@@ -35,7 +35,6 @@ extension RaftCore {
       // §3.10: the target did not take over in time; go on leading.
       self.transfer = nil
     }
-    serveSpares()
     guard now >= heartbeatDeadline else { return }
     // §6.2: without a majority's answers somebody else may lead by now, and clients must learn that this one can't.
     // A leader whose host stood still has asked nobody meanwhile: it asks before it gives up.
@@ -138,7 +137,6 @@ extension RaftCore {
 
   /// Sends what the follower lacks, as far as its window allows (§10.2.2).
   mutating func replicate(to place: Int) {
-    if peers[place].next <= log.last, waitsForTurn(place) { return }
     while role == .leader {
       switch peers[place].mode {
       case .snapshot:
@@ -262,11 +260,9 @@ extension RaftCore {
         beginSnapshot(for: place)
       }
     }
-    let committed = commit
     if advanced { advanceCommit() }
     // Committing may have ended this leadership or changed who the peers are.
     guard role == .leader, let place = self.place(of: peer) else { return }
-    if commit > committed, peers[place].isSpare { chooseSpares() }
     replicate(to: place)
     offerLeadership()
   }
@@ -308,7 +304,6 @@ extension RaftCore {
     advance(now, jitter)
     guard role == .leader, let place = place(of: follower), follower != id else { return }
     if case .replicating = peers[place].mode { peers[place].probe(from: peers[place].match + 1) }
-    chooseSpares()
   }
 
   // MARK: commitment

@@ -6,8 +6,6 @@ public struct Limits: Sendable {
   public var electionTimeout: UInt64 = 250_000_000
   /// How often a leader is heard of. Should leave room for two lost ones within `electionTimeout`.
   public var heartbeatInterval: UInt64 = 50_000_000
-  /// How often a follower gets entries whose answer no majority needs, where all servers share a machine.
-  public var spareInterval: UInt64 = 10_000_000
   /// How long a leader's disk may take nothing while others write before one of them is to lead.
   public var diskStallTimeout: UInt64 = 1_000_000_000
   /// By how much, in thousandths, two servers' clocks may differ in speed; the lease is shorter by it (§6.4.1).

@@ -55,10 +55,6 @@ struct Progress: Sendable {
   var contact: UInt64
   /// The newest round that it answered.
   var round: UInt64 = 0
-  /// See `RaftCore.chooseSpares`.
-  var isSpare = false
-  /// A spare one gets no entries before.
-  var nextTurn: UInt64 = 0
   /// Its disk is full.
   var isFull = false
   /// Entries for it are being read from disk.
@@ -71,8 +67,6 @@ struct Progress: Sendable {
     self.next = next
     contact = now
   }
-
-  var isReplicating: Bool { if case .replicating = mode { true } else { false } }
 
   func isWindowFull(_ limits: Limits) -> Bool {
     inflight.count - answered >= limits.inflightRequests || inflightBytes >= limits.inflightBytes

@@ -131,10 +131,6 @@ public struct RaftCore: Sendable {
   /// Leadership was once offered in this term: the target may stand at any time, lease or not.
   var hasOfferedLeadership = false
   var reads = ReadQueue()
-  /// All members are on one machine; see `chooseSpares`.
-  var sharesMachine = false
-  /// When a spare follower is to be sent entries that wait for it.
-  var spareDeadline: UInt64 = .max
 
   // MARK: snapshots
 
@@ -203,7 +199,7 @@ public struct RaftCore: Sendable {
   public var nextDeadline: UInt64 {
     guard role == .leader else { return electionDeadline }
     guard peers.count > 1 || !isAlone else { return .max }
-    return min(heartbeatDeadline, transfer?.deadline ?? .max, spareDeadline)
+    return min(heartbeatDeadline, transfer?.deadline ?? .max)
   }
 
   /// The configuration in use and the index of its entry.
@@ -211,6 +207,11 @@ public struct RaftCore: Sendable {
 
   /// Whether no change of the members is going on.
   public var isMembershipSettled: Bool { !membership.membership.isJoint && membership.index <= commit }
+
+  /// Whether `tick` would neither append to the log nor end this server's leadership now.
+  public func isPlainTick(at now: UInt64) -> Bool {
+    role == .leader && now < heartbeatDeadline && transfer == nil
+  }
 
   /// Whether a message is only a follower's word on entries of this leader: it may commit some, but neither adds to the log
   /// nor ends this server's office.

@@ -85,7 +85,6 @@ extension RaftCore {
       return Progress(member, next: log.last + 1, now: now)
     }
     isAlone = verdict { $0 == id ? true : nil } == .won
-    chooseSpares()
   }
 
   /// After the commit index has moved.

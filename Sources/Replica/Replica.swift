@@ -260,9 +260,6 @@ public struct Replica: Sendable {
 
   // MARK: the members
 
-  /// `RaftCore.setSharesMachine`.
-  public mutating func setSharesMachine(_ sharesMachine: Bool) { core.setSharesMachine(sharesMachine) }
-
   /// Begins a change of the members: `RaftCore.changeMembership`.
   public mutating func changeMembership(to target: Membership, at instant: Instant) -> Result<UInt64, Refusal> {
     enter(instant)

@@ -11,7 +11,6 @@ extension ServerCore {
   /// Tells the links whom there is to talk to.
   func noteMembers() {
     let members = replica.core.membership.membership.members
-    replica.setSharesMachine(Set(members.map { MemberAddress($0.address).host }).count == 1)
     links.setMembers(
       Dictionary(
         members.filter { $0.id != replica.id }.map { ($0.id, MemberAddress($0.address).address) },

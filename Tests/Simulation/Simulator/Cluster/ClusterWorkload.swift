@@ -76,10 +76,9 @@ final class ClusterWorkload: Workload {
     }
     let instant = Instant(moment)
     compared[host.place] = recovered.snapshot?.position.index ?? recovered.base.index
-    var replica = Replica(
+    let replica = Replica(
       id: host.id, incarnation: incarnation, configuration: configuration, recovered: recovered, state: state,
       random: RandomBits(seed: moment.jitter ^ 0x5EED), at: instant)
-    replica.setSharesMachine(simulator.plan.sharesMachine)
     return ReplicaServer(replica, at: instant)
   }
 

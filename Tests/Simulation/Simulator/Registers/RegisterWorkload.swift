@@ -34,10 +34,9 @@ final class RegisterWorkload: Workload {
     on host: Host, incarnation: Incarnation, limits: Limits, recovered: RaftCore.Recovered, snapshot: [UInt8]?,
     at moment: Moment
   ) -> any SimulatedServer {
-    var core = RaftCore(
+    let core = RaftCore(
       id: host.id, incarnation: incarnation, limits: limits, recovered: recovered, now: moment.monotonic,
       jitter: moment.jitter)
-    core.setSharesMachine(plan.sharesMachine)
     return RegisterServer(
       core: core, recovered: recovered, snapshot: snapshot, snapshotEvery: plan.snapshotEvery, bug: bug)
   }

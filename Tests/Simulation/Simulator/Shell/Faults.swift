@@ -119,8 +119,6 @@ public struct Plan: Sendable {
   public var fullAtInstallation = 0
   /// Of a thousand operations: asked of any server, and not of the one that answered last.
   public var straying = 0
-  /// The servers know each other to be on one machine (`RaftCore.chooseSpares`).
-  public var sharesMachine = false
   /// Election timeouts differ by so many nanoseconds at most, so that several servers stand at once; 0: as they should.
   public var spread: UInt64 = 0
   /// Timers that were set anew go off at their old time, too: servers are called far more often than they ask for.
@@ -157,7 +155,6 @@ public struct Plan: Sendable {
     var more = Random(seed: seed &* 0x9FB2_1C65_1E98_DF25 &+ 3)
     if more.chance(500) { straying = more.below(500) }
     if more.chance(500) { pieceBytes = 200 }
-    sharesMachine = more.chance(300)
     if more.chance(300) { fullAtInstallation = 500 }
     let kinds = (0..<16).filter { _ in random.chance(400) }
     guard !kinds.isEmpty else { return }
