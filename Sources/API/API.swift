@@ -41,8 +41,6 @@ public struct API: Sendable {
   private static let maximumHops = 4
   /// The largest body that is read in no time.
   private static let inlineBodyBytes = 16 << 10
-  /// How long a change waits for a leader.
-  private static let leaderTimeout = Duration.seconds(5)
 
   /// Finds what answers a request.
   public func handling(of request: HTTPRequest) -> HTTPHandling {
@@ -112,7 +110,7 @@ public struct API: Sendable {
         // What this server can't store, it does not know.
         if server.raftStatus.isStorageFull, request.http.headers[Self.forwardedHeader] == nil,
           try !request.flag("stale"),
-          case .there(let leader) = try await server.leaderPlace(until: ContinuousClock.now + Self.leaderTimeout)
+          case .there(let leader) = try await server.leaderPlace(until: ContinuousClock.now + Server.requestTimeout)
         {
           return try await forward(request.http, to: leader)
         }
@@ -148,21 +146,9 @@ public struct API: Sendable {
 
   /// Has the leader answer, through a change of leaders too, as long as it is certain that nothing has happened yet.
   private func answerOnLeader(_ route: Route, _ request: APIRequest, _ server: Server) async throws -> HTTPResponse {
-    let isForwarded = request.http.headers[Self.forwardedHeader] != nil
-    let deadline = ContinuousClock.now + Self.leaderTimeout
-    while true {
-      do {
-        guard !isForwarded, case .there(let leader) = try await server.leaderPlace(until: deadline) else {
-          return try await route.handle(request, context)
-        }
-        return try await forward(request.http, to: leader)
-      } catch let error as ServerError
-        where error.kind == .notLeader || error.kind == .uncertain && request.isReading
-      {
-        guard !isForwarded, ContinuousClock.now < deadline else { throw error }
-        try await Task.sleep(for: .milliseconds(10))
-      }
-    }
+    try await server.onLeader(
+      isForwarded: request.http.headers[Self.forwardedHeader] != nil, isIdempotent: request.isReading,
+      local: { try await route.handle(request, context) }, remote: { try await forward(request.http, to: $0) })
   }
 
   private func forward(_ request: HTTPRequest, to leader: RPCConnection) async throws -> HTTPResponse {

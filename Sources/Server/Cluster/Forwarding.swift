@@ -62,46 +62,58 @@ extension Server {
     while reader.index < index, ContinuousClock.now < deadline, await pause() {}
   }
 
-  /// Carries a call of a client out where the leader is. All that clients call is made to be repeated: it says how things
-  /// are and not what to change, so a call whose answer was lost is made again.
+  /// Runs a request on the leader: `local` if this server leads, otherwise `remote` with a connection to the leader. It is retried
+  /// across a change of leader, for up to `requestTimeout`.
+  /// - Parameters:
+  ///   - isForwarded: another server sent the request here. It is tried once, locally: the sender looks for the leader again.
+  ///   - isIdempotent: the request is also retried when it is unknown whether it took effect.
+  public func onLeader<Answer>(
+    isForwarded: Bool, isIdempotent: Bool, local: () async throws -> Answer,
+    remote: (RPCConnection) async throws -> Answer
+  ) async throws -> Answer {
+    if isForwarded { return try await local() }
+    let deadline = ContinuousClock.now + Self.requestTimeout
+    while true {
+      do {
+        switch try await leaderPlace(until: deadline) {
+        case .here: return try await local()
+        case .there(let connection): return try await remote(connection)
+        }
+      } catch {
+        guard Self.mayRetry(after: error, isIdempotent: isIdempotent), ContinuousClock.now < deadline, await pause()
+        else { throw error }
+      }
+    }
+  }
+
+  private static func mayRetry(after error: any Error, isIdempotent: Bool) -> Bool {
+    switch error {
+    case let error as ServerError: error.kind == .notLeader || isIdempotent && error.kind == .uncertain
+    case let error as RPCError:
+      error.code == .noLeader || isIdempotent && (error.code == .unavailable || error.code == .deadlineExceeded)
+    default: false
+    }
+  }
+
+  /// Runs a client's call on the leader. Clients report states rather than changes, so all their calls are idempotent.
   func asLeader(
     _ request: RPCRequest, isForwarded: Bool, _ local: () async throws -> [UInt8]
   ) async throws -> [UInt8] {
-    let deadline = ContinuousClock.now + Self.requestTimeout
-    // No election takes that long: this server is cut off, and the client has others to ask.
+    // No election takes this long: this server is partitioned, and the client has other servers to ask.
     if !isForwarded, let since = raftStatus.leaderless,
       Clock.monotonicNanoseconds - since > ServerCore.electionWaitTimeout
     {
       throw RPCError(.noLeader, raftStatus.withoutLeader)
     }
-    while true {
-      do {
-        // Who hands a call on knows a leader; if this server isn't it, that one must look again.
-        guard !isForwarded else { return try await local() }
-        switch try await leaderPlace(until: deadline) {
-        case .here: return try await local()
-        case .there(let connection):
-          var call = ForwardedCall()
-          call.method = request.method
-          call.body = Blob(request.body)
-          return try await connection.call(
-            method: ServerRPC.forward, body: Binary.encode(call), timeout: Self.requestTimeout)
-        }
-      } catch {
-        guard !isForwarded, mayBeRepeated(error), ContinuousClock.now < deadline, await pause() else {
-          if let error = error as? ServerError { throw RPCError(error) }
-          throw error
-        }
+    do {
+      return try await onLeader(isForwarded: isForwarded, isIdempotent: true, local: local) { leader in
+        var call = ForwardedCall()
+        call.method = request.method
+        call.body = Blob(request.body)
+        return try await leader.call(method: ServerRPC.forward, body: Binary.encode(call), timeout: Self.requestTimeout)
       }
-    }
-  }
-
-  private func mayBeRepeated(_ error: any Error) -> Bool {
-    switch error {
-    case let error as ServerError: error.kind == .notLeader || error.kind == .uncertain
-    case let error as RPCError:
-      error.code == .noLeader || error.code == .unavailable || error.code == .deadlineExceeded
-    default: false
+    } catch let error as ServerError {
+      throw RPCError(error)
     }
   }
 

@@ -1,24 +1,15 @@
 internal import Codec
 internal import Model
 internal import State
-public import Transport
+internal import Transport
 
 /// Calls of clients that come by the thousand a second, answered by the leader without a task for each: the thread that
 /// read a call gives it to the core, and the core answers all calls of a turn together.
 extension Server {
-  /// Takes a call to answer it later; false for one that is for `handle`. Never blocks.
-  public func take(_ request: RPCRequest, _ reply: RPCReply) -> Bool {
-    switch request.method {
-    case ClientRPC.updateStatus: take(request, reply, beat)
-    case ClientRPC.emitEvents: take(request, reply, events)
-    case ClientRPC.updateAllocations: take(request, reply, allocations)
-    default: false
-    }
-  }
+  typealias Call<Body> = (RPCRequest, RPCReply, Body) -> (@Sendable (isolated ServerCore) -> Void)?
 
-  private typealias Call<Body> = (RPCRequest, RPCReply, Body) -> (@Sendable (isolated ServerCore) -> Void)?
-
-  private func take<Body: Record>(_ request: RPCRequest, _ reply: RPCReply, _ call: Call<Body>) -> Bool {
+  /// Queues a call for the core. Returns false if it needs the ordinary handler. Never blocks.
+  func take<Body: Record>(_ request: RPCRequest, _ reply: RPCReply, _ call: Call<Body>) -> Bool {
     // What can't be read is refused where everything else is.
     guard core.raftStatus.isLeading, let body = try? Binary.decode(Body.self, from: request.body),
       let work = call(request, reply, body)
@@ -29,7 +20,7 @@ extension Server {
     return true
   }
 
-  private func beat(
+  func directHeartbeat(
     _ request: RPCRequest, _ reply: RPCReply, _ beat: NodeUpdateStatusRequest
   ) -> (@Sendable (isolated ServerCore) -> Void)? {
     { [self] core in
@@ -45,7 +36,7 @@ extension Server {
     }
   }
 
-  private func events(
+  func directEvents(
     _ request: RPCRequest, _ reply: RPCReply, _ events: NodeEmitEventsRequest
   ) -> (@Sendable (isolated ServerCore) -> Void)? {
     // The rest of its way is for what changes nothing.
@@ -61,7 +52,7 @@ extension Server {
     }
   }
 
-  private func allocations(
+  func directAllocationUpdates(
     _ request: RPCRequest, _ reply: RPCReply, _ updates: NodeUpdateAllocationsRequest
   ) -> (@Sendable (isolated ServerCore) -> Void)? {
     { core in

@@ -3,71 +3,31 @@ internal import Model
 internal import Replica
 internal import State
 internal import Synchronization
-public import Transport
+internal import Transport
 
 /// What client agents and other servers ask of a server.
 extension Server {
-  /// Answers a call; nil for a method that is none of a server's.
-  public func handle(_ request: RPCRequest) async throws -> [UInt8]? {
-    switch request.method {
-    case ServerRPC.forward:
-      try requireServer(request)
-      let call: ForwardedCall = try decoded(request)
-      let inner = RPCRequest(method: call.method, body: call.body.bytes, connection: request.connection)
-      return try await handleClient(inner, isForwarded: true)
-    case ServerRPC.probe:
-      try requireServer(request)
-      return Binary.encode(await answerProbe())
-    case ServerRPC.bootstrapReservation:
-      try requireServer(request)
-      return Binary.encode(await answerBootstrapReservation(try decoded(request)))
-    case ServerRPC.variableKeys:
-      try requireServer(request)
-      return Binary.encode(try await answerKeys(try decoded(request)))
-    case ServerRPC.forgetVariableKey:
-      try requireServer(request)
-      try await forgetVariableKey(Identifier(String(decoding: request.body, as: UTF8.self)) ?? .none)
-      return []
-    case ServerRPC.hasNode:
-      try requireServer(request)
-      let words = String(decoding: request.body, as: UTF8.self).split(separator: " ").map { Identifier($0) ?? .none }
-      let node = words.first ?? .none
-      if words.count > 1 { return [await hasClient(node, besides: words[1]) ? 1 : 0] }
-      return [connection(toNode: node) == nil ? 0 : 1]
-    default: return try await handleClient(request, isForwarded: false)
+  func answerRegistration(_ request: RPCRequest, isForwarded: Bool) async throws -> [UInt8] {
+    let registration: NodeRegisterRequest = try decoded(request)
+    if !isForwarded { try await refuseCopy(registration) }
+    let bytes = try await asLeader(request, isForwarded: isForwarded) {
+      Binary.encode(try await registerNode(registration))
     }
+    let connection = isForwarded ? nil : request.connection
+    return try await answered(bytes, registration.node.id, connection, process: registration.process)
   }
 
-  private func handleClient(_ request: RPCRequest, isForwarded: Bool) async throws -> [UInt8]? {
-    let connection = isForwarded ? nil : request.connection
-    switch request.method {
-    case ClientRPC.register:
-      let registration: NodeRegisterRequest = try decoded(request)
-      if connection != nil { try await refuseCopy(registration) }
-      let bytes = try await asLeader(request, isForwarded: isForwarded) {
-        Binary.encode(try await registerNode(registration))
-      }
-      return try await answered(bytes, registration.node.id, connection, process: registration.process)
-    case ClientRPC.updateStatus:
-      let beat: NodeUpdateStatusRequest = try decoded(request)
-      let bytes = try await asLeader(request, isForwarded: isForwarded) { Binary.encode(try await heartbeat(beat)) }
-      return try await answered(bytes, beat.nodeID, connection)
-    case ClientRPC.updateAllocations:
-      return try await asLeader(request, isForwarded: isForwarded) {
-        Binary.encode(try await updateAllocations(try decoded(request)))
-      }
-    case ClientRPC.services: return Binary.encode(try await services(try decoded(request)))
-    case ClientRPC.variables: return Binary.encode(try await variables(try decoded(request)))
-    case ClientRPC.emitEvents:
-      return try await asLeader(request, isForwarded: isForwarded) {
-        Binary.encode(try await emitEvents(try decoded(request)))
-      }
-    case ClientRPC.drain:
-      return try await asLeader(request, isForwarded: isForwarded) {
-        Binary.encode(try await drain(try decoded(request)))
-      }
-    default: return nil
-    }
+  func answerHeartbeat(_ request: RPCRequest, isForwarded: Bool) async throws -> [UInt8] {
+    let beat: NodeUpdateStatusRequest = try decoded(request)
+    let bytes = try await asLeader(request, isForwarded: isForwarded) { Binary.encode(try await heartbeat(beat)) }
+    return try await answered(bytes, beat.nodeID, isForwarded ? nil : request.connection)
+  }
+
+  func answerHasNode(_ request: RPCRequest) async -> [UInt8] {
+    let words = String(decoding: request.body, as: UTF8.self).split(separator: " ").map { Identifier($0) ?? .none }
+    let node = words.first ?? .none
+    if words.count > 1 { return [await hasClient(node, besides: words[1]) ? 1 : 0] }
+    return [connection(toNode: node) == nil ? 0 : 1]
   }
 
   /// The leader has taken a client's word: this server, to which it is connected, knows it when it answers.
@@ -83,7 +43,7 @@ extension Server {
   }
 
   /// With TLS a server is known by its certificate, else by what it says of itself.
-  private func requireServer(_ request: RPCRequest) throws(RPCError) {
+  func requireServer(_ request: RPCRequest) throws(RPCError) {
     guard request.connection.peer?.role == .server else {
       throw RPCError(.permissionDenied, "\(request.method) is for servers")
     }
@@ -94,41 +54,31 @@ extension Server {
     }
   }
 
-  /// Serves a stream of a client or another server; false for a method that is none of these.
-  public func handle(_ request: RPCRequest, _ stream: RPCStream) async throws -> Bool {
-    switch request.method {
-    case ServerRPC.consensus:
-      try requireServer(request)
-      try await links.takeMessages(stream, isTwoWay: request.body == ServerRPC.twoWay)
-    case ServerRPC.relayAllocationData:
-      try requireServer(request)
-      try await relayAllocationData(try decoded(request), to: stream)
-    case ClientRPC.allocationData:
-      let wanted: AllocationDataRequest = try decoded(request)
-      _ = try await authenticated(wanted.nodeID, wanted.secretID)
-      try await sendAllocationData(wanted, to: stream)
-    case ClientRPC.watchAllocations:
-      let watch: NodeWatchAllocationsRequest = try decoded(request)
-      // What this server knows may be older than what the client was told by another one, and a complete list takes all
-      // that it lacks for deleted.
-      do throws(ServerError) {
-        try await confirmRead(isConsistent: false)
-      } catch {
-        throw RPCError(error)
-      }
-      _ = try await authenticated(watch.nodeID, watch.secretID)
-      remember(request.connection, for: watch.nodeID)
-      let (reader, token, deltas) = await core.openFeed(watch.nodeID)
-      do {
-        try await feed(stream, watch.nodeID, reader, deltas)
-      } catch {
-        await core.closeFeed(watch.nodeID, token: token)
-        throw error
-      }
-      await core.closeFeed(watch.nodeID, token: token)
-    default: return false
+  func serveAllocationData(_ request: RPCRequest, _ stream: RPCStream) async throws {
+    let wanted: AllocationDataRequest = try decoded(request)
+    _ = try await authenticated(wanted.nodeID, wanted.secretID)
+    try await sendAllocationData(wanted, to: stream)
+  }
+
+  func serveAllocationWatch(_ request: RPCRequest, _ stream: RPCStream) async throws {
+    let watch: NodeWatchAllocationsRequest = try decoded(request)
+    // What this server knows may be older than what the client was told by another one, and a complete list takes all
+    // that it lacks for deleted.
+    do throws(ServerError) {
+      try await confirmRead(isConsistent: false)
+    } catch {
+      throw RPCError(error)
     }
-    return true
+    _ = try await authenticated(watch.nodeID, watch.secretID)
+    remember(request.connection, for: watch.nodeID)
+    let (reader, token, deltas) = await core.openFeed(watch.nodeID)
+    do {
+      try await feed(stream, watch.nodeID, reader, deltas)
+    } catch {
+      await core.closeFeed(watch.nodeID, token: token)
+      throw error
+    }
+    await core.closeFeed(watch.nodeID, token: token)
   }
 
   private func feed(
@@ -148,7 +98,7 @@ extension Server {
     }
   }
 
-  private func decoded<Request: Record>(_ request: RPCRequest) throws(RPCError) -> Request {
+  func decoded<Request: Record>(_ request: RPCRequest) throws(RPCError) -> Request {
     do throws(CodecError) {
       return try Binary.decode(Request.self, from: request.body)
     } catch {
@@ -243,15 +193,14 @@ extension Server {
     return response
   }
 
-  private func updateAllocations(_ request: NodeUpdateAllocationsRequest) async throws -> NodeUpdateAllocationsResponse
-  {
+  func updateAllocations(_ request: NodeUpdateAllocationsRequest) async throws -> NodeUpdateAllocationsResponse {
     var response = NodeUpdateAllocationsResponse()
     response.index = try await take(.allocations(request))
     return response
   }
 
   /// Of this server's own state: it may be a moment behind, and the next answer has what is new.
-  private func services(_ request: NodeServicesRequest) async throws -> NodeServicesResponse {
+  func services(_ request: NodeServicesRequest) async throws -> NodeServicesResponse {
     _ = try await authenticated(request.nodeID, request.secretID)
     let key = ServiceKey(request.namespace, request.name)
     let namesAll = request.name.isEmpty
@@ -273,7 +222,7 @@ extension Server {
     return response
   }
 
-  private func emitEvents(_ request: NodeEmitEventsRequest) async throws -> NodeEmitEventsResponse {
+  func emitEvents(_ request: NodeEmitEventsRequest) async throws -> NodeEmitEventsResponse {
     var response = NodeEmitEventsResponse()
     guard !request.events.isEmpty else {
       _ = try await authenticated(request.nodeID, request.secretID)

@@ -1,0 +1,131 @@
+internal import Codec
+internal import Model
+public import Transport
+
+/// One RPC method of a server: who may call it, and what answers it.
+struct RPCMethod: Sendable {
+  enum Caller: Sendable {
+    /// Another server. Checked before the handler runs.
+    case server
+    /// A client. The request carries a node's id and secret, which the handler checks against the state that it works on.
+    case node
+  }
+
+  /// `isForwarded` is true if another server has passed the call on to this one as the leader.
+  typealias Call = @Sendable (Server, RPCRequest, _ isForwarded: Bool) async throws -> [UInt8]
+  typealias Stream = @Sendable (Server, RPCRequest, RPCStream) async throws -> Void
+  /// Answers a frequent call without a task. Returns false to leave it to the ordinary handler.
+  typealias FastPath = @Sendable (Server, RPCRequest, RPCReply) -> Bool
+
+  enum Handler: Sendable {
+    case call(Call)
+    case stream(Stream)
+  }
+
+  let caller: Caller
+  let handler: Handler
+  var fastPath: FastPath?
+
+  /// Every method, by name.
+  static let all: [String: RPCMethod] = [
+    ClientRPC.register: call(by: .node) { try await $0.answerRegistration($1, isForwarded: $2) },
+    ClientRPC.updateStatus: call(by: .node) { try await $0.answerHeartbeat($1, isForwarded: $2) }
+      .withFastPath { $0.take($1, $2, $0.directHeartbeat) },
+    ClientRPC.updateAllocations: onLeader { try await $0.updateAllocations($1) }
+      .withFastPath { $0.take($1, $2, $0.directAllocationUpdates) },
+    ClientRPC.emitEvents: onLeader { try await $0.emitEvents($1) }
+      .withFastPath { $0.take($1, $2, $0.directEvents) },
+    ClientRPC.drain: onLeader { (server, request: NodeDrainRequest) in try await server.drain(request) },
+    ClientRPC.services: local(by: .node) { try await $0.services($1) },
+    ClientRPC.variables: local(by: .node) { (server, request: NodeVariablesRequest) in
+      try await server.variables(request)
+    },
+    ClientRPC.watchAllocations: stream(by: .node) { try await $0.serveAllocationWatch($1, $2) },
+    ClientRPC.allocationData: stream(by: .node) { try await $0.serveAllocationData($1, $2) },
+
+    ServerRPC.forward: call(by: .server) { server, request, _ in try await server.answerForwarded(request) },
+    ServerRPC.probe: call(by: .server) { server, _, _ in Binary.encode(await server.answerProbe()) },
+    ServerRPC.bootstrapReservation: local(by: .server) { await $0.answerBootstrapReservation($1) },
+    ServerRPC.variableKeys: local(by: .server) { try await $0.answerKeys($1) },
+    ServerRPC.forgetVariableKey: call(by: .server) { server, request, _ in
+      try await server.forgetVariableKey(Identifier(String(decoding: request.body, as: UTF8.self)) ?? .none)
+      return []
+    },
+    ServerRPC.hasNode: call(by: .server) { server, request, _ in await server.answerHasNode(request) },
+    ServerRPC.consensus: stream(by: .server) {
+      try await $0.links.takeMessages($2, isTwoWay: $1.body == ServerRPC.twoWay)
+    },
+    ServerRPC.relayAllocationData: stream(by: .server) { try await $0.relayAllocationData($0.decoded($1), to: $2) },
+  ]
+
+  private static func call(by caller: Caller, _ handler: @escaping Call) -> RPCMethod {
+    RPCMethod(caller: caller, handler: .call(handler))
+  }
+
+  private static func stream(by caller: Caller, _ handler: @escaping Stream) -> RPCMethod {
+    RPCMethod(caller: caller, handler: .stream(handler))
+  }
+
+  /// A call with a record each way, answered by the server that receives it.
+  private static func local<Request: Record, Response: Record>(
+    by caller: Caller, _ answer: @escaping @Sendable (Server, Request) async throws -> Response
+  ) -> RPCMethod {
+    call(by: caller) { server, request, _ in Binary.encode(try await answer(server, server.decoded(request))) }
+  }
+
+  /// A client's call with a record each way, answered by the leader. It may be repeated, so it must be idempotent.
+  private static func onLeader<Request: Record, Response: Record>(
+    _ answer: @escaping @Sendable (Server, Request) async throws -> Response
+  ) -> RPCMethod {
+    call(by: .node) { server, request, isForwarded in
+      try await server.asLeader(request, isForwarded: isForwarded) {
+        Binary.encode(try await answer(server, server.decoded(request)))
+      }
+    }
+  }
+
+  private func withFastPath(_ fastPath: @escaping FastPath) -> RPCMethod {
+    RPCMethod(caller: caller, handler: handler, fastPath: fastPath)
+  }
+}
+
+extension Server {
+  /// Answers a call; nil if a server has no such method.
+  public func handle(_ request: RPCRequest) async throws -> [UInt8]? {
+    guard let method = RPCMethod.all[request.method], case .call(let answer) = method.handler else { return nil }
+    try authorize(request, as: method.caller)
+    return try await answer(self, request, false)
+  }
+
+  /// Serves a stream; false if a server has no such method.
+  public func handle(_ request: RPCRequest, _ stream: RPCStream) async throws -> Bool {
+    guard let method = RPCMethod.all[request.method], case .stream(let serve) = method.handler else { return false }
+    try authorize(request, as: method.caller)
+    try await serve(self, request, stream)
+    return true
+  }
+
+  /// Accepts a call, to answer it later without a task; false if the call must go to `handle`. Never blocks.
+  public func take(_ request: RPCRequest, _ reply: RPCReply) -> Bool {
+    guard let method = RPCMethod.all[request.method], method.caller == .node else { return false }
+    return method.fastPath?(self, request, reply) ?? false
+  }
+
+  private func authorize(_ request: RPCRequest, as caller: RPCMethod.Caller) throws(RPCError) {
+    switch caller {
+    case .server: try requireServer(request)
+    case .node: break
+    }
+  }
+
+  /// Answers a client's call that another server has forwarded.
+  fileprivate func answerForwarded(_ request: RPCRequest) async throws -> [UInt8] {
+    let call: ForwardedCall = try decoded(request)
+    guard let method = RPCMethod.all[call.method], method.caller == .node, case .call(let answer) = method.handler
+    else {
+      throw RPCError(.unimplemented, "this server does not answer \(call.method) as a forwarded call")
+    }
+    return try await answer(
+      self, RPCRequest(method: call.method, body: call.body.bytes, connection: request.connection), true)
+  }
+}
