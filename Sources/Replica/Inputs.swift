@@ -60,6 +60,8 @@ public enum ProposalFailure: Error, Sendable {
   case refused(StateError)
   /// Its entry would be too large: nothing has happened.
   case tooLarge(bytes: Int, limit: Int)
+  /// A member does not read the log format that its entry needs: nothing has happened.
+  case unreadable(by: ServerID, reads: UInt8, needed: UInt8)
   /// It was in the log of a leader that lost its office, and another entry is in its place: it never happens. To propose
   /// it again is safe.
   case overruled

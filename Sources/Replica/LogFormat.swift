@@ -1,25 +1,54 @@
 public import Raft
+internal import State
 
-/// Versions of what stands in the log, so that servers of two versions of the program can be one cluster while one after the
-/// other is upgraded.
+/// Versions of the log's contents, which let servers of two releases form one cluster during a rolling upgrade.
 ///
-/// Every server tells the others the newest format that it reads (`AutopilotServer.logFormat`). A leader writes nothing
-/// that needs a newer one than the oldest among the members reads, and a server that can't read what is in the log already is
-/// not taken in.
+/// Every server gossips the newest format that it reads. A leader refuses an entry whose `LogEntry.format` some member does not
+/// read, and does not admit a server that cannot read what the log already holds.
 public enum LogFormat {
-  /// The newest that this version reads and writes.
-  ///
-  /// - 1: the entries of the first version.
-  /// - 2: a configuration can name servers that were taken out (`Membership.removed`).
-  public static let newest: UInt8 = 2
+  /// The newest format that this version reads and writes.
+  public static let newest: UInt8 = LogEntry.newestFormat
 
-  /// What every member reads.
-  /// - Parameter servers: the other servers that gossip knows; a member that is not among them reads the oldest only, as far
-  ///   as anybody knows.
+  /// What a member is assumed to read while gossip does not know it.
+  static let oldest: UInt8 = 1
+
+  /// The newest format that every member reads.
+  /// - Parameter servers: the other servers that gossip knows.
   public static func common(_ membership: Membership, _ servers: [AutopilotServer], ourselves: ServerID) -> UInt8 {
-    membership.members.reduce(newest) { least, member in
-      if member.id == ourselves { return least }
-      return min(least, servers.first { $0.id == member.id }?.logFormat ?? 1)
-    }
+    PeerFormats(servers).oldestReader(in: membership, besides: ourselves)?.format ?? newest
+  }
+}
+
+/// The newest log format that each of the other servers reads.
+struct PeerFormats: Sendable {
+  private let formats: [ServerID: UInt8]
+  /// A format that all servers read, whichever of them are members.
+  let floor: UInt8
+
+  init(_ servers: [AutopilotServer] = []) {
+    formats = Dictionary(servers.map { ($0.id, $0.logFormat) }, uniquingKeysWith: min)
+    floor = formats.values.reduce(LogFormat.oldest, min)
+  }
+
+  /// The member, voter or not, that reads the least; nil if all read what this version does.
+  func oldestReader(in membership: Membership, besides ourselves: ServerID) -> (server: ServerID, format: UInt8)? {
+    membership.members.filter { $0.id != ourselves }
+      .map { (server: $0.id, format: formats[$0.id] ?? LogFormat.oldest) }
+      .filter { $0.format < LogFormat.newest }
+      .min { $0.format < $1.format }
+  }
+}
+
+extension Replica {
+  /// Records which log formats the other servers read, according to gossip.
+  public mutating func setLogFormats(of servers: [AutopilotServer]) { peerFormats = PeerFormats(servers) }
+
+  /// Why `entry` must not be written yet; nil if all members can apply it.
+  func formatFailure(_ entry: LogEntry) -> ProposalFailure? {
+    let needed = state.reader.logFormat(neededBy: entry)
+    guard needed > peerFormats.floor,
+      let oldest = peerFormats.oldestReader(in: core.membership.membership, besides: id), oldest.format < needed
+    else { return nil }
+    return .unreadable(by: oldest.server, reads: oldest.format, needed: needed)
   }
 }

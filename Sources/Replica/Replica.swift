@@ -38,6 +38,7 @@ public struct Replica: Sendable {
   public internal(set) var applied: Position
 
   var duties: Duties
+  var peerFormats: PeerFormats = PeerFormats()
   /// The term in which this server leads and has begun its duties.
   var leadingTerm: UInt64?
   /// What is applied ahead and not committed, oldest first: `pending[settled...]`. What is held stands before it.

@@ -1,13 +1,6 @@
 public import Codec
 public import Model
 
-/// The tables whose last change is known, for blocking queries on lists.
-public enum Table: UInt8, CaseIterable, Sendable {
-  case nodes = 1, jobs, jobVersions, evaluations, allocations, deployments, namespaces, nodePools,
-    schedulerConfiguration,
-    jobSummaries, variables, services
-}
-
 /// What one log entry changed, in the order of the changes. A record may appear more than once.
 public struct Changes: Sendable {
   /// One changed record, as it is now.
@@ -22,13 +15,9 @@ public struct Changes: Sendable {
     case allocationRemoved(Shared<StoredAllocation>)
     case deployment(Shared<Deployment>)
     case deploymentRemoved(Identifier)
-    case namespace(Shared<Namespace>)
-    case namespaceRemoved(String)
-    case nodePool(Shared<NodePool>)
-    case nodePoolRemoved(String)
     case schedulerConfiguration
-    /// Set, or removed where nothing is with it; what is in it is nothing for streams.
-    case variable(VariableKey, Shared<StoredVariable>?)
+    /// A row of a table that has no case of its own.
+    indirect case row(ChangedRow)
     /// Registered, or changed.
     indirect case service(ServiceRegistration)
     indirect case serviceRemoved(ServiceRegistration)
@@ -62,7 +51,10 @@ public struct Changes: Sendable {
 
   /// A variable as the entry left it; nil when it set no such variable.
   public func variable(_ key: VariableKey) -> Shared<StoredVariable>? {
-    for case .variable(key, let variable) in records.reversed() { return variable }
+    for case .row(let changed) in records.reversed() {
+      guard let variable = changed.row(of: VariableTable.self), VariableTable.key(of: variable) == key else { continue }
+      return changed.isRemoval ? nil : variable
+    }
     return nil
   }
 

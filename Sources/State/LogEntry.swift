@@ -5,8 +5,8 @@ import Model
 ///
 /// Entries carry differences: a plan names allocations by ids, places and numbers, never whole jobs. In the log an entry
 /// is its kind (`LogRecord.kind`), the leader's clock as eight little-endian bytes, and the `Binary` of its payload; new
-/// fields take new tags, which older servers pass over. A kind that a server does not know stops it: it can't go on with
-/// a state that others have and it has not.
+/// fields take new tags, which older servers pass over. A server stops at a kind that it does not know, so a leader
+/// proposes an entry only when all servers read its `format`.
 ///
 /// What comes often is small and lies in the entry itself; the large payloads lie behind a reference, as every entry would
 /// be moved about with room for them.
@@ -42,38 +42,51 @@ public enum LogEntry: Sendable, Equatable {
   indirect case restorePiece(RestorePiece)
   indirect case restoreEnd(RestoreEnd)
 
-  /// The number that the log stores; never given to another case.
-  public var kind: UInt8 {
+  /// The newest log format that this version reads and writes.
+  ///
+  /// - 1: entry kinds 0 to 28.
+  /// - 2: a Raft configuration can name servers that were removed.
+  public static let newestFormat: UInt8 = 2
+
+  /// The number that the log stores for this case.
+  public var kind: UInt8 { identity.kind }
+
+  /// The oldest log format whose readers can apply this entry.
+  public var format: UInt8 { identity.format }
+
+  /// A kind's number is never reused. A new kind needs a format that no release has read before: raise `newestFormat`. So does
+  /// a new field that an older server must not ignore: name the newer format when the payload has that field.
+  private var identity: (kind: UInt8, format: UInt8) {
     switch self {
-    case .noOperation: 0
-    case .jobRegistration: 1
-    case .jobDeregistration: 2
-    case .jobStability: 3
-    case .jobVersionTagging: 4
-    case .nodeRegistration: 5
-    case .nodeDeregistration: 6
-    case .nodeStatusUpdate: 7
-    case .nodeEligibilityUpdate: 8
-    case .nodeDrainUpdate: 9
-    case .evaluationUpdate: 10
-    case .planResult: 11
-    case .allocationClientUpdates: 12
-    case .allocationTransitions: 13
-    case .deploymentStatusUpdates: 14
-    case .deploymentPromotion: 15
-    case .deploymentHealth: 16
-    case .namespaceUpsert: 17
-    case .namespaceDeletion: 18
-    case .nodePoolUpsert: 19
-    case .nodePoolDeletion: 20
-    case .schedulerConfiguration: 21
-    case .reaping: 22
-    case .childJobLaunch: 23
-    case .jobScaling: 24
-    case .variableChange: 25
-    case .autopilotConfiguration: 26
-    case .restorePiece: 27
-    case .restoreEnd: 28
+    case .noOperation: (kind: 0, format: 1)
+    case .jobRegistration: (kind: 1, format: 1)
+    case .jobDeregistration: (kind: 2, format: 1)
+    case .jobStability: (kind: 3, format: 1)
+    case .jobVersionTagging: (kind: 4, format: 1)
+    case .nodeRegistration: (kind: 5, format: 1)
+    case .nodeDeregistration: (kind: 6, format: 1)
+    case .nodeStatusUpdate: (kind: 7, format: 1)
+    case .nodeEligibilityUpdate: (kind: 8, format: 1)
+    case .nodeDrainUpdate: (kind: 9, format: 1)
+    case .evaluationUpdate: (kind: 10, format: 1)
+    case .planResult: (kind: 11, format: 1)
+    case .allocationClientUpdates: (kind: 12, format: 1)
+    case .allocationTransitions: (kind: 13, format: 1)
+    case .deploymentStatusUpdates: (kind: 14, format: 1)
+    case .deploymentPromotion: (kind: 15, format: 1)
+    case .deploymentHealth: (kind: 16, format: 1)
+    case .namespaceUpsert: (kind: 17, format: 1)
+    case .namespaceDeletion: (kind: 18, format: 1)
+    case .nodePoolUpsert: (kind: 19, format: 1)
+    case .nodePoolDeletion: (kind: 20, format: 1)
+    case .schedulerConfiguration: (kind: 21, format: 1)
+    case .reaping: (kind: 22, format: 1)
+    case .childJobLaunch: (kind: 23, format: 1)
+    case .jobScaling: (kind: 24, format: 1)
+    case .variableChange: (kind: 25, format: 1)
+    case .autopilotConfiguration: (kind: 26, format: 1)
+    case .restorePiece: (kind: 27, format: 1)
+    case .restoreEnd: (kind: 28, format: 1)
     }
   }
 

@@ -62,6 +62,7 @@ public struct State: Sendable {
       (reader.index, reader.time) = before
       return .failure(error)
     }
+    reader.logFormat = max(reader.logFormat, entry.format)
     deriveJobStatus(&changes)
     for table in changes.tables {
       let at = Int(table.rawValue)
@@ -198,14 +199,7 @@ public struct State: Sendable {
     if evaluation.jobModifyIndex == 0, let job = reader.jobs[key] {
       evaluation.jobModifyIndex = job.spec.value.jobModifyIndex ?? 0
     }
-    let record = Shared(evaluation)
-    reader.evaluations.set(evaluation.id, record)
-    if let old { uncount(old.value) }
-    Self.insert(evaluation.id, &reader.evaluationsByJob, key)
-    reader.activity.modify(key, initial: JobActivity()) { activity in
-      activity.count(evaluation, 1)
-      return true
-    }
+    put(evaluation, in: EvaluationTable.self, &changes)
     if evaluation.status == .complete || !evaluation.queuedAllocations.isEmpty, var job = reader.jobs[key],
       job.queued != evaluation.queuedAllocations
     {
@@ -214,8 +208,6 @@ public struct State: Sendable {
       noteSummary(of: key, &changes)
     }
     touchedJobs.append(key)
-    changes.records.append(.evaluation(record))
-    changes.tables.insert(.evaluations)
   }
 
   mutating func put(_ deployment: Deployment, _ changes: inout Changes) {
@@ -225,13 +217,7 @@ public struct State: Sendable {
     deployment.modifyIndex = reader.index
     if deployment.createTime == 0 { deployment.createTime = old?.value.createTime ?? reader.time.nanoseconds }
     deployment.modifyTime = reader.time.nanoseconds
-    let record = Shared(deployment)
-    reader.deployments.set(deployment.id, record)
-    if old == nil {
-      Self.insert(deployment.id, &reader.deploymentsByJob, JobKey(deployment.namespace, deployment.jobID))
-    }
-    changes.records.append(.deployment(record))
-    changes.tables.insert(.deployments)
+    put(deployment, in: DeploymentTable.self, &changes)
   }
 
   mutating func put(
@@ -318,28 +304,11 @@ public struct State: Sendable {
   }
 
   mutating func removeEvaluation(_ id: Identifier, _ changes: inout Changes) {
-    guard let old = reader.evaluations.remove(id) else { return }
-    uncount(old.value)
-    changes.records.append(.evaluationRemoved(id))
-    changes.tables.insert(.evaluations)
-  }
-
-  /// Takes an evaluation out of its job's index and counts.
-  private mutating func uncount(_ evaluation: Evaluation) {
-    let key = JobKey(evaluation.namespace, evaluation.jobID)
-    Self.remove(evaluation.id, &reader.evaluationsByJob, key)
-    reader.activity.modify(key, initial: JobActivity()) { activity in
-      activity.count(evaluation, -1)
-      return !activity.isEmpty
-    }
-    touchedJobs.append(key)
+    remove(id, from: EvaluationTable.self, &changes)
   }
 
   mutating func removeDeployment(_ id: Identifier, _ changes: inout Changes) {
-    guard let old = reader.deployments.remove(id) else { return }
-    Self.remove(id, &reader.deploymentsByJob, JobKey(old.value.namespace, old.value.jobID))
-    changes.records.append(.deploymentRemoved(id))
-    changes.tables.insert(.deployments)
+    remove(id, from: DeploymentTable.self, &changes)
   }
 
   mutating func removeNode(_ id: Identifier, _ changes: inout Changes) {

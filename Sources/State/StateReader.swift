@@ -36,6 +36,8 @@ public struct StateReader: Sendable {
   /// The index at which a saved state last took the place of the one before; 0 for never. Its records keep their older indexes,
   /// and yet each may have changed then: no blocking query has an index below this one.
   public internal(set) var restoredAt: UInt64 = 0
+  /// The newest `LogEntry.format` among the entries that built this state. A server must read it to join the cluster.
+  public internal(set) var logFormat: UInt8 = 1
   /// A restoration that is going on.
   var staged: StagedRestore?
   /// Which restoration is going on, or was broken off and has left its pieces here; `none` where they were cleared away.
@@ -81,6 +83,13 @@ public struct StateReader: Sendable {
   public func index(of table: Table) -> UInt64 {
     let at = Int(table.rawValue)
     return max(1, tableIndexes.indices.contains(at) ? tableIndexes[at] : 0)
+  }
+
+  /// The log format that every server must read before `entry` may be applied to this state. Completing a restore needs that of
+  /// the snapshot, too.
+  public func logFormat(neededBy entry: LogEntry) -> UInt8 {
+    guard case .restoreEnd = entry, let staged else { return entry.format }
+    return max(entry.format, staged.logFormat)
   }
 
   /// A node.

@@ -1,6 +1,5 @@
 internal import Codec
 internal import HTTP
-internal import Model
 internal import Server
 internal import State
 
@@ -25,7 +24,7 @@ let eventRoutes: [Route] = [
 
 /// What a follower asked for: topics with keys, in a namespace.
 private struct EventFilter: Sendable {
-  private static let topics = ["*", "Allocation", "Deployment", "Evaluation", "Job", "Node", "NodePool", "Service"]
+  private static let topics = ["*"] + ChangeEvent.topics
   /// Topics that clients ask for among others, and of which this version has no events.
   private static let emptyTopics = [
     "ACLPolicy", "ACLRole", "ACLToken", "CSIPlugin", "CSIVolume", "HostVolume", "NodeDrain", "Operator",
@@ -89,25 +88,21 @@ struct Event: Record {
   }
 }
 
-/// The record, under the name of its kind.
+/// An object whose only member is the record, named by its topic. It is written, never read.
 struct EventPayload: Record {
-  @Indirect var job: Job?
-  @Indirect var evaluation: Evaluation?
-  @Indirect var allocation: Allocation?
-  @Indirect var deployment: Deployment?
-  @Indirect var node: Node?
-  @Indirect var nodePool: NodePool?
-  @Indirect var service: ServiceRegistration?
+  var change: ChangeEvent?
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
-    v.field(1, "Job", &_job, .omitEmpty)
-    v.field(2, "Evaluation", &_evaluation, .omitEmpty)
-    v.field(3, "Allocation", &_allocation, .omitEmpty)
-    v.field(4, "Deployment", &_deployment, .omitEmpty)
-    v.field(5, "Node", &_node, .omitEmpty)
-    v.field(6, "NodePool", &_nodePool, .omitEmpty)
-    v.field(7, "Service", &_service, .omitEmpty)
+    guard let change else { return }
+    Self.visit(change.subject.record, named: change.topic, &v)
   }
+
+  private static func visit(_ record: some Record, named name: StaticString, _ v: inout some FieldVisitor) {
+    var record = record
+    v.field(1, name, &record)
+  }
+
+  static func == (left: EventPayload, right: EventPayload) -> Bool { JSON.encode(left) == JSON.encode(right) }
 }
 
 /// The names that followers know what happened by; they come from the entry that made the change.
@@ -138,68 +133,21 @@ private func type(ofEntry kind: UInt8) -> String {
 func events(of changes: Changes) -> [Event] {
   var found: [Event] = []
   var places: [String: Int] = [:]
-  func add(
-    _ topic: String, _ key: String, type name: String? = nil, namespace: String = "", also: [String] = [],
-    _ fill: (inout EventPayload) -> Void
-  ) {
+  for change in changes.records.compactMap(\.event) {
     var event = Event()
-    event.topic = topic
-    event.type = name ?? type(ofEntry: changes.entryKind)
-    event.key = key
-    event.namespace = namespace
-    event.filterKeys = also.filter { !$0.isEmpty }
+    event.topic = change.topic.description
+    event.type = change.type ?? type(ofEntry: changes.entryKind)
+    event.key = change.subject.key
+    event.namespace = change.subject.namespace
+    event.filterKeys = change.subject.filterKeys.filter { !$0.isEmpty }
     event.index = changes.index
-    fill(&event.payload)
-    let name = "\(topic)\0\(namespace)\0\(key)"
+    event.payload.change = change
+    let name = "\(event.topic)\0\(event.namespace)\0\(event.key)"
     if let place = places[name] {
       found[place] = event
     } else {
       places[name] = found.count
       found.append(event)
-    }
-  }
-  func addService(_ service: ServiceRegistration, _ type: String) {
-    add("Service", service.id, type: type, namespace: service.namespace, also: [service.jobID, service.serviceName]) {
-      $0.service = service
-    }
-  }
-  for record in changes.records {
-    switch record {
-    case .node(let node), .nodeRemoved(let node):
-      add("Node", node.value.id.description, also: [node.value.nodePool]) { $0.node = node.value }
-    case .job(let key, let job): add("Job", key.id, namespace: key.namespace) { $0.job = job.job }
-    case .jobRemoved(let key):
-      add("Job", key.id, namespace: key.namespace) { payload in
-        var job = Job()
-        (job.id, job.namespace) = (key.id, key.namespace)
-        payload.job = job
-      }
-    case .evaluation(let evaluation):
-      let value = evaluation.value
-      add(
-        "Evaluation", value.id.description, namespace: value.namespace,
-        also: [value.jobID, value.deploymentID.description]
-      ) { $0.evaluation = value }
-    case .allocation(let allocation), .allocationRemoved(let allocation):
-      let value = allocation.value
-      add(
-        "Allocation", value.id.description, namespace: value.jobKey.namespace,
-        also: [value.jobKey.id, value.deploymentID.description]
-      ) { $0.allocation = value.allocation(includingJob: false) }
-    case .deployment(let deployment):
-      let value = deployment.value
-      add("Deployment", value.id.description, namespace: value.namespace, also: [value.jobID]) { $0.deployment = value }
-    case .service(let service): addService(service, "ServiceRegistration")
-    case .serviceRemoved(let service): addService(service, "ServiceDeregistration")
-    case .nodePool(let pool): add("NodePool", pool.value.name) { $0.nodePool = pool.value }
-    case .nodePoolRemoved(let name):
-      add("NodePool", name) { payload in
-        var pool = NodePool()
-        pool.name = name
-        payload.nodePool = pool
-      }
-    case .evaluationRemoved, .deploymentRemoved, .namespace, .namespaceRemoved, .schedulerConfiguration, .variable:
-      break
     }
   }
   return found

@@ -61,8 +61,9 @@ struct Duties {
         drains.lookAgain()
       case .jobRemoved(let key): launches.forget(key)
       case .allocation, .allocationRemoved: drains.lookAgain()
-      case .nodePool, .schedulerConfiguration: evaluations.rulesChanged(state)
-      case .namespace, .namespaceRemoved, .nodePoolRemoved, .variable, .service, .serviceRemoved: break
+      case .schedulerConfiguration: evaluations.rulesChanged(state)
+      case .row(let row) where row.table == .nodePools && !row.isRemoval: evaluations.rulesChanged(state)
+      case .row, .service, .serviceRemoved: break
       }
     }
     if !changes.freedNodes.isEmpty { evaluations.roomAppeared(on: changes.freedNodes, columns: columns) }

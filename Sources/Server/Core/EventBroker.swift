@@ -74,8 +74,10 @@ public final class EventBroker: Sendable {
     for follower in late { follower.finish() }
   }
 
-  /// Variables are secrets. Locks that are renewed all the time must not drive out what followers come back for.
-  private func isTold(_ record: Changes.Change) -> Bool { if case .variable = record { false } else { true } }
+  /// Rows without events, such as locks that are renewed all the time, must not evict the changes that followers return for.
+  private func isTold(_ record: Changes.Change) -> Bool {
+    if case .row(let row) = record { row.hasEvents } else { true }
+  }
 
   /// Ends every stream and forgets what is kept: changes are missing between them and what comes next.
   func dropFollowers() {

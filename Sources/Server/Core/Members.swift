@@ -44,6 +44,7 @@ extension ServerCore {
 
   /// Gossip knows another server, or knows it otherwise than before.
   func poolChanged() {
+    replica.setLogFormats(of: links.autopilotServers())
     nextCare = Clock.monotonicNanoseconds
     executor.wake()
   }
@@ -83,10 +84,12 @@ extension ServerCore {
     let ourselves = AutopilotServer(
       id: replica.id, name: configuration.name, address: MemberAddress(configuration.advertisedRPCAddress, id).text,
       state: .alive, mayJoin: false)
+    let logFormat = look { $0.state.reader.logFormat }
     return [ourselves]
       + links.autopilotServers().map { server in
         var server = server
         if removed.contains(.init(id: server.id, life: server.life)) { server.mayJoin = false }
+        if server.logFormat < logFormat { server.mayJoin = false }
         server.hasKeys = variableKeys?.isHeld(by: server.id) ?? true
         return server
       }

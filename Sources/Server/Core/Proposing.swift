@@ -160,6 +160,12 @@ extension ServerCore {
     case .tooLarge(let bytes, let limit):
       return ServerError(
         .invalid, "the change takes \(bytes) bytes in the log, where one may have \(limit): make it smaller")
+    case .unreadable(let server, let reads, let needed):
+      let name = links.autopilotServers().first { $0.id == server }?.name ?? "\(server)"
+      return ServerError(
+        .unavailable,
+        "this change needs log format \(needed), but server \(name) is only known to read format \(reads): upgrade all "
+          + "servers, or remove that one with `serai operator raft remove-peer`, and try again")
     case .uncertain:
       return ServerError(
         .uncertain,

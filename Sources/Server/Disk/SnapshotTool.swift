@@ -37,11 +37,7 @@ public enum SnapshotTool {
       return Inspection(
         index: description.position.index, term: description.position.term, size: size, checksum: checksum,
         version: SnapshotFormat.version, stateIndex: state.index,
-        counts: [
-          ("Allocs", state.allocations.count), ("Deployments", state.deployments.count),
-          ("Evals", state.evaluations.count), ("Jobs", state.jobs.count), ("Namespaces", state.namespaces.count),
-          ("NodePools", state.nodePools.count), ("Nodes", state.nodes.count), ("Variables", state.variables.count),
-        ],
+        counts: state.rowCounts,
         members: contents.membership?.membership.members.map { MemberAddress($0.address).address } ?? [])
     }
   }

@@ -7,10 +7,7 @@ extension State {
       var namespace = namespace
       namespace.createIndex = reader.namespace(namespace.name)?.value.createIndex ?? reader.index
       namespace.modifyIndex = reader.index
-      let record = Shared(namespace)
-      reader.namespaces.set(Name(namespace.name), record)
-      changes.records.append(.namespace(record))
-      changes.tables.insert(.namespaces)
+      put(namespace, in: NamespaceTable.self, &changes)
     }
   }
 
@@ -27,11 +24,7 @@ extension State {
         throw .namespaceHasVariables(name, path: key.path)
       }
     }
-    for name in payload.names {
-      reader.namespaces.remove(Name(name))
-      changes.records.append(.namespaceRemoved(name))
-      changes.tables.insert(.namespaces)
-    }
+    for name in payload.names { remove(Name(name), from: NamespaceTable.self, &changes) }
   }
 
   mutating func apply(_ payload: NodePoolUpsert, _ changes: inout Changes) {
@@ -42,10 +35,7 @@ extension State {
     var pool = pool
     pool.createIndex = reader.nodePool(pool.name)?.value.createIndex ?? reader.index
     pool.modifyIndex = reader.index
-    let record = Shared(pool)
-    reader.nodePools.set(Name(pool.name), record)
-    changes.records.append(.nodePool(record))
-    changes.tables.insert(.nodePools)
+    put(pool, in: NodePoolTable.self, &changes)
   }
 
   mutating func apply(_ payload: NodePoolDeletion, _ changes: inout Changes) throws(StateError) {
@@ -59,11 +49,7 @@ extension State {
         throw .nodePoolInUse(name, by: "job \"\(key.id)\"")
       }
     }
-    for name in payload.names {
-      reader.nodePools.remove(Name(name))
-      changes.records.append(.nodePoolRemoved(name))
-      changes.tables.insert(.nodePools)
-    }
+    for name in payload.names { remove(Name(name), from: NodePoolTable.self, &changes) }
   }
 
   mutating func apply(_ payload: SchedulerConfigurationUpdate, _ changes: inout Changes) throws(StateError) {

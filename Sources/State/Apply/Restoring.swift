@@ -16,6 +16,9 @@ struct StagedRestore: Sendable {
     pieces.append(piece)
   }
 
+  /// `StateReader.logFormat` of the snapshot.
+  var logFormat: UInt8 { decoders[0].logFormat }
+
   /// The state, when all pieces are in.
   func finish() throws(CodecError) -> State { try decoders[0].finish() }
 }
@@ -49,7 +52,10 @@ extension State {
     }
     let (time, index) = (reader.time, max(reader.index, restored.reader.index + 1))
     let offset = reader.indexOffset + (index - reader.index)
+    // The log may still hold entries of the newer format.
+    let logFormat = max(reader.logFormat, restored.reader.logFormat)
     reader = restored.reader
+    reader.logFormat = logFormat
     columns = restored.columns
     reader.index = index
     reader.time = time

@@ -13,12 +13,7 @@ extension State {
     let held = old?.value.lock.flatMap { $0.isHeld(at: reader.time) ? $0 : nil }
     if payload.operation != .none { return try changeLock(payload, key, old?.value, held, &changes) }
     if let held, held.id != payload.lockID { throw .variableLocked(key) }
-    guard let sealed = payload.sealed else {
-      guard reader.variables.remove(key) != nil else { return }
-      changes.records.append(.variable(key, nil))
-      changes.tables.insert(.variables)
-      return
-    }
+    guard let sealed = payload.sealed else { return remove(key, from: VariableTable.self, &changes) }
     put(key, sealed: sealed, lock: old?.value.lock, old?.value, &changes)
   }
 
@@ -55,9 +50,6 @@ extension State {
     variable.modifyTime = reader.time.nanoseconds
     variable.createIndex = old?.createIndex ?? reader.index
     variable.modifyIndex = reader.index
-    let record = Shared(variable)
-    reader.variables.set(key, record)
-    changes.records.append(.variable(key, record))
-    changes.tables.insert(.variables)
+    put(variable, in: VariableTable.self, &changes)
   }
 }

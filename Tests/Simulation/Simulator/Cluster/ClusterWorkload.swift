@@ -160,7 +160,7 @@ final class ClusterWorkload: Workload {
     switch failure {
     case .notLeader(let leader): reply(token, .redirect(leader.map { Int($0.rawValue) - 1 }))
     case .transferring(let target): reply(token, .redirect(Int(target.rawValue) - 1))
-    case .busy, .storage, .overruled, .tooLarge: reply(token, .redirect(nil))
+    case .busy, .storage, .overruled, .tooLarge, .unreadable: reply(token, .redirect(nil))
     case .refused(let error):
       guard let server = server(on: host) else { return reply(token, .refused(error)) }
       let isAhead = server.replica.state.reader.index > server.replica.committed.index

@@ -1,0 +1,121 @@
+import Codec
+import Model
+
+/// Jobs with their versions, by namespace and id, indexed by parent. `State.put` writes them, together with their summaries.
+enum JobTable: StateTable {
+  typealias Row = StoredJob
+  typealias Item = JobItem
+
+  static let id: Table = .jobs
+  static let name: String = "Jobs"
+  static let snapshotTag: Int = 6
+  static let eventTopic: StaticString? = "Job"
+  static var rows: WritableKeyPath<StateReader, OrderedTable<JobKey, Row>> { \.jobs }
+
+  static func key(of row: Row) -> JobKey { row.key }
+
+  static func item(for job: Row, in snapshot: inout SnapshotWriter) -> JobItem {
+    var payload = JobItem()
+    for version in job.versions {
+      var item = JobItem.Version()
+      item.specification = snapshot.number(of: version.spec)
+      item.stable = version.stable
+      item.tag = version.tag
+      item.submission = version.submission?.value
+      payload.versions.append(item)
+    }
+    payload.status = job.status
+    payload.queued = job.queued
+    payload.modifyIndex = job.modifyIndex
+    payload.summaryIndex = job.summaryIndex
+    payload.lastLaunch = job.lastLaunch
+    if job.keptVersions != State.keptJobVersions { payload.keptVersions = job.keptVersions }
+    payload.scalingEvents = job.scalingEvents.mapValues { events in
+      var item = JobItem.ScalingEvents()
+      item.events = events
+      return item
+    }
+    return payload
+  }
+
+  static func row(from item: JobItem, _ shared: SharedValues) throws(CodecError) -> Row {
+    var versions: [StoredJob.Version] = []
+    for version in item.versions {
+      versions.append(
+        StoredJob.Version(
+          spec: try shared.specification(version.specification), stable: version.stable, tag: version.tag,
+          submission: version.submission.map { Shared($0) }))
+    }
+    guard !versions.isEmpty else { throw CodecError(offset: 0, problem: "a snapshot's job has no version") }
+    return StoredJob(
+      versions: versions, status: item.status, queued: item.queued, lastLaunch: item.lastLaunch,
+      scalingEvents: item.scalingEvents.mapValues(\.events), modifyIndex: item.modifyIndex,
+      summaryIndex: item.summaryIndex, keptVersions: item.keptVersions ?? State.keptJobVersions)
+  }
+
+  static func index(_ row: Row, in state: inout State) {
+    state.setParent(of: row.key, from: nil, to: row.spec.value.parentID)
+  }
+
+  static func addWatchKeys(of row: Row, to keys: inout Set<WatchKey>) {
+    keys.insert(.job(row.key))
+    // A child job is counted in its parent's summary.
+    if let parent = row.spec.value.parentID { keys.insert(.job(JobKey(row.key.namespace, parent))) }
+  }
+
+  static func eventSubject(of row: Row) -> EventSubject? {
+    EventSubject(key: row.key.id, namespace: row.key.namespace, record: row.job)
+  }
+
+  /// The event for a purged job, of which only the key is left.
+  static func removalEvent(for key: JobKey) -> ChangeEvent? {
+    var job = Job()
+    (job.id, job.namespace) = (key.id, key.namespace)
+    return eventTopic.map {
+      ChangeEvent(topic: $0, subject: EventSubject(key: key.id, namespace: key.namespace, record: job))
+    }
+  }
+}
+
+/// A job in a snapshot.
+struct JobItem: Record {
+  struct Version: Record {
+    var specification = 0
+    var stable = false
+    var tag: JobVersionTag?
+    var submission: JobSubmission?
+    mutating func visit<V: FieldVisitor>(_ v: inout V) {
+      v.field(1, "Specification", &specification)
+      v.field(2, "Stable", &stable)
+      v.field(3, "Tag", &tag)
+      v.field(4, "Submission", &submission)
+    }
+  }
+
+  var versions: [Version] = []
+  var status: JobStatus = ""
+  var queued: [String: Int] = [:]
+  var modifyIndex: UInt64 = 0
+  var lastLaunch: Timestamp = .zeroValue
+  var scalingEvents: [String: ScalingEvents] = [:]
+  /// Nil for the usual number.
+  var keptVersions: Int?
+  var summaryIndex: UInt64 = 0
+
+  /// A list in a map needs a record of its own in the binary format.
+  struct ScalingEvents: Record {
+    var events: [ScalingEvent] = []
+    mutating func visit<V: FieldVisitor>(_ v: inout V) { v.field(1, "Events", &events) }
+  }
+
+  mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Versions", &versions)
+    v.field(2, "Status", &status)
+    v.field(3, "Queued", &queued)
+    v.field(4, "ModifyIndex", &modifyIndex)
+    v.field(5, "LastLaunch", &lastLaunch)
+    v.field(6, "ScalingEvents", &scalingEvents)
+    v.field(7, "KeptVersions", &keptVersions)
+    v.field(8, "SummaryIndex", &summaryIndex)
+  }
+}

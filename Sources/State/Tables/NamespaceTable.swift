@@ -1,0 +1,22 @@
+import Codec
+import Model
+
+/// Namespaces by name.
+enum NamespaceTable: RecordTable {
+  typealias Row = Shared<Namespace>
+  typealias Item = Namespace
+
+  static let id: Table = .namespaces
+  static let name: String = "Namespaces"
+  static let snapshotTag: Int = 2
+  static var rows: WritableKeyPath<StateReader, OrderedTable<Name, Row>> { \.namespaces }
+
+  static func key(of row: Row) -> Name { Name(row.value.name) }
+
+  static func addWatchKeys(of row: Row, to keys: inout Set<WatchKey>) { keys.insert(.namespace(row.value.name)) }
+}
+
+extension WatchKey {
+  /// One namespace.
+  public static func namespace(_ name: String) -> WatchKey { .row(.namespaces, namespace: "", name: name) }
+}

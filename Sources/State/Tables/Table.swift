@@ -1,0 +1,20 @@
+/// The tables whose last change is tracked, for blocking queries on lists. The numbers are stored in snapshots.
+public enum Table: UInt8, CaseIterable, Sendable {
+  case nodes = 1, jobs, jobVersions, evaluations, allocations, deployments, namespaces, nodePools
+  case schedulerConfiguration, jobSummaries, variables, services
+}
+
+extension Table {
+  /// The tables that have rows of their own, in snapshot order: a table comes after those that its indexes depend on.
+  static let stored: [any StateTable.Type] = [
+    NamespaceTable.self, NodePoolTable.self, NodeTable.self, JobTable.self, EvaluationTable.self, DeploymentTable.self,
+    VariableTable.self, AllocationTable.self,
+  ]
+}
+
+extension StateReader {
+  /// The number of rows in each stored table, sorted by the table's name.
+  public var rowCounts: [(kind: String, count: Int)] {
+    Table.stored.map { (kind: $0.name, count: $0.count(in: self)) }.sorted { $0.kind < $1.kind }
+  }
+}

@@ -1,0 +1,23 @@
+import Codec
+
+/// Encrypted variables by namespace and path. They are secrets, so they have no events.
+enum VariableTable: RecordTable {
+  typealias Row = Shared<StoredVariable>
+  typealias Item = StoredVariable
+
+  static let id: Table = .variables
+  static let name: String = "Variables"
+  static let snapshotTag: Int = 12
+  static var rows: WritableKeyPath<StateReader, OrderedTable<VariableKey, Row>> { \.variables }
+
+  static func key(of row: Row) -> VariableKey { VariableKey(row.value.namespace, row.value.path) }
+
+  static func addWatchKeys(of row: Row, to keys: inout Set<WatchKey>) { keys.insert(.variable(key(of: row))) }
+}
+
+extension WatchKey {
+  /// One variable.
+  public static func variable(_ key: VariableKey) -> WatchKey {
+    .row(.variables, namespace: key.namespace, name: key.path)
+  }
+}
