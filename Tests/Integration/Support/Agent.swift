@@ -22,6 +22,8 @@ final class Agent: Sendable {
   /// A command that prepares something and then becomes the agent, whose command line follows.
   private let launcher: [String]
   private let process = Mutex<Int32?>(nil)
+  /// Another `serai` than the one that was built with the tests.
+  private let otherProgram = Mutex<String?>(nil)
 
   /// Where it takes HTTP, RPC and gossip.
   let host: Host
@@ -126,10 +128,13 @@ final class Agent: Sendable {
     try await waitUntilHealthy()
   }
 
+  /// Chooses the program for the next start; nil for the one that was built with the tests.
+  func use(program: String?) { otherProgram.withLock { $0 = program } }
+
   /// Starts the process.
   func launch() throws {
     let log = try FileDescriptor.open(logPath, [.writeOnly, .create, .append], permissions: 0o644)
-    let program = try Programs.path("serai")
+    let program = try otherProgram.withLock { $0 } ?? Programs.path("serai")
     var command = launcher + [program] + arguments
     if let namespace = host.namespace {
       command = ["/usr/bin/nsenter", "--net=/run/netns/\(namespace)", "--"] + command

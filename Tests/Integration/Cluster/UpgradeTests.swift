@@ -1,0 +1,140 @@
+import Codec
+import Glibc
+import HTTP
+import Linux
+import Testing
+
+/// The folder with the `serai` and `serai-supervisor` of the previous release.
+private let releasedPrograms: String? = getenv("SERAI_RELEASED").map { String(cString: $0) }
+/// A folder with what the previous release stored: `data.tar.gz`, `state.snap` with its `variables.key`, and `check.py`, which
+/// verifies the contents through the API.
+private let releasedData: String? = getenv("SERAI_RELEASED_DATA").map { String(cString: $0) }
+
+@Suite(
+  .enabled(if: isRoot, needsRoot),
+  .enabled(if: releasedPrograms != nil, "set SERAI_RELEASED to the folder with the previous release's programs"),
+  .timeLimit(.minutes(10)))
+struct MixedClusterTests {
+  /// Upgrades one server after the other. At each step, both versions lead once and every server takes writes.
+  @Test func aRollingUpgradeKeepsAllServersInStep() async throws {
+    try await Scratch.with { scratch in
+      let released = "\(try #require(releasedPrograms))/serai"
+      let group = try ServerGroup(scratch, 3)
+      for server in group.servers { server.use(program: released) }
+      try await group.start()
+      let client = try Agent(scratch, .clientOf(group.servers), label: "client")
+      client.use(program: released)
+      try await client.start()
+      try await client.submit("steady", shellJob("steady", script: "exec sleep 1000"))
+      let steady = try await client.allocation(of: "steady", being: "running")
+
+      let (first, last) = (group.servers[0], group.servers[2])
+      var round = 0
+      for server in group.servers {
+        server.use(program: nil)
+        try await server.restart()
+        for leader in server === last ? [last] : [first, last] {
+          round += 1
+          try await lead(group, by: leader)
+          try await write(round, through: group, client)
+        }
+        // A snapshot of this version is restored by all servers, those of the release included.
+        guard server === first else { continue }
+        try await lead(group, by: first)
+        let path = "\(scratch.folder)/mixed.snap"
+        try await first.succeeds("operator", "snapshot", "save", path)
+        try await first.make(namespace: "undone")
+        try await first.succeeds("operator", "snapshot", "restore", path)
+        try await expectAgreement(group)
+        for server in group.servers { #expect(try await !server.ownNamespaces().contains("undone")) }
+      }
+      #expect(try await client.allocations(of: "steady").filter { $0.status == "running" }.map(\.id) == [steady.id])
+      for server in group.servers { #expect(!server.logText.contains("can't be applied")) }
+    }
+  }
+
+  private func lead(_ group: ServerGroup, by wanted: Agent) async throws {
+    try await until("\(wanted.label) leads", every: .milliseconds(200), orSay: { group.logs }) {
+      let leader = try await group.leader()
+      if leader === wanted { return true }
+      _ = try? await leader.request(.put, "/v1/operator/raft/transfer-leadership?address=\(wanted.rpcAddress)")
+      return false
+    }
+  }
+
+  private func write(_ round: Int, through group: ServerGroup, _ client: Agent) async throws {
+    for server in group.servers {
+      try await server.make(namespace: "n\(round)-\(server.label)")
+      try await server.succeeds("var", "put", "-out=none", "v\(round)/\(server.label)", "key=value")
+    }
+    let (job, purged) = ("work\(round)", "purged\(round)")
+    for name in [job, purged] { try await client.submit(name, shellJob(name, type: "batch", script: "true")) }
+    for name in [job, purged] { _ = try await client.allocation(of: name, being: "complete") }
+    try await client.succeeds("job", "stop", "-detach", "-purge", purged)
+    try await expectAgreement(group)
+  }
+
+  /// Waits until each server's own state has the same records at the same indexes.
+  private func expectAgreement(_ group: ServerGroup) async throws {
+    for table in ["namespaces", "vars", "jobs", "allocations", "evaluations", "deployments", "nodes"] {
+      var states: [Set<String>] = []
+      try await until("all servers have the same \(table)", orSay: { "\(states)" }) {
+        states = []
+        for server in group.servers {
+          let rows = try await server.get("/v1/\(table)?stale").arrayValue ?? []
+          states.append(
+            Set(rows.map { "\($0["ID"] ?? $0["Path"] ?? $0["Name"] ?? .null) at \($0["ModifyIndex"] ?? .null)" }))
+        }
+        return Set(states).count == 1 && !states[0].isEmpty
+      }
+    }
+  }
+}
+
+@Suite(
+  .enabled(if: isRoot, needsRoot),
+  .enabled(if: releasedData != nil, "set SERAI_RELEASED_DATA to the folder with the previous release's stored data"),
+  .timeLimit(.minutes(10)))
+struct ReleasedDataTests {
+  /// Finished work must not be collected, however old the data is.
+  private let keepEverything: String = ["job", "eval", "batch_eval", "deployment", "node"]
+    .map { "\($0)_gc_threshold = \"876000h\"\n" }.joined()
+
+  private func check(_ agent: Agent, _ flags: String...) async throws {
+    let outcome = try await agent.scratch.run(
+      "/usr/bin/python3", ["\(try #require(releasedData))/check.py", agent.address] + flags)
+    #expect(outcome.code == 0, "\(outcome)")
+    #expect(outcome.output.contains("restored state") == flags.contains("--restored"), "\(outcome)")
+  }
+
+  @Test func theDataDirectoryOpensWhole() async throws {
+    try await Scratch.with { scratch in
+      let unpacked = try await scratch.run("/usr/bin/tar", ["-xzSf", "\(try #require(releasedData))/data.tar.gz"])
+      try #require(unpacked.code == 0, "\(unpacked)")
+      let agent = try Agent(
+        scratch, .both, label: "fixture", settings: "plugin \"raw_exec\" { config { enabled = true } }",
+        clientSettings: """
+          node_class               = "fixture-class"
+          network_interface        = "lo"
+          cpu_total_compute        = 4000
+          gc_disk_usage_threshold  = 100
+          gc_inode_usage_threshold = 100
+          meta { static = "from the file" }
+          """, serverSettings: keepEverything, dataFolder: "\(scratch.folder)/data")
+      try await agent.start()
+      try await check(agent)
+    }
+  }
+
+  @Test func theSnapshotIsRestoredWhole() async throws {
+    try await Scratch.with { scratch in
+      let (data, key) = (try #require(releasedData), "\(scratch.folder)/variables.key")
+      let copied = try await scratch.run("/usr/bin/install", ["-m", "600", "\(data)/variables.key", key])
+      try #require(copied.code == 0, "\(copied)")
+      let agent = try Agent(scratch, .server, serverSettings: keepEverything + "variables_key_file = \"\(key)\"")
+      try await agent.start()
+      try await agent.succeeds("operator", "snapshot", "restore", "\(data)/state.snap")
+      try await check(agent, "--restored")
+    }
+  }
+}
