@@ -223,7 +223,7 @@ public struct API: Sendable {
   /// The node that a body names, where it names one.
   private func named(in body: [UInt8]) -> String? {
     if body.isEmpty { return nil }
-    return (try? JSON.decode(JSONValue.self, from: body))?["NodeID"]?.stringValue
+    return (try? JSON.decode(JSONValue.self, from: body, limits: .request))?["NodeID"]?.stringValue
   }
 
   private func hop(toAllocation id: Identifier, _ request: APIRequest) async throws -> RPCConnection? {

@@ -59,7 +59,7 @@ struct APIRequest: Sendable {
   func body<Body: Record>(_ type: Body.Type) throws(APIError) -> Body {
     if http.body.isEmpty { return Body() }
     do throws(CodecError) {
-      return try JSON.decode(type, from: http.body)
+      return try JSON.decode(type, from: http.body, limits: .request)
     } catch {
       throw .badRequest("the body can't be read: \(error)")
     }

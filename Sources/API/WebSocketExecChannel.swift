@@ -22,8 +22,8 @@ struct WebSocketExecChannel: ExecChannel {
 
   private func next<Message: Record>(_ type: Message.Type) async throws -> Message? {
     switch try await socket.receive() {
-    case .text(let text): try JSON.decode(type, from: Array(text.utf8))
-    case .binary(let bytes): try JSON.decode(type, from: bytes)
+    case .text(let text): try JSON.decode(type, from: Array(text.utf8), limits: .request)
+    case .binary(let bytes): try JSON.decode(type, from: bytes, limits: .request)
     default: nil
     }
   }

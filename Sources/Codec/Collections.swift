@@ -51,7 +51,9 @@ extension Array: FieldValue where Element: FieldValue {
   }
   /// Reads a list; elements are appended in order.
   public mutating func read(from reader: inout JSONReader, at index: Int) {
-    guard let elements = reader.elements(at: index) else { return }
+    guard let elements = reader.elements(at: index), reader.reserve(elements.count, of: Element.self, at: index) else {
+      return
+    }
     removeAll()
     reserveCapacity(elements.count)
     for (number, element) in elements.enumerated() {
@@ -122,8 +124,12 @@ extension Dictionary: FieldValue where Key == String, Value: FieldValue {
     guard reader.error == nil, !reader.isNull(at: index) else { return }
     guard reader.kind(at: index) == .object else { return reader.fail(at: index, expected: "an object") }
     removeAll()
-    for (key, element) in reader.members(of: index) {
+    let members = reader.members(of: index)
+    guard reader.reserve(members.count, of: (String, Value).self, at: index) else { return }
+    var names: Set<String> = []
+    for (key, element) in members {
       let name = reader.string(at: key)
+      reader.checkDistinct(name, from: &names, at: key)
       var value = Value.zeroValue
       reader.within("[\(name)]") { value.read(from: &$0, at: element) }
       if reader.error != nil { return }

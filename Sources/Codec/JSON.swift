@@ -16,15 +16,22 @@ public enum JSON {
   /// - Throws: `CodecError` for text that is no JSON, more than `JSONDocument.maximumDepth` levels, or a value of another
   ///   kind than the field takes; the error names the field.
   public static func decode<T: FieldValue>(_ type: T.Type, from bytes: [UInt8]) throws(CodecError) -> T {
+    try decode(type, from: bytes, limits: .unlimited)
+  }
+
+  /// The same within bounds on memory.
+  public static func decode<T: FieldValue>(
+    _ type: T.Type, from bytes: [UInt8], limits: JSONLimits
+  ) throws(CodecError) -> T {
     var ignored: [String]? = nil
-    return try decode(type, from: bytes, unknownKeys: &ignored)
+    return try decode(type, from: bytes, unknownKeys: &ignored, limits: limits)
   }
 
   /// The same, and gathers the paths of keys that the type does not name when `unknownKeys` is not nil.
   public static func decode<T: FieldValue>(
-    _ type: T.Type, from bytes: [UInt8], unknownKeys: inout [String]?
+    _ type: T.Type, from bytes: [UInt8], unknownKeys: inout [String]?, limits: JSONLimits = .unlimited
   ) throws(CodecError) -> T {
-    var reader = JSONReader(try JSONDocument(bytes), collectUnknown: unknownKeys != nil)
+    var reader = JSONReader(try JSONDocument(bytes, limits: limits), collectUnknown: unknownKeys != nil)
     var value = T.zeroValue
     value.read(from: &reader, at: 0)
     if let error = reader.error { throw error }

@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 /// A checked JSON text and where its values lie in it.
 ///
 /// Parsing makes no strings and no numbers, only a flat list of entries in the order of the text; the members of an object
@@ -22,25 +24,31 @@ public struct JSONDocument: Sendable {
   }
 
   let bytes: [UInt8]
+  let limits: JSONLimits
   private(set) var entries: [Entry] = []
 
   /// - Throws: `CodecError` with the offset of the first byte that can't be part of a JSON text.
-  public init(_ bytes: [UInt8]) throws(CodecError) {
+  public init(_ bytes: [UInt8], limits: JSONLimits = .unlimited) throws(CodecError) {
     if bytes.count > JSONDocument.maximumBytes {
       throw CodecError(offset: 0, problem: "the text has \(bytes.count) bytes, more than \(JSONDocument.maximumBytes)")
     }
+    if let problem = TextEncoding.wideEncodingProblem(bytes) { throw CodecError(offset: 0, problem: problem) }
     self.bytes = bytes
-    entries.reserveCapacity(bytes.count / 12 + 4)
+    self.limits = limits
+    entries.reserveCapacity(min(bytes.count / 12 + 4, limits.values))
     var parser = JSONParser(bytes: bytes)
+    parser.position = TextEncoding.byteOrderMarkLength(bytes)
+    parser.maximumValues = limits.values
     try parser.parseText(&entries)
   }
 }
 
-/// A recursive descent over RFC 8259's grammar, strict: no comments, no trailing commas, no byte order mark.
+/// A recursive descent over RFC 8259's grammar, strict: no comments, no trailing commas.
 struct JSONParser {
   let bytes: [UInt8]
   var position = 0
   var depth = 0
+  var maximumValues: Int = .max
 
   init(bytes: [UInt8]) { self.bytes = bytes }
 
@@ -74,6 +82,7 @@ struct JSONParser {
 
   mutating func parseValue(_ entries: inout [Entry]) throws(CodecError) {
     guard position < bytes.count else { throw error("expected a value, got the end of the text") }
+    guard entries.count < maximumValues else { throw error("the text has more than \(maximumValues) keys and values") }
     switch bytes[position] {
     case 0x22: try parseString(&entries)
     case 0x7B: try parseObject(&entries)
@@ -181,11 +190,11 @@ struct JSONParser {
     case 0xF0: (count, low) = (3, 0x90)
     case 0xF1...0xF3: count = 3
     case 0xF4: (count, high) = (3, 0x8F)
-    default: throw error("a string is not valid UTF-8, got \(found())")
+    default: throw error("a string is not valid UTF-8, got \(found()): \(TextEncoding.singleByteAdvice)")
     }
     for index in 1...count {
       guard position + index < bytes.count, bytes[position + index] >= low, bytes[position + index] <= high else {
-        throw error("a string is not valid UTF-8")
+        throw error("a string is not valid UTF-8: \(TextEncoding.singleByteAdvice)")
       }
       (low, high) = (0x80, 0xBF)
     }

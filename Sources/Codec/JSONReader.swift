@@ -13,6 +13,8 @@ public struct JSONReader: FieldVisitor, Sendable {
   /// Paths of keys that no field list named, when asked for.
   public private(set) var unknownKeys: [String] = []
 
+  /// What the lists and maps read so far occupy; see `JSONLimits`.
+  var collectionBytes: Int = 0
   /// The object whose members `field` looks up.
   private var object = 0
   private let collectUnknown: Bool

@@ -198,8 +198,12 @@ public struct JSONObject: FieldValue, Hashable, ExpressibleByDictionaryLiteral {
     guard reader.error == nil, !reader.isNull(at: index) else { return }
     guard reader.kind(at: index) == .object else { return reader.fail(at: index, expected: "an object") }
     self = JSONObject()
-    for (key, element) in reader.members(of: index) {
+    let members = reader.members(of: index)
+    guard reader.reserve(members.count, of: (String, JSONValue).self, at: index) else { return }
+    var names: Set<String> = []
+    for (key, element) in members {
       let name = reader.string(at: key)
+      reader.checkDistinct(name, from: &names, at: key)
       var value = JSONValue.null
       reader.within("[\(name)]") { value.read(from: &$0, at: element) }
       if reader.error != nil { return }

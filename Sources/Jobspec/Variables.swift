@@ -200,7 +200,7 @@ struct VariableValues {
   private func looksLikeCollection(_ text: String) -> Bool { text.hasPrefix("[") || text.hasPrefix("{") }
 
   mutating func read(_ file: SourceFile, isStrict: Bool, _ functions: [String: Function]) {
-    let isJSON = file.name.hasSuffix(".json") || file.bytes.first(where: { $0 > 0x20 }) == UInt8(ascii: "{")
+    let isJSON = file.name.hasSuffix(".json") || file.looksLikeJSON
     let parsed = isJSON ? HCLParser.parseJSON(file) : HCLParser.parse(file)
     diagnostics += parsed.diagnostics
     let context = EvaluationContext(functions: functions)

@@ -23,7 +23,7 @@ func readJob(_ path: String, _ invocation: Invocation) throws -> (job: Job, subm
     } catch {
       throw CommandFailure("Error getting job struct: \(path) is no job as JSON: \(error)")
     }
-  } else if submission.source.first(where: { !$0.isWhitespace }) == "{" {
+  } else if SourceFile(name: path, bytes: bytes).looksLikeJSON {
     throw CommandFailure("Error getting job struct: \(path) is JSON, not HCL: add -json")
   } else {
     submission.format = "hcl2"

@@ -11,8 +11,8 @@ enum SpecificationFile {
   static func decode<Value: FieldValue>(
     _ type: Value.Type, _ bytes: [UInt8], name: String, what: String, format: String?, schema: BlockSchema
   ) throws -> Value {
-    let text = String(decoding: bytes, as: UTF8.self)
-    let isJSON = format.map { $0 == "json" } ?? (name.hasSuffix(".json") || text.drop { $0.isWhitespace }.first == "{")
+    let source = SourceFile(name: name, bytes: bytes)
+    let isJSON = format.map { $0 == "json" } ?? (name.hasSuffix(".json") || source.looksLikeJSON)
     let json = isJSON ? bytes : try JSON.encode(object(bytes, name, schema))
     do throws(CodecError) {
       return try JSON.decode(type, from: json)

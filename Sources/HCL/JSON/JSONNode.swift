@@ -48,8 +48,9 @@ package struct JSONReader {
     bytes = source.bytes
   }
 
-  package static func parse(_ source: SourceFile) throws(Diagnostic) -> JSONNode {
+  package static func parse(_ source: SourceFile, from start: Int = 0) throws(Diagnostic) -> JSONNode {
     var reader = JSONReader(source)
+    (reader.at, reader.columnByte) = (start, start)
     reader.skipSpace()
     let node = try reader.value()
     reader.skipSpace()

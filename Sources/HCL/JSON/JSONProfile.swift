@@ -1,5 +1,7 @@
 // HCL's JSON profile: the same language written as JSON (specification "HCL JSON Syntax").
 
+internal import BaseEncoding
+
 extension HCLParser {
   /// Parses a JSON file as a body. Every property becomes an attribute; strings in it are templates, so `"${var.x}"` works.
   ///
@@ -7,9 +9,12 @@ extension HCLParser {
   /// them), with one more object level for each label. Properties named `//` are comments.
   /// - Parameter hasTemplates: false for the JSON form of HCL 1, in which strings are plain text.
   public static func parseJSON(_ source: SourceFile, hasTemplates: Bool = true) -> Parsed<Body> {
+    if let problem = TextEncoding.wideEncodingProblem(source.bytes) ?? TextEncoding.utf8Problem(source.bytes) {
+      return source.refused(because: problem)
+    }
     let empty = SourceRange(file: source.name, start: .start, end: .start)
     do throws(Diagnostic) {
-      let root = try JSONReader.parse(source)
+      let root = try JSONReader.parse(source, from: TextEncoding.byteOrderMarkLength(source.bytes))
       var profile = JSONProfile(source, hasTemplates: hasTemplates)
       let body = profile.body(root)
       return Parsed(result: body, diagnostics: profile.diagnostics)

@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 /// What parsing found: the parsed thing as far as it could be understood, and everything wrong with the text.
 public struct Parsed<Result: Sendable>: Sendable {
   /// What could be understood.
@@ -38,6 +40,9 @@ public enum HCLParser {
   /// - Parameter asFirstVersion: takes what files written for HCL 1 have and the specification of HCL 2 has not: names in
   ///   quotes (`"a.b" = value`), and any number of arguments and blocks on one line, with commas between them or without.
   public static func parse(_ source: SourceFile, asFirstVersion: Bool = false) -> Parsed<Body> {
+    if let problem = TextEncoding.wideEncodingProblem(source.bytes) ?? TextEncoding.lineEndProblem(source.bytes) {
+      return source.refused(because: problem)
+    }
     var parser = Parser(source, .configuration)
     parser.isFirstVersion = asFirstVersion
     let body = parser.parseFile()
@@ -210,7 +215,8 @@ struct Parser {
       case .badUTF8:
         guard reported.insert("utf8").inserted else { continue }
         report(
-          "Invalid character encoding", "The text must be UTF-8; this byte is not part of a valid character.",
+          "Invalid character encoding",
+          "The text must be UTF-8; this byte is not part of a valid character: \(TextEncoding.singleByteAdvice).",
           range(token))
       case .quotedNewline:
         report(

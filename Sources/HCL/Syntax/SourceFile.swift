@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 /// One text that HCL is read from: its name, as messages show it, and its bytes.
 public final class SourceFile: Sendable {
   /// The name that diagnostics carry; usually a path.
@@ -14,6 +16,19 @@ public final class SourceFile: Sendable {
   /// A text that is there as a string.
   public convenience init(name: String, text: String) {
     self.init(name: name, bytes: Array(text.utf8))
+  }
+
+  /// Whether the first character, after a byte order mark and white space, opens a JSON object.
+  public var looksLikeJSON: Bool {
+    bytes.dropFirst(TextEncoding.byteOrderMarkLength(bytes)).first { $0 > 0x20 } == UInt8(ascii: "{")
+  }
+
+  /// The result of parsing a file that is refused as a whole for its encoding.
+  func refused(because problem: String) -> Parsed<Body> {
+    let start = SourceRange(file: name, start: .start, end: .start)
+    let diagnostic = Diagnostic(
+      .error, "Invalid character encoding", "The file can't be read because \(problem).", subject: start)
+    return Parsed(result: Body(range: start, endRange: start), diagnostics: [diagnostic])
   }
 
   /// The text of `range`; empty where the range lies outside the file.

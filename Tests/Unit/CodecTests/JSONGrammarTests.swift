@@ -61,8 +61,8 @@ struct JSONGrammarTests {
     #"["\\\"]"#, "[\"\\\t\"]", "[\"\\🌀\"]", #"["\"]"#, #"["\u00A"]"#, #"["\uD834\uDd"]"#, #"["\uD800\uD800\x"]"#,
     #"["\a"]"#, #"["\uqqqq"]"#, #"[\u0020"asd"]"#, #"[\n]"#, "\"", "['single quote']", "[\"\\", "[\"a\u{0}a\"]",
     "[\"new\nline\"]", "[\"\t\"]", "[\"\u{1F}\"]", #""\UA66D""#, #"["\{["\{["\{["\{"#, #"[\u000A""]"#, "[\"\\u\"]",
-    // A byte order mark is not ours to skip (§8.1).
-    "\u{FEFF}", "\u{FEFF}{}",
+    // One byte order mark is skipped (§8.1), at the start only.
+    "\u{FEFF}", "\u{FEFF}\u{FEFF}{}", " \u{FEFF}{}",
   ]
 
   /// Not UTF-8: stray and missing continuation bytes, overlong forms, surrogates, beyond U+10FFFF, other encodings.

@@ -1,0 +1,47 @@
+/// Recognizes text files that are not the UTF-8 that every reader expects, so that an error can name the cause.
+public enum TextEncoding {
+  /// The length of the UTF-8 byte order mark at the start of `bytes`: 3, or 0 without one.
+  public static func byteOrderMarkLength(_ bytes: [UInt8]) -> Int { bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0 }
+
+  /// An explanation if the text is UTF-16 or UTF-32, judged by its byte order mark or by the zero bytes of its first
+  /// characters.
+  public static func wideEncodingProblem(_ bytes: [UInt8]) -> String? {
+    let zeros: [Bool] = bytes.prefix(4).map { $0 == 0 }
+    let name: String
+    if bytes.starts(with: [0xFF, 0xFE, 0, 0]) || bytes.starts(with: [0, 0, 0xFE, 0xFF]) {
+      name = "UTF-32"
+    } else if bytes.starts(with: [0xFF, 0xFE]) || bytes.starts(with: [0xFE, 0xFF])
+      || zeros == [false, true, false, true] || zeros == [true, false, true, false]
+    {
+      name = "UTF-16"
+    } else {
+      return nil
+    }
+    return "the text is \(name): save it as UTF-8"
+  }
+
+  /// An explanation if lines end in a carriage return alone, which would make one line of the whole text.
+  public static func lineEndProblem(_ bytes: [UInt8]) -> String? {
+    var text: ArraySlice<UInt8> = bytes[...]
+    while text.last == 0x0D || text.last == 0x0A { text.removeLast() }
+    guard !text.contains(0x0A), text.contains(0x0D) else { return nil }
+    return "the text has CR line ends (carriage return alone): save it with LF or CR LF line ends"
+  }
+
+  /// An explanation if the text is not well-formed UTF-8. It gives the line and quotes nothing, as files may hold secrets.
+  public static func utf8Problem(_ bytes: [UInt8]) -> String? {
+    var parser = UTF8.ForwardParser()
+    var iterator = bytes.makeIterator()
+    var line: Int = 1
+    while true {
+      switch parser.parseScalar(from: &iterator) {
+      case .valid(let units): if units.first == 0x0A { line += 1 }
+      case .emptyInput: return nil
+      case .error: return "line \(line) is not valid UTF-8: \(singleByteAdvice)"
+      }
+    }
+  }
+
+  /// What to do about bytes that are not UTF-8.
+  public static let singleByteAdvice: String = "if the text is Latin-1 or Windows-1252, save it as UTF-8"
+}
