@@ -100,7 +100,11 @@ public struct BodyDecoder {
       store(members, as: nested.key, in: &result)
     case .many(let schema):
       let value = JSONValue.object(object(block.body, schema: schema(), labels: Labels(of: block)))
-      result[nested.key] = .array((result[nested.key]?.arrayValue ?? []) + [value])
+      var elements: [JSONValue] = result[nested.key]?.arrayValue ?? []
+      // Leaves `elements` the only reference, so that appending does not copy.
+      result[nested.key] = .array([])
+      elements.append(value)
+      result[nested.key] = .array(elements)
     case .keyed(let schema):
       let value = object(block.body, schema: schema(), labels: Labels(of: block))
       guard let name = block.labels.first else { return }

@@ -82,6 +82,8 @@ public struct EvaluationLimits: Sendable {
   public var work: Int
   /// The largest value, in values inside plus 1/16 of the bytes of text.
   public var valueWeight: Int
+  /// Levels of collections in one value.
+  static let valueDepth: Int = 256
 
   /// By default far more than any job file needs and less than a second.
   public init(work: Int = 2_000_000, valueWeight: Int = 1_000_000) {

@@ -75,6 +75,11 @@ final class Evaluator {
   }
 
   func checked(_ value: Value, _ range: SourceRange) -> Value {
+    guard value.depth <= EvaluationLimits.valueDepth else {
+      return fail(
+        "Value nested too deeply", "A value may have \(EvaluationLimits.valueDepth) levels of collections at most.",
+        range)
+    }
     if value.weight <= limits.valueWeight { return value }
     return fail(
       "Value too large", "The result would hold more than the \(limits.valueWeight) values that one may.", range)

@@ -23,18 +23,26 @@ public struct Value: Sendable, Hashable {
   /// How much work going through the whole value is: one for each value inside, and one for each 16 bytes of text. Values
   /// inside may be shared, so that this can be far more than the memory they take.
   let weight: Int
+  /// Levels of collections inside of each other; 0 for a primitive value. Code that walks a value recurses that deep.
+  let depth: Int
 
   init(type: ValueType, content: Content) {
     self.type = type
     self.content = content
     var weight = 1
+    var depth = 0
+    func include(_ value: Value) {
+      weight = weight.saturatingAdd(value.weight)
+      depth = max(depth, value.depth + 1)
+    }
     switch content {
     case .unknown, .null, .bool, .number: break
     case .string(let s): weight += s.utf8.count / 16
-    case .sequence(let values): for value in values { weight = weight.saturatingAdd(value.weight) }
-    case .mapping(let values): for value in values.values { weight = weight.saturatingAdd(value.weight) }
+    case .sequence(let values): for value in values { include(value) }
+    case .mapping(let values): for value in values.values { include(value) }
     }
     self.weight = weight
+    self.depth = depth
   }
 
   // MARK: Making values
