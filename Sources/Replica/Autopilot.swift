@@ -121,7 +121,8 @@ public struct Autopilot: Sendable {
       let (match, silence) = (known?.match ?? 0, known?.sinceContact ?? .max)
       let isHealthy =
         member.id == leader
-        || silence <= contactTimeout && match + configuration.maxTrailingLogs >= last && server?.state != .failed
+        || silence <= contactTimeout && last - min(last, match) <= configuration.maxTrailingLogs
+          && server?.state != .failed
           && server?.state != .left && known?.isDiskFull != true
       if since[member.id]?.isHealthy != isHealthy { since[member.id] = (isHealthy, now) }
       result.append(

@@ -12,6 +12,9 @@ public struct Name: Hashable, Sendable, Comparable, CustomStringConvertible {
 
   /// By UTF-8 bytes.
   @inlinable public static func < (left: Name, right: Name) -> Bool { precedes(left.text, right.text) }
+
+  /// By UTF-8 bytes, as the order.
+  @inlinable public static func == (left: Name, right: Name) -> Bool { haveSameBytes(left.text, right.text) }
 }
 
 /// What identifies a job: its namespace and its id. Ordered by namespace, then id.
@@ -34,6 +37,16 @@ public struct JobKey: Hashable, Sendable, Comparable, CustomStringConvertible {
   @inlinable public static func < (left: JobKey, right: JobKey) -> Bool {
     precedes((left.namespace, left.id), (right.namespace, right.id))
   }
+
+  /// By UTF-8 bytes, as the order.
+  @inlinable public static func == (left: JobKey, right: JobKey) -> Bool {
+    haveSameBytes(left.id, right.id) && haveSameBytes(left.namespace, right.namespace)
+  }
+}
+
+/// `==` alone also accepts texts that differ in Unicode normalization.
+@inlinable func haveSameBytes(_ left: String, _ right: String) -> Bool {
+  left == right && (left.utf8Span.isKnownASCII && right.utf8Span.isKnownASCII || left.utf8.elementsEqual(right.utf8))
 }
 
 /// By UTF-8 bytes. For ASCII that is `String`'s own order, which compares whole words.

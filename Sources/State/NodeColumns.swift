@@ -35,6 +35,9 @@ public struct NodeColumns: Sendable {
   public private(set) var flags: [Flags] = []
   /// MHz for allocations: the node's without what is reserved.
   public private(set) var cpuTotal: [Int32] = []
+  /// Most MHz or MB that a node is counted to have. What is in use can exceed the capacity for a while, as allocations
+  /// stop beside their replacements, and must still fit 32 bits.
+  static let largestCapacity: Int64 = 1 << 28
   /// MHz that allocations hold.
   public private(set) var cpuUsed: [Int32] = []
   /// MB for allocations: the node's without what is reserved.
@@ -178,7 +181,9 @@ public struct NodeColumns: Sendable {
       return slot
     }
     let (has, reserved) = (value.nodeResources, value.reservedResources)
-    func left(_ total: Int64?, _ reserved: Int64?) -> Int32 { Int32(clamping: max(0, (total ?? 0) - (reserved ?? 0))) }
+    func left(_ total: Int64?, _ reserved: Int64?) -> Int32 {
+      Int32(min(max(0, max(0, total ?? 0) - max(0, reserved ?? 0)), Self.largestCapacity))
+    }
     cpuTotal[slot] = left(has?.cpu.cpuShares, reserved?.cpu.cpuShares)
     memoryTotal[slot] = left(has?.memory.memoryMB, reserved?.memory.memoryMB)
     diskTotal[slot] = left(has?.disk.diskMB, reserved?.disk.diskMB)

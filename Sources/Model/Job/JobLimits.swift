@@ -17,6 +17,10 @@ public enum JobLimits {
   /// Most MHz, MiB or cores that a job may ask for in one place: what a node holds is counted in 32 bits, and sums of
   /// what jobs ask for are made before it is known whether any node has so much.
   public static let mostOfAResource = Int(Int32.max)
+  /// Most groups in a job: an allocation keeps its group's position in 16 bits.
+  public static let maximumGroups: Int = Int(UInt16.max)
+  /// Most errors or warnings reported about one job.
+  public static let maximumReportedProblems: Int = 1000
   /// Weights of affinities; zero is refused besides.
   public static let weights = -100...100
 }

@@ -40,7 +40,7 @@ struct GarbageCollection {
       guard !evaluation.isOpen else { continue }
       let isBatch = evaluation.type == JobType.batch.rawValue || evaluation.type == JobType.sysbatch.rawValue
       let threshold = isBatch ? configuration.batchEvalGCThreshold : configuration.evalGCThreshold
-      guard force || evaluation.modifyTime + threshold.count <= now.nanoseconds else { continue }
+      guard force || Timestamp(nanoseconds: evaluation.modifyTime) + threshold <= now else { continue }
       let job = state.job(JobKey(evaluation.namespace, evaluation.jobID))
       // A batch job that still exists needs its finished allocations: they say that the work is done.
       if isBatch, let job, !job.isStopped { continue }
@@ -65,7 +65,7 @@ struct GarbageCollection {
     for (id, record) in state.deployments {
       let deployment = record.value
       guard !deployment.isActive else { continue }
-      guard force || deployment.modifyTime + configuration.deploymentGCThreshold.count <= now.nanoseconds else {
+      guard force || Timestamp(nanoseconds: deployment.modifyTime) + configuration.deploymentGCThreshold <= now else {
         continue
       }
       let latest = state.latestDeployment(ofJob: JobKey(deployment.namespace, deployment.jobID))

@@ -133,7 +133,7 @@ struct Heartbeats {
   /// How many nodes were not heard of for longer than clients take between two heartbeats, and among how many.
   private func loss(now: Timestamp, _ state: StateReader) -> (silent: Int, all: Int) {
     // A client beats when two thirds of its time have passed at the latest; an eighth of the grace is for the way.
-    let least = Nanoseconds(ttl(nodes: deadlines.count).count / 3 + grace.count * 7 / 8)
+    let least = Nanoseconds(ttl(nodes: deadlines.count).count / 3) + Nanoseconds(grace.count / 8 * 7)
     var (silent, all) = (0, 0)
     for (id, deadline) in deadlines where state.node(id)?.value.status != .disconnected {
       all += 1

@@ -67,7 +67,7 @@ struct SystemRollout {
   func step(outdated: Int, nodes: Int, current: [StoredAllocation], isDeployed: Bool, now: Timestamp) -> Step {
     let isPromoted = state?.promoted ?? isReturn
     var step = Step(replacements: 0)
-    let percentage = max(strategy.canary ?? 0, 0)
+    let percentage = min(max(strategy.canary ?? 0, 0), 100)
     if !isDeployed {
       step.replacements = isHalted ? 0 : min(strategy.maxParallel ?? 1, outdated)
       if outdated > step.replacements, !isHalted { step.due = now + (strategy.stagger ?? .seconds(30)) }

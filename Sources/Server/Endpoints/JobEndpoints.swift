@@ -32,6 +32,9 @@ extension Server {
       if let current = state.job(key) {
         try checkTransition(from: current.spec.value, to: job)
         keep(request, from: current.spec.value, in: &registration.job)
+        if let problem = registration.job.instanceProblems(limit: self.configuration.jobMaxCount).first {
+          throw ServerError(.invalid, problem)
+        }
       }
       if request.enforceIndex { registration.expectedIndex = request.jobModifyIndex }
       if needsEvaluation {
@@ -141,10 +144,7 @@ extension Server {
         "job: priority is \(priority); it must be from 1 to \(configuration.jobMaxPriority) (job_max_priority of the servers)"
       )
     }
-    let count = job.taskGroups.reduce(0) { $0 + max(0, $1.count ?? 1) }
-    if count > configuration.jobMaxCount {
-      errors.append("job: \(count) instances are more than the \(configuration.jobMaxCount) that one job may have")
-    }
+    errors += job.instanceProblems(limit: configuration.jobMaxCount)
     if let region = job.region, region != configuration.region, region != "global" {
       errors.append("job: region \"\(region)\" is not this server's (\(configuration.region))")
     }
@@ -376,6 +376,7 @@ private func checkTransition(from current: Job, to job: Job) throws(ServerError)
 
 /// Counts and resources that the running version keeps when the request says so.
 private func keep(_ request: JobRegisterRequest, from current: Job, in job: inout Job) {
+  guard request.preserveCounts || request.preserveResources else { return }
   for place in job.taskGroups.indices {
     guard let old = current.taskGroups.first(where: { $0.name == job.taskGroups[place].name }) else { continue }
     if request.preserveCounts { job.taskGroups[place].count = old.count }

@@ -68,7 +68,7 @@ private func check(
     throw ServerError(.invalid, "job \"\(job.key.id)\" is a system job: it runs once on every node and can't be scaled")
   }
   guard count >= 0 else { throw ServerError(.invalid, "scaling action count can't be negative") }
-  let others = job.spec.value.taskGroups.filter { $0.name != group.name }.reduce(0) { $0 + ($1.count ?? 1) }
+  let others = job.spec.value.taskGroups.filter { $0.name != group.name }.instanceCount
   guard count <= Int64(most - others) else {
     throw ServerError(.invalid, "\(count) instances are more than the \(most) that one job may have")
   }

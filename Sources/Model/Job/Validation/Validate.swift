@@ -51,6 +51,7 @@ struct JobValidator {
   var type: JobType { job.type ?? .service }
 
   mutating func fail(_ problem: String) {
+    guard errors.count < JobLimits.maximumReportedProblems else { return }
     errors.append(ValidationError(block: path.isEmpty ? "job" : path.joined(separator: " > "), problem: problem))
   }
 
@@ -59,7 +60,8 @@ struct JobValidator {
   }
 
   mutating func within(_ block: String, _ name: String? = nil, _ body: (inout JobValidator) -> Void) {
-    path.append(name.map { "\(block) \"\($0)\"" } ?? block)
+    // The path is repeated in every error, so an overlong name is cut short.
+    path.append(name.map { "\(block) \"\(String(Substring($0.unicodeScalars.prefix(256))))\"" } ?? block)
     body(&self)
     path.removeLast()
   }
@@ -98,7 +100,7 @@ struct JobValidator {
 
   mutating func validateJob() {
     require(!job.id.isEmpty, "the job has no id; write it as the label of the job block")
-    require(!job.id.contains(" "), "the id \"\(job.id)\" has a space in it; use a hyphen instead")
+    require(!job.id.utf8.contains(UInt8(ascii: " ")), "the id \"\(job.id)\" has a space in it; use a hyphen instead")
     require(!job.id.utf8.contains(0), "the id has a NUL character in it")
     require(!(job.name ?? "").isEmpty, "the job has no name; leave it out to use the id, or give it one")
     require(!(job.name ?? "").utf8.contains(0), "the name has a NUL character in it")
@@ -111,6 +113,9 @@ struct JobValidator {
     }
     require(!job.datacenters.contains(""), "a datacenter is the empty string; remove it, or use \"*\" for all")
     require(!job.taskGroups.isEmpty, "the job has no group; add a group block with a task in it")
+    require(
+      job.taskGroups.count <= JobLimits.maximumGroups,
+      "the job has \(job.taskGroups.count) groups; it may have \(JobLimits.maximumGroups) at most")
     for name in repeated(job.taskGroups.map(\.name)) {
       fail("there are several groups called \"\(name)\"; give each a name of its own")
     }

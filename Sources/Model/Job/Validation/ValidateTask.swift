@@ -4,7 +4,7 @@ extension JobValidator {
   mutating func validateTask(_ task: JobTask, in group: TaskGroup) {
     require(!task.name.isEmpty, "the task has no name; write it as the label of the task block")
     // The name becomes a directory of the allocation.
-    if task.name.contains(where: { "/\\\0".contains($0) }) || task.name == "." || task.name == ".." {
+    if task.name.utf8.contains(where: { "/\\\0".utf8.contains($0) }) || task.name == "." || task.name == ".." {
       fail("the name can't be a directory's; it must have no slash, backslash or NUL and not be \".\" or \"..\"")
     }
     // A file name has 255 bytes at most, and logs are "<task>.stdout.<number>".
@@ -15,7 +15,8 @@ extension JobValidator {
     notNegative("kill_timeout", task.killTimeout)
     notNegative("shutdown_delay", task.shutdownDelay)
     validateSignal("kill_signal", task.killSignal)
-    for key in task.env.keys.sorted() where key.isEmpty || key.contains("=") || key.utf8.contains(0) {
+    for key in task.env.keys.sorted() where key.isEmpty || key.utf8.contains(UInt8(ascii: "=")) || key.utf8.contains(0)
+    {
       within("env") {
         $0.fail("\"\(key)\" can't be the name of a variable; it must not be empty or have = or NUL in it")
       }
@@ -84,6 +85,7 @@ extension JobValidator {
       within("device", device.name) {
         $0.require(!device.name.isEmpty, "the device has no name; write it as the label of the device block")
         $0.require(device.count != 0, "count is 0; it must be at least 1")
+        $0.isAmount("count", device.count.map { Int(clamping: $0) })
         $0.validateConstraints(device.constraints, countsAllocations: false)
         if $0.type == .service || $0.type == .batch { $0.validateAffinities(device.affinities) }
       }
@@ -200,8 +202,8 @@ extension JobValidator {
 func escapes(_ path: String, depth: Int = 1) -> Bool {
   if path.hasPrefix("${") { return false }
   var depth = depth
-  for component in path.split(separator: "/") {
-    switch component {
+  for component in path.utf8.split(separator: UInt8(ascii: "/")) {
+    switch String(decoding: component, as: UTF8.self) {
     case ".": continue
     case "..": depth -= 1
     default: depth += 1

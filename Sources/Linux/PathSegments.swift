@@ -1,0 +1,8 @@
+extension StringProtocol {
+  /// The non-empty parts of a path between slashes, as the kernel sees them.
+  ///
+  /// `split(separator: "/")` works on grapheme clusters and misses a slash that a combining mark follows.
+  public var pathSegments: [Substring] {
+    String(self).utf8.split(separator: UInt8(ascii: "/")).map { Substring(String(decoding: $0, as: UTF8.self)) }
+  }
+}
