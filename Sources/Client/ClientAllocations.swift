@@ -18,7 +18,7 @@ extension Client {
     var found = await supervisorTasks.byAllocation()
     let stored: [(Allocation, AllocationRunner.Stored)]
     do {
-      stored = try await StoredAllocations.load(store)
+      stored = try await StoredAllocations.load(store, jobs: context.jobs)
     } catch {
       throw ClientError(.system, "read the allocations of an earlier agent: \(error)")
     }

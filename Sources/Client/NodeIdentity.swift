@@ -31,7 +31,7 @@ struct NodeIdentity: Sendable, Equatable {
 
 /// Reads the allocations that an earlier agent stored.
 enum StoredAllocations {
-  static func load(_ store: ClientStore) async throws -> [(Allocation, AllocationRunner.Stored)] {
+  static func load(_ store: ClientStore, jobs: StoredJobs) async throws -> [(Allocation, AllocationRunner.Stored)] {
     let locals = try await store.records(.allocationState)
     let tasks = try await store.records(.taskLocalState)
     let states = try await store.records(.taskState)
@@ -47,13 +47,14 @@ enum StoredAllocations {
       guard let (id, task) = split(record.key) else { continue }
       stored[id, default: .init()].states[task] = try Binary.decode(TaskState.self, from: record.bytes)
     }
-    return try await store.records(.allocations).map { record in
-      (try Binary.decode(Allocation.self, from: record.bytes), stored[record.key] ?? .init())
-    }
+    return try await jobs.load(from: store).map { ($0, stored[$0.id.description] ?? .init()) }
   }
 
   private static func split(_ key: String) -> (String, String)? {
-    guard let slash = key.firstIndex(of: "/") else { return nil }
-    return (String(key[..<slash]), String(key[key.index(after: slash)...]))
+    guard let slash = key.utf8.firstIndex(of: UInt8(ascii: "/")) else { return nil }
+    return (
+      String(decoding: key.utf8[..<slash], as: UTF8.self),
+      String(decoding: key.utf8[slash...].dropFirst(), as: UTF8.self)
+    )
   }
 }

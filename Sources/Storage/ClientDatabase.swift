@@ -10,6 +10,10 @@ public struct Bucket: Hashable, Sendable, CustomStringConvertible {
 
   /// Allocations as the servers sent them; key: allocation id.
   public static let allocations = Bucket("allocations")
+  /// Job versions, each stored once for all its allocations; key: an identifier made for it.
+  public static let jobs = Bucket("jobs")
+  /// The key in `jobs` of the job of an allocation whose record does not carry one; key: allocation id.
+  public static let allocationJobs = Bucket("allocation-jobs")
   /// What the allocation runner remembers, e.g. its network; key: allocation id.
   public static let allocationState = Bucket("allocation-state")
   /// What a task runner needs to go on after a restart, e.g. finished hooks; key: `Bucket.taskKey`.
@@ -204,12 +208,17 @@ public final class ClientStore: Sendable {
   public func forget(allocation id: String) async throws(StorageError) {
     let tasks = id + "/"
     try await write([
-      .delete(.allocations, key: id), .delete(.allocationState, key: id),
+      .delete(.allocations, key: id), .delete(.allocationJobs, key: id), .delete(.allocationState, key: id),
       .deleteAll(.taskLocalState, prefix: tasks), .deleteAll(.taskState, prefix: tasks),
       .deleteAll(.driverHandles, prefix: tasks),
     ])
   }
 
-  /// Finishes what is queued and closes the database. Later calls fail with `.closed`.
-  public func close() async { await thread.close() }
+  /// Finishes what is queued, moves the write-ahead log into the database file and closes it. Later calls fail with
+  /// `.closed`.
+  public func close() async {
+    // A failure loses nothing: the log stays and is read at the next start.
+    try? await thread.read { database throws(StorageError) in try database.checkpoint() }
+    await thread.close()
+  }
 }

@@ -346,14 +346,18 @@ actor ServerLink {
   }
 
   private func watch(_ node: Identifier, over connection: RPCConnection) async throws {
-    let request = NodeWatchAllocationsRequest(nodeID: node, secretID: client.secretID)
+    var request = NodeWatchAllocationsRequest(nodeID: node, secretID: client.secretID)
+    request.acceptsSharedJobs = true
     let stream = try await connection.openStream(
       method: ClientRPC.watchAllocations, body: Binary.encode(request))
     defer { stream.cancel() }
     var reader = ClientRPC.FrameReader()
+    var jobs = SharedJobReceiver()
     while let bytes = try await stream.read() {
       reader.append(bytes)
-      while let message = try reader.next(NodeAllocationsMessage.self) { await client.received(message) }
+      while let message = try reader.next(NodeAllocationsMessage.self) {
+        await client.received(try jobs.resolve(message))
+      }
     }
     throw RPCError(.unavailable, "\(connection.remoteAddress) ended the stream of allocations")
   }

@@ -142,7 +142,7 @@ actor AllocationRunner {
       return
     }
     do throws(StorageError) {
-      try await context.store.forget(allocation: id.description)
+      try await context.jobs.forget(id, in: context.store)
     } catch {
       log.error("forget the allocation", (key: "error", value: "\(error)"))
     }

@@ -17,7 +17,7 @@ extension AllocationRunner {
     found: [String: Found] = [:], after previous: AllocationRunner? = nil, awaiting awaited: [Predecessor] = []
   ) {
     let now = Moment.now
-    context.store.write([.put(.allocations, key: id.description, Binary.encode(allocation))]) { [log] result in
+    context.jobs.save(allocation, to: context.store) { [log] result in
       if case .failure(let error) = result { log.error("store the allocation", (key: "error", value: "\(error)")) }
     }
     planServices()

@@ -15,6 +15,8 @@ struct RunnerContext: Sendable {
   var datacenter: String
   var drivers: [String: any TaskDriver]
   var store: ClientStore
+  /// Writes allocations and their jobs to `store`.
+  let jobs: StoredJobs = StoredJobs()
   var work: BlockingWork
   var updates: UpdateQueue
   var log: Logger

@@ -22,7 +22,7 @@ extension AllocationRunner {
       machine.members[task.name]?.machine.tracker.policy = plan.policy(of: task)
     }
     planServices()
-    context.store.write([.put(.allocations, key: id.description, Binary.encode(newer))]) { [log] result in
+    context.jobs.save(newer, to: context.store) { [log] result in
       if case .failure(let error) = result { log.error("store the allocation", (key: "error", value: "\(error)")) }
     }
     if newer.desiredTransition.noShutdownDelay == true {

@@ -338,6 +338,8 @@ public struct NodeWatchAllocationsRequest: Record {
   public var nodeID: Identifier = .none
   /// Its secret; a call with another one is refused.
   public var secretID: Identifier = .none
+  /// The client resolves job numbers (`SharedJobReceiver`). Otherwise each allocation carries a job of its own.
+  public var acceptsSharedJobs: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -352,6 +354,7 @@ public struct NodeWatchAllocationsRequest: Record {
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "NodeID", &nodeID)
     v.field(2, "SecretID", &secretID)
+    v.field(3, "AcceptsSharedJobs", &acceptsSharedJobs)
   }
 }
 
@@ -366,6 +369,12 @@ public struct NodeAllocationsMessage: Record {
   public var allocations: [Allocation] = []
   /// Allocations that the servers have forgotten: the client may delete their directories.
   public var removed: [Identifier] = []
+  /// Jobs that this message and later ones refer to. Only for a client that accepts shared jobs, as are the next two.
+  public var jobs: [NumberedJob] = []
+  /// For each of `allocations` the number of its job, which it then does not carry; 0 for one that has ended.
+  public var jobNumbers: [UInt64] = []
+  /// Numbers of jobs that no later message refers to.
+  public var releasedJobs: [UInt64] = []
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -376,6 +385,9 @@ public struct NodeAllocationsMessage: Record {
     v.field(2, "IsComplete", &isComplete)
     v.field(3, "Allocations", &allocations)
     v.field(4, "Removed", &removed)
+    v.field(5, "Jobs", &jobs)
+    v.field(6, "JobNumbers", &jobNumbers)
+    v.field(7, "ReleasedJobs", &releasedJobs)
   }
 }
 

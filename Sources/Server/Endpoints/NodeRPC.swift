@@ -73,7 +73,7 @@ extension Server {
     remember(request.connection, for: watch.nodeID)
     let (reader, token, deltas) = await core.openFeed(watch.nodeID)
     do {
-      try await feed(stream, watch.nodeID, reader, deltas)
+      try await feed(stream, watch, reader, deltas)
     } catch {
       await core.closeFeed(watch.nodeID, token: token)
       throw error
@@ -82,17 +82,17 @@ extension Server {
   }
 
   private func feed(
-    _ stream: RPCStream, _ node: Identifier, _ reader: StateReader, _ deltas: AsyncStream<NodeFeeds.Delta>
+    _ stream: RPCStream, _ watch: NodeWatchAllocationsRequest, _ reader: StateReader,
+    _ deltas: AsyncStream<NodeFeeds.Delta>
   ) async throws {
-    var first = NodeAllocationsMessage()
+    var sender = SharedJobSender(isAccepted: watch.acceptsSharedJobs)
+    var first = sender.message(for: reader.allocations(onNode: watch.nodeID))
     first.index = reader.index
     first.isComplete = true
-    first.allocations = reader.allocations(onNode: node).map { $0.value.allocation(includingJob: true) }
     try await stream.write(ClientRPC.frame(first))
     for await delta in deltas {
-      var message = NodeAllocationsMessage()
+      var message = sender.message(for: delta.changed)
       message.index = delta.index
-      message.allocations = delta.changed.map { $0.value.allocation(includingJob: true) }
       message.removed = delta.removed
       try await stream.write(ClientRPC.frame(message))
     }

@@ -51,7 +51,7 @@ struct FieldListTests {
     NodeResources.self, NodeScoreMeta.self, NodeServerInfo.self, NodeUpdateAllocationsRequest.self,
     NodeUpdateAllocationsResponse.self, NodeUpdateDrainRequest.self, NodeUpdateEligibilityRequest.self,
     NodeUpdateResponse.self, NodeUpdateStatusRequest.self, NodeVariablesRequest.self, NodeVariablesResponse.self,
-    NodeWatchAllocationsRequest.self, NodeServicesRequest.self,
+    NodeWatchAllocationsRequest.self, NodeServicesRequest.self, NumberedJob.self,
     NodeServicesResponse.self, ObjectDiff.self, OfferedService.self,
     ParameterizedJobConfig.self, PeriodicConfig.self, PeriodicForceResponse.self, PlanAnnotations.self,
     PointValue.self, Port.self, PortMapping.self, PreemptionConfig.self, RequestedDevice.self,

@@ -1,0 +1,62 @@
+internal import Codec
+internal import Model
+internal import State
+
+/// The sending end of a stream of allocations: sends each job version once and its number from then on.
+struct SharedJobSender {
+  /// Jobs that both ends keep between messages; one that was released is sent again when it is next needed.
+  static let retainedJobs: Int = 64
+
+  private struct Sent {
+    /// Held so that its address is not reused for another job.
+    let job: Shared<Job>
+    let number: UInt64
+    var lastUse: UInt64
+  }
+
+  private let isAccepted: Bool
+  private var sent: [ObjectIdentifier: Sent] = [:]
+  private var uses: UInt64 = 0
+
+  /// - Parameter isAccepted: false for a client that expects a job in every allocation. It gets the allocation's own
+  ///   group only, so that a message does not grow with the square of the number of groups.
+  init(isAccepted: Bool) { self.isAccepted = isAccepted }
+
+  /// A message with these allocations and the jobs that the client lacks for them.
+  mutating func message(for allocations: [Shared<StoredAllocation>]) -> NodeAllocationsMessage {
+    var message = NodeAllocationsMessage()
+    guard isAccepted else {
+      message.allocations = allocations.map { $0.value.allocation(includingJob: true).withOwnGroupOnly() }
+      return message
+    }
+    for allocation in allocations {
+      message.allocations.append(allocation.value.allocation(includingJob: false))
+      // A client never starts one that has ended; if it still runs it, it has the job.
+      let number: UInt64 = allocation.value.isClientTerminal ? 0 : number(of: allocation.value.job, in: &message)
+      message.jobNumbers.append(number)
+    }
+    if sent.count > Self.retainedJobs {
+      for (key, entry) in sent.sorted(by: { $0.value.lastUse < $1.value.lastUse }).dropLast(Self.retainedJobs) {
+        sent[key] = nil
+        message.releasedJobs.append(entry.number)
+      }
+    }
+    return message
+  }
+
+  private mutating func number(of job: Shared<Job>, in message: inout NodeAllocationsMessage) -> UInt64 {
+    uses += 1
+    let key = ObjectIdentifier(job)
+    if let known = sent[key] {
+      sent[key]?.lastUse = uses
+      return known.number
+    }
+    var entry = NumberedJob()
+    entry.number = uses
+    entry.job = job.value
+    entry.job.fillServersFields()
+    message.jobs.append(entry)
+    sent[key] = Sent(job: job, number: uses, lastUse: uses)
+    return uses
+  }
+}
