@@ -7,19 +7,39 @@ public import State
 /// Woken is who could be placed on the node with what is free there (or could be made free, where the job may preempt
 /// or an update replaces what it has there), in a class that suits, in the job's datacenters and pool. They are in the order of
 /// the CPU they ask for, so those that are too large for a node aren't even looked at.
+///
+/// Evaluations that wait for the same thing, as the jobs dispatched from one parent do, stand in one line. A line is
+/// checked once, however long it is.
 public struct BlockedEvaluations: Sendable {
-  private struct Entry {
-    /// The least of what the groups that wait ask for.
-    let cpu: Int32
-    let id: Identifier
+  /// An evaluation's place in the order of scheduling: by priority, then by age.
+  public struct Turn: Hashable, Comparable, Sendable {
+    let priority: Int
+    let index: UInt64
+    /// The evaluation.
+    public let id: Identifier
 
-    static func < (left: Entry, right: Entry) -> Bool {
-      left.cpu == right.cpu ? left.id < right.id : left.cpu < right.cpu
+    /// The turn of `evaluation`.
+    public init(of evaluation: Evaluation) {
+      (priority, index, id) = (evaluation.priority, evaluation.createIndex, evaluation.id)
+    }
+
+    /// The more urgent one is less.
+    public static func < (left: Turn, right: Turn) -> Bool {
+      if left.priority != right.priority { return left.priority > right.priority }
+      return left.index == right.index ? left.id < right.id : left.index < right.index
     }
   }
 
-  private struct Waiting {
-    let evaluation: Evaluation
+  private struct Entry: Comparable {
+    /// The least of what the groups that wait ask for.
+    let cpu: Int32
+    let line: Int
+
+    static func < (left: Entry, right: Entry) -> Bool { (left.cpu, left.line) < (right.cpu, right.line) }
+  }
+
+  /// All that decides whether an evaluation may fit on a node.
+  private struct Need: Hashable {
     /// Of the groups that wait.
     let asks: [Demand]
     /// What older versions of these groups hold, by node: the room of what is replaced is its successor's.
@@ -28,10 +48,23 @@ public struct BlockedEvaluations: Sendable {
     let pool: String
     let mayPreempt: Bool
     let priority: Int
-    let key: Entry
+    /// Computed classes of nodes that are known not to suit.
+    let unsuitableClasses: Set<String>
+
+    /// Who may make room is looked at whatever is free.
+    var leastCPU: Int32 { mayPreempt || !replaceable.isEmpty ? .min : asks.map(\.cpu).min() ?? 0 }
   }
 
-  private var waiting: [Identifier: Waiting] = [:]
+  private struct Line {
+    let need: Need
+    /// Ascending, never empty.
+    var turns: [Turn] = []
+  }
+
+  private var waiting: [Identifier: (evaluation: Evaluation, line: Int)] = [:]
+  private var lines: [Int: Line] = [:]
+  private var lineNumbers: [Need: Int] = [:]
+  private var lastLineNumber: Int = 0
   /// Ascending.
   private var order: [Entry] = []
 
@@ -66,51 +99,87 @@ public struct BlockedEvaluations: Sendable {
       guard old.jobModifyIndex != job?.jobModifyIndex, evaluation.failedTGAllocs[group] != nil else { continue }
       replaceable[allocation.value.nodeID, default: []].append(allocation.value.demand)
     }
-    // Who may make room is looked at whatever is free.
-    let key = Entry(cpu: mayPreempt || !replaceable.isEmpty ? .min : asks.map(\.cpu).min() ?? 0, id: evaluation.id)
-    waiting[evaluation.id] = Waiting(
-      evaluation: evaluation, asks: asks, replaceable: replaceable, datacenters: job?.datacenters ?? [],
-      pool: job?.nodePool ?? "", mayPreempt: mayPreempt, priority: job?.priority ?? 50, key: key)
-    order.insert(key, at: position(of: key))
+    let need = Need(
+      asks: asks, replaceable: replaceable, datacenters: job?.datacenters ?? [], pool: job?.nodePool ?? "",
+      mayPreempt: mayPreempt, priority: job?.priority ?? 50,
+      unsuitableClasses: evaluation.escapedComputedClass ? [] : Set(evaluation.classEligibility.filter { !$1 }.keys))
+    let line: Int = lineNumbers[need] ?? openLine(for: need)
+    let turn = Turn(of: evaluation)
+    let place: Int = Self.position(of: turn, in: lines[line]?.turns ?? [])
+    lines[line]?.turns.insert(turn, at: place)
+    waiting[evaluation.id] = (evaluation, line)
+  }
+
+  private mutating func openLine(for need: Need) -> Int {
+    lastLineNumber += 1
+    lines[lastLineNumber] = Line(need: need)
+    lineNumbers[need] = lastLineNumber
+    let entry = Entry(cpu: need.leastCPU, line: lastLineNumber)
+    order.insert(entry, at: Self.position(of: entry, in: order))
+    return lastLineNumber
   }
 
   /// Takes an evaluation out; one that doesn't wait is passed over.
   public mutating func remove(_ id: Identifier) {
-    guard let known = waiting.removeValue(forKey: id) else { return }
-    let at = position(of: known.key)
-    if at < order.count, order[at].id == id { order.remove(at: at) }
+    guard let (evaluation, line) = waiting.removeValue(forKey: id) else { return }
+    let place: Int = Self.position(of: Turn(of: evaluation), in: lines[line]?.turns ?? [])
+    lines[line]?.turns.remove(at: place)
+    guard lines[line]?.turns.isEmpty == true, let need = lines.removeValue(forKey: line)?.need else { return }
+    lineNumbers[need] = nil
+    order.remove(at: Self.position(of: Entry(cpu: need.leastCPU, line: line), in: order))
   }
 
-  private func position(of key: Entry) -> Int {
-    var (low, high) = (0, order.count)
+  /// The first place in an ascending list whose element is not less than `key`.
+  private static func position<Key: Comparable>(of key: Key, in keys: [Key]) -> Int {
+    var (low, high) = (0, keys.count)
     while low < high {
       let middle = (low + high) / 2
-      if order[middle] < key { low = middle + 1 } else { high = middle }
+      if keys[middle] < key { low = middle + 1 } else { high = middle }
     }
     return low
   }
 
   /// Those that may find room on one of the nodes, in order.
   public func thatMayFit(on nodes: [Identifier], columns: NodeColumns) -> [Identifier] {
-    if waiting.isEmpty { return [] }
-    var found: Set<Identifier> = []
-    for node in nodes {
-      guard let slot = columns.slot(of: node), columns.isCandidate(slot) else { continue }
-      let free = Demand(
-        cpu: columns.cpuTotal[slot] - columns.cpuUsed[slot],
-        memory: columns.memoryTotal[slot] - columns.memoryUsed[slot],
-        disk: columns.diskTotal[slot] - columns.diskUsed[slot])
-      for entry in order {
-        if entry.cpu > free.cpu { break }
-        guard let waiting = waiting[entry.id], !found.contains(entry.id) else { continue }
-        if mayFit(waiting, node, slot, free, columns) { found.insert(entry.id) }
-      }
-    }
-    return found.sorted()
+    linesThatMayFit(on: nodes, columns: columns).flatMap { lines[$0]?.turns.map(\.id) ?? [] }.sorted()
   }
 
-  private func mayFit(_ waiting: Waiting, _ node: Identifier, _ slot: Int, _ free: Demand, _ columns: NodeColumns)
-    -> Bool
+  /// The numbers of the lines whose evaluations may find room on one of the nodes.
+  public func linesThatMayFit(on nodes: [Identifier], columns: NodeColumns) -> Set<Int> {
+    var found: Set<Int> = []
+    for node in nodes {
+      guard let (slot, free) = Self.room(on: node, columns) else { continue }
+      for entry in order {
+        if entry.cpu > free.cpu { break }
+        guard !found.contains(entry.line), let need = lines[entry.line]?.need else { continue }
+        if mayFit(need, node, slot, free, columns) { found.insert(entry.line) }
+      }
+    }
+    return found
+  }
+
+  /// Whether a line still exists and its evaluations may find room on one of the nodes.
+  public func mayFit(line: Int, on nodes: Set<Identifier>, columns: NodeColumns) -> Bool {
+    guard let need = lines[line]?.need else { return false }
+    return nodes.contains { node in Self.room(on: node, columns).map { mayFit(need, node, $0, $1, columns) } ?? false }
+  }
+
+  /// Up to `limit` turns of a line, from `start` on, or from its head.
+  public func turns(inLine line: Int, from start: Turn?, limit: Int) -> [Turn] {
+    let turns: [Turn] = lines[line]?.turns ?? []
+    return Array(turns[(start.map { Self.position(of: $0, in: turns) } ?? 0)...].prefix(limit))
+  }
+
+  private static func room(on node: Identifier, _ columns: NodeColumns) -> (slot: Int, free: Demand)? {
+    guard let slot = columns.slot(of: node), columns.isCandidate(slot) else { return nil }
+    let free = Demand(
+      cpu: columns.cpuTotal[slot] - columns.cpuUsed[slot],
+      memory: columns.memoryTotal[slot] - columns.memoryUsed[slot],
+      disk: columns.diskTotal[slot] - columns.diskUsed[slot])
+    return (slot, free)
+  }
+
+  private func mayFit(_ waiting: Need, _ node: Identifier, _ slot: Int, _ free: Demand, _ columns: NodeColumns) -> Bool
   {
     var free = free
     func gain(_ room: Demand) {
@@ -125,9 +194,8 @@ public struct BlockedEvaluations: Sendable {
     }
     let hasRoom = waiting.asks.contains { $0.cpu <= free.cpu && $0.memory <= free.memory && $0.disk <= free.disk }
     guard hasRoom else { return false }
-    let evaluation = waiting.evaluation
     let computedClass = columns.classes[Int(columns.computedClass[slot])].name
-    guard evaluation.escapedComputedClass || evaluation.classEligibility[computedClass] != false else { return false }
+    guard !waiting.unsuitableClasses.contains(computedClass) else { return false }
     let pool = columns.pools.names[Int(columns.pool[slot])]
     guard waiting.pool.isEmpty || waiting.pool == pool || waiting.pool == NodeSelection.poolOfAllNodes else {
       return false

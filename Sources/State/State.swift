@@ -143,6 +143,7 @@ public struct State: Sendable {
 
   mutating func put(_ job: StoredJob, _ key: JobKey, _ changes: inout Changes) {
     let old = reader.jobs.set(key, job)
+    indexChild(from: old, to: job)
     changes.records.append(.job(key, job))
     changes.tables.insert(.jobs)
     noteChild(key, of: job.spec.value.parentID, &changes)
@@ -321,6 +322,7 @@ public struct State: Sendable {
   mutating func removeJob(_ key: JobKey, _ changes: inout Changes) {
     guard let old = reader.jobs.remove(key) else { return }
     setParent(of: key, from: old.spec.value.parentID, to: nil)
+    indexChild(from: old, to: nil)
     noteChild(key, of: old.spec.value.parentID, &changes)
     changes.records.append(.jobRemoved(key))
     changes.tables.formUnion([.jobs, .jobVersions, .jobSummaries])

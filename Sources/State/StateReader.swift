@@ -68,6 +68,8 @@ public struct StateReader: Sendable {
   public internal(set) var deploymentsByJob = OrderedTable<JobKey, IdentifierSet>()
   /// The jobs that were launched from a periodic or parameterized one.
   public internal(set) var jobsByParent = OrderedTable<JobKey, OrderedTable<Name, Nothing>>()
+  /// Counts and idempotency tokens of those jobs, by parent.
+  var childIndexes: OrderedTable<JobKey, ChildIndex> = OrderedTable()
   /// Who offers which service, by namespace and name; a view of the allocations.
   public internal(set) var services = OrderedTable<ServiceKey, ServiceOffers>()
   /// Counts by job; also of jobs that were purged, as long as something of them is left.
@@ -195,16 +197,7 @@ public struct StateReader: Sendable {
       summary.summary[group.name] = counts
     }
     for (group, count) in stored.queued { summary.summary[group]?.queued = count }
-    var children = JobChildrenSummary()
-    for (id, _) in jobsByParent[key] ?? OrderedTable() {
-      switch jobs[JobKey(key.namespace, id.text)]?.status {
-      case JobStatus.pending?: children.pending += 1
-      case JobStatus.running?: children.running += 1
-      case JobStatus.dead?: children.dead += 1
-      default: break
-      }
-    }
-    summary.children = children
+    summary.children = childIndexes[key]?.counts ?? JobChildrenSummary()
     summary.createIndex = createIndex
     summary.modifyIndex = max(stored.modifyIndex, stored.summaryIndex)
     return summary

@@ -91,7 +91,7 @@ struct Duties {
     evaluations.wake(now: now)
     // An operator may have all evaluations wait.
     if state.reader.schedulerConfiguration.pauseEvalBroker { return reap(state.reader, now: now) }
-    if let update = evaluations.unblocked() { return .propose(.evaluationUpdate(update)) }
+    if let update = evaluations.unblocked(columns: state.columns) { return .propose(.evaluationUpdate(update)) }
     if let evaluation = evaluations.next() {
       return .propose(schedule(evaluation, state, now: now, random: &random, stopwatch: stopwatch))
     }

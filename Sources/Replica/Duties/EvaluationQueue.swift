@@ -5,18 +5,21 @@ internal import State
 
 /// Evaluations that wait: for their turn, for a time, or for room.
 struct EvaluationQueue {
-  /// Ready ones, the most urgent first: by priority, then by age.
-  private struct Ready: Hashable, Comparable {
-    let priority: Int
-    let index: UInt64
-    let id: Identifier
+  private typealias Ready = BlockedEvaluations.Turn
 
-    static func < (left: Ready, right: Ready) -> Bool {
-      if left.priority != right.priority { return left.priority > right.priority }
-      return left.index == right.index ? left.id < right.id : left.index < right.index
-    }
+  /// Evaluations of one line that are unblocked together. Unblocking all for each bit of room would make a backlog cost
+  /// the square of its length.
+  private static let batchSize: Int = 4
+
+  /// The part of a line that has not been tried since room appeared.
+  private struct Untried {
+    let start: Ready
+    let nodes: Set<Identifier>
   }
 
+  /// By line.
+  private var untried: [Int: Untried] = [:]
+  /// The most urgent first.
   private var ready: [Ready] = []
   private var pending: [Identifier: Evaluation] = [:]
   private var waiting: [Identifier: (evaluation: Evaluation, until: Timestamp)] = [:]
@@ -46,7 +49,7 @@ struct EvaluationQueue {
 
   mutating func forget(_ id: Identifier) {
     if let old = pending.removeValue(forKey: id) {
-      let key = Ready(priority: old.priority, index: old.createIndex, id: id)
+      let key = Ready(of: old)
       ready.removeAll { $0 == key }
     }
     waiting[id] = nil
@@ -55,7 +58,7 @@ struct EvaluationQueue {
   }
 
   private mutating func insert(_ evaluation: Evaluation) {
-    let key = Ready(priority: evaluation.priority, index: evaluation.createIndex, id: evaluation.id)
+    let key = Ready(of: evaluation)
     var low = 0
     var high = ready.count
     while low < high {
@@ -69,7 +72,27 @@ struct EvaluationQueue {
   /// Blocked evaluations that may fit on one of `nodes` are tried again.
   mutating func roomAppeared(on nodes: [Identifier], columns: NodeColumns) {
     if blocked.isEmpty { return }
-    toUnblock.formUnion(blocked.thatMayFit(on: nodes, columns: columns))
+    for line in blocked.linesThatMayFit(on: nodes, columns: columns) {
+      unblockBatch(of: line, from: nil, nodes: (untried[line]?.nodes ?? []).union(nodes))
+    }
+  }
+
+  private mutating func unblockBatch(of line: Int, from start: Ready?, nodes: Set<Identifier>) {
+    let turns: [Ready] = blocked.turns(inLine: line, from: start, limit: Self.batchSize + 1)
+    toUnblock.formUnion(turns.prefix(Self.batchSize).map(\.id))
+    untried[line] = turns.dropFirst(Self.batchSize).first.map { Untried(start: $0, nodes: nodes) }
+  }
+
+  /// Goes on in the lines whose turn has come, as long as there is room left for them. No less urgent evaluation runs
+  /// before that is decided.
+  private mutating func continueLines(columns: NodeColumns) {
+    for (line, rest) in untried where ready.first.map({ rest.start < $0 }) ?? true {
+      if blocked.mayFit(line: line, on: rest.nodes, columns: columns) {
+        unblockBatch(of: line, from: rest.start, nodes: rest.nodes)
+      } else {
+        untried[line] = nil
+      }
+    }
   }
 
   /// Who may preempt, or how memory counts, is another matter now: whoever waits for room is tried again.
@@ -79,7 +102,8 @@ struct EvaluationQueue {
   }
 
   /// Blocked evaluations that become pending now; nil when there are none.
-  mutating func unblocked() -> EvaluationUpdate? {
+  mutating func unblocked(columns: NodeColumns) -> EvaluationUpdate? {
+    if toUnblock.isEmpty { continueLines(columns: columns) }
     if toUnblock.isEmpty { return nil }
     var update = EvaluationUpdate()
     for id in toUnblock.sorted() {
@@ -93,7 +117,7 @@ struct EvaluationQueue {
   }
 
   /// Whether none can be evaluated or tried again now, but for those that wait for a time.
-  var isQuiet: Bool { ready.isEmpty && toUnblock.isEmpty }
+  var isQuiet: Bool { ready.isEmpty && toUnblock.isEmpty && untried.isEmpty }
 
   /// Evaluations that have waited for their time wait no longer.
   mutating func wake(now: Timestamp) {

@@ -48,7 +48,7 @@ extension Server {
         guard let job = state.job(key) else { throw ServerError(.notFound, "job not found") }
         try check(request, against: job, maximumPriority: maximumPriority)
         // Between the look above and this turn another request may have brought the same token.
-        if !token.isEmpty, child(of: key, withToken: token, state) != nil { throw ServerError(.conflict, tokenUsed) }
+        if !token.isEmpty, state.child(of: key, withToken: token) != nil { throw ServerError(.conflict, tokenUsed) }
         var launch = ChildJobLaunch()
         launch.namespace = key.namespace
         launch.parentID = key.id
@@ -86,7 +86,7 @@ extension Server {
 
   /// What an earlier dispatch with the same token made.
   private func dispatched(_ key: JobKey, _ token: String, _ state: StateReader) -> JobDispatchResponse? {
-    guard !token.isEmpty, let job = child(of: key, withToken: token, state) else { return nil }
+    guard !token.isEmpty, let job = state.child(of: key, withToken: token) else { return nil }
     var response = JobDispatchResponse()
     response.dispatchedJobID = job.key.id
     response.jobCreateIndex = job.spec.value.createIndex ?? 0
@@ -97,14 +97,6 @@ extension Server {
 
 /// Never shown: the earlier dispatch is answered with instead.
 private let tokenUsed = "a job was dispatched with this idempotency token already"
-
-private func child(of key: JobKey, withToken token: String, _ state: StateReader) -> StoredJob? {
-  for (name, _) in state.jobsByParent[key] ?? OrderedTable() {
-    guard let job = state.job(JobKey(key.namespace, name.text)) else { continue }
-    if job.spec.value.dispatchIdempotencyToken == token { return job }
-  }
-  return nil
-}
 
 /// Refuses a dispatch that is not what the job asks for.
 private func check(

@@ -55,6 +55,7 @@ enum JobTable: StateTable {
 
   static func index(_ row: Row, in state: inout State) {
     state.setParent(of: row.key, from: nil, to: row.spec.value.parentID)
+    state.indexChild(from: nil, to: row)
   }
 
   static func addWatchKeys(of row: Row, to keys: inout Set<WatchKey>) {
