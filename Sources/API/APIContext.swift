@@ -18,18 +18,22 @@ public struct APIContext: Sendable {
   public let agent: any AgentInformation
   /// For requests that fail.
   public let logger: Logger
+  /// Parses jobspecs in child processes; nil where the API is embedded in a program that can't be one.
+  public let parsers: ParserPool?
   /// Shared by all who follow the event stream.
   let encodedEvents = EncodedEvents()
 
   /// A context; an agent plays at least one of the two parts.
   public init(
-    server: Server?, client: Client?, membership: Membership? = nil, agent: any AgentInformation, logger: Logger
+    server: Server?, client: Client?, membership: Membership? = nil, agent: any AgentInformation, logger: Logger,
+    parsers: ParserPool? = nil
   ) {
     self.server = server
     self.client = client
     self.membership = membership
     self.agent = agent
     self.logger = logger
+    self.parsers = parsers
   }
 
   /// Whether the server knows who leads, as answers say it.

@@ -1,5 +1,4 @@
 internal import Codec
-internal import FilterExpression
 internal import HTTP
 internal import Model
 internal import Server
@@ -25,59 +24,85 @@ extension APIRequest {
     return (state, index(state))
   }
 
+  /// Where the page begins; nil for the first page.
+  var pageToken: String? { query["next_token"].flatMap { $0.isEmpty ? nil : PageToken.decode($0) } }
+
+  /// Elements on a page; nil for all.
+  var pageSize: Int? {
+    get throws(APIError) { try integer("per_page").flatMap { $0 > 0 ? Int(clamping: $0) : nil } }
+  }
+
   /// One page of an ordered list, with the header that says where the next one begins.
   /// - Parameters:
   ///   - key: the token of an element: its place in the order.
   ///   - precedes: whether one token stands before another.
   func page<Element: FieldValue>(
-    _ elements: [Element], index: UInt64, precedes: (String, String) -> Bool = { $0 < $1 }, key: (Element) -> String
+    _ elements: [Element], index: UInt64,
+    precedes: (String, String) -> Bool = { $0.utf8.lexicographicallyPrecedes($1.utf8) }, key: (Element) -> String
   ) throws(APIError) -> HTTPResponse {
-    var headers = indexHeaders(index)
-    var elements = elements
-    if try flag("reverse") { elements.reverse() }
-    if let token = query["next_token"], !token.isEmpty {
-      guard let start = elements.firstIndex(where: { key($0) == token }) else {
+    let isReversed: Bool = try flag("reverse")
+    var rest: ArraySlice<Element> = isReversed ? ArraySlice(elements.reversed()) : elements[...]
+    if let token = pageToken {
+      if let start = rest.firstIndex(where: { key($0).utf8.elementsEqual(token.utf8) }) {
+        rest = rest[start...]
+      } else {
         // The element that began the page is gone: go on behind where it stood.
-        let rest =
-          try flag("reverse") ? elements.drop { precedes(token, key($0)) } : elements.drop { precedes(key($0), token) }
-        return try cut(Array(rest), &headers, key)
+        rest = rest.drop { isReversed ? precedes(token, key($0)) : precedes(key($0), token) }
       }
-      elements = Array(elements[start...])
     }
-    return try cut(elements, &headers, key)
+    return try firstPage(of: rest, index: index, key: key) { $0 }
   }
 
   /// One page of what servers have created, the oldest first; in the order of the ids where the query has a prefix.
-  /// - Parameters:
-  ///   - elements: in the order of their ids.
-  ///   - age: the index at which an element was created, and its id.
+  /// - Parameter age: the index at which an element was created, and its id.
   func chronologicalPage<Element: FieldValue>(
     _ elements: [Element], index: UInt64, age: (Element) -> (created: UInt64, id: Identifier)
   ) throws(APIError) -> HTTPResponse {
-    guard (query["prefix"] ?? "").isEmpty else {
-      return try page(elements, index: index) { age($0).id.description }
-    }
-    // Equal ages keep the order of the ids: a whole evaluation's allocations are created at one index.
-    let sorted = elements.enumerated().sorted {
-      (age($0.element).created, $0.offset) < (age($1.element).created, $1.offset)
-    }
-    func place(_ token: String) -> (UInt64, String) {
-      let parts = token.split(separator: ".", maxSplits: 1)
-      return (parts.first.flatMap { UInt64($0) } ?? 0, parts.count == 2 ? String(parts[1]) : "")
-    }
-    return try page(sorted.map(\.element), index: index, precedes: { place($0) < place($1) }) {
-      "\(age($0).created).\(age($0).id)"
-    }
+    try chronologicalPage(elements, index: index, age: age, show: { $0 })
   }
 
-  private func cut<Element: FieldValue>(
-    _ elements: [Element], _ headers: inout HTTPHeaders, _ key: (Element) -> String
+  /// The same for records that are listed in another form, which `show` makes for those on the page only.
+  func chronologicalPage<Element, Shown: FieldValue>(
+    _ elements: [Element], index: UInt64, age: (Element) -> (created: UInt64, id: Identifier), show: (Element) -> Shown
   ) throws(APIError) -> HTTPResponse {
-    guard let size = try integer("per_page"), size > 0, elements.count > Int(size) else {
-      return try json(elements, headers: headers)
+    typealias Place = (created: UInt64, id: Identifier)
+    let isByID: Bool = !(query["prefix"] ?? "").isEmpty
+    let isReversed: Bool = try flag("reverse")
+    func precedes(_ left: Place, _ right: Place) -> Bool { isReversed ? right < left : left < right }
+    let start: Place? = pageToken.map { token in
+      let parts: [Substring] = token.split(separator: ".", maxSplits: 1)
+      let created: UInt64 = isByID ? 0 : parts.first.flatMap { UInt64($0) } ?? 0
+      return (created, parts.last.flatMap { Identifier(String($0)) } ?? .none)
     }
-    headers["X-Nomad-NextToken"] = key(elements[Int(size)])
-    return try json(Array(elements.prefix(Int(size))), headers: headers)
+    // A page and one more are kept, sorted whenever twice as many have gathered, instead of sorting the whole list.
+    let wanted: Int = min(try pageSize ?? elements.count, elements.count) + 1
+    var kept: [(place: Place, offset: Int)] = []
+    var bound: Place?
+    for offset in elements.indices {
+      var place: Place = age(elements[offset])
+      if isByID { place.created = 0 }
+      if let start, precedes(place, start) { continue }
+      if let bound, precedes(bound, place) { continue }
+      kept.append((place, offset))
+      guard kept.count == 2 * wanted else { continue }
+      kept.sort { precedes($0.place, $1.place) }
+      kept.removeLast(wanted)
+      bound = kept.last?.place
+    }
+    kept.sort { precedes($0.place, $1.place) }
+    return try firstPage(
+      of: kept, index: index, key: { isByID ? "\($0.place.id)" : "\($0.place.created).\($0.place.id)" },
+      show: { show(elements[$0.offset]) })
+  }
+
+  /// The page at the start of `elements`, with the token of the element after it.
+  func firstPage<Elements: Collection, Shown: FieldValue>(
+    of elements: Elements, index: UInt64, key: (Elements.Element) -> String, show: (Elements.Element) -> Shown
+  ) throws(APIError) -> HTTPResponse {
+    var headers = indexHeaders(index)
+    let size: Int = try pageSize ?? elements.count
+    if let next = elements.dropFirst(size).first { headers["X-Nomad-NextToken"] = PageToken.encode(key(next)) }
+    return try json(elements.prefix(size).map(show), headers: headers)
   }
 
   /// Those that the query's filter selects; all when it has none.
@@ -88,14 +113,10 @@ extension APIRequest {
     _ elements: [Element], by record: (Element) -> R, filter: String? = nil
   ) throws(APIError) -> [Element] {
     guard let text = filter ?? query["filter"], !text.isEmpty else { return elements }
-    do throws(FilterError) {
-      let filter = try FilterExpression(text)
-      var found: [Element] = []
-      for element in elements where try filter.selects(record(element)) { found.append(element) }
-      return found
-    } catch {
-      throw .badRequest("the query's filter: \(error)")
-    }
+    let filter = try ListFilter(text)
+    var found: [Element] = []
+    for element in elements where try filter.selects(record(element)) { found.append(element) }
+    return found
   }
 
   /// Whether something of `namespace` belongs into the answer.

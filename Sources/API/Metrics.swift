@@ -158,12 +158,16 @@ struct Metrics {
 
 private func escaped(_ value: String) -> String {
   var text = ""
-  for character in value {
-    switch character {
+  // By scalar: CR LF is one Character, as is a quote with a combining mark.
+  for scalar in value.unicodeScalars {
+    switch scalar {
     case "\\": text += "\\\\"
     case "\"": text += "\\\""
     case "\n": text += "\\n"
-    default: text.append(character)
+    // The format has no escape for the other control characters: the value spells them out.
+    case _ where scalar.properties.generalCategory == .control:
+      text += "\\\\x" + String(scalar.value + 0x100, radix: 16).dropFirst()
+    default: text.unicodeScalars.append(scalar)
     }
   }
   return text

@@ -28,6 +28,7 @@ final class Agent: Sendable {
     /// Look for others until they are found.
     var joining: [Task<Void, Never>] = []
     var client: Client?
+    var clientStore: ClientStore?
     var api: API?
     var http: HTTPServer?
   }
@@ -88,7 +89,8 @@ final class Agent: Sendable {
     let information = Information(settings: settings, object: object, server: server, membership: membership)
     let api = API(
       context: APIContext(
-        server: server, client: client, membership: membership, agent: information, logger: logger.named("http")))
+        server: server, client: client, membership: membership, agent: information, logger: logger.named("http"),
+        parsers: ParserPool(program: "/proc/self/exe")))
     parts.withLock { $0.api = api }
     if let membership { try await join(membership) }
     let scheme = settings.configuration.tls.enableHTTP ? "https" : "http"
@@ -162,10 +164,11 @@ final class Agent: Sendable {
     let configuration = settings.client(
       stateDirectory: folder, allocationDirectory: allocations, servers: servers, httpPort: httpPort,
       supervisorPath: try SupervisorLocation.find())
-    let store = try ClientStore(owning: ClientDatabase(opening: statePath))
+    let store = try ClientState.open(statePath, in: folder, logger: logger)
     let client = Client(configuration: configuration, endpoint: endpoint, store: store, log: logger)
-    parts.withLock { $0.client = client }
+    parts.withLock { ($0.client, $0.clientStore) = (client, store) }
     try await client.start()
+    ClientState.markInitialized(folder)
     if section.drain != nil, !settings.configuration.leaveOnInt, !settings.configuration.leaveOnTerm {
       logger.warn("client.drain_on_shutdown does nothing without leave_on_interrupt or leave_on_terminate")
     }
@@ -282,6 +285,7 @@ final class Agent: Sendable {
     await running.membership?.stop()
     await running.server?.stop()
     await running.endpoint?.close()
+    await running.clientStore?.close()
     parts.withLock { $0 = Parts() }
     directory.withLock { $0 = nil }
   }

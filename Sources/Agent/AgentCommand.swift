@@ -1,3 +1,4 @@
+internal import API
 internal import Codec
 internal import Glibc
 internal import HTTP
@@ -33,6 +34,7 @@ public enum AgentCommand {
       try HTTPServer.loadLibrary()
       TLSLibrary.load()
       let logger = try makeLogger(configuration)
+      raiseDescriptorLimit(logger)
       for option in UnusedOptions(in: object).withoutEffect {
         logger.warn("this option has no effect in this version", ("option", option))
       }
@@ -69,6 +71,23 @@ public enum AgentCommand {
     } catch {
       errors.write(line: "\(error)")
       return 1
+    }
+  }
+
+  /// Runs the child process in which an agent parses a jobspec, if the program's arguments ask for that.
+  /// - Returns: its exit status; nil for other arguments.
+  public static func runParser(arguments: [String]) -> Int32? {
+    arguments.first == ParserProcess.argument ? ParserProcess.run(arguments: arguments) : nil
+  }
+
+  /// Each client, connection and followed log takes a descriptor, and the usual soft limit is 1,024.
+  private static func raiseDescriptorLimit(_ logger: Logger) {
+    let resource = Int32(RLIMIT_NOFILE.rawValue)
+    do throws(SystemError) {
+      let hard: UInt64 = try CurrentProcess.limit(resource).hard
+      try CurrentProcess.setLimit(resource, soft: hard, hard: hard)
+    } catch {
+      logger.warn("raise the limit on open files", ("error", "\(error)"))
     }
   }
 

@@ -54,6 +54,8 @@ private func arguments() -> [String] {
   return Array(all.dropFirst())
 }
 
+if let status = AgentCommand.runParser(arguments: arguments()) { exit(status) }
+
 exit(
   CommandLineTool.run(
     arguments: arguments(), environment: environment(),

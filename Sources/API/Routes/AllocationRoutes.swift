@@ -14,10 +14,10 @@ let allocationRoutes: [Route] = [
     let found = try request.matching(state.allocations, state).map(\.value).filter {
       request.includes($0.jobKey.namespace)
     }
-    let stubs = try request.selected(found) { $0.allocation(includingJob: true) }.map {
-      AllocationListStub(of: $0, withResources: withResources, withStates: withStates)
-    }
-    return try request.chronologicalPage(stubs, index: index) { ($0.createIndex, $0.id) }
+    let selected = try request.selected(found) { $0.allocation(includingJob: true) }
+    return try request.chronologicalPage(
+      selected, index: index, age: { ($0.createIndex, $0.id) },
+      show: { AllocationListStub(of: $0, withResources: withResources, withStates: withStates) })
   }.filtered(),
   Route([.get], "/v1/allocation/:id", .server) { request, context in
     let id = try request.identifier("id", "alloc")

@@ -201,40 +201,21 @@ private let listJobs: @Sendable (APIRequest, APIContext) async throws -> HTTPRes
   let (state, index) = try await request.read(context, watching: [.table(.jobs), .table(.jobSummaries)]) {
     max($0.index(of: .jobs), $0.index(of: .jobSummaries))
   }
-  let prefix = request.query["prefix"] ?? ""
-  let jobs: [StoredJob] =
-    request.namespace == "*"
-    ? state.jobs.filter { $0.0.id.hasPrefix(prefix) }.map { $0.1 }
-    : state.jobs(inNamespace: request.namespace, prefix: prefix)
-  let withMeta = try request.flag("meta")
-  let stubs = try request.selected(jobs) { $0.job }.map {
-    JobListStub($0.job, summary: state.summary(ofJob: $0.key), meta: withMeta)
-  }
-  return try request.page(stubs, index: index) { "\($0.namespace).\($0.id)" }
+  return try request.jobPage(state, index: index, withMeta: try request.flag("meta"))
 }
 
 private let registerJob: @Sendable (APIRequest, APIContext) async throws -> HTTPResponse = { request, context in
   try request.answer(try await context.theServer().register(try request.registration(), namespace: request.namespace))
 }
 
-/// HCL text to the job as JSON. Functions that reach files are off: the text is somebody else's.
-private let parseJob: @Sendable (APIRequest, APIContext) async throws -> HTTPResponse = { request, _ in
-  let body = try request.requiredBody(JobsParseRequest.self)
-  guard !body.jobHCL.isEmpty else { throw APIError.badRequest("Job spec is empty") }
-  if body.hclv1 { throw APIError.badRequest("HCL version 1 is not read any more: write the jobspec in HCL2") }
-  var parser = JobspecParser(
-    host: FunctionHost(
-      now: { Int64(wallClock().nanoseconds) }, random: { count in (0..<count).map { _ in UInt8.random(in: 0...255) } }))
-  if !body.variables.isEmpty { parser.variables.files = [SourceFile(name: "variables", text: body.variables)] }
-  parser.variables.flags = body.variableFlags.sorted { $0.key < $1.key }.map { (name: $0.key, value: $0.value) }
-  var job: Job
-  do throws(JobspecError) {
-    job = try parser.parse(SourceFile(name: "input.hcl", text: body.jobHCL))
-  } catch {
-    throw APIError.badRequest("error(s) in the jobspec:\n\(error)")
-  }
-  if body.canonicalize { job.canonicalize() }
-  return try request.json(job)
+/// HCL text to the job as JSON.
+private let parseJob: @Sendable (APIRequest, APIContext) async throws -> HTTPResponse = { request, context in
+  guard !request.http.body.isEmpty else { throw APIError.badRequest("the request has no body") }
+  let isPretty: Bool = try request.flag("pretty")
+  let job: [UInt8] =
+    try await context.parsers?.job(from: request.http.body, isPretty: isPretty)
+    ?? JobspecParsing.job(from: request.http.body, isPretty: isPretty)
+  return HTTPResponse(headers: ["Content-Type": "application/json"], bytes: job)
 }
 
 private let jobAllocations: @Sendable (APIRequest, APIContext) async throws -> HTTPResponse = { request, context in

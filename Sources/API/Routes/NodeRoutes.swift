@@ -4,6 +4,9 @@ internal import Model
 internal import Server
 internal import State
 
+/// Groups in all the jobs of a node's list of allocations, beyond which each job shows only its allocation's group.
+private let maximumListedGroups: Int = 10_000
+
 let nodeRoutes: [Route] = [
   Route([.get], "/v1/nodes", .server) { request, context in
     let (state, index) = try await request.read(context, watching: [.table(.nodes)]) { $0.index(of: .nodes) }
@@ -29,11 +32,7 @@ let nodeRoutes: [Route] = [
     let name = request.parameter("name")
     let (state, index) = try await request.read(context, watching: [.table(.jobs)]) { $0.index(of: .jobs) }
     guard state.nodePool(name) != nil else { throw APIError.notFound("node pool not found") }
-    let jobs = state.jobs.map { $0.1 }.filter {
-      $0.spec.value.nodePool == name && request.includes($0.key.namespace)
-    }
-    let stubs = try request.selected(jobs) { $0.job }.map { JobListStub($0.job, summary: state.summary(ofJob: $0.key)) }
-    return try request.page(stubs, index: index) { "\($0.namespace).\($0.id)" }
+    return try request.jobPage(state, index: index, withMeta: false) { $0.spec.value.nodePool == name }
   }.filtered(),
   Route([.get], "/v1/node/pool/:name", .server) { request, context in
     let name = request.parameter("name")
@@ -63,7 +62,11 @@ let nodeRoutes: [Route] = [
     let (state, index) = try await request.read(context, watching: [.nodeAllocations(id)]) {
       $0.allocations(onNode: id).map(\.value.modifyIndex).max() ?? $0.index(of: .allocations)
     }
-    let allocations = state.allocations(onNode: id).map { $0.value.allocation(includingJob: true).withOldResources() }
+    var allocations = state.allocations(onNode: id).map { $0.value.allocation(includingJob: true).withOldResources() }
+    // Each carries its whole job, so the answer would grow with the square of the number of groups.
+    if allocations.reduce(0, { $0 + ($1.job?.taskGroups.count ?? 0) }) > maximumListedGroups {
+      allocations = allocations.map { $0.withOwnGroupOnly() }
+    }
     return try request.json(allocations, headers: request.indexHeaders(index))
   },
   Route([.put, .post], "/v1/node/:id/evaluate", .server) { request, context in

@@ -23,7 +23,7 @@ enum Table {
     let width = pairs.map { displayWidth($0.key) }.max() ?? 0
     return pairs.map { pair in
       let padding = String(repeating: " ", count: width - displayWidth(pair.key))
-      return "\(pair.key)\(padding) = \(pair.value.isEmpty ? "<none>" : harmless(pair.value))"
+      return "\(harmless(pair.key))\(padding) = \(pair.value.isEmpty ? "<none>" : harmless(pair.value))"
     }.joined(separator: "\n")
   }
 
@@ -53,7 +53,7 @@ enum Table {
   }
 
   /// Also what turns the direction of writing: it lets a name read as another one.
-  private static func isHarmful(_ scalar: Unicode.Scalar) -> Bool {
+  static func isHarmful(_ scalar: Unicode.Scalar) -> Bool {
     scalar.properties.generalCategory == .control || (0x202a...0x202e).contains(scalar.value)
       || (0x2066...0x2069).contains(scalar.value)
   }

@@ -35,8 +35,11 @@ struct Terminal: Sendable {
 
   private func wrapped(_ text: String, _ code: String) -> String { colour ? "\u{1b}[\(code)m\(text)\u{1b}[0m" : text }
 
-  /// Writes `text` and a newline to standard output.
-  func print(_ text: String = "") { write(text + "\n", to: STDOUT_FILENO) }
+  /// Writes `text` and a newline to standard output, control characters escaped.
+  func print(_ text: String = "") { write(escaped(text) + "\n", to: STDOUT_FILENO) }
+
+  /// The text with control characters escaped, for output that does not go through `print`.
+  func escaped(_ text: String) -> String { ControlCharacters.escaped(text, keepsColours: colour) }
 
   /// Writes bytes to standard output as they are.
   func write(_ text: String, to descriptor: Int32 = STDOUT_FILENO) {
@@ -50,7 +53,7 @@ struct Terminal: Sendable {
   }
 
   /// Writes `text` and a newline to standard error, in red on a terminal.
-  func printError(_ text: String) { write((colour ? red(text) : text) + "\n", to: STDERR_FILENO) }
+  func printError(_ text: String) { write(red(escaped(text)) + "\n", to: STDERR_FILENO) }
 }
 
 @Sendable private func writeAll(_ bytes: UnsafeRawBufferPointer, to descriptor: Int32) {

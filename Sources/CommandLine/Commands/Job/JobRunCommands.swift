@@ -343,6 +343,6 @@ let jobEval = Command(
 
 /// Asks on the terminal; anything but "y" or "yes" is a no.
 func confirm(_ question: String, _ terminal: Terminal) -> Bool {
-  terminal.write(question)
+  terminal.write(terminal.escaped(question))
   return ["y", "yes"].contains((readLine() ?? "").lowercased())
 }

@@ -52,7 +52,7 @@ let variableGet = Command(
     guard let value = variable.items[key] else {
       throw CommandFailure("Variable \"\(path)\" does not contain a \"\(key)\" item")
     }
-    invocation.terminal.write(value)
+    invocation.terminal.write(invocation.terminal.isScreen ? invocation.terminal.escaped(value) : value)
     return 0
   }
   try output.print(variable, bytes)
