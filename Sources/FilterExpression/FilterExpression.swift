@@ -5,7 +5,8 @@ internal import RegularExpression
 ///
 /// Example: `ClientStatus == "running" and JobID matches "^web-"`. Fields have their JSON names. A value is read as the
 /// field's kind: numbers in decimal or with `0x`, `true` and `false`. A map's key that is not there equals nothing and is
-/// empty. A field behind a list is right when it is for any of the elements.
+/// empty and nil, as is an index beyond the end of a list. A field behind a list without an index matches when it does for
+/// any of the elements.
 public struct FilterExpression: Sendable {
   private let root: FilterNode
 
@@ -92,12 +93,13 @@ private struct Evaluation {
   ) throws(FilterError) -> Bool {
     guard let part = path.first else {
       switch datum {
-      case .absent: return match.operation == .isEmpty ? !match.isNegated : match.isNegated
+      case .absent: return (match.operation == .isEmpty || match.operation == .isNil) != match.isNegated
+      case .record where match.operation == .isNil: return match.isNegated
       case .record: throw FilterError("\"\(match.selector)\" has fields of its own: name one of them")
       case .value(let value): return try compare(match, value) != match.isNegated
       }
     }
-    if case .value(.array(let elements)) = datum {
+    if case .value(.array(let elements)) = datum, UInt(part) == nil {
       for element in elements where try result(of: match, at: .value(element), path) { return true }
       return false
     }
@@ -115,6 +117,9 @@ private struct Evaluation {
       }
       return found
     case .value(.object(let object)): return object[name].map { .value($0) } ?? .absent
+    case .value(.array(let elements)) where UInt(name) != nil:
+      guard let index = Int(name), elements.indices.contains(index) else { return .absent }
+      return .value(elements[index])
     case .value(.null), .absent: return .absent
     case .value: throw FilterError("\"\(selector)\" asks for a field of something that has none")
     }
@@ -123,6 +128,14 @@ private struct Evaluation {
   private func compare(_ match: FilterMatch, _ value: JSONValue) throws(FilterError) -> Bool {
     switch match.operation {
     case .equal: return try equals(value, match)
+    case .isNil:
+      // The model does not tell an empty list or map from an absent one.
+      switch value {
+      case .null: return true
+      case .array(let elements): return elements.isEmpty
+      case .object(let object): return object.isEmpty
+      default: return false
+      }
     case .isEmpty:
       switch value {
       case .string(let text): return text.isEmpty

@@ -18,12 +18,12 @@ struct FilterSelector: Sendable, CustomStringConvertible {
 
 /// One comparison.
 struct FilterMatch: Sendable {
-  enum Operation: Sendable { case equal, isEmpty, contains, matches }
+  enum Operation: Sendable { case equal, isEmpty, isNil, contains, matches }
 
   var selector: FilterSelector
   var operation: Operation
   var isNegated: Bool
-  /// What is compared with, as written; empty for `is empty`.
+  /// What is compared with, as written; empty for `is empty` and `is nil`.
   var value: String
   /// Of `matches`.
   var pattern: Pattern?
@@ -37,9 +37,9 @@ struct FilterMatch: Sendable {
 /// and   = not *("and" not)
 /// not   = "not" not | "(" or ")" | quantified | match
 /// match = selector ("==" | "!=") value | selector ["not"] ("contains" | "matches") value
-///       | selector "is" ["not"] "empty" | value ["not"] "in" selector
+///       | selector "is" ["not"] ("empty" | "nil") | value ["not"] "in" selector
 /// ```
-/// A selector is `Name.Name`, `Name["key"]` or a JSON pointer in quotes, `"/Name/key"`.
+/// A selector is `Name.Name`, `List.0`, `Name["key"]` or a JSON pointer in quotes, `"/Name/key"`.
 struct FilterParser {
   private let bytes: [UInt8]
   private var position = 0
@@ -164,9 +164,11 @@ struct FilterParser {
       match.isNegated = true
       match.value = try value()
     } else if takeWord("is") {
-      match.operation = .isEmpty
       match.isNegated = takeWord("not")
-      guard takeWord("empty") else { throw wrong("\"empty\" was expected behind \"is\"") }
+      match.operation = takeWord("nil") ? .isNil : .isEmpty
+      guard match.operation == .isNil || takeWord("empty") else {
+        throw wrong("\"empty\" or \"nil\" was expected behind \"is\"")
+      }
     } else {
       match.isNegated = takeWord("not")
       if takeWord("contains") {
@@ -181,7 +183,7 @@ struct FilterParser {
           throw FilterError("\"\(match.value)\" is no regular expression: \(error)")
         }
       } else {
-        throw wrong("an operator was expected: ==, !=, is empty, contains, matches or in")
+        throw wrong("an operator was expected: ==, !=, is empty, is nil, contains, matches or in")
       }
     }
     return .match(match)
@@ -208,11 +210,13 @@ struct FilterParser {
     var selector = FilterSelector(path: [first])
     while position < bytes.count {
       if take(".") {
-        guard let next = identifier() else { throw wrong("a name was expected behind the dot") }
+        guard let next = identifier() ?? index() else { throw wrong("a name or an index was expected behind the dot") }
         selector.path.append(next)
       } else if take("[") {
         skipSpace()
-        guard let key = try literal() else { throw wrong("a key in quotes was expected") }
+        var key = index()
+        if key == nil { key = try literal() }
+        guard let key else { throw wrong("a key in quotes or an index was expected") }
         skipSpace()
         guard take("]") else { throw wrong("\"]\" was expected") }
         selector.path.append(key)
@@ -250,11 +254,18 @@ struct FilterParser {
     guard position < bytes.count, Self.isLetter(bytes[position]) else { return nil }
     let start = position
     while position < bytes.count,
-      Self.isLetter(bytes[position]) || Self.isDigit(bytes[position]) || bytes[position] == 0x5F
+      Self.isLetter(bytes[position]) || Self.isDigit(bytes[position]) || [0x5F, 0x2F].contains(bytes[position])
     {
       position += 1
     }
     return String(decoding: bytes[start..<position], as: UTF8.self)
+  }
+
+  /// The digits of a list index; nil when none stands here.
+  private mutating func index() -> String? {
+    let start = position
+    while position < bytes.count, Self.isDigit(bytes[position]) { position += 1 }
+    return position > start ? String(decoding: bytes[start..<position], as: UTF8.self) : nil
   }
 
   /// A text in quotes or backticks, or a number; nil when none stands here.

@@ -63,7 +63,10 @@ private struct Sample: Record {
       ("ID == b and Count == 3 or IsOn == true", true), ("any Parts as p { p.Size == 2 }", true),
       ("all Parts as p { p.Size == 2 }", false), ("all Parts as i, p { p.Size != 9 }", true),
       ("any Meta as k, v { k == env and v == prod }", true), ("any Tags as t { t == blue }", true),
-      ("not not ID == a1", true),
+      ("not not ID == a1", true), ("Part is nil", false), ("Part is not nil", true), ("Meta.other is nil", true),
+      ("Meta.env is not nil", true), ("Tags is nil", false), ("Tags.1 == blue", true), ("Tags.0 == blue", false),
+      ("Parts.1.Size == 2", true), ("Parts[0].Name == right", false), ("\"/Parts/0/Name\" == left", true),
+      ("Parts.2 is nil", true), ("Parts.99999999999999999999.Size == 1", false), ("Meta.a/b == 1", false),
     ]) func aFilterSelects(text: String, expected: Bool) throws
   {
     #expect(try FilterExpression(text).selects(Sample()) == expected)
@@ -73,7 +76,7 @@ private struct Sample: Record {
     arguments: [
       "", "ID", "ID ==", "ID = 3", "== 3", "ID == \"a", "ID == a and", "(ID == a", "ID == a)", "ID is", "ID is full",
       "ID matches \"(\"", "3 == ID", "ID == 3x", "any Tags as { t == 1 }", "any Tags as t t == 1", "ID. == 3",
-      "ID[3] == 3",
+      "ID[x] == 3",
     ]) func whatIsNoFilterIsRefused(text: String)
   { #expect(throws: FilterError.self) { try FilterExpression(text) } }
 
