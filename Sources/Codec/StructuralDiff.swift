@@ -174,11 +174,10 @@ public struct StructuralDiff: Sendable {
     if old == new { return }
     guard case .record = new.first ?? old.first else { return compareTexts(name, old, new, &change) }
     if (new + old).allSatisfy({ key(of: $0) != nil }) {
-      for key in Set((new + old).compactMap { self.key(of: $0) }).sorted() {
-        let before = old.first { self.key(of: $0) == key }
-        let after = new.first { self.key(of: $0) == key }
-        let object = compare(objectName(name), before, after, contextual: true)
-        if object.kind != .none { change.objects.append(object) }
+      let before = Dictionary(grouping: old) { key(of: $0) ?? "" }
+      let after = Dictionary(grouping: new) { key(of: $0) ?? "" }
+      for key in Set(before.keys).union(after.keys).sorted() {
+        compareElements(name, before[key] ?? [], after[key] ?? [], &change)
       }
       return
     }
@@ -192,6 +191,21 @@ public struct StructuralDiff: Sendable {
       }
     }
     for element in rest { change.objects.append(compare(objectName(name), nil, element, contextual: true)) }
+  }
+
+  /// Compares the elements that share one key, such as two services of one name. Those that did not change are set aside
+  /// and the others are paired in order.
+  private func compareElements(_ name: String, _ old: [FieldTree], _ new: [FieldTree], _ change: inout ObjectChange) {
+    var added = new
+    var removed: [FieldTree] = []
+    for element in old {
+      if let index = added.firstIndex(of: element) { added.remove(at: index) } else { removed.append(element) }
+    }
+    for index in 0..<max(removed.count, added.count) {
+      let object = compare(
+        objectName(name), removed.dropFirst(index).first, added.dropFirst(index).first, contextual: true)
+      if object.kind != .none { change.objects.append(object) }
+    }
   }
 
   /// The text of the field that tells an element of a list from the others.

@@ -1,5 +1,5 @@
-/// A point in time: nanoseconds since 1970-01-01T00:00:00Z. In JSON RFC 3339 with up to nine digits of fraction; zero is
-/// Go's zero time, `0001-01-01T00:00:00Z`, and means "never".
+/// A point in time: nanoseconds since 1970-01-01T00:00:00Z. In JSON RFC 3339 with up to nine digits of fraction; zero means
+/// "never" and is `null`. Go's zero time, `0001-01-01T00:00:00Z`, is read as zero.
 public struct Timestamp: FieldValue, Hashable, Comparable, CustomStringConvertible {
   /// Nanoseconds since 1970-01-01T00:00:00Z; 0 means "never" and is shown as year 1.
   public var nanoseconds: Int64
@@ -142,10 +142,11 @@ public struct Timestamp: FieldValue, Hashable, Comparable, CustomStringConvertib
   public static var zeroValue: Timestamp { Timestamp(nanoseconds: 0) }
   /// Whether it is `zeroValue`, which the binary format leaves out.
   public var isZero: Bool { nanoseconds == 0 }
-  /// Writes RFC 3339 text in UTC.
+  /// Writes RFC 3339 text in UTC, or `null` for "never".
   public func write(to writer: inout JSONWriter) {
+    if nanoseconds == 0 { return writer.writeNull() }
     writer.text.append(0x22)
-    if nanoseconds == 0 { writer.text.append(Timestamp.zeroText.utf8Span.span) } else { append(to: &writer.text) }
+    append(to: &writer.text)
     writer.text.append(0x22)
   }
   /// Reads RFC 3339 text in any zone.

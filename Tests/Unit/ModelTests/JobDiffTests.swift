@@ -28,6 +28,26 @@ struct JobDiffTests {
     return job
   }
 
+  @Test func servicesOfOneNameAreComparedSeparately() {
+    func job(_ ports: String...) -> Job {
+      Self.job { job in
+        job.taskGroups[0].services = ports.map { port in
+          var service = Service()
+          (service.name, service.portLabel) = ("s", port)
+          return service
+        }
+      }
+    }
+    func ports(_ old: Job?, _ new: Job) -> [String] {
+      let services = JobDiff(from: old, to: new).taskGroups[0].objects.filter { $0.name == "Service" }
+      return services.flatMap(\.fields).filter { $0.name == "PortLabel" }.map { "\($0.old)>\($0.new)" }
+    }
+    #expect(ports(nil, job("web", "stats")) == [">web", ">stats"])
+    #expect(ports(job("web", "stats"), job("web", "admin")) == ["stats>admin"])
+    #expect(ports(job("web", "stats"), job("stats")) == ["web>"])
+    #expect(ports(job("web", "stats"), job("stats", "web")) == [])
+  }
+
   @Test func aNewJobIsAddedWhole() throws {
     let diff = JobDiff(from: nil, to: Self.job())
     #expect(diff.type == .added)
