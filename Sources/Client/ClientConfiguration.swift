@@ -112,7 +112,7 @@ public struct ClientConfiguration: Sendable {
   /// This program's version.
   public var version = ""
   /// The version of Nomad whose interface this program has: `${attr.nomad.version}`, which jobs put constraints on.
-  public var compatibleNomadVersion = "1.10.5"
+  public var compatibleNomadVersion = "1.11.3"
   /// A development agent: every driver is on, and its own data directory goes away with it.
   public var isDevelopment = false
   /// At most so many allocations at once; 0 for no limit.

@@ -193,8 +193,17 @@ private struct NodePass {
     {
       before[slot] = allocation
     }
-    if value.isServerTerminal { return }
     let isCurrent = value.job.value.version == job.version && value.job.value.createIndex == job.createIndex
+    if isCurrent, value.desiredTransition.migrateDisablePlacement == true,
+      let slot = plan.columns.slot(of: value.nodeID),
+      value.isServerTerminal || plan.columns.isCandidate(slot)
+    {
+      // A sysbatch allocation that a drain's deadline stops does not run on its node again.
+      if !value.isTerminal { plan.stop(allocation, .drainDeadline) }
+      occupied.insert(slot)
+      return
+    }
+    if value.isServerTerminal { return }
     if value.isClientTerminal {
       // A sysbatch allocation runs once on each node; of the other kind any that has ended is made up for.
       if job.type == .sysbatch, isCurrent, value.clientStatus != .lost, let slot = plan.columns.slot(of: value.nodeID) {

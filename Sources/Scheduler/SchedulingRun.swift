@@ -198,7 +198,7 @@ struct SchedulingRun {
   /// Looks at allocations again later: one evaluation for all that are due within a few seconds of each other.
   mutating func followUp(
     _ delayed: [(allocation: Shared<StoredAllocation>, due: Timestamp)],
-    because trigger: EvaluationTrigger = .allocFailure, random: inout RandomBits
+    because trigger: EvaluationTrigger = .allocReschedule, random: inout RandomBits
   ) -> [Evaluation] {
     let window = Nanoseconds.seconds(5)
     var evaluations: [Evaluation] = []

@@ -1,6 +1,7 @@
 internal import Codec
 internal import Drivers
 internal import Glibc
+internal import Linux
 internal import Model
 
 /// What this host is, as constraints see it. Everything is read once, then `apply` makes a `Node` of it.
@@ -13,6 +14,7 @@ struct NodeFingerprint: Sendable {
   var kernelVersion = ""
   var machine = ""
   var hostname = ""
+  var landlockVersion: Int32? = Landlock.version
   var route: RouteTable.Default?
   var addresses: [InterfaceAddress] = []
   /// Mbit/s by interface; virtual ones have none.
@@ -28,7 +30,8 @@ struct NodeFingerprint: Sendable {
       cpufreqKiloHertz: HostFiles.number(cpufreq + "base_frequency") ?? HostFiles.number(cpufreq + "cpuinfo_max_freq"))
     memory = MemoryInfo(meminfo: HostFiles.text("/proc/meminfo") ?? "")
     operatingSystem = OperatingSystem(
-      osRelease: HostFiles.text("/etc/os-release") ?? HostFiles.text("/usr/lib/os-release") ?? "")
+      osRelease: HostFiles.text("/etc/os-release") ?? HostFiles.text("/usr/lib/os-release") ?? "",
+      debianVersion: HostFiles.line("/etc/debian_version"))
     cgroups = CgroupMounts(mountInfo: HostFiles.text("/proc/self/mountinfo") ?? "")
     storage = StorageInfo(ofDirectory: configuration.allocationDirectory)
     kernelVersion = HostFiles.line("/proc/sys/kernel/osrelease")
@@ -130,6 +133,9 @@ struct NodeFingerprint: Sendable {
       "os.signals": SignalNames.all.map(\.name).sorted().joined(separator: ","),
       "unique.hostname": hostname,
       "nomad.version": configuration.compatibleNomadVersion, "serai.version": configuration.version,
+      // Nomad adds a constraint on the first to every job with a service, and exported jobs carry it.
+      "nomad.service_discovery": "true", "nomad.bridge.hairpin_mode": "false",
+      "nomad.revision": "serai-\(configuration.version)",
     ]
     attributes["numa.node.count"] = String(topology.nodeIDs.count)
     for node in topology.nodeIDs {
@@ -137,6 +143,7 @@ struct NodeFingerprint: Sendable {
         topology.cores.filter { $0.nodeID == node }.map(\.coreID))
     }
     if !processor.modelName.isEmpty { attributes["cpu.modelname"] = processor.modelName }
+    if let landlockVersion { attributes["kernel.landlock"] = "v\(landlockVersion)" }
     if cgroups.layout != .none {
       attributes["os.cgroups.version"] = cgroups.layout == .unified ? "2" : "1"
       attributes["unique.cgroup.mountpoint"] = cgroups.mountPoint

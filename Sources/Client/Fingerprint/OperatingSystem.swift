@@ -2,11 +2,12 @@
 struct OperatingSystem: Equatable, Sendable {
   /// `ID`, "debian" for example; "linux" where the file has none, as the manual page says.
   var name = "linux"
-  /// `VERSION_ID`, "12" for example; "" for rolling distributions.
+  /// `VERSION_ID`, "24.04" for example, on Debian with the point release ("12.11"); "" for rolling distributions.
   var version = ""
 
   /// Reads the file's text: shell-like `KEY=value` lines, the value quoted with " or ' or not at all.
-  init(osRelease: String) {
+  /// - Parameter debianVersion: the content of /etc/debian_version, which has the point release that os-release lacks.
+  init(osRelease: String, debianVersion: String = "") {
     for line in osRelease.split(separator: "\n") {
       guard !line.hasPrefix("#"), let equals = line.firstIndex(of: "=") else { continue }
       let value = Self.unquoted(line[line.index(after: equals)...])
@@ -16,6 +17,7 @@ struct OperatingSystem: Equatable, Sendable {
       default: break
       }
     }
+    if name == "debian", debianVersion.hasPrefix(version + ".") { version = debianVersion }
   }
 
   private static func unquoted(_ text: Substring) -> String {

@@ -118,7 +118,7 @@ struct AllocationPlan: Sendable {
     let held = allocation.allocatedResources?.tasks[task.name]
     input.memoryMB = Int(held?.memory.memoryMB ?? Int64(task.resources?.memoryMB ?? 0))
     input.memoryMaxMB = max(Int(held?.memory.memoryMaxMB ?? Int64(task.resources?.memoryMaxMB ?? 0)), 0)
-    input.ports = ports
+    input.ports = ports(visibleTo: task)
     input.meta = job.meta.merging(group.meta) { _, new in new }.merging(task.meta) { _, new in new }
     input.user = task.env
     return input

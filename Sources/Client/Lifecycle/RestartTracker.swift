@@ -26,9 +26,9 @@ struct RestartTracker: Sendable, Equatable {
 
     /// What the job says; the server has filled in defaults already, those of a service stand in for what is missing.
     init(_ policy: RestartPolicy?) {
-      attempts = policy?.attempts ?? attempts
+      attempts = max(policy?.attempts ?? attempts, 0)
       interval = policy?.interval ?? interval
-      delay = policy?.delay ?? delay
+      delay = max(policy?.delay ?? delay, .zero)
       waitsForNextInterval = policy?.mode == "delay"
     }
 

@@ -58,7 +58,7 @@ struct ServicePlanner {
     let text = interpolation(of: task)
     let isCanary = plan.allocation.deploymentStatus?.canary == true
     var planned = PlannedService()
-    planned.follows = task?.name ?? service.taskName
+    planned.follows = task?.name ?? plan.group.tasks.first { $0.name == service.taskName }?.name ?? ""
     planned.offered.name = text(service.name)
     planned.offered.task = task?.name ?? ""
     planned.offered.portLabel = text(service.portLabel)
@@ -72,7 +72,7 @@ struct ServicePlanner {
         + "and hyphens, with no hyphen at an end"
       return planned
     }
-    guard let place = place(of: planned.offered.portLabel, address: text(service.address)) else {
+    guard let place = place(of: planned.offered.portLabel, address: text(service.address), task) else {
       planned.problem = "service \"\(planned.offered.name)\": the group has no port \"\(planned.offered.portLabel)\""
       return planned
     }
@@ -81,7 +81,7 @@ struct ServicePlanner {
       let label = text(check.portLabel.isEmpty ? service.portLabel : check.portLabel)
       // The service's own address holds for a check that does not choose another.
       let address = check.addressMode.isEmpty ? text(service.address) : ""
-      guard let place = self.place(of: label, address: address), place.port > 0 else {
+      guard let place = self.place(of: label, address: address, task), place.port > 0 else {
         planned.problem = "service \"\(planned.offered.name)\": there is no port \"\(label)\" to check"
         return planned
       }
@@ -122,7 +122,7 @@ struct ServicePlanner {
     result.countsForHealth = onUpdate != "ignore" && ends != true
     result.restartLimit = check.checkRestart?.limit ?? 0
     result.restartGrace = check.checkRestart?.grace ?? .seconds(1)
-    result.restarts = task?.name ?? (check.taskName.isEmpty ? service.taskName : check.taskName)
+    result.restarts = task?.name ?? (check.taskName.isEmpty ? planned.follows : check.taskName)
     return result
   }
 
@@ -141,10 +141,12 @@ struct ServicePlanner {
   /// Where a port is reached: that of a label on its host address, a number on the node's. On the host's network the
   /// address modes `auto`, `host` and `driver` all mean this.
   /// - Parameter address: instead of the one found; empty for none.
-  private func place(of label: String, address: String) -> (address: String, port: Int)? {
+  private func place(of label: String, address: String, _ task: JobTask?) -> (address: String, port: Int)? {
     func chosen(_ found: String) -> String { address.isEmpty ? (found.isEmpty ? nodeAddress : found) : address }
     if label.isEmpty { return (chosen(""), 0) }
-    if let port = plan.ports.first(where: { $0.label == label }) { return (chosen(port.hostIP), port.hostPort) }
+    if let port = plan.ports(visibleTo: task).first(where: { $0.label == label }) {
+      return (chosen(port.hostIP), port.hostPort)
+    }
     guard let number = Int(label), (0...65535).contains(number) else { return nil }
     return (chosen(""), number)
   }

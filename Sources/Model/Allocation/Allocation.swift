@@ -142,6 +142,8 @@ public struct DesiredTransition: Record {
   public var forceReschedule: Bool?
   /// A user asked to stop it without waiting for `shutdown_delay`.
   public var noShutdownDelay: Bool?
+  /// With `migrate`: it stops and is not replaced. A drain's deadline sets it on batch allocations.
+  public var migrateDisablePlacement: Bool?
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -152,6 +154,7 @@ public struct DesiredTransition: Record {
     v.field(2, "Reschedule", &reschedule)
     v.field(3, "ForceReschedule", &forceReschedule)
     v.field(4, "NoShutdownDelay", &noShutdownDelay)
+    v.field(5, "MigrateDisablePlacement", &migrateDisablePlacement)
   }
 }
 

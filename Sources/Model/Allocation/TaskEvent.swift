@@ -131,6 +131,10 @@ public struct TaskEventType: OpenText {
   public static let taskSetup: TaskEventType = "Task Setup"
   /// Something before the start failed.
   public static let setupFailure: TaskEventType = "Setup Failure"
+  /// A step that prepares the task failed.
+  public static let hookFailed: TaskEventType = "Task hook failed"
+  /// The driver refused the task's `config` block.
+  public static let failedValidation: TaskEventType = "Failed Validation"
   /// A message of the driver while it prepares the task.
   public static let driver: TaskEventType = "Driver"
   /// The driver could not start the task.

@@ -10,6 +10,15 @@ public struct Constraint: Record {
   /// `distinct_hosts` …
   public var operand = ""
 
+  /// The value as a boolean, in the spellings that Nomad accepts; nil for any other text.
+  public var booleanValue: Bool? {
+    switch rTarget {
+    case "1", "t", "T", "true", "TRUE", "True": true
+    case "0", "f", "F", "false", "FALSE", "False": false
+    default: nil
+    }
+  }
+
   /// Every field at its default: zero, empty or absent.
   public init() {}
 

@@ -131,6 +131,8 @@ public struct EvaluationTrigger: OpenText {
   public static let deploymentWatcher: EvaluationTrigger = "deployment-watcher"
   /// An allocation failed.
   public static let allocFailure: EvaluationTrigger = "alloc-failure"
+  /// The delay before a failed allocation is replaced has passed.
+  public static let allocReschedule: EvaluationTrigger = "alloc-reschedule"
   /// Capacity appeared for allocations that waited.
   public static let queuedAllocs: EvaluationTrigger = "queued-allocs"
   /// Allocations were evicted for another job and need a new place.

@@ -21,6 +21,7 @@ struct Duties {
   var drains = NodeDrains()
   var launches: PeriodicLaunches
   var garbage: GarbageCollection
+  private var purged: PurgedJobs = PurgedJobs()
   private var random: RandomBits
   private var actions: [Action] = []
 
@@ -40,11 +41,13 @@ struct Duties {
     drains.begin(state)
     launches.begin(state)
     garbage.begin(now: now)
+    purged.begin(state)
   }
 
   /// Learns what an entry changed.
   mutating func note(_ changes: Changes, _ state: StateReader, columns: NodeColumns, now: Timestamp) {
     for record in changes.records {
+      purged.note(record, state)
       switch record {
       case .node(let node):
         heartbeats.note(node, now: now)
@@ -101,11 +104,11 @@ struct Duties {
   /// Whether `next` may have something.
   func areDue(now: Timestamp) -> Bool {
     !actions.isEmpty || !deployments.isQuiet || !drains.isQuiet || !evaluations.isQuiet
-      || garbage.isForced || nextDeadline.map { $0 <= now } ?? false
+      || !purged.isQuiet || garbage.isForced || nextDeadline.map { $0 <= now } ?? false
   }
 
   private mutating func reap(_ state: StateReader, now: Timestamp) -> Action? {
-    garbage.next(state, now: now).map { .propose(.reaping($0)) }
+    (purged.next() ?? garbage.next(state, now: now)).map { .propose(.reaping($0)) }
   }
 
   /// When there may be something to do although nothing changes.

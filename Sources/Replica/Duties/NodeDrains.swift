@@ -8,7 +8,7 @@ internal import State
 /// Services move as their groups' `migrate` blocks allow: as many at a time as leave `count - max_parallel` that run and have
 /// been healthy for `min_healthy_time`, or had time for it until `healthy_deadline`.
 /// Batch and sysbatch allocations may go on until the deadline. When all of those are gone, system jobs go, unless they are
-/// ignored. At the deadline everything that is left goes at once. The drain is complete when the clients have reported that
+/// ignored. At the deadline everything that is left goes at once, and batch allocations are not replaced. The drain is complete when the clients have reported that
 /// nothing runs any more.
 struct NodeDrains {
   private var draining: [Identifier: DrainStrategy] = [:]
@@ -66,6 +66,16 @@ struct NodeDrains {
       } else if left.allSatisfy(\.isOfSystemJob) {
         moving += left.filter(\.canBeMoved).map(\.id)
       }
+    }
+    let batch = moving.filter { id in
+      let type = state.allocation(id)?.value.job.value.type
+      return type == .batch || type == .sysbatch
+    }
+    if !batch.isEmpty {
+      // An entry carries one transition; the other allocations follow in the next.
+      var payload = Self.transitions(batch, state, &random)
+      payload.transition.migrateDisablePlacement = true
+      return .allocationTransitions(payload)
     }
     moving += services(state, beside: Set(moving))
     if !moving.isEmpty { return .allocationTransitions(Self.transitions(moving, state, &random)) }

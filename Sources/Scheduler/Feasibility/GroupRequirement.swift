@@ -61,7 +61,7 @@ struct GroupRequirement: Sendable {
       for constraint in list {
         switch ConstraintOperator(constraint.operand) {
         case .distinctHosts:
-          if constraint.rTarget != "false", hosts == nil { hosts = scope }
+          if constraint.booleanValue != false, hosts == nil { hosts = scope }
         case .distinctProperty:
           let limit = constraint.rTarget.isEmpty ? 1 : Int(constraint.rTarget) ?? 0
           properties.append(

@@ -24,7 +24,7 @@ struct NetworkRequirement: Sendable {
   init(group: TaskGroup) {
     mode = group.networks.first.map { $0.mode.isEmpty ? "host" : $0.mode }
     var ports: [Request] = []
-    for network in group.networks + group.tasks.flatMap({ $0.resources?.networks ?? [] }) {
+    for network in group.networks + group.taskNetworks.map({ $0.network }) {
       for (list, isStatic) in [(network.reservedPorts, true), (network.dynamicPorts, false)] {
         for port in list {
           ports.append(

@@ -39,7 +39,12 @@ extension GroupReconciler {
     kept.reserveCapacity(allocations.count)
     for shared in allocations {
       let allocation = shared.value
-      if allocation.isServerTerminal { continue }
+      if allocation.isServerTerminal {
+        if isEndedByDrain(allocation) {
+          kept.append(Kept(allocation: shared, kind: .done, index: Int(allocation.nameIndex)))
+        }
+        continue
+      }
       if allocation.job.value.createIndex != job.createIndex {
         if !allocation.isClientTerminal { decision.stops.append((shared, .jobReplaced)) }
         continue
@@ -64,6 +69,12 @@ extension GroupReconciler {
       }
     }
     return (kept, canaries)
+  }
+
+  /// A batch allocation that a drain's deadline stops keeps its name, so the same version of the job does not run it again.
+  private func isEndedByDrain(_ allocation: StoredAllocation) -> Bool {
+    allocation.desiredTransition.migrateDisablePlacement == true && allocation.nextAllocation.isNone
+      && isCurrent(allocation) && allocation.job.value.createIndex == job.createIndex
   }
 
   private enum CanaryRole { case none, active, superseded }
@@ -98,6 +109,10 @@ extension GroupReconciler {
     }
     // Its node is back, what has become of it is not known yet; its replacement runs on until it is.
     if allocation.clientStatus == .unknown, replacements.has(allocation) { return .disconnected }
+    if isEndedByDrain(allocation) {
+      decision.stops.append((shared, .drainDeadline))
+      return .done
+    }
     if allocation.desiredTransition.migrate == true { return .migrating }
     return .live
   }

@@ -30,7 +30,7 @@ struct GroupReconciler {
 
   enum Kind {
     case live
-    /// A batch allocation that has done its work.
+    /// A batch allocation that has done its work, or that a drain has stopped.
     case done
     /// Failed, and replaced later or never; its name stays taken.
     case settled

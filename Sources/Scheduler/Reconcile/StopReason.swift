@@ -10,6 +10,7 @@ enum StopReason: Sendable {
   case nodeLost
   case nodeGone
   case migrating
+  case drainDeadline
   case rescheduled
   case canarySuperseded
   case nodeNoLongerEligible
@@ -26,6 +27,7 @@ enum StopReason: Sendable {
     case .nodeLost: "node is down"
     case .nodeGone: "node is no longer registered"
     case .migrating: "moved to another node"
+    case .drainDeadline: "stopped at the deadline of its node's drain"
     case .rescheduled: "rescheduled after it failed"
     case .canarySuperseded: "canary of a deployment that has ended without promotion"
     case .nodeNoLongerEligible: "node no longer meets the job's constraints"

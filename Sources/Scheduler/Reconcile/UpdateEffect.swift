@@ -1,3 +1,4 @@
+import Codec
 import Model
 
 /// Which changes of a job an allocation can take over while it runs, and which need a new one.
@@ -6,10 +7,11 @@ import Model
 /// |---|---|
 /// | group: a task added, removed or renamed | new allocation |
 /// | group `ephemeral_disk`, `network`, `volume`, `consul` | new allocation |
-/// | job, group, task `affinity`; job, group `spread` | new allocation (the placement itself is asked for anew) |
+/// | job, group, task `affinity`; job, group `spread` | in place (only later placements follow the new preference) |
 /// | job, group, task `meta` | new allocation (tasks see it in their environment) |
 /// | task `driver`, `user`, `config`, `env`, `kind`, `lifecycle`, `dispatch_payload` | new allocation |
-/// | task `artifact`, `template`, `vault`, `consul`, `secret`, `identity`, `csi_plugin`, `volume_mount`, `logs` | new allocation |
+/// | task `artifact`, `template`, `vault`, `consul`, `secret`, `identity`, `csi_plugin`, `volume_mount` | new allocation |
+/// | task `logs` | in place, effective at the task's next start; a change of `disabled` needs a new allocation |
 /// | task `resources`: cpu, cores, memory, memory_max, devices, numa, networks, secrets | new allocation |
 /// | group, task `service` with `connect` | new allocation (a sidecar belongs to it) |
 /// | group `count` | as many more or fewer |
@@ -22,7 +24,7 @@ enum UpdateEffect {
     guard let oldGroup = old.taskGroups.first(where: { $0.name == name }),
       let newGroup = new.taskGroups.first(where: { $0.name == name })
     else { return true }
-    if old.affinities != new.affinities || old.spreads != new.spreads || old.meta != new.meta { return true }
+    if old.meta != new.meta { return true }
     if groupDiffers(oldGroup, newGroup) { return true }
     guard oldGroup.tasks.count == newGroup.tasks.count else { return true }
     return newGroup.tasks.contains { task in
@@ -32,20 +34,42 @@ enum UpdateEffect {
   }
 
   private static func groupDiffers(_ old: TaskGroup, _ new: TaskGroup) -> Bool {
-    old.affinities != new.affinities || old.spreads != new.spreads || old.meta != new.meta
-      || old.ephemeralDisk != new.ephemeralDisk || old.networks != new.networks || old.volumes != new.volumes
+    old.meta != new.meta || old.ephemeralDisk != new.ephemeralDisk || old.networks != new.networks
+      || old.volumes != new.volumes
       || old.consul != new.consul || connected(old.services) != connected(new.services)
   }
 
   private static func taskDiffers(_ old: JobTask, _ new: JobTask) -> Bool {
-    old.driver != new.driver || old.user != new.user || old.config != new.config || old.env != new.env
+    old.driver != new.driver || old.user != new.user || configDiffers(old.config, new.config) || old.env != new.env
       || old.kind != new.kind || old.lifecycle != new.lifecycle || old.dispatchPayload != new.dispatchPayload
-      || old.meta != new.meta || old.affinities != new.affinities || old.artifacts != new.artifacts
+      || old.meta != new.meta || old.artifacts != new.artifacts
       || old.templates != new.templates || old.vault != new.vault || old.consul != new.consul
       || old.secrets != new.secrets || old.identity != new.identity || old.identities != new.identities
       || old.csiPluginConfig != new.csiPluginConfig || old.volumeMounts != new.volumeMounts
-      || old.logConfig != new.logConfig || resourcesDiffer(old.resources ?? Resources(), new.resources ?? Resources())
+      || discardsLogs(old) != discardsLogs(new)
+      || resourcesDiffer(old.resources ?? Resources(), new.resources ?? Resources())
       || connected(old.services) != connected(new.services)
+  }
+
+  /// A map and a list of that one map mean the same to a driver; which of them a job holds depends on the tool that wrote it.
+  private static func configDiffers(_ old: JSONObject, _ new: JSONObject) -> Bool {
+    func normalized(_ value: JSONValue) -> JSONValue {
+      switch value {
+      case .array(let elements) where elements.count == 1 && elements[0].objectValue != nil:
+        return normalized(elements[0])
+      case .array(let elements): return .array(elements.map(normalized))
+      case .object(let object):
+        var result = JSONObject()
+        for (key, member) in object.members.sorted(by: { $0.0 < $1.0 }) { result[key] = normalized(member) }
+        return .object(result)
+      default: return value
+      }
+    }
+    return old != new && normalized(.object(old)) != normalized(.object(new))
+  }
+
+  private static func discardsLogs(_ task: JobTask) -> Bool {
+    task.logConfig?.disabled ?? (task.logConfig?.enabled == false)
   }
 
   private static func resourcesDiffer(_ old: Resources, _ new: Resources) -> Bool {

@@ -83,7 +83,9 @@ extension Server {
   /// The text of a job as far as it is kept, and what there is to say where it is not.
   private func kept(_ submission: JobSubmission?) -> (kept: JobSubmission?, warning: String) {
     guard let submission, !submission.source.isEmpty else { return (nil, "") }
-    let size = submission.source.utf8.count + submission.variables.utf8.count
+    let size = submission.variableFlags.reduce(submission.source.utf8.count + submission.variables.utf8.count) {
+      $0 + $1.key.utf8.count + $1.value.utf8.count
+    }
     let limit = configuration.jobMaxSourceBytes
     guard size > limit else { return (submission, "") }
     return (nil, "the job's source of \(size) bytes is not kept: at most \(limit) are (job_max_source_size)")
@@ -113,8 +115,22 @@ extension Server {
 
   /// What is allowed and yet probably not meant, one sentence a line.
   private func warnings(about job: Job) -> String {
-    (job.warnings().map(\.description) + ConstraintCheck.warnings(about: job) + oversubscriptionWarnings(job))
+    (job.warnings().map(\.description) + ConstraintCheck.warnings(about: job) + oversubscriptionWarnings(job)
+      + disconnectWarnings(job))
       .joined(separator: "\n")
+  }
+
+  /// Names groups that a short network outage would stop for good.
+  private func disconnectWarnings(_ job: Job) -> [String] {
+    let ttl = configuration.duties.minHeartbeatTTL
+    return job.taskGroups.compactMap { group in
+      guard let disconnect = group.disconnect, disconnect.replace == false, let stop = disconnect.stopOnClientAfter,
+        stop > .zero, stop < ttl
+      else { return nil }
+      return
+        "group \"\(group.name)\" > disconnect: stop_on_client_after is \(stop), and replace is false: a client that is "
+        + "silent for less than the \(ttl) that it may be would stop what nobody replaces; make it longer"
+    }
   }
 
   /// Says of tasks with `memory_max` that it has no effect, where it has none.
@@ -130,15 +146,6 @@ extension Server {
   /// Everything that keeps a canonical job from being registered here.
   func problems(of job: Job) -> [String] {
     var errors = job.validate().map(\.description) + ConstraintCheck.problems(of: job)
-    let ttl = configuration.duties.minHeartbeatTTL
-    for group in job.taskGroups {
-      guard let disconnect = group.disconnect, disconnect.replace == false, let stop = disconnect.stopOnClientAfter,
-        stop < ttl
-      else { continue }
-      errors.append(
-        "group \"\(group.name)\" > disconnect: stop_on_client_after is \(stop), and replace is false: a client that is "
-          + "silent for less than the \(ttl) that it may be would stop what nobody replaces; make it longer")
-    }
     if let priority = job.priority, priority > configuration.jobMaxPriority, JobLimits.priorities.contains(priority) {
       errors.append(
         "job: priority is \(priority); it must be from 1 to \(configuration.jobMaxPriority) (job_max_priority of the servers)"
@@ -198,6 +205,7 @@ extension Server {
       return response
     }
     if job.namespace?.isEmpty ?? true { job.namespace = namespace }
+    if job.priority == nil || job.priority == 0 { job.priority = configuration.jobDefaultPriority }
     job.canonicalize()
     job.fillRegistrationDefaults()
     response.driverConfigValidated = true

@@ -52,6 +52,8 @@ extension State {
         asked.forceReschedule ?? allocation.desiredTransition.forceReschedule
       allocation.desiredTransition.noShutdownDelay =
         asked.noShutdownDelay ?? allocation.desiredTransition.noShutdownDelay
+      allocation.desiredTransition.migrateDisablePlacement =
+        asked.migrateDisablePlacement ?? allocation.desiredTransition.migrateDisablePlacement
       allocation.allocModifyIndex = reader.index
       put(allocation, replacing: old, &changes)
     }

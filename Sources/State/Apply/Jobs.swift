@@ -102,7 +102,9 @@ extension State {
       var spec = Self.withoutServersFields(stored.spec.value)
       spec.stop = true
       let status = stored.status
+      let submission = stored.versions[0].submission
       addVersion(spec, submitTime: nil, to: &stored)
+      stored.versions[0].submission = submission
       stored.status = status
       put(stored, key, &changes)
       changes.tables.insert(.jobVersions)

@@ -40,6 +40,8 @@ import Testing
   @Test func osReleaseQuotesAndEscapes() {
     let debian = OperatingSystem(osRelease: "PRETTY_NAME=\"Debian\"\nVERSION_ID=\"12\"\nID=debian\n# ID=x\n")
     #expect(debian.name == "debian" && debian.version == "12")
+    #expect(OperatingSystem(osRelease: "ID=debian\nVERSION_ID=12\n", debianVersion: "12.11").version == "12.11")
+    #expect(OperatingSystem(osRelease: "ID=ubuntu\nVERSION_ID=24.04\n", debianVersion: "trixie/sid").version == "24.04")
     let odd = OperatingSystem(osRelease: "ID='my os'\nVERSION_ID=\"1\\\"2\"\n")
     #expect(odd.name == "my os" && odd.version == "1\"2")
     #expect(OperatingSystem(osRelease: "").name == "linux")

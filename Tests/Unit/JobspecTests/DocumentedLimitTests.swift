@@ -42,7 +42,7 @@ import Testing
     Row("distinct_property needs no number", Jobfile(group: constraint("distinct_property")), nil),
     Row("is_set needs no value", Jobfile(group: constraint("is_set")), nil),
     Row("is_not_set needs no value", Jobfile(group: constraint("is_not_set")), nil),
-    Row("every other operator needs a value", Jobfile(group: constraint("regexp")), "value is missing"),
+    Row("every other operator needs a value", Jobfile(group: constraint("version")), "value is missing"),
     Row("an operator has to be one of the list", Jobfile(group: constraint("like", "x")), "operator is \"like\""),
   ]
 
@@ -96,7 +96,7 @@ import Testing
       "reschedule knows three delay functions", Jobfile(group: "reschedule {\ndelay_function = \"linear\"\n}"),
       "delay_function is \"linear\""),
     Row(
-      "max_delay is above delay", Jobfile(group: "reschedule {\ndelay = \"2h\"\n}"), "must be below max_delay"),
+      "max_delay is above delay", Jobfile(group: "reschedule {\ndelay = \"2h\"\n}"), "must not be above max_delay"),
     Row(
       "a system job has no reschedule block", Jobfile(type: "system", group: "reschedule {\nattempts = 1\n}"),
       "can't be rescheduled"),
@@ -116,8 +116,7 @@ import Testing
   static let resources = [
     Row("cpu and cores exclude each other", Jobfile(resources: "cpu = 100\ncores = 1"), "both cpu and cores"),
     Row(
-      "numa is about whole cores", Jobfile(resources: "cpu = 100\nnuma {\naffinity = \"require\"\n}"),
-      "ask for some with cores"),
+      "numa without cores is only warned of", Jobfile(resources: "cpu = 100\nnuma {\naffinity = \"require\"\n}"), nil),
     Row("numa stands beside cores", Jobfile(resources: "cores = 1\nnuma {\naffinity = \"require\"\n}"), nil),
     Row(
       "numa knows three affinities", Jobfile(resources: "cores = 1\nnuma {\naffinity = \"near\"\n}"),
@@ -178,7 +177,7 @@ import Testing
     Row("scaling has an upper bound", Jobfile(group: "scaling {\nmin = 1\n}"), "\"max\" is required"),
     Row("the count is within the bounds", Jobfile(count: 5, group: "scaling {\nmin = 1\nmax = 4\n}"), "count (5)"),
     Row("the lower bound is the count where none is given", Jobfile(count: 3, group: "scaling {\nmax = 4\n}"), nil),
-    Row("a system job is not scaled", Jobfile(type: "system", group: "scaling {\nmax = 1\n}"), "nothing to scale"),
+    Row("scaling in a system job is only warned of", Jobfile(type: "system", group: "scaling {\nmax = 1\n}"), nil),
     Row("a priority is at least 1", Jobfile(job: "priority = 0"), "priority is 0"),
     Row("no server allows more than 32766", Jobfile(job: "priority = 32767"), "priority is 32767"),
     Row("a system job has no count", Jobfile(type: "system", count: 2), "count is 2"),

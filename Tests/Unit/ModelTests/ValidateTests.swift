@@ -178,14 +178,6 @@ struct ValidateTests {
       { $0.taskGroups[0].services = [service { $0.checks = [check { $0.interval = .zero }] }] }
     ),
     (
-      "group \"cache\" > service \"web\": address_mode \"alloc\" is for a group with a network of its own",
-      { $0.taskGroups[0].services = [service { ($0.provider, $0.addressMode) = ("nomad", "alloc") }] }
-    ),
-    (
-      "group \"cache\" > service \"web\": tagged_addresses is for provider \"consul\" only",
-      { $0.taskGroups[0].services = [service { ($0.provider, $0.taggedAddresses) = ("nomad", ["lan": "a"]) }] }
-    ),
-    (
       "group \"cache\" > service \"web\" > check \"c\": type is \"grpc\"",
       { $0.taskGroups[0].services = [nomadService { $0.type = "grpc" }] }
     ),
@@ -220,6 +212,56 @@ struct ValidateTests {
     let (expected, change) = Self.mistakes[index]
     let errors = JobDiffTests.job(change).validate().map(\.description)
     #expect(errors.count == 1 && errors[0].hasPrefix(expected), "expected \(expected), got \(errors)")
+  }
+
+  /// Nomad runs these jobs, so each mistake is a warning.
+  static let tolerated: [(String, Change)] = [
+    (
+      "group \"cache\" > service \"web\": address_mode \"alloc\" is for a group with a network of its own",
+      { $0.taskGroups[0].services = [service { ($0.provider, $0.addressMode) = ("nomad", "alloc") }] }
+    ),
+    (
+      "group \"cache\" > service \"web\": tagged_addresses is for provider \"consul\" only",
+      { $0.taskGroups[0].services = [service { ($0.provider, $0.taggedAddresses) = ("nomad", ["lan": "a"]) }] }
+    ),
+    (
+      "group \"cache\" > service \"web\": address_mode \"alloc_ipv6\"",
+      { $0.taskGroups[0].services = [service { ($0.provider, $0.addressMode) = ("nomad", "alloc_ipv6") }] }
+    ),
+    (
+      "group \"cache\" > service \"web\" > check \"c\": initial_status",
+      { $0.taskGroups[0].services = [nomadService { $0.initialStatus = "passing" }] }
+    ),
+    (
+      "group \"cache\" > service \"web\": there are several checks",
+      { $0.taskGroups[0].services = [service { $0.checks = [check { _ in }, check { _ in }] }] }
+    ),
+    (
+      "group \"cache\" > service \"web\": task \"gone\"",
+      { $0.taskGroups[0].services = [service { $0.taskName = "gone" }] }
+    ),
+    (
+      "group \"cache\" > task \"redis\" > dispatch_payload: the job has no parameterized block",
+      { $0.taskGroups[0].tasks[0].dispatchPayload = DispatchPayloadConfig() }
+    ),
+    (
+      "group \"cache\" > task \"redis\" > restart: attempts is -1",
+      { $0.taskGroups[0].tasks[0].restartPolicy = restart { $0.attempts = -1 } }
+    ),
+    ("group \"cache\": the group has 2 network blocks", { $0.taskGroups[0].networks.append(NetworkResource()) }),
+    ("constraint: value is \"yes\"", { $0.constraints = [constraint("", "distinct_hosts", "yes")] }),
+  ]
+
+  @Test(arguments: tolerated.indices) func whatNomadRunsIsAcceptedWithAWarning(_ index: Int) {
+    let (expected, change) = Self.tolerated[index]
+    let job = JobDiffTests.job(change)
+    #expect(job.validate() == [])
+    #expect(job.warnings().contains { $0.description.hasPrefix(expected) }, "\(job.warnings())")
+  }
+
+  @Test func aTemplateSignalsSIGHUPByDefault() {
+    let job = JobDiffTests.job { $0.taskGroups[0].tasks[0].templates = [template { $0.changeMode = "signal" }] }
+    #expect(job.validate() == [] && job.taskGroups[0].tasks[0].templates[0].changeSignal == "SIGHUP")
   }
 
   @Test func allMistakesAtOnce() {

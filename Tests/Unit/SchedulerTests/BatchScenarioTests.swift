@@ -24,6 +24,22 @@ import Testing
     #expect(cluster.running("b").count == 3)
   }
 
+  @Test(arguments: [JobType.batch, .sysbatch]) func whatADrainStoppedRunsAgainOnlyInANewVersion(type: JobType) throws {
+    var cluster = Cluster()
+    try cluster.addNodes(1)
+    let job = makeJob("b", type: type, count: 1)
+    try cluster.run(job)
+    let first = try #require(cluster.running("b").first)
+    try cluster.transition([first.id]) { ($0.migrate, $0.migrateDisablePlacement) = (true, true) }
+    try cluster.evaluate("b", .nodeDrain)
+    #expect(cluster.allocations("b").map(\.desiredStatus) == [.stop])
+    #expect(try cluster.evaluate("b", .nodeUpdate).changesNothing)
+    try cluster.report(first.id, .complete)
+    #expect(try cluster.evaluate("b", .nodeUpdate).changesNothing)
+    try cluster.run(job.destructivelyChanged())
+    #expect(cluster.running("b").count == 1)
+  }
+
   @Test func theRestGoesOnBesideTheCompleted() throws {
     var cluster = Cluster()
     try cluster.addNodes(2)

@@ -235,7 +235,7 @@ import Testing
     let second = try failEarlier()
     #expect(second.plan.placements.isEmpty)
     let follow = try #require(second.plan.evaluations.last)
-    #expect(follow.triggeredBy == .allocFailure && follow.waitUntil != nil)
+    #expect(follow.triggeredBy == .allocReschedule && follow.waitUntil != nil)
     cluster.now = cluster.now + .seconds(60)
     #expect(try cluster.work(on: follow).plan.placements.map(\.jobVersion) == [0])
   }

@@ -35,10 +35,11 @@ import Testing
     Edit("artifact", replaces: true) { $0.editTask { $0.artifacts = [TaskArtifact()] } },
     Edit("vault", replaces: true) { $0.editTask { $0.vault = Vault() } },
     Edit("lifecycle", replaces: true) { $0.editTask { $0.lifecycle = TaskLifecycle() } },
-    Edit("logs", replaces: true) { $0.editTask { $0.logConfig?.maxFiles = 3 } },
+    Edit("logs", replaces: false) { $0.editTask { $0.logConfig?.maxFiles = 3 } },
+    Edit("logs disabled", replaces: true) { $0.editTask { $0.logConfig?.disabled = true } },
     Edit("volume mount", replaces: true) { $0.editTask { $0.volumeMounts = [VolumeMount()] } },
-    Edit("affinity", replaces: true) { $0.affinities = [Affinity()] },
-    Edit("spread", replaces: true) { $0.editGroup { $0.spreads = [Spread()] } },
+    Edit("affinity", replaces: false) { $0.affinities = [Affinity()] },
+    Edit("spread", replaces: false) { $0.editGroup { $0.spreads = [Spread()] } },
     Edit("a second task", replaces: true) { $0.editGroup { $0.tasks.append(JobTask()) } },
     Edit("task name", replaces: true) { $0.editTask { $0.name = "other" } },
     Edit("group name", replaces: true) { $0.editGroup { $0.name = "other" } },
@@ -52,9 +53,9 @@ import Testing
     Edit("secrets", replaces: true) { $0.editTask { $0.resources?.secretsMB = 2 } },
     Edit("task kind", replaces: true) { $0.editTask { $0.kind = "connect-proxy:a" } },
     Edit("dispatch payload", replaces: true) { $0.editTask { $0.dispatchPayload = DispatchPayloadConfig() } },
-    Edit("task affinity", replaces: true) { $0.editTask { $0.affinities = [Affinity()] } },
-    Edit("group affinity", replaces: true) { $0.editGroup { $0.affinities = [Affinity()] } },
-    Edit("job spread", replaces: true) { $0.spreads = [Spread()] },
+    Edit("task affinity", replaces: false) { $0.editTask { $0.affinities = [Affinity()] } },
+    Edit("group affinity", replaces: false) { $0.editGroup { $0.affinities = [Affinity()] } },
+    Edit("job spread", replaces: false) { $0.spreads = [Spread()] },
     Edit("task consul", replaces: true) { $0.editTask { $0.consul = Consul() } },
     Edit("group consul", replaces: true) { $0.editGroup { $0.consul = Consul() } },
     Edit("identity", replaces: true) { $0.editTask { $0.identity = WorkloadIdentity() } },
@@ -95,6 +96,15 @@ import Testing
     Edit("priority", replaces: false) { $0.priority = 70 },
     Edit("datacenters", replaces: false) { $0.datacenters = ["dc1"] },
   ]
+
+  @Test func aMapInTheConfigEqualsAListOfThatMap() {
+    var (old, same, other) = (makeJob("a"), makeJob("a"), makeJob("a"))
+    old.editTask { $0.config = ["ulimit": ["nofile": "10"]] }
+    same.editTask { $0.config = ["ulimit": [["nofile": "10"]]] }
+    other.editTask { $0.config = ["ulimit": [["nofile": "11"]]] }
+    #expect(!UpdateEffect.needsReplacement(group: "web", old: old, new: same))
+    #expect(UpdateEffect.needsReplacement(group: "web", old: old, new: other))
+  }
 
   @Test(arguments: edits) func aChangeHasTheEffectOfTheTable(edit: Edit) {
     let old = makeJob("a")

@@ -95,7 +95,7 @@ import Transport
     #expect(on(server, full).allSatisfy { $0.desiredTransition.migrate != true })
     try await server.pass(.seconds(11))
     #expect(on(server, full).allSatisfy { $0.desiredTransition.migrate == true })
-    #expect(on(server, empty).count == 1)
+    #expect(on(server, empty).count == (type == .batch ? 0 : 1), "what the deadline stops is not replaced")
     try await full.runAll(server)
     #expect(record(server, full)?.lastDrain?.status == .complete)
     await full.close()

@@ -37,6 +37,26 @@ import Testing
     try await server.remove()
   }
 
+  /// Until its client has stopped it, an allocation holds resources that no other may get.
+  @Test func aPurgedJobsAllocationsAreRemovedWhenTheyHaveEnded() async throws {
+    let server = try await TestServer()
+    let node = try await FakeNode(server, "one")
+    try await server.run(makeJob("web", count: 2))
+    try await node.runAll(server)
+    let old = server.allocations("web").map(\.id)
+    _ = try await server.server.deregister(JobKey("default", "web"), purge: true)
+    try await server.settle()
+    #expect(server.allocations("web").map(\.id) == old)
+    #expect(server.reader.deployments(ofJob: JobKey("default", "web")).isEmpty)
+    // A new job of the same id does not keep them.
+    try await server.run(makeJob("web", count: 1))
+    try await node.runAll(server)
+    try await server.settle()
+    #expect(server.allocations("web").map { old.contains($0.id) } == [false])
+    await node.close()
+    try await server.remove()
+  }
+
   /// What waits for its delay already is told, too.
   @Test(arguments: [false, true]) func aStopWithoutDelayIsToldToEverythingThatRunsOfTheJob(purge: Bool) async throws {
     let server = try await TestServer()

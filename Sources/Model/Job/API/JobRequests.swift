@@ -49,7 +49,7 @@ public struct JobSubmission: Record {
   public var source = ""
   /// `hcl2`, `hcl1` or `json`.
   public var format = ""
-  /// Values given by `-var`, by name.
+  /// Values given by `-var` or `NOMAD_VAR_name`, by name.
   public var variableFlags: [String: String] = [:]
   /// Content of the variable files, one after the other.
   public var variables = ""
@@ -75,6 +75,7 @@ public struct JobSubmission: Record {
     v.field(6, "JobID", &jobID)
     v.field(7, "Version", &version)
     v.field(8, "JobIndex", &jobIndex)
+    v.field(9, "JobModifyIndex", &jobIndex, .jsonOnly)
   }
 }
 

@@ -25,6 +25,8 @@ extension CheckRestart {
 extension ServiceCheck {
   mutating func canonicalize(in service: Service) {
     fill(&onUpdate, service.onUpdate)
+    type = type.lowercased()
+    self.protocol = self.protocol.lowercased()
     // The service's block holds for what the check's own leaves open.
     if var merged = service.checkRestart {
       if let own = checkRestart {

@@ -83,7 +83,7 @@ extension Template {
     fill(&destPath, "")
     fill(&embeddedTmpl, "")
     fill(&changeMode, "restart")
-    fill(&changeSignal, "")
+    fill(&changeSignal, changeMode == "signal" ? "SIGHUP" : "")
     changeSignal = changeSignal?.uppercased()
     edit(&changeScript) { $0.canonicalize() }
     fill(&once, false)

@@ -128,7 +128,7 @@ extension TaskDiff {
   }
 
   /// Changes that a running task takes without being started again.
-  private static let inPlace: Set<String> = ["KillTimeout", "Service", "Constraint", "LogConfig"]
+  private static let inPlace: Set<String> = ["KillTimeout", "Service", "Constraint", "Affinity", "LogConfig"]
 
   mutating func annotate(inGroup group: DiffType) {
     // A task of a new or vanishing group comes and goes with the group's count.
@@ -138,7 +138,10 @@ extension TaskDiff {
     case .deleted: annotations.append(group == .edited ? "forces create/destroy update" : "forces destroy")
     case .edited:
       let changed = fields.filter { $0.type != .none }.map(\.name) + objects.filter { $0.type != .none }.map(\.name)
-      let destructive = changed.contains { !TaskDiff.inPlace.contains($0) }
+      let switchesLogs = objects.contains { object in
+        object.name == "LogConfig" && object.fields.contains { $0.name == "Disabled" && $0.type == .edited }
+      }
+      let destructive = switchesLogs || changed.contains { !TaskDiff.inPlace.contains($0) }
       annotations.append(destructive ? "forces create/destroy update" : "forces in-place update")
     }
   }

@@ -35,6 +35,8 @@ extension Job {
   /// What is allowed and yet probably not meant, or has no effect any more.
   public func warnings() -> [ValidationError] {
     var validator = JobValidator(job: self)
+    validator.validateJob()
+    validator.errors = validator.tolerated
     validator.warnJob()
     return validator.errors
   }
@@ -44,6 +46,8 @@ extension Job {
 struct JobValidator {
   let job: Job
   var errors: [ValidationError] = []
+  /// Mistakes that do not keep the job from running; they are reported as warnings.
+  var tolerated: [ValidationError] = []
   private var path: [String] = []
 
   init(job: Job) { self.job = job }
@@ -54,6 +58,16 @@ struct JobValidator {
     guard errors.count < JobLimits.maximumReportedProblems else { return }
     errors.append(ValidationError(block: path.isEmpty ? "job" : path.joined(separator: " > "), problem: problem))
   }
+
+  /// Reports what `checks` finds as warnings instead of errors.
+  mutating func tolerate(_ checks: (inout JobValidator) -> Void) {
+    let known = errors.count
+    checks(&self)
+    tolerated += errors[known...]
+    errors.removeSubrange(known...)
+  }
+
+  mutating func warn(_ problem: String) { tolerate { $0.fail(problem) } }
 
   mutating func require(_ condition: Bool, _ problem: String) {
     if !condition { fail(problem) }
@@ -135,7 +149,9 @@ struct JobValidator {
         $0.require(batch, "a job of type \"\($0.type)\" can't be periodic; use type \"batch\" or \"sysbatch\"")
         let spec = periodic.spec ?? ""
         let specs = periodic.specs ?? []
-        $0.require(!spec.isEmpty || !specs.isEmpty, "there is no cron expression; set cron or crons")
+        $0.require(
+          !spec.isEmpty || !specs.isEmpty || periodic.enabled == false, "there is no cron expression; set cron or crons"
+        )
         $0.require(spec.isEmpty || specs.isEmpty, "both cron and crons are set; keep one")
         $0.require(!specs.contains(""), "one of crons is empty; remove it")
         $0.oneOf("spec type", periodic.specType, ["cron"])

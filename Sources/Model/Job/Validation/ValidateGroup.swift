@@ -45,8 +45,8 @@ extension JobValidator {
     let attempts = policy.attempts ?? 0
     let interval = policy.interval ?? .zero
     let delay = policy.delay ?? .zero
-    atLeast("attempts", policy.attempts, 0)
-    notNegative("delay", policy.delay)
+    if attempts < 0 { warn("attempts is \(attempts), which counts as 0; there is no value for unlimited attempts") }
+    if delay < .zero { warn("delay is \(delay), which counts as 0s") }
     if attempts == 0 && policy.mode == "delay" {
       fail("mode \"delay\" with no attempts says nothing about when to start again; set attempts, or mode \"fail\"")
     }
@@ -74,7 +74,7 @@ extension JobValidator {
     if function != "constant" && !function.isEmpty {
       let longest = policy.maxDelay ?? .zero
       require(longest >= .seconds(5), "max_delay is \(longest); it must be at least 5s")
-      require(delay < longest, "delay (\(delay)) must be below max_delay (\(longest))")
+      require(delay <= longest, "delay (\(delay)) must not be above max_delay (\(longest))")
     }
     let interval = policy.interval ?? .zero
     if unlimited {
@@ -131,7 +131,7 @@ extension JobValidator {
     within("disconnect") {
       $0.notNegative("lost_after", disconnect.lostAfter)
       $0.notNegative("stop_on_client_after", disconnect.stopOnClientAfter)
-      if disconnect.lostAfter != nil && disconnect.stopOnClientAfter != nil {
+      if (disconnect.lostAfter ?? .zero) > .zero && (disconnect.stopOnClientAfter ?? .zero) > .zero {
         $0.fail("lost_after and stop_on_client_after exclude each other; keep one")
       }
       $0.oneOf(
@@ -143,7 +143,7 @@ extension JobValidator {
     guard let scaling = group.scaling else { return }
     within("scaling") {
       if $0.type == .system {
-        return $0.fail("a job of type \"system\" runs on every node, there is nothing to scale; remove the block")
+        $0.warn("a job of type \"system\" runs on every node, there is nothing to scale; remove the block")
       }
       let count = Int64(group.count ?? 1)
       guard let maximum = scaling.max else { return $0.fail("max is missing; set the upper bound of the count") }
@@ -158,7 +158,8 @@ extension JobValidator {
   private mutating func validateVolumes(_ group: TaskGroup) {
     for (name, volume) in group.volumes.sorted(by: { $0.key < $1.key }) {
       within("volume", name) {
-        $0.oneOf("type", volume.type, ["host", "csi"], required: true)
+        $0.oneOf("type", volume.type, ["host", "csi"])
+        if volume.type.isEmpty { $0.warn("type is missing; \"host\" is assumed") }
         $0.require(!volume.source.isEmpty, "source is missing; name the volume to use")
         if volume.perAlloc { $0.validateVolumePerAllocation(volume, group) }
         if volume.type == "csi" {

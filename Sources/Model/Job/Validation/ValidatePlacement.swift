@@ -28,8 +28,8 @@ extension JobValidator {
     oneOf("operator", constraint.operand, operators, required: true)
     switch constraint.operand {
     case "distinct_hosts":
-      if !["", "true", "false"].contains(constraint.rTarget) {
-        fail("value is \"\(constraint.rTarget)\"; distinct_hosts takes true or false")
+      if !constraint.rTarget.isEmpty, constraint.booleanValue == nil {
+        warn("value is \"\(constraint.rTarget)\", which counts as true; distinct_hosts takes true or false")
       }
       return
     case "distinct_property":
@@ -38,6 +38,7 @@ extension JobValidator {
       }
     case _ where Self.presence.contains(constraint.operand):
       require(constraint.rTarget.isEmpty, "\(constraint.operand) takes no value; remove it")
+    case "regexp": break
     case _ where operators.contains(constraint.operand):
       require(!constraint.rTarget.isEmpty, "value is missing; say what \(constraint.operand) compares with")
     default: return
@@ -45,10 +46,16 @@ extension JobValidator {
     require(!constraint.lTarget.isEmpty, "attribute is missing; name one, such as \"${attr.kernel.name}\"")
   }
 
+  /// Nomad refuses placement preferences in system jobs and ignores them in sysbatch jobs.
+  private mutating func rejectPreference(_ blocks: String) {
+    let problem = "a job of type \"\(type)\" runs on every node, \(blocks) mean nothing; remove them"
+    if type == .system { fail(problem) } else { warn(problem) }
+  }
+
   mutating func validateAffinities(_ affinities: [Affinity]) {
     if affinities.isEmpty { return }
     if type == .system || type == .sysbatch {
-      return fail("a job of type \"\(type)\" runs on every node, affinities mean nothing; remove them")
+      return rejectPreference("affinities")
     }
     for affinity in affinities {
       within("affinity") {
@@ -67,9 +74,9 @@ extension JobValidator {
   mutating func validateSpreads(_ spreads: [Spread]) {
     if spreads.isEmpty { return }
     if type == .system || type == .sysbatch {
-      return fail("a job of type \"\(type)\" runs on every node, spreads mean nothing; remove them")
+      return rejectPreference("spreads")
     }
-    for name in repeated(spreads.map(\.attribute)) { fail("there are several spreads over \"\(name)\"; keep one") }
+    for name in repeated(spreads.map(\.attribute)) { warn("there are several spreads over \"\(name)\"; keep one") }
     for spread in spreads {
       within("spread") {
         $0.require(!spread.attribute.isEmpty, "attribute is missing; name one, such as \"${node.datacenter}\"")
@@ -86,8 +93,12 @@ extension JobValidator {
   }
 
   mutating func validateNetworks(_ group: TaskGroup) {
-    require(group.networks.count <= 1, "the group has \(group.networks.count) network blocks; put the ports into one")
-    // Labels and static ports are shared by the group's network and the networks of its tasks.
+    if group.networks.count > 1 {
+      warn(
+        "the group has \(group.networks.count) network blocks, of which the first sets the mode; put the ports into one"
+      )
+    }
+    // Static ports are unique in the group. A task's labels must differ from the group's, but not from another task's.
     var labels: Set<String> = []
     var statics: [String: String] = [:]
     for network in group.networks {
@@ -98,7 +109,7 @@ extension JobValidator {
           "mode is \"\(mode)\"; it must be \"none\", \"host\", \"bridge\" or \"cni/\" and a network's name")
         $0.require(mode != "cni/", "mode is \"cni/\" without the name of a network; add it")
         if mode == "none" && !(network.reservedPorts + network.dynamicPorts).isEmpty {
-          $0.fail("mode \"none\" has no ports; remove them or choose another mode")
+          $0.warn("mode \"none\" has no ports; remove them or choose another mode")
         }
         if !network.hostname.isEmpty && (mode.isEmpty || mode == "host" || mode == "none") {
           $0.fail("hostname needs a network of the group's own; use mode \"bridge\" or a CNI network")
@@ -107,6 +118,7 @@ extension JobValidator {
       }
     }
     for task in group.tasks {
+      var labels = labels
       for network in task.resources?.networks ?? [] {
         within("task", task.name) { $0.within("network") { $0.validatePorts(network, &labels, &statics) } }
       }
@@ -130,7 +142,7 @@ extension JobValidator {
         fail("port \"\(port.label)\": static is \(port.value); it must be from 1 to 65535")
       } else if !port.ignoreCollision {
         let host = port.hostNetwork.isEmpty ? "default" : port.hostNetwork
-        if let other = statics.updateValue(port.label, forKey: "\(host)/\(port.value)"), other != port.label {
+        if let other = statics.updateValue(port.label, forKey: "\(host)/\(port.value)") {
           fail("ports \"\(other)\" and \"\(port.label)\" are both static \(port.value) on host network \"\(host)\"")
         }
       }

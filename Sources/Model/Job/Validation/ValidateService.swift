@@ -12,18 +12,18 @@ extension JobValidator {
   private mutating func validateService(_ service: Service, in group: TaskGroup, task: JobTask?) {
     validateServiceName(service.name)
     oneOf("provider", service.provider, ["consul", "nomad"])
-    oneOf("address_mode", service.addressMode, ["auto", "driver", "host", "alloc", "auto_advertise"])
+    oneOf("address_mode", service.addressMode, ["auto", "driver", "host", "alloc", "alloc_ipv6", "auto_advertise"])
     oneOf("on_update", service.onUpdate, ["require_healthy", "ignore_warnings", "ignore"])
     if !service.address.isEmpty && service.addressMode != "auto" {
       fail("address is for address_mode \"auto\" only; remove one of them")
     }
     validatePortLabel(service.portLabel, service.addressMode, in: group, task: task)
     if task == nil && !service.taskName.isEmpty && !group.tasks.contains(where: { $0.name == service.taskName }) {
-      fail("task \"\(service.taskName)\" is not in the group; correct the name")
+      warn("task \"\(service.taskName)\" is not in the group and is ignored; correct the name")
     }
     if service.provider == "nomad" { validateNomadService(service, in: group) }
     for name in repeated(service.checks.map(\.name)) where !name.isEmpty {
-      fail("there are several checks called \"\(name)\"; give each a name of its own")
+      warn("there are several checks called \"\(name)\"; give each a name of its own")
     }
     for check in service.checks {
       within("check", check.name) { $0.validateCheck(check, of: service, in: group, task: task) }
@@ -39,10 +39,13 @@ extension JobValidator {
   /// What the documentation gives to Consul's services alone.
   private mutating func validateNomadService(_ service: Service, in group: TaskGroup) {
     require(service.connect == nil, "provider \"nomad\" has no service mesh; remove connect or use \"consul\"")
-    forConsulAlone([
-      ("enable_tag_override", service.enableTagOverride), ("tagged_addresses", !service.taggedAddresses.isEmpty),
-      ("weights", service.weights != nil), ("identity", service.identity != nil), ("kind", !service.kind.isEmpty),
-    ])
+    forConsulAlone([("identity", service.identity != nil)])
+    tolerate {
+      $0.forConsulAlone([
+        ("enable_tag_override", service.enableTagOverride), ("tagged_addresses", !service.taggedAddresses.isEmpty),
+        ("weights", service.weights != nil), ("kind", !service.kind.isEmpty),
+      ])
+    }
     validateAddressMode(service.addressMode, in: group)
   }
 
@@ -51,10 +54,10 @@ extension JobValidator {
       ("success_before_passing", check.successBeforePassing != 0),
       ("failures_before_critical", check.failuresBeforeCritical != 0),
       ("failures_before_warning", check.failuresBeforeWarning != 0),
-      ("initial_status", !["", "pending"].contains(check.initialStatus)),
       ("expose", check.expose),
       ("advertise", !check.advertise.isEmpty),
     ])
+    tolerate { $0.forConsulAlone([("initial_status", !["", "pending"].contains(check.initialStatus))]) }
     validateAddressMode(check.addressMode, in: group)
     if let restart = check.checkRestart, restart.limit > 0 {
       require(check.onUpdate != "ignore", "check_restart does not go with on_update \"ignore\"; remove one of them")
@@ -78,7 +81,7 @@ extension JobValidator {
   private mutating func validateAddressMode(_ mode: String, in group: TaskGroup) {
     let network = group.networks.first?.mode ?? ""
     if mode.hasPrefix("alloc"), ["", "host"].contains(network) {
-      fail("address_mode \"\(mode)\" is for a group with a network of its own; use \"host\"")
+      warn("address_mode \"\(mode)\" is for a group with a network of its own; the host's address is used")
     }
   }
 
@@ -121,8 +124,6 @@ extension JobValidator {
     switch check.type {
     case "http":
       require(!check.path.isEmpty, "path is missing; an http check asks for one, such as \"/\"")
-      require(
-        check.path.hasPrefix("/") || check.path.isEmpty || check.path.contains("${"), "path must begin with a slash")
       oneOf("protocol", check.protocol, ["http", "https"])
     case "script":
       require(!check.command.isEmpty, "command is missing; a script check runs one")
@@ -142,7 +143,7 @@ extension JobValidator {
     validatePortLabel(check.portLabel, check.addressMode, in: group, task: task)
     if service.provider == "nomad" { validateNomadCheck(check, in: group) }
     oneOf("initial_status", check.initialStatus, ["passing", "warning", "critical", "pending"])
-    oneOf("address_mode", check.addressMode, ["alloc", "driver", "host"])
+    oneOf("address_mode", check.addressMode, ["alloc", "alloc_ipv6", "driver", "host"])
     oneOf("on_update", check.onUpdate, ["require_healthy", "ignore_warnings", "ignore"])
     atLeast("success_before_passing", check.successBeforePassing, 0)
     atLeast("failures_before_critical", check.failuresBeforeCritical, 0)

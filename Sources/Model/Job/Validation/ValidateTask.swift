@@ -32,9 +32,12 @@ extension JobValidator {
     }
     if let payload = task.dispatchPayload {
       within("dispatch_payload") {
-        $0.require(!payload.file.isEmpty, "file is missing; name the file that gets the payload")
+        if $0.job.parameterizedJob == nil {
+          $0.warn("the job has no parameterized block, nothing is dispatched to it")
+        } else {
+          $0.require(!payload.file.isEmpty, "file is missing; name the file that gets the payload")
+        }
         $0.require(!escapes(payload.file, depth: 2), "file \"\(payload.file)\" leads out of the allocation's directory")
-        $0.require($0.job.parameterizedJob != nil, "the job has no parameterized block, nothing is dispatched to it")
       }
     }
     for artifact in task.artifacts { within("artifact") { $0.validateArtifact(artifact) } }
@@ -93,7 +96,7 @@ extension JobValidator {
     if let numa = resources.numa {
       within("numa") {
         $0.oneOf("affinity", numa.affinity, ["none", "prefer", "require"])
-        $0.require(cores > 0, "the block is about whole cores; ask for some with cores, or remove it")
+        if cores <= 0 { $0.warn("the block is about whole cores; ask for some with cores, or remove it") }
       }
     }
   }
@@ -159,7 +162,11 @@ extension JobValidator {
     if mode == "signal" && (signal ?? "").isEmpty {
       fail("change_mode is \"signal\" but there is no change_signal; set it, for example to \"SIGHUP\"")
     }
-    validateSignal("change_signal", signal)
+    if mode == "signal" {
+      validateSignal("change_signal", signal)
+    } else {
+      tolerate { $0.validateSignal("change_signal", signal) }
+    }
   }
 
   private mutating func validateSignal(_ attribute: String, _ name: String?) {

@@ -75,7 +75,9 @@ extension ClusterWorkload {
       case .batch:
         if !running.isEmpty { return "\(spec.id) still runs" }
         let done = all.count {
-          $0.clientStatus == .complete && $0.desiredStatus == .run && $0.groupName == group.name
+          ($0.clientStatus == .complete && $0.desiredStatus == .run
+            || $0.desiredTransition.migrateDisablePlacement == true)
+            && $0.groupName == group.name
             && $0.job.value.version == spec.version
         }
         if done >= wanted { continue }
@@ -103,6 +105,11 @@ extension ClusterWorkload {
         $0.job.value.version == job.version
           && (job.type == .sysbatch ? $0.clientStatus != .lost : $0.clientStatus == .running)
       }
+      let wasDrained = all.contains {
+        $0.nodeID == id && $0.groupName == group.name && $0.job.value.version == job.version
+          && $0.desiredTransition.migrateDisablePlacement == true
+      }
+      if wasDrained { continue }
       // What an earlier version holds there is the new one's when it goes.
       if isThere || !Placeability.hasRoom(on: node.value, for: group, state, without: Set(here.map(\.id))) { continue }
       let story = account(of: JobKey("default", job.id), state)

@@ -87,7 +87,10 @@ extension PlayedCluster {
       let own = all.filter { $0.groupName == group.name && $0.deploymentStatus?.canary != true }
       let live = own.filter { !$0.isTerminal }
       let count = max(group.count ?? 1, 0)
-      let ended = own.filter { $0.isClientTerminal && !$0.isServerTerminal && $0.job.value.version == job.version }
+      let ended = own.filter {
+        $0.isClientTerminal && $0.job.value.version == job.version
+          && (!$0.isServerTerminal || $0.desiredTransition.migrateDisablePlacement == true)
+      }
       if live.count > count { return "\(job.id).\(group.name) has \(live.count) of \(count)" }
       if Set(live.map(\.nameIndex)).count < live.count { return "\(job.id).\(group.name) has a name twice" }
       if hasFailed || !behaves || needsPromotion { continue }

@@ -189,9 +189,6 @@ import Testing
     Mistake(
       "a list of versions can be read", Jobfile(group: constraint("version", "newest")), "is no list of versions"),
     Mistake("semver has no pessimistic operator", Jobfile(task: constraint("semver", "~> 1.2.0")), "semantic versions"),
-    Mistake(
-      "a client that stops early is replaced",
-      Jobfile(group: "disconnect {\nstop_on_client_after = \"5s\"\nreplace = false\n}"), "stop_on_client_after is 5s"),
   ]) func aJobThatCanNeverRunIsRefused(_ row: Mistake) async throws {
     let server = try await TestServer()
     let error = await #expect(throws: ServerError.self) { try await server.register(row.job) }
@@ -199,6 +196,15 @@ import Testing
     var request = JobValidateRequest()
     request.job = try row.job.parsed()
     #expect(server.server.validate(request, namespace: "default").error.contains(row.refusal))
+    try await server.remove()
+  }
+
+  @Test func aGroupThatAShortOutageWouldStopForGoodIsWarnedOf() async throws {
+    let server = try await TestServer()
+    var request = JobValidateRequest()
+    request.job = try Jobfile(group: "disconnect {\nstop_on_client_after = \"5s\"\nreplace = false\n}").parsed()
+    let answer = server.server.validate(request, namespace: "default")
+    #expect(answer.validationErrors.isEmpty && answer.warnings.contains("stop_on_client_after is 5s"))
     try await server.remove()
   }
 
