@@ -19,7 +19,7 @@ public struct API: Sendable {
   static let routes =
     jobLaunchRoutes + jobActionRoutes + scalingRoutes + jobRoutes + allocationRoutes + evaluationRoutes
     + deploymentRoutes + nodeRoutes + namespaceRoutes + serviceRoutes + clientRoutes + agentRoutes + membershipRoutes
-    + operatorRoutes + searchRoutes + eventRoutes + variableRoutes + volumeRoutes
+    + operatorRoutes + searchRoutes + eventRoutes + variableRoutes + volumeRoutes + jobStatusRoutes + aclRoutes
 
   /// The API over an agent's parts.
   public init(context: APIContext) { self.init(context: context, routes: Self.routes) }

@@ -1,5 +1,6 @@
 internal import Client
 internal import Codec
+internal import Glibc
 internal import Model
 internal import Server
 internal import State
@@ -8,6 +9,12 @@ internal import State
 /// know those show them.
 struct Metrics {
   private(set) var gauges: [GaugeValue] = []
+  /// The `host` label of every gauge.
+  private let host: String = {
+    var name = [CChar](repeating: 0, count: 256)
+    guard gethostname(&name, name.count - 1) == 0 else { return "" }
+    return String(decoding: name.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
+  }()
 
   /// What this agent can tell.
   static func of(_ context: APIContext) async -> Metrics {
@@ -22,6 +29,7 @@ struct Metrics {
     gauge.name = "nomad." + name
     gauge.value = value
     gauge.labels = labels
+    gauge.labels["host"] = host
     gauges.append(gauge)
   }
 
@@ -57,7 +65,10 @@ struct Metrics {
 
   private mutating func add(_ client: Client) async {
     let node = await client.node
-    let labels = ["node_id": node.id.description, "datacenter": node.datacenter, "node_pool": node.nodePool]
+    let labels = [
+      "node_id": node.id.description, "datacenter": node.datacenter, "node_pool": node.nodePool,
+      "node_class": node.nodeClass.isEmpty ? "none" : node.nodeClass,
+    ]
     var counts: [AllocationClientStatus: Int] = [:]
     var held = (cpu: Int64(0), memory: Int64(0), disk: Int64(0))
     for id in await client.allocationIDs {

@@ -92,6 +92,8 @@ public struct NestedSchema: Sendable {
     case stringsMap
     /// At most one; becomes an object of whatever is written, inner blocks as lists of objects.
     case free
+    /// Like `free`, and an attribute whose value is a map becomes a list of that one map, as if it were a block.
+    case driverConfig
   }
 }
 
@@ -148,6 +150,11 @@ public func stringsMap(_ name: String, _ key: String) -> SchemaItem {
 /// Names to anything, as attribute or as block.
 public func freeMap(_ name: String, _ key: String) -> SchemaItem {
   .both(name, AttributeSchema(key: key, kind: .freeMap, isRequired: false), NestedSchema(key: key, kind: .free))
+}
+
+/// A task's `config` block, in the form that Nomad's drivers read.
+public func driverConfig(_ name: String, _ key: String) -> SchemaItem {
+  .both(name, AttributeSchema(key: key, kind: .freeMap, isRequired: false), NestedSchema(key: key, kind: .driverConfig))
 }
 
 /// A block that may stand once.

@@ -122,6 +122,9 @@ public struct BodyDecoder {
       guard isFirst(block, &singles) else { return }
       let members = freeObject(block.body)
       store(members, as: nested.key, in: &result)
+    case .driverConfig:
+      guard isFirst(block, &singles) else { return }
+      result[nested.key] = .object(freeObject(block.body, wrapsMaps: true))
     }
   }
 
@@ -155,14 +158,15 @@ public struct BodyDecoder {
   }
 
   /// Whatever stands in a block whose content belongs to somebody else, a driver for example.
-  private mutating func freeObject(_ body: Body) -> JSONObject {
+  private mutating func freeObject(_ body: Body, wrapsMaps: Bool = false) -> JSONObject {
     var result = JSONObject()
     for item in body.items {
       switch item {
       case .attribute(let attribute):
-        if let value = self.value(attribute.expression, .free) { result[attribute.name] = value }
+        guard let value = self.value(attribute.expression, .free) else { continue }
+        result[attribute.name] = wrapsMaps && value.objectValue != nil ? .array([value]) : value
       case .block(let block):
-        var value = JSONValue.object(freeObject(block.body))
+        var value = JSONValue.object(freeObject(block.body, wrapsMaps: wrapsMaps))
         for label in block.labels.reversed() {
           var wrapper = JSONObject()
           wrapper[label] = .array([value])
@@ -180,7 +184,7 @@ public struct BodyDecoder {
     let labelCount: Int
     switch nested.kind {
     case .one(let schema), .many(let schema), .keyed(let schema): labelCount = schema().labels.count
-    case .stringMap, .stringsMap, .free: labelCount = 0
+    case .stringMap, .stringsMap, .free, .driverConfig: labelCount = 0
     }
     return blocks(attribute.name, attribute.nameRange, attribute.expression, labelCount, [])
   }

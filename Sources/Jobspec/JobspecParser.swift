@@ -15,7 +15,11 @@ public struct JobspecParser: Sendable {
 
   /// The job in a jobspec.
   /// - Throws: `JobspecError` with everything that is wrong, each at its place.
-  public func parse(_ source: SourceFile) throws(JobspecError) -> Job {
+  public func parse(_ source: SourceFile) throws(JobspecError) -> Job { try parseDocument(source).job }
+
+  /// The job in a jobspec, together with what was written for it.
+  /// - Throws: `JobspecError` with everything that is wrong, each at its place.
+  public func parseDocument(_ source: SourceFile) throws(JobspecError) -> JobDocument {
     let parsed = HCLParser.parse(source)
     if parsed.diagnostics.hasErrors { throw JobspecError(parsed.diagnostics, [source]) }
     var reading = Reading(parser: self, source: source)
@@ -23,7 +27,7 @@ public struct JobspecParser: Sendable {
     let errors = reading.diagnostics.filter { $0.severity == .error }
     guard errors.isEmpty, let object else { throw JobspecError(reading.diagnostics, [source] + variables.sourceFiles) }
     do throws(CodecError) {
-      return try JSON.decode(Job.self, from: JSON.encode(object))
+      return JobDocument(job: try JSON.decode(Job.self, from: JSON.encode(object)), written: object)
     } catch {
       throw JobspecError(
         [Diagnostic(.error, "Unsuitable job", "\(error)", subject: parsed.result.range)], [source])

@@ -200,8 +200,7 @@ struct VariableValues {
   private func looksLikeCollection(_ text: String) -> Bool { text.hasPrefix("[") || text.hasPrefix("{") }
 
   mutating func read(_ file: SourceFile, isStrict: Bool, _ functions: [String: Function]) {
-    let isJSON = file.name.hasSuffix(".json") || file.looksLikeJSON
-    let parsed = isJSON ? HCLParser.parseJSON(file) : HCLParser.parse(file)
+    let parsed = file.parsedAsVariables
     diagnostics += parsed.diagnostics
     let context = EvaluationContext(functions: functions)
     for block in parsed.result.blocks {

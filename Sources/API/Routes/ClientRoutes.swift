@@ -19,17 +19,26 @@ let clientRoutes: [Route] = [
     return plainStream(.file(follower))
   },
   Route([.get], "/v1/client/fs/readat/:id", .allocation("id")) { request, context in
-    guard let offset = try request.integer("offset") else { throw APIError.badRequest("the query's offset is missing") }
-    guard let limit = try request.integer("limit") else { throw APIError.badRequest("the query's limit is missing") }
-    guard offset >= 0, limit >= 0 else { throw APIError.badRequest("offset and limit must not be negative") }
+    guard let offset = try request.fileOffset() else { throw APIError.badRequest("the query's offset is missing") }
+    let limit = Int(clamping: min(try request.integer("limit") ?? 0, 64 << 20))
     let files = try await context.theClient().files(ofAllocation: try request.identifier("id", "alloc"))
-    let bytes = try await files.read(request.filePath, offset: offset, limit: Int(clamping: min(limit, 64 << 20)))
+    guard limit > 0 else {
+      return plainStream(.file(try await files.stream(request.filePath, offset: offset, fromEnd: false, follow: false)))
+    }
+    var bytes: [UInt8] = []
+    // One read returns at most 1 MiB.
+    while bytes.count < limit {
+      let piece = try await files.read(
+        request.filePath, offset: offset + Int64(bytes.count), limit: limit - bytes.count)
+      if piece.isEmpty { break }
+      bytes += piece
+    }
     return HTTPResponse(headers: plainHeaders, bytes: bytes)
   },
   Route([.get], "/v1/client/fs/stream/:id", .allocation("id")) { request, context in
     let files = try await context.theClient().files(ofAllocation: try request.identifier("id", "alloc"))
     let follow = request.query["follow"] == nil ? true : try request.flag("follow")
-    let (offset, fromEnd) = (try request.integer("offset") ?? 0, try request.fromEnd())
+    let (offset, fromEnd) = (try request.fileOffset() ?? 0, try request.fromEnd())
     do {
       return try request.frames(
         .file(try await files.stream(request.filePath, offset: offset, fromEnd: fromEnd, follow: follow)))
@@ -46,7 +55,7 @@ let clientRoutes: [Route] = [
     }
     let reader = try await context.theClient().logs(
       ofAllocation: try request.identifier("id", "alloc"), task: task, kind: kind,
-      offset: try request.integer("offset") ?? 0, fromEnd: try request.fromEnd(), follow: try request.flag("follow"))
+      offset: try request.fileOffset() ?? 0, fromEnd: try request.fromEnd(), follow: try request.flag("follow"))
     return try request.frames(.log(reader))
   },
   Route([.get], "/v1/client/allocation/:id/stats", .allocation("id")) { request, context in
@@ -148,6 +157,9 @@ private struct SignalRequest: Record {
 }
 
 extension APIRequest {
+  /// The query's `offset`. A negative one counts as 0: clients subtract the length of a tail from a file's size.
+  fileprivate func fileOffset() throws(APIError) -> Int64? { try integer("offset").map { max($0, 0) } }
+
   /// The query's `command`: a JSON list of the program and its arguments.
   fileprivate func execCommand() throws(APIError) -> [String] {
     guard let text = query["command"], !text.isEmpty else { throw .badRequest("command is not present") }

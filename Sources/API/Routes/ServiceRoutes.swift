@@ -7,15 +7,7 @@ internal import State
 let serviceRoutes: [Route] = [
   Route([.get], "/v1/services", .server) { request, context in
     let (state, index) = try await request.read(context, watching: [.table(.services)]) { $0.index(of: .services) }
-    var lists: [ServiceRegistrationListStub] = []
-    for (key, _) in state.services where request.includes(key.namespace) {
-      if lists.last?.namespace != key.namespace {
-        lists.append(ServiceRegistrationListStub())
-        lists[lists.count - 1].namespace = key.namespace
-      }
-      lists[lists.count - 1].services.append(state.stub(ofService: key))
-    }
-    return try request.page(try request.selected(lists) { $0 }, index: index) { $0.namespace }
+    return try request.page(try request.serviceLists(state), index: index) { $0.namespace }
   }.filtered(),
   Route([.get], "/v1/service/:name", .server) { request, context in
     let key = ServiceKey(request.namespace, request.parameter("name"))
@@ -42,6 +34,27 @@ let serviceRoutes: [Route] = [
 ]
 
 extension APIRequest {
+  /// The services by namespace. A filter names either the fields of a namespace's list (`Namespace`, `Services`), or those
+  /// of a registration (`"web" in Tags`): then the services with a matching registration are listed.
+  fileprivate func serviceLists(_ state: StateReader) throws(APIError) -> [ServiceRegistrationListStub] {
+    func lists(of keys: [ServiceKey]) -> [ServiceRegistrationListStub] {
+      var lists: [ServiceRegistrationListStub] = []
+      for key in keys {
+        if lists.last?.namespace != key.namespace {
+          lists.append(ServiceRegistrationListStub())
+          lists[lists.count - 1].namespace = key.namespace
+        }
+        lists[lists.count - 1].services.append(state.stub(ofService: key))
+      }
+      return lists
+    }
+    let keys: [ServiceKey] = state.services.map { $0.key }.filter { includes($0.namespace) }
+    if let whole = try? selected(lists(of: keys), by: { $0 }) { return whole }
+    let matching = try selected(keys.flatMap { state.registrations(ofService: $0) }) { $0 }
+    let names = Set(matching.map { ServiceKey($0.namespace, $0.serviceName) })
+    return lists(of: keys.filter { names.contains($0) })
+  }
+
   /// `?choose=<number>|<key>`: a few instances, the same ones for the same key. Nil when the query does not ask for that.
   fileprivate func choice() throws(APIError) -> (count: Int, key: String)? {
     guard let text = query["choose"], !text.isEmpty else { return nil }

@@ -43,7 +43,9 @@ let variableRoutes: [Route] = [
     try await answer(request) {
       let index = try await context.theServer().deleteVariable(
         request.variableKey, expecting: try request.checkedIndex())
-      return request.empty(index: index)
+      var response = request.empty(index: index)
+      response.status = .noContent
+      return response
     }
   }.inline(),
 ]

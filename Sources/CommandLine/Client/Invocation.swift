@@ -65,8 +65,8 @@ struct Invocation: Sendable {
     }
   }
 
-  /// An id as it is shown: whole with -verbose, else its first eight characters.
-  func shown(_ id: Identifier) -> String { has("verbose") ? id.description : id.short }
+  /// An id as it is shown: whole with -verbose, and with -detach, whose output scripts read; else its first eight characters.
+  func shown(_ id: Identifier) -> String { has("verbose") || has("detach") ? id.description : id.short }
 
   /// Prints the API's answer as -json or -t ask. Returns false when neither was given.
   func printedRaw(_ bytes: @autoclosure () throws -> [UInt8]) throws -> Bool {

@@ -11,15 +11,23 @@ internal import Model
 /// that names no namespace or region gets those of the flags and the environment.
 /// - Throws: `JobspecError` with every mistake; `CommandFailure` for files that can't be read.
 func readJob(_ path: String, _ invocation: Invocation) throws -> (job: Job, submission: JobSubmission) {
+  let (document, submission) = try readJobDocument(path, invocation)
+  return (document.job, submission)
+}
+
+/// Like `readJob`, for a command that prints the job.
+func readJobDocument(_ path: String, _ invocation: Invocation) throws -> (
+  document: JobDocument, submission: JobSubmission
+) {
   let isRemote = path.hasPrefix("http://") || path.hasPrefix("https://")
   let bytes = isRemote ? try download(path) : try LocalFile.read(path)
   var submission = JobSubmission()
   submission.source = String(decoding: bytes, as: UTF8.self)
-  var job: Job
+  var document: JobDocument
   if invocation.has("json") {
     submission.format = "json"
     do throws(CodecError) {
-      job = try JobspecParser.parseJSON(bytes)
+      document = JobDocument(job: try JobspecParser.parseJSON(bytes))
     } catch {
       throw CommandFailure("Error getting job struct: \(path) is no job as JSON: \(error)")
     }
@@ -32,12 +40,14 @@ func readJob(_ path: String, _ invocation: Invocation) throws -> (job: Job, subm
         now: invocation.clock, random: { count in (try? Randomness.bytes(count)) ?? [] },
         files: JobspecFiles(environment: invocation.environment)))
     parser.variables = try variableSources(invocation, &submission)
-    job = try parser.parse(SourceFile(name: path == "-" ? "<stdin>" : path, bytes: bytes))
+    let source = SourceFile(name: path == "-" ? "<stdin>" : path, bytes: bytes)
+    document = try parser.parseDocument(source)
+    submission.variableFlags.merge(parser.variables.effectiveEnvironment(for: source)) { flag, _ in flag }
   }
   let settings = invocation.settings
-  if (job.namespace ?? "").isEmpty, let namespace = settings.namespace { job.namespace = namespace }
-  if (job.region ?? "").isEmpty, let region = settings.region { job.region = region }
-  return (job, submission)
+  if (document.job.namespace ?? "").isEmpty, let namespace = settings.namespace { document.job.namespace = namespace }
+  if (document.job.region ?? "").isEmpty, let region = settings.region { document.job.region = region }
+  return (document, submission)
 }
 
 /// What a URL answers with. Nothing of the agent's settings goes there: no token, no certificate.

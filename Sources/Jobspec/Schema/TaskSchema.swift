@@ -12,7 +12,7 @@ let taskSchema = BlockSchema(
     duration("kill_timeout", "KillTimeout"),
     string("kill_signal", "KillSignal"),
     duration("shutdown_delay", "ShutdownDelay"),
-    freeMap("config", "Config"),
+    driverConfig("config", "Config"),
     stringMap("env", "Env"),
     stringMap("meta", "Meta"),
     many("constraint", "Constraints") { constraintSchema },

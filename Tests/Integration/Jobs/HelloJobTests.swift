@@ -176,12 +176,13 @@ import Testing
       return try JSON.decode(JSONValue.self, from: Array(outcome.output.utf8))
     }
     try #require(try await json("alloc", "status", "-json", allocation.short)["ID"]?.stringValue == allocation.id)
-    try #require(try await json("job", "status", "-json", "hello")["ID"] == "hello")
+    try #require(try await json("job", "status", "-json", "hello").arrayValue?.first?["Summary"]?["JobID"] == "hello")
     try #require(try await json("node", "status", "-json").arrayValue?.first?["Status"] == "ready")
     try #require(try await json("job", "status", "-json").arrayValue?.count == 1)
     let named = try await agent.succeeds("alloc", "status", "-t", "{{.Name}} {{.ClientStatus}}", allocation.short)
     try #require(named == "hello.example[0] running\n")
-    let listed = try await agent.succeeds("job", "status", "-t", "{{range .}}{{.ID}}:{{.Status}}{{end}}")
+    let listed = try await agent.succeeds(
+      "job", "status", "-t", "{{range .}}{{.Summary.JobID}}:{{(index .Allocations 0).ClientStatus}}{{end}}")
     try #require(listed == "hello:running\n")
     try #require(try await agent.succeeds("node", "status", "-t", "{{range .}}{{.Status}}{{end}}") == "ready\n")
   }

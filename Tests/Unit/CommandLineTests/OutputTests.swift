@@ -348,13 +348,18 @@ import Testing
   }
 
   @Test func jsonAndTemplatesPrintTheAnswer() async throws {
-    let answers: [String: [FakeAgent.Answer]] = ["GET /v1/jobs": [.init(Canned.jobs)]]
+    let answers: [String: [FakeAgent.Answer]] = [
+      "GET /v1/jobs": [.init(Canned.jobs)], "GET /v1/job/hello/summary": [.init(#"{"JobID": "hello"}"#)],
+      "GET /v1/job/hello/allocations": [.init(#"[{"CreateTime": \#(Canned.created)}]"#)],
+      "GET /v1/job/hello/deployment": [.init("null")], "GET /v1/job/hello/evaluations": [.init("[]")],
+    ]
     let json = try await FakeAgent.run(["job", "status", "-json"], answers).outcome
-    #expect(json.output.hasPrefix("[\n") && json.output.contains(#""SubmitTime": \#(Canned.created)"#))
+    #expect(json.output.hasPrefix("[\n") && json.output.contains(#""CreateTime": \#(Canned.created)"#))
     let template = try await FakeAgent.run(
-      ["job", "status", "-t", "{{range .}}{{.ID}} {{.Priority}} {{.SubmitTime}} {{.Nope}}{{end}}"], answers
+      ["job", "status", "-t", "{{range .}}{{.Summary.JobID}} {{(index .Allocations 0).CreateTime}} {{.Nope}}{{end}}"],
+      answers
     ).outcome
-    #expect(template.output == "hello 50 \(Canned.created) <no value>\n" && template.status == 0)
+    #expect(template.output == "hello \(Canned.created) <no value>\n" && template.status == 0)
     let bad = try await FakeAgent.run(["job", "status", "-t", "{{range"], answers).outcome
     #expect(bad.status == 1 && bad.errors.hasPrefix("Error formatting the data: ") && bad.output == "")
     let both = try await FakeAgent.run(["job", "status", "-json", "-t", "x"], answers).outcome

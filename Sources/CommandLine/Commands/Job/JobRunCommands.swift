@@ -1,5 +1,6 @@
 internal import Codec
 internal import HTTP
+internal import Jobspec
 internal import Model
 
 /// Flags of the commands that read a jobspec.
@@ -36,9 +37,10 @@ let jobRun = Command(
 ) { invocation in
   let path = try invocation.onlyArgument()
   let client = invocation.client
-  let (job, submission) = try readJob(path, invocation)
+  let (document, submission) = try readJobDocument(path, invocation)
+  let job = document.job
   if invocation.has("output") {
-    let wrapped: JSONValue = ["Job": try JSON.decode(JSONValue.self, from: JSON.encode(job))]
+    let wrapped: JSONValue = ["Job": try document.json()]
     invocation.terminal.print(JSON.text(wrapped, pretty: true))
     return 0
   }

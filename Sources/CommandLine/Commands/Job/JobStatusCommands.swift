@@ -18,15 +18,28 @@ let jobStatus = Command(
 
 private func listJobs(_ invocation: Invocation) throws -> Int32 {
   let client = invocation.client
-  let bytes = try client.raw("/v1/jobs")
-  if try invocation.printedRaw(bytes) { return 0 }
-  let jobs = try JSON.decode([JobListStub].self, from: bytes)
+  let jobs: [JobListStub] = try client.get("/v1/jobs")
+  if try invocation.printedRaw(value: .array(jobs.map { try statusDocument($0.id, $0.namespace, invocation) })) {
+    return 0
+  }
   if jobs.isEmpty {
     invocation.terminal.print("No running jobs")
     return 0
   }
   invocation.terminal.print(jobTable(jobs, showsNamespace: client.settings.namespace == "*"))
   return 0
+}
+
+/// One job as `-json` and `-t` see it. The job's specification is what `job inspect` prints.
+private func statusDocument(_ id: String, _ namespace: String?, _ invocation: Invocation) throws -> JSONValue {
+  func part(_ name: String, _ query: [String: String] = [:]) throws -> JSONValue {
+    try invocation.client.get("/v1/job/\(id.pathEncoded)/\(name)", query, namespace: namespace)
+  }
+  return [
+    "Summary": try part("summary"),
+    "Allocations": try part("allocations", invocation.has("all-allocs") ? ["all": "true"] : [:]),
+    "LatestDeployment": try part("deployment"), "Evaluations": try part("evaluations"),
+  ]
 }
 
 /// The table of jobs that `job status` and `node pool jobs` show.
@@ -48,9 +61,10 @@ private func showJob(_ prefix: String, _ invocation: Invocation) throws -> Int32
   let client = invocation.client
   let identity = try client.jobIdentity(prefix: prefix)
   let path = "/v1/job/\(identity.id.pathEncoded)"
-  let bytes = try client.raw(path, namespace: identity.namespace)
-  if try invocation.printedRaw(bytes) { return 0 }
-  let job = try JSON.decode(Job.self, from: bytes)
+  if try invocation.printedRaw(value: .array([statusDocument(identity.id, identity.namespace, invocation)])) {
+    return 0
+  }
+  let job: Job = try client.get(path, namespace: identity.namespace)
   let terminal = invocation.terminal
   terminal.print(Table.keyValues(jobPairs(job, now: invocation.clock())))
   if invocation.has("short") { return 0 }
