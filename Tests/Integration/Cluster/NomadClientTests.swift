@@ -38,11 +38,11 @@ import Testing
       #expect(status?["Allocs"]?.arrayValue?.first?["ID"]?.stringValue == allocation.id)
       #expect(try await agent.request(.get, "/v1/metrics?format=prometheus").text.contains(",host=\""))
       #expect(try await agent.request(.delete, "/v1/var/none").status == .noContent)
-      let scaled = try await agent.succeeds("job", "scale", "-detach", "web", "2")
-      #expect(scaled.split(whereSeparator: \.isWhitespace).last?.count == 36)
+      let evaluated = try await agent.succeeds("job", "eval", "-detach", "web")
+      #expect(evaluated.split(separator: "\"").dropFirst().first?.count == 36)
 
       try await agent.succeeds("job", "stop", "-detach", "web")
-      let source = try await agent.get("/v1/job/web/submission?version=2")
+      let source = try await agent.get("/v1/job/web/submission?version=1")
       #expect(source["Source"]?.stringValue == text && source["VariableFlags"] == ["word": "hi"])
       try await agent.succeeds("job", "stop", "-detach", "-purge", "web")
       try await until("nothing of the purged job is listed") {
