@@ -100,8 +100,8 @@ import Testing
       // What no repetition can mend fails at once.
       let host = try await run("host", "source = \"file:///etc/shadow\"", restarts: 5)
       try #require(host.task.messages("Failed Artifact Download").count == 1, "\(host.task.messages)")
-      let git = try await run("git", "source = \"git::https://example.org/x.git\"", restarts: 5)
-      try #require(git.task.messages("Failed Artifact Download").first?.contains("not over git") == true)
+      let hg = try await run("hg", "source = \"hg::http://127.0.0.1/x\"", restarts: 5)
+      try #require(hg.task.messages("Failed Artifact Download").first?.contains("is not supported") == true)
     }
   }
 
