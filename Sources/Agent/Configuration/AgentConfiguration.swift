@@ -283,12 +283,21 @@ struct ArtifactSection: Record {
   var httpMaxSize = "100GB"
   var decompressionFileCountLimit = 4096
   var decompressionSizeLimit = "100GB"
+  var gitTimeout: String = "30m"
+  var s3Timeout: String = "30m"
+  var gcsTimeout: String = "30m"
+  /// Names separated by commas.
+  var setEnvironmentVariables: String = ""
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "HTTPReadTimeout", &httpReadTimeout)
     v.field(2, "HTTPMaxSize", &httpMaxSize)
     v.field(3, "DecompressionFileCountLimit", &decompressionFileCountLimit)
     v.field(4, "DecompressionSizeLimit", &decompressionSizeLimit)
+    v.field(5, "GitTimeout", &gitTimeout)
+    v.field(6, "S3Timeout", &s3Timeout)
+    v.field(7, "GCSTimeout", &gcsTimeout)
+    v.field(8, "SetEnvironmentVariables", &setEnvironmentVariables)
   }
 
   /// Bytes of "100GB", "512 MiB" or "1000"; nil for anything else. Units are powers of 1000, or of 1024 with an "i".

@@ -174,6 +174,9 @@ enum ConfigurationCheck {
     [
       ("client.max_kill_timeout", configuration.client.maxKillTimeout),
       ("client.artifact.http_read_timeout", configuration.client.artifact.httpReadTimeout),
+      ("client.artifact.git_timeout", configuration.client.artifact.gitTimeout),
+      ("client.artifact.s3_timeout", configuration.client.artifact.s3Timeout),
+      ("client.artifact.gcs_timeout", configuration.client.artifact.gcsTimeout),
       ("server.node_gc_threshold", configuration.server.nodeGCThreshold),
       ("server.job_gc_interval", configuration.server.jobGCInterval),
       ("server.job_gc_threshold", configuration.server.jobGCThreshold),

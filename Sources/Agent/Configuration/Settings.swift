@@ -231,6 +231,17 @@ struct Settings {
       configuration.pluginDir.isEmpty ? configuration.dataDir + "/plugins" : configuration.pluginDir
     let artifact = section.artifact
     result.artifacts.timeout = .nanoseconds(duration(artifact.httpReadTimeout).count)
+    for (text, limit) in [
+      (artifact.gitTimeout, \ArtifactLimits.gitTimeout), (artifact.s3Timeout, \.s3Timeout),
+      (artifact.gcsTimeout, \.gcsTimeout),
+    ] {
+      // 0 sets no limit.
+      let nanoseconds = duration(text).count
+      result.artifacts[keyPath: limit] = .nanoseconds(nanoseconds > 0 ? nanoseconds : .max / 2)
+    }
+    for name in artifact.setEnvironmentVariables.split(whereSeparator: { $0 == "," || $0 == " " }).map(String.init) {
+      result.artifacts.environment[name] = getenv(name).map { String(cString: $0) }
+    }
     result.artifacts.downloadBytes = ArtifactSection.bytes(artifact.httpMaxSize) ?? result.artifacts.downloadBytes
     result.artifacts.files = artifact.decompressionFileCountLimit
     result.artifacts.unpackedBytes =
