@@ -9,7 +9,7 @@ struct ServiceProbe: Sendable {
 
   /// A longer answer is taken at its word before its end.
   private static let longestAnswer = 64 << 10
-  /// So much of a failure's answer is shown.
+  /// So much of the body is shown for a status other than 200.
   private static let longestOutput = 1 << 10
   /// A check fails when it is redirected more often.
   private static let maximumRedirects: Int = 10
@@ -37,7 +37,6 @@ struct ServiceProbe: Sendable {
         var request = HTTPClientRequest(
           method: HTTPMethod(rawValue: method), url: "\(isTLS ? "https" : "http")://\(host):\(check.port)\(path)",
           body: body.isEmpty && method != "POST" ? nil : Array(body.utf8), timeout: timeout)
-        request.maxRedirects = Self.maximumRedirects
         for (name, values) in header.sorted(by: { $0.key < $1.key }) {
           for value in values { request.headers.append(name, value) }
         }
@@ -55,7 +54,7 @@ struct ServiceProbe: Sendable {
   private func ask(
     _ request: HTTPClientRequest, _ tls: HTTPClientConfiguration.TLS
   ) async throws(HTTPClientError) -> CheckBoard.Outcome {
-    let response = try await client.request(request, tls: tls)
+    let response = try await follow(request, tls)
     let status = response.status.rawValue
     let isSuccess = (200...399).contains(status)
     var (count, shown) = (0, [UInt8]())
@@ -63,14 +62,33 @@ struct ServiceProbe: Sendable {
     do throws(HTTPClientError) {
       while count < Self.longestAnswer, let chunk = try await chunks.next() {
         count += chunk.count
-        if !isSuccess { shown += chunk.prefix(Self.longestOutput - shown.count) }
+        if status != 200 { shown += chunk.prefix(Self.longestOutput - shown.count) }
       }
     } catch {
       // Python's servers, for one, end a TLS connection without saying so: the status is what counts, and it is there.
       guard error.kind == .broken else { throw error }
     }
-    let text = isSuccess ? "nomad: http ok" : String(decoding: shown, as: UTF8.self)
+    let summary = isSuccess ? "nomad: http ok" : "nomad: http status \(status)"
     return CheckBoard.Outcome(
-      isSuccess: isSuccess, statusCode: status, output: text.isEmpty ? "nomad: http status \(status)" : text)
+      isSuccess: isSuccess, statusCode: status, output: shown.isEmpty ? summary : String(decoding: shown, as: UTF8.self)
+    )
+  }
+
+  /// Sends a request and follows redirects. After 301, 302 and 303 the next request is a GET: libcurl does that for POST
+  /// only, so the first redirect of other methods is followed here.
+  private func follow(
+    _ request: HTTPClientRequest, _ tls: HTTPClientConfiguration.TLS
+  ) async throws(HTTPClientError) -> HTTPClientResponse {
+    var request = request
+    let isLeftToLibcurl = request.method == .post || request.body == nil && [.get, .head].contains(request.method)
+    request.maxRedirects = isLeftToLibcurl ? Self.maximumRedirects : 0
+    let start = ContinuousClock.now
+    let response = try await client.request(request, tls: tls)
+    guard !isLeftToLibcurl, var next = request.redirected(by: response.status, response.headers) else {
+      return response
+    }
+    next.maxRedirects = Self.maximumRedirects - 1
+    next.timeout = request.timeout.map { max($0 - start.duration(to: .now), .milliseconds(1)) }
+    return try await client.request(next, tls: tls)
   }
 }

@@ -268,7 +268,8 @@ import Testing
     let server = try BadServer { connection in
       let heads = [
         "GET /old ": "302 Found\r\nLocation: /new", "POST /old ": "302 Found\r\nLocation: /new", "GET /new ": "200 OK",
-        "GET /loop ": "301 Moved\r\nLocation: /loop", "GET /cached ": "304 Not Modified",
+        "PUT /old ": "303 See Other\r\nLocation: new", "GET /loop ": "301 Moved\r\nLocation: /loop",
+        "GET /cached ": "304 Not Modified",
       ]
       let request = Self.readRequest(connection)
       let head = heads.first { request.hasPrefix($0.key) }?.value ?? "400 Bad Request"
@@ -276,7 +277,7 @@ import Testing
     }
     defer { server.stop() }
     let probe = ServiceProbe()
-    for method in ["GET", "POST"] {
+    for method in ["GET", "POST", "PUT"] {
       let outcome = await probe.ask(check(server.port, path: "/old", method: method))
       #expect(outcome == .init(isSuccess: true, statusCode: 200, output: "nomad: http ok"), "\(method)")
     }
