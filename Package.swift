@@ -85,7 +85,7 @@ let modules: [Target] = [
     "Client",
     [
       "Linux", "Log", "Codec", "TemplateEngine", "Model", "Isolation", "Supervisor", "Drivers", "Devices", "Artifact",
-      "HTTP", "Storage", "Transport",
+      "HTTP", "Storage", "Transport", "Cron", "RegularExpression",
     ]),
   module(
     "API",

@@ -60,7 +60,7 @@ public enum AgentCommand {
   public static func validate(_ paths: [String]) -> Int32 {
     let (output, errors) = (DescriptorSink(descriptor: STDOUT_FILENO), DescriptorSink(descriptor: STDERR_FILENO))
     do {
-      let (configuration, object) = try read(["config": paths], isDevelopment: false)
+      let (configuration, object) = try load(["config": paths], isDevelopment: false, looksAtHost: false)
       try ConfigurationCheck.run(configuration, object)
       for option in UnusedOptions(in: object).withoutEffect {
         errors.write(line: "\(option): this option has no effect in this version")
@@ -92,11 +92,12 @@ public enum AgentCommand {
   }
 
   /// The configuration, with its address templates evaluated on this host.
+  /// - Parameter looksAtHost: false to check only the templates' syntax.
   static func load(
-    _ flags: [String: [String]], isDevelopment: Bool
+    _ flags: [String: [String]], isDevelopment: Bool, looksAtHost: Bool = true
   ) throws(ConfigurationError) -> (AgentConfiguration, JSONObject) {
     var (configuration, object) = try read(flags, isDevelopment: isDevelopment)
-    try AddressTemplate.fill(&configuration)
+    try AddressTemplate.fill(&configuration, looksAtHost: looksAtHost)
     return (configuration, object)
   }
 

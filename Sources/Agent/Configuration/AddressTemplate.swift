@@ -1,40 +1,57 @@
 internal import Client
-internal import Transport
 
-/// Addresses that are looked up when the agent starts: `bind_addr = "{{ GetInterfaceIP \"eth0\" }}"`.
+/// Options that are looked up when the agent starts: `bind_addr = "{{ GetInterfaceIP \"eth0\" }}"`.
 enum AddressTemplate {
-  /// Fills in what `bind_addr`, `addresses` and `advertise` have between double braces.
-  static func fill(_ configuration: inout AgentConfiguration) throws(ConfigurationError) {
-    configuration.bindAddr = try filled(configuration.bindAddr, "bind_addr")
-    let fields: [(name: String, path: WritableKeyPath<AddressesConfiguration, String>)] = [
-      ("http", \.http), ("rpc", \.rpc), ("serf", \.serf),
-    ]
-    for (name, path) in fields {
-      let (bound, told) = (configuration.addresses[keyPath: path], configuration.advertise[keyPath: path])
-      configuration.addresses[keyPath: path] = try filled(bound, "addresses.\(name)")
-      configuration.advertise[keyPath: path] = try filled(told, "advertise.\(name)")
+  /// Evaluates the templates in the options that name addresses and interfaces.
+  /// - Parameter looksAtHost: false to check only their syntax, for files that are meant for another host; each then
+  ///   stands for the loopback address.
+  static func fill(_ configuration: inout AgentConfiguration, looksAtHost: Bool = true) throws(ConfigurationError) {
+    func fill(_ text: inout String, _ option: String, allowsSeveral: Bool = false) throws(ConfigurationError) {
+      guard text.contains("{{") else { return }
+      let found = try values(of: text, option, looksAtHost)
+      guard found.count == 1 || allowsSeveral && !found.isEmpty else {
+        throw ConfigurationError(
+          "\(option): \"\(text)\" finds "
+            + (found.isEmpty
+              ? "nothing on this host: compare it with `ip address`"
+              : "several values (\(found.joined(separator: ", "))): choose one with `limit 1`"))
+      }
+      text = found.joined(separator: " ")
+    }
+    func fill(list: inout [String], _ option: String) throws(ConfigurationError) {
+      for index in list.indices { try fill(&list[index], option) }
+    }
+    try fill(&configuration.bindAddr, "bind_addr")
+    try fill(&configuration.addresses.http, "addresses.http", allowsSeveral: true)
+    try fill(&configuration.addresses.rpc, "addresses.rpc")
+    try fill(&configuration.addresses.serf, "addresses.serf")
+    try fill(&configuration.advertise.http, "advertise.http")
+    try fill(&configuration.advertise.rpc, "advertise.rpc")
+    try fill(&configuration.advertise.serf, "advertise.serf")
+    try fill(&configuration.client.networkInterface, "client.network_interface")
+    try fill(list: &configuration.client.servers, "client.servers")
+    try fill(list: &configuration.client.serverJoin.retryJoin, "client.server_join.retry_join")
+    try fill(list: &configuration.server.serverJoin.retryJoin, "server.server_join.retry_join")
+    for (name, var network) in configuration.client.hostNetworks {
+      try fill(&network.interface, "client.host_network.\(name).interface")
+      configuration.client.hostNetworks[name] = network
     }
   }
 
-  private static func filled(_ text: String, _ option: String) throws(ConfigurationError) -> String {
-    var result = ""
-    var rest = Substring(text)
-    while let opening = rest.firstRange(of: "{{") {
-      result += rest[..<opening.lowerBound]
-      rest = rest[opening.upperBound...]
-      guard let closing = rest.firstRange(of: "}}") else {
-        throw ConfigurationError("\(option): \"\(text)\" lacks its closing braces")
+  private static func values(of text: String, _ option: String, _ looksAtHost: Bool) throws(ConfigurationError)
+    -> [String]
+  {
+    do throws(SockaddrTemplate.Failure) {
+      guard looksAtHost else {
+        try SockaddrTemplate.check(text)
+        return ["127.0.0.1"]
       }
-      let words = rest[..<closing.lowerBound].split { " \"`".contains($0) }.map(String.init)
-      let all = InterfaceAddress.ofThisHost()
-      guard let found = InterfaceAddress.found(by: words, among: all, outgoing: OwnAddress.outgoing) else {
-        throw ConfigurationError(
-          "\(option): \"\(text)\" finds no address of this host: write the address, or one of {{ GetPrivateIP }}, "
-            + "{{ GetPublicIP }} and {{ GetInterfaceIP \"eth0\" }}, which are all that this version knows")
-      }
-      result += found.address
-      rest = rest[closing.upperBound...]
+      let result = try SockaddrTemplate.evaluate(text, allowsLoopback: true)
+      // What is left of "{{ … }}:4647" when the template finds nothing.
+      if result.hasPrefix(":"), !result.hasPrefix("::") { return [] }
+      return result.split(whereSeparator: \.isWhitespace).map(String.init)
+    } catch {
+      throw ConfigurationError("\(option): \(error)")
     }
-    return result + rest
   }
 }

@@ -12,6 +12,8 @@ package struct InterfaceAddress: Equatable, Sendable {
   package var address: String
   /// Network bits, 24 of 192.0.2.1/24.
   var prefixLength: Int
+  /// The interface's flags, as netdevice(7) lists them.
+  var flags: UInt32 = 0
 
   /// Valid on this link only (fe80::/10, 169.254/16): nobody elsewhere can connect to it.
   var isLinkLocal: Bool {
@@ -32,25 +34,6 @@ package struct InterfaceAddress: Equatable, Sendable {
     return candidates.first(where: \.isPrivate) ?? candidates.first { $0.family == .ipv4 } ?? candidates.first
   }
 
-  /// What one of the functions finds that configurations written for Nomad have for addresses: `["GetInterfaceIP", "eth0"]`,
-  /// `["GetPrivateIP"]`, `["GetPublicIP"]`.
-  /// - Parameter outgoing: the address that packets to other networks leave from; it goes before others.
-  package static func found(
-    by words: [String], among addresses: [InterfaceAddress], outgoing: String?
-  ) -> InterfaceAddress? {
-    let candidates = addresses.filter { address in
-      if address.isLinkLocal { return false }
-      switch words.first {
-      case "GetInterfaceIP": return words.count == 2 && address.interface == words[1]
-      case "GetPrivateIP": return words.count == 1 && address.isPrivate
-      case "GetPublicIP":
-        return words.count == 1 && address.family == .ipv4 && !address.isPrivate && !address.isLoopback
-      default: return false
-      }
-    }
-    return candidates.first { $0.address == outgoing } ?? candidates.first
-  }
-
   /// Of a range that no router of the internet knows (RFC 1918).
   private var isPrivate: Bool {
     guard family == .ipv4 else { return false }
@@ -60,7 +43,7 @@ package struct InterfaceAddress: Equatable, Sendable {
   }
 
   /// The addresses of all interfaces that are up (getifaddrs(3)), in the kernel's order; empty when the kernel refuses.
-  package static func ofThisHost() -> [InterfaceAddress] {
+  package static func ofThisHost(includingDown: Bool = false) -> [InterfaceAddress] {
     var list: UnsafeMutablePointer<ifaddrs>?
     guard getifaddrs(&list) == 0 else { return [] }
     defer { freeifaddrs(list) }
@@ -68,7 +51,7 @@ package struct InterfaceAddress: Equatable, Sendable {
     var next = list
     while let entry = next?.pointee {
       next = entry.ifa_next
-      guard entry.ifa_flags & UInt32(IFF_UP) != 0, let socketAddress = entry.ifa_addr else { continue }
+      guard includingDown || entry.ifa_flags & UInt32(IFF_UP) != 0, let socketAddress = entry.ifa_addr else { continue }
       let name = String(cString: entry.ifa_name)
       switch Int32(socketAddress.pointee.sa_family) {
       case AF_INET:
@@ -76,13 +59,14 @@ package struct InterfaceAddress: Equatable, Sendable {
         let mask = entry.ifa_netmask.map(ipv4) ?? UInt32.max
         found.append(
           InterfaceAddress(
-            interface: name, family: .ipv4, address: RouteTable.dotted(address), prefixLength: mask.nonzeroBitCount))
+            interface: name, family: .ipv4, address: RouteTable.dotted(address), prefixLength: mask.nonzeroBitCount,
+            flags: entry.ifa_flags))
       case AF_INET6:
         guard let text = ipv6Text(socketAddress) else { continue }
         found.append(
           InterfaceAddress(
             interface: name, family: .ipv6, address: text,
-            prefixLength: entry.ifa_netmask.map(ipv6PrefixLength) ?? 128))
+            prefixLength: entry.ifa_netmask.map(ipv6PrefixLength) ?? 128, flags: entry.ifa_flags))
       default: continue
       }
     }

@@ -38,7 +38,9 @@ import Testing
     let lookUp = "{{ GetInterfaceIP \\\"lo\\\" }}"
     let folder = try Folder([
       "a.hcl": "bind_addr = \"\(lookUp)\"\nadvertise {\n  http = \"\(lookUp):80\"\n}\n",
-      "b.hcl": "bind_addr = \"{{ GetAllInterfaces | limit 1 }}\"\n",
+      "b.hcl": "bind_addr = \"{{ GetInterfaceIP `absent0` }}\"\n",
+      "c.hcl": "bind_addr = \"{{ GetAllInterfaces | include `network` `127.0.0.0/8` | attr `address` }}\"\n",
+      "d.hcl": "bind_addr = \"{{ GetNothing }}\"\n",
     ])
     let (result, _) = try AgentCommand.load(["config": [folder.file("a.hcl")]], isDevelopment: false)
     #expect(result.bindAddr == "127.0.0.1" && result.advertise.http == "127.0.0.1:80")
@@ -46,6 +48,12 @@ import Testing
       try AgentCommand.load(["config": [folder.file("b.hcl")]], isDevelopment: false)
     }
     #expect(error?.description.contains("bind_addr") == true)
+    #expect(try AgentCommand.load(["config": [folder.file("c.hcl")]], isDevelopment: false).0.bindAddr == "127.0.0.1")
+    // `config validate` checks the syntax alone: the file may be meant for another host.
+    _ = try AgentCommand.load(["config": [folder.file("b.hcl")]], isDevelopment: false, looksAtHost: false)
+    #expect(throws: ConfigurationError.self) {
+      try AgentCommand.load(["config": [folder.file("d.hcl")]], isDevelopment: false, looksAtHost: false)
+    }
   }
 
   @Test func aFlagWithAnImpossibleValueIsNamed() {
