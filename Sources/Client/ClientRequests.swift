@@ -116,6 +116,19 @@ extension Client {
     try await runner(id).signal(task: task, signal)
   }
 
+  /// Pauses or runs a task whatever its schedule says, or has it follow the schedule again.
+  /// - Parameter task: may be left out in an allocation with one task.
+  public func overrideSchedule(
+    ofAllocation id: Identifier, task: String?, _ override: ScheduleOverride
+  ) async throws(ClientError) {
+    try await runner(id).overrideSchedule(of: task, override)
+  }
+
+  /// Whether a task may run now, and why.
+  public func scheduleState(ofAllocation id: Identifier, task: String?) async throws(ClientError) -> ScheduleState {
+    try await runner(id).scheduleState(of: task)
+  }
+
   /// A command in a running task, ready to be run over a channel.
   /// - Throws: `.notFound`, `.invalid`, or `.conflict` when the task does not run.
   public func session(

@@ -82,6 +82,20 @@ let clientRoutes: [Route] = [
       signal: body.signal.isEmpty ? "SIGKILL" : body.signal)
     return try request.json(JSONObject())
   },
+  Route([.get], "/v1/client/allocation/:id/pause", .allocation("id")) { request, context in
+    let state = try await context.theClient().scheduleState(
+      ofAllocation: try request.identifier("id", "alloc"), task: request.query["task"])
+    return try request.json(["ScheduleState": .string(state.rawValue)] as JSONObject)
+  },
+  Route([.put, .post], "/v1/client/allocation/:id/pause", .allocation("id")) { request, context in
+    let body = try request.body(PauseRequest.self)
+    guard let override = ScheduleOverride(rawValue: body.scheduleState) else {
+      throw APIError.badRequest("ScheduleState is \"\(body.scheduleState)\": it must be pause, run or scheduled")
+    }
+    try await context.theClient().overrideSchedule(
+      ofAllocation: try request.identifier("id", "alloc"), task: body.task, override)
+    return try request.json(JSONObject())
+  },
   Route([.get], "/v1/client/allocation/:id/exec", .allocation("id")) { request, context in
     try await runSession(
       request, context, inAllocation: try request.identifier("id", "alloc"), task: request.query["task"] ?? "",
@@ -142,6 +156,17 @@ private struct RestartRequest: Record {
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "TaskName", &taskName)
     v.field(2, "AllTasks", &allTasks)
+  }
+}
+
+/// Body of `PUT /v1/client/allocation/:id/pause`.
+private struct PauseRequest: Record {
+  var task: String = ""
+  var scheduleState: String = ""
+
+  mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Task", &task)
+    v.field(2, "ScheduleState", &scheduleState)
   }
 }
 

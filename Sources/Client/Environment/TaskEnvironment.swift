@@ -1,4 +1,5 @@
 internal import Linux
+internal import Model
 
 /// What the environment of a task is made from: plain values, so that the rules can be tested without a job.
 struct TaskEnvironmentInput: Sendable {
@@ -67,14 +68,14 @@ struct TaskEnvironment: Sendable {
   /// own, interpolated with the node's values and with those variables.
   /// - Parameter node: values by full name, as `NodeValues` makes them.
   init(_ input: TaskEnvironmentInput, node: [String: String]) {
-    var all = input.base
-    for (name, value) in Self.fixed(input) { all[name] = value }
-    for port in input.ports { Self.add(port, to: &all) }
-    for (key, value) in input.meta {
-      let value = Interpolation(values: node)(value)
-      all["NOMAD_META_" + Self.cleaned(key)] = value
-      all["NOMAD_META_" + Self.cleaned(key.uppercased())] = value
-    }
+    var own: [String: String] = [:]
+    for (name, value) in Self.fixed(input) { own[name] = value }
+    for port in input.ports { Self.add(port, to: &own) }
+    // Whoever dispatches a job chooses its meta, so meta can't name the job's `env` or the host's variables.
+    let runtime = node.merging(own) { _, variable in variable }
+    let withMeta = runtime.merging(Self.meta(input.meta, runtime)) { _, meta in meta }
+    own.merge(Self.meta(input.meta, withMeta)) { _, meta in meta }
+    var all = input.base.merging(own) { _, variable in variable }
     let first = Interpolation(values: node.merging(all) { _, variable in variable })
     for (key, value) in input.user { all[Self.cleaned(first(key))] = first(value) }
     variables = all
@@ -94,6 +95,16 @@ struct TaskEnvironment: Sendable {
 
   static func block(_ variables: [String: String]) -> [String] {
     variables.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
+  }
+
+  /// The `NOMAD_META_*` variables: each key as it is written, and in upper case unless another key is written so.
+  private static func meta(_ meta: [String: String], _ values: [String: String]) -> [String: String] {
+    let interpolation = Interpolation(values: values)
+    let pairs = meta.sorted { $0.key < $1.key }.map { (key: $0.key, value: interpolation($0.value)) }
+    var variables: [String: String] = [:]
+    for (key, value) in pairs { variables["NOMAD_META_" + cleaned(key.uppercased())] = value }
+    for (key, value) in pairs { variables["NOMAD_META_" + cleaned(key)] = value }
+    return variables
   }
 
   private static func fixed(_ input: TaskEnvironmentInput) -> [(String, String)] {
@@ -140,21 +151,8 @@ struct TaskEnvironment: Sendable {
     all["NOMAD_ALLOC_ADDR_" + label] = hostPort(insideIP, inside)
   }
 
-  /// `name` with everything but letters, digits, "_" and "." replaced by "_", as the documentation promises; a digit at
-  /// the beginning too.
-  static func cleaned(_ name: String) -> String {
-    var bytes = Array(name.utf8)
-    for (position, byte) in bytes.enumerated() {
-      switch byte {
-      case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"), UInt8(ascii: "_"),
-        UInt8(ascii: "."):
-        continue
-      case UInt8(ascii: "0")...UInt8(ascii: "9") where position > 0: continue
-      default: bytes[position] = UInt8(ascii: "_")
-      }
-    }
-    return String(decoding: bytes, as: UTF8.self)
-  }
+  /// `name` as the name of an environment variable.
+  static func cleaned(_ name: String) -> String { JobTask.variableName(name) }
 
   /// The index in an allocation's name, 3 of `job.group[3]`; 0 for a name without one.
   static func index(ofAllocationNamed name: String) -> Int {

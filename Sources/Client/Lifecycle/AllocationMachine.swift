@@ -38,6 +38,8 @@ struct AllocationMachine: Sendable {
     case watchHealth(HealthWatch?)
     /// Whether all checks pass that the allocation's health depends on.
     case checks(pass: Bool)
+    /// The group's `max_run_duration` is over: all tasks are stopped, and poststop tasks don't start.
+    case outOfTime(limit: Nanoseconds)
   }
 
   enum Timer: Hashable, Sendable {
@@ -59,6 +61,8 @@ struct AllocationMachine: Sendable {
   var finished = false
   var health: HealthWatch?
   var checksPass = true
+  /// It was stopped because of `max_run_duration`.
+  var ranOutOfTime: Bool = false
 
   init() {}
 
@@ -76,7 +80,7 @@ struct AllocationMachine: Sendable {
     case .stop: stopAsked = true
     case .restart(let tasks, let all, let reason):
       for name in tasks {
-        guard let machine = members[name]?.machine, all || !machine.isDead, !stopAsked else { continue }
+        guard let machine = members[name]?.machine, all || !machine.isDead, !stopAsked, !ranOutOfTime else { continue }
         tell(name, .restart(reason: reason), now, random, &effects)
       }
     case .signal(let tasks, let signal, let reason):
@@ -91,6 +95,9 @@ struct AllocationMachine: Sendable {
       health = watch
       if let watch { effects.append(.setTimer(.healthyDeadline, after: max(watch.deadline - now.steady, .zero))) }
     case .checks(let pass): checksPass = pass
+    case .outOfTime(let limit):
+      ranOutOfTime = true
+      for name in order { end(name, .outOfTime(limit: limit, at: now.wall), now, random, &effects) }
     }
     settle(now, random, &effects)
     watchHealth(now, &effects)
@@ -144,7 +151,11 @@ struct AllocationMachine: Sendable {
     if let leader = order.first(where: { members[$0]?.isLeader == true }), members[leader]?.machine.isDead == true {
       for name in working where name != leader { end(name, .leaderDead(at: now.wall), now, random, &effects) }
     }
-    if stopAsked { stopTasks(working, now, random, &effects) }
+    if stopAsked {
+      stopTasks(working, now, random, &effects)
+      // A paused poststop task would keep a stopped allocation, and its resources, for as long as the pause lasts.
+      for name in order where members[name]?.machine.phase == .paused { end(name, nil, now, random, &effects) }
+    }
     let mains = order.filter { members[$0]?.stage == .main }
     if !mains.isEmpty, mains.allSatisfy({ members[$0]?.machine.isDead == true }) {
       for name in working where members[name]?.stage.isSidecar == true {
@@ -209,7 +220,7 @@ struct AllocationMachine: Sendable {
     !stopAsked
       && members.contains { name, member in
         (task.isEmpty ? member.stage == .main : name == task) && !member.machine.state.startedAt.isZero
-          && !member.machine.isDead && !member.machine.killAsked
+          && !member.machine.isDead && !member.machine.killAsked && !member.machine.schedule.isPaused
       }
   }
 
@@ -224,7 +235,8 @@ struct AllocationMachine: Sendable {
     let failed = machines.contains(where: \.hasFailed)
     if machines.allSatisfy(\.isDead) {
       if machines.isEmpty { return (.pending, "No tasks have started") }
-      return failed ? (.failed, "Failed tasks") : (.complete, "All tasks have completed")
+      if failed { return (.failed, "Failed tasks") }
+      return (.complete, ranOutOfTime ? "allocation exceeded max_run_duration" : "All tasks have completed")
     }
     if failed || machines.contains(where: { $0.isRunning || $0.mayHaveProcess && $0.attempt > 0 && $0.killAsked }) {
       return (.running, "Tasks are running")

@@ -50,6 +50,11 @@ struct AllocationPlan: Sendable {
     RestartTracker.Policy(task.restartPolicy ?? group.restartPolicy)
   }
 
+  /// Whether every restart of the task renders its templates anew (`restart { render_templates }`).
+  func rendersTemplatesOnRestart(_ task: JobTask) -> Bool {
+    task.restartPolicy?.renderTemplates ?? group.restartPolicy?.renderTemplates ?? false
+  }
+
   /// Tasks that are to end by themselves: those of batch jobs, and those that run once before, after or at the end.
   func successEnds(_ task: JobTask) -> Bool {
     if let lifecycle = task.lifecycle, !lifecycle.hook.isEmpty { return !lifecycle.sidecar }
@@ -120,6 +125,7 @@ struct AllocationPlan: Sendable {
     input.memoryMaxMB = max(Int(held?.memory.memoryMaxMB ?? Int64(task.resources?.memoryMaxMB ?? 0)), 0)
     input.ports = ports(visibleTo: task)
     input.meta = job.meta.merging(group.meta) { _, new in new }.merging(task.meta) { _, new in new }
+    for key in job.parameterizedJob?.metaOptional ?? [] where input.meta[key] == nil { input.meta[key] = "" }
     input.user = task.env
     return input
   }

@@ -35,7 +35,9 @@ struct HealthWatch: Sendable, Equatable {
       return .unhealthy("Unhealthy because of failed task")
     }
     let restartsNow = tasks.reduce(0) { $0 + Int($1.state.restarts) }
-    let isRunning = tasks.allSatisfy(\.isRunning) && !tasks.isEmpty
+    // A paused task does what its job asks, and its checks can't pass: it must not fail the deployment.
+    let isRunning = tasks.allSatisfy { $0.isRunning || $0.phase == .paused } && !tasks.isEmpty
+    let checksPass = checksPass || tasks.contains { $0.phase == .paused }
     if !isRunning || needsChecks && !checksPass {
       goodSince = Timestamp(nanoseconds: 0)
     } else if goodSince.isZero || restartsNow != restarts {

@@ -19,6 +19,9 @@ struct TaskLocalState: Record {
   var backOffDelay = Nanoseconds.zero
   var isUnhealthy = false
   var groupHasWaited = false
+  var schedule: String = ""
+  var isPausing: Bool = false
+  var templateDigests: [String: UInt64] = [:]
 
   init() {}
 
@@ -35,6 +38,9 @@ struct TaskLocalState: Record {
     backOffDelay = machine.backOffDelay
     isUnhealthy = machine.isUnhealthy
     groupHasWaited = machine.groupHasWaited
+    schedule = machine.schedule.rawValue
+    isPausing = machine.isPausing
+    templateDigests = machine.templateDigests
   }
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
@@ -50,6 +56,9 @@ struct TaskLocalState: Record {
     v.field(10, "BackOffDelay", &backOffDelay)
     v.field(11, "IsUnhealthy", &isUnhealthy)
     v.field(12, "GroupHasWaited", &groupHasWaited)
+    v.field(13, "Schedule", &schedule)
+    v.field(14, "IsPausing", &isPausing)
+    v.field(15, "TemplateDigests", &templateDigests)
   }
 
   /// Puts a new machine where the stored one was. A phase of a newer version counts as waiting: the supervisor's word
@@ -67,6 +76,9 @@ struct TaskLocalState: Record {
     machine.backOffDelay = backOffDelay
     machine.isUnhealthy = isUnhealthy
     machine.groupHasWaited = groupHasWaited
+    machine.schedule = ScheduleState(rawValue: schedule) ?? .scheduledRun
+    machine.isPausing = isPausing
+    machine.templateDigests = templateDigests
     machine.state = state
   }
 }
@@ -85,6 +97,9 @@ struct AllocationLocalState: Record {
   var firstUserID = 0
   /// It was stopped before its tasks had ended by themselves.
   var wasBrokenOff = false
+  /// When `max_run_duration` began to count, on the wall clock.
+  var begunAt: Timestamp = Timestamp(nanoseconds: 0)
+  var ranOutOfTime: Bool = false
 
   init() {}
 
@@ -97,5 +112,7 @@ struct AllocationLocalState: Record {
     v.field(6, "HealthDeadline", &healthDeadline)
     v.field(7, "FirstUserID", &firstUserID)
     v.field(8, "WasBrokenOff", &wasBrokenOff)
+    v.field(9, "BegunAt", &begunAt)
+    v.field(10, "RanOutOfTime", &ranOutOfTime)
   }
 }

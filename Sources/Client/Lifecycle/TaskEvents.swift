@@ -96,6 +96,17 @@ extension TaskEvent {
     make(.siblingFailed, time, "Task's sibling \"\(sibling)\" failed", ["failed_sibling": sibling])
   }
 
+  static func scheduleChanged(_ state: ScheduleState, at time: Timestamp) -> TaskEvent {
+    let cause = state.isForced ? "override" : "schedule"
+    return state.isPaused
+      ? make("Pausing", time, "Pausing due to \(cause)") : make("Running", time, "Running due to \(cause)")
+  }
+
+  static func outOfTime(limit: Nanoseconds, at time: Timestamp) -> TaskEvent {
+    let text = "allocation exceeded max_run_duration of \(limit)"
+    return make(.killing, time, text, ["kill_reason": text])
+  }
+
   static func leaderDead(at time: Timestamp) -> TaskEvent { make(.leaderDead, time, "Leader Task in Group dead") }
 
   static func mainDead(at time: Timestamp) -> TaskEvent { make(.mainTasksDead, time, "Main tasks in the group died") }

@@ -8,6 +8,8 @@ internal import Model
 ///                                                   │ kill or restart asked
 ///                                                   └→ shutdownDelay ─timer→ killing ─timer→ forceKilling ─exit→ …
 ///
+/// A task that its schedule or a user pauses is stopped the same way, and is `paused` until it may set up again.
+///
 /// The set-up runs before every start: its steps are idempotent, and a directory that a task broke is mended.
 struct TaskMachine: Sendable {
   /// What the job says about the task, with the node's bounds applied.
@@ -21,7 +23,7 @@ struct TaskMachine: Sendable {
   }
 
   enum Phase: String, Sendable, CaseIterable {
-    case waiting, settingUp, starting, running, backingOff, shutdownDelay, killing, forceKilling, dead
+    case waiting, settingUp, starting, running, backingOff, shutdownDelay, killing, forceKilling, paused, dead
   }
 
   enum Timer: Hashable, Sendable {
@@ -47,6 +49,8 @@ struct TaskMachine: Sendable {
     /// Stop the task and start it again, outside of the restart policy.
     case restart(reason: String)
     case signal(String, reason: String)
+    /// The task's schedule, or a user, pauses it or lets it run.
+    case schedule(ScheduleState)
     /// A check of its service says that it is ill: it starts again as if it had failed, so the restart policy decides.
     case unhealthy(reason: String)
     /// The agent came back and the driver says what became of the task's latest attempt; 0 when it knows of none.
@@ -85,6 +89,12 @@ struct TaskMachine: Sendable {
   var backOffDelay = Nanoseconds.zero
   /// The artifacts were downloaded; later starts find what the task has made of them.
   var hasArtifacts = false
+  /// Whether the task may run now.
+  var schedule: ScheduleState = .scheduledRun
+  /// It is being stopped because it was paused; its exit does not count against the restart policy.
+  var isPausing: Bool = false
+  /// The input digest of each rendered file, by the template's place in the task.
+  var templateDigests: [String: UInt64] = [:]
   /// What users see.
   var state = TaskState()
 
@@ -104,7 +114,7 @@ struct TaskMachine: Sendable {
   var mayHaveProcess: Bool {
     switch phase {
     case .starting, .running, .shutdownDelay, .killing, .forceKilling: true
-    case .waiting, .settingUp, .backingOff, .dead: false
+    case .waiting, .settingUp, .backingOff, .paused, .dead: false
     }
   }
 
@@ -142,6 +152,7 @@ struct TaskMachine: Sendable {
       guard phase == .running else { return [] }
       emit(.signaling(name, reason: reason, at: now.wall))
       return [.signal(name)]
+    case .schedule(let new): return reschedule(new, now)
     case .unhealthy(let reason):
       guard phase == .running, !killAsked, !restartAsked else { return [] }
       isUnhealthy = true
@@ -152,8 +163,31 @@ struct TaskMachine: Sendable {
     }
   }
 
+  private mutating func reschedule(_ new: ScheduleState, _ now: Moment) -> [Effect] {
+    let wasPaused = schedule.isPaused
+    schedule = new
+    guard new.isPaused != wasPaused, phase != .dead, !killAsked else { return [] }
+    emit(.scheduleChanged(new, at: now.wall))
+    if phase == .running, new.isPaused { return beginPausing(now) }
+    // In every other phase, the next step looks at `schedule`.
+    return phase == .paused ? beginSetUp(now) : []
+  }
+
+  private mutating func beginPausing(_ now: Moment) -> [Effect] {
+    isPausing = true
+    return beginKilling(now)
+  }
+
+  private mutating func pause() -> [Effect] {
+    phase = .paused
+    state.state = .pending
+    return [.cancelTimers]
+  }
+
   private mutating func beginSetUp(_ now: Moment) -> [Effect] {
+    isPausing = false
     if killAsked { return die(failed: killFails, now) }
+    if schedule.isPaused { return pause() }
     phase = .settingUp
     if attempt == 0 { emit(.settingUp(at: now.wall)) }
     return [.setUp]
@@ -161,6 +195,7 @@ struct TaskMachine: Sendable {
 
   private mutating func beginStart(_ now: Moment) -> [Effect] {
     if killAsked { return die(failed: killFails, now) }
+    if schedule.isPaused { return pause() }
     phase = .starting
     tracker.starts(now: now.steady)
     attempt += 1
@@ -176,7 +211,7 @@ struct TaskMachine: Sendable {
     emit(.started(at: now.wall))
     if killAsked { return beginKilling(now) }
     if restartAsked { return beginKilling(now) }
-    return []
+    return schedule.isPaused ? beginPausing(now) : []
   }
 
   private mutating func startFailed(_ error: DriverError, _ now: Moment, _ random: UInt64) -> [Effect] {
@@ -206,6 +241,10 @@ struct TaskMachine: Sendable {
     if restartAsked {
       restartAsked = false
       return effects + goAgain(after: .zero, reason: "", now)
+    }
+    if isPausing {
+      state.state = .pending
+      return effects + beginSetUp(now)
     }
     let exitedWell = exit.isSuccess && !isUnhealthy
     return effects + decide(tracker.taskEnded(exitedWell: exitedWell, now: now.steady, jitter: random), now)
@@ -266,7 +305,7 @@ struct TaskMachine: Sendable {
     killFails = fails
     if let event { emit(event) }
     switch phase {
-    case .waiting, .backingOff:
+    case .waiting, .backingOff, .paused:
       return die(failed: fails, now)
     case .running: return beginKilling(now)
     // A download may take long: it is given up. The set-up's end looks at `killAsked`.
@@ -292,7 +331,7 @@ struct TaskMachine: Sendable {
       state.failed = false
       state.finishedAt = Timestamp(nanoseconds: 0)
       return goAgain(after: .zero, reason: reason, now)
-    case .waiting, .settingUp, .shutdownDelay, .killing, .forceKilling: return []
+    case .waiting, .settingUp, .shutdownDelay, .killing, .forceKilling, .paused: return []
     }
   }
 
@@ -340,7 +379,7 @@ struct TaskMachine: Sendable {
       case .dead:
         // Never adopt what was given up: it must not run on behind everybody's back.
         return [.killAll]
-      case .starting, .settingUp, .waiting, .backingOff:
+      case .starting, .settingUp, .waiting, .backingOff, .paused:
         // The start is newer than what was stored.
         phase = .starting
         return started(now)
@@ -351,7 +390,7 @@ struct TaskMachine: Sendable {
       }
     case .unknown:
       switch phase {
-      case .dead, .waiting: return []
+      case .dead, .waiting, .paused: return []
       case .settingUp where killAsked, .starting where killAsked: return die(failed: killFails, now)
       case .settingUp: return [.setUp]
       case .starting: return [.start(attempt: self.attempt)]

@@ -1,3 +1,4 @@
+internal import Codec
 internal import Model
 internal import TemplateEngine
 
@@ -12,33 +13,63 @@ enum ServerQuery: Hashable, Sendable {
   /// The variables whose paths begin so.
   case variables(prefix: String, namespace: String)
 
-  /// Nil for what is no question to the servers, or none that can be answered.
-  /// - Parameter namespace: the job's, for what names no other.
-  init?(_ dependency: TemplateDependency, namespace: String) {
+  /// Nil if the dependency is not a question to the servers, or if its arguments are not valid.
+  /// - Parameters:
+  ///   - namespace: the job's, used where an argument names none.
+  ///   - region: the node's, which is the only one that an argument may name.
+  init?(_ dependency: TemplateDependency, namespace: String, region: String) {
     let arguments = dependency.arguments.map(\.description)
     switch (dependency.function, arguments.count) {
-    case ("nomadServices", 0): self = .services(namespace: namespace)
-    case ("nomadService", 1) where !arguments[0].isEmpty: self = .service(arguments[0], namespace: namespace)
-    // A choice of so many, by a key.
-    case ("nomadService", 3) where Int(arguments[0]) != nil && !arguments[2].isEmpty:
-      self = .service(arguments[2], namespace: namespace)
+    case ("nomadServices", 0...1):
+      guard ["", "@" + region].contains(arguments.first ?? "") else { return nil }
+      self = .services(namespace: namespace)
+    case ("nomadService", 1), ("nomadService", 3):
+      guard arguments.count == 1 || Int(arguments[0]) != nil, let selector = ServiceSelector(dependency),
+        selector.region ?? region == region
+      else { return nil }
+      self = .service(selector.name, namespace: namespace)
     case ("nomadVar", 1), ("nomadVarExists", 1):
-      guard let wanted = Self.place(arguments[0], namespace), !wanted.path.isEmpty else { return nil }
+      guard let wanted = Self.place(arguments[0], namespace, region), !wanted.path.isEmpty else { return nil }
       self = .variable(wanted.path, namespace: wanted.namespace)
     case ("nomadVarList", 0...1), ("nomadVarListSafe", 0...1):
-      guard let wanted = Self.place(arguments.first ?? "", namespace) else { return nil }
-      self = .variables(prefix: wanted.path, namespace: wanted.namespace)
+      guard let wanted = Self.place(arguments.first ?? "", namespace, region) else { return nil }
+      // "app/" lists what is below app, and not "apple".
+      let isFolder = !wanted.path.isEmpty && (arguments.first ?? "").prefix { $0 != "@" }.hasSuffix("/")
+      self = .variables(prefix: wanted.path + (isFolder ? "/" : ""), namespace: wanted.namespace)
     default: return nil
     }
   }
 
-  /// `path@namespace`, or a path alone. Nil for what no namespace is called, such as `*` or one with a region: nothing would
-  /// ever be there.
-  private static func place(_ text: String, _ namespace: String) -> (path: String, namespace: String)? {
-    guard let at = text.firstIndex(of: "@") else { return (text, namespace) }
-    let other = text[text.index(after: at)...]
-    guard !other.isEmpty, other.allSatisfy({ $0.isLetter || $0.isNumber || $0 == "-" }) else { return nil }
-    return (String(text[..<at]), String(other))
+  /// Parses `path`, `path@namespace` or `path@namespace.region`. Slashes around the path don't count.
+  private static func place(_ text: String, _ namespace: String, _ region: String) -> (path: String, namespace: String)?
+  {
+    let parts = text.split(separator: "@", maxSplits: 1, omittingEmptySubsequences: false)
+    var path = parts[0].drop { $0 == "/" }
+    while path.last == "/" { path.removeLast() }
+    guard parts.count == 2 else { return (String(path), namespace) }
+    let scope = parts[1].split(separator: ".", maxSplits: 1, omittingEmptySubsequences: false)
+    guard !scope[0].isEmpty, scope[0].allSatisfy({ $0.isLetter || $0.isNumber || $0 == "-" || $0 == "_" }),
+      scope.count == 1 || scope[1] == region
+    else { return nil }
+    return (String(path), String(scope[0]))
+  }
+}
+
+/// The last argument of `nomadService`: `[tag.]name[@region]`.
+struct ServiceSelector {
+  let tag: String?
+  let name: String
+  let region: String?
+
+  /// A tag may have dots in it; a name can't.
+  init?(_ dependency: TemplateDependency) {
+    guard let text = dependency.arguments.last?.description else { return nil }
+    let parts = text.split(separator: "@", maxSplits: 1, omittingEmptySubsequences: false)
+    let dot = parts[0].lastIndex(of: ".")
+    tag = dot.map { String(parts[0][..<$0]) }
+    name = String(dot.map { parts[0][$0...].dropFirst() } ?? parts[0])
+    region = parts.count == 2 ? String(parts[1]) : nil
+    if name.isEmpty || tag == "" || name.contains("|") { return nil }
   }
 }
 
@@ -60,6 +91,21 @@ enum ServerAnswer: Sendable {
     switch self {
     case .services(let response): response.value(of: dependency)
     case .variables(let response): response.value(of: dependency)
+    }
+  }
+
+  /// What the answer says, without its log index, which also moves when other records change.
+  var content: [UInt8] {
+    switch self {
+    case .services(var response):
+      response.index = 0
+      for index in response.registrations.indices {
+        (response.registrations[index].createIndex, response.registrations[index].modifyIndex) = (0, 0)
+      }
+      return Binary.encode(response)
+    case .variables(var response):
+      response.index = 0
+      return Binary.encode(response)
     }
   }
 

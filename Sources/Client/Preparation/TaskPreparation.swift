@@ -19,7 +19,7 @@ struct PreparationFailure: Error {
 /// 2. the allocation's and the task's directories are there with their owners and modes;
 /// 3. the payload of a dispatch is in the task's local directory;
 /// 4. artifacts are downloaded (once in an allocation: a restarted task finds what it has made of them);
-/// 5. templates are rendered;
+/// 5. templates are rendered (a restarted task keeps each file whose inputs have not changed);
 /// 6. a command that came with the task, by 4 or 5, may be run: neither a download nor a template has that permission;
 /// 7. the root of an isolated task has /run, /var/run and /var/tmp.
 struct TaskPreparation: Sendable {
@@ -41,6 +41,9 @@ struct TaskPreparation: Sendable {
   let catalog: TemplateCatalog?
   /// The job's, in which templates look for services and variables.
   let namespace: String
+  /// The input digest of each template's file from an earlier start, by the template's place in the task. Empty if all templates
+  /// are to be rendered anew.
+  var templateDigests: [String: UInt64] = [:]
 
   /// What the steps yield.
   struct Outcome: Sendable {
@@ -48,6 +51,8 @@ struct TaskPreparation: Sendable {
     var variables: [String: String] = [:]
     /// What each template depends on, by the template's place in the task.
     var templateSources: [Int: TemplateSources] = [:]
+    /// The input digest of each template's file, by the template's place in the task.
+    var templateDigests: [String: UInt64] = [:]
   }
 
   private var directories: TaskDirectories {
@@ -204,24 +209,41 @@ struct TaskPreparation: Sendable {
   ) async throws(PreparationFailure) -> Outcome {
     var outcome = Outcome()
     var awaited: [String] = []
+    var answers: [ServerQuery: ServerAnswer] = [:]
     var index = 0
     do throws(ClientError) {
       while index < task.templates.count {
         let template = task.templates[index]
         let rendering = rendering(template)
-        let result = try await rendering.render()
-        if let problem = result.problem { throw problem }
-        guard let text = await fileText(of: result, rendering) else {
-          let missing = result.missing.map { "\($0)" }
-          if missing != awaited { await report(.templateWaiting(rendering.name, for: missing, at: Moment.now.wall)) }
-          awaited = missing
-          try await catalog?.waitForNews(since: result.sources.answers)
-          // Those before it may have changed meanwhile: a task starts with what is true then.
-          (outcome, index) = (Outcome(), 0)
-          continue
+        let digest = templateDigests[String(index)]
+        let existing = isRestart ? await work.run { () throws(Never) in try? rendering.written() } : nil
+        let text: [UInt8]
+        if template.once == true, let digest, let existing {
+          text = existing
+          outcome.templateDigests[String(index)] = digest
+        } else {
+          let result = try await rendering.render(sharing: answers)
+          if let problem = result.problem { throw problem }
+          answers = result.answers
+          // As while the task runs, the file stays as it is when a variable has gone.
+          if let existing, !result.missing.isEmpty || result.inputDigest == digest {
+            text = existing
+            outcome.templateDigests[String(index)] = digest
+          } else if result.missing.isEmpty {
+            text = result.text
+            try await work.run { () throws(ClientError) in try rendering.write(result.text) }
+            outcome.templateDigests[String(index)] = result.inputDigest
+          } else {
+            let missing = result.missing.map { "\($0)" }
+            if missing != awaited { await report(.templateWaiting(rendering.name, for: missing, at: Moment.now.wall)) }
+            awaited = missing
+            try await catalog?.waitForNews(since: result.sources.answers)
+            // The templates before this one may have changed meanwhile.
+            (outcome, answers, index) = (Outcome(), [:], 0)
+            continue
+          }
+          outcome.templateSources[index] = result.sources
         }
-        try await work.run { () throws(ClientError) in try rendering.write(text) }
-        outcome.templateSources[index] = result.sources
         if template.envvars == true {
           outcome.variables.merge(try variables(in: text, template)) { _, new in new }
         }
@@ -231,14 +253,6 @@ struct TaskPreparation: Sendable {
       throw Self.failure(error.message, isTemporary: error.code == .system)
     }
     return outcome
-  }
-
-  /// What a template's file is to hold; nil when that has to be waited for.
-  private func fileText(of result: TemplateRendering.Result, _ rendering: TemplateRendering) async -> [UInt8]? {
-    if result.missing.isEmpty { return result.text }
-    // As while the task runs: the file stays as it was until the variable is there again.
-    guard isRestart else { return nil }
-    return await work.run { () throws(Never) in try? rendering.written() }
   }
 
   /// What the templates with `env` have given a task that runs.

@@ -2,6 +2,7 @@ internal import Codec
 internal import Drivers
 internal import Linux
 internal import Model
+internal import Synchronization
 internal import TemplateEngine
 
 /// Renders one `template` block: text, values of the task's environment, files of the task, and what servers know.
@@ -16,6 +17,8 @@ struct TemplateRendering: Sendable {
   var catalog: TemplateCatalog?
   var namespace = "default"
 
+  private var region: String { variables["node.region"] ?? "global" }
+
   /// Longest source, and longest file that a template reads.
   private static let longestFile = 16 << 20
   /// How often it may ask for more after it was told something.
@@ -25,6 +28,11 @@ struct TemplateRendering: Sendable {
   struct Result: Sendable {
     var text: [UInt8] = []
     var sources = TemplateSources()
+    /// A hash of the template's source and of the files and answers that it has read. Unlike the text, it stays the same
+    /// when only the time or random values differ.
+    var inputDigest: UInt64 = 0
+    /// Everything that the servers were asked for.
+    var answers: [ServerQuery: ServerAnswer] = [:]
     /// What it needs and is not there: the text is not what it is to be.
     var missing: [TemplateDependency] = []
     /// What is wrong with the template or with what it was made of; there is no text then.
@@ -37,12 +45,15 @@ struct TemplateRendering: Sendable {
   /// Renders; blocks no thread of Swift's pool. Waits for a server when the template needs one, and not for what the
   /// servers don't have: that is `missing` then.
   /// - Throws: when it could not be tried, or is not waited for any more.
-  func render() async throws(ClientError) -> Result {
-    var known: [ServerQuery: ServerAnswer] = [:]
+  /// - Parameter shared: the answers that other templates were just rendered with, so that their files agree.
+  func render(sharing shared: [ServerQuery: ServerAnswer] = [:]) async throws(ClientError) -> Result {
+    var known = shared
     // What it asks for may depend on what it was told.
     for _ in 0..<Self.mostRounds {
       let result = try await render(knowing: known)
-      let unasked = result.missing.compactMap { ServerQuery($0, namespace: namespace) }.filter { known[$0] == nil }
+      let unasked = result.missing.compactMap { ServerQuery($0, namespace: namespace, region: region) }.filter {
+        known[$0] == nil
+      }
       if unasked.isEmpty { return result }
       for query in unasked {
         guard let catalog else {
@@ -72,11 +83,13 @@ struct TemplateRendering: Sendable {
     var engine = TemplateEngine.Template(ByteString(name))
     engine.leftDelimiter = ByteString(template.leftDelim ?? "")
     engine.rightDelimiter = ByteString(template.rightDelim ?? "")
-    if template.errMissingKey == true { engine.missingKey = .error }
+    engine.missingKey = template.errMissingKey == true ? .error : .zero
     engine.functions = FunctionSets.consulTemplate.merging(FunctionSets.sprig) { first, _ in first }
-    var result = Result()
+    var result = Result(answers: answers)
+    let host = host(answers)
     do throws(ClientError) {
       let text = try source(&result.sources.files)
+      host.inputs.add(text)
       do throws(TemplateError) { try engine.parse(ByteString(bytes: text)) } catch {
         throw ClientError(.invalid, "template \"\(name)\": \(error.message)")
       }
@@ -84,15 +97,17 @@ struct TemplateRendering: Sendable {
       result.problem = error
       return result
     }
-    let rendered = engine.renderTracking(host: host(answers))
+    let rendered = engine.renderTracking(host: host)
     for dependency in rendered.used where dependency.function == "file" {
       if let path = dependency.arguments.first, let place = TaskPath(path.description, directories) {
         result.sources.files.append(place)
       }
     }
     result.sources.answers = rendered.used.sorted().compactMap { dependency in
-      ServerQuery(dependency, namespace: namespace).map { ($0, answers[$0]?.index ?? 0) }
+      ServerQuery(dependency, namespace: namespace, region: region).map { ($0, answers[$0]?.index ?? 0) }
     }
+    for (query, _) in result.sources.answers { host.inputs.add(answers[query]?.content ?? []) }
+    result.inputDigest = host.inputs.value
     result.text = rendered.output.bytes
     result.missing = rendered.missing.sorted()
     // Before everything is there, an error may come of what stands in for it.
@@ -103,7 +118,8 @@ struct TemplateRendering: Sendable {
   }
 
   private func host(_ answers: [ServerQuery: ServerAnswer]) -> TaskTemplateHost {
-    TaskTemplateHost(variables: variables, directories: directories, namespace: namespace, answers: answers)
+    TaskTemplateHost(
+      variables: variables, directories: directories, namespace: namespace, region: region, answers: answers)
   }
 
   /// What users are told of an error. Its words may quote what a function was given, and so a secret: where the
@@ -169,12 +185,22 @@ struct TemplateRendering: Sendable {
   }
 }
 
+/// A running hash of what one rendering reads.
+private final class InputDigest: Sendable {
+  private let hasher: Mutex<XXHash64> = Mutex(XXHash64())
+
+  func add(_ bytes: [UInt8]) { hasher.withLock { $0.update(XXHash64.hash(bytes)) } }
+  var value: UInt64 { hasher.withLock { $0.value } }
+}
+
 /// What a task's templates may know: its environment and its files. The same random bytes come twice from nobody.
 private struct TaskTemplateHost: TemplateHost {
   let variables: [String: String]
   let directories: TaskDirectories
   let namespace: String
+  let region: String
   let answers: [ServerQuery: ServerAnswer]
+  let inputs: InputDigest = InputDigest()
 
   func environmentVariable(_ name: ByteString) -> ByteString? { variables[name.description].map { ByteString($0) } }
 
@@ -192,11 +218,21 @@ private struct TaskTemplateHost: TemplateHost {
       guard let place = TaskPath(path, directories) else {
         throw ClientError(.forbidden, "\"\(path)\" leads out of the task's directories")
       }
-      return .string(ByteString(bytes: try place.read(limit: 16 << 20)))
-    case "nomadService", "nomadServices":
-      return try answer(to: dependency, usage: "nomadService \"name\", or nomadService <number> \"<key>\" \"name\"")
+      let bytes = try place.read(limit: 16 << 20)
+      inputs.add(bytes)
+      return .string(ByteString(bytes: bytes))
+    case "sockaddr":
+      let pipeline = dependency.arguments.map(\.description).joined(separator: " ")
+      let text = ByteString(try SockaddrTemplate.evaluate("{{ \(pipeline) }}"))
+      inputs.add(text.bytes)
+      return .string(text)
+    case "nomadService":
+      return try answer(to: dependency, usage: "nomadService [<count> \"<key>\"] \"[tag.]name[@\(region)]\"")
+    case "nomadServices": return try answer(to: dependency, usage: "nomadServices [\"@\(region)\"]")
+    case "nomadVarExists" where dependency.arguments == [""]: return .bool(false)
+    case "nomadVar" where dependency.arguments == [""]: return TemplateValue.nil
     case "nomadVar", "nomadVarExists", "nomadVarList", "nomadVarListSafe":
-      return try answer(to: dependency, usage: "\(dependency.function) \"path\", or \"path@namespace\"")
+      return try answer(to: dependency, usage: "\(dependency.function) \"path[@namespace[.\(region)]]\"")
     // Has a value of its own for what is not there.
     case "keyOrDefault": return .string("")
     default:
@@ -205,76 +241,9 @@ private struct TaskTemplateHost: TemplateHost {
   }
 
   private func answer(to dependency: TemplateDependency, usage: String) throws(ClientError) -> TemplateValue? {
-    guard let query = ServerQuery(dependency, namespace: namespace) else {
+    guard let query = ServerQuery(dependency, namespace: namespace, region: region) else {
       throw ClientError(.invalid, "\(dependency): write \(usage)")
     }
     return answers[query]?.value(of: dependency)
-  }
-}
-
-/// Variables in the form that `template { env = true }` takes them from a file: `NAME=value` lines, `#` comments, quotes
-/// as a shell has them, an `export` before the name.
-enum EnvironmentFile {
-  /// - Throws: `.invalid` naming the line; nothing of it is quoted, since such files are where secrets are.
-  static func parse(_ text: String) throws(ClientError) -> [String: String] {
-    var result: [String: String] = [:]
-    // To Swift the two characters that end a line on Windows are one.
-    let lines = text.split(omittingEmptySubsequences: false) { $0 == "\n" || $0 == "\r\n" }
-    for (index, line) in lines.enumerated() {
-      var rest = trimmed(line)[...]
-      if rest.isEmpty || rest.hasPrefix("#") { continue }
-      if rest.hasPrefix("export ") { rest = trimmed(rest.dropFirst(7))[...] }
-      guard let equals = rest.firstIndex(of: "="), equals != rest.startIndex else {
-        throw ClientError(.invalid, "line \(index + 1) is no NAME=value")
-      }
-      let name = trimmed(rest[..<equals])
-      guard name.allSatisfy({ $0.isLetter || $0.isNumber || "_.-".contains($0) }) else {
-        throw ClientError(.invalid, "line \(index + 1): what is before the = is no name of a variable")
-      }
-      guard let value = unquoted(trimmed(rest[rest.index(after: equals)...])) else {
-        throw ClientError(.invalid, "line \(index + 1): the value has a quote without an end")
-      }
-      result[name] = value
-    }
-    return result
-  }
-
-  private static func unquoted(_ text: String) -> String? {
-    guard let quote = text.first, quote == "\"" || quote == "'" else {
-      // A comment may follow a plain value.
-      return text.firstPlace(of: " #").map { trimmed(text[..<$0]) } ?? text
-    }
-    var result = ""
-    var isEscaped = false
-    for (index, character) in zip(text.indices, text).dropFirst() {
-      if isEscaped {
-        isEscaped = false
-        switch character {
-        case "n": result.append("\n")
-        case "r": result.append("\r")
-        case "t": result.append("\t")
-        default: result.append(character)
-        }
-      } else if character == "\\" && quote == "\"" {
-        isEscaped = true
-      } else if character == quote {
-        let rest = trimmed(text[text.index(after: index)...])
-        return rest.isEmpty || rest.hasPrefix("#") ? result : nil
-      } else {
-        result.append(character)
-      }
-    }
-    return nil
-  }
-}
-
-extension String {
-  fileprivate func firstPlace(of other: String) -> Index? {
-    var start = startIndex
-    while start < endIndex {
-      if self[start...].hasPrefix(other) { return start }
-      start = index(after: start)
-    }
-    return nil
   }
 }

@@ -18,104 +18,155 @@ struct TemplateSources: Sendable {
   }
 }
 
-/// Renders a running task's templates again when something that they depend on has changed, and says what the job wants done
-/// about it (`change_mode`).
+/// Renders a running task's templates again when their sources change.
+///
+/// Templates that change together form a batch. After one splay, the longest of theirs, all its files are written, and only
+/// then is the task signalled, its script run or it restarted.
 struct TemplateWatch: Sendable {
-  let preparation: TaskPreparation
-  /// By the template's place in the task; one without is rendered at the first look.
-  var sources: [Int: TemplateSources] = [:]
-  /// What the sources were when the template was rendered.
-  var seen: [Int: TemplateSources.Status] = [:]
+  /// The outcome of writing a batch.
+  struct Batch: Sendable {
+    var changes: [TemplateChange]
+    /// The input digests of all the task's templates.
+    var digests: [String: UInt64]
+  }
+
+  private let preparation: TaskPreparation
+  /// By the template's place in the task; one without an entry is rendered at the next look.
+  private var sources: [Int: TemplateSources]
+  /// The input digest of each file, by the template's place in the task.
+  private var digests: [String: UInt64]
+  /// The status of the sources at the last look.
+  private var seen: [Int: TemplateSources.Status] = [:]
+  /// Templates whose sources have changed, until their `wait` is over.
+  private var settling: [Int: Debounce] = [:]
+  /// Templates whose files are out of date, until the splay is over.
+  private var outdated: Set<Int> = []
+  /// When the splay is over; nil without a batch.
+  private var writeAt: ContinuousClock.Instant?
+  /// The last problem of each template, which is reported once.
+  private var problems: [Int: String] = [:]
 
   /// How often the sources are looked at.
-  static let interval = Duration.seconds(1)
+  static let interval: Duration = .seconds(1)
 
-  /// What is to be done about a template that has changed.
-  enum Change: Sendable {
-    case restart
-    case signal(String)
-    case script(ChangeScript)
+  init(preparation: TaskPreparation, sources: [Int: TemplateSources] = [:], digests: [String: UInt64]) {
+    self.preparation = preparation
+    self.sources = sources
+    self.digests = digests
   }
 
-  /// Whether there is anything to look at.
-  var isNeeded: Bool {
-    sources.count < preparation.task.templates.count || sources.values.contains { !$0.isEmpty }
-  }
+  private var templates: [Template] { preparation.task.templates }
+  private var watched: [Int] { templates.indices.filter { templates[$0].once != true } }
 
-  /// Looks until the task is cancelled, or nothing can change.
+  /// Whether any file can still change.
+  var isNeeded: Bool { !outdated.isEmpty || watched.contains { sources[$0]?.isEmpty != true } }
+
+  /// Watches until the task is cancelled, or nothing can change.
   /// - Parameters:
-  ///   - changed: told of each change that something is to be done about, after the template's `splay`.
-  ///   - failed: told when a template cannot be rendered any more; the file stays as it was.
-  mutating func run(changed: @Sendable (Change) async -> Void, failed: @Sendable (String) async -> Void) async {
-    seen = await statuses(sources)
-    for (index, source) in sources { seen[index]?.answers = source.answers.map(\.index) }
-    var problems: [Int: String] = [:]
+  ///   - written: called after all files of a batch are written.
+  ///   - failed: called when a template can't be rendered any more; its file stays as it was.
+  mutating func run(written: @Sendable (Batch) async -> Void, failed: @Sendable (String) async -> Void) async {
+    for (index, source) in sources { await remember(source, of: index) }
     while isNeeded {
-      do { try await Task.sleep(for: Self.interval) } catch { return }
-      let now = await statuses(sources)
-      for index in preparation.task.templates.indices where sources[index] == nil || now[index] != seen[index] {
-        do throws(ClientError) {
-          let isNew = try await renew(index)
-          if Task.isCancelled { return }
-          problems[index] = nil
-          if isNew, let change = Self.change(of: preparation.task.templates[index]) { await changed(change) }
-        } catch {
-          if Task.isCancelled { return }
-          // What this host refused may go well the next time.
-          if error.code == .system { sources[index] = nil }
-          if problems[index] != error.message { await failed(error.message) }
-          problems[index] = error.message
-        }
+      let nextLook = ContinuousClock.now + Self.interval
+      do { try await Task.sleep(until: min(writeAt ?? nextLook, nextLook), clock: .continuous) } catch { return }
+      let before = digests
+      let found = await renew(await due(), writes: false, failed)
+      var changed: Set<Int> = []
+      let splays = found.filter { TemplateChange(templates[$0]) != nil }.map { templates[$0].splay?.count ?? 0 }
+      if let splay = splays.max() {
+        // The files come after the splay: an agent that ends meanwhile leaves it to the next one to see the change.
+        outdated.formUnion(found)
+        writeAt = writeAt ?? ContinuousClock.now + .nanoseconds(Int64.random(in: 0...max(splay, 0)))
+      } else if !found.isEmpty {
+        changed = await renew(found, writes: true, failed)
+      }
+      if let writeAt, writeAt <= .now { changed.formUnion(await writeBatch(failed)) }
+      if Task.isCancelled { return }
+      guard !changed.isEmpty || digests != before else { continue }
+      await written(Batch(changes: TemplateChange.merged(changed.sorted().map { templates[$0] }), digests: digests))
+    }
+  }
+
+  /// Writes the batch, and then the templates that read its files.
+  /// - Returns: the templates whose files have changed.
+  private mutating func writeBatch(_ failed: @Sendable (String) async -> Void) async -> Set<Int> {
+    var changed: Set<Int> = []
+    var next = outdated.union(await due())
+    (outdated, writeAt) = ([], nil)
+    // No chain of templates that read each other's files is longer than this, unless it is a cycle.
+    for _ in templates.indices where !next.isEmpty {
+      changed.formUnion(await renew(next, writes: true, failed))
+      next = await due()
+    }
+    for index in next { sources[index] = nil }
+    return changed
+  }
+
+  /// Looks at the sources.
+  /// - Returns: the templates whose sources have changed and whose `wait` is over.
+  private mutating func due() async -> Set<Int> {
+    let current = await statuses(sources)
+    let now = ContinuousClock.now
+    for index in watched {
+      let hasChanged = current[index] != nil && current[index] != seen[index]
+      if hasChanged { settling[index]?.noteChange(at: now) }
+      if settling[index] == nil, hasChanged || sources[index] == nil {
+        settling[index] = Debounce(templates[index].wait, now: now)
+      }
+      seen[index] = current[index]
+    }
+    let due = Set(settling.filter { $0.value.isDue(at: now) }.keys)
+    for index in due { settling[index] = nil }
+    return due
+  }
+
+  /// Renders templates, all with the same answers of the servers.
+  /// - Returns: those whose files differ from the result, or did before they were written.
+  private mutating func renew(
+    _ indexes: Set<Int>, writes: Bool, _ failed: @Sendable (String) async -> Void
+  ) async -> Set<Int> {
+    var differing: Set<Int> = []
+    var answers: [ServerQuery: ServerAnswer] = [:]
+    for index in indexes.sorted() where !Task.isCancelled {
+      do throws(ClientError) {
+        if try await renew(index, writes: writes, sharing: &answers) { differing.insert(index) }
+        problems[index] = nil
+      } catch {
+        if Task.isCancelled { break }
+        // What this host refused may go well the next time.
+        if error.code == .system { sources[index] = nil }
+        if problems[index] != error.message { await failed(error.message) }
+        problems[index] = error.message
       }
     }
+    return differing
   }
 
-  /// Renders a template, and writes the file when it is to be another one.
-  /// - Returns: whether it is.
-  private mutating func renew(_ index: Int) async throws(ClientError) -> Bool {
-    let template = preparation.task.templates[index]
-    if let wait = template.wait?.min { try await Self.pause(wait.count) }
-    guard var text = try await newText(of: index) else { return false }
-    // The file comes after the splay: an agent that ends meanwhile leaves it to the next one to see the change.
-    if Self.change(of: template) != nil, let splay = template.splay?.count, splay > 0 {
-      try await Self.pause(Int64.random(in: 0...splay))
-      guard let newest = try await newText(of: index) else { return false }
-      text = newest
-    }
-    let rendering = preparation.rendering(template)
-    try await preparation.work.run { [text] () throws(ClientError) in try rendering.write(text) }
-    return true
-  }
-
-  /// What the file is to hold, nil when it may stay as it is.
-  private mutating func newText(of index: Int) async throws(ClientError) -> [UInt8]? {
-    let rendering = preparation.rendering(preparation.task.templates[index])
-    let result = try await rendering.render()
-    sources[index] = result.sources
-    seen[index] = await statuses([index: result.sources])[index]
-    seen[index]?.answers = result.sources.answers.map(\.index)
+  private mutating func renew(
+    _ index: Int, writes: Bool, sharing answers: inout [ServerQuery: ServerAnswer]
+  ) async throws(ClientError) -> Bool {
+    let rendering = preparation.rendering(templates[index])
+    let result = try await rendering.render(sharing: answers)
+    answers = result.answers
+    await remember(result.sources, of: index)
     if let problem = result.problem { throw problem }
-    // A variable that has gone: the file stays as it was until there is one again.
-    guard result.missing.isEmpty else { return nil }
-    let isWritten = try await preparation.work.run { () throws(ClientError) in try rendering.isWritten(result.text) }
-    return isWritten ? nil : result.text
+    // When a variable has gone, the file stays as it is until there is one again.
+    guard result.missing.isEmpty, result.inputDigest != digests[String(index)] else { return false }
+    let differs = try await preparation.work.run { () throws(ClientError) in
+      if try rendering.isWritten(result.text) { return false }
+      if writes { try rendering.write(result.text) }
+      return true
+    }
+    if writes || !differs { digests[String(index)] = result.inputDigest }
+    return differs
   }
 
-  /// For as long as the template's `wait` or `splay` says.
-  private static func pause(_ nanoseconds: Int64) async throws(ClientError) {
-    do { try await Task.sleep(for: .nanoseconds(nanoseconds)) } catch {
-      throw ClientError(.conflict, "the task's templates are not watched any more")
-    }
-  }
-
-  /// What the job wants done about a template that has changed.
-  static func change(of template: Template) -> Change? {
-    switch template.changeMode ?? "restart" {
-    case "restart": .restart
-    case "signal": .signal(template.changeSignal ?? "SIGHUP")
-    case "script": template.changeScript.map { .script($0) }
-    default: nil
-    }
+  private mutating func remember(_ source: TemplateSources, of index: Int) async {
+    sources[index] = source
+    var status = await statuses([index: source])[index]
+    status?.answers = source.answers.map(\.index)
+    seen[index] = status
   }
 
   private func statuses(_ sources: [Int: TemplateSources]) async -> [Int: TemplateSources.Status] {

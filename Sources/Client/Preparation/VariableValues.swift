@@ -33,7 +33,8 @@ extension Variable {
       "Metadata": method { .object(templateMetadata) },
       "Parent": method { .object(templateParent) },
     ]
-    return TemplateMap(entries, of: .object(VariableItem.goName), methods: methods)
+    return TemplateMap(
+      entries, of: .object(VariableItem.goName), methods: methods, zeroElement: .object(VariableItem("", "", of: self)))
   }
 
   private static func tuple(_ key: ByteString, _ value: ByteString) -> TemplateValue {
@@ -91,6 +92,8 @@ private final class VariableItem: TemplateObject {
   }
 
   var printed: ByteString? { value }
+  /// False for the item that stands for an absent key, so that `if` can tell.
+  var isTrue: Bool { !key.isEmpty }
 
   func member(_ name: ByteString) -> TemplateMember? {
     switch name.description {

@@ -55,6 +55,10 @@ actor AllocationRunner {
   var templateVariables: [String: [String: String]] = [:]
   var templateWatches: [String: Task<Void, Never>] = [:]
   var diskWatch: Task<Void, Never>?
+  /// When its tasks were first allowed to begin, on the wall clock; zero before that.
+  var begunAt: Timestamp = .zeroValue
+  /// Waits for the next change of a task's schedule, or for the end of `max_run_duration`.
+  var clockWatch: Task<Void, Never>?
   /// What its tasks left in the host's IPC namespace is being removed.
   var removingObjects: Task<Void, Never>?
   /// What isolated tasks have at /secrets.
@@ -115,6 +119,7 @@ actor AllocationRunner {
     for watch in templateWatches.values { watch.cancel() }
     for check in checking.values { check.cancel() }
     diskWatch?.cancel()
+    clockWatch?.cancel()
     resumeFinishWaiters()
   }
 
@@ -173,6 +178,7 @@ actor AllocationRunner {
       timers = [:]
       diskWatch?.cancel()
       diskWatch = nil
+      clockWatch?.cancel()
       // Tasks with ipc_mode = "host" may have left some. The next allocation with these ids must not find them.
       if firstUserID > 0 {
         let users = firstUserID..<firstUserID + IDRangePool.rangeSize

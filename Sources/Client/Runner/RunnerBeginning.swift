@@ -26,14 +26,14 @@ extension AllocationRunner {
     adopt(found)
     guard found.isEmpty, previous != nil || !awaited.isEmpty || bringsData else {
       watchHealth(now)
-      handle(.begin)
+      begin()
       return
     }
     report()
     Task {
       guard await wait(for: awaited, takingOverFrom: previous) else { return }
       watchHealth(.now)
-      handle(.begin)
+      begin()
     }
   }
 
@@ -115,6 +115,9 @@ extension AllocationRunner {
     portsChecked = true
     firstUserID = UInt32(clamping: stored.local.firstUserID)
     if firstUserID > 0 { context.identifiers.restore(firstUserID, for: id.description) }
+    begunAt = stored.local.begunAt
+    machine.ranOutOfTime = stored.local.ranOutOfTime
+    for (name, task) in found where !task.hasEnded { await restoreTemplateVariables(of: name, pid: task.pid) }
     planServices()
     lastReport = nil
     adopt(found)
@@ -139,7 +142,7 @@ extension AllocationRunner {
     for name in machine.order where found[name] == nil && setUps[name] == nil {
       handle(.task(name, .recovered(.unknown, attempt: 0)))
     }
-    handle(.begin)
+    begin()
   }
 
   func restoreHealth(_ local: AllocationLocalState, _ now: Moment) {

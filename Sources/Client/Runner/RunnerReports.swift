@@ -24,6 +24,8 @@ extension AllocationRunner {
     local.healthDeadline = machine.health?.deadline ?? .zeroValue
     local.firstUserID = Int(firstUserID)
     local.wasBrokenOff = wasBrokenOff
+    local.begunAt = begunAt
+    local.ranOutOfTime = machine.ranOutOfTime
     var changes: [ClientChange] = [.put(.allocationState, key: id.description, Binary.encode(local))]
     for (name, member) in machine.members {
       let key = Bucket.taskKey(allocation: id.description, task: name)

@@ -37,6 +37,7 @@ extension AllocationRunner {
     } else {
       report()
     }
+    followClock()
     if disagrees(with: newer) { report(evenIfSame: true) }
   }
 

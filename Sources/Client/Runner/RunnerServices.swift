@@ -11,7 +11,7 @@ extension AllocationRunner {
     var interpolations: [String: Interpolation] = [:]
     for task in plan.group.tasks where !task.services.isEmpty {
       guard let driver = context.drivers[task.driver] else { continue }
-      interpolations[task.name] = environment(of: task, driver, templates: false).interpolation
+      interpolations[task.name] = environment(of: task, driver).interpolation
     }
     var input = plan.environmentInput(
       for: JobTask(), region: context.configuration.region, datacenter: context.datacenter)
@@ -26,6 +26,11 @@ extension AllocationRunner {
     // A check that has changed has yet to pass: before anybody asks how the allocation does.
     followServices()
     machine.checksPass = checks.isPassing
+  }
+
+  /// Whether a task's services may name variables that are known only after its templates are rendered.
+  func servicesNeedTemplates(_ task: JobTask) -> Bool {
+    !task.services.isEmpty && task.templates.contains { $0.envvars == true }
   }
 
   /// Offers what is to be found now, and asks what can be used now.

@@ -26,7 +26,16 @@ extension AllocationRunner {
       let outcome = try await preparation.run { [weak self] event in await self?.report(event, of: name) }
       machine.members[name]?.machine.hasArtifacts = true
       templateVariables[name] = outcome.variables
-      watchTemplates(TemplateWatch(preparation: preparation, sources: outcome.templateSources), of: name)
+      machine.members[name]?.machine.templateDigests = outcome.templateDigests
+      if servicesNeedTemplates(task) {
+        planServices()
+        if let problem = services.first(where: { $0.offered.task == name && $0.problem != nil })?.problem {
+          return handle(.task(name, .setUpFailed(.setupFailure(problem, at: Moment.now.wall))))
+        }
+      }
+      watchTemplates(
+        TemplateWatch(preparation: preparation, sources: outcome.templateSources, digests: outcome.templateDigests),
+        of: name)
       handle(.task(name, .setUp))
     } catch {
       handle(.task(name, error.isTemporary ? .setUpFailedForNow(error.event) : .setUpFailed(error.event)))
@@ -61,7 +70,10 @@ extension AllocationRunner {
         return error.message
       }
     }
-    if let problem = services.lazy.compactMap(\.problem).first { return problem }
+    for service in services where service.problem != nil {
+      if self.task(service.offered.task).map({ servicesNeedTemplates($0) }) != true { return service.problem }
+    }
+    if let problem = scheduleProblem(of: task) { return problem }
     if !portsChecked, let taken = PortCheck.firstTaken(plan.ports) { return taken }
     portsChecked = true
     return nil
@@ -100,6 +112,8 @@ extension AllocationRunner {
       diskMB: plan.group.ephemeralDisk?.sizeMB, payload: plan.job.payload?.bytes,
       hasArtifacts: machine.members[task.name]?.machine.hasArtifacts ?? false,
       isRestart: (machine.members[task.name]?.machine.attempt ?? 0) > 0, secrets: secrets[task.name],
-      catalog: context.catalog, namespace: allocation.namespace)
+      catalog: context.catalog, namespace: allocation.namespace,
+      templateDigests: plan.rendersTemplatesOnRestart(task)
+        ? [:] : machine.members[task.name]?.machine.templateDigests ?? [:])
   }
 }

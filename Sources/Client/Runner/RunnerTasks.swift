@@ -75,7 +75,9 @@ extension AllocationRunner {
       }
       watchExit(name, handle, driver)
       beginDiskWatch()
+      let isFirstStart = machine.members[name]?.machine.state.startedAt.isZero == true
       self.handle(.task(name, .started))
+      if isFirstStart || plan.rendersTemplatesOnRestart(task) { runFirstRenderScripts(of: task) }
     } catch {
       await context.cores.left(attemptID)
       log.warn("start a task", (key: "task", value: name), (key: "error", value: error.message))

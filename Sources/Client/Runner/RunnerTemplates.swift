@@ -9,29 +9,51 @@ extension AllocationRunner {
     guard watch.isNeeded else { return }
     templateWatches[name] = Task { [weak self] in
       var watch = watch
-      await watch.run { [weak self] change in
-        await self?.templateChanged(change, of: name)
+      await watch.run { [weak self] batch in
+        await self?.templatesWritten(batch, of: name)
       } failed: { [weak self] problem in
         await self?.report(.templateFailure(problem, at: Moment.now.wall), of: name)
       }
     }
   }
 
+  /// Reads what the `env` templates gave a task that an earlier agent started, before its services are planned.
+  func restoreTemplateVariables(of name: String, pid: Int) async {
+    guard let task = task(name), task.templates.contains(where: { $0.envvars == true }) else { return }
+    restoreSecrets(of: task, pid: pid)
+    templateVariables[name] = await preparation(of: task)?.writtenVariables()
+  }
+
   /// Goes on with the templates of a task that ran while no agent did: what has changed meanwhile is dealt with now.
   func resumeTemplates(of name: String) async {
     guard let task = task(name), !task.templates.isEmpty else { return }
-    if secrets[name] == nil, let pid = handles[name]?.pid,
-      context.drivers[task.driver]?.capabilities.isolation == .image
-    {
-      // A task that an agent of an earlier version has started has a directory there.
-      secrets[name] = try? SecretsMount(ofRunning: pid)
-    }
+    if let pid = handles[name]?.pid { restoreSecrets(of: task, pid: pid) }
     guard let preparation = preparation(of: task) else { return }
-    watchTemplates(TemplateWatch(preparation: preparation), of: name)
-    templateVariables[name] = await preparation.writtenVariables()
+    let digests = machine.members[name]?.machine.templateDigests ?? [:]
+    watchTemplates(TemplateWatch(preparation: preparation, digests: digests), of: name)
+    if templateVariables[name] == nil { templateVariables[name] = await preparation.writtenVariables() }
   }
 
-  func templateChanged(_ change: TemplateWatch.Change, of name: String) async {
+  private func restoreSecrets(of task: JobTask, pid: Int) {
+    guard secrets[task.name] == nil, context.drivers[task.driver]?.capabilities.isolation == .image else { return }
+    // A task that an agent of an earlier version has started has a directory there.
+    secrets[task.name] = try? SecretsMount(ofRunning: pid)
+  }
+
+  func templatesWritten(_ batch: TemplateWatch.Batch, of name: String) async {
+    machine.members[name]?.machine.templateDigests = batch.digests
+    if !isDestroyed { store() }
+    for change in batch.changes { await templateChanged(change, of: name) }
+  }
+
+  /// Runs the change scripts with `run_on_first_render` in a task that has just started.
+  func runFirstRenderScripts(of task: JobTask) {
+    let templates = task.templates.filter { $0.changeMode == "script" && $0.changeScript?.runOnFirstRender == true }
+    if templates.isEmpty { return }
+    Task { for change in TemplateChange.merged(templates) { await templateChanged(change, of: task.name) } }
+  }
+
+  func templateChanged(_ change: TemplateChange, of name: String) async {
     switch change {
     case .restart:
       handle(.restart(tasks: [name], all: false, reason: "Template with change_mode restart re-rendered"))
@@ -41,7 +63,11 @@ extension AllocationRunner {
   }
 
   func runChangeScript(_ script: ChangeScript, of name: String) async {
-    let command = [script.command ?? ""] + (script.args ?? [])
+    guard let task = task(name), let driver = driver(of: name), machine.members[name]?.machine.phase == .running else {
+      return
+    }
+    // The arguments are left to the script: pasting a secret into the text of `sh -c` would make it code.
+    let command = [environment(of: task, driver).interpolation(script.command ?? "")] + (script.args ?? [])
     let problem = await changeScriptProblem(command, timeout: script.timeout ?? .seconds(5), of: name)
     guard let problem else { return }
     let event = TaskEvent.templateFailure(

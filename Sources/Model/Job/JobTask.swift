@@ -227,7 +227,7 @@ public struct TaskScheduleCron: Record {
   public var start = ""
   /// Minute and hour of its end.
   public var end = ""
-  /// Time zone of both, a name of the tz database; UTC by default.
+  /// Time zone of both, a name of the tz database; the node's own by default.
   public var timezone = ""
 
   /// Every field at its default: zero, empty or absent.

@@ -33,7 +33,6 @@ struct UnsupportedFeatures {
     services(group.services, path)
     for (name, volume) in group.volumes.sorted(by: { $0.key < $1.key }) { self.volume(name, volume, path) }
     refuse(path, "consul", when: group.consul.map { !$0.namespace.isEmpty || !$0.partition.isEmpty } ?? false)
-    if group.maxRunDuration != nil { found.append("\(path): this version does not run max_run_duration: remove it") }
     for network in group.networks { self.network(network, path) }
     for task in group.tasks { self.task(task, path) }
   }
@@ -88,7 +87,6 @@ struct UnsupportedFeatures {
     refuse(path, "secret", when: !task.secrets.isEmpty)
     refuse(path, "csi_plugin", when: task.csiPluginConfig != nil)
     refuse(path, "scaling", when: !task.scalingPolicies.isEmpty)
-    refuse(path, "schedule", when: task.schedule != nil)
     let ownIdentity = task.identity.map { $0.env || $0.file } ?? false
     refuse(path, "identity", when: ownIdentity || !(task.identities ?? []).isEmpty)
   }

@@ -127,7 +127,7 @@ extension Rendering {
         item = Slot(value: .sized(SizedInteger(.uint8, bits: UInt64(text.bytes[position]))), isBoxed: false)
       case .map(let map):
         guard case .string(let key) = try prepared(index.value, .string) else { throw FunctionFailure("not a key") }
-        item = try self.slot(map[key] ?? .zero(of: map.elementType), in: map.elementType)
+        item = try self.slot(map[key] ?? map.zeroElement, in: map.elementType)
       default: throw FunctionFailure("can't index item of type \(item.value.type)")
       }
     }

@@ -141,7 +141,7 @@ extension Rendering {
       if let value = map[name] { return try slot(value, in: map.elementType) }
       switch template.missingKey {
       case .default: return .absent
-      case .zero: return Slot(value: .zero(of: map.elementType), isBoxed: map.elementType == .any)
+      case .zero: return Slot(value: map.zeroElement, isBoxed: map.elementType == .any)
       case .error: throw failure("map has no entry for key " + Quoting.quoted(name))
       }
     default: break

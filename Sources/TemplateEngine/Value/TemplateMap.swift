@@ -11,15 +11,18 @@ public final class TemplateMap: TemplateContainer, @unchecked Sendable {
   public let elementType: ValueType
   /// What `.name` calls before it looks among the entries: the methods of a map type that has a name of its own.
   public let methods: [ByteString: TemplateFunction]
+  /// What stands for an absent key where the zero value is asked for.
+  public let zeroElement: TemplateValue
 
   /// A map; `type` must be the type of every value, or `.any`.
   public init(
     _ entries: [ByteString: TemplateValue] = [:], of type: ValueType = .any,
-    methods: [ByteString: TemplateFunction] = [:]
+    methods: [ByteString: TemplateFunction] = [:], zeroElement: TemplateValue? = nil
   ) {
     self.storage = Mutex(entries)
     self.elementType = type
     self.methods = methods
+    self.zeroElement = zeroElement ?? .zero(of: type)
   }
 
   /// Number of entries.

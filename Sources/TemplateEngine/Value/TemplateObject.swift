@@ -11,6 +11,9 @@ public protocol TemplateObject: AnyObject, Sendable {
 
   /// How the object prints, where it has a text of its own (a Go `Stringer`); nil to print the fields.
   var printed: ByteString? { get }
+
+  /// What `if` and `with` make of the object.
+  var isTrue: Bool { get }
 }
 
 extension TemplateObject {
@@ -18,6 +21,8 @@ extension TemplateObject {
   public var fields: [(name: ByteString, value: TemplateValue)] { [] }
   /// None: prints the fields.
   public var printed: ByteString? { nil }
+  /// True, as every structure is.
+  public var isTrue: Bool { true }
 }
 
 /// What an object has under a name.

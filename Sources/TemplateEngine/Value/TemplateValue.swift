@@ -81,7 +81,8 @@ public enum TemplateValue: Sendable {
     case .bytes(let value): !value.isEmpty
     case .list(let list): list.count > 0
     case .map(let map): map.count > 0
-    case .function, .object, .lazy: true
+    case .object(let object): object.isTrue
+    case .function, .lazy: true
     }
   }
 

@@ -31,9 +31,6 @@ import Testing
         """),
     Block(name: "vault", task: "vault {\n role = \"x\"\n}"),
     Block(name: "identity", task: "identity {\n env = true\n}"),
-    Block(
-      name: "schedule",
-      task: "schedule {\n cron {\n start = \"0 12 * * * *\"\n end = \"0 16\"\n timezone = \"UTC\"\n}\n}"),
   ]
 
   @Test func blocksThatAreNotRunAreNamed() async throws {

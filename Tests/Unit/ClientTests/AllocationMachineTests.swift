@@ -46,6 +46,67 @@ private struct Rig {
   func texts(_ name: String) -> [String] { machine.members[name]?.machine.state.events.map(\.displayMessage) ?? [] }
 }
 
+@Suite struct PauseTests {
+  @Test func aPausedTaskStopsAndResumesWithoutUsingARestart() {
+    var rig = Rig()
+    rig.add("web", attempts: 0)
+    rig.handle(.task("web", .schedule(.scheduledPause)))
+    rig.handle(.begin)
+    #expect(rig.phase("web") == .paused && rig.machine.status.status == .pending)
+    rig.handle(.task("web", .schedule(.forcedRun)))
+    rig.run("web")
+    rig.handle(.task("web", .schedule(.forcedPause)))
+    #expect(rig.effects.contains(.task("web", .signal("SIGINT"))) && !rig.machine.offers(""))
+    rig.exit("web", 130)
+    #expect(rig.phase("web") == .paused && rig.machine.status.status == .running)
+    rig.handle(.task("web", .schedule(.scheduledRun)))
+    rig.run("web")
+    #expect(rig.phase("web") == .running && rig.machine.members["web"]?.machine.state.restarts == 0)
+  }
+
+  @Test(arguments: [0, 1]) func aPauseDuringTheStartTakesEffect(_ steps: Int) {
+    var rig = Rig()
+    rig.add("web")
+    rig.handle(.begin)
+    if steps == 1 { rig.handle(.task("web", .setUp)) }
+    rig.handle(.task("web", .schedule(.forcedPause)))
+    rig.run("web")
+    #expect(rig.phase("web") == (steps == 1 ? .killing : .paused))
+  }
+
+  @Test func aStopEndsPausedTasks() {
+    var rig = Rig()
+    rig.add("web")
+    rig.add("after", .poststop)
+    for name in ["web", "after"] { rig.handle(.task(name, .schedule(.forcedPause))) }
+    rig.handle(.begin)
+    rig.handle(.stop)
+    #expect(rig.machine.finished && rig.machine.status.status == .complete)
+  }
+
+  @Test func aPausedTaskDoesNotFailItsDeployment() {
+    var rig = Rig()
+    rig.add("web")
+    rig.handle(.checks(pass: false))
+    rig.handle(.task("web", .schedule(.scheduledPause)))
+    rig.handle(.begin)
+    rig.handle(.watchHealth(HealthWatch(minimumHealthyTime: .zero, deadline: rig.now.steady)))
+    #expect(rig.machine.health?.verdict == true)
+  }
+
+  @Test func runningOutOfTimeCompletesWithoutPoststopTasks() {
+    var rig = Rig()
+    rig.add("work", batch: true)
+    rig.add("after", .poststop)
+    rig.handle(.begin)
+    rig.run("work")
+    rig.handle(.outOfTime(limit: .seconds(5)))
+    rig.exit("work", 130)
+    #expect(rig.machine.finished && rig.machine.members["after"]?.machine.attempt == 0)
+    #expect(rig.machine.status == (.complete, "allocation exceeded max_run_duration"))
+  }
+}
+
 @Suite struct AllocationMachineTests {
   @Test func aBatchTaskRunsAndCompletes() {
     var rig = Rig()

@@ -65,6 +65,19 @@ import Testing
     #expect(variables["NOMAD_ALLOC_ADDR_db"] == "172.26.64.2:5432")
   }
 
+  @Test func metaSeesRuntimeVariablesAndOtherMetaButNoSecrets() {
+    var input = TaskEnvironmentInput()
+    input.jobName = "web"
+    input.base = ["HOST": "h"]
+    input.user = ["PASSWORD": "p"]
+    input.meta = [
+      "a": "${NOMAD_JOB_NAME}", "b": "${NOMAD_JOB_NAME} ${NOMAD_META_c} ${PASSWORD} ${HOST}", "c": "1", "C": "2",
+    ]
+    let variables = TaskEnvironment(input, node: [:]).variables
+    #expect(variables["NOMAD_META_A"] == "web" && variables["NOMAD_META_b"] == "web 1 ${PASSWORD} ${HOST}")
+    #expect(variables["NOMAD_META_c"] == "1" && variables["NOMAD_META_C"] == "2")
+  }
+
   @Test func metaIsGivenInBothCasesAndUserVariablesAreInterpolated() {
     var input = input
     input.meta = ["build-id": "${node.class}-7"]

@@ -63,30 +63,3 @@ import Testing
     #expect(try FileStatus.of(folder + "/web/local/run").permissions & 0o777 == 0o755)
   }
 }
-
-@Suite struct EnvironmentFileTests {
-  @Test func linesAreRead() throws {
-    let text = """
-      # comment
-
-      PLAIN=a b
-      export EXPORTED=x
-        SPACED = y # comment
-      DOUBLE="a \\"b\\"\\n# c"
-      SINGLE='a \\n $b'
-      EMPTY=
-      HASH=a#b
-      """
-    #expect(
-      try EnvironmentFile.parse(text) == [
-        "PLAIN": "a b", "EXPORTED": "x", "SPACED": "y", "DOUBLE": "a \"b\"\n# c", "SINGLE": "a \\n $b", "EMPTY": "",
-        "HASH": "a#b",
-      ])
-    #expect(try EnvironmentFile.parse("PLAIN=a\r\n# comment\r\nQUOTED=\"b\"\r\n") == ["PLAIN": "a", "QUOTED": "b"])
-  }
-
-  @Test(arguments: ["no equals", "=x", "A B=x", "A=\"open", "A='x' y"]) func mistakesNameTheLine(_ line: String) {
-    let error = #expect(throws: ClientError.self) { try EnvironmentFile.parse("OK=1\n\(line)\n") }
-    #expect(error?.message.contains("line 2") == true)
-  }
-}

@@ -21,6 +21,7 @@ import Testing
   private func render(_ text: String, _ host: Host) throws -> TemplateResult {
     var template = TemplateEngine.Template("t")
     template.functions = FunctionSets.consulTemplate
+    template.missingKey = .zero
     try template.parse(ByteString(text))
     return template.renderTracking(host: host)
   }
@@ -44,7 +45,8 @@ import Testing
       "{{.Metadata}} {{.Metadata.Namespace}} {{.user.Metadata.ModifyIndex}} {{.Parent.Path}}", "app/db default 9 app/db"
     ),
     ("{{.Metadata.CreateTime}} {{.Metadata.CreateTime.Time.Unix}}", "1970-01-01 00:00:01.5 +0000 UTC 1"),
-    ("{{.other}}{{if .other}}x{{end}} {{.ItemsMap}}", "<no value> map[password:a\"b user:me]"),
+    ("{{.other}}{{if .other}}x{{end}} {{.ItemsMap}}", " map[password:a\"b user:me]"),
+    ("[{{.other.Value}}][{{index . `other`}}]{{.other | toJSON}}", "[][]\"\""),
   ])
   func aVariableHasItsItemsAndTheDocumentedMethods(_ body: String, _ expected: String) throws {
     var host = Host()
@@ -74,7 +76,7 @@ import Testing
 
   @Test func questionsAreSharedAndNameTheirNamespace() {
     func query(_ function: ByteString, _ arguments: ByteString...) -> ServerQuery? {
-      ServerQuery(TemplateDependency(function, arguments), namespace: "own")
+      ServerQuery(TemplateDependency(function, arguments), namespace: "own", region: "eu")
     }
     #expect(query("nomadVar", "a/b") == .variable("a/b", namespace: "own"))
     #expect(query("nomadVarExists", "a/b@team") == .variable("a/b", namespace: "team"))
@@ -82,6 +84,11 @@ import Testing
     #expect(query("nomadVarListSafe", "@team") == .variables(prefix: "", namespace: "team"))
     #expect(query("nomadService", "2", "key", "web") == query("nomadService", "web"))
     #expect(query("nomadVar", "") == nil && query("nomadService", "x", "key", "web") == nil && query("key", "a") == nil)
+    #expect(query("nomadVar", "/a/b/@team.eu") == .variable("a/b", namespace: "team"))
+    #expect(query("nomadVarList", "/a/") == .variables(prefix: "a/", namespace: "own"))
+    #expect(query("nomadService", "a.b.web@eu") == .service("web", namespace: "own"))
+    #expect(query("nomadServices", "@eu") == query("nomadServices") && query("nomadServices", "@us") == nil)
+    for name: ByteString in ["", "web@us", ".web", "tag.", "web|any"] { #expect(query("nomadService", name) == nil) }
     for place: ByteString in ["a@", "a@*", "a@team.region"] { #expect(query("nomadVarList", place) == nil) }
   }
 

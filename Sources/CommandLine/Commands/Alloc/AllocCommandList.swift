@@ -1,4 +1,4 @@
 /// The commands of `serai alloc`.
 let allocCommands: [Command] = [
-  allocStatus, allocLogs, allocFS, allocStop, allocRestart, allocSignal, allocExec, allocChecks,
+  allocStatus, allocLogs, allocFS, allocStop, allocRestart, allocSignal, allocPause, allocExec, allocChecks,
 ]

@@ -38,6 +38,7 @@ extension Job {
     validator.validateJob()
     validator.errors = validator.tolerated
     validator.warnJob()
+    validator.warnOfUnknownVariables()
     return validator.errors
   }
 }

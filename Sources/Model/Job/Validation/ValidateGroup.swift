@@ -33,6 +33,9 @@ extension JobValidator {
     if let duration = group.maxRunDuration, duration <= .zero {
       fail("max_run_duration is \(duration); it must be above zero")
     }
+    if group.maxRunDuration != nil, type != .batch, type != .sysbatch {
+      fail("max_run_duration is for jobs of type \"batch\" or \"sysbatch\"; remove it, or change the type")
+    }
     validateScaling(group)
     validateNetworks(group)
     validateVolumes(group)

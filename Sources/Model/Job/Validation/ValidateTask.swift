@@ -42,6 +42,7 @@ extension JobValidator {
     }
     for artifact in task.artifacts { within("artifact") { $0.validateArtifact(artifact) } }
     for template in task.templates { within("template") { $0.validateTemplate(template) } }
+    if let schedule = task.schedule { within("schedule") { $0.validateSchedule(schedule) } }
     validateMounts(task, in: group)
     validateIdentities(task)
     if let vault = task.vault {

@@ -13,7 +13,8 @@ extension FunctionSets {
         return try call.rendering.resolve(TemplateDependency(call.name, arguments)) ?? empty()
       }
     }
-    for name: ByteString in ["key", "file", "sockaddr"] { add(name, 1...1) { .string("") } }
+    for name: ByteString in ["key", "file"] { add(name, 1...1) { .string("") } }
+    add("sockaddr", 1...64) { .string("") }
     for name: ByteString in ["keyExists", "nomadVarExists"] { add(name, 1...1) { .bool(false) } }
     for name: ByteString in ["caLeaf", "node", "nomadVar", "keyExistsGet"] { add(name, 0...1) { .nil } }
     for name: ByteString in [
@@ -21,10 +22,16 @@ extension FunctionSets {
       "peerings", "services", "nomadServices", "exportedServices",
     ] { add(name, 0...1) { .list([]) } }
     for name: ByteString in ["service", "connect"] { add(name, 1...3) { .list([]) } }
-    add("nomadService", 1...3) { .list([]) }
     for name: ByteString in ["secret", "pkiCert"] { add(name, 1...64) { .nil } }
 
     // These take values that are not strings.
+    table.add("nomadService", [], variadic: .any) { call in
+      guard call.arguments.count == 1 || call.arguments.count == 3 else {
+        throw FunctionFailure("expected arguments <service> or <count> <key> <service>")
+      }
+      let arguments = try call.arguments.map { ByteString(bytes: try call.textValue($0)) }
+      return try call.rendering.resolve(TemplateDependency("nomadService", arguments)) ?? .list([])
+    }
     table.add("datacenters", [], variadic: .bool) { call in
       let ignoring = call.value(0).isTrue
       let dependency = TemplateDependency("datacenters", ignoring ? ["true"] : [])

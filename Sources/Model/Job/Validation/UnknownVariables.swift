@@ -1,0 +1,139 @@
+import Codec
+
+/// The `NOMAD_*` variables that the tasks of a group can have.
+private struct RuntimeVariables {
+  private static let fixed: Set<String> = [
+    "ALLOC_DIR", "TASK_DIR", "SECRETS_DIR", "ALLOC_ID", "SHORT_ALLOC_ID", "ALLOC_NAME", "ALLOC_INDEX", "TASK_NAME",
+    "GROUP_NAME", "JOB_ID", "JOB_NAME", "JOB_PARENT_ID", "DC", "REGION", "NAMESPACE", "PARENT_CGROUP", "CPU_CORES",
+    "CPU_LIMIT", "MEMORY_LIMIT", "MEMORY_MAX_LIMIT",
+  ]
+  private static let perPort: [String] = [
+    "IP", "PORT", "ADDR", "HOST_IP", "HOST_PORT", "HOST_ADDR", "ALLOC_IP", "ALLOC_PORT", "ALLOC_ADDR",
+  ]
+
+  /// Without the prefix `NOMAD_`.
+  private var names: Set<String> = Self.fixed
+
+  init(job: Job) {
+    add(meta: job.meta.keys)
+    add(meta: (job.parameterizedJob?.metaRequired ?? []) + (job.parameterizedJob?.metaOptional ?? []))
+  }
+
+  mutating func add(meta keys: some Sequence<String>) {
+    for key in keys {
+      names.formUnion(["META_" + JobTask.variableName(key), "META_" + JobTask.variableName(key.uppercased())])
+    }
+  }
+
+  mutating func add(networks: [NetworkResource]) {
+    for port in networks.flatMap({ $0.reservedPorts + $0.dynamicPorts }) {
+      names.formUnion(Self.perPort.map { "\($0)_" + JobTask.variableName(port.label) })
+    }
+  }
+
+  /// The names of the `${NOMAD_…}` references in `texts` that are not among these variables, sorted.
+  func unknown(in texts: [String]) -> [String] {
+    let prefix = Array("{NOMAD_".utf8)
+    var found: Set<String> = []
+    for text in texts {
+      for part in text.utf8.split(separator: UInt8(ascii: "$"), omittingEmptySubsequences: false).dropFirst() {
+        guard part.starts(with: prefix), let end = part.firstIndex(of: UInt8(ascii: "}")) else { continue }
+        let bytes = part[..<end].dropFirst(prefix.count)
+        // Anything but a name is a shell's own expansion, such as ${NOMAD_X:-default}.
+        guard !bytes.contains(where: { ":#%/^,+=?[".utf8.contains($0) }) else { continue }
+        let name = String(decoding: bytes, as: UTF8.self)
+        if !names.contains(name) { found.insert("NOMAD_" + name) }
+      }
+    }
+    return found.sorted()
+  }
+}
+
+extension JobTask {
+  /// `name` as the name of an environment variable: `_` replaces a leading digit, and every byte but letters, digits and `.`.
+  public static func variableName(_ name: String) -> String {
+    let bytes = name.utf8.enumerated().map { position, byte -> UInt8 in
+      switch byte {
+      case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"), UInt8(ascii: "."): byte
+      case UInt8(ascii: "0")...UInt8(ascii: "9") where position > 0: byte
+      default: UInt8(ascii: "_")
+      }
+    }
+    return String(decoding: bytes, as: UTF8.self)
+  }
+}
+
+extension JobValidator {
+  /// Warns of each `${NOMAD_…}` that nothing defines: it would reach the task as it is written.
+  mutating func warnOfUnknownVariables() {
+    let ofJob = RuntimeVariables(job: job)
+    warn(of: ofJob.unknown(in: Array(job.meta.values)).filter { !Self.mayBeAPort($0) })
+    for group in job.taskGroups {
+      var ofGroup = ofJob
+      ofGroup.add(meta: group.meta.keys)
+      ofGroup.add(networks: group.networks + group.tasks.flatMap { $0.resources?.networks ?? [] })
+      within("group", group.name) { validator in
+        validator.warn(of: ofGroup.unknown(in: Array(group.meta.values) + group.services.flatMap(Self.texts(of:))))
+        for task in group.tasks {
+          var ofTask = ofGroup
+          ofTask.add(meta: task.meta.keys)
+          let unknown = ofTask.unknown(in: Self.texts(of: task)).filter { !Self.defines(task, $0) }
+          validator.within("task", task.name) { $0.warn(of: unknown) }
+        }
+      }
+    }
+  }
+
+  private mutating func warn(of names: [String]) {
+    for name in names {
+      fail("${\(name)} is not a variable here and is left as it is written; check the name, the port label or meta key")
+    }
+  }
+
+  /// The job's own `meta` is interpolated in each group, with that group's ports.
+  private static func mayBeAPort(_ name: String) -> Bool {
+    name.split(separator: "_").contains { ["IP", "PORT", "ADDR"].contains($0) }
+  }
+
+  private static func defines(_ task: JobTask, _ name: String) -> Bool {
+    task.env[name] != nil
+      || task.templates.contains { $0.envvars == true && ($0.embeddedTmpl ?? "").contains(name) }
+  }
+
+  /// Every text of a task in which `${…}` is replaced.
+  private static func texts(of task: JobTask) -> [String] {
+    var all: [String] = [task.user]
+    all += task.env.values
+    all += task.meta.values
+    all += task.services.flatMap(texts(of:))
+    all += task.volumeMounts.compactMap(\.destination)
+    for template in task.templates { all += [template.sourcePath ?? "", template.destPath ?? ""] }
+    for artifact in task.artifacts {
+      all += [artifact.getterSource ?? "", artifact.relativeDest ?? ""]
+      all += artifact.getterOptions.values
+      all += artifact.getterHeaders.values
+    }
+    var pending: [JSONValue] = [.object(task.config)]
+    while let value = pending.popLast() {
+      switch value {
+      case .string(let text): all.append(text)
+      case .array(let elements): pending += elements
+      case .object(let object): for (_, member) in object.members { pending.append(member) }
+      default: break
+      }
+    }
+    return all
+  }
+
+  private static func texts(of service: Service) -> [String] {
+    var all: [String] = [service.name, service.portLabel, service.address]
+    all += service.tags + service.canaryTags
+    all += service.meta.values
+    all += service.canaryMeta.values
+    for check in service.checks {
+      all += [check.name, check.path, check.body, check.portLabel]
+      all += check.header.values.joined()
+    }
+    return all
+  }
+}
