@@ -19,7 +19,7 @@ public struct API: Sendable {
   static let routes =
     jobLaunchRoutes + jobActionRoutes + scalingRoutes + jobRoutes + allocationRoutes + evaluationRoutes
     + deploymentRoutes + nodeRoutes + namespaceRoutes + serviceRoutes + clientRoutes + agentRoutes + membershipRoutes
-    + operatorRoutes + searchRoutes + eventRoutes + variableRoutes + volumeRoutes
+    + operatorRoutes + searchRoutes + eventRoutes + variableRoutes + volumeRoutes + jobStatusRoutes + aclRoutes
 
   /// The API over an agent's parts.
   public init(context: APIContext) { self.init(context: context, routes: Self.routes) }
@@ -41,8 +41,6 @@ public struct API: Sendable {
   private static let maximumHops = 4
   /// The largest body that is read in no time.
   private static let inlineBodyBytes = 16 << 10
-  /// How long a change waits for a leader.
-  private static let leaderTimeout = Duration.seconds(5)
 
   /// Finds what answers a request.
   public func handling(of request: HTTPRequest) -> HTTPHandling {
@@ -98,11 +96,12 @@ public struct API: Sendable {
             .badGateway, "the request was handed on \(hops - 1) times and found nobody to answer it: try again")
         }
         onward.headers[Self.hopsHeader] = "\(hops)"
+        let node = await NodeCredential(of: context)
         do {
-          return try await HTTPOverRPC.forward(onward, over: connection)
+          return try await HTTPOverRPC.forward(onward, over: connection, as: node)
         } catch let error as RPCError where error.code == .unavailable && context.server == nil && request.isReading {
           guard let next = try await nextServer(for: route, request) else { throw error }
-          return try await HTTPOverRPC.forward(onward, over: next)
+          return try await HTTPOverRPC.forward(onward, over: next, as: node)
         }
       }
       guard let server = context.server else { return try await route.handle(request, context) }
@@ -111,7 +110,7 @@ public struct API: Sendable {
         // What this server can't store, it does not know.
         if server.raftStatus.isStorageFull, request.http.headers[Self.forwardedHeader] == nil,
           try !request.flag("stale"),
-          case .there(let leader) = try await server.leaderPlace(until: ContinuousClock.now + Self.leaderTimeout)
+          case .there(let leader) = try await server.leaderPlace(until: ContinuousClock.now + Server.requestTimeout)
         {
           return try await forward(request.http, to: leader)
         }
@@ -147,21 +146,9 @@ public struct API: Sendable {
 
   /// Has the leader answer, through a change of leaders too, as long as it is certain that nothing has happened yet.
   private func answerOnLeader(_ route: Route, _ request: APIRequest, _ server: Server) async throws -> HTTPResponse {
-    let isForwarded = request.http.headers[Self.forwardedHeader] != nil
-    let deadline = ContinuousClock.now + Self.leaderTimeout
-    while true {
-      do {
-        guard !isForwarded, case .there(let leader) = try await server.leaderPlace(until: deadline) else {
-          return try await route.handle(request, context)
-        }
-        return try await forward(request.http, to: leader)
-      } catch let error as ServerError
-        where error.kind == .notLeader || error.kind == .uncertain && request.isReading
-      {
-        guard !isForwarded, ContinuousClock.now < deadline else { throw error }
-        try await Task.sleep(for: .milliseconds(10))
-      }
-    }
+    try await server.onLeader(
+      isForwarded: request.http.headers[Self.forwardedHeader] != nil, isIdempotent: request.isReading,
+      local: { try await route.handle(request, context) }, remote: { try await forward(request.http, to: $0) })
   }
 
   private func forward(_ request: HTTPRequest, to leader: RPCConnection) async throws -> HTTPResponse {
@@ -236,7 +223,7 @@ public struct API: Sendable {
   /// The node that a body names, where it names one.
   private func named(in body: [UInt8]) -> String? {
     if body.isEmpty { return nil }
-    return (try? JSON.decode(JSONValue.self, from: body))?["NodeID"]?.stringValue
+    return (try? JSON.decode(JSONValue.self, from: body, limits: .request))?["NodeID"]?.stringValue
   }
 
   private func hop(toAllocation id: Identifier, _ request: APIRequest) async throws -> RPCConnection? {

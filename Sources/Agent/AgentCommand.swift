@@ -1,3 +1,4 @@
+internal import API
 internal import Codec
 internal import Glibc
 internal import HTTP
@@ -33,9 +34,11 @@ public enum AgentCommand {
       try HTTPServer.loadLibrary()
       TLSLibrary.load()
       let logger = try makeLogger(configuration)
+      raiseDescriptorLimit(logger)
       for option in UnusedOptions(in: object).withoutEffect {
         logger.warn("this option has no effect in this version", ("option", option))
       }
+      for warning in ConfigurationCheck.warnings(configuration) { logger.warn(warning) }
       let settings = Settings(
         configuration, isDevelopment: isDevelopment, version: SeraiVersion.text, files: flags["config"] ?? [])
       let agent = Agent(settings: settings, object: object, logger: logger)
@@ -51,16 +54,18 @@ public enum AgentCommand {
   }
 
   /// Looks at configuration files as an agent that is started with them does, and says what is wrong with them.
+  /// Address templates are not evaluated, so that the files of another host can be checked.
   /// - Parameter paths: files and folders, in the order of `-config`.
   /// - Returns: the exit status: 0 when an agent would start.
   public static func validate(_ paths: [String]) -> Int32 {
     let (output, errors) = (DescriptorSink(descriptor: STDOUT_FILENO), DescriptorSink(descriptor: STDERR_FILENO))
     do {
-      let (configuration, object) = try load(["config": paths], isDevelopment: false)
+      let (configuration, object) = try load(["config": paths], isDevelopment: false, looksAtHost: false)
       try ConfigurationCheck.run(configuration, object)
       for option in UnusedOptions(in: object).withoutEffect {
         errors.write(line: "\(option): this option has no effect in this version")
       }
+      for warning in ConfigurationCheck.warnings(configuration) { errors.write(line: warning) }
       output.write(line: "Configuration is valid!")
       return 0
     } catch {
@@ -69,21 +74,45 @@ public enum AgentCommand {
     }
   }
 
-  /// Files, then flags, over the defaults (those of `-dev` where that is given).
+  /// Runs the child process in which an agent parses a jobspec, if the program's arguments ask for that.
+  /// - Returns: its exit status; nil for other arguments.
+  public static func runParser(arguments: [String]) -> Int32? {
+    arguments.first == ParserProcess.argument ? ParserProcess.run(arguments: arguments) : nil
+  }
+
+  /// Each client, connection and followed log takes a descriptor, and the usual soft limit is 1,024.
+  private static func raiseDescriptorLimit(_ logger: Logger) {
+    let resource = Int32(RLIMIT_NOFILE.rawValue)
+    do throws(SystemError) {
+      let hard: UInt64 = try CurrentProcess.limit(resource).hard
+      try CurrentProcess.setLimit(resource, soft: hard, hard: hard)
+    } catch {
+      logger.warn("raise the limit on open files", ("error", "\(error)"))
+    }
+  }
+
+  /// The configuration, with its address templates evaluated on this host.
+  /// - Parameter looksAtHost: false to check only the templates' syntax.
   static func load(
+    _ flags: [String: [String]], isDevelopment: Bool, looksAtHost: Bool = true
+  ) throws(ConfigurationError) -> (AgentConfiguration, JSONObject) {
+    var (configuration, object) = try read(flags, isDevelopment: isDevelopment)
+    try AddressTemplate.fill(&configuration, looksAtHost: looksAtHost)
+    return (configuration, object)
+  }
+
+  /// Files, then flags, over the defaults (those of `-dev` where that is given).
+  private static func read(
     _ flags: [String: [String]], isDevelopment: Bool
   ) throws(ConfigurationError) -> (AgentConfiguration, JSONObject) {
     var object = isDevelopment ? developmentDefaults : JSONObject()
     object = merged(object, with: try ConfigurationFiles.read(flags["config"] ?? []))
     object = merged(object, with: try AgentFlags.overlay(flags))
-    var configuration: AgentConfiguration
     do throws(CodecError) {
-      configuration = try JSON.decode(AgentConfiguration.self, from: JSON.encode(object))
+      return (try JSON.decode(AgentConfiguration.self, from: JSON.encode(object)), object)
     } catch {
       throw ConfigurationError("the configuration can't be used: \(error)")
     }
-    try AddressTemplate.fill(&configuration)
-    return (configuration, object)
   }
 
   private static let developmentDefaults: JSONObject = [

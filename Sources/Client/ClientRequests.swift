@@ -11,6 +11,8 @@ extension Client {
   public var node: Node { registeredNode }
   /// The node's id; the same over restarts of the agent on one data directory.
   public var nodeID: Identifier { identity.id }
+  /// The secret with which this node authenticates itself to servers.
+  public var nodeSecret: Identifier { identity.secretID }
 
   /// The server this client is registered at now, `host:port`; nil while there is none.
   public var server: String? { get async { await servers?.server } }
@@ -112,6 +114,19 @@ extension Client {
   /// Sends a signal, by name, to all running tasks of an allocation or to one.
   public func signal(allocation id: Identifier, task: String? = nil, signal: String) async throws(ClientError) {
     try await runner(id).signal(task: task, signal)
+  }
+
+  /// Pauses or runs a task whatever its schedule says, or has it follow the schedule again.
+  /// - Parameter task: may be left out in an allocation with one task.
+  public func overrideSchedule(
+    ofAllocation id: Identifier, task: String?, _ override: ScheduleOverride
+  ) async throws(ClientError) {
+    try await runner(id).overrideSchedule(of: task, override)
+  }
+
+  /// Whether a task may run now, and why.
+  public func scheduleState(ofAllocation id: Identifier, task: String?) async throws(ClientError) -> ScheduleState {
+    try await runner(id).scheduleState(of: task)
   }
 
   /// A command in a running task, ready to be run over a channel.

@@ -38,6 +38,7 @@ public struct Replica: Sendable {
   public internal(set) var applied: Position
 
   var duties: Duties
+  var peerFormats: PeerFormats = PeerFormats()
   /// The term in which this server leads and has begun its duties.
   var leadingTerm: UInt64?
   /// What is applied ahead and not committed, oldest first: `pending[settled...]`. What is held stands before it.
@@ -259,9 +260,6 @@ public struct Replica: Sendable {
   public mutating func forceGarbageCollection() { duties.garbage.force() }
 
   // MARK: the members
-
-  /// `RaftCore.setSharesMachine`.
-  public mutating func setSharesMachine(_ sharesMachine: Bool) { core.setSharesMachine(sharesMachine) }
 
   /// Begins a change of the members: `RaftCore.changeMembership`.
   public mutating func changeMembership(to target: Membership, at instant: Instant) -> Result<UInt64, Refusal> {

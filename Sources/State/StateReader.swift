@@ -36,6 +36,8 @@ public struct StateReader: Sendable {
   /// The index at which a saved state last took the place of the one before; 0 for never. Its records keep their older indexes,
   /// and yet each may have changed then: no blocking query has an index below this one.
   public internal(set) var restoredAt: UInt64 = 0
+  /// The newest `LogEntry.format` among the entries that built this state. A server must read it to join the cluster.
+  public internal(set) var logFormat: UInt8 = 1
   /// A restoration that is going on.
   var staged: StagedRestore?
   /// Which restoration is going on, or was broken off and has left its pieces here; `none` where they were cleared away.
@@ -66,6 +68,8 @@ public struct StateReader: Sendable {
   public internal(set) var deploymentsByJob = OrderedTable<JobKey, IdentifierSet>()
   /// The jobs that were launched from a periodic or parameterized one.
   public internal(set) var jobsByParent = OrderedTable<JobKey, OrderedTable<Name, Nothing>>()
+  /// Counts and idempotency tokens of those jobs, by parent.
+  var childIndexes: OrderedTable<JobKey, ChildIndex> = OrderedTable()
   /// Who offers which service, by namespace and name; a view of the allocations.
   public internal(set) var services = OrderedTable<ServiceKey, ServiceOffers>()
   /// Counts by job; also of jobs that were purged, as long as something of them is left.
@@ -81,6 +85,13 @@ public struct StateReader: Sendable {
   public func index(of table: Table) -> UInt64 {
     let at = Int(table.rawValue)
     return max(1, tableIndexes.indices.contains(at) ? tableIndexes[at] : 0)
+  }
+
+  /// The log format that every server must read before `entry` may be applied to this state. Completing a restore needs that of
+  /// the snapshot, too.
+  public func logFormat(neededBy entry: LogEntry) -> UInt8 {
+    guard case .restoreEnd = entry, let staged else { return entry.format }
+    return max(entry.format, staged.logFormat)
   }
 
   /// A node.
@@ -186,16 +197,7 @@ public struct StateReader: Sendable {
       summary.summary[group.name] = counts
     }
     for (group, count) in stored.queued { summary.summary[group]?.queued = count }
-    var children = JobChildrenSummary()
-    for (id, _) in jobsByParent[key] ?? OrderedTable() {
-      switch jobs[JobKey(key.namespace, id.text)]?.status {
-      case JobStatus.pending?: children.pending += 1
-      case JobStatus.running?: children.running += 1
-      case JobStatus.dead?: children.dead += 1
-      default: break
-      }
-    }
-    summary.children = children
+    summary.children = childIndexes[key]?.counts ?? JobChildrenSummary()
     summary.createIndex = createIndex
     summary.modifyIndex = max(stored.modifyIndex, stored.summaryIndex)
     return summary

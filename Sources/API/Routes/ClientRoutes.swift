@@ -19,17 +19,26 @@ let clientRoutes: [Route] = [
     return plainStream(.file(follower))
   },
   Route([.get], "/v1/client/fs/readat/:id", .allocation("id")) { request, context in
-    guard let offset = try request.integer("offset") else { throw APIError.badRequest("the query's offset is missing") }
-    guard let limit = try request.integer("limit") else { throw APIError.badRequest("the query's limit is missing") }
-    guard offset >= 0, limit >= 0 else { throw APIError.badRequest("offset and limit must not be negative") }
+    guard let offset = try request.fileOffset() else { throw APIError.badRequest("the query's offset is missing") }
+    let limit = Int(clamping: min(try request.integer("limit") ?? 0, 64 << 20))
     let files = try await context.theClient().files(ofAllocation: try request.identifier("id", "alloc"))
-    let bytes = try await files.read(request.filePath, offset: offset, limit: Int(clamping: min(limit, 64 << 20)))
+    guard limit > 0 else {
+      return plainStream(.file(try await files.stream(request.filePath, offset: offset, fromEnd: false, follow: false)))
+    }
+    var bytes: [UInt8] = []
+    // One read returns at most 1 MiB.
+    while bytes.count < limit {
+      let piece = try await files.read(
+        request.filePath, offset: offset + Int64(bytes.count), limit: limit - bytes.count)
+      if piece.isEmpty { break }
+      bytes += piece
+    }
     return HTTPResponse(headers: plainHeaders, bytes: bytes)
   },
   Route([.get], "/v1/client/fs/stream/:id", .allocation("id")) { request, context in
     let files = try await context.theClient().files(ofAllocation: try request.identifier("id", "alloc"))
     let follow = request.query["follow"] == nil ? true : try request.flag("follow")
-    let (offset, fromEnd) = (try request.integer("offset") ?? 0, try request.fromEnd())
+    let (offset, fromEnd) = (try request.fileOffset() ?? 0, try request.fromEnd())
     do {
       return try request.frames(
         .file(try await files.stream(request.filePath, offset: offset, fromEnd: fromEnd, follow: follow)))
@@ -46,7 +55,7 @@ let clientRoutes: [Route] = [
     }
     let reader = try await context.theClient().logs(
       ofAllocation: try request.identifier("id", "alloc"), task: task, kind: kind,
-      offset: try request.integer("offset") ?? 0, fromEnd: try request.fromEnd(), follow: try request.flag("follow"))
+      offset: try request.fileOffset() ?? 0, fromEnd: try request.fromEnd(), follow: try request.flag("follow"))
     return try request.frames(.log(reader))
   },
   Route([.get], "/v1/client/allocation/:id/stats", .allocation("id")) { request, context in
@@ -71,6 +80,20 @@ let clientRoutes: [Route] = [
     try await context.theClient().signal(
       allocation: try request.identifier("id", "alloc"), task: body.task.isEmpty ? nil : body.task,
       signal: body.signal.isEmpty ? "SIGKILL" : body.signal)
+    return try request.json(JSONObject())
+  },
+  Route([.get], "/v1/client/allocation/:id/pause", .allocation("id")) { request, context in
+    let state = try await context.theClient().scheduleState(
+      ofAllocation: try request.identifier("id", "alloc"), task: request.query["task"])
+    return try request.json(["ScheduleState": .string(state.rawValue)] as JSONObject)
+  },
+  Route([.put, .post], "/v1/client/allocation/:id/pause", .allocation("id")) { request, context in
+    let body = try request.body(PauseRequest.self)
+    guard let override = ScheduleOverride(rawValue: body.scheduleState) else {
+      throw APIError.badRequest("ScheduleState is \"\(body.scheduleState)\": it must be pause, run or scheduled")
+    }
+    try await context.theClient().overrideSchedule(
+      ofAllocation: try request.identifier("id", "alloc"), task: body.task, override)
     return try request.json(JSONObject())
   },
   Route([.get], "/v1/client/allocation/:id/exec", .allocation("id")) { request, context in
@@ -136,6 +159,17 @@ private struct RestartRequest: Record {
   }
 }
 
+/// Body of `PUT /v1/client/allocation/:id/pause`.
+private struct PauseRequest: Record {
+  var task: String = ""
+  var scheduleState: String = ""
+
+  mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Task", &task)
+    v.field(2, "ScheduleState", &scheduleState)
+  }
+}
+
 /// Body of `PUT /v1/client/allocation/:id/signal`.
 private struct SignalRequest: Record {
   var task = ""
@@ -148,6 +182,9 @@ private struct SignalRequest: Record {
 }
 
 extension APIRequest {
+  /// The query's `offset`. A negative one counts as 0: clients subtract the length of a tail from a file's size.
+  fileprivate func fileOffset() throws(APIError) -> Int64? { try integer("offset").map { max($0, 0) } }
+
   /// The query's `command`: a JSON list of the program and its arguments.
   fileprivate func execCommand() throws(APIError) -> [String] {
     guard let text = query["command"], !text.isEmpty else { throw .badRequest("command is not present") }

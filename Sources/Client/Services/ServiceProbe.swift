@@ -5,17 +5,17 @@ internal import Model
 /// Asks services how they do. All questions of a client share one thread, which waits for none of them: a service that does
 /// not answer costs nobody else anything.
 struct ServiceProbe: Sendable {
-  private let client = HTTPClient(configuration: Self.configuration(skipsVerify: false))
-  private let trustingClient = HTTPClient(configuration: Self.configuration(skipsVerify: true))
+  private let client = HTTPClient(configuration: Self.configuration)
 
   /// A longer answer is taken at its word before its end.
   private static let longestAnswer = 64 << 10
-  /// So much of a failure's answer is shown.
+  /// So much of the body is shown for a status other than 200.
   private static let longestOutput = 1 << 10
+  /// A check fails when it is redirected more often.
+  private static let maximumRedirects: Int = 10
 
-  private static func configuration(skipsVerify: Bool) -> HTTPClientConfiguration {
+  private static var configuration: HTTPClientConfiguration {
     var configuration = HTTPClientConfiguration()
-    configuration.tls.skipVerify = skipsVerify
     // What runs on this node is asked directly, and is left free for others between two questions.
     configuration.usesProxy = false
     configuration.keepsConnections = false
@@ -36,37 +36,59 @@ struct ServiceProbe: Sendable {
       case .http(let path, let method, let header, let body, let isTLS, let skipsVerify):
         var request = HTTPClientRequest(
           method: HTTPMethod(rawValue: method), url: "\(isTLS ? "https" : "http")://\(host):\(check.port)\(path)",
-          body: body.isEmpty ? nil : Array(body.utf8), timeout: timeout)
+          body: body.isEmpty && method != "POST" ? nil : Array(body.utf8), timeout: timeout)
         for (name, values) in header.sorted(by: { $0.key < $1.key }) {
           for value in values { request.headers.append(name, value) }
         }
-        return try await ask(request, skipsVerify ? trustingClient : client)
+        var tls = HTTPClientConfiguration.TLS()
+        tls.skipVerify = skipsVerify
+        tls.serverName = check.tlsServerName
+        return try await ask(request, tls)
       }
     } catch {
       return CheckBoard.Outcome(isSuccess: false, output: "nomad: \(error.message)")
     }
   }
 
-  /// Redirections are not followed: where they lead is no service of the job's.
+  /// The check passes when the status of the last response, after redirects, is below 400.
   private func ask(
-    _ request: HTTPClientRequest, _ client: HTTPClient
+    _ request: HTTPClientRequest, _ tls: HTTPClientConfiguration.TLS
   ) async throws(HTTPClientError) -> CheckBoard.Outcome {
-    let response = try await client.request(request)
+    let response = try await follow(request, tls)
     let status = response.status.rawValue
-    let isSuccess = (200...299).contains(status)
+    let isSuccess = (200...399).contains(status)
     var (count, shown) = (0, [UInt8]())
     var chunks = response.makeAsyncIterator()
     do throws(HTTPClientError) {
       while count < Self.longestAnswer, let chunk = try await chunks.next() {
         count += chunk.count
-        if !isSuccess { shown += chunk.prefix(Self.longestOutput - shown.count) }
+        if status != 200 { shown += chunk.prefix(Self.longestOutput - shown.count) }
       }
     } catch {
       // Python's servers, for one, end a TLS connection without saying so: the status is what counts, and it is there.
       guard error.kind == .broken else { throw error }
     }
-    let text = isSuccess ? "nomad: http ok" : String(decoding: shown, as: UTF8.self)
+    let summary = isSuccess ? "nomad: http ok" : "nomad: http status \(status)"
     return CheckBoard.Outcome(
-      isSuccess: isSuccess, statusCode: status, output: text.isEmpty ? "nomad: http status \(status)" : text)
+      isSuccess: isSuccess, statusCode: status, output: shown.isEmpty ? summary : String(decoding: shown, as: UTF8.self)
+    )
+  }
+
+  /// Sends a request and follows redirects. After 301, 302 and 303 the next request is a GET: libcurl does that for POST
+  /// only, so the first redirect of other methods is followed here.
+  private func follow(
+    _ request: HTTPClientRequest, _ tls: HTTPClientConfiguration.TLS
+  ) async throws(HTTPClientError) -> HTTPClientResponse {
+    var request = request
+    let isLeftToLibcurl = request.method == .post || request.body == nil && [.get, .head].contains(request.method)
+    request.maxRedirects = isLeftToLibcurl ? Self.maximumRedirects : 0
+    let start = ContinuousClock.now
+    let response = try await client.request(request, tls: tls)
+    guard !isLeftToLibcurl, var next = request.redirected(by: response.status, response.headers) else {
+      return response
+    }
+    next.maxRedirects = Self.maximumRedirects - 1
+    next.timeout = request.timeout.map { max($0 - start.duration(to: .now), .milliseconds(1)) }
+    return try await client.request(next, tls: tls)
   }
 }

@@ -1,9 +1,17 @@
+internal import BaseEncoding
+
 /// What parsing found: the parsed thing as far as it could be understood, and everything wrong with the text.
 public struct Parsed<Result: Sendable>: Sendable {
   /// What could be understood.
   public var result: Result
   /// Everything that is wrong, in source order.
   public var diagnostics: [Diagnostic]
+
+  /// A result with its diagnostics.
+  public init(result: Result, diagnostics: [Diagnostic]) {
+    self.result = result
+    self.diagnostics = diagnostics
+  }
 
   /// The result, or all diagnostics thrown when there is an error among them.
   public func get() throws(Diagnostics) -> Result {
@@ -32,6 +40,9 @@ public enum HCLParser {
   /// - Parameter asFirstVersion: takes what files written for HCL 1 have and the specification of HCL 2 has not: names in
   ///   quotes (`"a.b" = value`), and any number of arguments and blocks on one line, with commas between them or without.
   public static func parse(_ source: SourceFile, asFirstVersion: Bool = false) -> Parsed<Body> {
+    if let problem = TextEncoding.wideEncodingProblem(source.bytes) ?? TextEncoding.lineEndProblem(source.bytes) {
+      return source.refused(because: problem)
+    }
     var parser = Parser(source, .configuration)
     parser.isFirstVersion = asFirstVersion
     let body = parser.parseFile()
@@ -204,7 +215,8 @@ struct Parser {
       case .badUTF8:
         guard reported.insert("utf8").inserted else { continue }
         report(
-          "Invalid character encoding", "The text must be UTF-8; this byte is not part of a valid character.",
+          "Invalid character encoding",
+          "The text must be UTF-8; this byte is not part of a valid character: \(TextEncoding.singleByteAdvice).",
           range(token))
       case .quotedNewline:
         report(

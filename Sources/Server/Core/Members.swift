@@ -11,7 +11,6 @@ extension ServerCore {
   /// Tells the links whom there is to talk to.
   func noteMembers() {
     let members = replica.core.membership.membership.members
-    replica.setSharesMachine(Set(members.map { MemberAddress($0.address).host }).count == 1)
     links.setMembers(
       Dictionary(
         members.filter { $0.id != replica.id }.map { ($0.id, MemberAddress($0.address).address) },
@@ -45,6 +44,7 @@ extension ServerCore {
 
   /// Gossip knows another server, or knows it otherwise than before.
   func poolChanged() {
+    replica.setLogFormats(of: links.autopilotServers())
     nextCare = Clock.monotonicNanoseconds
     executor.wake()
   }
@@ -84,10 +84,12 @@ extension ServerCore {
     let ourselves = AutopilotServer(
       id: replica.id, name: configuration.name, address: MemberAddress(configuration.advertisedRPCAddress, id).text,
       state: .alive, mayJoin: false)
+    let logFormat = look { $0.state.reader.logFormat }
     return [ourselves]
       + links.autopilotServers().map { server in
         var server = server
         if removed.contains(.init(id: server.id, life: server.life)) { server.mayJoin = false }
+        if server.logFormat < logFormat { server.mayJoin = false }
         server.hasKeys = variableKeys?.isHeld(by: server.id) ?? true
         return server
       }

@@ -35,7 +35,10 @@ extension Job {
   /// What is allowed and yet probably not meant, or has no effect any more.
   public func warnings() -> [ValidationError] {
     var validator = JobValidator(job: self)
+    validator.validateJob()
+    validator.errors = validator.tolerated
     validator.warnJob()
+    validator.warnOfUnknownVariables()
     return validator.errors
   }
 }
@@ -44,6 +47,8 @@ extension Job {
 struct JobValidator {
   let job: Job
   var errors: [ValidationError] = []
+  /// Mistakes that do not keep the job from running; they are reported as warnings.
+  var tolerated: [ValidationError] = []
   private var path: [String] = []
 
   init(job: Job) { self.job = job }
@@ -51,15 +56,27 @@ struct JobValidator {
   var type: JobType { job.type ?? .service }
 
   mutating func fail(_ problem: String) {
+    guard errors.count < JobLimits.maximumReportedProblems else { return }
     errors.append(ValidationError(block: path.isEmpty ? "job" : path.joined(separator: " > "), problem: problem))
   }
+
+  /// Reports what `checks` finds as warnings instead of errors.
+  mutating func tolerate(_ checks: (inout JobValidator) -> Void) {
+    let known = errors.count
+    checks(&self)
+    tolerated += errors[known...]
+    errors.removeSubrange(known...)
+  }
+
+  mutating func warn(_ problem: String) { tolerate { $0.fail(problem) } }
 
   mutating func require(_ condition: Bool, _ problem: String) {
     if !condition { fail(problem) }
   }
 
   mutating func within(_ block: String, _ name: String? = nil, _ body: (inout JobValidator) -> Void) {
-    path.append(name.map { "\(block) \"\($0)\"" } ?? block)
+    // The path is repeated in every error, so an overlong name is cut short.
+    path.append(name.map { "\(block) \"\(String(Substring($0.unicodeScalars.prefix(256))))\"" } ?? block)
     body(&self)
     path.removeLast()
   }
@@ -98,7 +115,7 @@ struct JobValidator {
 
   mutating func validateJob() {
     require(!job.id.isEmpty, "the job has no id; write it as the label of the job block")
-    require(!job.id.contains(" "), "the id \"\(job.id)\" has a space in it; use a hyphen instead")
+    require(!job.id.utf8.contains(UInt8(ascii: " ")), "the id \"\(job.id)\" has a space in it; use a hyphen instead")
     require(!job.id.utf8.contains(0), "the id has a NUL character in it")
     require(!(job.name ?? "").isEmpty, "the job has no name; leave it out to use the id, or give it one")
     require(!(job.name ?? "").utf8.contains(0), "the name has a NUL character in it")
@@ -111,6 +128,9 @@ struct JobValidator {
     }
     require(!job.datacenters.contains(""), "a datacenter is the empty string; remove it, or use \"*\" for all")
     require(!job.taskGroups.isEmpty, "the job has no group; add a group block with a task in it")
+    require(
+      job.taskGroups.count <= JobLimits.maximumGroups,
+      "the job has \(job.taskGroups.count) groups; it may have \(JobLimits.maximumGroups) at most")
     for name in repeated(job.taskGroups.map(\.name)) {
       fail("there are several groups called \"\(name)\"; give each a name of its own")
     }
@@ -130,7 +150,9 @@ struct JobValidator {
         $0.require(batch, "a job of type \"\($0.type)\" can't be periodic; use type \"batch\" or \"sysbatch\"")
         let spec = periodic.spec ?? ""
         let specs = periodic.specs ?? []
-        $0.require(!spec.isEmpty || !specs.isEmpty, "there is no cron expression; set cron or crons")
+        $0.require(
+          !spec.isEmpty || !specs.isEmpty || periodic.enabled == false, "there is no cron expression; set cron or crons"
+        )
         $0.require(spec.isEmpty || specs.isEmpty, "both cron and crons are set; keep one")
         $0.require(!specs.contains(""), "one of crons is empty; remove it")
         $0.oneOf("spec type", periodic.specType, ["cron"])

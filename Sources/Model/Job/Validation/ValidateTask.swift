@@ -4,7 +4,7 @@ extension JobValidator {
   mutating func validateTask(_ task: JobTask, in group: TaskGroup) {
     require(!task.name.isEmpty, "the task has no name; write it as the label of the task block")
     // The name becomes a directory of the allocation.
-    if task.name.contains(where: { "/\\\0".contains($0) }) || task.name == "." || task.name == ".." {
+    if task.name.utf8.contains(where: { "/\\\0".utf8.contains($0) }) || task.name == "." || task.name == ".." {
       fail("the name can't be a directory's; it must have no slash, backslash or NUL and not be \".\" or \"..\"")
     }
     // A file name has 255 bytes at most, and logs are "<task>.stdout.<number>".
@@ -15,7 +15,8 @@ extension JobValidator {
     notNegative("kill_timeout", task.killTimeout)
     notNegative("shutdown_delay", task.shutdownDelay)
     validateSignal("kill_signal", task.killSignal)
-    for key in task.env.keys.sorted() where key.isEmpty || key.contains("=") || key.utf8.contains(0) {
+    for key in task.env.keys.sorted() where key.isEmpty || key.utf8.contains(UInt8(ascii: "=")) || key.utf8.contains(0)
+    {
       within("env") {
         $0.fail("\"\(key)\" can't be the name of a variable; it must not be empty or have = or NUL in it")
       }
@@ -31,13 +32,17 @@ extension JobValidator {
     }
     if let payload = task.dispatchPayload {
       within("dispatch_payload") {
-        $0.require(!payload.file.isEmpty, "file is missing; name the file that gets the payload")
+        if $0.job.parameterizedJob == nil {
+          $0.warn("the job has no parameterized block, nothing is dispatched to it")
+        } else {
+          $0.require(!payload.file.isEmpty, "file is missing; name the file that gets the payload")
+        }
         $0.require(!escapes(payload.file, depth: 2), "file \"\(payload.file)\" leads out of the allocation's directory")
-        $0.require($0.job.parameterizedJob != nil, "the job has no parameterized block, nothing is dispatched to it")
       }
     }
     for artifact in task.artifacts { within("artifact") { $0.validateArtifact(artifact) } }
     for template in task.templates { within("template") { $0.validateTemplate(template) } }
+    if let schedule = task.schedule { within("schedule") { $0.validateSchedule(schedule) } }
     validateMounts(task, in: group)
     validateIdentities(task)
     if let vault = task.vault {
@@ -84,6 +89,7 @@ extension JobValidator {
       within("device", device.name) {
         $0.require(!device.name.isEmpty, "the device has no name; write it as the label of the device block")
         $0.require(device.count != 0, "count is 0; it must be at least 1")
+        $0.isAmount("count", device.count.map { Int(clamping: $0) })
         $0.validateConstraints(device.constraints, countsAllocations: false)
         if $0.type == .service || $0.type == .batch { $0.validateAffinities(device.affinities) }
       }
@@ -91,7 +97,7 @@ extension JobValidator {
     if let numa = resources.numa {
       within("numa") {
         $0.oneOf("affinity", numa.affinity, ["none", "prefer", "require"])
-        $0.require(cores > 0, "the block is about whole cores; ask for some with cores, or remove it")
+        if cores <= 0 { $0.warn("the block is about whole cores; ask for some with cores, or remove it") }
       }
     }
   }
@@ -157,7 +163,11 @@ extension JobValidator {
     if mode == "signal" && (signal ?? "").isEmpty {
       fail("change_mode is \"signal\" but there is no change_signal; set it, for example to \"SIGHUP\"")
     }
-    validateSignal("change_signal", signal)
+    if mode == "signal" {
+      validateSignal("change_signal", signal)
+    } else {
+      tolerate { $0.validateSignal("change_signal", signal) }
+    }
   }
 
   private mutating func validateSignal(_ attribute: String, _ name: String?) {
@@ -200,8 +210,8 @@ extension JobValidator {
 func escapes(_ path: String, depth: Int = 1) -> Bool {
   if path.hasPrefix("${") { return false }
   var depth = depth
-  for component in path.split(separator: "/") {
-    switch component {
+  for component in path.utf8.split(separator: UInt8(ascii: "/")) {
+    switch String(decoding: component, as: UTF8.self) {
     case ".": continue
     case "..": depth -= 1
     default: depth += 1
