@@ -80,7 +80,8 @@ private struct JSONProfile {
   }
 
   private mutating func template(_ text: String, _ range: SourceRange) -> Expression {
-    guard hasTemplates, text.utf8.contains(where: { $0 == UInt8(ascii: "$") || $0 == UInt8(ascii: "%") }) else {
+    guard hasTemplates else { return .constant(.string(text.withoutTemplateEscapes), range: range) }
+    guard text.utf8.contains(where: { $0 == UInt8(ascii: "$") || $0 == UInt8(ascii: "%") }) else {
       return .constant(.string(text), range: range)
     }
     // Places inside of the string can't be told exactly once escapes are resolved: they all point to the string.

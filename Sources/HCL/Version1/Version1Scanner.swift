@@ -120,7 +120,7 @@ struct Version1Scanner {
         bytes += "${".utf8
         openBraces = 1
         continue
-      case "\"": return String(decoding: bytes, as: UTF8.self)
+      case "\"": return String(decoding: bytes, as: UTF8.self).withoutTemplateEscapes
       case "\n": throw unclosed
       case "\\":
         bytes += try escape()
@@ -182,11 +182,16 @@ struct Version1Scanner {
       if line.dropFirst(indentation.count) == marker {
         let isIndented = removesIndentation && lines.allSatisfy { $0.starts(with: indentation) }
         let text = lines.flatMap { Array($0.dropFirst(isIndented ? indentation.count : 0)) + [UInt8(ascii: "\n")] }
-        return String(decoding: text, as: UTF8.self)
+        return String(decoding: text, as: UTF8.self).withoutTemplateEscapes
       }
       lines.append(line)
       if !accept("\r\n") { advance() }
     }
     throw unclosed
   }
+}
+
+extension String {
+  /// `$${` as `${` and `%%{` as `%{`. HCL 1 has no such escapes, but agent files written as HCL 2 rely on them.
+  var withoutTemplateEscapes: String { replacing("$${", with: "${").replacing("%%{", with: "%{") }
 }
