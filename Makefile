@@ -14,8 +14,10 @@ COMPUTING_SUITES := RaftTests.SimulationTests RaftTests.ClusterSimulationTests R
 
 PACKAGES := pkg-config make tzdata libseccomp-dev libcap-dev libnl-3-dev libnl-route-3-dev libsqlite3-dev libgnutls28-dev \
   libmicrohttpd-dev libcurl4-gnutls-dev libarchive-dev libyaml-dev libcrypt-dev zlib1g-dev libjemalloc-dev \
-  iproute2 iptables curl python3 zsh default-jre-headless gcc libc6-dev libcap2-bin stress-ng e2fsprogs libfaketime \
-  fiu-utils openssl jq busybox git shellcheck python3-pip
+  iproute2 iptables curl python3 zsh default-jdk-headless gcc libc6-dev libcap2-bin stress-ng e2fsprogs libfaketime \
+  fiu-utils openssl jq busybox git shellcheck python3-pip python3-venv xz-utils
+# The example jobs need these. Installing them starts services on the host, so only CI does it unasked.
+PACKAGES += $(if $(CI),redis-server nginx postgresql)
 
 .DEFAULT_GOAL := help
 
@@ -36,6 +38,13 @@ $(BUILD)/peers: | setup
 	cd $@.new && for package in *.deb; do dpkg -x $$package . && rm $$package || exit 1; done
 	mv $@.new $@
 
+# A mock of S3 for the artifact tests, unless one is installed.
+MOTO := $(if $(shell command -v moto_server),,$(BUILD)/moto)
+$(BUILD)/moto: | setup
+	python3 -m venv $@-venv && $@-venv/bin/pip install --quiet 'moto[server]'
+	mkdir -p $@ && ln -sf ../moto-venv/bin/moto_server $@/
+export PATH := $(PATH):$(abspath $(BUILD))/moto
+
 build: setup ## debug build of everything
 	$(SWIFT) build
 
@@ -44,10 +53,10 @@ ifdef FILTER
 FILTER_TARGETS := $(shell for folder in Tests/Unit/* Tests/Isolation/SupervisorTests Tests/Integration; do \
   name=$$(basename $$folder Tests)Tests; \
   { echo $$name; grep -rhE '(struct|func) ' $$folder; } | grep -qE '$(FILTER)' && echo $$name; done | paste -sd,)
-test: setup peers
+test: setup peers $(MOTO)
 	$(if $(FILTER_TARGETS),SERAI_TARGETS=$(FILTER_TARGETS)) $(SWIFT) test $(TEST_FLAGS) --filter '$(FILTER)'
 else
-test: setup peers ## build and run the tests, as root also those that need it; FILTER=regex runs only matching suites or tests
+test: setup peers $(MOTO) ## build and run the tests, as root also those that need it; FILTER=regex runs only matching suites or tests
 	$(SWIFT) build --build-tests
 	@set -o pipefail; mkdir -p $(BUILD); : >$(BUILD)/test.log; failed=0; \
 	run() { $(SWIFT) test --skip-build "$$@" 2>&1 | tee -a $(BUILD)/test.log || failed=1; }; \
