@@ -1,0 +1,177 @@
+import Glibc
+import Isolation
+import IsolationAttempts
+import Linux
+import Supervisor
+import Testing
+
+/// Which of the host's files a task sees through its chroot entries.
+@Suite(.enabled(if: isRoot, needsRoot)) struct HostFilesTests {
+  /// Runs a test with a supervisor in a mount namespace of its own, after the shell commands that `prepare` returns.
+  private func withOwnMounts(
+    _ prepare: (Fixture) throws -> String, _ body: (Fixture, SupervisorClient) async throws -> Void
+  ) async throws {
+    let fixture = try Fixture()
+    var client: SupervisorClient?
+    do {
+      let script = """
+        #!/bin/sh -e
+        [ -n "$INSIDE" ] || INSIDE=1 exec unshare -m "$0" "$@"
+        cd \(fixture.base)
+        \(try prepare(fixture))
+        exec \(try Fixture.supervisorPath()) "$@"
+
+        """
+      var launcher = fixture.launcher
+      launcher.executable = fixture.base + "/starter"
+      try Files.replace(launcher.executable, with: Array(script.utf8), permissions: 0o755)
+      let connected = try await launcher.connect()
+      client = connected
+      try await body(fixture, connected)
+    } catch {
+      Issue.record("\(error); supervisor log: \(fixture.supervisorLog)")
+    }
+    await fixture.cleanUp(client)
+  }
+
+  private func output(_ fixture: Fixture, _ client: SupervisorClient, _ spec: TaskSpec) async throws -> String {
+    _ = try await client.start(spec)
+    _ = try await client.exit(of: spec.id)
+    let name = try #require(spec.logs).task
+    return fixture.log(name) + fixture.log(name, "stderr")
+  }
+
+  @Test func mountsBelowAnEntryAreSeen() async throws {
+    let mounts = """
+      mkdir -p host/sub host/proc; echo hidden | tee host/file host/secret host/replaced > host/sub/covered
+      echo bound > bound; echo secret > secret; chmod 600 secret
+      mount --bind bound host/file; mount --bind bound host/replaced; mount --bind secret host/secret
+      mount -t proc proc host/proc
+      mount -t tmpfs -o mode=755 tmpfs host/sub; echo one > host/sub/file; mkdir host/sub/deep
+      mount -t tmpfs -o mode=755 tmpfs host/sub/deep; echo two > host/sub/deep/file
+      """
+    try await withOwnMounts({ _ in mounts }) { fixture, client in
+      for (name, user, hasOwnIDs) in [("a", "nobody", false), ("b", "nobody", true), ("c", "root", true)] {
+        let spec = try fixture.task(
+          name,
+          """
+          cat /host/file /host/sub/file /host/sub/deep/file /single /host/replaced /host/sub/own
+          ls /host/proc; grep -s secret /host/secret
+          { echo changed > /host/sub/file; echo changed > /host/file; } 2>/dev/null
+          """
+        ) {
+          $0.user = user
+          $0.userNamespace = hasOwnIDs ? UserNamespaceChecks.range : nil
+          $0.root?.entries += [
+            ChrootEntry(fixture.base + "/host", "/host"), ChrootEntry(fixture.base + "/host/file", "/single"),
+          ]
+        }
+        try Files.makeDirectories("\(fixture.base)/\(name)/host/sub")
+        for path in ["replaced", "sub/own"] {
+          try Files.replace("\(fixture.base)/\(name)/host/\(path)", with: Array("job\n".utf8), permissions: 0o644)
+        }
+        #expect(try await output(fixture, client, spec) == "bound\none\ntwo\nbound\njob\njob\n", "\(name)")
+      }
+      #expect(try Files.readText("/proc/\(client.pid)/root\(fixture.base)/host/sub/file") == "one\n")
+      #expect(try Files.readText(fixture.base + "/bound") == "bound\n")
+    }
+  }
+
+  @Test func aReplacedPasswdIsSeenByTheNextTask() async throws {
+    try await withSupervisor { fixture, client in
+      let etc = fixture.base + "/etc"
+      try Files.makeDirectories(etc)
+      for number in 0..<3 {
+        // The child that waits for the next task has made its overlays before the file changes.
+        if number > 0 {
+          let ready = try await eventually {
+            guard let pid = try SpareTests().sparePID(fixture) else { return false }
+            return (try? Files.readText("/proc/\(pid)/mountinfo"))?.contains("/ready/dev") == true
+          }
+          try #require(ready)
+        }
+        let line = "app:x:\(2000 + number):2000::/:/bin/sh\n"
+        try Files.replace(etc + "/passwd", with: Array(line.utf8), permissions: 0o644)
+        let spec = try fixture.task("t\(number)", "id -u") {
+          $0.user = "app"
+          $0.root?.entries = ChrootEntry.defaults.map { $0.source == "/etc" ? ChrootEntry(etc, "/etc") : $0 }
+        }
+        #expect(try await output(fixture, client, spec) == "\(2000 + number)\n")
+      }
+    }
+  }
+
+  /// Makes this kernel answer as Linux 5.14 to 5.18 do: EINVAL for an overlay with a layer on an idmapped mount.
+  private static let olderKernel: String = #"""
+    #define _GNU_SOURCE
+    #include <dlfcn.h>
+    #include <errno.h>
+    #include <fcntl.h>
+    #include <stdarg.h>
+    #include <stdio.h>
+    #include <string.h>
+    #include <sys/stat.h>
+    #include <sys/syscall.h>
+    #include <unistd.h>
+    static long (*real)(long, ...);
+    __attribute__((constructor)) static void find(void) { real = dlsym(RTLD_NEXT, "syscall"); }
+    static int is_idmapped(const char *path) {
+      struct statx status;
+      char line[4096];
+      unsigned long long id;
+      int found = 0;
+      if (statx(AT_FDCWD, path, 0, STATX_MNT_ID, &status)) return 0;
+      FILE *table = fopen("/proc/self/mountinfo", "re");
+      while (fgets(line, sizeof line, table))
+        if (sscanf(line, "%llu", &id) == 1 && id == status.stx_mnt_id) found = strstr(line, "idmapped") != NULL;
+      fclose(table);
+      return found;
+    }
+    long syscall(long number, ...) {
+      long a[6];
+      va_list list;
+      va_start(list, number);
+      for (int i = 0; i < 6; i++) a[i] = va_arg(list, long);
+      va_end(list);
+      if (number == SYS_fsconfig && (int)a[1] == 1 && strstr((char *)a[2], "erdir")) {
+        char paths[512], *rest = paths;
+        snprintf(paths, sizeof paths, "%s", (char *)a[3]);
+        for (char *path; (path = strsep(&rest, ":"));)
+          if (is_idmapped(path)) return errno = EINVAL, -1;
+      }
+      // The supervisor executes itself once more, with an environment of its own.
+      const char *name = number == SYS_execveat ? *(char **)a[2] : NULL;
+      if (name && !strcmp(name, "serai-supervisor")) a[3] = (long)environ;
+      if (!real) find();
+      return real(number, a[0], a[1], a[2], a[3], a[4], a[5]);
+    }
+    """#
+
+  @Test func overlaysStayWhereIdmappedLayersAreRefused() async throws {
+    func preload(_ fixture: Fixture) throws -> String {
+      try Files.replace(fixture.base + "/older.c", with: Array(Self.olderKernel.utf8))
+      try Probe.run("/usr/bin/cc", ["-shared", "-fPIC", "-o", fixture.base + "/older.so", fixture.base + "/older.c"])
+      return "export LD_PRELOAD=\(fixture.base)/older.so"
+    }
+    try await withOwnMounts(preload) { fixture, client in
+      for user in ["nobody", "root"] {
+        let spec = try fixture.task(
+          user,
+          """
+          stat -f -c %T /usr /etc; read inside host count < /proc/self/uid_map; echo $host; cat /etc/own
+          touch /etc/new 2>/dev/null && echo written; cat /etc/shadow 2>/dev/null
+          """
+        ) {
+          $0.user = user
+          $0.userNamespace = UserNamespaceChecks.range
+        }
+        try Files.makeDirectories("\(fixture.base)/\(user)/etc")
+        try Files.replace("\(fixture.base)/\(user)/etc/own", with: Array("job\n".utf8), permissions: 0o644)
+        let expected = "overlayfs\noverlayfs\n\(UserNamespaceChecks.range.firstID)\njob\n"
+        #expect(try await output(fixture, client, spec) == expected + (user == "root" ? "written\n" : ""))
+        let notes = try await client.list().first { $0.id == spec.id }?.notes ?? []
+        #expect(notes.contains { $0.contains("refuses idmapped overlay layers") }, "\(notes)")
+      }
+    }
+  }
+}
