@@ -87,6 +87,7 @@ struct TaskPreparation: Sendable {
   private func makeDirectories() async throws(PreparationFailure) -> ArtifactOwner {
     let user = environment.interpolation(task.user)
     let wanted = user.isEmpty && driver.capabilities.isolation == .image ? "nobody" : user
+    let ownAccount = accountInTemplates(wanted)
     let (directory, name, secrets) = (directory, task.name, secrets)
     let isIsolated = driver.capabilities.isolation != .none
     // In an isolated task's root the places of mounts are made when it starts.
@@ -97,7 +98,7 @@ struct TaskPreparation: Sendable {
       } : []
     do throws(SystemError) {
       return try await work.run { () throws(SystemError) in
-        let account = RunnerContext.account(wanted.isEmpty ? "root" : String(wanted.prefix { $0 != ":" }))
+        let account = ownAccount ?? RunnerContext.account(wanted.isEmpty ? "root" : String(wanted.prefix { $0 != ":" }))
         let owner = ArtifactOwner(uid: account?.uid ?? 0, gid: account?.gid ?? 0)
         try directory.ensure()
         if !isIsolated && owner.uid != 0 { try directory.openToUsers() }

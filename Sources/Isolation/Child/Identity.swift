@@ -21,14 +21,17 @@ extension Child {
       throw SystemError(
         "become user", name, .permissionDenied, advice: "it is in group \(gid), which this client denies to tasks")
     }
-    if let id = idOutsideOfNamespace(account) {
-      throw SystemError(
-        "become user", name, .invalidArgument,
-        advice:
-          "the id \(id) is above the \(idCount) ids of the task's user namespace: use a lower one, or userns = \"host\""
-      )
-    }
+    try requireInNamespace(account)
     self.account = account
+  }
+
+  /// Refuses an account with an id that the task's user namespace does not have.
+  func requireInNamespace(_ account: Account) throws(SystemError) {
+    guard let id = idOutsideOfNamespace(account) else { return }
+    throw SystemError(
+      "become user", account.name, .invalidArgument,
+      advice:
+        "the id \(id) is above the \(idCount) ids of the task's user namespace: use a lower one, or userns = \"host\"")
   }
 
   /// What of an account is no id of the task's own.

@@ -2,6 +2,12 @@ import Linux
 
 // What a root directory needs that belongs to the task's user.
 extension Child {
+  /// Refuses a root whose owner has no id in the task's user namespace: nothing could be made in it.
+  func checkOwner(of directory: borrowing FileDescriptor) throws(SystemError) {
+    let status = try directory.status()
+    try requireInNamespace(Account(name: "\(status.uid)", uid: status.uid, gid: status.gid, groups: [], home: "/"))
+  }
+
   /// Turns the link /var/run into a directory when something is to be mounted at or below it: mount points are made
   /// without following links.
   func replaceRunLink() throws(SystemError) {

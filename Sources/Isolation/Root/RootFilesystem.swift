@@ -6,6 +6,7 @@ extension Child {
   /// Binds the task directory and attaches it; from here on `root` names the task's "/".
   mutating func openRoot(_ path: String) throws(SystemError) {
     let directory = try FileDescriptor.open(path, [.path, .directory])
+    try checkOwner(of: directory)
     // Not recursive: nothing on the host is mounted below a task directory, and nothing shall come along.
     let mount = try DetachedMount.clone(directory, recursive: false)
     try mount.set([.noSetuid, .noDevices])

@@ -83,7 +83,7 @@ import Testing
         try await output(
           agent, "profile", script: "mkdir /local/x 2>&1 || echo refused; touch /local/y && echo touched",
           config: "seccomp = \"no-mkdir.json\"")
-          == "mkdir: cannot create directory '/local/x': Permission denied\nrefused\ntouched\n")
+          == "mkdir: cannot create directory ‘/local/x’: Permission denied\nrefused\ntouched\n")
       let host = try FileDescriptor.open("/proc/self/ns", [.readOnly, .directory]).readSymbolicLink("ipc")
       let inside = "readlink /proc/self/ns/ipc"
       #expect(try await output(agent, "ipc", script: inside, config: "ipc_mode = \"host\"") == host + "\n")

@@ -58,6 +58,11 @@ import Testing
           stat -c %a /var/tmp; touch /etc/new /usr/new 2>&1 | wc -l
           """)
       #expect(standard == "1777\n2\n")
+      let passwd = "template {\n destination = \"etc/passwd\"\n data = \"app:x:4321:4321::/local:/bin/sh\\n\"\n}\n"
+      let defined = try await output(
+        "defined", on: agent, user: "app", task: passwd + template("secrets/key", "perms = \"600\""),
+        script: "cat secrets/key; stat -c %u . /etc/passwd")
+      #expect(defined == "text\n4321\n0\n")
       let mounted = try await output(
         "mounted", on: agent,
         config: "mount {\n type = \"tmpfs\"\n target = \"/var/run/app\"\n tmpfs_options {\n size = 65536\n}\n}",
