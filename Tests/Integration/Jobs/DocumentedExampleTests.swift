@@ -27,7 +27,8 @@ import Testing
     return standard + ((try? await agent.log(allocation, task, "stderr")) ?? "")
   }
 
-  @Test func redisSavesAndLoadsItsData() async throws {
+  @Test(.enabled(if: Files.exists("/usr/bin/redis-server"), "needs the package redis-server"))
+  func redisSavesAndLoadsItsData() async throws {
     try await Scratch.with { scratch in
       let agent = try await Agent.development(scratch)
       try await run("redis", on: agent)
@@ -48,7 +49,8 @@ import Testing
     }
   }
 
-  @Test func nginxServesAndKeepsAnAccessLog() async throws {
+  @Test(.enabled(if: Files.exists("/usr/sbin/nginx"), "needs the package nginx"))
+  func nginxServesAndKeepsAnAccessLog() async throws {
     try await Scratch.with { scratch in
       let agent = try await Agent.development(scratch)
       try await run("nginx", on: agent)
@@ -66,7 +68,8 @@ import Testing
     }
   }
 
-  @Test func postgreSQLKeepsItsDataOnAHostVolume() async throws {
+  @Test(.enabled(if: Files.exists("/usr/lib/postgresql"), "needs the package postgresql"))
+  func postgreSQLKeepsItsDataOnAHostVolume() async throws {
     try await Scratch.with { scratch in
       let volume = scratch.folder + "/postgresql"
       let made = try await scratch.run("/usr/bin/install", ["-d", "-o", "postgres", "-g", "postgres", volume])
