@@ -193,7 +193,7 @@ import Testing
       try await until("the service is found", orSay: { await (try? agent.log(balancer, "balancer")) ?? "" }) {
         let log = try await agent.log(balancer, "balancer")
         guard let port = try await registrations("web", agent).first?["Port"]?.intValue else { return false }
-        return log.contains("up \(port) v1") && log.contains("known web")
+        return log.contains("up \(port) index-0") && log.contains("known web")
       }
     }
   }
