@@ -69,7 +69,7 @@ extension BodyDecoder {
           typeRange: block.typeRange, labelRanges: block.labelRanges + [inner.typeRange] + inner.labelRanges,
           headerRange: inner.headerRange)
       }
-    case .one, .stringsMap, .free: return [block]
+    case .one, .stringsMap, .free, .driverConfig: return [block]
     }
   }
 
