@@ -44,6 +44,8 @@ struct TaskPreparation: Sendable {
   /// The input digest of each template's file from an earlier start, by the template's place in the task. Empty if all templates
   /// are to be rendered anew.
   var templateDigests: [String: UInt64] = [:]
+  /// What the task had at /secrets before this restart, if that could not be attached again.
+  var replacedSecrets: SecretsMount?
 
   /// What the steps yield.
   struct Outcome: Sendable {
@@ -217,7 +219,7 @@ struct TaskPreparation: Sendable {
         let template = task.templates[index]
         let rendering = rendering(template)
         let digest = templateDigests[String(index)]
-        let existing = isRestart ? await work.run { () throws(Never) in try? rendering.written() } : nil
+        let existing = isRestart ? await earlierText(of: rendering) : nil
         let text: [UInt8]
         if template.once == true, let digest, let existing {
           text = existing
@@ -254,6 +256,19 @@ struct TaskPreparation: Sendable {
       throw Self.failure(error.message, isTemporary: error.code == .system)
     }
     return outcome
+  }
+
+  /// The text of a template's file as the task left it. A file in a replaced /secrets is copied to the new one.
+  private func earlierText(of rendering: TemplateRendering) async -> [UInt8]? {
+    await work.run { () throws(Never) -> [UInt8]? in
+      if let text = try? rendering.written() { return text }
+      guard let replacedSecrets else { return nil }
+      var earlier = rendering
+      earlier.directories.secretsMount = replacedSecrets
+      // If it can't be copied it is rendered anew, which reports what is wrong.
+      guard let text = try? earlier.written(), (try? rendering.write(text)) != nil else { return nil }
+      return text
+    }
   }
 
   /// What the templates with `env` have given a task that runs.

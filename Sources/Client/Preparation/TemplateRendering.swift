@@ -12,7 +12,7 @@ struct TemplateRendering: Sendable {
   let variables: [String: String]
   /// Replaces `${…}` in the block's paths.
   let interpolation: Interpolation
-  let directories: TaskDirectories
+  var directories: TaskDirectories
   /// What answers `nomadService`, `nomadVar` and their like; nil without servers.
   var catalog: TemplateCatalog?
   var namespace = "default"

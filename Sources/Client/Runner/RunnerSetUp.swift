@@ -15,13 +15,15 @@ extension AllocationRunner {
     if let problem = obstacle(to: task) {
       return handle(.task(name, .setUpFailed(.setupFailure(problem, at: Moment.now.wall))))
     }
+    let earlierSecrets = secrets[name]
     ensureSecrets(of: task)
     do throws(DeviceError) {
       try await reserveDevices(of: name)
     } catch {
       return handle(.task(name, .setUpFailedForNow(.setupFailure(error.message, at: Moment.now.wall))))
     }
-    guard let preparation = preparation(of: task) else { return }
+    guard var preparation = preparation(of: task) else { return }
+    if earlierSecrets !== secrets[name] { preparation.replacedSecrets = earlierSecrets }
     do throws(PreparationFailure) {
       let outcome = try await preparation.run { [weak self] event in await self?.report(event, of: name) }
       machine.members[name]?.machine.hasArtifacts = true
@@ -33,6 +35,8 @@ extension AllocationRunner {
           return handle(.task(name, .setUpFailed(.setupFailure(problem, at: Moment.now.wall))))
         }
       }
+      // The watch must not keep the old secrets in memory.
+      preparation.replacedSecrets = nil
       watchTemplates(
         TemplateWatch(preparation: preparation, sources: outcome.templateSources, digests: outcome.templateDigests),
         of: name)

@@ -64,6 +64,28 @@ import Testing
     }
   }
 
+  @Test func aGeneratedSecretSurvivesRestartsOfTheAgentAndOfTheTask() async throws {
+    try await Scratch.with { scratch in
+      let agent = try Agent(scratch, .both)
+      try await agent.start()
+      let job = shellJob(
+        "secret", script: "echo $PW; exec sleep 600",
+        task: "template {\n destination = \"secrets/env\"\n env = true\n data = \"PW={{ sprig_randAlphaNum 16 }}\"\n}")
+      try await agent.submit("secret", job)
+      let allocation = try await agent.allocation(of: "secret", being: "running")
+      try await agent.restart()
+      try await until("the task is paused") { try await agent.serai("alloc", "pause", allocation.id).code == 0 }
+      _ = try await agent.allocation(of: "secret", "it has stopped") { $0.task.state == "pending" }
+      try await agent.succeeds("alloc", "pause", "-state", "run", allocation.id)
+      let lines: [Substring] = try await eventually("the task has started again") {
+        let lines = try await agent.log(allocation, "secret").split(separator: "\n")
+        return lines.count == 2 ? lines : nil
+      }
+      #expect(lines[0] == lines[1] && lines[0].count == 16)
+      try await agent.stop("secret")
+    }
+  }
+
   @Test func servicesSeeTemplateVariablesAndAreSelectedByTag() async throws {
     try await Scratch.with { scratch in
       let agent = try await Agent.development(scratch)
