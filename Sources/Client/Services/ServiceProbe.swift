@@ -74,21 +74,20 @@ struct ServiceProbe: Sendable {
     )
   }
 
-  /// Sends a request and follows redirects. After 301, 302 and 303 the next request is a GET: libcurl does that for POST
-  /// only, so the first redirect of other methods is followed here.
+  /// Sends a request and follows 301, 302 and 303 with GET, all within the request's timeout. As on Nomad, 307 and 308 are
+  /// not followed. libcurl's own following would keep a method such as PUT.
   private func follow(
-    _ request: HTTPClientRequest, _ tls: HTTPClientConfiguration.TLS
+    _ first: HTTPClientRequest, _ tls: HTTPClientConfiguration.TLS
   ) async throws(HTTPClientError) -> HTTPClientResponse {
-    var request = request
-    let isLeftToLibcurl = request.method == .post || request.body == nil && [.get, .head].contains(request.method)
-    request.maxRedirects = isLeftToLibcurl ? Self.maximumRedirects : 0
+    var request = first
     let start = ContinuousClock.now
-    let response = try await client.request(request, tls: tls)
-    guard !isLeftToLibcurl, var next = request.redirected(by: response.status, response.headers) else {
-      return response
+    for _ in 0...Self.maximumRedirects {
+      let response = try await client.request(request, tls: tls)
+      guard let next = request.redirected(by: response.status, response.headers) else { return response }
+      request = next
+      request.timeout = first.timeout.map { max($0 - start.duration(to: .now), .milliseconds(1)) }
     }
-    next.maxRedirects = Self.maximumRedirects - 1
-    next.timeout = request.timeout.map { max($0 - start.duration(to: .now), .milliseconds(1)) }
-    return try await client.request(next, tls: tls)
+    throw HTTPClientError(
+      .limit, "\(first.method) \(first.url) failed: redirected more than \(Self.maximumRedirects) times")
   }
 }

@@ -1,15 +1,13 @@
 extension HTTPClientRequest {
-  /// The request that follows a redirect (RFC 9110 §15.4); nil for a response that is none.
+  /// The request that follows a 301, 302 or 303 (RFC 9110 §15.4); nil for any other response.
   public func redirected(by status: HTTPStatus, _ responseHeaders: HTTPHeaders) -> HTTPClientRequest? {
-    guard [301, 302, 303, 307, 308].contains(status.rawValue), let location = responseHeaders["Location"] else {
+    guard (301...303).contains(status.rawValue), let location = responseHeaders["Location"] else {
       return nil
     }
     var next = self
     next.url = resolved(location)
-    if status.rawValue <= 303 {
-      next.method = method == .head ? .head : .get
-      next.body = nil
-    }
+    next.method = method == .head ? .head : .get
+    next.body = nil
     if authority(of: next.url) != authority(of: url) {
       for name in ["Authorization", "Cookie", "Host"] { next.headers[name] = nil }
       next.signature = nil

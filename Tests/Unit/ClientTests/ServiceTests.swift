@@ -268,7 +268,8 @@ import Testing
     let server = try BadServer { connection in
       let heads = [
         "GET /old ": "302 Found\r\nLocation: /new", "POST /old ": "302 Found\r\nLocation: /new", "GET /new ": "200 OK",
-        "PUT /old ": "303 See Other\r\nLocation: new", "GET /loop ": "301 Moved\r\nLocation: /loop",
+        "PUT /old ": "303 See Other\r\nLocation: new", "GET /secure ": "308 Permanent Redirect\r\nLocation: /other",
+        "GET /loop ": "301 Moved\r\nLocation: /loop",
         "GET /cached ": "304 Not Modified",
       ]
       let request = Self.readRequest(connection)
@@ -281,7 +282,7 @@ import Testing
       let outcome = await probe.ask(check(server.port, path: "/old", method: method))
       #expect(outcome == .init(isSuccess: true, statusCode: 200, output: "nomad: http ok"), "\(method)")
     }
-    #expect(await probe.ask(check(server.port, path: "/cached")).isSuccess)
+    for path in ["/cached", "/secure"] { #expect(await probe.ask(check(server.port, path: path)).isSuccess, "\(path)") }
     #expect(await !probe.ask(check(server.port, path: "/other")).isSuccess)
     let loop = await probe.ask(check(server.port, path: "/loop"))
     #expect(!loop.isSuccess && loop.output.contains("redirected more than 10 times"), "\(loop)")
