@@ -144,12 +144,14 @@ struct ArtifactTransfer {
 
   /// A verified download under a temporary name in the destination; the name is removed when this goes.
   private final class Download {
-    let name: EntryPath = EntryPath(".\(UInt64.random(in: .min ... .max)).part")
+    let name: EntryPath
     let file: OpenFile
     private let directory: ArtifactDirectory
 
-    init(in directory: ArtifactDirectory, _ what: String) throws(ArtifactError) {
+    /// Every attempt uses the same name, so it replaces what a killed agent left behind.
+    init(of target: EntryPath, in directory: ArtifactDirectory, _ what: String) throws(ArtifactError) {
       self.directory = directory
+      name = EntryPath(".\(String(decoding: target.bytes.prefix(200), as: UTF8.self)).part")
       file = OpenFile(try directory.makeFile(name, what))
     }
 
@@ -166,7 +168,7 @@ struct ArtifactTransfer {
     } catch {
       throw ArtifactError(.system, "\(context.what): \(error)")
     }
-    let download = try Download(in: directory, context.what)
+    let download = try Download(of: name, in: directory, context.what)
     let limit = limit ?? context.limits.downloadBytes
     var total: Int64 = 0
     try content { bytes throws(ArtifactError) in
