@@ -19,7 +19,7 @@ public struct Timestamp: FieldValue, Hashable, Comparable, CustomStringConvertib
   }
 
   /// Reads RFC 3339: `2006-01-02T15:04:05.999999999Z`, or with an offset such as `+01:00`. Nil for anything else, and for
-  /// years that 64 bits of nanoseconds can't hold (before 1678, after 2261) but Go's zero time.
+  /// times that 64 bits of nanoseconds can't hold (before September 1677, after April 2262) but Go's zero time.
   public init?(parsing text: String) {
     if text == Timestamp.zeroText {
       self.init(nanoseconds: 0)
@@ -45,7 +45,7 @@ public struct Timestamp: FieldValue, Hashable, Comparable, CustomStringConvertib
     guard let year = number(4), skip(0x2D), let month = number(2), skip(0x2D), let day = number(2),
       skip(0x54, 0x74, 0x20), let hour = number(2), skip(0x3A), let minute = number(2), skip(0x3A),
       let second = number(2), (1...12).contains(month), day >= 1, day <= Timestamp.days(in: month, of: year), hour < 24,
-      minute < 60, second < 60, (1678...2261).contains(year)
+      minute < 60, second < 60
     else { return nil }
     var fraction: Int64 = 0
     if skip(0x2E) {
@@ -70,7 +70,8 @@ public struct Timestamp: FieldValue, Hashable, Comparable, CustomStringConvertib
     }
     guard position == bytes.count else { return nil }
     let seconds = Timestamp.daysFromCivil(year, month, day) * 86_400 + hour * 3600 + minute * 60 + second - offset
-    self.init(nanoseconds: seconds * 1_000_000_000 + fraction)
+    guard let nanoseconds = Int64(exactly: Int128(seconds) * 1_000_000_000 + Int128(fraction)) else { return nil }
+    self.init(nanoseconds: nanoseconds)
   }
 
   private static let zeroText = "0001-01-01T00:00:00Z"
@@ -115,8 +116,8 @@ public struct Timestamp: FieldValue, Hashable, Comparable, CustomStringConvertib
 
   private func append(to text: inout TextBuffer) {
     let billion: Int64 = 1_000_000_000
-    let seconds = nanoseconds >= 0 ? nanoseconds / billion : (nanoseconds - billion + 1) / billion
-    let fraction = nanoseconds - seconds * billion
+    let (quotient, remainder) = nanoseconds.quotientAndRemainder(dividingBy: billion)
+    let (seconds, fraction) = remainder < 0 ? (quotient - 1, remainder + billion) : (quotient, remainder)
     let days = seconds >= 0 ? seconds / 86_400 : (seconds - 86_399) / 86_400
     let rest = seconds - days * 86_400
     let (year, month, day) = Timestamp.civilFromDays(days)

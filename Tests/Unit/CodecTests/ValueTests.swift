@@ -48,6 +48,7 @@ struct TimestampTests {
       ("2017-07-25T23:36:26.106431265Z", 1_501_025_786_106_431_265),
       ("2000-02-29T12:00:00Z", 951_825_600_000_000_000), ("1969-12-31T23:59:59.5Z", -500_000_000),
       ("1678-01-01T00:00:00Z", -9_214_560_000_000_000_000),
+      ("2262-04-11T23:47:16.854775807Z", .max), ("1677-09-21T00:12:43.145224192Z", .min),
     ] as [(String, Int64)])
   func thereAndBack(_ text: String, _ nanoseconds: Int64) {
     #expect(Timestamp(parsing: text) == Timestamp(nanoseconds: nanoseconds))
