@@ -58,7 +58,7 @@ extension ServerCore {
   }
 
   /// What registering `job` would do, without doing it.
-  func plan(_ request: JobPlanRequest, _ job: Job) throws(ServerError) -> JobPlanResponse {
-    try dryRun(job, request, on: replica.state, now: clock())
+  func plan(_ job: Job) throws(ServerError) -> DryRun {
+    try dryRun(job, on: replica.state, now: clock())
   }
 }

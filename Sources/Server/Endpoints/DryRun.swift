@@ -3,21 +3,36 @@ internal import Model
 internal import Scheduler
 internal import State
 
+/// What registering a job would do, before the diff is made: that takes longer than scheduling and needs no state, so it
+/// is kept off the thread that owns the state and answers heartbeats.
+struct DryRun: Sendable {
+  let response: JobPlanResponse
+  /// The version that runs; nil for a new or stopped job.
+  let current: Job?
+  let planned: Job
+
+  /// The response with the difference between the two versions.
+  var responseWithDiff: JobPlanResponse {
+    var result: JobPlanResponse = response
+    result.diff = JobDiff(from: current, to: planned)
+    if let annotations = result.annotations { result.diff?.annotate(with: annotations) }
+    return result
+  }
+}
+
 /// What registering `job` would do to `state`, as `job plan` shows it.
-func dryRun(_ job: Job, _ request: JobPlanRequest, on state: State, now: Timestamp) throws(ServerError)
-  -> JobPlanResponse
-{
+func dryRun(_ job: Job, on state: State, now: Timestamp) throws(ServerError) -> DryRun {
   let key = JobKey(job.namespace ?? "default", job.id)
   let current = state.reader.job(key)
-  // The state keeps a job that is not stopped without this field, and the comparison below must not see a change there.
+  // The state keeps a job that is not stopped without this field, and the diff must not see a change there.
   var job = job
   if job.stop == false { job.stop = nil }
   var random = RandomBits(seed: UInt64(bitPattern: now.nanoseconds))
   var response = JobPlanResponse()
   response.jobModifyIndex = current?.spec.value.jobModifyIndex ?? 0
   response.index = state.reader.index
-  if request.diff { response.diff = JobDiff(from: current.map { $0.isStopped ? nil : $0.spec.value } ?? nil, to: job) }
-  if job.launchesChildren { return response }
+  let running: Job? = current.flatMap { $0.isStopped ? nil : $0.spec.value }
+  if job.launchesChildren { return DryRun(response: response, current: running, planned: job) }
   do throws(StateError) {
     let result = try Scheduler.plan(job, on: state, now: now, random: &random)
     response.annotations = result.annotations
@@ -26,6 +41,5 @@ func dryRun(_ job: Job, _ request: JobPlanRequest, on state: State, now: Timesta
   } catch {
     throw ServerError(error)
   }
-  if let annotations = response.annotations { response.diff?.annotate(with: annotations) }
-  return response
+  return DryRun(response: response, current: running, planned: job)
 }

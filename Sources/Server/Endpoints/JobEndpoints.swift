@@ -179,7 +179,8 @@ extension Server {
     if let current = reader.job(JobKey(job.namespace ?? "default", job.id)) {
       try checkTransition(from: current.spec.value, to: job)
     }
-    var response = try await core.plan(request, job)
+    let outcome: DryRun = try await core.plan(job)
+    var response = request.diff ? outcome.responseWithDiff : outcome.response
     response.warnings = warnings
     if job.isPeriodic, !job.isParameterized, let periodic = job.periodic,
       let schedule = PeriodicLaunches(timeZone: configuration.duties.timeZone).schedule(periodic)
