@@ -41,7 +41,7 @@ struct IsolationConfig {
   /// Reads the keys; mistakes are left with the decoder.
   init(_ decoder: inout ConfigDecoder, _ settings: IsolationSettings) {
     workingDirectory = decoder.string("work_dir")
-    if let workingDirectory, !workingDirectory.hasPrefix("/") {
+    if let workingDirectory, !workingDirectory.isAbsolutePath {
       decoder.refuse("work_dir must be an absolute path inside the task's root")
     }
     privateIPC = settings.privateIPC
@@ -193,7 +193,7 @@ private struct MountConfig {
     let source = decoder.string("source") ?? ""
     let isReadOnly = decoder.bool("readonly") ?? false
     let options = decoder.blocks("tmpfs_options").first
-    let place = target.hasPrefix("/") ? target : "/" + target
+    let place = target.isAbsolutePath ? target : "/" + target
     switch type {
     case "bind":
       if options != nil { decoder.refuse("tmpfs_options belong to type = \"tmpfs\"") }
@@ -218,13 +218,13 @@ private struct MountConfig {
 
   /// Whether a host path may be bound.
   private static func check(_ source: String, _ decoder: inout ConfigDecoder, _ settings: IsolationSettings) -> Bool {
-    guard source.hasPrefix("/"), !source.split(separator: "/").contains("..") else {
+    guard source.isAbsolutePath, !source.pathSegments.contains("..") else {
       decoder.refuse("source must be an absolute path of the host, without \"..\"")
       return false
     }
-    let path = "/" + source.split(separator: "/").joined(separator: "/")
+    let path = "/" + source.pathSegments.joined(separator: "/")
     let isAllowed = settings.allowedHostPaths.contains { allowed in
-      let root = "/" + allowed.split(separator: "/").joined(separator: "/")
+      let root = "/" + allowed.pathSegments.joined(separator: "/")
       return path == root || root == "/" || path.hasPrefix(root + "/")
     }
     if !isAllowed {

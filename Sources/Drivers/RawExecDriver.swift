@@ -121,7 +121,7 @@ public struct RawExecDriver: SupervisedDriver {
       command = decoder.string("command", required: true) ?? ""
       arguments = decoder.strings("args") ?? []
       workingDirectory = decoder.string("work_dir")
-      if let workingDirectory, !workingDirectory.hasPrefix("/") { decoder.refuse("work_dir must be an absolute path") }
+      if let workingDirectory, !workingDirectory.isAbsolutePath { decoder.refuse("work_dir must be an absolute path") }
       oomScoreAdjustment = decoder.int("oom_score_adj").map { Int32(clamping: $0) }
       if let oomScoreAdjustment, !(0...1000).contains(oomScoreAdjustment) {
         decoder.refuse("oom_score_adj must be between 0 and 1000")

@@ -305,7 +305,7 @@ public struct Plan: Sendable, Equatable {
       }
     }
     if let directory = command.workingDirectory { try checkPath("workingDirectory", directory) }
-    if let name = sandbox.hostname, name.isEmpty || name.utf8.count > 64 || name.contains("\0") {
+    if let name = sandbox.hostname, name.isEmpty || name.utf8.count > 64 || name.utf8.contains(0) {
       throw SandboxError("hostname", name, "must have 1 to 64 bytes")
     }
     if let path = sandbox.networkNamespace { try checkPath("networkNamespace", path) }
@@ -445,7 +445,7 @@ public struct Plan: Sendable, Equatable {
       guard device.source.hasPrefix("/dev/"), device.target.hasPrefix("/dev/") else {
         throw SandboxError("devices[\(index)]", device.source, "devices lie below /dev, on the host and in the task")
       }
-      let name = device.target.dropFirst(5).split(separator: "/").first.map(String.init) ?? ""
+      let name = device.target.dropFirst(5).pathSegments.first.map(String.init) ?? ""
       if Templates.deviceNames.contains(name) || name.isEmpty {
         throw SandboxError("devices[\(index)].target", device.target, "is the runtime's: choose another name")
       }

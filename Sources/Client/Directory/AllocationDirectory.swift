@@ -62,7 +62,7 @@ struct AllocationDirectory: Sendable {
   func ensurePlace(_ path: String, inTask name: String) throws(SystemError) {
     var place = try FileDescriptor.open(self.path, [.readOnly, .directory, .noFollow])
       .open(beneath: name, [.readOnly, .directory, .noFollow])
-    for part in path.split(separator: "/").map(String.init) where part != "." {
+    for part in path.pathSegments.map(String.init) where part != "." {
       place = try place.ensureDirectory(part, permissions: 0o755)
     }
   }
@@ -98,7 +98,7 @@ struct AllocationDirectory: Sendable {
     let to = try Self.open(path)
     for name in tasks { _ = try to.ensureDirectory(name, permissions: 0o755) }
     for place in ["alloc/data"] + tasks.map({ $0 + "/local" }) {
-      let parts = place.split(separator: "/").map(String.init)
+      let parts = place.pathSegments.map(String.init)
       do throws(SystemError) {
         let source = try from.open(beneath: parts[0], [.readOnly, .directory, .noFollow])
         let target = try to.open(beneath: parts[0], [.readOnly, .directory, .noFollow])

@@ -56,7 +56,7 @@ public struct AllocationFiles: Sendable {
       do throws(SystemError) {
         let status = try file.status()
         var info = Self.info(
-          relative == "." ? "/" : relative.split(separator: "/").last.map(String.init) ?? "/", status)
+          relative == "." ? "/" : relative.pathSegments.last.map(String.init) ?? "/", status)
         if status.kind == .regular { info.contentType = try Self.contentType(relative, directory) }
         return info
       } catch {
@@ -114,7 +114,7 @@ public struct AllocationFiles: Sendable {
   func checked(_ path: String) throws(ClientError) -> String {
     if path.utf8.contains(0) { throw ClientError(.invalid, "a path cannot contain a NUL byte") }
     var parts: [Substring] = []
-    for part in path.split(separator: "/") {
+    for part in path.pathSegments {
       switch part {
       case ".": continue
       case "..":

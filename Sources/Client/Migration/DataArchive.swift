@@ -200,7 +200,7 @@ struct DataArchiveWriter {
     }
     let path = entry.place.description
     let isInPlace = places.contains { path == $0 || path.hasPrefix($0 + "/") }
-    guard isInPlace, !path.split(separator: "/").contains(".."), entry.size >= 0 else {
+    guard isInPlace, !path.pathSegments.contains(".."), entry.size >= 0 else {
       throw ClientError(.invalid, "data of the allocation before has an entry that leads out of it: \(path)")
     }
     let (folder, name) = ArchivePath.split(entry.place)

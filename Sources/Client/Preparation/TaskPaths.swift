@@ -23,7 +23,7 @@ struct TaskPath: Equatable, Sendable {
       if path == host || path.hasPrefix(host + "/") { path = (inside + path.dropFirst(host.count))[...] }
     }
     if path.utf8.contains(0) { return nil }
-    guard var parts = Self.resolved(path.split(separator: "/"), directories) else { return nil }
+    guard var parts = Self.resolved(path.pathSegments, directories) else { return nil }
     base = directories.task
     taskDirectory = directories.task
     if let mount = directories.secretsMount, parts.first == "secrets" {
@@ -40,7 +40,7 @@ struct TaskPath: Equatable, Sendable {
   /// The names that lead there from the task's directory, without "." and ".."; `alloc` is the shared directory. nil where
   /// the path leads elsewhere: above the task's directory there are the shared one and its own.
   private static func resolved(_ parts: [Substring], _ directories: TaskDirectories) -> [Substring]? {
-    let own = directories.task.split(separator: "/").last
+    let own = directories.task.pathSegments.last
     var below: [Substring] = []
     var isAbove = false
     for part in parts where part != "." {
@@ -109,7 +109,7 @@ struct TaskPath: Equatable, Sendable {
   func write(
     _ bytes: [UInt8], permissions: UInt32, owner: (uid: UInt32, gid: UInt32)?
   ) throws(SystemError) -> Bool {
-    var parts = relative.split(separator: "/").map(String.init)
+    var parts = relative.pathSegments.map(String.init)
     guard let name = parts.popLast() else {
       throw SystemError("write", relative, .isDirectory, advice: "name a file")
     }

@@ -96,7 +96,7 @@ struct TaskPreparation: Sendable {
     let places =
       !isIsolated
       ? task.volumeMounts.compactMap { $0.destination.map { environment.interpolation($0) } }.filter {
-        !$0.hasPrefix("/")
+        !$0.isAbsolutePath
       } : []
     do throws(SystemError) {
       return try await work.run { () throws(SystemError) in
@@ -145,7 +145,7 @@ struct TaskPreparation: Sendable {
     guard case .string(let command)? = environment.interpolation(task.config)["command"], !command.isEmpty else {
       return
     }
-    let places = (command.contains("/") ? [command] : ["local/" + command, command]).compactMap {
+    let places = (command.utf8.contains(UInt8(ascii: "/")) ? [command] : ["local/" + command, command]).compactMap {
       TaskPath($0, directories)
     }
     do throws(SystemError) {
@@ -289,7 +289,7 @@ struct TaskPreparation: Sendable {
 
   private func variables(in text: [UInt8], _ template: Template) throws(ClientError) -> [String: String] {
     do throws(ClientError) {
-      return try EnvironmentFile.parse(String(decoding: text, as: UTF8.self))
+      return try EnvironmentFile.parse(bytes: text)
     } catch {
       throw ClientError(.invalid, "template \"\(template.destPath ?? "")\" with env = true: \(error.message)")
     }

@@ -37,14 +37,14 @@ struct TaskVolumes {
         )
       }
       let destination = interpolation(mount.destination ?? "")
-      let parts = destination.split(separator: "/").filter { $0 != "." }
+      let parts = destination.pathSegments.filter { $0 != "." }
       guard !parts.isEmpty, !parts.contains("..") else {
         throw ClientError(
           .invalid,
           "volume_mount \"\(name)\" of task \"\(task.name)\": destination \"\(destination)\" must be a path below the task's root, without \"..\""
         )
       }
-      let place = (destination.hasPrefix("/") ? "" : folder) + "/" + parts.joined(separator: "/")
+      let place = (destination.isAbsolutePath ? "" : folder) + "/" + parts.joined(separator: "/")
       var taken = TaskVolume(
         source: volume.path, target: place, isReadOnly: readsOnly || mount.readOnly == true,
         propagation: Self.propagation(mount.propagationMode ?? ""))
@@ -57,8 +57,8 @@ struct TaskVolumes {
   /// A volume may lie in another one, or in a directory that jobs may bind: whoever writes there can put a link in its
   /// place, and the next task would get what that leads to.
   private func firmPath(of path: String) -> String? {
-    let parts = path.split(separator: "/")
-    return (offered.values.filter { !$0.readOnly }.map(\.path) + writable).map { $0.split(separator: "/") }
+    let parts = path.pathSegments
+    return (offered.values.filter { !$0.readOnly }.map(\.path) + writable).map { $0.pathSegments }
       .filter { $0.count < parts.count && parts.starts(with: $0) }.min { $0.count < $1.count }
       .map { "/" + $0.joined(separator: "/") }
   }

@@ -21,8 +21,8 @@ public enum CgroupOverride: Sendable, Equatable, CustomStringConvertible {
   /// - Throws: when there is no such group, or the path leads elsewhere.
   static func existing(_ path: String, below mount: String, _ field: String) throws(SandboxError) -> String {
     let inside = path.hasPrefix(mount + "/") ? path.dropFirst(mount.utf8.count) : path[...]
-    let parts = inside.split(separator: "/")
-    guard !parts.isEmpty, !parts.contains(".."), !parts.contains("."), !inside.contains("\0") else {
+    let parts = inside.pathSegments
+    guard !parts.isEmpty, !parts.contains(".."), !parts.contains("."), !inside.utf8.contains(0) else {
       throw SandboxError(field, path, "must be the path of a group below \(mount), without \"..\"")
     }
     let relative = parts.joined(separator: "/")

@@ -21,7 +21,7 @@ public struct CgroupV1: CgroupDriver, Equatable {
   public func prepareParent(_ path: String) throws(SystemError) {
     for point in points {
       var made = point
-      for component in path.split(separator: "/") {
+      for component in path.pathSegments {
         let above = made
         made += "/" + component
         try CgroupFile.makeDirectory(made)
@@ -247,7 +247,7 @@ public struct CgroupV1: CgroupDriver, Equatable {
   public func views(_ path: String) -> [(name: String, directory: String)] {
     let telling = Set(["cpu", "cpuacct", "cpuset", "memory", "pids"].compactMap { mounts[$0] })
     return points.filter { telling.contains($0) }.map { point in
-      (String(point.split(separator: "/").last ?? ""), "\(point)/\(path)")
+      (String(point.pathSegments.last ?? ""), "\(point)/\(path)")
     }
   }
 

@@ -14,7 +14,7 @@ public struct CgroupV2: CgroupDriver, Equatable {
   public func prepareParent(_ path: String) throws(SystemError) {
     var group = mount
     try Self.enableControllers(in: group)
-    for component in path.split(separator: "/") {
+    for component in path.pathSegments {
       group += "/" + component
       try CgroupFile.makeDirectory(group)
       try Self.enableControllers(in: group)

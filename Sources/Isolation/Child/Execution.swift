@@ -19,7 +19,7 @@ extension Child {
       throw SystemError("chdir", path, error.errno, advice: advice)
     }
     // "(unreachable)" would mean that the path led out of the root.
-    if !(try CurrentProcess.workingDirectory().hasPrefix("/")) {
+    if !(try CurrentProcess.workingDirectory().isAbsolutePath) {
       throw SystemError("chdir", path, .permissionDenied, advice: "it lies outside the task's root")
     }
   }
@@ -27,11 +27,11 @@ extension Child {
   /// The paths at which a command is looked for.
   static func candidates(for command: Command, root: String) -> [String] {
     let name = command.name
-    if name.hasPrefix("/") { return [name] }
+    if name.isAbsolutePath { return [name] }
     let base = root == "/" ? "" : root
-    if name.contains("/") { return ["\(base)/\(name)"] }
+    if name.utf8.contains(UInt8(ascii: "/")) { return ["\(base)/\(name)"] }
     let path = command.environment.last { $0.hasPrefix("PATH=") }.map { String($0.dropFirst(5)) }
-    let directories = (path ?? defaultPath).split(separator: ":").filter { $0.hasPrefix("/") }
+    let directories = (path ?? defaultPath).split(separator: ":").filter { $0.isAbsolutePath }
     return ["\(base)/local/\(name)", "\(base)/\(name)"] + directories.map { "\($0)/\(name)" }
   }
 

@@ -28,7 +28,7 @@ extension Child {
   /// Opens (O_PATH) the place for a mount, making what is missing. Links that lie in the tree are followed inside the
   /// root only where `followLinks`; what is made is made without following any.
   func openTarget(_ path: String, directory: Bool, followLinks: Bool) throws(SystemError) -> FileDescriptor {
-    let relative = path.split(separator: "/", omittingEmptySubsequences: true).map(String.init)
+    let relative = path.pathSegments.map(String.init)
     let root = try rootFile()
     let flags: OpenFlags = directory ? [.path, .directory] : [.path]
     let target: FileDescriptor
@@ -57,7 +57,7 @@ extension Child {
     let names = try FileDescriptor.open("/proc/self/fd", [.path, .directory])
     let place = try names.readSymbolicLink("\(target.number)")
     let top = try names.readSymbolicLink("\(root.number)")
-    let inside = place.dropFirst(top == "/" ? 0 : top.count).split(separator: "/").first
+    let inside = place.dropFirst(top == "/" ? 0 : top.count).pathSegments.first
     if let inside, ["proc", "sys", "dev"].contains(inside) {
       throw SystemError(
         "open mount point", path, .permissionDenied, advice: "a link leads to /\(inside), which is the runtime's")
@@ -142,7 +142,7 @@ extension Child {
   }
 
   private func addLink(_ entry: ChrootEntry, _ text: String) throws(SystemError) {
-    let components = entry.target.split(separator: "/").map(String.init)
+    let components = entry.target.pathSegments.map(String.init)
     guard let name = components.last else { return }
     var place = try rootFile().descriptor.open(beneath: ".", [.readOnly, .directory])
     for component in components.dropLast() { place = try place.ensureDirectory(component) }
@@ -169,7 +169,7 @@ extension Child {
     if try FileStatus.of(folder).mountID != status.mountID {
       return try snapshot(of: try FileDescriptor.open(entry.source, [.path]), entry, reader: nil).attach(to: target)
     }
-    let name = String(entry.source.split(separator: "/").last ?? "")
+    let name = String(entry.source.pathSegments.last ?? "")
     // As root: a file that the node names by itself is meant, also where its directory is closed.
     let directory = try readOnlyOverlay(entry, try FileDescriptor.open(folder, [.path, .directory]), reader: nil)
     try stage(directory)
@@ -377,14 +377,14 @@ extension Child {
 
   /// A directory name for the layer of a target path: distinct paths have distinct names.
   static func layerName(of target: String) -> String {
-    target.split(separator: "/").map { component in
+    target.pathSegments.map { component in
       component.map { $0 == "%" ? "%25" : String($0) }.joined()
     }.joined(separator: "%2F")
   }
 
   private static func open(_ source: String, of mount: Mount) throws(SystemError) -> FileDescriptor {
-    guard let firm = mount.firmPath?.split(separator: "/") else { return try FileDescriptor.open(source, [.path]) }
-    let rest = source.split(separator: "/").dropFirst(firm.count).joined(separator: "/")
+    guard let firm = mount.firmPath?.pathSegments else { return try FileDescriptor.open(source, [.path]) }
+    let rest = source.pathSegments.dropFirst(firm.count).joined(separator: "/")
     do throws(SystemError) {
       return try FileDescriptor.open("/" + firm.joined(separator: "/"), [.path, .directory]).open(
         beneath: rest.isEmpty ? "." : rest, [.path], resolve: [.beneath, .noSymlinks, .noMagicLinks])
@@ -401,10 +401,10 @@ extension Child {
   /// Links on the way to a mount are followed where the task alone can have made them. Below another mount of the job (the
   /// allocation's shared directory, a volume) others can: they could have it cover the task's own programs.
   private func followsLinks(to target: String) -> Bool {
-    let parts = target.split(separator: "/")
+    let parts = target.pathSegments
     return !plan.steps.contains { step in
       guard case .mount(let other) = step else { return false }
-      let above = other.target.split(separator: "/")
+      let above = other.target.pathSegments
       return above.count < parts.count && parts.starts(with: above)
     }
   }
@@ -526,7 +526,7 @@ extension Child {
 
   /// Writes a file for the task's user, into the finished root.
   func write(_ file: InitialFile) throws(SystemError) {
-    let components = file.path.split(separator: "/").map(String.init)
+    let components = file.path.pathSegments.map(String.init)
     guard let account, let name = components.last else { return }
     let directory = try FileDescriptor.open("/", [.path, .directory]).open(
       beneath: (["."] + components.dropLast()).joined(separator: "/"), [.readOnly, .directory],

@@ -43,7 +43,7 @@ struct RootPlaces {
 
   /// The name of a place that lies in "/" itself.
   private static func onlyComponent(of target: String) -> String? {
-    let components = target.split(separator: "/")
+    let components = target.pathSegments
     return components.count == 1 ? components.first.map(String.init) : nil
   }
 

@@ -91,7 +91,7 @@ extension SupervisorServer {
       throw SupervisorError(.alreadyExists, "a task \(spec.id) runs here, or has ended and was not acknowledged")
     }
     if let logs = spec.logs,
-      logs.task.isEmpty || logs.task.contains("/") || logs.task.contains("\0")
+      logs.task.isEmpty || logs.task.utf8.contains(UInt8(ascii: "/")) || logs.task.utf8.contains(0)
     {
       throw SupervisorError(.invalidRequest, "log name \"\(logs.task)\" must be one path component")
     }
