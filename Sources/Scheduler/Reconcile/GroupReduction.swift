@@ -4,12 +4,19 @@ import State
 
 /// Where a group has more than it should.
 extension GroupReconciler {
-  /// An old version whose name a new one has goes, whatever the count: that one was a canary and has been promoted. What
-  /// would otherwise go in its place would leave two of one name and none of another.
+  /// Stops an allocation whose name is also held by one of a newer job version, whatever the count. The newer one is a promoted
+  /// canary, or was updated from the replacement of an allocation that has reconnected since. It need not be of the current
+  /// version, but a canary that was never promoted displaces nothing.
   func yieldNames(_ kept: inout [Kept], into decision: inout GroupDecision) {
-    let taken = Set(kept.lazy.filter { isCurrent($0.allocation.value) }.map(\.index))
+    func version(_ item: Kept) -> UInt64 {
+      isCurrent(item.allocation.value) ? .max : item.allocation.value.job.value.version ?? 0
+    }
+    var newest: [Int: UInt64] = [:]
+    for item in kept where isCurrent(item.allocation.value) || item.allocation.value.deploymentStatus?.canary != true {
+      newest[item.index] = max(newest[item.index] ?? 0, version(item))
+    }
     kept.removeAll { item in
-      guard !isCurrent(item.allocation.value), taken.contains(item.index) else { return false }
+      guard version(item) < newest[item.index] ?? 0 else { return false }
       if case .lost(let reason) = item.kind {
         decision.stops.append((item.allocation, reason))
       } else {

@@ -84,6 +84,31 @@ import Testing
     #expect(cluster.running("a").allSatisfy { $0.job.value.version == 1 })
   }
 
+  /// Neither of the two has the current version, and nothing links them but their name.
+  @Test func aReconnectedAllocationYieldsToItsUpdatedReplacement() throws {
+    var (cluster, original, node) = try silent(job())
+    try cluster.evaluate("a", .nodeUpdate)
+    try cluster.run(job().destructivelyChanged())
+    for _ in 0..<4 {
+      for allocation in cluster.allocations("a") where allocation.nodeID != node && !allocation.isClientTerminal {
+        try cluster.report(allocation.id, allocation.isServerTerminal ? .complete : .running, healthy: true)
+      }
+      try cluster.evaluate("a", .deploymentWatcher)
+    }
+    var third = job(count: 5)
+    third.taskGroups[0].tasks[0].env = ["VERSION": "third"]
+    var update = UpdateStrategy()
+    (update.maxParallel, update.canary) = (1, 1)
+    third.taskGroups[0].update = update
+    try cluster.run(third)
+    try cluster.setStatus(node, .ready)
+    try cluster.report(original, .running)
+    try #require(cluster.reader.allocation(original)?.value.desiredStatus == .run)
+    try cluster.evaluate("a", .nodeUpdate)
+    #expect(cluster.reader.allocation(original)?.value.desiredStatus == .stop)
+    #expect(cluster.running("a").count { $0.job.value.version == 1 } == 2)
+  }
+
   @Test func withoutLostAfterAnAllocationIsLostAtOnce() throws {
     var (cluster, original, _) = try silent(job(lostAfter: nil))
     try cluster.evaluate("a", .nodeUpdate)
