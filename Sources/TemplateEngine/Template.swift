@@ -19,13 +19,6 @@ public struct Template: Sendable {
     case error
   }
 
-  /// One parsed template.
-  struct Definition: Sendable {
-    let name: ByteString
-    let source: Source
-    let root: ListNode
-  }
-
   /// The name under which `parse` stores the text outside of `define`, and which messages carry.
   public let name: ByteString
   /// What begins an action; empty for `{{`.
@@ -46,27 +39,13 @@ public struct Template: Sendable {
   /// Parses a text and adds what it defines; `name` defaults to the set's own. A later definition replaces an earlier
   /// one, unless it is empty.
   public mutating func parse(_ text: ByteString, as name: ByteString? = nil) throws(TemplateError) {
-    let source = Source(name: name ?? self.name, text: text.bytes)
-    let lexer = Lexer(
-      source.text, left: leftDelimiter.bytes, right: rightDelimiter.bytes,
-      breakIsKeyword: functions["break"] == nil, continueIsKeyword: functions["continue"] == nil)
-    let parsed = try Parser.parse(
-      source, tokens: lexer.tokens(),
-      isFunction: { [functions] in
-        functions[$0] != nil || Builtin(rawValue: $0.description) != nil
-      })
-    for (name, root) in parsed {
-      if definitions[name] != nil, root.isEmpty { continue }
-      definitions[name] = Definition(name: name, source: source, root: root)
-    }
+    let source = SourceText(name: name ?? self.name, bytes: text.bytes)
+    definitions.merge(try TemplateReader.definitions(in: source, for: self)) { old, new in new.isBlank ? old : new }
   }
 
   /// The canonical text of a parsed template, nil when there is none of that name (default: the set's own).
   public func canonicalText(of name: ByteString? = nil) -> ByteString? {
-    guard let definition = definitions[name ?? self.name] else { return nil }
-    var text: [UInt8] = []
-    definition.root.write(to: &text)
-    return ByteString(bytes: text)
+    definitions[name ?? self.name].map { ByteString(bytes: CanonicalText($0).bytes) }
   }
 
   /// Renders the template `name` (default: the set's own) over `data`.

@@ -1,13 +1,25 @@
 /// Why a template could not be parsed or rendered.
 public enum TemplateError: Error, Sendable, Equatable {
-  /// The template's text is wrong: `template: NAME:LINE: …`.
+  /// The template's text is wrong: `template "NAME", line 1, column 3: PROBLEM`.
   case syntax(ByteString)
-  /// Rendering failed: `template: NAME:LINE:COLUMN: executing "NAME" at <…>: …`.
+  /// Rendering failed: `template "NAME", line 1, column 3: in <EXPRESSION>: PROBLEM`.
+  ///
+  /// Only what follows `>: ` can quote data. Callers that keep secrets out of messages rely on that.
   case execution(ByteString)
   /// Rendering was stopped because it would exceed one of `TemplateLimits`.
   case limit(TemplateLimit, ByteString)
 
-  /// The message in the shape that users of the language know.
+  /// Classifies an error that ended a rendering. `locate` adds the position to a message that has none yet.
+  init(_ error: any Error, locate: (ByteString) -> ByteString) {
+    switch error {
+    case let located as TemplateError: self = located
+    case let exceeded as LimitExceeded: self = .limit(exceeded.limit, locate(ByteString(exceeded.message)))
+    case let failure as FunctionFailure: self = .execution(locate(failure.message))
+    default: self = .execution(locate(ByteString("\(error)")))
+    }
+  }
+
+  /// Where the problem is and what it is.
   public var message: ByteString {
     switch self {
     case .syntax(let message), .execution(let message), .limit(_, let message): message

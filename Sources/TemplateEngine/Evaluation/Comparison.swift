@@ -1,94 +1,44 @@
-/// `eq`, `lt` and their relatives: values of one kind compare, others are an error rather than false.
+/// `eq`, `ne`, `lt`, `le`, `gt` and `ge`. Integers of all types compare by value; other types do not mix.
 enum Comparison {
-  private enum Kind { case bool, complex, integer, unsigned, float, string }
+  /// How two values relate. NaN counts as greater than everything.
+  private enum Order { case less, equal, greater }
 
-  private static func kind(_ value: TemplateValue) -> Kind? {
-    switch value {
-    case .bool: .bool
-    case .complex: .complex
-    case .int: .integer
-    case .sized(let sized): sized.kind.isSigned ? .integer : .unsigned
-    case .float: .float
-    case .string: .string
-    default: nil
+  static func add(to table: inout FunctionTable) {
+    table.add("eq", [.any, .any], variadic: .any, result: .bool) { call in
+      .bool(try call.arguments.dropFirst().contains { try areEqual(call.value(0), $0) })
+    }
+    table.add("ne", [.any, .any], result: .bool) { .bool(try !areEqual($0.value(0), $0.value(1))) }
+    let relations: [ByteString: Set<Order>] = [
+      "lt": [.less], "le": [.less, .equal], "gt": [.greater], "ge": [.greater, .equal],
+    ]
+    for (name, accepted) in relations {
+      table.add(name, [.any, .any], result: .bool) { .bool(accepted.contains(try order($0.value(0), $0.value(1)))) }
     }
   }
 
-  private static func bits(_ value: TemplateValue) -> UInt64 {
-    switch value {
-    case .int(let int): UInt64(bitPattern: Int64(int))
-    case .sized(let sized): sized.bits
-    default: 0
+  private static func order(_ left: TemplateValue, _ right: TemplateValue) throws -> Order {
+    func compare<Value: Comparable>(_ first: Value, _ second: Value) -> Order {
+      first == second ? .equal : first < second ? .less : .greater
     }
-  }
-
-  private static let badType = FunctionFailure("invalid type for comparison")
-  private static let incompatible = FunctionFailure("incompatible types for comparison")
-
-  /// Whether `left` equals one of `others`.
-  static func isEqual(_ left: Rendering.Slot, _ others: [Rendering.Slot], _ limits: TemplateLimits) throws -> Bool {
-    guard !others.isEmpty else { throw FunctionFailure("missing argument for comparison") }
-    for other in others where try isEqual(left.value, other.value, limits) { return true }
-    return false
-  }
-
-  private static func isEqual(_ left: TemplateValue, _ right: TemplateValue, _ limits: TemplateLimits) throws -> Bool {
-    let (leftKind, rightKind) = (kind(left), kind(right))
-    guard leftKind == rightKind else {
-      switch (leftKind, rightKind) {
-      case (.integer, .unsigned), (.unsigned, .integer):
-        // Whatever has the top bit set is negative on one side and huge on the other.
-        return bits(left) == bits(right) && Int64(bitPattern: bits(left)) >= 0
-      default:
-        if left.isNil || right.isNil { return false }
-        throw incompatible
-      }
-    }
+    if let first = left.wholeNumber, let second = right.wholeNumber { return compare(first, second) }
     switch (left, right) {
-    case (.bool(let first), .bool(let second)): return first == second
-    case (.complex(let real, let imaginary), .complex(let otherReal, let otherImaginary)):
-      return real == otherReal && imaginary == otherImaginary
-    case (.float(let first), .float(let second)): return first == second
-    case (.string(let first), .string(let second)): return first == second
+    case (.float(let first), .float(let second)): return compare(first, second)
+    case (.string(let first), .string(let second)): return compare(first, second)
+    default: throw FunctionFailure("cannot compare \(left.typePhrase) with \(right.typePhrase)")
+    }
+  }
+
+  private static func areEqual(_ left: TemplateValue, _ right: TemplateValue) throws -> Bool {
+    switch (left, right) {
     case (.nil, _), (_, .nil): return left.isNil && right.isNil
-    case (.int, _), (.sized, _): return bits(left) == bits(right)
-    case (.object(let first), .object(let second)): return first === second
-    case (.list, .list), (.list, .bytes), (.bytes, .list), (.bytes, .bytes), (.map, .map), (.function, .function):
-      var message = try Formatter.format(Array("%s".utf8), [right], limits)
-      message += ": \(right.type)".utf8
-      throw FunctionFailure("non-comparable type " + ByteString(bytes: message))
-    default:
-      var message = try Formatter.format(Array("%s".utf8), [left], limits)
-      message += ": \(left.type), \(right.type): ".utf8
-      message += try Formatter.format(Array("%v".utf8), [right], limits)
-      throw FunctionFailure("non-comparable types " + ByteString(bytes: message))
+    case (.bool(let first), .bool(let second)): return first == second
+    case (.complex(let a, let b), .complex(let c, let d)): return (a, b) == (c, d)
+    case (.object(let first), .object(let second)):
+      // Pointers are equal when they point to the same object, structures when their contents are equal.
+      if first === second { return true }
+      guard first.typeName == second.typeName, !first.typeName.hasPrefix("*") else { return false }
+      return try Format.text("%v %#[1]v", [left]) == Format.text("%v %#[1]v", [right])
+    default: return try order(left, right) == .equal
     }
-  }
-
-  /// Whether `left` orders before `right`.
-  static func isLess(_ left: TemplateValue, _ right: TemplateValue) throws -> Bool {
-    guard let leftKind = kind(left), let rightKind = kind(right) else { throw badType }
-    let (first, second) = (bits(left), bits(right))
-    switch (leftKind, rightKind) {
-    case (.integer, .integer): return Int64(bitPattern: first) < Int64(bitPattern: second)
-    case (.unsigned, .unsigned): return first < second
-    case (.integer, .unsigned): return Int64(bitPattern: first) < 0 || first < second
-    case (.unsigned, .integer): return Int64(bitPattern: second) >= 0 && first < second
-    case (.bool, .bool), (.complex, .complex): throw badType
-    default: break
-    }
-    switch (left, right) {
-    case (.float(let first), .float(let second)): return first < second
-    case (.string(let first), .string(let second)): return first < second
-    default: throw incompatible
-    }
-  }
-
-  /// Whether `left` orders before `right` or equals it.
-  static func isLessOrEqual(
-    _ left: Rendering.Slot, _ right: Rendering.Slot, _ limits: TemplateLimits
-  ) throws -> Bool {
-    if try isLess(left.value, right.value) { return true }
-    return try isEqual(left.unboxed, [right.unboxed], limits)
   }
 }

@@ -2,27 +2,6 @@
 ///
 /// Belongs to one thread and one rendering; functions reach it through their `TemplateCall`.
 public final class Rendering {
-  /// A value on its way through a pipeline.
-  ///
-  /// The language tells a value that was declared with its own type from one that sits in an untyped slot (an element of
-  /// a mixed list or map): messages name the second `interface {}`, and a nil in such a slot is not the same as no value
-  /// at all. `isBoxed` is that difference.
-  struct Slot {
-    var value: TemplateValue
-    var isBoxed: Bool
-
-    /// No value: what a missing key yields.
-    static let absent = Slot(value: .nil, isBoxed: false)
-
-    var isAbsent: Bool { !isBoxed && value.isNil }
-    /// The same value, declared with its own type.
-    var unboxed: Slot { Slot(value: value, isBoxed: false) }
-    var type: ValueType { isBoxed ? .any : value.type }
-  }
-
-  /// How a statement ended.
-  enum Flow { case normal, `break`, `continue` }
-
   /// The world as functions may see it.
   public let host: any TemplateHost
   /// What this rendering may use.
@@ -36,12 +15,8 @@ public final class Rendering {
 
   let template: Template
   private(set) var output: [UInt8] = []
-  private var steps = 0
-  private var depth = 0
-  var definition: Template.Definition?
-  /// Where errors are.
-  var at: (any Node)?
-  var variables: [(name: ByteString, value: Slot)] = []
+  private var steps: Int = 0
+  private var depth: Int = 0
 
   init(_ template: Template, host: any TemplateHost, limits: TemplateLimits) {
     self.template = template
@@ -52,41 +27,25 @@ public final class Rendering {
   /// Renders into `output`, which on an error holds what came before it.
   func run(_ name: ByteString, _ data: TemplateValue) throws(TemplateError) {
     do {
-      guard let definition = template.definitions[name] else {
-        throw TemplateError.execution(
-          "template: " + name + ": " + Quoting.quoted(name) + " is an incomplete or empty template")
-      }
-      self.definition = definition
-      let dot = Slot(value: try data.resolved(), isBoxed: false)
-      variables = [("$", dot)]
-      _ = try walk(dot, definition.root)
-    } catch let error as TemplateError {
-      throw error
-    } catch let exceeded as LimitExceeded {
-      throw .limit(exceeded.limit, located(ByteString(exceeded.message)))
-    } catch let failure as FunctionFailure {
-      throw .execution(located(failure.message))
+      try Interpreter.run(try definition(name), over: try data.resolved(), in: self)
     } catch {
-      throw .execution(located(ByteString("\(error)")))
+      throw TemplateError(error) { "template " + Quoting.quoted(name) + ": " + $0 }
     }
   }
 
-  // MARK: Errors
-
-  private func located(_ message: ByteString) -> ByteString {
-    guard let definition, let at else { return "template: " + template.name + ": " + message }
-    return "template: " + definition.source.location(of: at.position) + ": executing "
-      + Quoting.quoted(definition.name) + " at <" + at.text + ">: " + message
+  func definition(_ name: ByteString) throws(FunctionFailure) -> Definition {
+    guard let definition = template.definitions[name] else {
+      throw FunctionFailure("no template is named " + Quoting.quoted(name))
+    }
+    return definition
   }
-
-  /// The error that ends the rendering at the current node.
-  func failure(_ message: ByteString) -> TemplateError { .execution(located(message)) }
 
   // MARK: Budget
 
   /// Counts work against the budget of steps.
   public func charge(_ count: Int = 1) throws {
-    steps += count
+    let (sum, overflow) = steps.addingReportingOverflow(count)
+    steps = overflow ? .max : sum
     if steps > limits.steps { throw LimitExceeded.steps(limits.steps) }
   }
 
@@ -96,15 +55,15 @@ public final class Rendering {
     try charge(bytes / 64)
   }
 
-  /// Runs `body` one level deeper.
-  func deeper<Result>(_ body: () throws -> Result) throws -> Result {
+  /// Counts one level of nesting. Unless it throws, `ascend` must follow.
+  func descend() throws {
+    guard depth < limits.depth else { throw LimitExceeded.depth(limits.depth) }
     depth += 1
-    defer { depth -= 1 }
-    guard depth <= limits.depth else { throw LimitExceeded.depth(limits.depth) }
-    return try body()
   }
 
-  func write(_ bytes: [UInt8]) throws {
+  func ascend() { depth -= 1 }
+
+  func write(_ bytes: ArraySlice<UInt8>) throws {
     if output.count + bytes.count > limits.outputBytes { throw LimitExceeded.output(limits.outputBytes) }
     output += bytes
   }
@@ -121,18 +80,11 @@ public final class Rendering {
 
   /// Renders another template of the set over `data` and returns its text instead of printing it.
   func text(of name: ByteString, over data: TemplateValue) throws -> ByteString {
-    guard let other = template.definitions[name] else {
-      throw FunctionFailure("template " + Quoting.quoted(name) + " not defined")
-    }
-    let (outerOutput, outerVariables, outerDefinition, outerNode) = (output, variables, definition, at)
+    let outer = output
     output = []
-    let dot = Slot(value: data, isBoxed: false)
-    variables = [("$", dot)]
-    definition = other
-    _ = try deeper { try walk(dot, other.root) }
-    let text = ByteString(bytes: output)
-    (output, variables, definition, at) = (outerOutput, outerVariables, outerDefinition, outerNode)
-    return text
+    defer { output = outer }
+    try Interpreter.run(try definition(name), over: data, in: self)
+    return ByteString(bytes: output)
   }
 }
 

@@ -1,56 +1,52 @@
-/// Escaping of text for other languages, as `html`, `js` and `urlquery` do it.
+/// The escapes of the `html`, `js` and `urlquery` functions.
 enum Escaping {
+  private static let entities: [Unicode.Scalar: String] = [
+    "<": "&lt;", ">": "&gt;", "&": "&amp;", "\"": "&#34;", "'": "&#39;", "\0": "\u{FFFD}",
+  ]
+
   static func html(_ bytes: [UInt8]) -> [UInt8] {
-    var out: [UInt8] = []
-    out.reserveCapacity(bytes.count)
-    for byte in bytes {
-      switch byte {
-      case 0: out += [0xEF, 0xBF, 0xBD]
-      case UInt8(ascii: "\""): out += "&#34;".utf8
-      case UInt8(ascii: "'"): out += "&#39;".utf8
-      case UInt8(ascii: "&"): out += "&amp;".utf8
-      case UInt8(ascii: "<"): out += "&lt;".utf8
-      case UInt8(ascii: ">"): out += "&gt;".utf8
-      default: out.append(byte)
-      }
-    }
-    return out
+    replacingCharacters(in: bytes) { rune, _ in Unicode.Scalar(rune).flatMap { entities[$0] }.map { Array($0.utf8) } }
   }
 
   static func javaScript(_ bytes: [UInt8]) -> [UInt8] {
-    var out: [UInt8] = []
-    var index = 0
-    while index < bytes.count {
-      let (rune, width) = Runes.decode(bytes, index)
-      defer { index += width }
-      switch rune {
-      case 0x5C, 0x27, 0x22: out += [0x5C, UInt8(rune)]
-      case 0x3C, 0x3E, 0x26, 0x3D, ..<0x20:
-        out += "\\u00".utf8
-        let digits = String(rune, radix: 16, uppercase: true)
-        out += ((rune < 16 ? "0" : "") + digits).utf8
-      case ..<0x80: out.append(UInt8(rune))
-      case _ where Runes.isPrintable(rune): out += bytes[index..<(index + width)]
-      default:
-        var digits = String(rune, radix: 16, uppercase: true)
-        while digits.utf8.count < 4 { digits = "0" + digits }
-        out += "\\u\(digits)".utf8
-      }
+    replacingCharacters(in: bytes) { rune, encoded in
+      if encoded.contains(where: "\\'\"".utf8.contains) { return [UInt8(ascii: "\\")] + encoded }
+      let isSafe = rune == 0x7F || Runes.isPrintable(rune) && !encoded.contains(where: "<>&=".utf8.contains)
+      return isSafe ? nil : hex("\\u", rune, digits: 4, uppercase: true)
     }
-    return out
   }
 
-  /// For the query of a URL: a space becomes `+`.
+  /// Percent-encodes all but the unreserved characters of RFC 3986; a space becomes `+`.
   static func query(_ bytes: [UInt8]) -> [UInt8] {
-    let hex = Array("0123456789ABCDEF".utf8)
-    var out: [UInt8] = []
-    for byte in bytes {
-      switch byte {
-      case 0x30...0x39, 0x41...0x5A, 0x61...0x7A, 0x2D, 0x5F, 0x2E, 0x7E: out.append(byte)
-      case 0x20: out.append(UInt8(ascii: "+"))
-      default: out += [UInt8(ascii: "%"), hex[Int(byte >> 4)], hex[Int(byte & 15)]]
-      }
+    bytes.flatMap { byte -> [UInt8] in
+      if byte.digit(radix: 36) != nil || "-._~".utf8.contains(byte) { return [byte] }
+      return byte == .space ? [UInt8(ascii: "+")] : hex("%", UInt32(byte), digits: 2, uppercase: true)
     }
-    return out
+  }
+
+  /// Offers each character, as a code point and as bytes, to `replacement`, which returns nil to keep it.
+  static func replacingCharacters(
+    in bytes: [UInt8], by replacement: (UInt32, ArraySlice<UInt8>) -> [UInt8]?
+  ) -> [UInt8] {
+    var result: [UInt8] = []
+    var rest = bytes[...]
+    while !rest.isEmpty {
+      let (rune, width) = Runes.decode(rest, 0)
+      if let replaced = replacement(rune, rest.prefix(width)) { result += replaced } else { result += rest.prefix(width) }
+      rest.removeFirst(width)
+    }
+    return result
+  }
+
+  /// `prefix` and at least `digits` hexadecimal digits.
+  static func hex(_ prefix: String, _ value: UInt32, digits: Int, uppercase: Bool = false) -> [UInt8] {
+    Array((prefix + String(value, radix: 16, uppercase: uppercase).zeroPadded(to: digits)).utf8)
+  }
+}
+
+extension String {
+  /// ASCII digits with zeros in front, so that there are at least `count`.
+  func zeroPadded(to count: Int) -> String {
+    String(repeating: "0", count: Swift.max(count - utf8.count, 0)) + self
   }
 }

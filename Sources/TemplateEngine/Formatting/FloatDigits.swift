@@ -1,252 +1,89 @@
-/// Decimal digits of a finite, non-negative double, and Go's ways of writing them.
+internal import Glibc
+
+/// The decimal digits of a finite, non-negative double: the value is 0.d₁d₂d₃… × 10^point.
 ///
-/// The value is 0.d₁d₂d₃… × 10^point. Trailing zeros are left out; zero has no digit and point 0.
+/// The shortest form comes from the Swift runtime and every rounded form from the C library.
 struct FloatDigits {
-  var digits: [UInt8]
-  var point: Int
+  /// Values from 0 to 9, without leading or trailing zeros; none for zero.
+  let digits: [UInt8]
+  let point: Int
 
   /// The fewest digits that read back as the same double.
-  init(shortest value: Double) {
-    guard value != 0 else { self = FloatDigits(digits: [], point: 0); return }
-    var digits: [UInt8] = []
-    var point = 0
-    var exponent = 0
-    var seenPoint = false
-    let text = Array(value.description.utf8)
-    var index = 0
-    while index < text.count {
-      let byte = text[index]
-      if byte == UInt8(ascii: "e") {
-        exponent = Int(String(decoding: text[(index + 1)...], as: UTF8.self)) ?? 0
-        break
-      }
-      if byte == UInt8(ascii: ".") {
-        seenPoint = true
-      } else {
-        digits.append(byte - 0x30)
-        if !seenPoint { point += 1 }
-      }
-      index += 1
-    }
-    let leading = digits.prefix { $0 == 0 }.count
-    self.digits = Array(digits.dropFirst(leading))
-    self.point = point - leading + exponent
-    trim()
-  }
+  init(shortest value: Double) { self.init(text: value.description) }
 
-  /// Every digit of the exact binary value.
-  init(exact value: Double) {
-    guard value != 0 else { self = FloatDigits(digits: [], point: 0); return }
-    let bits = value.bitPattern
-    var exponent = Int(bits >> 52 & 0x7FF)
-    var mantissa = bits & (1 << 52 - 1)
-    if exponent == 0 { exponent = 1 } else { mantissa |= 1 << 52 }
-    exponent -= 1075
-    while mantissa & 1 == 0 {
-      mantissa >>= 1
-      exponent += 1
-    }
-    // m × 2^e for e < 0 is m × 5^-e × 10^e: multiply the limbs (base 10⁹) and shift the point.
-    var limbs: [UInt32] = []
-    var rest = mantissa
-    while rest > 0 {
-      limbs.append(UInt32(rest % 1_000_000_000))
-      rest /= 1_000_000_000
-    }
-    func multiply(by factor: UInt64) {
-      var carry: UInt64 = 0
-      for index in limbs.indices {
-        let product = UInt64(limbs[index]) * factor + carry
-        limbs[index] = UInt32(product % 1_000_000_000)
-        carry = product / 1_000_000_000
-      }
-      while carry > 0 {
-        limbs.append(UInt32(carry % 1_000_000_000))
-        carry /= 1_000_000_000
-      }
-    }
-    var remaining = abs(exponent)
-    let (base, chunk, power): (UInt64, Int, UInt64) = exponent < 0 ? (5, 12, 244_140_625) : (2, 29, 1 << 29)
-    while remaining >= chunk {
-      multiply(by: power)
-      remaining -= chunk
-    }
-    for _ in 0..<remaining { multiply(by: base) }
-    var digits: [UInt8] = []
-    for (index, limb) in limbs.reversed().enumerated() {
-      let text = Array(String(limb).utf8).map { $0 - 0x30 }
-      if index > 0 { digits += Array(repeating: 0, count: 9 - text.count) }
-      digits += text
-    }
-    self.digits = digits
-    self.point = digits.count + min(exponent, 0)
-    trim()
-  }
-
-  private init(digits: [UInt8], point: Int) {
-    self.digits = digits
-    self.point = point
-  }
-
-  private mutating func trim() {
-    while digits.last == 0 { digits.removeLast() }
-    if digits.isEmpty { point = 0 }
-  }
-
-  /// Keeps `count` digits, rounding half to even.
-  mutating func round(to count: Int) {
-    guard count >= 0 else {
-      digits = []
-      point = 0
+  /// Reads `123.45` or `1.2345e+02`.
+  private init(text: String) {
+    let parts = text.split(separator: "e")
+    let mantissa = parts.first ?? ""
+    let all = mantissa.utf8.filter(\.isDecimalDigit).map { $0 - 0x30 }
+    guard let first = all.firstIndex(where: { $0 != 0 }), let last = all.lastIndex(where: { $0 != 0 }) else {
+      (digits, point) = ([], 0)
       return
     }
-    guard count < digits.count else { return }
-    let isHalf = digits[count] == 5 && count + 1 == digits.count
-    let up = isHalf ? count > 0 && digits[count - 1] % 2 == 1 : digits[count] >= 5
-    digits.removeSubrange(count...)
-    if up {
-      var index = count - 1
-      while index >= 0, digits[index] == 9 { index -= 1 }
-      if index < 0 {
-        digits = [1]
-        point += 1
-      } else {
-        digits[index] += 1
-        digits.removeSubrange((index + 1)...)
-      }
-    }
-    trim()
+    digits = Array(all[first...last])
+    point = mantissa.prefix { $0 != "." }.count - first + (parts.dropFirst().first.flatMap { Int($0) } ?? 0)
   }
 
-  /// Go's `strconv.FormatFloat`: `verb` one of e E f g G b x X, `precision` negative for the shortest exact form.
+  /// `value` in the notation of `verb`, one of `e E f g G b x X`. A negative precision asks for the shortest form.
   static func format(_ value: Double, verb: UInt8, precision: Int) -> [UInt8] {
-    if value.isNaN { return Array("NaN".utf8) }
-    if value.isInfinite { return Array((value < 0 ? "-Inf" : "+Inf").utf8) }
-    let sign: [UInt8] = value.sign == .minus ? [UInt8(ascii: "-")] : []
-    let magnitude = value.magnitude
-    switch verb {
-    case UInt8(ascii: "b"): return sign + binary(magnitude)
-    case UInt8(ascii: "x"), UInt8(ascii: "X"): return sign + hexadecimal(magnitude, verb, precision)
-    default: break
-    }
-    var precision = precision
-    let isShortest = precision < 0
-    var decimal = isShortest ? FloatDigits(shortest: magnitude) : FloatDigits(exact: magnitude)
-    let lower = verb | 0x20
-    if isShortest {
-      switch lower {
-      case UInt8(ascii: "e"): precision = max(decimal.digits.count - 1, 0)
-      case UInt8(ascii: "f"): precision = max(decimal.digits.count - decimal.point, 0)
-      default: precision = decimal.digits.count
-      }
-    } else {
-      switch lower {
-      case UInt8(ascii: "e"): decimal.round(to: precision + 1)
-      case UInt8(ascii: "f"): decimal.round(to: decimal.point + precision)
-      default:
-        if precision == 0 { precision = 1 }
-        decimal.round(to: precision)
-      }
-    }
-    switch lower {
-    case UInt8(ascii: "e"): return sign + decimal.scientific(precision, verb)
-    case UInt8(ascii: "f"): return sign + decimal.positional(precision)
-    default:
-      var limit = precision
-      if limit > decimal.digits.count, decimal.digits.count >= decimal.point { limit = decimal.digits.count }
-      if isShortest { limit = 6 }
-      let exponent = decimal.point - 1
-      if exponent < -4 || exponent >= limit {
-        return sign + decimal.scientific(min(precision, decimal.digits.count) - 1, verb - 2)
-      }
-      return sign + decimal.positional(max(decimal.digits.count - decimal.point, 0))
+    guard value.isFinite else { return Array((value.isNaN ? "NaN" : value < 0 ? "-Inf" : "+Inf").utf8) }
+    let text = unsigned(value.magnitude, notation: Unicode.Scalar(verb | 0x20), precision: precision < 0 ? nil : precision)
+    return Array(((value.sign == .minus ? "-" : "") + (verb & 0x20 == 0 ? text.uppercased() : text)).utf8)
+  }
+
+  /// A finite, non-negative value in the notation `e`, `f`, `g`, `b` or `x`.
+  static func unsigned(_ value: Double, notation: Unicode.Scalar, precision: Int?) -> String {
+    switch (notation, precision) {
+    case ("b", _):
+      let significand = value.significandBitPattern | (value.isNormal ? 1 << 52 : 0)
+      return "\(significand)p" + signed(max(Int(value.exponentBitPattern), 1) - 1075, digits: 1)
+    case ("x", _): return hexadecimal(value, precision: precision)
+    case ("e", nil): return FloatDigits(shortest: value).scientific
+    case ("f", nil): return FloatDigits(shortest: value).positional
+    case ("e", let places?), ("f", let places?): return printedByC("%.*\(notation)", places, value)
+    case (_, let significant?): return printedByC("%.*g", significant, value)
+    case (_, nil):
+      let shortest = FloatDigits(shortest: value)
+      return (-3...6).contains(shortest.point) ? shortest.positional : shortest.scientific
     }
   }
 
-  /// d.ddde±dd
-  private func scientific(_ precision: Int, _ letter: UInt8) -> [UInt8] {
-    var out: [UInt8] = [0x30 + (digits.first ?? 0)]
-    if precision > 0 {
-      out.append(UInt8(ascii: "."))
-      let shown = digits.dropFirst().prefix(precision)
-      out += shown.map { $0 + 0x30 }
-      out += Array(repeating: 0x30, count: precision - shown.count)
-    }
-    out.append(letter)
-    let exponent = digits.isEmpty ? 0 : point - 1
-    out.append(UInt8(ascii: exponent < 0 ? "-" : "+"))
-    if abs(exponent) < 10 { out.append(0x30) }
-    out += String(abs(exponent)).utf8
-    return out
+  private var text: String { String(decoding: digits.map { $0 + 0x30 }, as: UTF8.self) }
+
+  private var scientific: String {
+    guard !digits.isEmpty else { return "0e+00" }
+    let fraction = digits.count > 1 ? "." + text.dropFirst() : ""
+    return "\(text.prefix(1))\(fraction)e\(Self.signed(point - 1, digits: 2))"
   }
 
-  /// ddd.ddd
-  private func positional(_ precision: Int) -> [UInt8] {
-    var out: [UInt8] = []
-    if point > 0 {
-      let shown = digits.prefix(point)
-      out += shown.map { $0 + 0x30 }
-      out += Array(repeating: 0x30, count: point - shown.count)
-    } else {
-      out.append(0x30)
-    }
-    if precision > 0 {
-      out.append(UInt8(ascii: "."))
-      for index in point..<(point + precision) {
-        out.append(index >= 0 && index < digits.count ? digits[index] + 0x30 : 0x30)
-      }
-    }
-    return out
+  private var positional: String {
+    if digits.isEmpty { return "0" }
+    if point <= 0 { return "0." + text.zeroPadded(to: digits.count - point) }
+    if point >= digits.count { return text + String(repeating: "0", count: point - digits.count) }
+    return "\(text.prefix(point)).\(text.dropFirst(point))"
   }
 
-  private static func parts(_ value: Double) -> (mantissa: UInt64, exponent: Int) {
-    let bits = value.bitPattern
-    let field = Int(bits >> 52 & 0x7FF)
-    let fraction = bits & (1 << 52 - 1)
-    return field == 0 ? (fraction, -1022) : (fraction | 1 << 52, field - 1023)
+  /// As C's `%a`, but the leading digit is always 1 (0 for zero) and the exponent has at least two digits.
+  private static func hexadecimal(_ value: Double, precision: Int?) -> String {
+    var exponent = value == 0 ? 0 : Int(value.exponent)
+    var text = printedByC("%.*a", precision ?? -1, value.significand)
+    if text.hasPrefix("0x2") {
+      exponent += 1
+      text = printedByC("%.*a", precision ?? -1, 1)
+    }
+    return "\(text.prefix { $0 != "p" })p\(signed(exponent, digits: 2))"
   }
 
-  private static func binary(_ value: Double) -> [UInt8] {
-    let (mantissa, exponent) = parts(value)
-    let shifted = exponent - 52
-    return Array("\(mantissa)p\(shifted >= 0 ? "+" : "")\(shifted)".utf8)
+  private static func signed(_ exponent: Int, digits: Int) -> String {
+    (exponent < 0 ? "-" : "+") + String(exponent.magnitude).zeroPadded(to: digits)
   }
 
-  private static func hexadecimal(_ value: Double, _ verb: UInt8, _ precision: Int) -> [UInt8] {
-    let hex = Array((verb == UInt8(ascii: "X") ? "0123456789ABCDEF" : "0123456789abcdef").utf8)
-    var (mantissa, exponent) = parts(value)
-    if mantissa == 0 { exponent = 0 }
-    mantissa <<= 8
-    while mantissa != 0, mantissa & 1 << 60 == 0 {
-      mantissa <<= 1
-      exponent -= 1
-    }
-    if precision >= 0, precision < 15 {
-      let shift = UInt64(precision * 4)
-      let extra = mantissa << shift & (1 << 60 - 1)
-      mantissa >>= 60 - shift
-      if extra | mantissa & 1 > 1 << 59 { mantissa += 1 }
-      mantissa <<= 60 - shift
-      if mantissa & 1 << 61 != 0 {
-        mantissa >>= 1
-        exponent += 1
-      }
-    }
-    var out: [UInt8] = [0x30, verb, 0x30 + UInt8(mantissa >> 60 & 1)]
-    mantissa <<= 4
-    if precision < 0 ? mantissa != 0 : precision > 0 {
-      out.append(UInt8(ascii: "."))
-      var count = 0
-      while precision < 0 ? mantissa != 0 : count < precision {
-        out.append(hex[Int(mantissa >> 60 & 15)])
-        mantissa <<= 4
-        count += 1
-      }
-    }
-    out.append(verb == UInt8(ascii: "X") ? UInt8(ascii: "P") : UInt8(ascii: "p"))
-    out.append(UInt8(ascii: exponent < 0 ? "-" : "+"))
-    if abs(exponent) < 10 { out.append(0x30) }
-    out += String(abs(exponent)).utf8
-    return out
+  /// The program never leaves the C locale, so the decimal point is a period.
+  private static func printedByC(_ format: String, _ precision: Int, _ value: Double) -> String {
+    // A double has at most 309 digits before the point.
+    var buffer = [CChar](repeating: 0, count: max(precision, 0) + 330)
+    let capacity = buffer.count
+    _ = withVaList([Int32(clamping: precision), value]) { vsnprintf(&buffer, capacity, format, $0) }
+    return String(decoding: buffer.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
   }
 }

@@ -10,9 +10,8 @@ public struct TemplateFunction: Sendable {
 
   /// A function.
   ///
-  /// The engine checks number and types of the arguments before it calls `body`, with the language's messages. Throw
-  /// `FunctionFailure` for an error that is the template's fault; any error ends the rendering and appears as
-  /// `error calling NAME: …`.
+  /// The engine checks number and types of the arguments before it calls `body`. Throw `FunctionFailure` for an error
+  /// that is the template's fault. Any error ends the rendering; its message follows the position and text of the call.
   public init(
     _ parameters: [ValueType] = [],
     variadic: ValueType? = nil,
@@ -43,7 +42,7 @@ public struct TemplateCall {
   public let rendering: Rendering
 }
 
-/// An error of a function; its text follows `error calling NAME: `.
+/// An error of a function; its text follows the position and text of the call.
 public struct FunctionFailure: Error, CustomStringConvertible {
   /// What went wrong, to be read by the template's author.
   public let message: ByteString

@@ -3,7 +3,7 @@
 public indirect enum ValueType: Hashable, Sendable {
   /// `interface {}`: any value, or nil.
   case any
-  /// Whatever was evaluated, an absent value included: what the comparison and indexing built-ins take.
+  /// The same as `any`, for a parameter that is only inspected.
   case operand
   case bool
   /// A 64-bit signed integer, the type of integer constants.
@@ -41,8 +41,7 @@ extension ValueType: CustomStringConvertible {
   /// The Go name.
   public var description: String {
     switch self {
-    case .any: "interface {}"
-    case .operand: "reflect.Value"
+    case .any, .operand: "interface {}"
     case .bool: "bool"
     case .int: "int"
     case .sized(let kind): kind.rawValue

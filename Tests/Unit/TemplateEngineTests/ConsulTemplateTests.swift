@@ -237,7 +237,7 @@ struct TableHost: TemplateHost {
     try template.parse(#"{{env "HOME"}}"#)
     #expect(
       throws: TemplateError.execution(
-        #"template: t:1:2: executing "t" at <env "HOME">: error calling env: function is disabled"#)
+        #"template "t", line 1, column 3: in <env "HOME">: function is disabled"#)
     ) {
       try template.render(.nil)
     }

@@ -25,6 +25,11 @@ import Testing
     ("{{range $i := 3}}{{$i}}{{end}}", "012"), ("{{range 0}}x{{else}}none{{end}}", "none"),
     ("{{with print nil | len | eq 5}}five{{end}}", "five"),
     ("{{with .x}}a{{else with 7}}{{.}}{{else}}c{{end}}", "7"),
+    ("{{$x := 1}}{{if 1}}{{$x := print $x 2}}{{$x}}{{end}}|{{$x}}", "1 2|1"),
+    ("{{$x := 1}}{{if 0}}{{$x := 2}}{{else}}{{$x}}{{end}}", "1"), ("{{if 0}}{{$y = 1}}{{end}}ok", "ok"),
+    ("{{1e3}} {{0x1p-2}} {{1+2i}} {{'é'}} {{0_17}} {{-.5}} {{`a}}`}}", "1000 0.25 (1+2i) 233 15 -0.5 a}}"),
+    ("{{or 0 `` .m.a (index .m 1)}} {{and 0 (index .m 1)}} {{.x.y.z}}", "1 0 <no value>"),
+    ("{{printf `%[2]*[1]d|%#x|%+.2e|%#g|% x|%U` 7 4 255 1234.5 1.0 `ab` 233}}", "   7|0x4|%!e(int=+255)|1234.50| 0x1p+00|%!U(string=ab)"),
     ("{{$x := 1}}{{range $x = 3}}{{end}}{{$x}}", "2"),
     ("a {{- 1 -}} b", "a1b"), ("{{/* c */ -}}  x", "x"), ("{{block \"b\" 5}}<{{.}}>{{end}}", "<5>"),
     ("{{range $k, $v := .m}}{{if eq $k \"c\"}}{{break}}{{end}}{{$k}}{{$v}}{{end}}", "a1b2"),
@@ -40,21 +45,24 @@ import Testing
   }
 
   @Test(arguments: [
-    ("{{.X", "template: t:1: unclosed action"), ("{{end}}", "template: t:1: unexpected {{end}}"),
-    ("\n{{nope}}", #"template: t:2: function "nope" not defined"#),
-    ("{{if .a}}", "template: t:1: unexpected EOF"),
-    ("{{.a.b}}", #"template: t:1:4: executing "t" at <.a.b>: can't evaluate field b in type interface {}"#),
-    (
-      "x\n {{index .l 9}}",
-      #"template: t:2:3: executing "t" at <index .l 9>: error calling index: index out of range: 9"#
-    ),
+    ("{{.X", #"line 1, column 5: expected "}}", found the end of the template"#),
+    ("{{end}}", #"line 1, column 1: "end" has no matching if, with or range"#),
+    ("\né{{nope}}", #"line 2, column 4: unknown function "nope""#),
+    ("a\n{{if .a}}\n\n", #"line 2, column 1: "if" has no matching "end""#),
+    ("{{range .l}}{{else}}{{else}}", #"line 1, column 21: expected the "end" of "range", found "else""#),
+    ("{{if 1}}{{$x := 1}}{{end}}{{$x}}", "line 1, column 29: unknown variable $x; declare it with := first"),
+    ("{{1__0}}", "line 1, column 3: 1__0 is not a valid number, or is out of range"),
+    ("{{.a.b}}", #"line 1, column 3: in <.a.b>: a value of type int has no field or method "b""#),
+    ("x\n {{index .l 9}}", "line 2, column 4: in <index .l 9>: the index 9 is out of range for a length of 1"),
+    ("{{printf .a}}", "line 1, column 10: in <.a>: expected an argument of type string, but got a value of type int"),
+    ("{{1 | not 2}}", "line 1, column 7: in <not 2>: expected 1 argument, but got 2"),
   ])
   func messages(_ source: String, _ expected: String) {
     do {
       let out = try Self.render(ByteString(source), ["a": 1, "l": [1]])
       Issue.record("rendered \(out)")
     } catch {
-      #expect("\(error)" == expected)
+      #expect("\(error)" == #"template "t", "# + expected)
     }
   }
 
@@ -87,6 +95,20 @@ import Testing
       }
       #expect(limit == expected)
     }
+  }
+
+  @Test(arguments: ["(", "if 1}}{{", "block `b` 1}}{{"])
+  func nestingIsBoundedWhileParsing(_ opener: String) {
+    let error = #expect(throws: TemplateError.self) {
+      try Self.render(ByteString("{{" + String(repeating: opener, count: 100_000)))
+    }
+    #expect(error?.description.contains("maximum nesting depth") == true)
+  }
+
+  @Test func longChainsDoNotCountAsNesting() throws {
+    let choices = "{{if 0}}" + String(repeating: "{{else if 0}}", count: 2_000) + "{{else}}last{{end}}"
+    #expect(try Self.render(ByteString(choices)) == "last")
+    #expect(try Self.render(ByteString("{{1" + String(repeating: " | print", count: 2_000) + "}}")) == "1")
   }
 
   /// Deeper than any stack: freeing must not recurse.

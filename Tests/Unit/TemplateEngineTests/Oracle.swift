@@ -84,7 +84,8 @@ enum Oracle {
     bytes.split(separator: 0x0A).map(Array.init)
   }
 
-  /// Sends every request to the oracle and to our engine and expects equal answers.
+  /// Sends every request to the oracle and to our engine and expects the same output, and failures at the same stage.
+  /// The wording of errors is not compared.
   ///
   /// `explained` says why an oracle's answer may differ from ours, nil where it may not. Returns how many were equal.
   @discardableResult
@@ -101,7 +102,7 @@ enum Oracle {
       let our = TemplateOracleProtocol.answer(request)
       // The oracle's JSON replaces broken UTF-8; a trip through JSON does the same to ours.
       let seen = TemplateOracleProtocol.Answer(line: our.line.bytes) ?? our
-      if seen == their {
+      if (seen.ok, seen.out, seen.stage) == (their.ok, their.out, their.stage) {
         equal += 1
       } else if explained(their, seen) == nil {
         reported += 1

@@ -12,8 +12,11 @@ struct OracleTests {
       return "ranging over integers came with Go 1.24"
     }
     if text.contains("unexpected <with> in else") { return "{{else with}} came with Go 1.23" }
-    if text.contains("error calling slice: index out of range") {
+    if their.ok, our.error.description.contains("in <slice "), our.error.description.contains("out of range") {
       return "Go's limit for slicing is a slice's capacity, an accident of how it was decoded; ours is its length"
+    }
+    if their.ok, our.ok, their.out.description == our.out.description.replacing(" = ", with: " := ") {
+      return "Go 1.19 prints an assignment as a declaration"
     }
     return nil
   }
@@ -75,11 +78,6 @@ struct OracleTests {
       let (text, out) = (their.error.description, their.out.description)
       if out.contains("}(nil)") || out.contains("[]string(nil)") {
         return "we have no nil slice beside the empty one, which only %#v tells apart"
-      }
-      if our.error.description.contains("invalid JSON: "),
-        ["invalid character", "unexpected end of JSON", "json: "].contains(where: { text.contains($0) })
-      {
-        return "what is wrong with a JSON text is said in our own words"
       }
       if text.contains("assignment to entry in nil map") { return "a nil map is an empty map here" }
       return nil
