@@ -55,7 +55,7 @@ let modules: [Target] = [
   module("Raft"),
   module("RegularExpression"),
   module("HCL", ["BaseEncoding", "Digests", "RegularExpression", "YAML"]),
-  module("TemplateEngine", ["BaseEncoding", "Codec", "Digests", "RegularExpression", "YAML"]),
+  module("TemplateEngine", ["BaseEncoding", "Codec", "Digests", "RegularExpression", "TLS", "YAML"]),
   module("FilterExpression", ["Codec", "RegularExpression"]),
   module("Model", ["Codec", "Cron"]),
   module("Gossip"),

@@ -20,8 +20,12 @@
   DO(gnutls_certificate_set_x509_trust_mem)                                                                           \
   DO(gnutls_certificate_verification_status_print)                                                                    \
   DO(gnutls_certificate_verify_peers)                                                                                 \
+  DO(gnutls_cipher_decrypt)                                                                                           \
+  DO(gnutls_cipher_deinit)                                                                                            \
+  DO(gnutls_cipher_encrypt)                                                                                           \
   DO(gnutls_cipher_get)                                                                                               \
   DO(gnutls_cipher_get_name)                                                                                          \
+  DO(gnutls_cipher_init)                                                                                              \
   DO(gnutls_credentials_set)                                                                                          \
   DO(gnutls_deinit)                                                                                                   \
   DO(gnutls_handshake)                                                                                                \
@@ -62,10 +66,13 @@
   DO(gnutls_x509_crt_get_expiration_time)                                                                             \
   DO(gnutls_x509_crt_get_fingerprint)                                                                                 \
   DO(gnutls_x509_crt_get_issuer_dn3)                                                                                  \
+  DO(gnutls_x509_crt_get_key_id)                                                                                      \
   DO(gnutls_x509_crt_get_subject_alt_name)                                                                            \
+  DO(gnutls_x509_crt_get_subject_key_id)                                                                              \
   DO(gnutls_x509_crt_import)                                                                                          \
   DO(gnutls_x509_crt_init)                                                                                            \
   DO(gnutls_x509_crt_set_activation_time)                                                                             \
+  DO(gnutls_x509_crt_set_authority_key_id)                                                                            \
   DO(gnutls_x509_crt_set_basic_constraints)                                                                           \
   DO(gnutls_x509_crt_set_dn_by_oid)                                                                                   \
   DO(gnutls_x509_crt_set_expiration_time)                                                                             \
@@ -75,6 +82,7 @@
   DO(gnutls_x509_crt_set_name_constraints)                                                                            \
   DO(gnutls_x509_crt_set_serial)                                                                                      \
   DO(gnutls_x509_crt_set_subject_alt_name)                                                                            \
+  DO(gnutls_x509_crt_set_subject_key_id)                                                                              \
   DO(gnutls_x509_crt_set_version)                                                                                     \
   DO(gnutls_x509_crt_sign2)                                                                                           \
   DO(gnutls_x509_name_constraints_add_permitted)                                                                      \
@@ -82,6 +90,7 @@
   DO(gnutls_x509_name_constraints_init)                                                                               \
   DO(gnutls_x509_privkey_deinit)                                                                                      \
   DO(gnutls_x509_privkey_export2)                                                                                     \
+  DO(gnutls_x509_privkey_export2_pkcs8)                                                                               \
   DO(gnutls_x509_privkey_generate)                                                                                    \
   DO(gnutls_x509_privkey_import2)                                                                                     \
   DO(gnutls_x509_privkey_init)

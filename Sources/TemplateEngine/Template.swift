@@ -7,7 +7,7 @@
 /// ```
 ///
 /// The engine is pure: it reads no file, clock or environment; what a template may know comes in through its data, its
-/// functions and the `TemplateHost`.
+/// functions and the `TemplateHost`. The one exception is the random bits of generated keys and certificates.
 public struct Template: Sendable {
   /// What `.name` yields for a key that a map lacks.
   public enum MissingKey: String, Sendable {

@@ -97,7 +97,7 @@ public struct CertificateAndKey: Sendable {
     return CertificateAndKey(certificate: try Self.pem(made), key: try key.pem())
   }
 
-  private static func unsigned(
+  static func unsigned(
     _ subject: CertificateSubject, _ key: borrowing PrivateKey
   ) throws(TLSError) -> Certificate {
     let certificate = try Certificate()
@@ -137,17 +137,17 @@ public struct CertificateAndKey: Sendable {
     return certificate
   }
 
-  private static func pem(_ certificate: borrowing Certificate) throws(TLSError) -> [UInt8] {
+  static func pem(_ certificate: borrowing Certificate) throws(TLSError) -> [UInt8] {
     var datum = gnutls_datum_t()
     try check(gnutls_x509_crt_export2(certificate.pointer, GNUTLS_X509_FMT_PEM, &datum), "write a certificate")
     return take(&datum)
   }
 }
 
-private struct PrivateKey: ~Copyable {
+struct PrivateKey: ~Copyable {
   let pointer: gnutls_x509_privkey_t
 
-  private init(_ operation: String) throws(TLSError) {
+  init(_ operation: String) throws(TLSError) {
     var key: gnutls_x509_privkey_t?
     try check(gnutls_x509_privkey_init(&key), operation)
     guard let key else { throw TLSError(operation, reason: "no memory") }
@@ -163,9 +163,9 @@ private struct PrivateKey: ~Copyable {
   }
 
   static func read(pem: [UInt8]) throws(TLSError) -> PrivateKey {
-    let key = try PrivateKey("read the CA's key")
+    let key = try PrivateKey("read a private key")
     let code = withDatum(pem) { gnutls_x509_privkey_import2(key.pointer, &$0, GNUTLS_X509_FMT_PEM, nil, 0) }
-    try check(code, "read the CA's key", advice: "it must be a PEM file without a password")
+    try check(code, "read a private key", advice: "it must be a PEM file without a password")
     return key
   }
 

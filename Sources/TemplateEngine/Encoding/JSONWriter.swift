@@ -88,22 +88,15 @@ struct JSONWriter {
   }
 
   private mutating func write(_ number: Double) throws {
-    guard number.isFinite else {
-      let shown = ByteString(bytes: FloatDigits.format(number, verb: UInt8(ascii: "g"), precision: -1))
-      throw FunctionFailure("json: unsupported value: " + shown)
-    }
-    let magnitude = number.magnitude
-    guard magnitude != 0, magnitude < 1e-6 || magnitude >= 1e21 else {
+    guard number.isFinite else { throw FunctionFailure("JSON has no form for the number \(number)") }
+    // As ECMAScript writes numbers: positional from 1e-6 to below 1e21, and no padding in the exponent.
+    let exponent = FloatDigits(shortest: number.magnitude).point - 1
+    if (-6...20).contains(exponent) {
       out += FloatDigits.format(number, verb: UInt8(ascii: "f"), precision: -1)
-      return
+    } else {
+      out += FloatDigits.format(number, verb: UInt8(ascii: "e"), precision: -1).prefix { $0 != UInt8(ascii: "e") }
+      out += "e\(exponent > 0 ? "+" : "")\(exponent)".utf8
     }
-    var text = FloatDigits.format(number, verb: UInt8(ascii: "e"), precision: -1)
-    // e-09 becomes e-9.
-    let count = text.count
-    if count >= 4, text[count - 4] == UInt8(ascii: "e"), text[count - 3] == UInt8(ascii: "-"), text[count - 2] == 0x30 {
-      text.remove(at: count - 2)
-    }
-    out += text
   }
 
   private mutating func write(_ bytes: [UInt8]) {

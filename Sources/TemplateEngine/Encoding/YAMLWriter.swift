@@ -77,33 +77,26 @@ enum YAMLWriter {
     out.append(0x0A)
   }
 
-  /// yaml.v2's order: letters before what is no letter is undone by comparing numbers inside keys as numbers.
+  /// Natural order: runs of digits compare as numbers. Other signs come before numbers, and numbers before letters.
   private static func precedes(_ left: [UInt8], _ right: [UInt8]) -> Bool {
-    let (first, second) = (Runes.all(left), Runes.all(right))
-    for index in 0..<min(first.count, second.count) where first[index] != second[index] {
-      let (one, other) = (first[index], second[index])
-      let (isLetter, isOtherLetter) = (Runes.isLetter(one), Runes.isLetter(other))
-      if isLetter && isOtherLetter { return one < other }
-      if isLetter || isOtherLetter { return isOtherLetter }
-      func number(_ runes: [UInt32]) -> (value: Int, digits: Int) {
-        var start = index
-        // A zero in front of the difference belongs to the number.
-        while start > 0, Runes.isDigit(runes[start - 1]), runes[start - 1] < 0x80 { start -= 1 }
-        var value = 0
-        var digits = 0
-        for rune in runes[start...] {
-          guard (0x30...0x39).contains(rune), digits < 18 else { break }
-          value = value * 10 + Int(rune - 0x30)
-          digits += 1
+    /// For each sign, number or letter: its class and its value, and for a number how many digits it has.
+    func sortKey(_ text: [UInt8]) -> [UInt64] {
+      var key: [UInt64] = []
+      var rest = text[...]
+      while !rest.isEmpty {
+        let digits = rest.prefix(while: \.isDecimalDigit)
+        let (rune, width) = Runes.decode(rest, 0)
+        if digits.isEmpty {
+          key += [Runes.isLetter(rune) ? 2 : 0, UInt64(rune)]
+        } else {
+          key += [1, NumberSyntax.unsigned(Array(digits), base: 10) ?? .max, UInt64(digits.count)]
         }
-        return (value, digits)
+        rest.removeFirst(max(digits.count, width))
       }
-      let (a, b) = (number(first), number(second))
-      if a.value != b.value { return a.value < b.value }
-      if a.digits != b.digits { return a.digits < b.digits }
-      return one < other
+      return key
     }
-    return first.count < second.count
+    let (first, second) = (sortKey(left), sortKey(right))
+    return first == second ? left.lexicographicallyPrecedes(right) : first.lexicographicallyPrecedes(second)
   }
 
   /// A scalar, quoted where reading it plainly would give something else.

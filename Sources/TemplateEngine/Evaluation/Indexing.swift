@@ -51,7 +51,9 @@ enum Indexing {
   private static func slice(_ value: TemplateValue, _ indexes: [TemplateValue]) throws -> TemplateValue {
     let length = try length(of: value, expected: "a string or a list")
     let most = value.type == .string ? 2 : 3
-    guard indexes.count <= most else { throw FunctionFailure("expected at most \(most) indexes, but got \(indexes.count)") }
+    guard indexes.count <= most else {
+      throw FunctionFailure("expected at most \(most) indexes, but got \(indexes.count)")
+    }
     let bounds = try indexes.map { try position($0, upTo: length, length: length) }
     guard bounds == bounds.sorted() else { throw FunctionFailure("the indexes \(bounds) are not in ascending order") }
     let range = (bounds.first ?? 0)..<(bounds.dropFirst().first ?? length)

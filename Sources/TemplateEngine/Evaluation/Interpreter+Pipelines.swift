@@ -73,7 +73,9 @@ extension Interpreter {
       case .field(let field): found = Outcome(try field.resolved())
       }
     }
-    guard arguments.isEmpty else { throw FunctionFailure(Quoting.quoted(name) + " is not a method and takes no arguments") }
+    guard arguments.isEmpty else {
+      throw FunctionFailure(Quoting.quoted(name) + " is not a method and takes no arguments")
+    }
     return found
   }
 

@@ -45,7 +45,9 @@ struct Interpreter {
 
   /// Adds the position and the text of `span` to an error that has no position yet.
   func locate(_ error: any Error, in span: Range<Int>) -> TemplateError {
-    TemplateError(error) { source.message(span.isEmpty ? $0 : "in <" + source.excerpt(span) + ">: " + $0, at: span.lowerBound) }
+    TemplateError(error) {
+      source.message(span.isEmpty ? $0 : "in <" + source.excerpt(span) + ">: " + $0, at: span.lowerBound)
+    }
   }
 
   /// Returns the `break` or `continue` that ended the statements early.

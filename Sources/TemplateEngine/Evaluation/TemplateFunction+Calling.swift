@@ -2,7 +2,9 @@ extension TemplateFunction {
   /// The type of each of `count` arguments. Throws when the function does not take that many.
   func parameterTypes(forCount count: Int) throws(FunctionFailure) -> [ValueType] {
     if count == parameters.count { return parameters }
-    if let variadic, count > parameters.count { return parameters + repeatElement(variadic, count: count - parameters.count) }
+    if let variadic, count > parameters.count {
+      return parameters + repeatElement(variadic, count: count - parameters.count)
+    }
     let wanted = "\(variadic == nil ? "" : "at least ")\(parameters.count) argument\(parameters.count == 1 ? "" : "s")"
     throw FunctionFailure("expected \(wanted), but got \(count)")
   }

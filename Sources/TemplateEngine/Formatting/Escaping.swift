@@ -32,7 +32,11 @@ enum Escaping {
     var rest = bytes[...]
     while !rest.isEmpty {
       let (rune, width) = Runes.decode(rest, 0)
-      if let replaced = replacement(rune, rest.prefix(width)) { result += replaced } else { result += rest.prefix(width) }
+      if let replaced = replacement(rune, rest.prefix(width)) {
+        result += replaced
+      } else {
+        result += rest.prefix(width)
+      }
       rest.removeFirst(width)
     }
     return result

@@ -27,7 +27,8 @@ struct FloatDigits {
   /// `value` in the notation of `verb`, one of `e E f g G b x X`. A negative precision asks for the shortest form.
   static func format(_ value: Double, verb: UInt8, precision: Int) -> [UInt8] {
     guard value.isFinite else { return Array((value.isNaN ? "NaN" : value < 0 ? "-Inf" : "+Inf").utf8) }
-    let text = unsigned(value.magnitude, notation: Unicode.Scalar(verb | 0x20), precision: precision < 0 ? nil : precision)
+    let text = unsigned(
+      value.magnitude, notation: Unicode.Scalar(verb | 0x20), precision: precision < 0 ? nil : precision)
     return Array(((value.sign == .minus ? "-" : "") + (verb & 0x20 == 0 ? text.uppercased() : text)).utf8)
   }
 

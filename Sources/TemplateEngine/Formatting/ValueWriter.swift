@@ -20,6 +20,8 @@ struct ValueWriter {
       return try style.verb == "v" || style.verb == "T" ? append(style.padded(text)) : append("%!\(style.verb)(<nil>)")
     }
     if style.verb == "T" { return try append(style.padded(style.truncated(Array(value.type.description.utf8)))) }
+    // These verbs are for errors and addresses, which templates do not have. They never descend into a collection.
+    if style.verb == "w" || style.verb == "p" { return try writeMismatch(value, style) }
     try write(value, style, depth: 0)
   }
 
@@ -64,6 +66,11 @@ struct ValueWriter {
 
   private mutating func write(scalar value: TemplateValue, _ style: FormatStyle) throws {
     if let text = style.text(ofScalar: value) { return try append(text) }
+    try writeMismatch(value, style)
+  }
+
+  /// Writes `%!verb(type=value)`.
+  private mutating func writeMismatch(_ value: TemplateValue, _ style: FormatStyle) throws {
     var plain = style
     plain.verb = "v"
     try append("%!\(style.verb)(")

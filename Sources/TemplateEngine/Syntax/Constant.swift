@@ -13,7 +13,8 @@ enum Constant: Sendable {
       let parts = Array(text.dropLast())
       // The sign that separates the two parts is the last one that does not belong to an exponent.
       let split =
-        parts.indices.dropFirst().last { "+-".utf8.contains(parts[$0]) && !"ep".utf8.contains(parts[$0 - 1] | 0x20) } ?? 0
+        parts.indices.dropFirst().last { "+-".utf8.contains(parts[$0]) && !"ep".utf8.contains(parts[$0 - 1] | 0x20) }
+        ?? 0
       guard let real = split == 0 ? 0 : NumberSyntax.float(Array(parts[..<split])),
         let imaginary = NumberSyntax.float(Array(parts[split...]))
       else { return nil }

@@ -30,7 +30,8 @@ extension UInt8 {
 
   /// The value of this ASCII digit or letter in `radix`, nil when it is not a digit there.
   func digit(radix: Int) -> Int? {
-    let value = isDecimalDigit ? Int(self) - 0x30 : (0x61...0x7A).contains(self | 0x20) ? Int(self | 0x20) - 0x57 : radix
+    let value =
+      isDecimalDigit ? Int(self) - 0x30 : (0x61...0x7A).contains(self | 0x20) ? Int(self | 0x20) - 0x57 : radix
     return value < radix ? value : nil
   }
 }

@@ -46,7 +46,8 @@ extension TemplateReader {
       switch head.root {
       case .dot, .constant:
         throw cursor.error(
-          "expected a function or method after \"|\", found " + cursor.source.excerpt(head.span), at: head.span.lowerBound)
+          "expected a function or method after \"|\", found " + cursor.source.excerpt(head.span),
+          at: head.span.lowerBound)
       default: break
       }
     }

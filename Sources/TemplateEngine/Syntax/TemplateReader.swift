@@ -26,7 +26,9 @@ struct TemplateReader {
   private var actionStart: Int = 0
 
   /// Everything that `source` defines. The text outside of `define` has the source's name.
-  static func definitions(in source: SourceText, for template: Template) throws(TemplateError) -> [ByteString: Definition] {
+  static func definitions(in source: SourceText, for template: Template) throws(TemplateError) -> [ByteString:
+    Definition]
+  {
     var reader = TemplateReader(source, template)
     let (statements, ending) = try reader.body()
     if let ending {

@@ -49,7 +49,9 @@ enum Unquoting {
       rest = rest.dropFirst(count)
       return digits.count == count ? UInt32(digits.reduce(0) { $0 * radix + $1 }) : nil
     }
-    if rest.first?.isDecimalDigit == true { return number(digits: 3, radix: 8).flatMap(UInt8.init(exactly:)).map(Unit.byte) }
+    if rest.first?.isDecimalDigit == true {
+      return number(digits: 3, radix: 8).flatMap(UInt8.init(exactly:)).map(Unit.byte)
+    }
     guard let letter = rest.popFirst() else { return nil }
     switch letter {
     case quote, UInt8(ascii: "\\"): return .byte(letter)

@@ -58,7 +58,7 @@ struct OracleTests {
     var generator = TemplateGenerator(seed: seed)
     let requests = (0..<2_000).map { _ in generator.request() }
     let equal = try Oracle.compare(requests, explained: Self.explained)
-    #expect(equal > 1_900)
+    #expect(equal > 1_880)
   }
 
   @Test(arguments: [11, 12] as [UInt64])

@@ -94,23 +94,20 @@ enum ByteText {
     Runes.encode(Runes.all(text).lazy.map(mapping))
   }
 
+  /// Maps each code point together with the one before it; a space stands before the first.
+  static func mapRunesAfter(_ text: [UInt8], _ mapping: (_ previous: UInt32, UInt32) -> UInt32) -> [UInt8] {
+    let runes = Runes.all(text)
+    return Runes.encode(zip([0x20] + runes, runes).map(mapping))
+  }
+
   static func upper(_ text: [UInt8]) -> [UInt8] { mapRunes(text, Runes.upper) }
   static func lower(_ text: [UInt8]) -> [UInt8] { mapRunes(text, Runes.lower) }
 
   /// Capitalises what follows a separator: white space, or ASCII that is neither letter, digit nor underscore.
   static func title(_ text: [UInt8]) -> [UInt8] {
-    var previous: UInt32 = 0x20
-    return mapRunes(text) { rune in
-      defer { previous = rune }
-      let isSeparator: Bool
-      if previous < 0x80 {
-        isSeparator = !(Runes.isLetter(previous) || Runes.isDigit(previous) || previous == 0x5F)
-      } else if Runes.isLetter(previous) || Runes.isDigit(previous) {
-        isSeparator = false
-      } else {
-        isSeparator = Runes.isSpace(previous)
-      }
-      return isSeparator ? Runes.title(rune) : rune
+    mapRunesAfter(text) { previous, rune in
+      let continuesWord = previous >= 0x80 || previous == 0x5F || UInt8(previous).digit(radix: 36) != nil
+      return continuesWord && !Runes.isSpace(previous) ? rune : Runes.title(rune)
     }
   }
 

@@ -31,15 +31,8 @@ enum Conversions {
 
   /// `12.00` is read as 12.
   private static func withoutZeroDecimals(_ text: [UInt8]) -> [UInt8] {
-    var sawZero = false
-    for index in text.indices.reversed() {
-      switch text[index] {
-      case UInt8(ascii: "."): if sawZero { return Array(text[..<index]) }
-      case 0x30: sawZero = true
-      default: return text
-      }
-    }
-    return text
+    let parts = text.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
+    return parts.count == 2 && Set(parts[1]) == [UInt8(ascii: "0")] ? Array(parts[0]) : text
   }
 
   /// Go's name for a value's kind.

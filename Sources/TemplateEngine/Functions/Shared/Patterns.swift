@@ -27,37 +27,33 @@ extension FunctionSets {
       func name(_ plain: String) -> ByteString { ByteString((isMust ? "mustRegex" : "regex") + plain) }
       table.add(name("Find"), [.string, .string], result: .string) { call in
         let text = call.text(1)
-        let match = try PatternCall(call, 0, quoting: !isMust).pattern.firstMatch(in: text)
+        let match = try PatternCall(call, 0).pattern.firstMatch(in: text)
         return .string(match.map { ByteString(bytes: text[$0.range]) } ?? "")
       }
       table.add(name("FindAll"), [.string, .string, .int], result: .list(.string)) { call in
         let (text, count) = (call.text(1), call.int(2))
-        let matches = try PatternCall(call, 0, quoting: !isMust).matches(in: text)
+        let matches = try PatternCall(call, 0).matches(in: text)
         return .strings(matches.prefix(count < 0 ? .max : count).map { ByteString(bytes: text[$0.range]) })
       }
       table.add(name("ReplaceAll"), [.string, .string, .string], result: .string) { call in
-        .string(try PatternCall(call, 0, quoting: !isMust).replacing(in: call.text(1), with: call.text(2)))
+        .string(try PatternCall(call, 0).replacing(in: call.text(1), with: call.text(2)))
       }
       table.add(name("ReplaceAllLiteral"), [.string, .string, .string], result: .string) { call in
         let replacement = ByteText.replace(call.text(2), [UInt8(ascii: "$")], Array("$$".utf8))
-        return .string(try PatternCall(call, 0, quoting: !isMust).replacing(in: call.text(1), with: replacement))
+        return .string(try PatternCall(call, 0).replacing(in: call.text(1), with: replacement))
       }
       table.add(name("Split"), [.string, .string, .int], result: .list(.string)) { call in
         let (text, count) = (call.text(1), call.int(2))
-        let prepared = try PatternCall(call, 0, quoting: !isMust)
+        let prepared = try PatternCall(call, 0)
         if count == 0 { return .strings([]) }
-        if text.isEmpty, !call.text(0).isEmpty { return .strings([""]) }
-        var pieces: [ByteString] = []
-        var (start, end) = (0, 0)
-        for match in try prepared.matches(in: text).prefix(count < 0 ? .max : count) {
-          if count > 0, pieces.count == count - 1 { break }
-          end = match.range.lowerBound
-          // An empty match at the very start separates nothing.
-          if match.range.upperBound != 0 { pieces.append(ByteString(bytes: text[start..<end])) }
-          start = match.range.upperBound
+        if text.isEmpty, call.text(0).isEmpty { return .strings([]) }
+        // An empty match at either end of the text separates nothing.
+        let separators = try prepared.matches(in: text).map(\.range).filter {
+          $0.upperBound > 0 && $0.lowerBound < text.count
         }
-        if end != text.count { pieces.append(ByteString(bytes: text[start...])) }
-        return .strings(pieces)
+        .prefix(count < 0 ? .max : count - 1)
+        let pieces = zip([0] + separators.map(\.upperBound), separators.map(\.lowerBound) + [text.count])
+        return .strings(pieces.map { ByteString(bytes: text[$0..<$1]) })
       }
     }
   }
@@ -68,16 +64,15 @@ private struct PatternCall {
   let pattern: Pattern
   private let rendering: Rendering
 
-  /// `quoting` words the error as Go's `MustCompile` does.
-  init(_ call: TemplateCall, _ index: Int, quoting: Bool = false) throws {
+  init(_ call: TemplateCall, _ index: Int) throws {
     rendering = call.rendering
     let source = call.text(index)
     for position in call.arguments.indices { try rendering.charge(bytes: call.text(position).count) }
     do {
       pattern = try Pattern(String(decoding: source, as: UTF8.self))
     } catch {
-      let message = "error parsing regexp: \(error.message)" + (error.part.isEmpty ? "" : ": `\(error.part)`")
-      throw FunctionFailure((quoting ? "regexp: Compile(`\(ByteString(bytes: source))`): " : "") + message)
+      let part = error.part.isEmpty ? "" : ": `\(error.part)`"
+      throw FunctionFailure("the regular expression is invalid: \(error.message)\(part)")
     }
   }
 

@@ -13,83 +13,40 @@ public struct TemplateDuration: Hashable, Sendable {
     "m": 60_000_000_000, "h": 3_600_000_000_000,
   ]
 
-  /// Reads Go's form: an optional sign and numbers with units, `1.5h`, `-2m3s`, `300ms`.
+  /// Reads an optional sign and numbers with units: `1.5h`, `-2m3s`, `300ms`. Only `0` needs no unit.
   public init(parsing text: ByteString) throws(FunctionFailure) {
-    let invalid = FunctionFailure("time: invalid duration " + Self.quoted(text))
-    var rest = text.bytes[...]
-    var isNegative = false
-    if let sign = rest.first, sign == 0x2B || sign == 0x2D {
-      isNegative = sign == 0x2D
-      rest = rest.dropFirst()
-    }
-    if rest.elementsEqual("0".utf8) { self.nanoseconds = 0; return }
-    guard !rest.isEmpty else { throw invalid }
-    let largest: UInt64 = 1 << 63
-    var total: UInt64 = 0
-    while let first = rest.first {
-      guard first == 0x2E || (0x30...0x39).contains(first) else { throw invalid }
-      var whole: UInt64 = 0
-      let integer = rest.prefix { (0x30...0x39).contains($0) }
-      for digit in integer {
-        guard whole <= largest / 10 else { throw invalid }
-        whole = whole * 10 + UInt64(digit - 0x30)
-        guard whole <= largest else { throw invalid }
-      }
-      rest = rest.dropFirst(integer.count)
-      var fraction: UInt64 = 0
-      var scale = 1.0
-      var fractionDigits = 0
-      if rest.first == 0x2E {
-        rest = rest.dropFirst()
-        var isFull = false
-        let digits = rest.prefix { (0x30...0x39).contains($0) }
-        for digit in digits where !isFull {
-          // Digits beyond 64 bits do not change the result.
-          if fraction > (largest - 1) / 10 { isFull = true; continue }
-          let next = fraction * 10 + UInt64(digit - 0x30)
-          if next > largest { isFull = true; continue }
-          fraction = next
-          scale *= 10
+    let sign = text.bytes.prefix(1).filter("+-".utf8.contains)
+    var rest = text.bytes.dropFirst(sign.count)
+    var total: Int128 = 0
+    if !rest.elementsEqual("0".utf8) {
+      repeat {
+        guard let term = Self.takeTerm(&rest) else {
+          throw FunctionFailure(
+            Quoting.quoted(text) + " is not a duration; write numbers with units, such as 1h30m or 1.5s")
         }
-        fractionDigits = digits.count
-        rest = rest.dropFirst(digits.count)
-      }
-      guard !integer.isEmpty || fractionDigits > 0 else { throw invalid }
-      let name = rest.prefix { $0 != 0x2E && !(0x30...0x39).contains($0) }
-      guard !name.isEmpty else { throw FunctionFailure("time: missing unit in duration " + Self.quoted(text)) }
-      guard let unit = Self.units[String(decoding: name, as: UTF8.self)] else {
-        throw FunctionFailure(
-          "time: unknown unit " + Self.quoted(ByteString(bytes: Array(name))) + " in duration " + Self.quoted(text))
-      }
-      rest = rest.dropFirst(name.count)
-      guard whole <= largest / unit else { throw invalid }
-      var value = whole * unit
-      if fraction > 0 { value += UInt64(Double(fraction) * (Double(unit) / scale)) }
-      guard value <= largest, total + value <= largest else { throw invalid }
-      total += value
+        total += term
+      } while !rest.isEmpty && total <= 1 << 63
     }
-    if isNegative {
-      self.nanoseconds = Int64(truncatingIfNeeded: 0 &- total)
-    } else {
-      guard let value = Int64(exactly: total) else { throw invalid }
-      self.nanoseconds = value
+    guard let nanoseconds = Int64(exactly: sign == [UInt8(ascii: "-")] ? -total : total) else {
+      throw FunctionFailure("the duration " + Quoting.quoted(text) + " is longer than 292 years")
     }
+    self.nanoseconds = nanoseconds
   }
 
-  /// Quotes as Go's time package does: bytes outside printable ASCII as `\x…`.
-  private static func quoted(_ text: ByteString) -> ByteString {
-    var out: [UInt8] = [0x22]
-    for byte in text.bytes {
-      if byte == 0x22 || byte == 0x5C {
-        out += [0x5C, byte]
-      } else if byte < 0x20 || byte >= 0x80 {
-        out += [0x5C, UInt8(ascii: "x")]
-        Quoting.appendHex(UInt32(byte), digits: 2, to: &out)
-      } else {
-        out.append(byte)
-      }
-    }
-    return ByteString(bytes: out + [0x22])
+  /// Consumes a number and its unit, and returns their product in whole nanoseconds.
+  private static func takeTerm(_ rest: inout ArraySlice<UInt8>) -> Int128? {
+    func isNumeric(_ byte: UInt8) -> Bool { byte.isDecimalDigit || byte == UInt8(ascii: ".") }
+    let number = rest.prefix(while: isNumeric)
+    let name = rest[number.endIndex...].prefix { !isNumeric($0) }
+    rest = rest[name.endIndex...]
+    let parts = number.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
+    guard parts.count <= 2, number.contains(where: \.isDecimalDigit),
+      let unit = units[String(decoding: name, as: UTF8.self)],
+      let whole = NumberSyntax.unsigned([UInt8(ascii: "0")] + parts[0], base: 10)
+    else { return nil }
+    // From the last digit to the first, which is exact for any number of digits.
+    let fraction = parts.dropFirst().joined().reversed().reduce(UInt64(0)) { ($0 + UInt64($1 - 0x30) * unit) / 10 }
+    return Int128(whole) * Int128(unit) + Int128(fraction)
   }
 }
 

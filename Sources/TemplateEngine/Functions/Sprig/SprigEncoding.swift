@@ -46,6 +46,7 @@ extension FunctionSets {
     table.text("b32dec", 1, silent("base32") { text throws(IllegalDigit) in try Base32.decode(text) })
     table.text("sha1sum") { Base16.encode(try Digest.of($0[0], .sha1)) }
     table.text("sha256sum") { Base16.encode(try Digest.of($0[0], .sha256)) }
+    table.text("sha512sum") { Base16.encode(try Digest.of($0[0], .sha512)) }
     table.text("adler32sum") { Array(String(adler32($0[0])).utf8) }
   }
 

@@ -1,9 +1,8 @@
 extension FunctionSets {
   /// The functions of sprig under the names that consul-template gives them: `sprig_upper`, `sprig_dict`, …
   ///
-  /// Left out: what makes keys, certificates, passwords and ciphers, what looks up host names, the functions of semantic
-  /// versions, and shuffling. Random strings come from the host's random bytes, times from its clock; the local time
-  /// zone is UTC, and no other zone is known.
+  /// Only `getHostByName` is left out, as in Nomad. Random strings come from the host's random bytes and times from its
+  /// clock. The local time zone is UTC, and no other zone is known.
   public static let sprig: [ByteString: TemplateFunction] = {
     var table = FunctionTable(prefix: "sprig_")
     addSprigText(&table)
@@ -18,6 +17,10 @@ extension FunctionSets {
     addSprigPaths(&table)
     addSprigHost(&table)
     addSprigPatterns(&table)
+    addSprigVersions(&table)
+    addSprigURLs(&table)
+    addSprigSecrets(&table)
+    addSprigCertificates(&table)
     return table.functions
   }()
 }

@@ -43,9 +43,21 @@ extension FunctionSets {
     table.add("randInt", [.int, .int], result: .int) { call in
       let (low, high) = (call.int(0), call.int(1))
       let (width, overflow) = high.subtractingReportingOverflow(low)
-      guard !overflow, width > 0 else { throw FunctionFailure("invalid argument to Intn") }
+      guard !overflow, width > 0 else {
+        throw FunctionFailure("there is no range of integers from \(low) up to \(high)")
+      }
       let bits = call.rendering.host.randomBytes(8).reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
       return .int(low + Int(bits.multipliedFullWidth(by: UInt64(width)).high))
+    }
+    table.add("shuffle", [.string], result: .string) { call in
+      var runes = Runes.all(call.text(0))
+      try call.rendering.charge(runes.count)
+      let random = call.rendering.host.randomBytes(runes.count * 8)
+      for index in runes.indices {
+        let bits = random.dropFirst(index * 8).prefix(8).reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
+        runes.swapAt(index, Int(bits % UInt64(index + 1)))
+      }
+      return .string(ByteString(bytes: Runes.encode(runes)))
     }
     table.add("uuidv4", [], result: .string) { call in
       var bytes = Array(call.rendering.host.randomBytes(16).prefix(16))

@@ -54,7 +54,7 @@ extension FunctionSets {
       }
     }
     table.both("deepCopy", must: "mustDeepCopy", [.any]) { call in
-      if call.value(0).isNil { throw FunctionFailure("reflect: call of reflect.Value.Type on zero Value") }
+      if call.value(0).isNil { throw FunctionFailure("cannot copy nil") }
       return try Conversions.deepCopy(call.value(0), call.rendering)
     }
     table.add("dig", [], variadic: .any) { call in
@@ -63,12 +63,10 @@ extension FunctionSets {
       var current = call.value(count - 1)
       for index in 0..<(count - 2) {
         guard case .map(let map) = current, map.elementType == .any else {
-          throw FunctionFailure(
-            "interface conversion: interface {} is \(current.isNil ? "nil" : current.type.description), "
-              + "not map[string]interface {}")
+          throw ValueType.map(.any).mismatch(current)
         }
         guard case .string(let key) = call.value(index) else {
-          throw FunctionFailure("interface conversion: interface {} is \(call.value(index).type), not string")
+          throw ValueType.string.mismatch(call.value(index))
         }
         guard let next = try map[key]?.resolved() else { return call.value(count - 2) }
         current = next

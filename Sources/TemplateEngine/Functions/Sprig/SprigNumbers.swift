@@ -17,7 +17,7 @@ extension FunctionSets {
         .float(body($0.arguments.map(Conversions.float)))
       }
     }
-    let byZero = FunctionFailure("runtime error: integer divide by zero")
+    let byZero = FunctionFailure("cannot divide by zero")
     integers("add1", 1, variadic: false) { $0[0] &+ 1 }
     integers("add", 0, variadic: true) { $0.reduce(0, &+) }
     integers("sub", 2, variadic: false) { $0[0] &- $0[1] }
@@ -43,7 +43,7 @@ extension FunctionSets {
     floats("mulf", 1, variadic: true) { DecimalArithmetic.fold($0, .multiply) }
     table.add("divf", [.any], variadic: .any, result: .float) { call in
       let values = call.arguments.map(Conversions.float)
-      if values.dropFirst().contains(0) { throw FunctionFailure("decimal division by 0") }
+      if values.dropFirst().contains(0) { throw byZero }
       return .float(DecimalArithmetic.fold(values, .divide))
     }
     table.add("round", [.any, .int], variadic: .float, result: .float) { call in

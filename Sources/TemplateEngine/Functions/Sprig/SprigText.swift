@@ -35,24 +35,19 @@ extension FunctionSets {
     }
     table.add("repeat", [.int, .string], result: .string) { call in
       let (count, text) = (call.int(0), call.text(1))
-      guard count >= 0 else { throw FunctionFailure("strings: negative Repeat count") }
+      guard count >= 0 else { throw FunctionFailure("the count cannot be negative") }
       let (size, overflow) = count.multipliedReportingOverflow(by: text.count)
       try call.rendering.charge(bytes: overflow ? .max : size)
       return .string(ByteString(bytes: Array(repeatElement(text, count: text.isEmpty ? 0 : count).joined())))
     }
     table.add("substr", [.int, .int, .string], result: .string) { call in
       let (start, end, text) = (call.int(0), call.int(1), call.text(2))
-      func cut(_ from: Int, _ to: Int) throws -> TemplateValue {
-        // The texts of Go's own range errors.
-        guard to <= text.count, to >= 0 else {
-          let shown = to < 0 ? "[:\(to)]" : "[:\(to)] with length \(text.count)"
-          throw FunctionFailure("runtime error: slice bounds out of range \(shown)")
-        }
-        guard from <= to else { throw FunctionFailure("runtime error: slice bounds out of range [\(from):\(to)]") }
-        return .string(ByteString(bytes: text[from..<to]))
+      // A negative start means the beginning. Otherwise a negative or too large end means the end.
+      let (from, to) = (max(start, 0), start >= 0 && !(0...text.count).contains(end) ? text.count : end)
+      guard from <= to, to <= text.count else {
+        throw FunctionFailure("cannot take the bytes from \(start) to \(end) of a string of \(text.count) bytes")
       }
-      if start < 0 { return try cut(0, end) }
-      return try cut(start, end < 0 || end > text.count ? text.count : end)
+      return .string(ByteString(bytes: text[from..<to]))
     }
     table.add("trunc", [.int, .string], result: .string) { call in
       let (count, text) = (call.int(0), call.text(1))
@@ -83,7 +78,7 @@ extension FunctionSets {
     for (name, start): (ByteString, [UInt8]) in [("indent", []), ("nindent", [0x0A])] {
       table.add(name, [.int, .string], result: .string) { call in
         let (spaces, text) = (call.int(0), call.text(1))
-        guard spaces >= 0 else { throw FunctionFailure("strings: negative Repeat count") }
+        guard spaces >= 0 else { throw FunctionFailure("the count cannot be negative") }
         try call.rendering.charge(bytes: spaces)
         let pad = Array(repeating: UInt8(0x20), count: spaces)
         return .string(ByteString(bytes: start + pad + (try call.replacing(text, [0x0A], [0x0A] + pad))))
@@ -134,49 +129,32 @@ extension FunctionSets {
     return .map(TemplateMap(entries, of: .string))
   }
 
-  /// At most `width` bytes, what is cut off shown by dots; `offset` stays visible.
+  /// A window of at most `width` bytes onto the text, with dots on each side where something is hidden. The window
+  /// starts at `offset`, unless that would hide at most four bytes or leave room unused.
   private static func abbreviated(_ text: [UInt8], _ offset: Int, _ width: Int) -> [UInt8] {
+    guard text.count > width else { return text }
     let dots = Array("...".utf8)
-    if text.isEmpty || text.count <= width { return text }
-    var offset = min(offset, text.count)
-    if text.count - offset < width - 3 { offset = text.count - (width - 3) }
-    if offset <= 4 { return Array(text[..<(width - 3)]) + dots }
-    if width < 7 { return [] }
-    if offset + width - 3 < text.count { return dots + abbreviated(Array(text[offset...]), 0, width - 3) }
-    return dots + text[(text.count - (width - 3))...]
+    let start = min(offset, text.count - width + dots.count)
+    let shown = start > 4 ? dots + text[start...] : text
+    return shown.count > width ? shown.prefix(width - dots.count) + dots : shown
   }
 
-  /// Breaks a line at spaces so that no piece is longer than `width` bytes, where words allow it.
+  /// Fills lines of at most `width` bytes greedily. A longer word is cut, or else gets a line of its own.
   private static func wrapped(
     _ call: TemplateCall, _ text: [UInt8], _ given: Int, _ separator: [UInt8], breakingWords: Bool
   ) throws -> [UInt8] {
     let width = max(given, 1)
-    var out: [UInt8] = []
-    var offset = 0
-    while text.count - offset > width {
-      if out.count > call.rendering.limits.outputBytes { try call.rendering.charge(bytes: out.count) }
-      if text[offset] == 0x20 {
-        offset += 1
-        continue
-      }
-      let window = text[offset..<(width + offset + 1)]
-      if let space = window.lastIndex(of: 0x20) {
-        out += text[offset..<space]
-        out += separator
-        offset = space + 1
-      } else if breakingWords {
-        out += text[offset..<(offset + width)]
-        out += separator
-        offset += width
-      } else if let space = text[(offset + width)...].firstIndex(of: 0x20) {
-        out += text[offset..<space]
-        out += separator
-        offset = space + 1
-      } else {
-        out += text[offset...]
-        offset = text.count
-      }
+    var lines: [ArraySlice<UInt8>] = []
+    var rest = text[...]
+    while true {
+      rest.removeFirst(rest.dropLast(width).prefix { $0 == .space }.count)
+      guard rest.count > width else { break }
+      let space = rest.prefix(width + 1).lastIndex(of: .space) ?? (breakingWords ? nil : rest.firstIndex(of: .space))
+      guard let end = space ?? (breakingWords ? rest.startIndex + width : nil) else { break }
+      lines.append(rest[..<end])
+      rest = rest[end...].dropFirst(space == nil ? 0 : 1)
     }
-    return out + text[offset...]
+    try call.rendering.charge(bytes: lines.count * separator.count)
+    return Array((lines + [rest]).joined(separator: separator))
   }
 }
