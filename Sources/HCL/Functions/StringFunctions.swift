@@ -135,22 +135,12 @@ extension StandardFunctions {
   /// The first letter of each word in title case. Letters, digits and underscores continue a word; other ASCII characters and
   /// white space end it.
   private static func titled(_ text: String) -> String {
-    var out = String.UnicodeScalarView()
-    var wordStart = true
-    for scalar in text.unicodeScalars {
-      if wordStart {
-        out.append(contentsOf: scalar.single(scalar.properties.titlecaseMapping).unicodeScalars)
-      } else {
-        out.append(scalar)
-      }
-      if scalar.isASCII {
-        wordStart = !(scalar == "_" || (0x30...0x39).contains(scalar.value) || scalar.properties.isAlphabetic)
-      } else {
-        let isWord = scalar.properties.isAlphabetic || scalar.properties.numericType == .decimal
-        wordStart = isWord ? false : scalar.properties.isWhitespace
-      }
-    }
-    return String(out)
+    let scalars = Array(text.unicodeScalars)
+    return zip([" "] + scalars, scalars).map { previous, scalar in
+      let isWordPart = previous == "_" || ("0"..."9").contains(previous) || previous.properties.isAlphabetic
+      let startsWord = previous.isASCII ? !isWordPart : previous.properties.isWhitespace
+      return startsWord ? scalar.single(scalar.properties.titlecaseMapping) : String(scalar)
+    }.joined()
   }
 }
 

@@ -1,340 +1,199 @@
-// Templates: quoted strings, heredocs, and text that is all template.
-
+// Quoted strings, heredocs, and text that is all template:
+//
+//   template = { literal | "${" expression "}"
+//              | "%{ if" expression "}" template [ "%{ else }" template ] "%{ endif }"
+//              | "%{ for" … "}" template "%{ endfor }" }
 extension Parser {
-  private enum Part {
-    /// Text; `startsLine` where its token begins a line of the source.
-    case literal(String, SourceRange)
-    case interpolation(Expression, SourceRange)
-    case ifStart(Expression, SourceRange)
-    case elseMark(SourceRange)
-    case ifEnd(SourceRange)
-    case forStart(Expression.ForClause, SourceRange)
-    case forEnd(SourceRange)
+  /// A piece of a template. Literals are only numbered, because their indentation is known at the template's end.
+  private enum Segment {
+    case literal(Int)
+    case value(Expression)
+    case choice(Expression, then: [Segment], otherwise: [Segment], SourceRange)
+    case loop(Expression.ForClause, body: [Segment], SourceRange)
+  }
 
-    var range: SourceRange {
-      switch self {
-      case .literal(_, let r), .interpolation(_, let r), .ifStart(_, let r), .elseMark(let r), .ifEnd(let r),
-        .forStart(_, let r), .forEnd(let r):
-        r
+  /// Segments and what ended them: `else`, `endif`, `endfor`, or nil for the end of the template.
+  private typealias Run = (segments: [Segment], ending: String?, end: SourceRange)
+
+  private enum Directive {
+    case `if`(Expression)
+    case `for`(Expression.ForClause)
+    case ending(String)
+  }
+
+  /// The literal texts of one template, in source order.
+  private struct Literals {
+    /// The token that ends the template.
+    let closer: Token.Kind
+    private(set) var entries: [(text: String, range: SourceRange, isIndented: Bool)] = []
+    /// The least indentation of a line. Lines of white space alone do not count.
+    private(set) var margin: Int = .max
+    private var isAtLineStart: Bool = true
+
+    init(closer: Token.Kind) { self.closer = closer }
+
+    mutating func add(_ text: String, _ range: SourceRange) -> Segment {
+      let blanks = text.unicodeScalars.prefix(while: \.properties.isWhitespace)
+      let endsLine = text.utf8.last == 0x0A
+      let isIndented = isAtLineStart && !(endsLine && blanks.endIndex == text.endIndex)
+      if isIndented { margin = min(margin, blanks.prefix { $0 != "\n" && $0 != "\r" }.count) }
+      entries.append((text, range, isIndented))
+      isAtLineStart = endsLine
+      return .literal(entries.count - 1)
+    }
+
+    /// Notes a `${` or `%{`.
+    mutating func addSequence() {
+      if isAtLineStart { margin = 0 }
+      isAtLineStart = false
+    }
+
+    /// What `<<-` does.
+    mutating func removeMargin() {
+      for index in entries.indices where entries[index].isIndented {
+        entries[index].text = String(entries[index].text.unicodeScalars.dropFirst(margin))
       }
     }
   }
 
   /// The whole text as a template.
   mutating func parseWholeTemplate() -> Expression? {
-    do throws(ParseFailure) {
-      let start = tokens[0].start
-      let (parts, end) = try parseParts(until: .endOfFile)
-      return try assemble(parts, range(start, end))
-    } catch {
-      return nil
-    }
+    try? template(from: tokens[0].start, to: .endOfFile, removesMargin: false)
   }
 
   /// A quoted string or a heredoc.
   mutating func parseTemplateTerm() throws(ParseFailure) -> Expression {
-    let open = take()
-    let isHeredoc = open.kind == .openHeredoc
-    let (parsed, end) = try nested(range(open)) { parser throws(ParseFailure) in
-      try parser.parseParts(until: isHeredoc ? .closeHeredoc : .closeQuote)
+    let opener = take()
+    return try nested(range(opener)) { parser throws(ParseFailure) in
+      try parser.template(
+        from: opener.start, to: opener.kind == .openHeredoc ? .closeHeredoc : .closeQuote,
+        removesMargin: parser.text(opener).hasPrefix("<<-"))
     }
-    let flush = isHeredoc && source.bytes[open.start.byte + 2] == UInt8(ascii: "-")
-    return try assemble(flush ? Parser.flushed(parsed) : parsed, range(open.start, end))
   }
 
-  private mutating func parseParts(until close: Token.Kind) throws(ParseFailure) -> ([Part], SourcePosition) {
-    var parts: [Part] = []
-    var trimNext = false
-    // Line ends inside of the text are tokens of it, except between the braces of a sequence.
-    newlines.append(true)
+  private mutating func template(
+    from start: SourcePosition, to closer: Token.Kind, removesMargin: Bool
+  ) throws(ParseFailure) -> Expression {
+    var literals = Literals(closer: closer)
+    let all = try run(&literals)
+    if let ending = all.ending {
+      throw fail("Unmatched directive", "There is no open directive that \"\(ending)\" could belong to.", all.end)
+    }
+    let whole = range(start, all.end.end)
+    // A lone interpolation keeps the type of its value.
+    if all.segments.count == 1, case .value(let only) = all.segments[0] { return try node(.templateWrap(only), whole) }
+    if removesMargin { literals.removeMargin() }
+    return try expression(all.segments, literals, whole)
+  }
+
+  private mutating func run(_ literals: inout Literals) throws(ParseFailure) -> Run {
+    var segments: [Segment] = []
     while true {
       let token = tokens[next]
-      if token.kind == close {
-        newlines.removeLast()
-        if next < tokens.count - 1 { next += 1 }
-        return (parts, token.end)
-      }
       switch token.kind {
-      case .quotedLiteral, .stringLiteral:
-        next += 1
-        var text = try unescaped(token, quoted: token.kind == .quotedLiteral)
-        if trimNext { text = Parser.trimmedLeft(text) }
-        trimNext = false
-        let after = tokens[next]
-        if after.kind == .templateInterpolation || after.kind == .templateControl,
-          after.end.byte - after.start.byte == 3
-        {
-          text = Parser.trimmedRight(text)
-        }
-        parts.append(.literal(text, range(token)))
+      case literals.closer: return (segments, nil, range(take()))
+      case .quotedLiteral, .stringLiteral: segments.append(literals.add(try takeLiteral(), range(token)))
       case .templateInterpolation:
-        next += 1
-        newlines.append(false)
-        let expression = try parseExpression()
-        let end = try sequenceEnd(token)
-        newlines.removeLast()
-        trimNext = end.end.byte - end.start.byte == 2
-        parts.append(.interpolation(expression, range(token.start, end.end)))
+        literals.addSequence()
+        let advice = "An interpolation holds one expression. For a literal \"${\", as shells use it, write \"$${\"."
+        let (value, _) = try enclosed(by: .templateEnd, advice) { parser throws(ParseFailure) in
+          try parser.parseExpression()
+        }
+        segments.append(.value(value))
       case .templateControl:
-        next += 1
-        newlines.append(false)
-        let (part, end) = try parseDirective(token)
-        newlines.removeLast()
-        trimNext = end.end.byte - end.start.byte == 2
-        parts.append(part)
-      case .quotedNewline:
-        throw fail("Invalid multi-line string", "A quoted string ends on the line where it began.", range(token))
-      case .endOfFile:
-        throw fail(
-          "Unterminated template string",
-          close == .closeHeredoc
-            ? "The heredoc's end marker is missing: it stands alone on its line, and a line end follows it."
-            : "The closing quote of this string is missing.", range(token))
-      default: throw fail("Invalid template", "This has no meaning inside of a template.", range(token))
-      }
-    }
-  }
-
-  private mutating func sequenceEnd(_ open: Token) throws(ParseFailure) -> Token {
-    let end = peek()
-    guard end.kind == .templateEnd else {
-      let detail =
-        end.kind == .colon
-        ? "The sequence must end with \"}\" after its expression. For a literal \"${\", as shells use it, write \"$${\"."
-        : "The sequence must end with \"}\" after its expression."
-      throw fail(
-        "Extra characters after interpolation expression", detail, range(end), context: range(open.start, end.end))
-    }
-    // Not `take`: line ends after it belong to the text.
-    next += 1
-    return end
-  }
-
-  private mutating func parseDirective(_ open: Token) throws(ParseFailure) -> (Part, Token) {
-    let word = peek()
-    guard word.kind == .identifier else {
-      throw fail(
-        "Invalid template directive", "A word is needed after \"%{\": if, else, endif, for or endfor.", range(word))
-    }
-    take()
-    switch text(word) {
-    case "if":
-      let condition = try parseExpression()
-      let end = try sequenceEnd(open)
-      return (.ifStart(condition, range(open.start, end.end)), end)
-    case "else":
-      let end = try sequenceEnd(open)
-      return (.elseMark(range(open.start, end.end)), end)
-    case "endif":
-      let end = try sequenceEnd(open)
-      return (.ifEnd(range(open.start, end.end)), end)
-    case "for":
-      let clause = try parseForHead()
-      let end = try sequenceEnd(open)
-      return (.forStart(clause, range(open.start, end.end)), end)
-    case "endfor":
-      let end = try sequenceEnd(open)
-      return (.forEnd(range(open.start, end.end)), end)
-    case let other:
-      throw fail(
-        "Invalid template control keyword",
-        "\"\(other)\" is no template directive: there are if, else, endif, for and endfor."
-          + Suggestion.sentence(for: other, among: ["if", "else", "endif", "for", "endfor"]), range(word))
-    }
-  }
-
-  // MARK: From parts to an expression
-
-  private mutating func assemble(_ parts: [Part], _ whole: SourceRange) throws(ParseFailure) -> Expression {
-    if parts.count == 1, case .interpolation(let expression, _) = parts[0] {
-      return try node(.templateWrap(expression), whole)
-    }
-    var at = 0
-    let expressions = try assembleSequence(parts, &at)
-    if at < parts.count {
-      throw fail(
-        "Unexpected template directive", "There is no open directive that this could belong to.", parts[at].range)
-    }
-    return try node(.template(expressions), whole)
-  }
-
-  /// Parts up to a directive that ends the sequence, which is left at `at`.
-  private mutating func assembleSequence(_ parts: [Part], _ at: inout Int) throws(ParseFailure) -> [Expression] {
-    var out: [Expression] = []
-    while at < parts.count {
-      switch parts[at] {
-      case .literal(let text, let range):
-        out.append(try node(.literal(.string(text)), range))
-        at += 1
-      case .interpolation(let expression, _):
-        out.append(expression)
-        at += 1
-      case .ifStart(let condition, let range):
-        at += 1
-        out.append(
-          try assembleNested(parts, &at, range) { parser, at throws(ParseFailure) in
-            try parser.assembleIf(parts, &at, condition, range)
-          })
-      case .forStart(let clause, let range):
-        at += 1
-        out.append(
-          try assembleNested(parts, &at, range) { parser, at throws(ParseFailure) in
-            try parser.assembleFor(parts, &at, clause, range)
-          })
-      case .elseMark, .ifEnd, .forEnd: return out
-      }
-    }
-    return out
-  }
-
-  private mutating func assembleNested(
-    _ parts: [Part], _ at: inout Int, _ open: SourceRange,
-    _ body: (inout Parser, inout Int) throws(ParseFailure) -> Expression
-  ) throws(ParseFailure) -> Expression {
-    var position = at
-    let result = try nested(open) { parser throws(ParseFailure) in try body(&parser, &position) }
-    at = position
-    return result
-  }
-
-  private mutating func assembleIf(
-    _ parts: [Part], _ at: inout Int, _ condition: Expression, _ open: SourceRange
-  ) throws(ParseFailure) -> Expression {
-    let then = try assembleSequence(parts, &at)
-    var otherwise: [Expression] = []
-    if at < parts.count, case .elseMark = parts[at] {
-      at += 1
-      otherwise = try assembleSequence(parts, &at)
-    }
-    guard at < parts.count, case .ifEnd(let end) = parts[at] else { throw unclosed(parts, at, open, "endif") }
-    at += 1
-    let whole = SourceRange.between(open, end)
-    // The same text without condition is a template too, even one of a single interpolation: both sides are strings.
-    return try node(
-      .conditional(
-        condition: condition, then: try node(.template(then), whole), otherwise: try node(.template(otherwise), whole)),
-      whole)
-  }
-
-  private mutating func assembleFor(
-    _ parts: [Part], _ at: inout Int, _ clause: Expression.ForClause, _ open: SourceRange
-  ) throws(ParseFailure) -> Expression {
-    let body = try assembleSequence(parts, &at)
-    guard at < parts.count, case .forEnd(let end) = parts[at] else { throw unclosed(parts, at, open, "endfor") }
-    at += 1
-    let whole = SourceRange.between(open, end)
-    return try node(.templateFor(clause, body: try node(.template(body), whole)), whole)
-  }
-
-  private mutating func unclosed(_ parts: [Part], _ at: Int, _ open: SourceRange, _ wanted: String) -> ParseFailure {
-    if at < parts.count {
-      return fail(
-        "Unexpected template directive",
-        "The directive on line \(open.start.line) needs its \"\(wanted)\" before this one.",
-        parts[at].range)
-    }
-    return fail("Unexpected end of template", "This directive has no \"\(wanted)\".", open)
-  }
-
-  // MARK: Literal text
-
-  /// The text that a token of a template stands for.
-  mutating func unescaped(_ token: Token, quoted: Bool) throws(ParseFailure) -> String {
-    let bytes = source.bytes[token.start.byte..<token.end.byte]
-    // The lexer makes an escaped start of a sequence a token of its own.
-    let isEscape = bytes.starts(with: "$${".utf8) || bytes.starts(with: "%%{".utf8)
-    if isEscape { return String(decoding: bytes.dropFirst(), as: UTF8.self) }
-    guard quoted, bytes.contains(UInt8(ascii: "\\")) else { return String(decoding: bytes, as: UTF8.self) }
-    var out: [UInt8] = []
-    var i = bytes.startIndex
-    while i < bytes.endIndex {
-      guard bytes[i] == UInt8(ascii: "\\"), i + 1 < bytes.endIndex else {
-        out.append(bytes[i])
-        i += 1
-        continue
-      }
-      let selector = bytes[i + 1]
-      switch selector {
-      case UInt8(ascii: "n"): out.append(0x0A)
-      case UInt8(ascii: "r"): out.append(0x0D)
-      case UInt8(ascii: "t"): out.append(0x09)
-      case UInt8(ascii: "\""), UInt8(ascii: "\\"): out.append(selector)
-      case UInt8(ascii: "u"), UInt8(ascii: "U"):
-        let count = selector == UInt8(ascii: "u") ? 4 : 8
-        let digits = bytes[(i + 2)...].prefix(count)
-        guard digits.count == count, digits.allSatisfy({ ($0 < 0x80) && Character(Unicode.Scalar($0)).isHexDigit }),
-          let code = UInt32(String(decoding: digits, as: UTF8.self), radix: 16)
-        else {
-          throw fail(
-            "Invalid escape sequence",
-            "After \\\(count == 4 ? "u" : "U") exactly \(count) hexadecimal digits are needed.",
-            place(token, i, i + 2 + digits.count))
+        literals.addSequence()
+        let (directive, place) = try enclosed(by: .templateEnd, "The directive is complete before this.") {
+          parser throws(ParseFailure) in try parser.directive()
         }
-        guard let scalar = Unicode.Scalar(code) else {
-          throw fail(
-            "Invalid escape sequence", "There is no Unicode character with this number.", place(token, i, i + 2 + count)
-          )
+        switch directive {
+        case .ending(let word): return (segments, word, place)
+        case .if(let condition): segments.append(try choice(condition, place, &literals))
+        case .for(let clause):
+          let body = try body(of: place, endingWith: ["endfor"], &literals)
+          segments.append(.loop(clause, body: body.segments, .between(place, body.end)))
         }
-        out += String(scalar).utf8
-        i += count
-      default:
-        throw fail(
-          "Invalid escape sequence",
-          "After a backslash one of n, r, t, \", \\, u, U is needed. For a backslash itself write two.",
-          place(token, i, i + 1 + max(1, utf8SequenceLength(source.bytes, i + 1))))
+      default: throw notPartOfTemplate(token, closer: literals.closer)
       }
-      i += 2
     }
-    return String(decoding: out, as: UTF8.self)
   }
 
-  /// The range of bytes inside of a token that lies on one line.
-  private func place(_ token: Token, _ start: Int, _ end: Int) -> SourceRange {
-    let before = source.text(token.start.byte, start).count
-    let inside = source.text(start, end).count
-    let first = SourcePosition(line: token.start.line, column: token.start.column + before, byte: start)
-    return range(first, SourcePosition(line: first.line, column: first.column + inside, byte: end))
+  private mutating func notPartOfTemplate(_ token: Token, closer: Token.Kind) -> ParseFailure {
+    switch token.kind {
+    case .quotedNewline:
+      fail("Invalid multi-line string", "A quoted string ends on the line where it began.", range(token))
+    case .endOfFile where closer == .closeHeredoc:
+      fail(
+        "Unclosed heredoc", "The end marker must stand alone on its line, and a line end must follow it.", range(token))
+    case .endOfFile: fail("Unclosed string", "The closing quote of this string is missing.", range(token))
+    default: fail("Invalid template", "This has no meaning inside a template.", range(token))
+    }
   }
 
-  private static func trimmedLeft(_ text: String) -> String {
-    String(String.UnicodeScalarView(text.unicodeScalars.drop(while: { $0.properties.isWhitespace })))
-  }
-
-  private static func trimmedRight(_ text: String) -> String {
-    var scalars = text.unicodeScalars
-    while let last = scalars.last, last.properties.isWhitespace { scalars.removeLast() }
+  /// The text of the next token, without the white space that a `~` on either side strips.
+  private mutating func takeLiteral() throws(ParseFailure) -> String {
+    func strips(_ index: Int, _ kinds: Token.Kind...) -> Bool {
+      index >= 0 && kinds.contains(tokens[index].kind) && text(tokens[index]).utf8.contains(UInt8(ascii: "~"))
+    }
+    let stripsStart = strips(next - 1, .templateEnd)
+    let stripsEnd = strips(next + 1, .templateInterpolation, .templateControl)
+    let token = take()
+    var scalars = try unescaped(token, quoted: token.kind == .quotedLiteral).unicodeScalars[...]
+    if stripsStart { scalars = scalars.drop(while: \.properties.isWhitespace) }
+    while stripsEnd, scalars.last?.properties.isWhitespace == true { scalars = scalars.dropLast() }
     return String(scalars)
   }
 
-  /// A `<<-` heredoc without the indentation that all its lines share. Lines of white space alone neither count nor change.
-  private static func flushed(_ parts: [Part]) -> [Part] {
-    var shared: Int?
-    forEachLineStart(parts) { index in
-      guard case .literal(let text, _) = parts[index] else {
-        shared = 0
-        return
-      }
-      let spaces = text.unicodeScalars.prefix { $0.properties.isWhitespace && $0 != "\n" && $0 != "\r" }.count
-      let blank = text.unicodeScalars.allSatisfy(\.properties.isWhitespace) && text.utf8.last == 0x0A
-      if !blank { shared = min(shared ?? spaces, spaces) }
-    }
-    guard let shared, shared > 0 else { return parts }
-    var out = parts
-    forEachLineStart(parts) { index in
-      guard case .literal(let text, let range) = parts[index] else { return }
-      let blank = text.unicodeScalars.allSatisfy(\.properties.isWhitespace) && text.utf8.last == 0x0A
-      if !blank {
-        out[index] = .literal(String(String.UnicodeScalarView(text.unicodeScalars.dropFirst(shared))), range)
-      }
-    }
-    return out
+  private mutating func directive() throws(ParseFailure) -> Directive {
+    if accept(word: "if") { return .if(try parseExpression()) }
+    if accept(word: "for") { return .for(try parseForHead()) }
+    let endings = ["else", "endif", "endfor"]
+    if let word = endings.first(where: { accept(word: $0) }) { return .ending(word) }
+    let suggestion =
+      peek().kind == .identifier ? Suggestion.sentence(for: text(peek()), among: ["if", "for"] + endings) : ""
+    throw expected("a directive", "After \"%{\" comes if, else, endif, for or endfor." + suggestion)
   }
 
-  private static func forEachLineStart(_ parts: [Part], _ visit: (Int) -> Void) {
-    var lineStart = true
-    for (index, part) in parts.enumerated() {
-      if lineStart { visit(index) }
-      if case .literal(let text, _) = part { lineStart = text.utf8.last == 0x0A } else { lineStart = false }
+  private mutating func choice(
+    _ condition: Expression, _ opener: SourceRange, _ literals: inout Literals
+  ) throws(ParseFailure) -> Segment {
+    let then = try body(of: opener, endingWith: ["endif", "else"], &literals)
+    let otherwise = then.ending == "else" ? try body(of: opener, endingWith: ["endif"], &literals) : nil
+    return .choice(
+      condition, then: then.segments, otherwise: otherwise?.segments ?? [], .between(opener, (otherwise ?? then).end))
+  }
+
+  /// What a directive encloses, up to one of `endings`.
+  private mutating func body(
+    of opener: SourceRange, endingWith endings: [String], _ literals: inout Literals
+  ) throws(ParseFailure) -> Run {
+    let body = try nested(opener) { parser throws(ParseFailure) in try parser.run(&literals) }
+    guard let ending = body.ending else {
+      throw fail("Unclosed directive", "This directive has no \"\(endings[0])\".", opener)
     }
+    guard endings.contains(ending) else {
+      let detail = "The directive on line \(opener.start.line) needs its \"\(endings[0])\" before this one."
+      throw fail("Unmatched directive", detail, body.end)
+    }
+    return body
+  }
+
+  private mutating func expression(
+    _ segments: [Segment], _ literals: Literals, _ whole: SourceRange
+  ) throws(ParseFailure) -> Expression {
+    var parts: [Expression] = []
+    for segment in segments {
+      switch segment {
+      case .value(let value): parts.append(value)
+      case .literal(let number):
+        parts.append(try node(.literal(.string(literals.entries[number].text)), literals.entries[number].range))
+      case .loop(let clause, let body, let place):
+        let each = try expression(body, literals, place)
+        parts.append(try node(.templateFor(clause, body: each), place))
+      case .choice(let condition, let then, let otherwise, let place):
+        let (first, second) = (try expression(then, literals, place), try expression(otherwise, literals, place))
+        parts.append(try node(.conditional(condition: condition, then: first, otherwise: second), place))
+      }
+    }
+    return try node(.template(parts), whole)
   }
 }

@@ -10,98 +10,58 @@ public enum Unification {
   ///
   /// - Parameter unsafe: a type will do that values convert to, if only some of them.
   public static func unify(_ given: [ValueType], unsafe: Bool = false) -> ValueType? {
-    // A null without a type, or something unknown, can be of any type: the others decide.
     let types = given.filter { $0 != .dynamic }
-    guard let first = types.first else { return .dynamic }
-    if types.allSatisfy({ $0 == first }) { return first }
-    var maps = 0, lists = 0, sets = 0, objects = 0, tuples = 0
-    for type in types {
-      switch type {
-      case .map: maps += 1
-      case .list: lists += 1
-      case .set: sets += 1
-      case .object: objects += 1
-      case .tuple: tuples += 1
-      case .dynamic, .string, .number, .bool: break
-      }
+    if types.allSatisfy({ $0 == types.first }) { return types.first ?? .dynamic }
+    let shapes = types.compactMap(Shape.init)
+    if shapes.count == types.count, shapes.allSatisfy({ $0.family == shapes[0].family }) {
+      let merged = merge(shapes)
+      // Only a mix of collections and structures may still have one of its own types to fall back on.
+      if merged != nil || shapes.allSatisfy({ ($0.labels == nil) == (shapes[0].labels == nil) }) { return merged }
     }
-    let all = types.count
-    if maps > 0, maps == all { return unifyElements(types) { .map($0) } }
-    if maps > 0, maps + objects == all {
-      if let unified = unifyAsMap(types) { return unified }
+    func common(_ converts: (ValueType, ValueType) -> Bool) -> ValueType? {
+      types.first { candidate in types.allSatisfy { converts($0, candidate) } }
     }
-    if lists > 0, lists == all { return unifyElements(types) { .list($0) } }
-    if lists > 0, lists + tuples == all {
-      if let unified = unifyAsList(types) { return unified }
-    }
-    if sets > 0, sets == all { return unifyElements(types) { .set($0) } }
-    if objects > 0, objects == all { return unifyObjects(types) }
-    if tuples > 0, tuples == all { return unifyTuples(types) }
-    if objects > 0, tuples > 0 { return given.count > types.count ? .dynamic : nil }
-    // The first type that all others go to.
-    for wanted in types where types.allSatisfy({ Conversion.isSafe($0, to: wanted) }) { return wanted }
-    if unsafe {
-      for wanted in types where types.allSatisfy({ Conversion.canConvert($0, to: wanted) }) { return wanted }
-    }
-    // Beside something without a type nothing more can be told yet.
-    return given.count > types.count ? .dynamic : nil
+    return common(Conversion.isSafe) ?? (unsafe ? common(Conversion.canConvert) : nil)
+      ?? (given == types ? nil : .dynamic)
   }
 
-  private static func unifyElements(
-    _ types: [ValueType], _ make: (ValueType) -> ValueType
-  ) -> ValueType? {
-    return unify(types.compactMap(\.element)).map(make)
+  /// Structures with the same labels unify member by member. Anything else becomes a collection of all members.
+  private static func merge(_ shapes: [Shape]) -> ValueType? {
+    let model = shapes[0]
+    guard let labels = model.labels, shapes.allSatisfy({ $0.labels == labels }) else {
+      return unify(shapes.flatMap(\.members)).map(model.family.collection)
+    }
+    let members = labels.indices.compactMap { index in unify(shapes.map { $0.members[index] }) }
+    guard members.count == labels.count else { return nil }
+    return model.family == .keyed ? .object(Dictionary(zip(labels, members)) { first, _ in first }) : .tuple(members)
   }
 
-  private static func unifyAsMap(_ types: [ValueType]) -> ValueType? {
-    var elements: [ValueType] = []
-    for type in types {
+  private enum Family {
+    case keyed, ordered, unordered
+
+    func collection(of element: ValueType) -> ValueType {
+      self == .keyed ? .map(element) : self == .ordered ? .list(element) : .set(element)
+    }
+  }
+
+  /// A type that contains other types, in one form for all five kinds.
+  private struct Shape {
+    let family: Family
+    /// One for each member of an object or tuple (where it is empty). Nil for a collection, which has one member.
+    let labels: [String]?
+    let members: [ValueType]
+
+    init?(_ type: ValueType) {
       switch type {
-      case .map(let t): elements.append(t)
+      case .map(let element): (family, labels, members) = (.keyed, nil, [element])
+      case .list(let element): (family, labels, members) = (.ordered, nil, [element])
+      case .set(let element): (family, labels, members) = (.unordered, nil, [element])
+      case .tuple(let elements): (family, labels, members) = (.ordered, elements.map { _ in "" }, elements)
       case .object(let attributes, _):
-        elements += attributes.sorted { $0.key < $1.key }.map(\.value)
-      default: break
+        let sorted = attributes.sorted { $0.key < $1.key }
+        (family, labels, members) = (.keyed, sorted.map(\.key), sorted.map(\.value))
+      case .dynamic, .string, .number, .bool: return nil
       }
     }
-    return unify(elements).map { .map($0) }
-  }
-
-  private static func unifyAsList(_ types: [ValueType]) -> ValueType? {
-    var elements: [ValueType] = []
-    for type in types {
-      switch type {
-      case .list(let t): elements.append(t)
-      case .tuple(let own):
-        elements += own
-      default: break
-      }
-    }
-    return unify(elements).map { .list($0) }
-  }
-
-  private static func unifyObjects(_ types: [ValueType]) -> ValueType? {
-    var all: [[String: ValueType]] = []
-    for case .object(let attributes, _) in types { all.append(attributes) }
-    let names = Set(all[0].keys)
-    guard all.allSatisfy({ Set($0.keys) == names }) else { return unifyAsMap(types) }
-    var out: [String: ValueType] = [:]
-    for name in names {
-      guard let unified = unify(all.compactMap { $0[name] }) else { return nil }
-      out[name] = unified
-    }
-    return .object(out)
-  }
-
-  private static func unifyTuples(_ types: [ValueType]) -> ValueType? {
-    var all: [[ValueType]] = []
-    for case .tuple(let elements) in types { all.append(elements) }
-    let count = all[0].count
-    guard all.allSatisfy({ $0.count == count }) else { return unifyAsList(types) }
-    var out: [ValueType] = []
-    for i in 0..<count {
-      guard let unified = unify(all.map { $0[i] }) else { return nil }
-      out.append(unified)
-    }
-    return .tuple(out)
   }
 }

@@ -46,7 +46,7 @@ struct ParserTests {
     ("a {\n", "Unclosed block", 1, 3),
     ("a = 1 & 2\n", "Unsupported operator", 1, 7), ("a = \"x\ny\"\n", "Invalid multi-line string", 1, 7),
     ("}\n", "Unexpected closing brace", 1, 1),
-    ("é = ü ü\n", "Missing line end after argument", 1, 7), ("a = <<EOT\nx\n", "Unterminated template string", 3, 1),
+    ("é = ü ü\n", "Missing line end after argument", 1, 7), ("a = <<EOT\nx\n", "Unclosed heredoc", 3, 1),
   ])
   func reportsWithPlace(text: String, summary: String, line: Int, column: Int) throws {
     let first = try #require(diagnostics(text).first)
