@@ -108,43 +108,42 @@ extension Version {
   /// Pre-releases are compared only between versions with the same number of segments: `1.2.3.0` and `1.2.3-beta` are
   /// equal here. That is what the library does which users' constraints were written against.
   func order(relativeTo other: Version) -> Order {
-    if segments == other.segments { return Self.orderPrereleases(prerelease, other.prerelease) }
-    for index in 0..<max(segments.count, other.segments.count) {
-      let mine = index < segments.count ? segments[index] : 0
-      let theirs = index < other.segments.count ? other.segments[index] : 0
-      if mine != theirs { return mine < theirs ? .less : .greater }
+    guard segments == other.segments else {
+      let count = max(segments.count, other.segments.count)
+      let (mine, theirs) = (paddedSegments(to: count), other.paddedSegments(to: count))
+      return mine == theirs ? .equal : mine.lexicographicallyPrecedes(theirs) ? .less : .greater
     }
-    return .equal
+    guard let (mine, theirs) = zip(identifiers, other.identifiers).first(where: { $0 != $1 }) else { return .equal }
+    return Identifier.areAscending(mine, theirs) ? .less : .greater
   }
 
-  private static func orderPrereleases(_ left: String, _ right: String) -> Order {
-    if left == right { return .equal }
-    // A release comes after all of its pre-releases.
-    if left.isEmpty { return .greater }
-    if right.isEmpty { return .less }
-    let lefts = left.split(separator: ".", omittingEmptySubsequences: false)
-    let rights = right.split(separator: ".", omittingEmptySubsequences: false)
-    for index in 0..<max(lefts.count, rights.count) {
-      let order = orderIdentifiers(
-        index < lefts.count ? lefts[index] : nil, index < rights.count ? rights[index] : nil)
-      if order != .equal { return order }
+  private func paddedSegments(to count: Int) -> [Int64] { segments + repeatElement(0, count: count - segments.count) }
+
+  /// What decides between versions with equal numbers.
+  private enum Identifier: Equatable {
+    /// `spelling` tells `01` from `1`.
+    case number(Int64, spelling: Substring)
+    case word(Substring)
+    /// Follows a pre-release's last identifier.
+    case end
+    /// Stands for the absence of a pre-release.
+    case release
+
+    /// For two that differ. The end comes before a number but after a word, so this is not a total order.
+    static func areAscending(_ left: Identifier, _ right: Identifier) -> Bool {
+      switch (left, right) {
+      case (.number(let first, _), .number(let second, _)): first <= second
+      case (.word(let first), .word(let second)): first.utf8.lexicographicallyPrecedes(second.utf8)
+      case (_, .release), (.number, .word), (.end, .number), (.word, .end): true
+      default: false
+      }
     }
-    return .equal
   }
 
-  /// Numbers come before words; a missing identifier comes before a number and after a word.
-  private static func orderIdentifiers(_ left: Substring?, _ right: Substring?) -> Order {
-    guard let left else {
-      guard let right else { return .equal }
-      return Int64(right) != nil ? .less : .greater
-    }
-    guard let right else { return Int64(left) != nil ? .greater : .less }
-    if left == right { return .equal }
-    switch (Int64(left), Int64(right)) {
-    case (let left?, let right?): return left > right ? .greater : .less
-    case (_?, nil): return .less
-    case (nil, _?): return .greater
-    case (nil, nil): return Array(left.utf8).lexicographicallyPrecedes(Array(right.utf8)) ? .less : .greater
-    }
+  private var identifiers: [Identifier] {
+    guard isPrerelease else { return [.release] }
+    return prerelease.split(separator: ".").map { text in
+      Int64(text).map { Identifier.number($0, spelling: text) } ?? .word(text)
+    } + [.end]
   }
 }

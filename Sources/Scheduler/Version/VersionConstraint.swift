@@ -9,33 +9,34 @@ struct VersionConstraint: Sendable {
     case semver
   }
 
-  private enum Comparison: String, Sendable, CaseIterable {
-    case equal = "="
-    case notEqual = "!="
-    case greater = ">"
-    case less = "<"
-    case greaterOrEqual = ">="
-    case lessOrEqual = "<="
-    case pessimistic = "~>"
+  /// A bound, and where a version may lie relative to it.
+  private struct Requirement: Sendable {
+    let bound: Version
+    let orders: Set<Version.Order>
+    /// `~>`: only the last number that the bound writes may grow.
+    let staysInSeries: Bool
   }
 
+  private static let operators: [Substring: Set<Version.Order>] = [
+    "": [.equal], "=": [.equal], "!=": [.less, .greater], ">": [.greater], "<": [.less], ">=": [.greater, .equal],
+    "<=": [.less, .equal], "~>": [.greater, .equal],
+  ]
+
   private let flavour: Flavour
-  private let requirements: [(comparison: Comparison, version: Version)]
+  private var requirements: [Requirement] = []
 
   /// Reads the list; nil when any part of it isn't an optional operator and a version.
   init?(_ text: String, flavour: Flavour) {
     self.flavour = flavour
-    var requirements: [(Comparison, Version)] = []
     for part in text.split(separator: ",", omittingEmptySubsequences: false) {
       let trimmed = part.trimmingWhitespace()
       let symbol = trimmed.prefix { "=!<>~".contains($0) }
-      let comparison = symbol.isEmpty ? Comparison.equal : Comparison(rawValue: String(symbol))
-      guard let comparison, flavour == .version || comparison != .pessimistic else { return nil }
       let operand = trimmed.dropFirst(symbol.count).trimmingWhitespace()
-      guard let version = Version(operand, grammar: flavour == .version ? .lenient : .semantic) else { return nil }
-      requirements.append((comparison, version))
+      guard let orders = Self.operators[symbol], flavour == .version || symbol != "~>",
+        let bound = Version(operand, grammar: flavour == .version ? .lenient : .semantic)
+      else { return nil }
+      requirements.append(Requirement(bound: bound, orders: orders, staysInSeries: symbol == "~>"))
     }
-    self.requirements = requirements
   }
 
   /// Whether the text is a version that meets every requirement.
@@ -46,40 +47,17 @@ struct VersionConstraint: Sendable {
 
   func isSatisfied(by version: Version) -> Bool {
     requirements.allSatisfy { requirement in
-      let order = version.order(relativeTo: requirement.version)
-      switch requirement.comparison {
-      case .equal: return order == .equal
-      case .notEqual: return order != .equal
-      default: break
+      let (bound, orders) = (requirement.bound, requirement.orders)
+      guard orders.contains(version.order(relativeTo: bound)) else { return false }
+      // `>= 0.6.1` must not let `1.3.0-beta1` in: a range holds only the pre-releases of a bound that is one itself.
+      let isRange = orders.contains(.less) != orders.contains(.greater)
+      if flavour == .version, isRange, version.isPrerelease, !bound.isPrerelease || version.segments != bound.segments {
+        return false
       }
-      guard flavour == .semver || Self.prereleaseMayCompare(version, with: requirement.version) else { return false }
-      switch requirement.comparison {
-      case .equal, .notEqual: return false
-      case .greater: return order == .greater
-      case .less: return order == .less
-      case .greaterOrEqual: return order != .less
-      case .lessOrEqual: return order != .greater
-      case .pessimistic: return order != .less && Self.isWithinPessimisticRange(version, of: requirement.version)
-      }
+      guard requirement.staysInSeries else { return true }
+      return version.isPrerelease == bound.isPrerelease && version.segments.count >= bound.segments.count
+        && version.segments.starts(with: bound.segments.prefix(bound.writtenSegmentCount - 1))
     }
-  }
-
-  /// A pre-release compares only with a pre-release of the same version; anything else would let `1.3.0-beta1` in
-  /// where `>= 0.6.1` was asked.
-  private static func prereleaseMayCompare(_ version: Version, with bound: Version) -> Bool {
-    guard version.isPrerelease else { return true }
-    return bound.isPrerelease && version.segments == bound.segments
-  }
-
-  /// `~> 1.2.3` lets the last written number grow and fixes those before it.
-  private static func isWithinPessimisticRange(_ version: Version, of bound: Version) -> Bool {
-    if bound.isPrerelease && !version.isPrerelease { return false }
-    let last = bound.segments.count - 1
-    guard version.segments.count > last else { return false }
-    for index in 0..<max(bound.writtenSegmentCount - 1, 0) where version.segments[index] != bound.segments[index] {
-      return false
-    }
-    return version.segments[last] >= bound.segments[last]
   }
 }
 
