@@ -27,7 +27,7 @@ private struct Table {
     var width: Int = 0
 
     mutating func pad(by count: Int) {
-      bytes += repeatElement(0x20, count: count)
+      bytes += [UInt8](repeating: 0x20, count: count)
       width += count
     }
   }
