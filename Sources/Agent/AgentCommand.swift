@@ -165,7 +165,7 @@ public enum AgentCommand {
     let outcome = Outcome()
     let pid = getpid()
     agent.whenFailed { reason in
-      logger.error("the agent can't go on", ("error", reason))
+      logger.error("the agent stops because of a fatal error", ("error", reason))
       Task.detached {
         await agent.stop()
         outcome.status = 1

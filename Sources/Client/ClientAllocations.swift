@@ -31,7 +31,7 @@ extension Client {
         }
       } catch {
         log.error(
-          "restore an allocation", (key: "alloc_id", value: allocation.id.description),
+          "failed to restore an allocation", (key: "alloc_id", value: allocation.id.description),
           (key: "error", value: error.message))
       }
     }
@@ -84,7 +84,8 @@ extension Client {
         after: runners[allocation.previousAllocation], awaiting: awaited)
     } catch {
       log.error(
-        "run an allocation", (key: "alloc_id", value: allocation.id.description), (key: "error", value: error.message))
+        "failed to run an allocation", (key: "alloc_id", value: allocation.id.description),
+        (key: "error", value: error.message))
       var update = AllocationClientUpdate()
       update.id = allocation.id
       update.clientStatus = .failed

@@ -26,11 +26,11 @@ extension Client {
         request.drainSpec = nil
         end = ContinuousClock.now + Self.drainTimeout
       } catch {
-        log.warn("ask the servers to drain this node, trying again", (key: "error", value: "\(error)"))
+        log.warn("failed to ask the servers to drain this node, trying again", (key: "error", value: "\(error)"))
       }
       // Servers answer at once how far it is, and don't say by themselves when it is done.
       do { try await Task.sleep(for: Self.drainPause) } catch { return }
     }
-    log.error("no server drains this node: what is left runs on")
+    log.error("failed to drain this node: its remaining tasks keep running")
   }
 }

@@ -27,7 +27,9 @@ extension Client {
     let silent = Moment.now.steady - silence.since.steady
     for (id, runner) in runners {
       guard let limit = await runner.stopOnClientAfter, silent >= limit, await !runner.isStopping else { continue }
-      log.warn("end an allocation that may not run without servers", (key: "alloc_id", value: id.description))
+      log.warn(
+        "stopping an allocation: no server was reached within stop_on_client_after",
+        (key: "alloc_id", value: id.description))
       await runner.stop()
     }
     return .milliseconds(500)

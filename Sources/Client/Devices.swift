@@ -28,7 +28,7 @@ enum NodeDevices {
         "a plugin block names neither a driver nor a program in plugin_dir: it has no effect",
         (key: "plugin", value: name), (key: "known", value: known.sorted().joined(separator: ", ")))
     }
-    return DeviceManager(plugins) { log.error("a device plugin is in trouble", (key: "error", value: $0)) }
+    return DeviceManager(plugins) { log.error("a device plugin failed", (key: "error", value: $0)) }
   }
 
   /// What of a reservation the driver lays into the task.

@@ -22,7 +22,7 @@ struct SupervisorTasks: Sendable {
       let all = try await link.list()
       return Dictionary(grouping: all) { AttemptID($0.id)?.allocation ?? .none }
     } catch {
-      log.error("ask the supervisor for its tasks", (key: "error", value: error.message))
+      log.error("failed to ask the supervisor for its tasks", (key: "error", value: error.message))
       return [:]
     }
   }
@@ -56,7 +56,7 @@ struct SupervisorTasks: Sendable {
   /// - Returns: what finishes when they have ended, each for one.
   @discardableResult func end(_ tasks: [TaskStatus]) -> [Task<Void, Never>] {
     tasks.map { task in
-      log.warn("end a task that no allocation explains", (key: "task", value: task.id))
+      log.warn("stopping a task that belongs to no known allocation", (key: "task", value: task.id))
       return Task {
         do throws(SupervisorError) {
           if case .exited = task.state {} else { try await link.connection().kill(task.id) }
@@ -64,7 +64,7 @@ struct SupervisorTasks: Sendable {
           try await link.acknowledge(task.id)
         } catch {
           log.warn(
-            "end a task that no allocation explains", (key: "task", value: task.id),
+            "stopping a task that belongs to no known allocation", (key: "task", value: task.id),
             (key: "error", value: error.message))
         }
       }

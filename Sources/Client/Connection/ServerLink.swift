@@ -191,7 +191,7 @@ actor ServerLink {
             (key: "error", value: error.message))
           delay = Self.retryDelays.longest
         } else {
-          log.warn("no server, tasks run on; trying again", (key: "error", value: "\(error)"))
+          log.warn("no server is reachable: tasks keep running, retrying", (key: "error", value: "\(error)"))
         }
       }
       lost()
@@ -297,7 +297,7 @@ actor ServerLink {
     do {
       _ = try await register(await client.node(), over: registered)
     } catch {
-      log.warn("tell the servers of a change of this node, ignoring", (key: "error", value: "\(error)"))
+      log.warn("failed to report a change of this node, ignoring", (key: "error", value: "\(error)"))
     }
   }
 
@@ -378,7 +378,7 @@ actor ServerLink {
           sent = true
         } catch {
           if isClosed { return }
-          log.warn("send updates of allocations, keeping them", (key: "error", value: "\(error)"))
+          log.warn("failed to send allocation updates, will retry", (key: "error", value: "\(error)"))
           client.updates.putBack(updates)
           do { try await Task.sleep(for: Self.retryDelays.first) } catch { return }
           break

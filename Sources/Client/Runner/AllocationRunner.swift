@@ -142,14 +142,15 @@ actor AllocationRunner {
       try await context.work.run { () throws(SystemError) in try directory.remove() }
     } catch {
       // Its records stay, and its user ids, so the next agent knows of it. A task may have left a mount in it.
-      log.error("delete the allocation's directory, the next agent tries again", (key: "error", value: "\(error)"))
+      log.error(
+        "failed to delete the allocation's directory, the next agent tries again", (key: "error", value: "\(error)"))
       await removingObjects?.value
       return
     }
     do throws(StorageError) {
       try await context.jobs.forget(id, in: context.store)
     } catch {
-      log.error("forget the allocation", (key: "error", value: "\(error)"))
+      log.error("failed to forget the allocation", (key: "error", value: "\(error)"))
     }
     await removingObjects?.value
     context.identifiers.release(id.description)

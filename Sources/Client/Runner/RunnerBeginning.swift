@@ -18,7 +18,9 @@ extension AllocationRunner {
   ) {
     let now = Moment.now
     context.jobs.save(allocation, to: context.store) { [log] result in
-      if case .failure(let error) = result { log.error("store the allocation", (key: "error", value: "\(error)")) }
+      if case .failure(let error) = result {
+        log.error("failed to store the allocation", (key: "error", value: "\(error)"))
+      }
     }
     planServices()
     for name in machine.order { machine.members[name]?.machine.emit(.received(at: now.wall)) }
@@ -67,10 +69,11 @@ extension AllocationRunner {
         previous, for: id, into: directory, tasks: machine.order,
         limit: limit > 0 ? Int64(clamping: limit) << 20 : .max)
       log.info(
-        "brought the data of the allocation before", (key: "previous", value: previous.description),
+        "migrated the previous allocation's data", (key: "previous", value: previous.description),
         (key: "bytes", value: String(bytes)))
     } catch {
-      log.error("bring the data of the allocation before, going on without", (key: "error", value: error.message))
+      log.error(
+        "failed to migrate the previous allocation's data, continuing without it", (key: "error", value: error.message))
       for name in machine.order {
         machine.members[name]?.machine.emit(
           .driverMessage(
@@ -91,7 +94,8 @@ extension AllocationRunner {
     do throws(SystemError) {
       try await context.work.run { () throws(SystemError) in try new.takeData(from: old, tasks: tasks) }
     } catch {
-      log.error("take over the data of the allocation before, going on without", (key: "error", value: "\(error)"))
+      log.error(
+        "failed to move the previous allocation's data, continuing without it", (key: "error", value: "\(error)"))
     }
     return true
   }
@@ -203,7 +207,8 @@ extension AllocationRunner {
         return
       } catch {
         log.warn(
-          "ask for a task's state, trying again", (key: "task", value: name), (key: "error", value: error.message))
+          "failed to ask for a task's state, trying again", (key: "task", value: name),
+          (key: "error", value: error.message))
         try? await Task.sleep(for: delay)
         delay = min(delay * 2, .seconds(5))
       }

@@ -17,7 +17,7 @@ extension AllocationRunner {
       ailingDevices[name] = ailing
       for (device, problem) in ailing.sorted(by: { $0.key < $1.key }) where before[device] != problem {
         log.warn(
-          "a device of a running task is in trouble", (key: "task", value: name), (key: "device", value: device),
+          "a device of a running task is unhealthy", (key: "task", value: name), (key: "device", value: device),
           (key: "problem", value: problem))
         report(.deviceTrouble("Device \(device) \(problem); the task runs on", at: Moment.now.wall), of: name)
       }

@@ -15,7 +15,8 @@ extension AllocationRunner {
     do throws(ClientError) {
       plan = try AllocationPlan(newer)
     } catch {
-      log.error("take the servers' update, keeping the older job", (key: "error", value: error.message))
+      log.error(
+        "failed to apply the servers' update, keeping the previous job version", (key: "error", value: error.message))
     }
     for task in plan.group.tasks {
       machine.members[task.name]?.machine.settings = plan.settings(of: task, configuration: context.configuration)
@@ -23,7 +24,9 @@ extension AllocationRunner {
     }
     planServices()
     context.jobs.save(newer, to: context.store) { [log] result in
-      if case .failure(let error) = result { log.error("store the allocation", (key: "error", value: "\(error)")) }
+      if case .failure(let error) = result {
+        log.error("failed to store the allocation", (key: "error", value: "\(error)"))
+      }
     }
     if newer.desiredTransition.noShutdownDelay == true {
       // Later delays are none by the settings; one that is running ends now.

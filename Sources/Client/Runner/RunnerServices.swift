@@ -66,7 +66,9 @@ extension AllocationRunner {
     let restarts = checks.record(outcome, of: check, now: .now)
     reportChecks()
     guard restarts else { return }
-    log.info("restart because of a check", (key: "check", value: check.name), (key: "output", value: outcome.output))
+    log.info(
+      "restarting because a check is failing", (key: "check", value: check.name), (key: "output", value: outcome.output)
+    )
     let reason = "healthcheck: check \"\(check.name)\" unhealthy"
     for name in check.restarts.isEmpty ? machine.order : [check.restarts] {
       handle(.task(name, .unhealthy(reason: reason)))

@@ -97,7 +97,8 @@ extension AllocationRunner {
     } catch {
       secrets[task.name] = nil
       log.warn(
-        "make a file system in memory for secrets: using the task's directory", (key: "task", value: task.name),
+        "failed to make a file system in memory for secrets: using the task's directory",
+        (key: "task", value: task.name),
         (key: "error", value: "\(error)"))
     }
   }

@@ -80,7 +80,7 @@ extension AllocationRunner {
       if isFirstStart || plan.rendersTemplatesOnRestart(task) { runFirstRenderScripts(of: task) }
     } catch {
       await context.cores.left(attemptID)
-      log.warn("start a task", (key: "task", value: name), (key: "error", value: error.message))
+      log.warn("failed to start a task", (key: "task", value: name), (key: "error", value: error.message))
       handle(.task(name, .startFailed(error)))
     }
   }
@@ -162,7 +162,7 @@ extension AllocationRunner {
     do throws(DriverError) {
       try await driver.kill(handle)
     } catch {
-      log.warn("kill a task", (key: "task", value: name), (key: "error", value: error.message))
+      log.warn("failed to kill a task", (key: "task", value: name), (key: "error", value: error.message))
     }
   }
 

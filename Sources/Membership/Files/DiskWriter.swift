@@ -27,7 +27,7 @@ final class DiskWriter: Sendable {
     do throws(SystemError) {
       try DetachedThread.start(named: "gossip-disk") { [self] in run() }
     } catch {
-      logger.error("no thread to write with; the file is as it was", ("path", path), ("error", "\(error)"))
+      logger.error("failed to start a writer thread: the file is unchanged", ("path", path), ("error", "\(error)"))
       state.withLock { $0.runs = false }
     }
   }

@@ -177,9 +177,9 @@ extension Server {
     guard Clock.monotonicNanoseconds - began < BootstrapReservation.seconds * 1_000_000_000 / 3 else { return }
     let servers = [(id, configuration.advertisedRPCAddress)] + chosen.map { ($0.id, $0.rpcAddress) }
     if let problem = await core.bootstrap(servers) {
-      logger.error("the cluster could not be made", ("error", problem))
+      logger.error("failed to bootstrap the cluster", ("error", problem))
     } else {
-      logger.info("made a cluster", ("servers", "\(servers.count)"))
+      logger.info("bootstrapped a cluster", ("servers", "\(servers.count)"))
     }
   }
 

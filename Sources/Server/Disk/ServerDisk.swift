@@ -83,7 +83,7 @@ final class ServerDisk: Sendable {
           )
         }
         logger.warn(
-          "the members of the cluster are what peers.json says from now on",
+          "recovered the Raft membership from peers.json",
           ("members", "\(members.members.map { MemberAddress($0.address).address })"))
       }
       if recovered.isWithoutMembers, configuration.bootstrapExpect == 1 {
@@ -276,7 +276,7 @@ final class ServerDisk: Sendable {
   func remember(damage reason: String) {
     log.save(Array(reason.utf8), named: "damage") { [logger] result in
       if case .failure(let error) = result {
-        logger.error("what is wrong with this disk can't be written down on it", ("error", "\(error)"))
+        logger.error("failed to record the disk fault on disk", ("error", "\(error)"))
       }
     }
   }
@@ -284,7 +284,7 @@ final class ServerDisk: Sendable {
   /// `Output.Task.compact`.
   func compact(through position: Position) {
     log.compact(through: position.index) { [logger] result in
-      if case .failure(let error) = result { logger.warn("the log could not be shortened", ("error", "\(error)")) }
+      if case .failure(let error) = result { logger.warn("failed to compact the log", ("error", "\(error)")) }
     }
   }
 
@@ -361,7 +361,7 @@ final class ServerDisk: Sendable {
             logger.error("the log can't be replaced by a snapshot", ("error", "\(error)"))
             completion(nil)
           } else {
-            logger.info("took the state of another server", ("index", "\(snapshot.position.index)"))
+            logger.info("installed a snapshot from another server", ("index", "\(snapshot.position.index)"))
             completion(contents.state)
           }
         }
@@ -393,7 +393,7 @@ final class ServerDisk: Sendable {
     do throws(SystemError) {
       try DetachedThread.start(named: "server-snapshot", body)
     } catch {
-      logger.warn("no thread for the work on a snapshot", ("error", "\(error)"))
+      logger.warn("failed to start a thread for snapshot work", ("error", "\(error)"))
       failed()
     }
   }

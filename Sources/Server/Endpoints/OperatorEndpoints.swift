@@ -94,7 +94,7 @@ extension Server {
       // Cancelled or not, what is left to do is to stop.
       try? await Task.sleep(for: .nanoseconds(Int64(clamping: heartbeats)))
     } catch {
-      logger.warn("no other server took over, stopping all the same", ("error", error.message))
+      logger.warn("failed to transfer leadership, stopping anyway", ("error", error.message))
     }
   }
 

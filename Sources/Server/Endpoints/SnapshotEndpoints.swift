@@ -46,10 +46,10 @@ extension Server {
     let id = Identifier(using: &random)
     do {
       let index = try await restore(pieces, id)
-      logger.warn("the state of a snapshot is in force", ("index", "\(index)"), ("bytes", "\(file.count)"))
+      logger.warn("restored the state from a snapshot", ("index", "\(index)"), ("bytes", "\(file.count)"))
       let unreadable = await unreadableVariables()
       if unreadable > 0 {
-        logger.warn("no server that answers has the key of some variables", ("variables", "\(unreadable)"))
+        logger.warn("no reachable server has the encryption key of some variables", ("variables", "\(unreadable)"))
       }
       return (index, unreadable)
     } catch {

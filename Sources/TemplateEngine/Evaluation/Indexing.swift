@@ -43,6 +43,10 @@ enum Indexing {
     case .list(let list): return list.elements[try offset(list.count)]
     case .string(let text): return .byte(text.bytes[try offset(text.count)])
     case .bytes(let bytes): return .byte(bytes[try offset(bytes.count)])
+    case .object(let record as TemplateRecord):
+      // Go cannot index a structure, but released jobs may write `index . "Port"` for a service.
+      guard case .string(let name) = index, case .field(let value)? = record.member(name) else { fallthrough }
+      return value
     default: throw FunctionFailure("cannot index \(container.typePhrase)")
     }
   }
