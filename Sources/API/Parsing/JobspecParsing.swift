@@ -21,13 +21,17 @@ enum JobspecParsing {
     var parser = JobspecParser(host: host)
     if !body.variables.isEmpty { parser.variables.files = [SourceFile(name: "variables", text: body.variables)] }
     parser.variables.flags = body.variableFlags.sorted { $0.key < $1.key }.map { (name: $0.key, value: $0.value) }
-    var job: Job
+    var document: JobDocument
     do throws(JobspecError) {
-      job = try parser.parse(SourceFile(name: "input.hcl", text: body.jobHCL))
+      document = try parser.parseDocument(SourceFile(name: "input.hcl", text: body.jobHCL))
     } catch {
       throw .badRequest("error(s) in the jobspec:\n\(error)")
     }
-    if body.canonicalize { job.canonicalize() }
-    return JSON.encode(job, pretty: isPretty)
+    if body.canonicalize { document.job.canonicalize() }
+    do throws(CodecError) {
+      return JSON.encode(try document.json(), pretty: isPretty)
+    } catch {
+      throw .badRequest("the job can't be written as JSON: \(error)")
+    }
   }
 }

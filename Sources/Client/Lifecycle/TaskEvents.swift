@@ -20,6 +20,21 @@ extension TaskEvent {
     make(.setupFailure, time, problem, ["setup_error": problem, "fails_task": "true"])
   }
 
+  static func validationFailure(_ problem: String, at time: Timestamp) -> TaskEvent {
+    make(.failedValidation, time, problem, ["validation_error": problem, "fails_task": "true"])
+  }
+
+  /// A step that prepares this one task failed. "Setup Failure" is for what the whole allocation needs, such as its ports.
+  static func hookFailure(_ problem: String, at time: Timestamp) -> TaskEvent {
+    make(.hookFailed, time, problem, ["message": problem])
+  }
+
+  /// A template cannot be rendered before the task's start. Nomad reports that as the reason for killing the task.
+  static func firstRenderFailure(_ problem: String, at time: Timestamp) -> TaskEvent {
+    let text = "Template failed: \(problem)"
+    return make(.killing, time, text, ["kill_reason": text, "fails_task": "true"])
+  }
+
   static func downloadingArtifacts(at time: Timestamp) -> TaskEvent {
     make(.downloadingArtifacts, time, "Client is downloading artifacts")
   }
@@ -42,7 +57,7 @@ extension TaskEvent {
     make(.driver, time, text, ["driver_message": text])
   }
 
-  static func deviceTrouble(_ text: String, at time: Timestamp) -> TaskEvent { make("Device", time, text) }
+  static func deviceTrouble(_ text: String, at time: Timestamp) -> TaskEvent { driverMessage(text, at: time) }
 
   static func driverFailure(_ problem: String, at time: Timestamp) -> TaskEvent {
     make(.driverFailure, time, problem, ["driver_error": problem])
@@ -78,7 +93,7 @@ extension TaskEvent {
 
   static func signaling(_ name: String, reason: String, at time: Timestamp) -> TaskEvent {
     let text = "Task being sent signal \(name)" + (reason.isEmpty ? "" : ": \(reason)")
-    return make(.signaling, time, text, ["task_signal": name, "task_signal_reason": reason])
+    return make(.signaling, time, text, ["signal": name, "task_signal": name, "task_signal_reason": reason])
   }
 
   static func waitingForShutdownDelay(_ delay: Nanoseconds, at time: Timestamp) -> TaskEvent {

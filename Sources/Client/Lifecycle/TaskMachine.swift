@@ -349,7 +349,8 @@ struct TaskMachine: Sendable {
 
   private mutating func sendKillSignal(_ now: Moment) -> [Effect] {
     phase = .killing
-    emit(.killing(timeout: settings.killTimeout, at: now.wall))
+    // A restart has its own event, "Restart Signaled".
+    if killAsked || !(restartAsked || isUnhealthy) { emit(.killing(timeout: settings.killTimeout, at: now.wall)) }
     return [.signal(settings.killSignal), .setTimer(.killTimeout, after: settings.killTimeout)]
   }
 

@@ -67,7 +67,7 @@ struct TaskPreparation: Sendable {
   /// - Parameter report: told what is worth an event while it goes on.
   func run(report: @Sendable (TaskEvent) async -> Void) async throws(PreparationFailure) -> Outcome {
     do throws(DriverError) { try driver.validate(environment.interpolation(task.config)) } catch {
-      throw Self.failure(error.message)
+      throw PreparationFailure(event: .validationFailure(error.message, at: Moment.now.wall), isTemporary: false)
     }
     let account = try await makeDirectories()
     try await writePayload()
@@ -75,7 +75,12 @@ struct TaskPreparation: Sendable {
       await report(.downloadingArtifacts(at: Moment.now.wall))
       for artifact in task.artifacts { try await fetch(artifact, account) }
     }
-    let outcome = try await renderTemplates(report: report)
+    let outcome: Outcome
+    do throws(PreparationFailure) { outcome = try await renderTemplates(report: report) } catch {
+      if error.isTemporary { throw error }
+      throw PreparationFailure(
+        event: .firstRenderFailure(error.event.displayMessage, at: Moment.now.wall), isTemporary: false)
+    }
     try await makeCommandExecutable()
     try await completeRoot()
     return outcome
@@ -83,7 +88,7 @@ struct TaskPreparation: Sendable {
 
   /// - Parameter isTemporary: true for what the host refused, such as room on its disk, and false for the job's mistakes.
   private static func failure(_ problem: String, isTemporary: Bool = false) -> PreparationFailure {
-    PreparationFailure(event: .setupFailure(problem, at: Moment.now.wall), isTemporary: isTemporary)
+    PreparationFailure(event: .hookFailure(problem, at: Moment.now.wall), isTemporary: isTemporary)
   }
 
   private func makeDirectories() async throws(PreparationFailure) -> ArtifactOwner {

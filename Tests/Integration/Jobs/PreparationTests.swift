@@ -358,7 +358,9 @@ import Testing
             name, type: "batch", script: "true", group: Self.once,
             task: "template {\n \(template)\n destination = \"\(place)/x\"\n}"))
         let failed = try await agent.allocation(of: name, being: "failed")
-        try #require(failed.task.messages("Setup Failure").first?.contains(words) == true, "\(failed.task.messages)")
+        // A full disk may have room at the next attempt, so the restart policy decides.
+        let type = name == "large" ? "Task hook failed" : "Killing"
+        try #require(failed.task.messages(type).first?.contains(words) == true, "\(failed.task.messages)")
       }
     }
   }

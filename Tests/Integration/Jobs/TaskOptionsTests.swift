@@ -112,7 +112,7 @@ import Testing
       try await agent.submit(
         "late", job("late", script: "true", config: "mount {\n source = \"/etc\"\n target = \"/x\"\n}"))
       let failed = try await agent.allocation(of: "late", being: "failed")
-      try #require(failed.task.messages("Setup Failure").first?.contains("mount[0]: source \"/etc\"") == true)
+      try #require(failed.task.messages("Failed Validation").first?.contains("mount[0]: source \"/etc\"") == true)
     }
   }
 

@@ -334,7 +334,7 @@ private struct Rig {
     rig.now = rig.now + .seconds(3)
     rig.run("t")
     #expect(rig.machine.status.status == .running)
-    #expect(rig.types("t").contains("Restart Signaled"))
+    #expect(rig.types("t").contains("Restart Signaled") && !rig.types("t").contains("Killing"))
     #expect(rig.machine.members["t"]?.machine.state.startedAt == rig.now.wall, "the latest start is told")
   }
 

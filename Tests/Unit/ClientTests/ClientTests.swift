@@ -479,7 +479,7 @@ import Transport
       let failed = try await fixture.server.update(of: allocation.id, "failed") { $0.clientStatus == .failed }
       #expect(
         failed.taskStates["main"]?.events.contains {
-          $0.type == .setupFailure && $0.displayMessage.contains("ENOSPC")
+          $0.type == .hookFailed && $0.displayMessage.contains("ENOSPC")
         } == true)
     }
   }

@@ -68,7 +68,7 @@ extension JobValidator {
     }
     let unlimited = policy.unlimited ?? false
     let attempts = policy.attempts ?? 0
-    atLeast("attempts", policy.attempts, 0)
+    if attempts < 0 { warn("attempts is \(attempts), which counts as 0; for no limit set unlimited = true") }
     if !unlimited && attempts <= 0 { return }
     let function = policy.delayFunction ?? ""
     oneOf("delay_function", function, ["constant", "exponential", "fibonacci"], required: true)
