@@ -110,7 +110,7 @@ enum Reference: String, CaseIterable {
       for (name, nested) in schema.blocks.sorted(by: { $0.key < $1.key }) {
         switch nested.kind {
         case .one(let inner), .many(let inner), .keyed(let inner): visit(inner(), "\(path) > \(name)")
-        case .stringMap, .stringsMap, .free: break
+        case .stringMap, .stringsMap, .free, .driverConfig: break
         }
       }
     }
@@ -143,7 +143,7 @@ enum Reference: String, CaseIterable {
     case .keyed: "labelled block, repeatable"
     case .stringMap: "block of strings"
     case .stringsMap: "block of lists of strings"
-    case .free: "free-form block"
+    case .free, .driverConfig: "free-form block"
     }
   }
 

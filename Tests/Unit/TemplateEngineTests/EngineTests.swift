@@ -13,6 +13,12 @@ import Testing
     return try template.render(data, limits: limits)
   }
 
+  @Test func indexReadsAFieldOfARecord() throws {
+    let service = TemplateValue.object(TemplateRecord("Service", [("Port", 80)]))
+    #expect(try Self.render(#"{{index . "Port"}}"#, service) == "80")
+    #expect(throws: TemplateError.self) { try Self.render(#"{{index . "Other"}}"#, service) }
+  }
+
   @Test func jobsListedAsUsersDo() throws {
     let jobs = try TemplateValue(
       json: #"[{"ID":"web","Priority":50,"Meta":null},{"ID":"db","Priority":9007199254740993}]"#.utf8)
