@@ -91,7 +91,7 @@ struct TemplateRendering: Sendable {
       let text = try source(&result.sources.files)
       host.inputs.add(text)
       do throws(TemplateError) { try engine.parse(ByteString(bytes: text)) } catch {
-        throw ClientError(.invalid, "template \"\(name)\": \(error.message)")
+        throw ClientError(.invalid, error.message.description)
       }
     } catch {
       result.problem = error
@@ -112,7 +112,7 @@ struct TemplateRendering: Sendable {
     result.missing = rendered.missing.sorted()
     // Before everything is there, an error may come of what stands in for it.
     if let error = rendered.error, result.missing.isEmpty {
-      result.problem = ClientError(.invalid, "template \"\(name)\": \(message(of: error, engine, answers))")
+      result.problem = ClientError(.invalid, message(of: error, engine, answers))
     }
     return result
   }

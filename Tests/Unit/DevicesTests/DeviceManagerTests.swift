@@ -53,7 +53,8 @@ import Testing
       let before = changes.withLock { $0 }
       try folder.write("groups.json", #"[\#(group(["d0", "d1"]))]"#)
       try await eventually { await manager.groups.first?.instances.count == 2 }
-      #expect(changes.withLock { $0 } > before)
+      // The callback follows the change.
+      try await eventually { changes.withLock { $0 } > before }
       await manager.stop()
     }
   }
