@@ -99,7 +99,8 @@ let modules: [Target] = [
   .target(
     name: "WebUI", dependencies: ["Codec", "HTTP", "Linux", "CWebUI"], exclude: ["app"],
     swiftSettings: strict + [.unsafeFlags(["-Osize"], .when(configuration: .release))]),
-  module("Artifact", ["BaseEncoding", "Digests", "Linux", "HTTP", "CArchive", "CZ"]),
+  module("AWS", ["Codec", "HTTP", "Linux"]),
+  module("Artifact", ["AWS", "BaseEncoding", "Digests", "Linux", "HTTP", "CArchive", "CZ"]),
   module("Images", ["Artifact", "BaseEncoding", "Codec", "Digests", "Linux", "HTTP", "CArchive"]),
   module("ConsulAPI", ["BaseEncoding", "Codec", "HTTP", "Linux", "Log"]),
   module("Membership", ["Linux", "Log", "Codec", "Model", "Gossip", "TLS", "Transport", "CNet"]),

@@ -1,3 +1,4 @@
+internal import AWS
 internal import HTTP
 internal import Linux
 
@@ -61,11 +62,12 @@ struct ObjectStore {
         if page.count > Self.maximumPageBytes { throw context.refusal("a page of the bucket's listing is too long") }
       }
       if let rejection { throw error(rejection) }
-      keys += XMLText.values(of: "Key", in: page)
+      guard let listing = XMLNode(parsing: page) else { throw context.refusal("the bucket's listing is not XML") }
+      keys += listing.all("Contents", "Key").map(\.text)
       guard keys.count <= Self.maximumKeys else {
         throw context.refusal("it has more than \(Self.maximumKeys) objects")
       }
-      query["continuation-token"] = XMLText.values(of: "NextContinuationToken", in: page).first { !$0.isEmpty }
+      query["continuation-token"] = listing["NextContinuationToken"].flatMap { $0.isEmpty ? nil : $0 }
       guard ContinuousClock.now < deadline else { throw context.refusal("listing the bucket took too long") }
     } while query["continuation-token"] != nil
     return keys
@@ -83,7 +85,7 @@ struct ObjectStore {
   }
 
   private func error(_ rejection: HTTPDownload.Rejection) -> ArtifactError {
-    var detail = XMLText.values(of: "Code", in: rejection.body).first.map { " (\($0.prefix(80)))" } ?? ""
+    var detail = XMLNode(parsing: rejection.body)?["Code"].map { " (\($0.prefix(80)))" } ?? ""
     if let actual = rejection.headers["x-amz-bucket-region"], actual != region {
       detail += ": the bucket is in the region \(actual.prefix(80)): set options.region"
     } else if [401, 403].contains(rejection.status.rawValue), signature == nil, bearerToken == nil {
@@ -103,11 +105,7 @@ struct ObjectStore {
           + "client.artifact.set_environment_variables")
     }
     let text = try context.system { () throws(SystemError) in try Files.readText(path, limit: 1 << 20) }
-    let lines = text.split(whereSeparator: \.isNewline).map { String($0.filter { !$0.isWhitespace }) }
-    var settings: [String: String] = [:]
-    for line in lines.drop(while: { $0 != "[\(name)]" }).dropFirst().prefix(while: { !$0.hasPrefix("[") }) {
-      if let (key, value) = line.cut(at: "=") { settings[key] = value }
-    }
+    let settings: [String: String] = AWSProfile.settings(of: name, in: text)
     guard !settings.isEmpty else {
       throw ArtifactError(.invalid, "\(context.what): \(path) has no profile \"\(name)\"")
     }

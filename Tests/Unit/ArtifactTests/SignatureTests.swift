@@ -31,9 +31,10 @@ import Testing
   @Test func requestsForListingsAndObjectsAreSigned() async throws {
     let server = try HTTPServer(configuration: .init(addresses: [.tcp(host: "127.0.0.1", port: 0)])) { request in
       guard (try? Self.isSigned(request)) == true else {
-        return .text("<Code>SignatureDoesNotMatch</Code>", status: .forbidden)
+        return .text("<Error><Code>SignatureDoesNotMatch</Code></Error>", status: .forbidden)
       }
-      return .text(request.target.path == "/bucket" ? "<Key>a b/c+d&#xE9;</Key>" : "content")
+      let listing = "<ListBucketResult><Contents><Key>a b/c+d&#xE9;</Key></Contents></ListBucketResult>"
+      return .text(request.target.path == "/bucket" ? listing : "content")
     }
     guard case .tcp(_, let port)? = try server.start().first else { throw ArtifactError(.system, "no port") }
     try await Scratch.with([:]) { scratch in

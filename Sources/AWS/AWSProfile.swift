@@ -1,0 +1,26 @@
+internal import Codec
+
+/// The format of `~/.aws/credentials` and `~/.aws/config`.
+public enum AWSProfile {
+  /// The settings of the section `[name]` or `[profile name]`; empty if there is none.
+  public static func settings(of name: String, in text: String) -> [String: String] {
+    var settings: [String: String] = [:]
+    var isInside: Bool = false
+    for line in text.split(whereSeparator: \.isNewline) {
+      let line: String = trimmed(line.drop { $0 == "\u{FEFF}" })
+      if line.hasPrefix("[") {
+        let words: [Substring] = line.dropFirst().prefix { $0 != "]" }.split(whereSeparator: \.isWhitespace)
+        isInside = [name, "profile " + name].contains(words.joined(separator: " "))
+      } else if isInside, !line.hasPrefix("#"), !line.hasPrefix(";"), let (key, value) = line.cut(atFirst: "=") {
+        settings[trimmed(key[...]).lowercased()] = trimmed(value[...])
+      }
+    }
+    return settings
+  }
+
+  static func trimmed(_ text: Substring) -> String {
+    var text: Substring = text.drop(while: \.isWhitespace)
+    while text.last?.isWhitespace == true { text.removeLast() }
+    return String(text)
+  }
+}
