@@ -83,6 +83,7 @@ let modules: [Target] = [
   module("ACL", ["HCL", "HCLSchema", "Model", "Codec"]),
   module("State", ["Model", "Codec"]),
   module("Scheduler", ["Codec", "Model", "State", "RegularExpression"]),
+  module("Autoscaler", ["Codec", "HCL", "HCLSchema", "Model", "Scheduler", "State"]),
   module("Replica", ["Codec", "Cron", "Model", "Raft", "Scheduler", "State"]),
   module("Transport", ["Linux", "Codec", "TLS", "CNet"]),
   module("GRPC", ["Linux", "TLS", "CNet", "CNghttp2"]),

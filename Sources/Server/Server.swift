@@ -30,6 +30,7 @@ public final class Server: Sendable {
   let silent = UnresponsiveServers()
   let variableKeys: VariableKeys?
   let signingKeyCache: SigningKeyCache = SigningKeyCache()
+  let attachedAutoscaler: Mutex<(any AttachedAutoscaler)?> = Mutex(nil)
   private let work = Mutex<[Task<Void, Never>]>([])
 
   /// Opens the log, brings the state back and begins to take part in the cluster. A server that is the whole cluster leads

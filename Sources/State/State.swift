@@ -12,8 +12,8 @@ public struct State: Sendable {
   public static let keptJobVersions = 6
   /// Disconnections and returns that an allocation keeps.
   static let keptAllocationStates = 10
-  /// Scaling events that each group of a job keeps.
-  static let keptScalingEvents = 20
+  /// Scaling events that each group of a job and each cluster policy keeps.
+  public static let keptScalingEvents = 20
 
   /// The tables. A copy is free and never changes.
   public internal(set) var reader: StateReader
@@ -111,6 +111,7 @@ public struct State: Sendable {
     case .reaping(let payload): reap(payload, &changes)
     case .childJobLaunch(let payload): try apply(payload, &changes)
     case .jobScaling(let payload): try apply(payload, &changes)
+    case .clusterScaling(let payload): try apply(payload, &changes)
     case .csiVolumeUpsert(let payload): try apply(payload, &changes)
     case .csiVolumeRemoval(let payload): try apply(payload, &changes)
     case .csiClaimChange(let payload): try apply(payload, &changes)

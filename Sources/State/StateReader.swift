@@ -23,6 +23,8 @@ public struct StateReader: Sendable {
   /// By job and time; see `runs(ofJob:)`.
   var runs = OrderedTable<RunKey, Shared<TaskRun>>()
   var runIndexes = RunIndexes()
+  /// What the autoscaler has done to pools of nodes, by policy.
+  public internal(set) var clusterScalings: OrderedTable<Name, Shared<ClusterScaling>> = OrderedTable()
   /// By id.
   public internal(set) var deployments = OrderedTable<Identifier, Shared<Deployment>>()
   /// By namespace and id.

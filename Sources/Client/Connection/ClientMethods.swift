@@ -26,6 +26,9 @@ struct ClientMethod: Sendable {
     HostVolumeRPC.register: .call(by: .server) { try await $0.changeHostVolume($1) },
     HostVolumeRPC.delete: .call(by: .server) { try await $0.changeHostVolume($1) },
     ClientRPC.checksTokens: .call(by: .server) { _, _ in [] },
+    AllocationUsageRequest.method: .call(by: .server) { client, request in
+      Binary.encode(try await client.measure(try decoded(request)))
+    },
     CSIRPC.callPlugin: .call(by: .server) { client, request in
       Binary.encode(await client.answer(try decoded(request) as CSIPluginRequest))
     },

@@ -117,7 +117,7 @@ extension Server {
   /// What is allowed and yet probably not meant, one sentence a line.
   private func warnings(about job: Job) -> String {
     (job.warnings().map(\.description) + ConstraintCheck.warnings(about: job) + oversubscriptionWarnings(job)
-      + disconnectWarnings(job) + catalogWarnings(job))
+      + disconnectWarnings(job) + catalogWarnings(job) + (autoscaler?.warnings(about: job) ?? []))
       .joined(separator: "\n")
   }
 

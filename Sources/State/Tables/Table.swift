@@ -8,6 +8,7 @@ public enum Table: UInt8, CaseIterable, Sendable {
   case catalog = 35
   case csiVolumes = 36, csiClaims, csiPlugins
   case runs = 41
+  case clusterScalings = 45
   case hostVolumes = 43, hostVolumeClaims
 }
 
@@ -18,6 +19,7 @@ extension Table {
     NamespaceTable.self, NodePoolTable.self, NodeTable.self, JobTable.self, EvaluationTable.self, DeploymentTable.self,
     CSIVolumeTable.self, CSIClaimTable.self, CSIPluginTable.self,
     VariableTable.self, AllocationTable.self,
+    ClusterScalingTable.self,
     ACLPolicyTable.self, ACLRoleTable.self, ACLTokenTable.self, OneTimeTokenTable.self,
     AuthMethodTable.self, BindingRuleTable.self,
     SigningKeyTable.self,

@@ -67,6 +67,8 @@ struct FieldListTests {
     IntroductionTokenRequest.self, IntroductionTokenResponse.self, LoginRequest.self, OIDCAuthURLResponse.self,
     OIDCClientAssertion.self, OIDCClientAssertionKey.self, OIDCRequest.self,
     SampledValue.self, ScalingEvent.self, ScalingPolicy.self, ScalingPolicyListStub.self,
+    ClusterScaling.self, ScalingOperation.self, NodeRemoval.self, AutoscalerPolicyStatus.self,
+    AllocationUsageRequest.self, AllocationUsageResponse.self, AllocationUsage.self,
     ScalingRequest.self, SchedulerConfiguration.self, SchedulerConfigurationResponse.self,
     SchedulerSetConfigurationResponse.self, SearchRequest.self, SearchResponse.self, Service.self,
     ServiceCheck.self, ServiceRegistration.self, ServiceRegistrationListStub.self, ServiceRegistrationStub.self,

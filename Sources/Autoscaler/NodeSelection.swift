@@ -1,0 +1,87 @@
+internal import Codec
+internal import Model
+internal import State
+
+/// What a provider says of a pool's machines.
+public struct PoolStatus: Sendable, Equatable {
+  /// The size that the provider keeps the pool at, machines that are starting included.
+  public var count: Int
+  /// Why the pool must not be scaled now; nil if it may.
+  public var busy: String?
+  /// The ids of the machines that are not being terminated.
+  public var instances: [String]
+  /// Those of them that are protected from scaling in.
+  public var protectedInstances: Set<String> = []
+  /// The sizes that the provider allows.
+  public var limits: ClosedRange<Int> = 0...Policy.largestCount
+
+  /// A pool without protected machines or limits of its own.
+  public init(count: Int, instances: [String], busy: String? = nil) {
+    (self.count, self.instances, self.busy) = (count, instances, busy)
+  }
+}
+
+/// `node_selector_strategy`.
+enum NodeSelector: String, CaseIterable, Sendable {
+  case leastBusy = "least_busy"
+  case empty
+  case emptyIgnoringSystem = "empty_ignore_system"
+  case newest = "newest_create_index"
+  case oldest = "oldest_create_index"
+}
+
+extension Pool {
+  /// Up to `count` nodes to remove.
+  /// - Parameter servers: the names of the servers. Their nodes go last.
+  func removals(_ count: Int, _ status: PoolStatus, _ state: StateReader, servers: Set<String>) -> [NodeRemoval] {
+    let instances: Set<String> = Set(status.instances).subtracting(respectsProtection ? status.protectedInstances : [])
+    let live: [(node: Node, instance: String)] = state.nodes.compactMap { _, node in
+      node.value.status == .down ? nil : node.value.instance(among: instances).map { (node.value, $0) }
+    }
+    // Terminating a machine with two nodes would end one that was not drained.
+    let nodesPerInstance: [String: Int] = Dictionary(live.map { ($0.instance, 1) }, uniquingKeysWith: +)
+    let ranked: [(rank: (Int, Double), removal: NodeRemoval)] = live.compactMap { node, instance in
+      guard filter.admits(node), node.isSchedulable, nodesPerInstance[instance] == 1, let rank = rank(node, state)
+      else { return nil }
+      var removal: NodeRemoval = NodeRemoval()
+      (removal.nodeID, removal.instanceID) = (node.id, instance)
+      return ((servers.contains(node.name) ? 1 : 0, rank), removal)
+    }
+    return ranked.sorted { $0.rank < $1.rank }.prefix(count).map(\.removal)
+  }
+
+  /// Lowest goes first; nil for a node that must stay.
+  private func rank(_ node: Node, _ state: StateReader) -> Double? {
+    let running: [StoredAllocation] = state.allocations(onNode: node.id).map(\.value).filter { !$0.isTerminal }
+    let isDeploying: Bool = running.contains {
+      $0.job.value.type != .system && state.deployment($0.deploymentID)?.value.isActive == true
+    }
+    if isDeploying { return nil }
+    switch selector {
+    case .leastBusy:
+      return NodeResource.allCases.reduce(0) { $0 + $1.allocated(on: node, state) / max($1.capacity(of: node), 1) }
+    case .empty: return running.isEmpty ? 0 : nil
+    case .emptyIgnoringSystem: return running.allSatisfy { $0.job.value.type == .system } ? 0 : nil
+    case .newest: return -Double(node.createIndex)
+    case .oldest: return Double(node.createIndex)
+    }
+  }
+
+  /// Why it is not yet known what the pool's nodes hold; nil if it is.
+  func unsettled(_ state: StateReader) -> String? {
+    filter.nodes(in: state).lazy.compactMap { node in
+      if node.status == .initializing, !ignoresInitializingNodes { return "node \(node.name) is initializing" }
+      return node.drainStrategy != nil && !ignoresDrainingNodes ? "node \(node.name) is draining" : nil
+    }.first
+  }
+}
+
+extension Node {
+  var isSchedulable: Bool { status == .ready && schedulingEligibility == .eligible && drainStrategy == nil }
+
+  /// The provider's id of this node's machine.
+  func instance(among instances: Set<String>) -> String? {
+    [self.attributes["unique.platform.aws.instance-id"], self.meta["instance_id"], self.name].compactMap { $0 }
+      .first(where: instances.contains)
+  }
+}

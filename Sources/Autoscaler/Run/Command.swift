@@ -1,0 +1,86 @@
+public import Codec
+public import Model
+public import State
+
+/// What the shell is to do next for a policy.
+public enum Command: Sendable {
+  /// Ask the provider; answered by `.pool`.
+  case describe(Pool)
+  /// Ask the sources; answered by `.readings` in the same order. `count` is the target's.
+  case query([Query], count: Int)
+  /// Set a group's count, or only add an event.
+  case scaleGroup(JobKey, ScalingRequest)
+  /// Commit this entry.
+  case record(ClusterScalingUpdate)
+  /// Begin or end a drain.
+  case drain(Identifier, NodeUpdateDrainRequest)
+  /// Remove a node from the state.
+  case purge(Identifier)
+  /// Have the provider grow the pool to this size.
+  case grow(Pool, to: Int)
+  /// Have the provider terminate this machine and make the pool one smaller.
+  case terminate(Pool, instance: String)
+}
+
+/// What became of a `Command`.
+public enum Outcome: Sendable {
+  case done
+  /// It may have taken effect all the same.
+  case failed(String)
+  case pool(PoolStatus)
+  case readings([Reading])
+}
+
+/// What the core looks at for each step.
+public struct Situation: Sendable {
+  /// The committed state, with every change that a finished command has made.
+  public let state: StateReader
+  /// The wall clock, which the times in the state are compared with.
+  public let now: Timestamp
+  /// A clock that is never set.
+  public let uptime: Nanoseconds
+  /// The names of the servers.
+  public let servers: Set<String>
+
+  /// All of it.
+  public init(state: StateReader, now: Timestamp, uptime: Nanoseconds, servers: Set<String> = []) {
+    (self.state, self.now, self.uptime, self.servers) = (state, now, uptime, servers)
+  }
+}
+
+/// The outcome of an evaluation in a word: `Status` in the API, and `status` in the `Meta` of an event.
+public enum PolicyStatus: String, CaseIterable, Sendable {
+  case pending, steady, scaled, cooldown, waiting, limited, draining, error
+  case dryRun = "dry-run"
+  case noData = "no-data"
+
+  /// Whether something needs an operator's attention.
+  public var isProblem: Bool { self == .error || self == .noData }
+}
+
+/// What an evaluation came to.
+public struct Report: Sendable, Equatable {
+  /// In a word.
+  public var status: PolicyStatus
+  /// In a sentence, with its numbers.
+  public var message: String
+  var meta: JSONObject = JSONObject()
+  /// Equal for reports that differ only in their measured values. Such a report is recorded once.
+  var gist: String = ""
+
+  func event(count: Int?, previous: Int?) -> ScalingEvent {
+    var event: ScalingEvent = ScalingEvent()
+    (event.count, event.previousCount) = (count.map(Int64.init), Int64(previous ?? 0))
+    (event.message, event.error, event.meta) = (message, status.isProblem, meta)
+    event.meta["status"] = .string(status.rawValue)
+    if !gist.isEmpty { event.meta["reason"] = .string(gist) }
+    return event
+  }
+
+  /// Whether it tells something that the newest event does not. All being well is news only after a problem.
+  func isNews(after newest: ScalingEvent?) -> Bool {
+    let known: PolicyStatus? = newest?.meta["status"]?.stringValue.flatMap(PolicyStatus.init)
+    if status == .steady || status == .cooldown { return known?.isProblem == true }
+    return known != status || newest?.meta["reason"]?.stringValue ?? "" != gist
+  }
+}

@@ -1,0 +1,271 @@
+internal import Codec
+internal import Model
+internal import State
+
+/// The control loop of one policy: observe the target, query the sources, decide, record, act.
+struct Controller: Sendable {
+  /// What the command under way is for.
+  enum Step: Sendable {
+    case describing
+    case querying
+    /// The decision is being committed; `Report` is what holds if that succeeds.
+    case deciding(Report)
+    /// An event that changes nothing is being committed.
+    case noting
+    case operating(PoolOperation)
+  }
+
+  /// The policy of the evaluation under way, or of the last one.
+  private(set) var policy: Policy
+  /// The policy of the next evaluation; nil once it is removed.
+  var upcoming: Policy?
+  private(set) var report: Report = Report(status: .pending, message: "not evaluated yet")
+  private var step: Step?
+  private var due: Nanoseconds = .zero
+  private var evaluatedAt: Timestamp = .zeroValue
+  private var count: Int?
+  private var pool: PoolStatus?
+  /// The index of the job or the record that the evaluation rests on.
+  private var basis: UInt64 = 0
+  private var cooldown: Cooldown = Cooldown()
+  private var history: ValueHistory = ValueHistory()
+
+  init(_ policy: Policy) { (self.policy, upcoming) = (policy, policy) }
+
+  /// For a policy of which only an unfinished operation is left.
+  init(retired name: String) {
+    policy = Policy(name: name, target: .pool(Pool(provider: "", options: [:], filter: NodeFilter())), limits: 0...0)
+  }
+
+  func isDue(_ situation: Situation) -> Bool { step == nil && situation.uptime >= due }
+
+  func isDisposable(_ situation: Situation) -> Bool {
+    upcoming == nil && step == nil && situation.state.clusterScaling(policy.name)?.operation == nil
+  }
+
+  // MARK: steps
+
+  mutating func begin(_ situation: Situation) -> Command? {
+    if let upcoming {
+      if upcoming.checks != policy.checks { history = ValueHistory() }
+      policy = upcoming
+    }
+    let state: StateReader = situation.state
+    let record: ClusterScaling? = state.clusterScaling(policy.name)
+    if let record, record.operation != nil { return operate(PoolOperation(record, policy: upcoming), nil, situation) }
+    switch policy.target {
+    case .group(let name):
+      let job: StoredJob? = state.job(name.job)
+      basis = job?.spec.value.jobModifyIndex ?? 0
+      // The job has changed since its policy was read.
+      if policy.jobModifyIndex ?? basis != basis { return nil }
+      (due, evaluatedAt) = (situation.uptime + policy.evaluationInterval, situation.now)
+      guard let group = job?.spec.value.group(named: name.group), job?.isStopped == false else {
+        report = Report(status: .waiting, message: "no running job \"\(name.job.id)\" has a group \"\(name.group)\"")
+        return nil
+      }
+      count = min(max(group.count ?? 1, 0), Policy.largestCount)
+      if let problem = policy.problem {
+        return note(Report(status: .error, message: problem, gist: problem), situation)
+      }
+      let scaled: ScalingEvent? = events(in: state).first { $0.count != nil }
+      cooldown.note(scaled.map { Timestamp(nanoseconds: Int64(clamping: $0.time)) }, situation)
+      return isCoolingDown(situation) ? nil : query()
+    case .pool(let pool):
+      (due, evaluatedAt) = (situation.uptime + policy.evaluationInterval, situation.now)
+      basis = record?.modifyIndex ?? 0
+      cooldown.note(record.flatMap { $0.lastScaled.isZero ? nil : $0.lastScaled }, situation)
+      if isCoolingDown(situation) { return nil }
+      step = .describing
+      return .describe(pool)
+    }
+  }
+
+  mutating func resume(with outcome: Outcome, _ situation: Situation) -> Command? {
+    let finished: Step? = step
+    step = nil
+    switch (finished, outcome) {
+    case (.operating(let operation)?, _): return operate(operation, outcome, situation)
+    case (.describing?, .pool(let status)):
+      (pool, count) = (status, min(max(status.count, 0), Policy.largestCount))
+      guard let busy = status.busy else { return query() }
+      return note(Report(status: .waiting, message: "not scaling: \(busy)", gist: "provider"), situation)
+    case (.describing?, .failed(let why)):
+      return note(Report(status: .error, message: "failed to read the pool: \(why)", gist: "target"), situation)
+    case (.querying?, .readings(let readings)): return decide(readings, situation)
+    case (.deciding(let decided)?, .done):
+      (report, history) = (decided, ValueHistory())
+      guard let record = situation.state.clusterScaling(policy.name), record.operation != nil else { return nil }
+      return operate(PoolOperation(record, policy: upcoming), nil, situation)
+    case (.deciding?, .failed(let why)) where isCurrent(situation.state):
+      return note(Report(status: .error, message: "failed to scale: \(why)", gist: "refused"), situation)
+    default: return nil
+    }
+  }
+
+  private mutating func isCoolingDown(_ situation: Situation) -> Bool {
+    let left: Nanoseconds = cooldown.left(of: min(policy.cooldown, policy.cooldownOnScaleUp), situation)
+    if left > .zero { report = Report(status: .cooldown, message: "cooling down for another \(left.inWholeSeconds)") }
+    return left > .zero
+  }
+
+  private mutating func query() -> Command {
+    step = .querying
+    return .query(policy.checks.compactMap(\.query), count: count ?? 0)
+  }
+
+  private mutating func operate(_ given: PoolOperation, _ outcome: Outcome?, _ situation: Situation) -> Command? {
+    var operation: PoolOperation = given
+    let command: Command? = operation.next(after: outcome, situation)
+    (report, count) = (operation.report ?? report, operation.status?.count ?? count)
+    step = command == nil ? nil : .operating(operation)
+    let isOver: Bool = situation.state.clusterScaling(policy.name)?.operation == nil
+    (due, evaluatedAt) = (situation.uptime + (isOver ? policy.evaluationInterval : operation.pause), situation.now)
+    return command
+  }
+
+  // MARK: deciding
+
+  private mutating func decide(_ answers: [Reading], _ situation: Situation) -> Command? {
+    // Somebody has scaled, or changed the policy, while the sources were asked.
+    guard let current = count, isCurrent(situation.state), upcoming == policy else { return nil }
+    var bounded: Policy = policy
+    if case .pool = policy.target, let pool { bounded.limits = policy.limits.clamped(to: pool.limits) }
+    guard bounded.limits.overlaps(policy.limits) else {
+      let message: String = "the provider allows only sizes outside of the policy's min and max: change one of them"
+      return note(Report(status: .error, message: message, gist: "limits"), situation)
+    }
+    let readings: [Reading] = history.readings(for: policy.checks, answers, at: situation.uptime)
+    let decision: Decision = Decision(bounded, current: current, readings: readings)
+    guard decision.count != current else { return note(Report(unchanged: decision), situation) }
+    func report(_ status: PolicyStatus, _ lead: String, gist: String = "") -> Report {
+      Report(status: status, message: "\(lead): \(decision.sentence)", meta: decision.meta, gist: gist)
+    }
+    let change: String = "from \(current) to \(decision.count)"
+    let left: Nanoseconds = cooldown.left(
+      of: decision.count > current ? policy.cooldownOnScaleUp : policy.cooldown, situation)
+    if left > .zero {
+      return note(report(.cooldown, "not scaling \(change) for another \(left.inWholeSeconds)"), situation)
+    }
+    let removals: [NodeRemoval] = removals(current - decision.count, situation)
+    if let obstacle = obstacle(isShrinking: decision.count < current, removals, situation.state) {
+      return note(report(.waiting, "not scaling \(change), because \(obstacle)", gist: obstacle), situation)
+    }
+    let target: Int = removals.isEmpty ? decision.count : current - removals.count
+    let names: String = removals.map(\.instanceID).prefix(20).joined(separator: ", ")
+    let action: String = "from \(current) to \(target)" + (names.isEmpty ? "" : " by removing \(names)")
+    if policy.isDryRun { return note(report(.dryRun, "dry run: would scale \(action)", gist: action), situation) }
+    let decided: Report = report(.scaled, "scaling \(action)")
+    step = .deciding(decided)
+    return commit(decided.event(count: target, previous: current), removals, situation.state)
+  }
+
+  private func removals(_ count: Int, _ situation: Situation) -> [NodeRemoval] {
+    guard count > 0, case .pool(let target) = policy.target, let pool else { return [] }
+    return target.removals(count, pool, situation.state, servers: situation.servers)
+  }
+
+  /// Why the target cannot be scaled now.
+  private func obstacle(isShrinking: Bool, _ removals: [NodeRemoval], _ state: StateReader) -> String? {
+    switch policy.target {
+    case .group(let name):
+      guard let deployment = state.latestDeployment(ofJob: name.job)?.value, deployment.isActive else { return nil }
+      return "deployment \(deployment.id.short) is running"
+    case .pool(let pool):
+      // A deployment may be waiting for the very nodes that would be added.
+      guard isShrinking else { return nil }
+      let none: String =
+        "no node can be removed (it must be ready, eligible, outside of deployments, matched to an instance and "
+        + "allowed by \(pool.selector.rawValue))"
+      return pool.unsettled(state) ?? (removals.isEmpty ? none : nil)
+    }
+  }
+
+  private func isCurrent(_ state: StateReader) -> Bool {
+    switch policy.target {
+    case .group(let name): state.job(name.job)?.spec.value.jobModifyIndex == basis
+    case .pool: state.clusterScaling(policy.name)?.modifyIndex ?? 0 == basis
+    }
+  }
+
+  // MARK: recording
+
+  /// Ends an evaluation that changes nothing, with an event if that is news.
+  private mutating func note(_ outcome: Report, _ situation: Situation) -> Command? {
+    report = outcome
+    let events: [ScalingEvent] = events(in: situation.state)
+    guard outcome.isNews(after: events.first) else { return nil }
+    // A group's cooldown counts from its last event with a count, which must not be pushed out while that runs.
+    if case .group = policy.target, events.firstIndex(where: { $0.count != nil }) == State.keptScalingEvents - 1,
+      cooldown.left(of: max(policy.cooldown, policy.cooldownOnScaleUp), situation) > .zero
+    {
+      return nil
+    }
+    step = .noting
+    return commit(outcome.event(count: nil, previous: count), [], situation.state)
+  }
+
+  private func commit(_ event: ScalingEvent, _ removals: [NodeRemoval], _ state: StateReader) -> Command {
+    switch policy.target {
+    case .group(let name):
+      var request: ScalingRequest = ScalingRequest()
+      (request.count, request.message, request.error, request.meta) = (
+        event.count, event.message, event.error, event.meta
+      )
+      (request.target, request.enforceIndex, request.jobModifyIndex) = (["Group": name.group], true, basis)
+      return .scaleGroup(name.job, request)
+    case .pool(let pool):
+      var update: ClusterScalingUpdate = ClusterScalingUpdate()
+      (update.policy, update.expectedIndex, update.event) = (policy.name, basis, event)
+      if let count = event.count {
+        var operation: ScalingOperation = ScalingOperation()
+        (operation.count, operation.removals) = (count, removals)
+        update.operation = operation
+        if count == 0 { update.exampleNode = SchedulerQuery.example(among: pool.filter.nodes(in: state)) }
+      }
+      return .record(update)
+    }
+  }
+
+  private func events(in state: StateReader) -> [ScalingEvent] {
+    switch policy.target {
+    case .group(let name): state.job(name.job)?.scalingEvents[name.group] ?? []
+    case .pool: state.clusterScaling(policy.name)?.events ?? []
+    }
+  }
+
+  func status(in state: StateReader) -> AutoscalerPolicyStatus {
+    var status: AutoscalerPolicyStatus = AutoscalerPolicyStatus()
+    (status.name, status.dryRun, status.count) = (policy.name, policy.isDryRun, count.map(Int64.init))
+    (status.min, status.max) = (Int64(policy.limits.lowerBound), Int64(policy.limits.upperBound))
+    (status.status, status.statusDescription) = (report.status.rawValue, report.message)
+    (status.evaluatedAt, status.events) = (evaluatedAt, events(in: state))
+    switch policy.target {
+    case .group(let name):
+      status.target = ["Namespace": name.job.namespace, "Job": name.job.id, "Group": name.group]
+      status.count = state.job(name.job)?.spec.value.group(named: name.group).map { Int64($0.count ?? 1) }
+    case .pool(let pool):
+      let filter: NodeFilter = pool.filter
+      status.target = [
+        "Target": pool.provider, "NodeClass": filter.nodeClass, "Datacenter": filter.datacenter,
+        "NodePool": filter.nodePool,
+      ].compactMapValues { $0 }
+    }
+    return status
+  }
+}
+
+extension Report {
+  /// For a decision that leaves the count as it is.
+  fileprivate init(unchanged decision: Decision) {
+    let troubled: [Decision.Vote] = decision.votes.filter { $0.count == nil }
+    let status: PolicyStatus =
+      troubled.contains { !$0.lacksData }
+      ? .error : !troubled.isEmpty ? .noData : decision.wanted != decision.count ? .limited : .steady
+    let gist: String =
+      status == .limited
+      ? (decision.wanted > decision.count ? "max" : "min") : troubled.map(\.check.name).joined(separator: ", ")
+    self.init(
+      status: status, message: "staying at \(decision.current): \(decision.sentence)", meta: decision.meta, gist: gist)
+  }
+}

@@ -1,0 +1,152 @@
+internal import Codec
+internal import Model
+internal import State
+
+/// One attempt to finish a pool's recorded operation. Each step is derived from the state and the provider's answer, so an
+/// attempt can begin wherever an earlier one, of any leader, has stopped.
+struct PoolOperation: Sendable {
+  /// The key in a drain's metadata whose value is the operation's index.
+  static let drainKey: String = "autoscaler_operation"
+
+  private enum Progress {
+    case untouched, draining, drained
+    /// An operator has cancelled the drain or made the node eligible.
+    case reclaimed
+  }
+
+  private let record: ClusterScaling
+  private let operation: ScalingOperation
+  /// Nil if the policy is gone, or must not act any more.
+  private let pool: Pool?
+  private let limits: ClosedRange<Int>
+  private var last: Command?
+  /// The provider's answer, kept current with what this attempt has done.
+  private(set) var status: PoolStatus?
+  /// Why the operation is given up.
+  private var failure: String?
+  private var hasCommandFailed: Bool = false
+  /// A client that has not been shut down yet registers again, and is not drained or purged twice.
+  private var purged: Set<Identifier> = []
+  private(set) var report: Report?
+
+  /// Until the next attempt or evaluation.
+  var pause: Nanoseconds { hasCommandFailed ? .seconds(5) : .seconds(1) }
+
+  init(_ record: ClusterScaling, policy: Policy?) {
+    (self.record, operation, limits) = (record, record.operation ?? ScalingOperation(), policy?.limits ?? 0...0)
+    pool = if case .pool(let pool)? = policy?.target, policy?.isDryRun == false { pool } else { nil }
+    if pool == nil { failure = "the policy was removed, disabled or made a dry run" }
+  }
+
+  /// The next command; nil when there is nothing to do but wait.
+  /// - Parameter outcome: of the last command; nil at the beginning.
+  mutating func next(after outcome: Outcome?, _ situation: Situation) -> Command? {
+    guard situation.state.clusterScaling(record.policy)?.modifyIndex == record.modifyIndex else { return nil }
+    switch (last, outcome) {
+    case (.record?, _): return nil
+    case (.grow?, .failed(let why)?), (.terminate?, .failed(let why)?):
+      // The provider may have done it all the same: look again, and give up what is left.
+      (failure, status) = (why, nil)
+    case (_, .failed(let why)?):
+      hasCommandFailed = true
+      let failed: Report = Report(status: .error, message: "failed to finish scaling, retrying: \(why)", gist: "retry")
+      report = failed
+      last = failed.isNews(after: record.events.first) ? update(failed, ends: false) : nil
+      return last
+    case (_, .pool(let answer)?): status = answer
+    case (.grow(_, let count)?, _): status?.count = count
+    case (.terminate(_, let instance)?, _):
+      status?.instances.removeAll { $0 == instance }
+      status?.count -= 1
+    default: break
+    }
+    last = operation.removals.isEmpty ? grow() : shrink(situation.state)
+    return last
+  }
+
+  private mutating func grow() -> Command? {
+    guard let pool else { return end(failure) }
+    guard let status else { return .describe(pool) }
+    let count: Int = min(Int(clamping: operation.count), limits.upperBound)
+    if status.count >= count { return end(nil) }
+    return failure == nil ? .grow(pool, to: count) : end(failure)
+  }
+
+  private mutating func shrink(_ state: StateReader) -> Command? {
+    guard let pool else { return release(operation.removals, state) ?? end(failure) }
+    func nodes(_ wanted: Progress) -> [NodeRemoval] { operation.removals.filter { progress($0, state) == wanted } }
+    if failure == nil {
+      if let next = nodes(.untouched).first { return drain(next.nodeID, pool) }
+      let draining: [String] = nodes(.draining).map(\.instanceID)
+      if !draining.isEmpty {
+        report = Report(status: .draining, message: "draining \(draining.prefix(20).joined(separator: ", "))")
+        return nil
+      }
+    }
+    guard let status else { return .describe(pool) }
+    let left: [NodeRemoval] = operation.removals.filter { status.instances.contains($0.instanceID) }
+    // Somebody else may have made the pool smaller, or protected a machine, during the drain.
+    let removable: NodeRemoval? = left.first {
+      progress($0, state) == .drained && !(pool.respectsProtection && status.protectedInstances.contains($0.instanceID))
+    }
+    if failure == nil, status.count > limits.lowerBound, let removable {
+      return .terminate(pool, instance: removable.instanceID)
+    }
+    let gone: NodeRemoval? = operation.removals.first { !left.contains($0) && state.node($0.nodeID) != nil }
+    if pool.purgesNodes, let gone, !purged.contains(gone.nodeID) {
+      purged.insert(gone.nodeID)
+      return .purge(gone.nodeID)
+    }
+    let kept: String = "kept " + left.prefix(20).map(\.instanceID).joined(separator: ", ")
+    let why: String = failure ?? "the drain was cancelled, the machine is protected, or the pool is at its min"
+    return release(left, state) ?? end(left.isEmpty ? nil : "\(kept): \(why)")
+  }
+
+  private func progress(_ removal: NodeRemoval, _ state: StateReader) -> Progress {
+    guard let node = state.node(removal.nodeID)?.value, !purged.contains(node.id) else { return .drained }
+    guard isDrainedByThis(node) else { return .untouched }
+    if node.drainStrategy != nil { return .draining }
+    return node.lastDrain?.status == .complete && node.schedulingEligibility == .ineligible ? .drained : .reclaimed
+  }
+
+  private func isDrainedByThis(_ node: Node) -> Bool {
+    node.lastDrain?.meta[Self.drainKey] == "\(operation.createIndex)"
+  }
+
+  private func drain(_ node: Identifier, _ pool: Pool) -> Command {
+    var spec: DrainSpec = DrainSpec()
+    (spec.deadline, spec.ignoreSystemJobs) = (pool.drainDeadline, pool.ignoresSystemJobs)
+    var request: NodeUpdateDrainRequest = NodeUpdateDrainRequest()
+    request.drainSpec = spec
+    request.meta = ["message": "scaling in by policy \(record.policy)", Self.drainKey: "\(operation.createIndex)"]
+    return .drain(node, request)
+  }
+
+  /// Gives a node that is not terminated after all back to the scheduler.
+  private func release(_ removals: [NodeRemoval], _ state: StateReader) -> Command? {
+    let held: NodeRemoval? = removals.first {
+      state.node($0.nodeID) != nil && [.draining, .drained].contains(progress($0, state))
+    }
+    var request: NodeUpdateDrainRequest = NodeUpdateDrainRequest()
+    request.markEligible = true
+    return held.map { .drain($0.nodeID, request) }
+  }
+
+  private mutating func end(_ problem: String?) -> Command {
+    let terminated: String = operation.removals.prefix(20).map(\.instanceID).joined(separator: ", ")
+    let ending: Report =
+      problem.map { Report(status: .error, message: "failed to scale to \(operation.count): \($0)", gist: "operation") }
+      ?? Report(
+        status: .scaled,
+        message: terminated.isEmpty ? "the provider has taken the new size" : "drained and terminated \(terminated)")
+    report = ending
+    return update(ending, ends: true)
+  }
+
+  private func update(_ report: Report, ends: Bool) -> Command {
+    var update: ClusterScalingUpdate = ClusterScalingUpdate()
+    (update.policy, update.expectedIndex, update.endsOperation) = (record.policy, record.modifyIndex, ends)
+    update.event = report.event(count: nil, previous: status?.count)
+    return .record(update)
+  }
+}
