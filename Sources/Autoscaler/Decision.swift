@@ -57,18 +57,15 @@ struct Decision: Equatable {
   /// - Parameter readings: one for each check.
   init(_ policy: Policy, current: Int, readings: [Reading]) {
     (self.current, limits) = (current, policy.limits)
-    votes = zip(policy.checks, readings).map { Vote($0, $1, current: current) }
+    let votes: [Vote] = zip(policy.checks, readings).map { Vote($0, $1, current: current) }
+    let changing: Set<String> = Set(votes.filter { $0.count ?? current != current }.map(\.check.group)).subtracting([""]
+    )
     let counts: [Int] = votes.compactMap { vote in
       // What is not known might have been a reason to keep the capacity.
-      vote.lacksData
-        ? current
-        : vote.count.flatMap { [votes] count in
-          let isOutvoted: Bool =
-            count == current && !vote.check.group.isEmpty
-            && votes.contains { $0.check.group == vote.check.group && $0.count ?? current != current }
-          return isOutvoted ? nil : count
-        }
+      if vote.lacksData { return current }
+      return vote.count == current && changing.contains(vote.check.group) ? nil : vote.count
     }
+    self.votes = votes
     wanted = votes.contains { $0.check.isRequired && $0.count == nil } ? current : counts.max() ?? current
   }
 
