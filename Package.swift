@@ -57,6 +57,7 @@ let shims: [Target] = [
 let modules: [Target] = [
   module("Linux", ["CLinux"]),
   module("Log", ["Linux"]),
+  module("Telemetry", ["Linux"]),
   module("Isolation", ["Linux", "Codec", "CSeccomp", "CCap"]),
   module("Netlink", ["Linux", "CNetlink"]),
   module("CNIPlugins", ["Linux", "Codec", "Netlink"], path: "cni-plugins/Plugins"),
@@ -93,6 +94,7 @@ let modules: [Target] = [
   module(
     "Server",
     [
+      "Telemetry",
       "Linux", "Log", "Codec", "JWT", "Cron", "Model", "Raft", "State", "Scheduler", "Replica", "Storage", "Transport",
       "Jobspec", "ACL", "Digests", "TLS",
     ]
@@ -103,8 +105,8 @@ let modules: [Target] = [
   module("AWS", ["Codec", "HTTP", "Linux"]),
   module("Artifact", ["AWS", "BaseEncoding", "Digests", "Linux", "HTTP", "CArchive", "CZ"]),
   module("Images", ["Artifact", "BaseEncoding", "Codec", "Digests", "Linux", "HTTP", "CArchive"]),
-  module("ConsulAPI", ["BaseEncoding", "Codec", "HTTP", "Linux", "Log"]),
-  module("Membership", ["Linux", "Log", "Codec", "Model", "Gossip", "TLS", "Transport", "CNet"]),
+  module("ConsulAPI", ["BaseEncoding", "Codec", "HTTP", "Linux", "Log", "Telemetry"]),
+  module("Membership", ["Linux", "Log", "Telemetry", "Codec", "Model", "Gossip", "TLS", "Transport", "CNet"]),
   module("Drivers", ["Linux", "Isolation", "Supervisor", "Codec", "Model", "Images"]),
   module("VaultAPI", ["Codec", "HTTP"]),
   module("Devices", ["Linux", "Codec", "Model"]),
@@ -113,6 +115,7 @@ let modules: [Target] = [
   module(
     "Client",
     [
+      "Telemetry",
       "ConsulAPI",
       "Linux", "Log", "GRPC", "Codec", "VaultAPI", "TemplateEngine", "Model", "Isolation", "Supervisor", "Drivers",
       "Devices",
@@ -123,6 +126,7 @@ let modules: [Target] = [
   module(
     "API",
     [
+      "Telemetry",
       "Digests", "Linux", "Log", "HCL", "ConsulAPI", "Codec", "FilterExpression", "Model", "Jobspec", "HTTP",
       "Transport", "Gossip", "Login",
       "Membership",
@@ -133,6 +137,7 @@ let modules: [Target] = [
   module(
     "Agent",
     [
+      "Telemetry",
       "ConsulAPI",
       "Doctor", "CCommit",
       "Digests", "Linux", "Log", "Codec", "VaultAPI", "JWT", "HCL", "HCLSchema", "Model", "TLS", "HTTP", "Transport",
@@ -234,6 +239,7 @@ let testTargets: [Target] = [
     ], path: "Tests/Integration"),
   tests("LoginTests", ["Login", "BaseEncoding", "Codec", "Digests", "HTTP", "JWT", "Model"]),
   tests("LogTests", ["Log"]),
+  tests("TelemetryTests", ["Telemetry"]),
   tests("BaseEncodingTests", ["BaseEncoding"]),
   tests("DigestsTests", ["BaseEncoding", "Digests"]),
   tests("YAMLTests", ["YAML"]),

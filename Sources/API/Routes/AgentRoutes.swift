@@ -97,7 +97,7 @@ let agentRoutes: [Route] = [
     return try request.json(regions.sorted())
   },
   Route([.get], "/v1/metrics", .agent, .anyone(seeing: .readJob)) { request, context in
-    let metrics = await Metrics.of(context).restricted(toNamespaces: request.sees)
+    let metrics = await AgentMetrics.of(context).restricted(toNamespaces: request.sees)
     if request.query["format"] == "prometheus" {
       return .text(metrics.prometheus, headers: ["Content-Type": "text/plain; version=0.0.4"])
     }

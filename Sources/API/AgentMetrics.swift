@@ -7,7 +7,7 @@ internal import State
 
 /// Gauges of the state, the node and its allocations under the names of Nomad's metrics reference, so that dashboards that
 /// know those show them.
-struct Metrics {
+struct AgentMetrics {
   private(set) var gauges: [GaugeValue] = []
   /// The `host` label of every gauge.
   private let host: String = {
@@ -17,8 +17,8 @@ struct Metrics {
   }()
 
   /// What this agent can tell.
-  static func of(_ context: APIContext) async -> Metrics {
-    var metrics = Metrics()
+  static func of(_ context: APIContext) async -> AgentMetrics {
+    var metrics = AgentMetrics()
     for (kind, seconds) in context.agent.certificateSecondsLeft.sorted(by: { $0.key < $1.key }) {
       metrics.add("agent.tls.\(kind).expiration_seconds", Double(seconds))
     }
@@ -28,8 +28,8 @@ struct Metrics {
   }
 
   /// The gauges of the host and the cluster, and of the jobs in the namespaces that are visible.
-  func restricted(toNamespaces isVisible: (String) -> Bool) -> Metrics {
-    var metrics: Metrics = self
+  func restricted(toNamespaces isVisible: (String) -> Bool) -> AgentMetrics {
+    var metrics: AgentMetrics = self
     metrics.gauges.removeAll { $0.labels["namespace"].map(isVisible) == false }
     return metrics
   }
@@ -187,7 +187,7 @@ struct Metrics {
 
 extension API {
   /// All metrics of this agent in Prometheus' text format.
-  public func metricsText() async -> String { await Metrics.of(context).prometheus }
+  public func metricsText() async -> String { await AgentMetrics.of(context).prometheus }
 }
 
 private func escaped(_ value: String) -> String {
