@@ -75,6 +75,7 @@ let modules: [Target] = [
   module("FilterExpression", ["Codec", "RegularExpression"]),
   module("Model", ["Codec", "Cron"]),
   module("Gossip"),
+  module("ProxyConfig", ["Codec"]),
   module("TLS", ["CGnuTLS"]),
   module("JWT", ["BaseEncoding", "Codec", "CGnuTLS"]),
   module("Supervisor", ["Linux", "Isolation", "Codec"]),
@@ -121,7 +122,7 @@ let modules: [Target] = [
       "Devices",
       "Artifact",
       "Images", "HTTP", "Storage", "Transport", "Cron", "RegularExpression", "CNI", "CNIPlugins", "Netlink", "CSI",
-      "DNS",
+      "DNS", "ProxyConfig",
     ]),
   module(
     "API",
