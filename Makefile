@@ -170,6 +170,7 @@ include Tests/Install/install.mk
 include Tests/Support/consul.mk
 include Tests/Support/discovery.mk
 include Tests/Support/network.mk
+include Tests/Support/prometheus.mk
 include Tests/Support/NVML/nvidia.mk
 include Tests/Support/grpc.mk
 include Tests/Support/images.mk

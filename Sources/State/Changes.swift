@@ -32,6 +32,8 @@ public struct Changes: Sendable {
   /// Nodes on which room became free or which began to take allocations: evaluations that are blocked for nodes of their
   /// classes can be tried again. No node twice.
   public internal(set) var freedNodes: [Identifier] = []
+  /// The jobs of the `jobRemoved` records, as they were last.
+  var removedJobs: [StoredJob] = []
   /// The tables that changed.
   public internal(set) var tables: TableSet = []
 

@@ -345,6 +345,7 @@ public struct State: Sendable {
     indexChild(from: old, to: nil)
     noteChild(key, of: old.spec.value.parentID, &changes)
     changes.records.append(.jobRemoved(key))
+    changes.removedJobs.append(old)
     removeHostVolumeClaims(of: key, &changes)
     changes.tables.formUnion([.jobs, .jobVersions, .jobSummaries])
   }

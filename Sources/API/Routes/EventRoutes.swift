@@ -1,7 +1,6 @@
 internal import ACL
 internal import Codec
 internal import HTTP
-internal import Model
 internal import Server
 internal import State
 
@@ -55,7 +54,8 @@ private struct EventFilter: Sendable {
     guard namespace == "*" || event.namespace.isEmpty || event.namespace == namespace else { return false }
     return wanted.contains { topic, key in
       (topic == "*" || topic == event.topic)
-        && (key == "*" || key == event.key || event.filterKeys.contains(key))
+        && (key == "*" || key == event.key || event.filterKeys.contains(key)
+          || event.payload.change?.subject.unlistedKeys.contains(key) == true)
     }
   }
 }
@@ -93,13 +93,15 @@ struct Event: Record {
   }
 }
 
-/// An object whose only member is the record, named by its topic. It is written, never read.
+/// An object with the record, and for a purged job `Deleted`. It is written, never read.
 struct EventPayload: Record {
   var change: ChangeEvent?
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     guard let change else { return }
-    Self.visit(change.subject.record, named: change.subject.record is DynamicHostVolume ? "Volume" : change.topic, &v)
+    Self.visit(change.subject.record, named: change.payloadName, &v)
+    var isDeletion: Bool = change.isDeletion
+    if isDeletion { v.field(2, "Deleted", &isDeletion) }
   }
 
   private static func visit(_ record: some Record, named name: StaticString, _ v: inout some FieldVisitor) {
@@ -110,63 +112,11 @@ struct EventPayload: Record {
   static func == (left: EventPayload, right: EventPayload) -> Bool { JSON.encode(left) == JSON.encode(right) }
 }
 
-/// The names that followers know what happened by; they come from the entry that made the change.
-private func type(ofEntry kind: UInt8) -> String {
-  switch kind {
-  case 1, 23, 24: "JobRegistered"
-  case 2, 22: "JobDeregistered"
-  case 3, 4: "JobRegistered"
-  case 5: "NodeRegistration"
-  case 6: "NodeDeregistration"
-  case 7: "NodeEvent"
-  case 8: "NodeEligibility"
-  case 9: "NodeDrain"
-  case 10: "EvaluationUpdated"
-  case 11: "PlanResult"
-  case 12: "AllocationUpdated"
-  case 13: "AllocationUpdateDesiredStatus"
-  case 14: "DeploymentStatusUpdate"
-  case 15: "DeploymentPromotion"
-  case 16: "DeploymentAllocHealth"
-  case 40: "ACLAuthMethodUpserted"
-  case 41: "ACLAuthMethodDeleted"
-  case 42: "ACLBindingRuleUpserted"
-  case 43: "ACLBindingRuleDeleted"
-  case 19: "NodePoolUpserted"
-  case 20: "NodePoolDeleted"
-  case 53: "CSIVolumeRegistered"
-  case 54: "CSIVolumeDeregistered"
-  default: "Unknown"
-  }
-}
-
-/// One event for each record that an entry changed, as it is after the entry.
+/// The events of an entry, as the API shows them.
 func events(of changes: Changes) -> [Event] {
-  var found: [Event] = []
-  var places: [String: Int] = [:]
-  for record in changes.records {
-    guard let change = record.event else { continue }
-    var event = Event()
-    event.topic = change.topic.description
-    event.type = change.type ?? type(ofEntry: changes.entryKind)
-    if case .row(let row) = record, event.topic.hasPrefix("ACL") {
-      event.type = event.topic + (row.isRemoval ? "Deleted" : "Upserted")
-    }
-    if case .row(let row) = record, row.table == .hostVolumes {
-      event.type = row.isRemoval ? "HostVolumeDeleted" : "HostVolumeRegistered"
-    }
-    event.key = change.subject.key
-    event.namespace = change.subject.namespace
-    event.filterKeys = change.subject.filterKeys.filter { !$0.isEmpty }
-    event.index = changes.index
-    event.payload.change = change
-    let name = "\(event.topic)\0\(event.namespace)\0\(event.key)"
-    if let place = places[name] {
-      found[place] = event
-    } else {
-      places[name] = found.count
-      found.append(event)
-    }
+  changes.events.map { change in
+    Event(
+      topic: change.topic.description, type: change.type, key: change.subject.key, namespace: change.subject.namespace,
+      filterKeys: change.subject.filterKeys, index: changes.index, payload: EventPayload(change: change))
   }
-  return found
 }

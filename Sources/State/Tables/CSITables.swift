@@ -73,7 +73,8 @@ enum CSIVolumeTable: RecordTable {
   static func eventSubject(of row: Row) -> EventSubject? {
     let volume: CSIVolume = row.value.volume
     return EventSubject(
-      key: volume.id, namespace: volume.namespace, filterKeys: [volume.name, volume.pluginID], record: volume)
+      key: volume.id, namespace: volume.namespace, filterKeys: [volume.id, volume.name, volume.pluginID], record: volume
+    )
   }
 }
 
@@ -133,7 +134,7 @@ enum CSIPluginTable: RecordTable {
   static func addWatchKeys(of row: Row, to keys: inout Set<WatchKey>) {}
 
   static func eventSubject(of row: Row) -> EventSubject? {
-    EventSubject(key: row.value.plugin.id, record: row.value.plugin)
+    EventSubject(key: row.value.plugin.id, filterKeys: [row.value.plugin.id], record: row.value.plugin)
   }
 }
 

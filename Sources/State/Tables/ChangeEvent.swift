@@ -9,18 +9,32 @@ public struct EventSubject: Sendable {
   public var namespace: String = ""
   /// Other keys that select the event, such as the job of an allocation.
   public var filterKeys: [String] = []
+  /// Keys that select the event too, and that Nomad's `FilterKeys` lack.
+  public var unlistedKeys: [String] = []
   /// The record, in the form that the API shows.
   public var record: any Record
 }
 
 /// A change as the event stream reports it.
 public struct ChangeEvent: Sendable {
-  /// The topic, which is also the name of the record in the payload.
+  /// What subscribers select it by.
   public let topic: StaticString
   /// What changed.
   public let subject: EventSubject
-  /// The event's type, if it does not follow from the kind of the log entry.
-  public var type: String?
+  /// What happened. `Changes.events` sets it.
+  public var type: String = ""
+  /// Whether the payload says `Deleted`, as that of a purged job does.
+  public var isDeletion: Bool = false
+
+  /// The name of the record in the payload.
+  public var payloadName: StaticString {
+    switch topic.description {
+    case "HostVolume", "CSIVolume": "Volume"
+    case "CSIPlugin": "Plugin"
+    case "ACLAuthMethod": "AuthMethod"
+    default: topic
+    }
+  }
 
   /// Services are a view of the allocations, not a stored table.
   fileprivate static let serviceTopic: StaticString = "Service"
@@ -31,25 +45,23 @@ public struct ChangeEvent: Sendable {
 }
 
 extension Changes.Change {
-  /// The event for this change; nil if the event stream does not report it.
-  public var event: ChangeEvent? {
+  /// The topic and the subject of this change's event; nil if it has none.
+  var event: ChangeEvent? {
     switch self {
     case .row(let row): row.event
     case .node(let row), .nodeRemoved(let row): NodeTable.event(for: row)
     case .job(_, let row): JobTable.event(for: row)
-    case .jobRemoved(let key): JobTable.removalEvent(for: key)
     case .evaluation(let row): EvaluationTable.event(for: row)
-    case .allocation(let row), .allocationRemoved(let row): AllocationTable.event(for: row)
+    case .allocation(let row): AllocationTable.event(for: row)
     case .deployment(let row): DeploymentTable.event(for: row)
-    case .service(let service): Self.event(for: service, type: "ServiceRegistration")
-    case .serviceRemoved(let service): Self.event(for: service, type: "ServiceDeregistration")
-    case .evaluationRemoved, .deploymentRemoved, .schedulerConfiguration: nil
+    case .service(let service), .serviceRemoved(let service): Self.event(for: service)
+    case .jobRemoved, .allocationRemoved, .evaluationRemoved, .deploymentRemoved, .schedulerConfiguration: nil
     }
   }
 
-  private static func event(for service: ServiceRegistration, type: String) -> ChangeEvent {
+  private static func event(for service: ServiceRegistration) -> ChangeEvent {
     let subject = EventSubject(
       key: service.id, namespace: service.namespace, filterKeys: [service.jobID, service.serviceName], record: service)
-    return ChangeEvent(topic: ChangeEvent.serviceTopic, subject: subject, type: type)
+    return ChangeEvent(topic: ChangeEvent.serviceTopic, subject: subject)
   }
 }

@@ -21,7 +21,8 @@ enum HostVolumeTable: RecordTable {
   static func eventSubject(of row: Row) -> EventSubject? {
     let volume: DynamicHostVolume = row.value
     return EventSubject(
-      key: volume.id.description, namespace: volume.namespace, filterKeys: [volume.name, volume.pluginID],
+      key: volume.id.description, namespace: volume.namespace,
+      filterKeys: [volume.id.description, volume.name, volume.pluginID],
       record: volume)
   }
 }

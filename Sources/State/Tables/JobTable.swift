@@ -81,15 +81,6 @@ enum JobTable: StateTable {
   static func eventSubject(of row: Row) -> EventSubject? {
     EventSubject(key: row.key.id, namespace: row.key.namespace, record: row.job)
   }
-
-  /// The event for a purged job, of which only the key is left.
-  static func removalEvent(for key: JobKey) -> ChangeEvent? {
-    var job = Job()
-    (job.id, job.namespace) = (key.id, key.namespace)
-    return eventTopic.map {
-      ChangeEvent(topic: $0, subject: EventSubject(key: key.id, namespace: key.namespace, record: job))
-    }
-  }
 }
 
 /// A job in a snapshot.

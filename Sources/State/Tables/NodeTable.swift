@@ -31,6 +31,6 @@ enum NodeTable: StateTable {
   static func addWatchKeys(of row: Row, to keys: inout Set<WatchKey>) { keys.insert(.node(row.value.id)) }
 
   static func eventSubject(of row: Row) -> EventSubject? {
-    EventSubject(key: row.value.id.description, filterKeys: [row.value.nodePool], record: row.value)
+    EventSubject(key: row.value.id.description, unlistedKeys: [row.value.nodePool], record: row.value)
   }
 }

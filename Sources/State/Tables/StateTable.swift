@@ -17,7 +17,7 @@ protocol StateTable: Sendable {
   static var name: String { get }
   /// The tag of its items in a snapshot. Never reused; see also `SnapshotTag`.
   static var snapshotTag: Int { get }
-  /// The topic of its events, and the name of the record in their payload. Nil, the default, if it has no events.
+  /// The topic of its events. Nil, the default, if it has no events.
   static var eventTopic: StaticString? { get }
   static var rows: WritableKeyPath<StateReader, OrderedTable<Key, Row>> { get }
 
