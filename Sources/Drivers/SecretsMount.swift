@@ -5,10 +5,14 @@ internal import Synchronization
 /// A task's `/secrets`: a small file system in memory, never swapped out where the kernel can (Linux 6.4), that is mounted
 /// nowhere on the host. The agent writes to it through a descriptor, and the task's child attaches it in the task's own
 /// mount namespace. What is in it goes with the last of both.
+///
+/// A task without a mount namespace has a directory on a tmpfs of the host instead.
 public final class SecretsMount: Sendable, Equatable {
   private let root: FileDescriptor
   /// Whether it can be attached once more, for the task's next attempt (Linux 6.15); else that one needs a new one.
   public let isReusable: Bool
+  /// Where it is if it is a directory of the host, which the task reaches by a link.
+  public let hostPath: String?
   /// The host id of the task's root, once the task has ids of its own.
   private let first = Mutex<UInt32>(0)
 
@@ -18,7 +22,15 @@ public final class SecretsMount: Sendable, Equatable {
   public init(sizeBytes: UInt64) throws(SystemError) {
     let mount = try Self.create([("size", "\(sizeBytes)"), ("mode", "700")])
     isReusable = Self.canBeCopied(mount)
+    hostPath = nil
     root = mount.intoDescriptor()
+  }
+
+  /// A directory of the host.
+  public init(directory: consuming FileDescriptor, at path: String) {
+    isReusable = true
+    hostPath = path
+    root = directory
   }
 
   private static func canBeCopied(_ mount: borrowing DetachedMount) -> Bool {
@@ -54,6 +66,7 @@ public final class SecretsMount: Sendable, Equatable {
     }
     let owner = try found.status().uid
     isReusable = false
+    hostPath = nil
     root = found
     if owner >= 65536 { first.withLock { $0 = owner & ~0xffff } }
   }

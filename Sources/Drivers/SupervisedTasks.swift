@@ -61,7 +61,7 @@ public struct SupervisedTasks: Sendable {
         maxFileBytes: UInt64(clamping: task.logs.maxFileBytes))
     var spec = TaskSpec(id: task.attemptID.description, sandbox: sandbox, logs: logs)
     spec.secretVariables = task.secretVariables
-    let secrets = task.directories.secretsMount
+    let secrets = task.directories.secretsMount.flatMap { $0.hostPath == nil ? $0 : nil }
     do throws(SystemError) {
       try secrets?.shift(to: sandbox.userNamespace?.firstID ?? 0)
     } catch {

@@ -273,7 +273,7 @@ public struct TaskDirectories: Equatable, Sendable {
   public var local: String { task + "/local" }
   /// `/secrets` inside; where there is a `secretsMount` the place for it.
   public var secrets: String { task + "/secrets" }
-  /// What an isolated task has at `/secrets`; nil: the directory itself.
+  /// The task's secrets where they are in memory; nil: the directory itself.
   public var secretsMount: SecretsMount?
   /// `/alloc/logs` inside.
   public var logs: String { shared + "/logs" }

@@ -9,7 +9,7 @@ internal import Supervisor
 ///       alloc/{data,logs,tmp}      0777: shared by the tasks of the group (logs and tmp with the sticky bit)
 ///       <task>/                    0755, the task's user: the root directory of an isolated task
 ///         local  tmp               0777, the task's user (tmp with the sticky bit)
-///         secrets                  0700, the task's user
+///         secrets                  0700, the task's user; or a link, see `LinkedSecrets`
 ///       .layers/<task>/            0700 root: what the task writes into the overlays of its root
 ///
 /// Other users of the host cannot get in. That is more than a courtesy: on disk files belong to whom they belong in the
@@ -45,14 +45,21 @@ struct AllocationDirectory: Sendable {
 
   /// Makes sure that a task's directories are there with their modes.
   /// - Parameter owner: the task's user, whom they belong to.
-  func ensure(task name: String, owner: (uid: UInt32, gid: UInt32)) throws(SystemError) {
+  /// - Parameter secretsPath: where `secrets` leads, if it is a link.
+  func ensure(task name: String, owner: (uid: UInt32, gid: UInt32), secretsPath: String? = nil) throws(SystemError) {
     let root = try FileDescriptor.open(path, [.readOnly, .directory, .noFollow])
     let task = try root.ensureDirectory(name, permissions: 0o755)
     try task.setPermissions(0o755)
     try task.setOwner(uid: owner.uid, gid: owner.gid, toleratingUnprivileged: true)
     try Self.ensureOwn("local", in: task, permissions: 0o777, owner: owner)
     try Self.ensureOwn("tmp", in: task, permissions: 0o1777, owner: owner)
-    let secrets = try task.ensureDirectory("secrets", permissions: 0o700)
+    let secrets: FileDescriptor
+    if let secretsPath {
+      try task.ensureLink("secrets", to: secretsPath)
+      secrets = try Self.open(secretsPath)
+    } else {
+      secrets = try task.ensureDirectory("secrets", permissions: 0o700)
+    }
     try secrets.setPermissions(0o700)
     try secrets.setOwner(uid: owner.uid, gid: owner.gid, toleratingUnprivileged: true)
     let layers = try root.open(beneath: Self.layersName, [.readOnly, .directory, .noFollow])

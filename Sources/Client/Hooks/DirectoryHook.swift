@@ -32,8 +32,8 @@ final class DirectoryHook: TaskHook {
         let owner = ArtifactOwner(uid: account?.uid ?? 0, gid: account?.gid ?? 0)
         try directory.ensure()
         try directory.admit(user: owner.uid, isIsolated: isIsolated)
-        try directory.ensure(task: name, owner: (owner.uid, owner.gid))
-        try secrets?.give(to: owner.uid, gid: owner.gid)
+        try directory.ensure(task: name, owner: (owner.uid, owner.gid), secretsPath: secrets?.hostPath)
+        if isIsolated { try secrets?.give(to: owner.uid, gid: owner.gid) }
         for place in places { try directory.ensurePlace(place, inTask: name) }
         // An agent that is not root keeps the directory.
         let given = try FileStatus.of(directory.task(name).task)

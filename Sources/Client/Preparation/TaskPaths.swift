@@ -128,7 +128,7 @@ struct TaskPath: Equatable, Sendable {
     }
     let file = try place.open(beneath: temporary, [.writeOnly, .create, .exclusive], permissions: 0o600)
     do throws(SystemError) { try file.writeAll(bytes) } catch {
-      guard error.errno == .noSpace, holder != nil else { throw error }
+      guard error.errno == .noSpace, let holder, holder.hostPath == nil else { throw error }
       throw SystemError("write", relative, .noSpace, advice: "/secrets is full: raise secrets in the task's resources")
     }
     // Never set-user-id: on the host the file may be root's.

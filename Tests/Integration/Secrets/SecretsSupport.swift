@@ -13,8 +13,8 @@ struct RunningTask {
     (self.agent, self.job) = (agent, job)
     allocation = try await agent.allocation(of: job, being: "running")
     // An agent that is killed leaves them for the next one, and there is none.
-    let files = ["/run", "/dev/shm"].map { "\($0)/serai-secrets-0/\(allocation.id).*" }.joined(separator: " ")
-    agent.scratch.atEnd { _ = try await agent.scratch.run("/bin/sh", ["-c", "rm -f " + files]) }
+    let files = ["/run", "/dev/shm"].map { "\($0)/serai-*-0/\(allocation.id)*" }.joined(separator: " ")
+    agent.scratch.atEnd { _ = try await agent.scratch.run("/bin/sh", ["-c", "rm -rf " + files]) }
   }
 
   /// What a shell command prints in the task, without the line break at its end.
