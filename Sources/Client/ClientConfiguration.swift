@@ -111,6 +111,8 @@ public struct ClientConfiguration: Sendable {
   public var consul: [ConsulConfiguration] = []
   /// What is taken of `artifact` blocks.
   public var artifacts = ArtifactLimits()
+  /// How templates read their sources.
+  public var templates: TemplateSettings = TemplateSettings()
   /// How container images are pulled and kept.
   public var images: ImageStoreSettings = ImageStoreSettings()
   /// Whether nobody may run commands in this node's tasks (`disable_remote_exec`).

@@ -20,12 +20,20 @@ extension ConsulClient {
   ) async throws(ConsulError) -> ConsulAnswer {
     var answer = ConsulAnswer()
     func get<Value: FieldValue>(_ path: String, recurses: Bool = false) async throws(ConsulError) -> Value {
-      let parameters: KeyValuePairs<String, String?> = [
-        "recurse": recurses ? "true" : nil, "dc": query.datacenter.isEmpty ? nil : query.datacenter,
-        "near": query.near.isEmpty ? nil : query.near, "index": index > 0 ? String(index) : nil,
-        "wait": index > 0 ? "\(max(wait.components.seconds, 1))s" : nil,
-      ]
-      let response = try await send(.get, path, parameters, scope: scope, wait: index > 0 ? wait : .zero)
+      func ask(stale: Bool, blocking: Bool) async throws(ConsulError) -> Response {
+        let parameters: KeyValuePairs<String, String?> = [
+          "recurse": recurses ? "true" : nil, "dc": query.datacenter.isEmpty ? nil : query.datacenter,
+          "near": query.near.isEmpty ? nil : query.near, "stale": stale ? "true" : nil,
+          "index": blocking ? String(index) : nil, "wait": blocking ? "\(max(wait.components.seconds, 1))s" : nil,
+        ]
+        return try await send(.get, path, parameters, scope: scope, wait: blocking ? wait : .zero)
+      }
+      let allowsStale: Bool = query.maxStale > .zero
+      var response: Response = try await ask(stale: allowsStale, blocking: index > 0)
+      // A follower's answer that is older than the last one would turn a file back; the leader's is right.
+      if allowsStale, response.lastContact > query.maxStale || response.lastContact > .zero && response.index < index {
+        response = try await ask(stale: false, blocking: false)
+      }
       // Consul's own 404 has an index; a proxy's must not pass for an empty store.
       guard response.body != nil || path.hasPrefix("kv/") && response.index > 0 else {
         throw ConsulError("GET /v1/\(path) gave 404, and not as Consul does: check the address", status: 404)

@@ -41,6 +41,8 @@ public final class ConsulClient: Sendable {
     public var body: [UInt8]?
     /// `X-Consul-Index`; 0 without one.
     public var index: UInt64
+    /// `X-Consul-LastContact`: how long ago the server that answered had heard from the leader.
+    public var lastContact: Duration
     fileprivate var what: String
 
     /// The body as JSON; the zero value for 404.
@@ -136,7 +138,9 @@ public final class ConsulClient: Sendable {
       throw error
     }
     let index = response.headers["X-Consul-Index"].flatMap { UInt64($0) } ?? 0
-    return Response(body: response.status.isSuccess ? bytes : nil, index: index, what: what)
+    let lastContact: Int64 = response.headers["X-Consul-LastContact"].flatMap { Int64($0) } ?? 0
+    return Response(
+      body: response.status.isSuccess ? bytes : nil, index: index, lastContact: .milliseconds(lastContact), what: what)
   }
 
   /// Nil where none is to be sent.

@@ -22,6 +22,8 @@ public struct ConsulQuery: Hashable, Sendable {
   public var datacenter: String = ""
   /// The node by whose distance the answer is sorted; empty for none.
   public var near: String = ""
+  /// How far the server that answers may be behind the leader; zero to ask the leader.
+  public var maxStale: Duration = .zero
   /// For `datacenters`: those that don't answer are left out.
   public var onlyReachable: Bool = false
 

@@ -262,6 +262,7 @@ struct ClientSection: Record {
   var cgroupParent = ""
   var introductionToken: String = ""
   var artifact = ArtifactSection()
+  var templates: TemplateSettings = TemplateSettings()
   var images: ImagesSection = ImagesSection()
   /// Nil where the block is absent: then nothing is drained.
   var drain: DrainSection?
@@ -310,6 +311,7 @@ struct ClientSection: Record {
     v.field(30, "CgroupParent", &cgroupParent)
     v.field(65, "IntroToken", &introductionToken)
     v.field(31, "Artifact", &artifact)
+    v.field(108, "TemplateConfig", &templates)
     v.field(32, "NodeMaxAllocs", &nodeMaxAllocs)
     v.field(33, "Drain", &drain)
     v.field(50, "Images", &images)

@@ -120,7 +120,7 @@ enum ConfigurationCheck {
           "client.chroot_env: \"\(target)\" is reserved inside tasks: choose another target for \(source)")
       }
     }
-    problems += configuration.client.images.problems
+    problems += configuration.client.images.problems + configuration.client.templates.problems
     let artifact = configuration.client.artifact
     for (name, text) in [
       ("http_max_size", artifact.httpMaxSize), ("decompression_size_limit", artifact.decompressionSizeLimit),

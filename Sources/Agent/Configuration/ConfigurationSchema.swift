@@ -264,8 +264,8 @@ let clientSchema = BlockSchema([
   one("template", "TemplateConfig") {
     BlockSchema([
       strings("function_denylist", "FunctionDenylist"), strings("function_blacklist", "FunctionDenylist"),
-      bool("disable_file_sandbox", "DisableSandbox"), string("max_stale", "MaxStale"),
-      string("block_query_wait", "BlockQueryWaitTime"),
+      bool("disable_file_sandbox", "DisableSandbox"), duration("max_stale", "MaxStale"),
+      duration("block_query_wait", "BlockQueryWaitTime"),
       one("wait", "Wait") { waitSchema }, one("wait_bounds", "WaitBounds") { waitSchema },
       one("consul_retry", "ConsulRetry") { retrySchema }, one("vault_retry", "VaultRetry") { retrySchema },
       one("nomad_retry", "NomadRetry") { retrySchema },

@@ -240,6 +240,7 @@ struct Settings {
       configuration.pluginDir.isEmpty ? configuration.dataDir + "/plugins" : configuration.pluginDir
     result.images = section.images.settings
     result.consul = configuration.consuls
+    result.templates = section.templates
     let artifact = section.artifact
     result.artifacts.timeout = .nanoseconds(duration(artifact.httpReadTimeout).count)
     for (text, limit) in [

@@ -33,9 +33,6 @@ struct UnusedOptions {
     "client.common_plugin_dir",
     "client.preferred_address_family", "client.gc_parallel_destroys",
     "client.nomad_service_discovery", "client.fingerprint", "client.artifact.hg_timeout",
-    "client.template.max_stale", "client.template.block_query_wait", "client.template.wait",
-    "client.template.wait_bounds", "client.template.consul_retry", "client.template.vault_retry",
-    "client.template.nomad_retry",
   ]
 
   /// Looks at a merged configuration, keys as in JSON.

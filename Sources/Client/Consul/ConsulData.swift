@@ -18,9 +18,10 @@ struct ConsulTemplateSource: TemplateSource {
   private struct Query: TemplateQuery {
     let data: any ConsulData
     let query: ConsulQuery
+    let wait: Duration
 
-    /// A source that hangs is noticed only when this is over.
-    private static let wait: Duration = .seconds(20)
+    /// The longest time between two queries that cannot block.
+    private static let pollingInterval: Duration = .seconds(10)
     /// The shortest time between two queries, however often the answer changes.
     private static let spacing: Duration = .milliseconds(100)
     /// The same when a query ends early without news.
@@ -28,14 +29,15 @@ struct ConsulTemplateSource: TemplateSource {
 
     var key: String { "consul/\(data.key)/\(query)" }
     var system: String { data.system }
+    var retry: KeyPath<TemplateSettings, TemplateSettings.Retry> { \.consulRetry }
 
     func fetch(after previous: ConsulAnswer?, waits: Bool) async throws(TemplateSourceError) -> ConsulAnswer {
       guard waits, let previous else { return try await data.read(query, after: 0, wait: .zero) }
       // Without an index there is no blocking query.
-      try? await Task.sleep(for: previous.index == 0 ? Self.wait * Double.random(in: 0.25...0.5) : Self.spacing)
+      try? await Task.sleep(for: previous.index == 0 ? Self.pollingInterval * Double.random(in: 0.5...1) : Self.spacing)
       let start = ContinuousClock.now
       // The next query goes on from this answer's index even if that is less: waiting for the old one could take for ever.
-      let answer = try await data.read(query, after: previous.index, wait: Self.wait)
+      let answer = try await data.read(query, after: previous.index, wait: wait)
       if answer.content == previous.content {
         try? await Task.sleep(until: start + Self.idleSpacing, clock: .continuous)
       }
@@ -43,9 +45,16 @@ struct ConsulTemplateSource: TemplateSource {
     }
   }
 
+  /// Consul holds no query for longer.
+  private static let waits: ClosedRange<Duration> = .seconds(1)...(.seconds(600))
+
   let data: any ConsulData
+  let settings: TemplateSettings
 
   func query(for dependency: TemplateDependency) throws(ClientError) -> (any TemplateQuery)? {
-    try ConsulCall(dependency).map { Query(data: data, query: $0.query) }
+    guard var query = try ConsulCall(dependency)?.query else { return nil }
+    query.maxStale = .nanoseconds(settings.maxStale.count)
+    let wait: Duration = .nanoseconds(settings.blockingWait.count)
+    return Query(data: data, query: query, wait: min(max(wait, Self.waits.lowerBound), Self.waits.upperBound))
   }
 }

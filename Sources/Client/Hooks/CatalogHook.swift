@@ -15,6 +15,6 @@ final class CatalogHook: TaskHook {
   private func addSource(in runner: isolated AllocationRunner) {
     guard let catalog = runner.context.builtInCatalog else { return }
     let data = CatalogTemplateData(catalog: catalog, namespace: runner.allocation.namespace)
-    templateSources = [ConsulTemplateSource(data: data)]
+    templateSources = [ConsulTemplateSource(data: data, settings: runner.context.configuration.templates)]
   }
 }

@@ -60,7 +60,7 @@ final class ConsulHook: TaskHook {
       login == nil ? [] : [runner.allocation.namespace, runner.plan.job.id, runner.plan.group.name, task.name]
     let data = ClusterData(
       cluster: cluster, namespace: runner.consulNamespace(of: task.name), login: login, rights: rights)
-    templateSources = [ConsulTemplateSource(data: data)]
+    templateSources = [ConsulTemplateSource(data: data, settings: runner.context.configuration.templates)]
   }
 }
 

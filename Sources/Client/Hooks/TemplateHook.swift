@@ -77,7 +77,7 @@ final class TemplateHook: TaskHook {
       templates: task.spec.templates, interpolation: runner.interpolation(for: task),
       directories: runner.directories(of: task.name), work: runner.context.work,
       sources: [servers] + runner.hooks.of(task.name).flatMap(\.templateSources),
-      queries: runner.context.templateQueries)
+      queries: runner.context.templateQueries, settings: runner.context.configuration.templates)
   }
 
   private static func run(

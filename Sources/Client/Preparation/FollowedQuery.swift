@@ -8,14 +8,14 @@ final class FollowedQueries: Sendable {
   private let entries: Mutex<(byKey: [String: Entry], sweepAt: Int)> = Mutex(([:], 64))
 
   /// The query is followed for as long as anybody holds the result.
-  func follow(_ query: any TemplateQuery) -> FollowedQuery {
+  func follow(_ query: any TemplateQuery, settings: TemplateSettings) -> FollowedQuery {
     entries.withLock { entries in
       if let followed = entries.byKey[query.key]?.followed { return followed }
       if entries.byKey.count >= entries.sweepAt {
         entries.byKey = entries.byKey.filter { $0.value.followed != nil }
         entries.sweepAt = 2 * entries.byKey.count + 64
       }
-      let followed = FollowedQuery(query)
+      let followed = FollowedQuery(query, retry: settings[keyPath: query.retry])
       entries.byKey[query.key] = Entry(followed: followed)
       return followed
     }
@@ -30,6 +30,8 @@ final class FollowedQuery: Sendable {
     var since: Moment
     /// Why the last attempt failed.
     var message: String
+    /// Whether the node's `attempts` are used up.
+    var isExhausted: Bool = false
   }
 
   /// What is known now.
@@ -65,16 +67,14 @@ final class FollowedQuery: Sendable {
 
   /// How long a rendering waits for a first answer before it counts as missing.
   private static let patience: Duration = .seconds(5)
-  /// Pauses between attempts double from the first to the second. Each is cut by up to a half at random.
-  private static let retryDelays: ClosedRange<Duration> = .milliseconds(250)...(.seconds(8))
   /// The longest `Retry-After` that is obeyed.
   private static let longestRetryAfter: Duration = .seconds(60)
 
-  init(_ query: any TemplateQuery) {
+  init(_ query: any TemplateQuery, retry: TemplateSettings.Retry) {
     let shared = Shared(query)
     self.shared = shared
     tasks = [
-      Task { await Self.follow(shared) },
+      Task { await Self.follow(shared, retry) },
       Task {
         try? await Task.sleep(for: Self.patience)
         shared.wakeWaiters()
@@ -100,8 +100,8 @@ final class FollowedQuery: Sendable {
     for await _ in stream {}
   }
 
-  private static func follow(_ shared: Shared) async {
-    var delay = retryDelays.lowerBound
+  private static func follow(_ shared: Shared, _ retry: TemplateSettings.Retry) async {
+    var failures: Int = 0
     var content: [UInt8]?
     while !Task.isCancelled {
       let (query, last) = shared.state.withLock { ($0.query, $0.reading) }
@@ -111,15 +111,17 @@ final class FollowedQuery: Sendable {
         let reading = Reading(answer: answer, version: last.version + (newContent == content ? 0 : 1))
         shared.state.withLock { $0.reading = reading }
         shared.wakeWaiters()
-        (content, delay) = (newContent, retryDelays.lowerBound)
+        (content, failures) = (newContent, 0)
       } catch {
-        let outage = Outage(system: query.system, since: last.outage?.since ?? .now, message: error.message)
+        failures += 1
+        let outage = Outage(
+          system: query.system, since: last.outage?.since ?? .now, message: error.message,
+          isExhausted: retry.attempts > 0 && failures > retry.attempts)
         shared.state.withLock { $0.reading.outage = outage }
         // One failure may be chance.
         if last.outage != nil { shared.wakeWaiters() }
         let asked = min(error.retryAfter ?? .zero, longestRetryAfter)
-        try? await Task.sleep(for: asked + delay * Double.random(in: 0.5...1))
-        delay = min(delay * 2, retryDelays.upperBound)
+        try? await Task.sleep(for: asked + retry.pause(afterFailures: failures) * Double.random(in: 0.5...1))
       }
     }
   }

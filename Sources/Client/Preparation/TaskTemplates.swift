@@ -32,12 +32,13 @@ struct TaskTemplates: Sendable {
   /// What answers the functions that read from other systems.
   let sources: [any TemplateSource]
   let queries: FollowedQueries
+  let settings: TemplateSettings
 
   /// One of the templates, ready to be rendered.
   func rendering(_ template: Template) -> TemplateRendering {
     TemplateRendering(
       template: template, variables: interpolation.values, interpolation: interpolation, directories: directories,
-      sources: sources, queries: queries)
+      sources: sources, queries: queries, settings: settings)
   }
 
   /// Renders the templates in order, as one may read the file of another. Waits for what the sources don't have yet.
@@ -114,6 +115,10 @@ struct TaskTemplates: Sendable {
     let lacking = result.missing.compactMap(rendering.query).compactMap { result.answers[$0.key] }
     while result.sources.answers.allSatisfy({ $0.current.version == $0.reading.version }) {
       let outage = lacking.lazy.compactMap(\.current.outage).first
+      if let outage, outage.isExhausted {
+        throw ClientError(
+          .system, "template \"\(rendering.name)\" has used up its attempts to ask \(outage.system): \(outage.message)")
+      }
       let silent = lacking.first { $0.reading.answer == nil }?.query.system
       let reason = (outage?.system ?? silent).map { "for \($0)" } ?? lacking.first?.query.awaited ?? ""
       // The words of an error may differ from one attempt to the next.

@@ -96,6 +96,7 @@ struct ServerTemplateSource: TemplateSource {
 
     var key: String { "servers/\(query)" + (reader.map { "/\($0)" } ?? "") }
     var system: String { "the servers" }
+    var retry: KeyPath<TemplateSettings, TemplateSettings.Retry> { \.nomadRetry }
     var awaited: String { "until this node can read such a variable" }
 
     func fetch(after previous: ServerAnswer?, waits: Bool) async throws(TemplateSourceError) -> ServerAnswer {

@@ -16,6 +16,7 @@ struct TemplateRendering: Sendable {
   /// What answers `nomadVar`, `key`, `secret` and their like.
   let sources: [any TemplateSource]
   let queries: FollowedQueries
+  let settings: TemplateSettings
 
   /// By the keys of their queries.
   typealias Answers = [String: UsedAnswer]
@@ -54,7 +55,7 @@ struct TemplateRendering: Sendable {
       let result = try await render(knowing: known)
       let unasked = result.missing.compactMap(query).filter { known[$0.key] == nil }
       if unasked.isEmpty { return result }
-      for (query, followed) in unasked.map({ ($0, queries.follow($0)) }) {
+      for (query, followed) in unasked.map({ ($0, queries.follow($0, settings: settings)) }) {
         await followed.waitForFirstAnswer()
         known[query.key] = UsedAnswer(query, followed)
       }

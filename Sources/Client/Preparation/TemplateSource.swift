@@ -15,6 +15,8 @@ protocol TemplateQuery: Sendable {
   var key: String { get }
   /// Who answers, as events name it: "Consul".
   var system: String { get }
+  /// Which of the node's settings says how it is asked again.
+  var retry: KeyPath<TemplateSettings, TemplateSettings.Retry> { get }
   /// Ends the sentence "the template waits …" when the answer lacks what it needs.
   var awaited: String { get }
 

@@ -118,7 +118,7 @@ struct TemplateWatch: Sendable {
       let hasChanged = current[index] != nil && current[index] != seen[index]
       if hasChanged { settling[index]?.noteChange(at: now) }
       if settling[index] == nil, hasChanged || sources[index] == nil {
-        settling[index] = Debounce(templates[index].wait, now: now)
+        settling[index] = Debounce(all.settings.effectiveWait(templates[index].wait), now: now)
       }
       seen[index] = current[index]
     }

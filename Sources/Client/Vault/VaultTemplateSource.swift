@@ -11,6 +11,7 @@ struct VaultTemplateSource: TemplateSource {
     /// Tasks share nothing, because their tokens have different rights.
     var key: String { "vault/\(session.name)/\(request.key)" }
     var system: String { "Vault" }
+    var retry: KeyPath<TemplateSettings, TemplateSettings.Retry> { \.vaultRetry }
 
     func fetch(after previous: VaultGrant?, waits: Bool) async throws(TemplateSourceError) -> VaultGrant {
       do throws(VaultError) { return try await session.secret(request, after: previous, waits: waits) } catch {

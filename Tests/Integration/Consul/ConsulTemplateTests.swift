@@ -122,6 +122,32 @@ struct ConsulTemplateTests {
     }
   }
 
+  @Test func theNodesOptionsShapeQueriesAndBoundOnlyAFirstRendering() async throws {
+    try await Scratch.with { scratch in
+      let consul = try await RealConsul(scratch)
+      try await consul.send(.put, "kv/early", "1")
+      let proxy = try FaultyProxy(scratch, to: consul)
+      let options = "template {\n block_query_wait = \"1s\"\n consul_retry {\n attempts = 2\n backoff = \"20ms\"\n}\n}"
+      let agent = try Agent(
+        scratch, .both, settings: "client {\n\(options)\n}", environment: ["CONSUL_HTTP_ADDR": proxy.address])
+      try await agent.start()
+      func submit(_ name: String) async throws {
+        let task = Self.template("out", "{{ key \"\(name)\" }}")
+        try await agent.submit(name, shellJob(name, script: "exec sleep 1000", task: task))
+      }
+      try await submit("early")
+      let path = agent.localFile(try await agent.allocation(of: "early", being: "running"), "out")
+      try await until("short blocking queries run out") { proxy.requests(to: "/v1/kv/early") >= 4 }
+      proxy.fault = .status(500)
+      try await submit("late")
+      try await agent.waitForEvent(of: "late", "has used up its attempts to ask Consul", "gave 500")
+      proxy.fault = .none
+      try await consul.send(.put, "kv/early", "2")
+      try await wait(for: path, toHold: "2")
+      #expect(try await agent.allocations(of: "early").map(\.task.restarts) == [0])
+    }
+  }
+
   @Test func errorsAndDelaysHoldOnlyAFirstRendering() async throws {
     try await Scratch.with { scratch in
       let consul = try await RealConsul(scratch)
