@@ -175,6 +175,7 @@ include Tests/Support/NVML/nvidia.mk
 include Tests/Support/grpc.mk
 include Tests/Support/images.mk
 include Tests/Support/login.mk
+include Tests/Support/logs.mk
 include Tests/Support/CSI/csi.mk
 include Tests/Support/secrets.mk
 include Tests/Conformance/CNI/cni.mk

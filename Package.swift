@@ -111,6 +111,7 @@ let modules: [Target] = [
   module("Drivers", ["Linux", "Isolation", "Supervisor", "Codec", "Model", "Images"]),
   module("VaultAPI", ["Codec", "HTTP"]),
   module("Devices", ["Linux", "Codec", "Model"]),
+  module("LogForwarding", ["Linux", "Log", "Codec", "Supervisor", "HTTP", "TLS", "Transport", "CNet"]),
   module("CSI", ["GRPC", "Model"]),
   module("NVIDIA", ["Linux", "Codec", "YAML", "Model", "Devices", "CNVML"]),
   module(
@@ -120,7 +121,7 @@ let modules: [Target] = [
       "ConsulAPI",
       "Linux", "Log", "GRPC", "Codec", "VaultAPI", "TemplateEngine", "Model", "Isolation", "Supervisor", "Drivers",
       "Devices",
-      "Artifact",
+      "Artifact", "LogForwarding",
       "Images", "HTTP", "Storage", "Transport", "Cron", "RegularExpression", "CNI", "CNIPlugins", "Netlink", "CSI",
       "DNS", "ProxyConfig",
     ]),
@@ -140,7 +141,7 @@ let modules: [Target] = [
     [
       "Telemetry",
       "ConsulAPI",
-      "Doctor", "CCommit",
+      "Doctor", "CCommit", "LogForwarding", "BaseEncoding",
       "Digests", "Linux", "Log", "Codec", "VaultAPI", "JWT", "HCL", "HCLSchema", "Model", "TLS", "HTTP", "Transport",
       "Membership",
       "Storage", "Artifact", "Images", "Replica", "Server",
@@ -241,6 +242,7 @@ let testTargets: [Target] = [
   tests("LoginTests", ["Login", "BaseEncoding", "Codec", "Digests", "HTTP", "JWT", "Model"]),
   tests("LogTests", ["Log"]),
   tests("TelemetryTests", ["Telemetry"]),
+  tests("LogForwardingTests", ["LogForwarding", "Codec", "HTTP", "Linux", "Log", "Supervisor"]),
   tests("BaseEncodingTests", ["BaseEncoding"]),
   tests("DigestsTests", ["BaseEncoding", "Digests"]),
   tests("YAMLTests", ["YAML"]),

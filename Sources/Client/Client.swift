@@ -138,11 +138,13 @@ public actor Client {
     context.credentials = NodeCredentials(servers: servers, node: node.id, secretID: secretID)
     context.runs = RunReporter(servers: servers, node: node.id, secretID: secretID, log: log)
     context.hookOrder = hookOrder
+    context.logForwarder = await makeLogForwarder()
     context.consul = consul.clusters
     context.hostVolumes = hostVolumes
     context.csi = try await makeCSIManager(servers: servers)
     self.context = context
     try await restore(context)
+    try await startLogForwarder()
     await context.csi?.release { [known = Set(runners.keys)] in !known.contains($0) }
     await noteDevices()
     // Until the first answer nobody knows how long the servers have waited.
@@ -266,6 +268,7 @@ public actor Client {
     context?.initialSync.speak()
     stopCatalog()
     await devices.stop()
+    await stopLogForwarder()
     await context?.runs?.close()
     await context?.csi?.stop()
     await servers?.close()

@@ -38,6 +38,7 @@ extension Client {
     for (allocation, state) in stored {
       guard let runner = runners[allocation.id] else { continue }
       let tasks = found.removeValue(forKey: allocation.id) ?? []
+      await runner.forwardLogs(isRestored: true)
       await runner.restore(
         state, found: supervisorTasks.latest(of: tasks, names: runner.taskOrder),
         after: runners[allocation.previousAllocation],

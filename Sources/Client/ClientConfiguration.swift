@@ -3,6 +3,7 @@ public import Codec
 public import ConsulAPI
 public import HTTP
 public import Images
+public import LogForwarding
 public import Model
 public import VaultAPI
 
@@ -115,6 +116,8 @@ public struct ClientConfiguration: Sendable {
   public var templates: TemplateSettings = TemplateSettings()
   /// How container images are pulled and kept.
   public var images: ImageStoreSettings = ImageStoreSettings()
+  /// Where the output of all tasks is forwarded to.
+  public var logSinks: [LogSinkConfiguration] = []
   /// Whether nobody may run commands in this node's tasks (`disable_remote_exec`).
   public var disablesRemoteExec = false
   /// The `config` of each `plugin "<driver>"` block.

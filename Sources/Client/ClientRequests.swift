@@ -95,7 +95,7 @@ extension Client {
   ///   - follow: wait for what is written later, until the task has ended for good.
   public func logs(
     ofAllocation id: Identifier, task: String, kind: LogKind, offset: Int64 = 0, fromEnd: Bool = false,
-    follow: Bool = false
+    firstFile: Int? = nil, follow: Bool = false
   ) async throws(ClientError) -> LogReader {
     let runner = try runner(id)
     let files = try await files(ofAllocation: id)
@@ -104,7 +104,7 @@ extension Client {
         .notFound, "allocation \(id) has no task \"\(task)\": it has \(files.tasks.joined(separator: ", "))")
     }
     return try await LogReader.open(
-      files, task: task, kind: kind, offset: offset, fromEnd: fromEnd, follows: follow,
+      files, task: task, kind: kind, offset: offset, fromEnd: fromEnd, firstFile: firstFile, follows: follow,
       mayGrow: { await runner.mayStillWrite(task: task) })
   }
 

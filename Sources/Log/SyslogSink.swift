@@ -12,6 +12,9 @@ public struct SyslogSink: LogSink {
 
   private let facility: Int32
 
+  /// The number of the facility of that name, in any case; nil when there is none.
+  public static func facility(named name: String) -> Int? { facilities[name.uppercased()].map(Int.init) }
+
   /// A sink for the facility of that name, in any case; nil when there is none.
   public init?(facility name: String) {
     guard let number = Self.facilities[name.uppercased()] else { return nil }

@@ -11,6 +11,26 @@ public enum LogFiles {
   /// Marks a directory that holds no logs of an earlier release. Only the host's root can change a `trusted` attribute.
   private static let marker: String = "trusted.serai.logs"
 
+  /// Holds, in decimal, how many bytes of the stream came before a file. It tells a reader how much the rotation has deleted.
+  private static let positionAttribute: String = "trusted.serai.position"
+
+  /// How many bytes of its stream came before a log file; nil when that was not recorded.
+  public static func position(of name: String, in directory: borrowing FileDescriptor) -> Int64? {
+    if name.hasSuffix(".0") { return 0 }
+    let value = try? directory.open(beneath: name, [.readOnly, .nonBlocking]).extendedAttribute(positionAttribute)
+    return value.flatMap { Int64(String(decoding: $0, as: UTF8.self)) }.flatMap {
+      (0..<1 << 60).contains($0) ? $0 : nil
+    }
+  }
+
+  /// Records the position of a new file, if that of the file before it is known and the file system has extended attributes.
+  static func recordPosition(
+    of file: borrowing FileDescriptor, after name: String, in directory: borrowing FileDescriptor
+  ) {
+    guard let start = position(of: name, in: directory), let size = try? directory.status(of: name).size else { return }
+    try? file.setExtendedAttribute(positionAttribute, to: Array(String(UInt64(start) &+ size).utf8))
+  }
+
   /// Records that a log directory is new, so that files of a task's root are never taken for an earlier release's logs.
   public static func markAsNew(_ directory: borrowing FileDescriptor) {
     // Without extended attributes, or without root, the first log file that gets `owner` has the same effect.

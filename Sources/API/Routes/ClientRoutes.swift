@@ -53,9 +53,12 @@ let clientRoutes: [Route] = [
     guard let kind = LogKind(rawValue: request.query["type"] ?? "stdout") else {
       throw APIError.badRequest("the query's type is stdout or stderr, not \"\(request.query["type"] ?? "")\"")
     }
+    let file: Int? = request.query["file"].map { Int($0) ?? -1 }
+    guard file ?? 0 >= 0 else { throw APIError.badRequest("the query's file is the number of a log file") }
     let reader = try await context.theClient().logs(
       ofAllocation: try request.identifier("id", "alloc"), task: task, kind: kind,
-      offset: try request.fileOffset() ?? 0, fromEnd: try request.fromEnd(), follow: try request.flag("follow"))
+      offset: try request.fileOffset() ?? 0, fromEnd: try request.fromEnd(), firstFile: file,
+      follow: try request.flag("follow"))
     return try request.frames(.log(reader))
   },
   Route([.get], "/v1/client/allocation/:id/stats", .allocation("id"), .allocation(.readJob)) { request, context in

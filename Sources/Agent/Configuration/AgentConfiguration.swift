@@ -264,6 +264,7 @@ struct ClientSection: Record {
   var artifact = ArtifactSection()
   var templates: TemplateSettings = TemplateSettings()
   var images: ImagesSection = ImagesSection()
+  var logSinks: [LogSinkSection] = []
   /// Nil where the block is absent: then nothing is drained.
   var drain: DrainSection?
 
@@ -315,6 +316,7 @@ struct ClientSection: Record {
     v.field(32, "NodeMaxAllocs", &nodeMaxAllocs)
     v.field(33, "Drain", &drain)
     v.field(50, "Images", &images)
+    v.field(155, "LogSinks", &logSinks)
   }
 }
 

@@ -121,6 +121,7 @@ enum ConfigurationCheck {
       }
     }
     problems += configuration.client.images.problems + configuration.client.templates.problems
+    problems += LogSinkSection.problems(of: configuration.client.logSinks)
     let artifact = configuration.client.artifact
     for (name, text) in [
       ("http_max_size", artifact.httpMaxSize), ("decompression_size_limit", artifact.decompressionSizeLimit),

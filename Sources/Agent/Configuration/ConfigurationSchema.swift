@@ -249,6 +249,7 @@ let clientSchema = BlockSchema([
     ])
   },
   one("images", "Images") { ImagesSection.schema },
+  many("log_sink", "LogSinks") { LogSinkSection.schema },
   one("artifact", "Artifact") {
     BlockSchema([
       string("http_read_timeout", "HTTPReadTimeout"), string("http_max_size", "HTTPMaxSize"),

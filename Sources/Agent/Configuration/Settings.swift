@@ -239,6 +239,7 @@ struct Settings {
     result.pluginDirectory =
       configuration.pluginDir.isEmpty ? configuration.dataDir + "/plugins" : configuration.pluginDir
     result.images = section.images.settings
+    result.logSinks = section.logSinks.compactMap(\.configuration)
     result.consul = configuration.consuls
     result.templates = section.templates
     let artifact = section.artifact

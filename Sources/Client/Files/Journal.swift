@@ -1,5 +1,6 @@
 internal import Glibc
 internal import Linux
+internal import LogForwarding
 
 /// Sends lines to systemd's journal through its native protocol: one datagram of fields for each entry.
 struct Journal: Sendable {
@@ -17,7 +18,7 @@ struct Journal: Sendable {
     let number: Int32 = Glibc.socket(AF_UNIX, Int32(type), 0)
     guard number >= 0 else { throw SystemError("socket", Self.socketPath, Errno(rawValue: errno)) }
     socket = OpenFile(FileDescriptor(adopting: number))
-    header = fields.sorted { $0.key < $1.key }.flatMap { Self.field($0.key, Array($0.value.utf8)) }
+    header = fields.sorted { $0.key < $1.key }.flatMap { JournalFormat.field($0.key, $0.value.utf8) }
   }
 
   /// Sends the lines that `bytes` complete.
@@ -35,7 +36,7 @@ struct Journal: Sendable {
 
   /// Waits while the journal is busy or restarting; the log files hold the rest meanwhile.
   private mutating func sendLine() async throws {
-    let entry: [UInt8] = header + Self.field("MESSAGE", line)
+    let entry: [UInt8] = header + JournalFormat.field("MESSAGE", line)
     line.removeAll(keepingCapacity: true)
     // An unconnected datagram socket cannot be polled for room at the receiver.
     while let failure = send(entry), failure != .messageTooLong {
@@ -54,11 +55,5 @@ struct Journal: Sendable {
         return sent < 0 ? Errno(rawValue: errno) : nil
       }
     }
-  }
-
-  /// The form with a length, in which a value cannot add fields of its own.
-  private static func field(_ name: String, _ value: [UInt8]) -> [UInt8] {
-    let length: [UInt8] = withUnsafeBytes(of: UInt64(value.count).littleEndian, Array.init)
-    return Array((name + "\n").utf8) + length + value + [UInt8(ascii: "\n")]
   }
 }

@@ -22,17 +22,21 @@ public struct LogReader: Sendable {
   private var growth = GrowthWatch("alloc/logs")
 
   /// Finds the file and the place in it for `offset` bytes from the start, or back from the end, of all files together.
+  /// - Parameter firstFile: the number of the file that counts as the start. If it is gone, reading begins with the next one.
   static func open(
-    _ files: AllocationFiles, task: String, kind: LogKind, offset: Int64, fromEnd: Bool, follows: Bool,
+    _ files: AllocationFiles, task: String, kind: LogKind, offset: Int64, fromEnd: Bool, firstFile: Int? = nil,
+    follows: Bool,
     mayGrow: @escaping @Sendable () async -> Bool
   ) async throws(ClientError) -> LogReader {
     guard offset >= 0 else { throw ClientError(.invalid, "offset must not be negative") }
     let prefix = "\(task).\(kind.rawValue)."
-    let all = try await sizes(files, prefix)
+    let all = try await sizes(files, prefix).filter { $0.index >= firstFile ?? 0 }
     var reader = LogReader(
-      files: files, prefix: prefix, follows: follows, mayGrow: mayGrow, index: all.first?.index ?? 0, offset: 0)
+      files: files, prefix: prefix, follows: follows, mayGrow: mayGrow, index: all.first?.index ?? firstFile ?? 0,
+      offset: 0)
     let total = all.reduce(0) { $0 + $1.size }
     var rest = fromEnd ? max(total - offset, 0) : offset
+    if let firstFile, !fromEnd, reader.index != firstFile { rest = 0 }
     if !follows { reader.left = max(total - rest, 0) }
     for (position, file) in all.enumerated() {
       reader.index = file.index

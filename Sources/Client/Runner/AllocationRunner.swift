@@ -3,6 +3,7 @@ internal import Drivers
 internal import Isolation
 internal import Linux
 internal import Log
+internal import LogForwarding
 internal import Model
 internal import Storage
 
@@ -119,9 +120,12 @@ actor AllocationRunner {
     diskWatch?.cancel()
     for timer in timers.values { timer.cancel() }
     timers = [:]
-    let directory = directory
+    let (directory, forwarder) = (directory, context.logForwarder)
     do throws(SystemError) {
-      try await context.work.run { () throws(SystemError) in try directory.remove() }
+      try await context.work.run { [id] () throws(SystemError) in
+        forwarder?.release(allocation: id.description)
+        try directory.remove()
+      }
     } catch {
       // Its records stay, and its user ids, so the next agent knows of it. A task may have left a mount in it.
       log.error(

@@ -22,6 +22,7 @@ extension AllocationRunner {
         log.error("failed to store the allocation", (key: "error", value: "\(error)"))
       }
     }
+    forwardLogs(isRestored: false)
     if !found.isEmpty { await restoreHooks(Stored(), found: found) }
     updateHooks()
     for name in machine.order { machine.members[name]?.machine.emit(.received(at: now.wall)) }

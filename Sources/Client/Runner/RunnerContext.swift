@@ -5,6 +5,7 @@ internal import Drivers
 internal import Glibc
 internal import Isolation
 internal import Log
+internal import LogForwarding
 internal import Model
 internal import Storage
 
@@ -48,6 +49,8 @@ struct RunnerContext: Sendable {
   var consul: [String: ConsulCluster] = [:]
   /// What stands in for Consul; nil without servers, and on a client that uses a real one.
   var builtInCatalog: BuiltInCatalog?
+  /// Nil without log sinks.
+  var logForwarder: LogForwarder?
   /// Sends run records to the servers; nil without servers.
   var runs: RunReporter?
   /// Brings data from other nodes; nil without servers.

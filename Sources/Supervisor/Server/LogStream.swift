@@ -151,6 +151,10 @@ final class LogStream {
       } else {
         opened = try LogFiles.create(name, in: directory)
         files[name] = try opened.descriptor.status()
+        if rotation.current > 0 {
+          LogFiles.recordPosition(
+            of: opened.descriptor, after: "\(rotation.prefix).\(rotation.current - 1)", in: directory)
+        }
       }
       file = try FileDescriptor.duplicate(of: opened.descriptor.number).release()
       for name in rotation.expired(Array(files.keys)) {

@@ -1,0 +1,137 @@
+internal import Codec
+internal import HTTP
+internal import Linux
+internal import Model
+internal import Synchronization
+
+/// `job logs -f`: prints the logs of a job's allocations as they are written, until the job has ended.
+///
+/// An agent takes 100 connections from one address by default. So a limited number of logs get a streaming request, and the
+/// others are polled.
+final class JobLogFollower: Sendable {
+  private struct Entry: Sendable {
+    var log: TaskLog
+    /// Its last request failed, and that has been said.
+    var isFailing: Bool = false
+  }
+
+  private struct State {
+    /// The logs that wait for their next request, with the monotonic time at which it is due.
+    var queue: [(entry: Entry, due: Int64)] = []
+    var unfinished: Int = 0
+    /// The logs whose tasks may still write.
+    var growing: Set<TaskLog.Name> = []
+    var streams: Int = 0
+    var polls: Int = 0
+    /// Ends the command.
+    var refusal: APIError?
+  }
+
+  private static let maxStreams: Int = 40
+  private static let maxPolls: Int = 8
+  private static let interval: Int64 = 500_000_000
+
+  private let selection: JobLogSelection
+  private let invocation: Invocation
+  private let state: Mutex<State> = Mutex(State())
+  private let requestEnded: Semaphore = Semaphore()
+
+  init(_ selection: JobLogSelection, _ invocation: Invocation) {
+    (self.selection, self.invocation) = (selection, invocation)
+  }
+
+  /// - Parameters:
+  ///   - first: the allocations that exist now; `tail` applies to their logs only.
+  ///   - ignored: allocations that are left out.
+  func follow(_ first: [AllocationListStub], tail: Int?, ignoring ignored: Set<Identifier>) throws {
+    var known: Set<TaskLog.Name> = []
+    func note(_ allocations: [AllocationListStub], tail: Int?) {
+      var growing: Set<TaskLog.Name> = []
+      var added: [(entry: Entry, due: Int64)] = []
+      for allocation in allocations where !ignored.contains(allocation.id) {
+        // A task that has ended can be restarted for as long as its allocation has not.
+        for name in selection.logs(of: allocation) {
+          if !allocation.hasEnded { growing.insert(name) }
+          if known.insert(name).inserted { added.append((Entry(log: TaskLog(name, tail: tail, invocation)), 0)) }
+        }
+      }
+      state.withLock { state in
+        state.growing = growing
+        state.queue += added
+        state.unfinished += added.count
+      }
+    }
+    note(first, tail: tail)
+    var isFailing: Bool = false
+    while true {
+      try serve(until: Clock.monotonicNanoseconds + Self.interval)
+      do {
+        // Asked first: a job that has ended gets no further allocations.
+        let hasEnded: Bool = try state.withLock { $0.unfinished == 0 } && selection.jobHasEnded()
+        let allocations: [AllocationListStub] = try selection.allocations()
+        note(allocations, tail: nil)
+        if hasEnded, allocations.allSatisfy(\.hasEnded), state.withLock({ $0.unfinished == 0 }) { return }
+        isFailing = false
+      } catch {
+        if let refusal = error as? APIError, refusal.isAboutPermission { throw error }
+        if !isFailing { invocation.terminal.printError("Failed to list the job's allocations, retrying: \(error)") }
+        isFailing = true
+      }
+    }
+  }
+
+  /// Starts the requests that are due, each on a thread.
+  private func serve(until end: Int64) throws {
+    repeat {
+      if let refusal = state.withLock({ $0.refusal }) { throw refusal }
+      while let (entry, isLast, streams) = takeNext() {
+        try DetachedThread.start(stackBytes: 1 << 20) { [self] in request(entry, isLast: isLast, streams: streams) }
+      }
+    } while requestEnded.wait(until: end) && Clock.monotonicNanoseconds < end
+  }
+
+  private func takeNext() -> (entry: Entry, isLast: Bool, streams: Bool)? {
+    state.withLock { state in
+      guard state.polls < Self.maxPolls,
+        let index = state.queue.firstIndex(where: { $0.due <= Clock.monotonicNanoseconds })
+      else { return nil }
+      let entry: Entry = state.queue.remove(at: index).entry
+      let isLast: Bool = !state.growing.contains(entry.log.name)
+      let streams: Bool = !isLast && state.streams < Self.maxStreams
+      if streams { state.streams += 1 } else { state.polls += 1 }
+      return (entry, isLast, streams)
+    }
+  }
+
+  /// - Parameter isLast: the allocation had ended before this request.
+  private func request(_ entry: Entry, isLast: Bool, streams: Bool) {
+    var (entry, isDone): (Entry, Bool) = (entry, isLast)
+    var refusal: APIError?
+    do {
+      try entry.log.print(follow: streams)
+      entry.isFailing = false
+    } catch {
+      let answer: APIError? = error as? APIError
+      if answer?.isAboutPermission == true {
+        refusal = answer
+      } else if answer?.status == .tooManyRequests {
+        isDone = false
+      } else if answer?.status != .notFound, !entry.isFailing {
+        // Not found is a log that its node has deleted.
+        invocation.terminal.printError("Failed to read \(entry.log.name)\(isLast ? "" : ", retrying"): \(error)")
+        entry.isFailing = true
+      }
+    }
+    if isDone { entry.log.finish() }
+    state.withLock { [entry, isDone, refusal] state in
+      if streams { state.streams -= 1 } else { state.polls -= 1 }
+      state.refusal = state.refusal ?? refusal
+      if isDone {
+        state.unfinished -= 1
+      } else {
+        state.queue.append((entry, Clock.monotonicNanoseconds + Self.interval))
+      }
+    }
+    requestEnded.signal()
+  }
+}

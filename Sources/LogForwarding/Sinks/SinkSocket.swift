@@ -1,0 +1,129 @@
+internal import CNet
+internal import Glibc
+internal import Linux
+internal import Transport
+
+/// A connected socket whose calls block in slices.
+final class SinkSocket {
+  enum Peer {
+    case unix(path: String)
+    case network(host: String, port: UInt16)
+
+    var name: String {
+      switch self {
+      case .unix(let path): path
+      case .network(let host, let port): hostPort(host, port)
+      }
+    }
+  }
+
+  private static let connectTimeout: Int64 = 10_000_000_000
+
+  private let descriptor: FileDescriptor
+  private let name: String
+
+  /// Tries each address of the peer.
+  static func connect(to peer: Peer, isStream: Bool, while keepWaiting: () -> Bool) throws(SinkError) -> SinkSocket {
+    var addresses: [serai_net_address] = []
+    switch peer {
+    case .unix(let path):
+      var address = serai_net_address()
+      if serai_net_address_local(&address, path) == 0 { addresses = [address] }
+    case .network(let host, let port):
+      addresses = try blocking(while: keepWaiting) { try await Resolver.addresses(host, port) }.map(\.native)
+    }
+    var failure = SinkError(message: "\(peer.name) has no address")
+    for address in addresses where failure.kind != .interrupted {
+      do throws(SinkError) { return try SinkSocket(address, peer.name, isStream, keepWaiting) } catch {
+        failure = error
+      }
+    }
+    throw failure
+  }
+
+  private init(_ address: serai_net_address, _ name: String, _ isStream: Bool, _ keepWaiting: () -> Bool)
+    throws(SinkError)
+  {
+    var address: serai_net_address = address
+    let family: Int32 = serai_net_address_family(&address)
+    let number: Int32 = isStream ? serai_net_socket(family) : serai_net_datagram_socket(family)
+    guard number >= 0 else { throw Self.failure("socket", name, number) }
+    descriptor = FileDescriptor(adopting: number)
+    self.name = name
+    var result: Int32 = serai_net_connect(number, &address)
+    if result == -EINPROGRESS {
+      let isDone: Bool = try wait(for: .writable, nanoseconds: Self.connectTimeout, while: keepWaiting)
+      result = isDone ? serai_net_connect_result(number) : -ETIMEDOUT
+    }
+    guard result == 0 else { throw Self.failure("connect", name, result) }
+    // A host that acknowledges nothing is given up. Without the option that takes the kernel a quarter of an hour.
+    if isStream { _ = serai_net_user_timeout(number, 120_000) }
+  }
+
+  /// Sends all bytes, as one datagram on such a socket. Waits for as long as the peer is busy.
+  func send(_ bytes: [UInt8], while keepWaiting: () -> Bool) throws(SinkError) {
+    var start: Int = 0
+    while start < bytes.count {
+      let sent: Int = bytes.withUnsafeBytes { buffer in
+        buffer.baseAddress.map { serai_net_send(descriptor.number, $0 + start, buffer.count - start) } ?? 0
+      }
+      if sent >= 0 {
+        start += sent
+      } else if sent == -Int(EAGAIN) || sent == -Int(EINTR) {
+        _ = try wait(for: .writable, nanoseconds: .max, while: keepWaiting)
+      } else {
+        throw Self.failure("send to", name, Int32(sent))
+      }
+    }
+  }
+
+  /// What has arrived on a stream, without waiting.
+  /// - Throws: when the peer has closed it.
+  func receive() throws(SinkError) -> [UInt8] {
+    var bytes: [UInt8] = Array(repeating: 0, count: 16 << 10)
+    let count: Int = serai_net_receive(descriptor.number, &bytes, bytes.count)
+    if count == -Int(EAGAIN) || count == -Int(EINTR) { return [] }
+    if count == 0 { throw SinkError(message: "\(name) closed the connection") }
+    guard count > 0 else { throw Self.failure("receive from", name, Int32(count)) }
+    return Array(bytes[..<count])
+  }
+
+  /// Throws what the kernel has learnt since the last call: a reset, or that nothing listens on a UDP port.
+  func check() throws(SinkError) {
+    let result: Int32 = serai_net_connect_result(descriptor.number)
+    if result != 0 { throw Self.failure("send to", name, result) }
+  }
+
+  /// Returns when the peer's host has acknowledged all that was sent on a stream.
+  func waitUntilAcknowledged(while keepWaiting: () -> Bool) throws(SinkError) {
+    var pause: Int64 = 250_000
+    while true {
+      try check()
+      var unacknowledged: Int32 = 0
+      guard ioctl(descriptor.number, UInt(TIOCOUTQ), &unacknowledged) == 0, unacknowledged > 0 else { return }
+      guard pause < 10_000_000 || keepWaiting() else { throw .interrupted }
+      Clock.sleep(nanoseconds: pause)
+      pause = min(pause * 2, 50_000_000)
+    }
+  }
+
+  /// - Returns: false when the time has passed.
+  func wait(for interest: EventQueue.Interest, nanoseconds: Int64, while keepWaiting: () -> Bool) throws(SinkError)
+    -> Bool
+  {
+    let start: Int64 = Clock.monotonicNanoseconds
+    while Clock.monotonicNanoseconds - start < nanoseconds {
+      if let ready = try? Linux.poll(descriptor, interest, timeoutMilliseconds: waitingSlice), !ready.isEmpty {
+        return true
+      }
+      guard keepWaiting() else { throw .interrupted }
+    }
+    return false
+  }
+
+  private static func failure(_ operation: String, _ name: String, _ result: Int32) -> SinkError {
+    let isAbsent: Bool = result == -ECONNREFUSED || result == -ENOENT
+    let advice: String = isAbsent ? "start the receiver, or correct the sink's address" : ""
+    return SinkError(message: SystemError(operation, name, Errno(rawValue: -result), advice: advice).description)
+  }
+}

@@ -1,0 +1,47 @@
+import Linux
+import Testing
+
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(20))) struct JobLogsTests {
+  private static func follow(_ agent: Agent, _ arguments: String) throws -> String {
+    let script = "\"$0\" job logs -address \(agent.address) -f \(arguments); echo exit $?"
+    return try agent.scratch.launch("/bin/sh", ["-c", script, try Programs.path("serai")]).log
+  }
+
+  @Test func followingTakesUpLaterAllocationsSurvivesARestartAndEndsWithTheJob() async throws {
+    try await Scratch.with { scratch in
+      let agent = try Agent(scratch, .both)
+      try await agent.start()
+      let script = "trap 'printf bye; exit' INT TERM; seq 3; echo oops >&2; while :; do sleep 0.1; done"
+      try await agent.submit("web", shellJob("web", script: script))
+      let first = try await agent.allocation(of: "web", being: "running")
+      try await until("the task has written") { try await agent.log(first, "web", "stderr") == "oops\n" }
+      let once = try await agent.serai("job", "logs", "-tail", "-n", "2", "-stdout", "web")
+      #expect(once.output == "[\(first.short) web] 2\n[\(first.short) web] 3\n", "\(once)")
+      #expect(try await agent.serai("job", "logs", "-task", "db", "web").code == 1)
+
+      let output = try Self.follow(agent, "-tail -n 1 web")
+      func lines(_ allocation: Allocation) -> [String] {
+        let prefix = "[\(allocation.short) web] "
+        return HostProcess.text(output).split(separator: "\n").filter { $0.hasPrefix(prefix) }
+          .map { String($0.dropFirst(prefix.count)) }.sorted()
+      }
+      try await until("the tail is printed", orSay: { HostProcess.text(output) }) { lines(first) == ["3", "oops"] }
+      try await agent.restart()
+      try await agent.succeeds("job", "scale", "-detach", "web", "2")
+      let second = try await agent.allocation(of: "web", "a second one") { $0.id != first.id }
+      try await until("the second one is followed", orSay: { HostProcess.text(output) }) { lines(second).count == 4 }
+      try await agent.stop("web")
+      try await until("it ends", orSay: { HostProcess.text(output) }) { HostProcess.text(output).hasSuffix("exit 0\n") }
+      #expect(lines(first) == ["3", "bye", "oops"])
+      #expect(lines(second) == ["1", "2", "3", "bye", "oops"])
+
+      let parameterized = shellJob("each", type: "batch", script: "echo launched")
+        .replacing("type = \"batch\"", with: "type = \"batch\"\n parameterized {}")
+      try await agent.submit("each", parameterized)
+      try await agent.succeeds("job", "dispatch", "-detach", "each")
+      try await until("a parent shows its launches", every: .milliseconds(200)) {
+        try await agent.succeeds("job", "logs", "-no-prefix", "each") == "launched\n"
+      }
+    }
+  }
+}

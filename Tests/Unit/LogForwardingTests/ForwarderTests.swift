@@ -1,0 +1,142 @@
+import Codec
+import HTTP
+import Linux
+import Log
+import Synchronization
+import Testing
+
+@testable import LogForwarding
+
+/// Log files written by the test, and an HTTP server in Loki's place.
+private final class Bench: Sendable {
+  private final class Receiver: Sendable {
+    let lines = Mutex<[String]>([])
+    let answer = Mutex<@Sendable ([String]) -> Int>({ _ in 204 })
+  }
+
+  let folder = "/tmp/serai-log-forwarding-\(UInt64.random(in: 0 ... .max))"
+  private let receiver = Receiver()
+  private let server: HTTPServer
+
+  init() throws {
+    server = try HTTPServer(configuration: .init(addresses: [.tcp(host: "127.0.0.1", port: 0)])) { [receiver] request in
+      let streams = (try? JSON.decode(JSONValue.self, from: request.body))?["streams"]?.arrayValue ?? []
+      let lines = streams.flatMap { $0["values"]?.arrayValue ?? [] }.compactMap { $0.arrayValue?.last?.stringValue }
+      let status = receiver.answer.withLock { $0(lines) }
+      if status == 204 { receiver.lines.withLock { $0 += lines } }
+      return HTTPResponse(status: HTTPStatus(status))
+    }
+  }
+
+  deinit { try? Files.removeTree(folder) }
+
+  var lines: [String] { receiver.lines.withLock { $0 } }
+  func answer(_ status: @escaping @Sendable ([String]) -> Int) { receiver.answer.withLock { $0 = status } }
+  func path(_ file: Int, _ allocation: String = "a") -> String { "\(folder)/\(allocation)/alloc/logs/t.stdout.\(file)" }
+
+  func append(_ text: String, to file: Int = 0, of allocation: String = "a") throws {
+    try Files.makeDirectories(Files.parent(of: path(file, allocation)))
+    try FileDescriptor.open(path(file, allocation), [.writeOnly, .create, .append]).writeAll(Array(text.utf8))
+  }
+
+  func start(_ allocations: [String] = ["a"], isRestored: Bool = false, backlog: Int64 = 1 << 20) throws -> LogForwarder
+  {
+    var sink = LogSinkConfiguration(name: "s", kind: .loki(url: "http://\(server.addresses[0])/", headers: [:]))
+    sink.maxBacklogBytes = backlog
+    let forwarder = LogForwarder(sinks: [sink], directory: folder + "/state", log: .silent)
+    for id in allocations {
+      var source = LogSource()
+      (source.allocation, source.directory, source.tasks) = (id, "\(folder)/\(id)", ["t": 100])
+      forwarder.add(source, isRestored: isRestored)
+    }
+    try forwarder.start()
+    return forwarder
+  }
+
+  func delete(_ allocation: String, _ forwarder: LogForwarder) throws {
+    forwarder.release(allocation: allocation)
+    try Files.removeTree("\(folder)/\(allocation)")
+  }
+}
+
+extension LogForwarder {
+  fileprivate var figures: LogSinkStatistics { statistics["s"] ?? LogSinkStatistics() }
+
+  fileprivate func end() async {
+    await withCheckedContinuation { continuation in
+      try? DetachedThread.start {
+        self.stop(within: 30_000_000_000)
+        continuation.resume()
+      }
+    }
+  }
+}
+
+private func until(_ condition: () -> Bool) async throws {
+  // The pause between two looks; the suite's time limit ends the wait.
+  while !condition() { try await Task.sleep(for: .milliseconds(10)) }
+}
+
+@Suite(.timeLimit(.minutes(2))) struct ForwarderTests {
+  @Test func aRestartResumesBehindTheLastWholeLine() async throws {
+    let bench = try Bench()
+    try bench.append("one\n")
+    await (try bench.start()).end()
+    try bench.append("tw")
+    try bench.append("o\nthree\n", to: 1)
+    let second = try bench.start(isRestored: true)
+    await second.end()
+    #expect(bench.lines == ["one", "two", "three"])
+    #expect(second.figures.forwardedBytes == 10 && second.figures.pendingBytes == 0)
+  }
+
+  @Test func rotatedFilesAreCountedWhileTheReceiverIsDown() async throws {
+    let bench = try Bench()
+    bench.answer { _ in 503 }
+    try bench.append("held\n")
+    let forwarder = try bench.start()
+    try await until { !forwarder.figures.isUp }
+    try bench.append("kept\n", to: 2)
+    try Files.remove(bench.path(0))
+    try await until { forwarder.figures.droppedBytes == [.rotated: 195] }
+    bench.answer { _ in 204 }
+    try await until { bench.lines == ["held", "kept"] && forwarder.figures.isUp }
+    await forwarder.end()
+  }
+
+  @Test func aNewSinkDoesNotCountWhatWasRotatedBeforeIt() async throws {
+    let bench = try Bench()
+    try bench.append("late\n", to: 5)
+    let forwarder = try bench.start(isRestored: true)
+    await forwarder.end()
+    #expect(bench.lines == ["late"] && forwarder.figures.droppedBytes.isEmpty)
+  }
+
+  @Test func theBacklogOfDeletedAllocationsIsBoundedAndSurvivesARestart() async throws {
+    let bench = try Bench()
+    bench.answer { _ in 429 }
+    try bench.append("held\n")
+    let first = try bench.start(["a", "old", "new"], backlog: 20_000)
+    try await until { !first.figures.isUp }
+    for name in ["old", "new"] {
+      try bench.append("last of \(name)", of: name)
+      try bench.delete(name, first)
+    }
+    try await until { first.figures.droppedBytes == [.backlog: 11] }
+    await first.end()
+    bench.answer { _ in 204 }
+    await (try bench.start(isRestored: true)).end()
+    #expect(bench.lines.sorted() == ["held", "last of new"])
+    #expect(try FileDescriptor.open(bench.folder + "/state", [.directory]).entries().map(\.name) == ["a"])
+  }
+
+  @Test func aBatchThatIsTooLargeIsSplitAndARefusedOneIsCounted() async throws {
+    let bench = try Bench()
+    bench.answer { lines in lines.count > 1 ? 413 : lines == ["bad"] ? 400 : 204 }
+    try bench.append("1\nbad\n2\n3\n4\n")
+    let forwarder = try bench.start()
+    await forwarder.end()
+    #expect(bench.lines == ["1", "2", "3", "4"])
+    #expect(forwarder.figures.droppedBytes == [.rejected: 4] && forwarder.figures.forwardedLines == 4)
+  }
+}
