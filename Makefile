@@ -176,6 +176,7 @@ include Tests/Support/grpc.mk
 include Tests/Support/images.mk
 include Tests/Support/login.mk
 include Tests/Support/logs.mk
+include Tests/Integration/Federation/regions.mk
 include Tests/Support/CSI/csi.mk
 include Tests/Support/secrets.mk
 include Tests/Conformance/CNI/cni.mk

@@ -299,7 +299,7 @@ let testTargets: [Target] = [
     [
       "Server", "JWT", "Replica", "Raft", "Linux", "Log", "HCL", "Jobspec", "Model", "Codec", "State", "Storage",
       "Transport",
-      "TestJobfiles",
+      "TestJobfiles", "TestOracles",
     ]),
   tests("APITests", ["API", "Server", "Client", "Linux", "Log", "HTTP", "Model", "Codec", "State", "Transport"]),
   tests(

@@ -11,7 +11,7 @@ internal import Transport
 /// The `/v1` API of an agent.
 ///
 /// Any agent answers any request: what needs a server goes on to one, what needs another node's client goes to that agent
-/// over the connection that it opened (`HTTPOverRPC`).
+/// over the connection that it opened (`HTTPOverRPC`), and what is for another region goes to one of its servers.
 public struct API: Sendable {
   let context: APIContext
   private let router: Router
@@ -117,8 +117,22 @@ public struct API: Sendable {
       response.headers["Allow"] = allowed.map(\.rawValue).joined(separator: ", ")
       return response
     case .route(let route, let parameters):
-      let request = APIRequest(http: request, parameters: parameters, onlyReads: route.onlyReads)
+      var request = APIRequest(http: request, parameters: parameters, onlyReads: route.onlyReads)
+      let region: String = route.region(of: &request, context)
+      if region != context.agent.region {
+        outcome.wasHandedOn = true
+        guard context.server == nil else {
+          return try await context.forward(request.http, toRegion: region, isReading: request.isReading)
+        }
+        return try await handOn(request, route, over: try await context.theClient().anyServerConnection())
+      }
       try refuseWhatIsNotThere(request, route)
+      if case .authoritative(let isReplicated) = route.region, let server = context.server,
+        server.authoritativeRegion != region, isReplicated(request, server.reader)
+      {
+        outcome.wasHandedOn = true
+        return try await context.forwardToAuthoritativeRegion(request)
+      }
       return try await answer(request, route, &outcome)
     }
   }
@@ -294,11 +308,6 @@ public struct API: Sendable {
   private func refuseWhatIsNotThere(_ request: APIRequest, _ route: Route) throws(APIError) {
     if let filter = request.query["filter"], !filter.isEmpty, !route.isFiltered {
       throw .badRequest("\(request.http.target.path) takes no filter: leave the query's filter out")
-    }
-    if let region = request.query["region"], !region.isEmpty, region != context.agent.region {
-      // The status that clients of this interface know for it.
-      throw APIError(
-        .internalServerError, "No path to region \"\(region)\": this agent knows only \"\(context.agent.region)\"")
     }
   }
 

@@ -46,6 +46,8 @@ struct Route: Sendable {
   let place: Place
   /// What a caller needs while ACLs are on.
   let right: Right
+  /// Which region answers.
+  var region: RegionChoice = .requested
   /// Whether the route answers that ACLs are disabled while they are.
   var needsACLs: Bool = false
   /// Whether the token may come in the first message of a WebSocket, because browsers can't set headers there.

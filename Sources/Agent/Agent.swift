@@ -361,7 +361,7 @@ final class Agent: Sendable {
   /// All metrics as text; nil until the agent has started.
   func metrics() async -> String? { await parts.withLock { $0.api }?.metricsText() }
 
-  /// Takes over what can change while the agent runs: the log level, the certificates, and the client's metadata, host
+  /// Takes over what can change while the agent runs: the log level, the certificates, the replication token, and the client's metadata, host
   /// volumes, host networks and CNI configurations. Connections that are open go on
   /// with what they began with. Whatever else differs from the start is named in the log: it waits for a restart.
   /// - Parameter object: the same configuration as it was read.
@@ -393,12 +393,14 @@ final class Agent: Sendable {
       }
     }
     if let level = LogLevel(named: configuration.logLevel) { logger.level = level }
+    running.server?.setReplicationToken(configuration.acl.replicationToken)
     await running.client?.reload(
       meta: configuration.client.meta, hostVolumes: configuration.client.offeredVolumes,
       hostNetworks: configuration.client.offeredNetworks)
     let waiting = ConfigurationDifference.options(from: self.object, to: object).filter { name in
       !name.hasPrefix("tls.")
-        && !["log_level", "client.meta", "client.host_volume", "client.host_network"].contains {
+        && !["log_level", "acl.replication_token", "client.meta", "client.host_volume", "client.host_network"].contains
+        {
           (name + ".").hasPrefix($0 + ".")
         }
     }

@@ -28,6 +28,7 @@ struct Information: AgentInformation {
     shown.client.introductionToken = shown.client.introductionToken.isEmpty ? "" : "<redacted>"
     shown.server.encryptKey = shown.server.encryptKey.isEmpty ? "" : "<redacted>"
     shown.client.logSinks = shown.client.logSinks.map(\.redacted)
+    shown.acl.replicationToken = shown.acl.replicationToken.isEmpty ? "" : "<redacted>"
     shown.consuls = shown.consuls.map(\.redacted)
     for index in shown.vaults.indices where shown.vaults[index]["Token"] != nil {
       shown.vaults[index]["Token"] = "<redacted>"

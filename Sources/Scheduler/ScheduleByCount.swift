@@ -9,7 +9,7 @@ extension SchedulingRun {
     notePresent(allocations)
     let suitability = NodeSuitability(job: job?.value, columns: columns)
     let reconciler = JobReconciler(
-      job: job?.value, allocations: allocations, latestDeployment: state.latestDeployment(ofJob: key)?.value, now: now,
+      job: job?.value, allocations: allocations, latestDeployment: latestDeployment, now: now,
       evaluationPriority: evaluation.priority, isReturn: isReturn, nodeCondition: { [self] in condition(of: $0) },
       stillSuits: { suitability.suits(group: $0, node: $1) }, score: { suitability.score(group: $0, node: $1) })
     let decision = reconciler.decide(random: &random)

@@ -37,13 +37,12 @@ public enum Scheduler {
   ) -> SchedulingResult {
     let key = JobKey(evaluation.namespace, evaluation.jobID)
     let job = state.job(key)?.spec
-    let type = job?.value.type ?? JobType(rawValue: evaluation.type)
     var run = SchedulingRun(evaluation: evaluation, key: key, job: job, state: state, columns: columns, now: now)
-    // Stopping is the same for all.
-    if let job, job.value.stop != true, type == .system || type == .sysbatch {
-      return run.scheduleOnEveryNode(job, random: &random)
+    guard job?.value.multiregion != nil, let deployment = state.currentDeployment(ofJob: key) else {
+      return run.schedule(random: &random)
     }
-    return run.scheduleByCount(random: &random)
+    if deployment.isHeld { return run.maintainPrecedingVersion(while: deployment, random: &random) }
+    return deployment.status == .initializing ? run.begin(deployment, random: &random) : run.schedule(random: &random)
   }
 
   /// What registering a job would do, without doing it: the same decision on a copy of the state in which the job is
@@ -60,6 +59,14 @@ public enum Scheduler {
     case .failure(let error): throw error
     case .success: break
     }
+    let key = JobKey(job.namespace ?? "default", job.id)
+    if let deployment = copy.reader.currentDeployment(ofJob: key), deployment.isHeld {
+      // The plan shows what happens when it is this region's turn.
+      var (turn, change) = (DeploymentStatusUpdates(), DeploymentStatusChange())
+      (change.deployment, change.status) = (deployment.id, .initializing)
+      turn.updates = [change]
+      _ = try copy.apply(.deploymentStatusUpdates(turn), index: copy.reader.index + 1, time: now).get()
+    }
     var evaluation = Evaluation()
     evaluation.id = Identifier(using: &random)
     evaluation.namespace = job.namespace ?? "default"
@@ -72,5 +79,16 @@ public enum Scheduler {
     var result = schedule(evaluation, state: copy.reader, columns: copy.columns, now: now, random: &random)
     if !result.plan.evaluations.isEmpty { result.plan.evaluations[0].planAnnotations = result.annotations }
     return result
+  }
+}
+
+extension SchedulingRun {
+  /// Schedules by the job's type. Stopping is the same for all.
+  mutating func schedule(random: inout RandomBits) -> SchedulingResult {
+    let type: JobType = job?.value.type ?? JobType(rawValue: evaluation.type)
+    if let job, job.value.stop != true, type == .system || type == .sysbatch {
+      return scheduleOnEveryNode(job, random: &random)
+    }
+    return scheduleByCount(random: &random)
   }
 }

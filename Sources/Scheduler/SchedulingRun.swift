@@ -6,8 +6,10 @@ import State
 struct SchedulingRun {
   let evaluation: Evaluation
   let key: JobKey
-  /// The job's current version; nil when it was purged.
+  /// The job's current version, unless a rollout holds that back; nil when it was purged.
   let job: Shared<Job>?
+  /// The deployment to go by: the job's latest, unless that is a rollout's and has not begun.
+  var latestDeployment: Deployment?
   let state: StateReader
   let now: Timestamp
   var use: NodeUse
@@ -35,6 +37,7 @@ struct SchedulingRun {
     self.evaluation = evaluation
     self.key = key
     self.job = job
+    latestDeployment = state.latestDeployment(ofJob: key)?.value
     self.state = state
     self.now = now
     use = NodeUse(columns)
@@ -67,7 +70,7 @@ struct SchedulingRun {
   /// Whether the job's current version is what a failed deployment has gone back to. That one has proven itself before, and
   /// canaries of it would only keep the failed one running until somebody promotes them.
   var isReturn: Bool {
-    guard let job, let latest = state.latestDeployment(ofJob: key)?.value, latest.status == .failed,
+    guard let job, let latest = latestDeployment, latest.status == .failed,
       latest.taskGroups.values.contains(where: \.autoRevert), latest.jobCreateIndex == job.value.createIndex,
       latest.jobVersion + 1 == job.value.version, let stored = state.job(key)
     else { return false }

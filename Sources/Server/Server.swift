@@ -18,6 +18,9 @@ public final class Server: Sendable {
   public let id: Identifier
   let core: ServerCore
   let links: PeerLinks
+  let regionLinks: RegionLinks
+  let replication: Mutex<ReplicationStatus> = Mutex(ReplicationStatus())
+  let replicationToken: Mutex<String>
   private let executor: CoreExecutor
   let disk: ServerDisk
   let logger: Logger
@@ -78,6 +81,8 @@ public final class Server: Sendable {
     self.id = id
     self.core = core
     self.links = links
+    regionLinks = RegionLinks(peers: links)
+    replicationToken = Mutex(configuration.acl.replicationToken)
     self.executor = executor
     self.disk = disk
     self.logger = logger
@@ -135,6 +140,10 @@ public final class Server: Sendable {
     }
     work.withLock { $0.append(task) }
     work.withLock { $0.append(Task { [weak self] in await self?.keepAttachingCSIVolumes() }) }
+    work.withLock { $0.append(Task { [weak self] in await self?.keepRollingOut() }) }
+    if authoritativeRegion != configuration.region {
+      work.withLock { $0.append(Task { [weak self] in await self?.keepReplicating() }) }
+    }
   }
 
   /// Ends all work in order; what was acknowledged is on disk.

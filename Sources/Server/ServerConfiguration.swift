@@ -10,6 +10,8 @@ public struct ServerConfiguration: Sendable {
   public var name = "server"
   /// The region that the server belongs to.
   public var region = "global"
+  /// The region whose namespaces, node pools and ACLs this one copies; nil for its own.
+  public var authoritativeRegion: String?
   /// The datacenter that the server stands in.
   public var datacenter = "dc1"
   /// Where the log and the snapshots are; must exist.

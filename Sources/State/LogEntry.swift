@@ -33,6 +33,7 @@ public enum LogEntry: Sendable, Equatable {
   indirect case namespaceUpsert(NamespaceUpsert)
   indirect case namespaceDeletion(NamespaceDeletion)
   indirect case aclChange(ACLChange)
+  indirect case replication(ReplicationChange)
   indirect case nodePoolUpsert(NodePoolUpsert)
   indirect case nodePoolDeletion(NodePoolDeletion)
   indirect case authMethodUpsert(AuthMethodUpsert)
@@ -86,6 +87,7 @@ public enum LogEntry: Sendable, Equatable {
   private var identity: (kind: UInt8, format: UInt8) {
     switch self {
     case .noOperation: (kind: 0, format: 1)
+    case .jobRegistration(let value) where value.job.multiregion != nil: (kind: 1, format: 3)
     case .jobRegistration(let value):
       (kind: 1, format: value.job.usesCSI || value.job.taskGroups.contains(where: \.needsConsulServices) ? 3 : 1)
     case .jobDeregistration(let value): (kind: 2, format: value.keepsSubmission ? 3 : 1)
@@ -107,6 +109,7 @@ public enum LogEntry: Sendable, Equatable {
     case .namespaceUpsert: (kind: 17, format: 1)
     case .namespaceDeletion: (kind: 18, format: 1)
     case .aclChange: (kind: 29, format: 3)
+    case .replication: (kind: 78, format: 3)
     case .nodePoolUpsert: (kind: 19, format: 1)
     case .nodePoolDeletion: (kind: 20, format: 1)
     case .authMethodUpsert: (kind: 40, format: 3)
@@ -163,6 +166,7 @@ public enum LogEntry: Sendable, Equatable {
     case .namespaceUpsert(let value): payload(value)
     case .namespaceDeletion(let value): payload(value)
     case .aclChange(let value): payload(value)
+    case .replication(let value): payload(value)
     case .nodePoolUpsert(let value): payload(value)
     case .nodePoolDeletion(let value): payload(value)
     case .authMethodUpsert(let value): payload(value)
@@ -217,6 +221,7 @@ public enum LogEntry: Sendable, Equatable {
       case 17: try payload(LogEntry.namespaceUpsert)
       case 18: try payload(LogEntry.namespaceDeletion)
       case 29: try payload(LogEntry.aclChange)
+      case 78: try payload(LogEntry.replication)
       case 19: try payload(LogEntry.nodePoolUpsert)
       case 20: try payload(LogEntry.nodePoolDeletion)
       case 40: try payload(LogEntry.authMethodUpsert)

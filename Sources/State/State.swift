@@ -101,6 +101,7 @@ public struct State: Sendable {
     case .namespaceUpsert(let payload): apply(payload, &changes)
     case .namespaceDeletion(let payload): try apply(payload, &changes)
     case .aclChange(let payload): try apply(payload, &changes)
+    case .replication(let payload): apply(payload, &changes)
     case .nodePoolUpsert(let payload): apply(payload, &changes)
     case .nodePoolDeletion(let payload): try apply(payload, &changes)
     case .authMethodUpsert(let payload): try apply(payload, &changes)

@@ -39,10 +39,10 @@ let aclPolicyRoutes: [Route] = [
       throw APIError.badRequest("ACL policy name does not match request path")
     }
     return request.empty(index: try await context.theServer().setPolicy(policy))
-  },
+  }.replicated(),
   Route([.delete], "/v1/acl/policy/:name", .server, .management) { request, context in
     request.empty(index: try await context.theServer().deletePolicy(request.parameter("name")))
-  },
+  }.replicated(),
 ]
 
 extension Right {

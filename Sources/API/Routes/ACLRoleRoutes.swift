@@ -16,11 +16,11 @@ let aclRoleRoutes: [Route] = [
   }.filtered(),
   Route([.get], "/v1/acl/role/name/:name", .server, .ownRole, readRole),
   Route([.get], "/v1/acl/role/:id", .server, .ownRole, readRole),
-  Route([.put, .post], "/v1/acl/role", .server, .management, writeRole),
-  Route([.put, .post], "/v1/acl/role/:id", .server, .management, writeRole),
+  Route([.put, .post], "/v1/acl/role", .server, .management, writeRole).replicated(),
+  Route([.put, .post], "/v1/acl/role/:id", .server, .management, writeRole).replicated(),
   Route([.delete], "/v1/acl/role/:id", .server, .management) { request, context in
     request.empty(index: try await context.theServer().deleteRole(try request.identifier("id", "ACL role")))
-  },
+  }.replicated(),
 ]
 
 private func readRole(_ request: APIRequest, _ context: APIContext) async throws -> HTTPResponse {

@@ -12,7 +12,7 @@ let aclTokenRoutes: [Route] = [
       throw APIError.badRequest("invalid acl token: BootstrapSecret must be a UUID")
     }
     return try request.answer(try await context.theServer().bootstrapACLs(secret: secret))
-  },
+  }.replicated(),
   Route([.get], "/v1/acl/tokens", .server, .management) { request, context in
     let (state, index) = try await request.read(context, tables: .aclTokens)
     let isGlobalOnly: Bool = try request.flag("global")
@@ -28,7 +28,7 @@ let aclTokenRoutes: [Route] = [
     let (given, server) = (try request.requiredBody(ACLToken.self), try context.theServer())
     return try request.answer(
       given.accessorID.isNone ? try await server.createToken(given) : try await server.updateToken(given))
-  },
+  }.replicated(when: APIRequest.isAboutGlobalToken),
   Route([.put, .post], "/v1/acl/token/onetime", .server, .anyToken) { request, context in
     guard let token = request.caller.token else {
       throw APIError.badRequest("a one-time token stands for an ACL token, not for a workload identity")
@@ -55,13 +55,13 @@ let aclTokenRoutes: [Route] = [
       throw APIError.badRequest("ACL token accessor does not match request path")
     }
     return try request.answer(try await context.theServer().updateToken(given))
-  },
+  }.replicated(when: APIRequest.isAboutGlobalToken),
   Route([.delete], "/v1/acl/token/:id", .server, .management) { request, context in
     guard let id = Identifier(request.parameter("id")) else {
       throw APIError.badRequest("Cannot delete nonexistent tokens: an accessor is a UUID")
     }
     return request.empty(index: try await context.theServer().deleteToken(id))
-  },
+  }.replicated(when: APIRequest.isAboutGlobalToken),
 ]
 
 /// Answers while ACLs are off, too: clients ask for their own token to find out whether they need one.

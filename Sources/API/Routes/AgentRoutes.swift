@@ -22,7 +22,7 @@ let agentRoutes: [Route] = [
     answer.serverDC = context.agent.datacenter
     answer.members = context.agent.members
     return try request.json(answer)
-  },
+  }.inEveryRegion(),
   Route([.get], "/v1/agent/servers", .agent, .cluster(.agentRead)) { request, context in
     // Those that a client would go to; a server alone names its peers.
     try request.json(await context.client?.knownServers ?? context.agent.peers)
@@ -92,10 +92,9 @@ let agentRoutes: [Route] = [
   Route([.get], "/v1/status/peers", .anyServer, .public) { request, context in try request.json(context.agent.peers) }
     .inline(),
   Route([.get], "/v1/regions", .anyServer, .public) { request, context in
-    // Those of every server that is known, also of one that is away.
-    let regions = Set(context.agent.members.compactMap { $0.tags["region"] } + [context.agent.region])
-    return try request.json(regions.sorted())
-  },
+    // Also those that are cut off.
+    try request.json((try context.theServer().otherRegions + [context.agent.region]).sorted())
+  }.inEveryRegion(),
   Route([.get], "/v1/metrics", .agent, .anyone(seeing: .readJob)) { request, context in
     let metrics = await AgentMetrics.of(context).restricted(toNamespaces: request.sees)
     if request.query["format"] == "prometheus" {
@@ -121,12 +120,18 @@ private func statistics(_ context: APIContext) async -> [String: [String: String
     "nomad": [
       "server": "\(context.server != nil)", "leader": "\(context.server?.raftStatus.isLeading ?? false)",
       "leader_addr": context.agent.leader,
-      "bootstrap": "\(context.agent.members.contains { $0.tags["bootstrap"] == "1" })",
+      "bootstrap":
+        "\(context.agent.members.contains { $0.tags["bootstrap"] == "1" && $0.tags["region"] == context.agent.region })",
       "known_regions": "\(Set(context.agent.members.compactMap { $0.tags["region"] }).count)",
     ],
     "runtime": HostReport.runtime(),
   ]
   if let server = context.server {
+    if let status = server.replicationStatus {
+      stats["replication"] = [
+        "authoritative_region": server.authoritativeRegion, "index": "\(status.index)", "error": status.problem,
+      ]
+    }
     let raftStatus = server.raftStatus
     stats["raft"] = [
       "applied_index": "\(raftStatus.appliedIndex)", "commit_index": "\(raftStatus.commitIndex)",

@@ -157,11 +157,8 @@ let deploymentRoutes: [Route] = [
   }.inline(),
   Route([.put, .post], "/v1/deployment/unblock/:id", .server, .deployment(.submitJob, .unblockDeployment)) {
     request, context in
-    let id = try request.identifier("id", "deployment")
-    guard try context.theServer().reader.deployment(id) != nil else { throw APIError.notFound("deployment not found") }
-    throw APIError.badRequest(
-      "can't unblock a deployment that is not blocked: only those of multiregion jobs are, which this version does not run"
-    )
+    let response = try await context.theServer().unblockDeployment(try request.identifier("id", "deployment"))
+    return try request.json(response, headers: request.indexHeaders(response.index))
   },
   Route([.put, .post], "/v1/deployment/promote/:id", .server, .deployment(.submitJob, .promoteDeployment)) {
     request, context in

@@ -11,14 +11,14 @@ private let put: [HTTPMethod] = [.put, .post]
 
 let jobRoutes: [Route] = [
   Route([.get], "/v1/jobs", .server, .listing(.listJobs), listJobs).filtered(),
-  Route(put, "/v1/jobs", .server, .registration, registerJob),
+  Route(put, "/v1/jobs", .server, .registration, registerJob).inRegionOfJob(JobRegisterRequest.self),
   Route(put, "/v1/jobs/parse", .agent, .namespace(.parseJob, .submitJob), parseJob),
   Route(put, "/v1/validate/job", .server, .validation) { request, context in
     var body = try request.requiredBody(JobValidateRequest.self)
     guard let job = body.job else { throw APIError.badRequest("Job must be specified: send {\"Job\": {…}}") }
     body.job = request.placed(job, body.namespace)
     return try request.json(try context.theServer().validate(body, namespace: request.namespace))
-  }.reading(),
+  }.reading().inRegionOfJob(JobValidateRequest.self),
   Route([.get], "/v1/job/:id*/allocations", .server, .namespace(.readJob), jobAllocations).filtered(),
   Route([.get], "/v1/job/:id*/evaluations", .server, .namespace(.readJob)) { request, context in
     let key = request.jobKey
@@ -66,7 +66,7 @@ let jobRoutes: [Route] = [
     try sameJob(request, body.job)
     if let job = body.job { body.job = request.placed(job, body.namespace) }
     return try request.json(try await context.theServer().plan(body, namespace: request.namespace))
-  },
+  }.inRegionOfJob(JobPlanRequest.self),
   Route(put, "/v1/job/:id*/evaluate", .server, .namespace(.submitJob, .evaluateJob)) { request, context in
     let body = try request.body(JobEvaluateRequest.self)
     if !body.jobID.isEmpty, body.jobID != request.parameter("id") { throw APIError.badRequest("Job ID does not match") }
@@ -75,8 +75,7 @@ let jobRoutes: [Route] = [
   Route(put, "/v1/job/:id*/revert", .server, .revert) { request, context in
     let body = try request.requiredBody(JobRevertRequest.self)
     try requireJobID(request, body.jobID)
-    return try request.answer(
-      try await context.theServer().revert(request.jobKey, body, asManagement: request.caller.hasManagementToken))
+    return try await request.register(try context.theServer().registration(reverting: request.jobKey, body), context)
   },
   Route(put, "/v1/job/:id*/stable", .server, .namespace(.submitJob, .stableJob)) { request, context in
     let body = try request.requiredBody(JobStabilityRequest.self)
@@ -142,16 +141,17 @@ let jobRoutes: [Route] = [
   Route(put, "/v1/job/:id*", .server, .registration) { request, context in
     let body = try request.registration()
     try sameJob(request, body.job)
-    return try request.answer(
-      try await context.theServer().register(
-        body, namespace: request.namespace, asManagement: request.caller.hasManagementToken))
-  },
+    return try await request.register(body, context)
+  }.inRegionOfJob(JobRegisterRequest.self),
   Route([.delete], "/v1/job/:id*", .server, .deregistration) { request, context in
     let (purge, priority) = (try request.flag("purge"), Int(try request.integer("eval_priority") ?? 0))
     let noShutdownDelay = try request.flag("no_shutdown_delay")
+    let regions: [String]? = try context.theServer().reader.job(request.jobKey)?.spec.value.regionNames
+    let isGlobal: Bool = try request.flag("global")
     do {
       let response = try await context.theServer().deregister(
         request.jobKey, purge: purge, evalPriority: priority, noShutdownDelay: noShutdownDelay)
+      if isGlobal, let regions { try await request.stop(in: regions, context) }
       return try request.answer(response)
     } catch let error as ServerError where error.kind == .notFound {
       // Stopping what is not there has what it wants: clients delete twice and expect success, without an evaluation.
@@ -182,6 +182,8 @@ extension APIRequest {
     var job = job
     for asked in [namespace, query["namespace"] ?? http.headers["X-Nomad-Namespace"] ?? ""]
     where !asked.isEmpty && asked != "*" { job.namespace = asked }
+    // The request has come to this region because of its query.
+    if let region = query["region"], !region.isEmpty { job.region = region }
     return job
   }
 
@@ -210,9 +212,7 @@ private let listJobs: @Sendable (APIRequest, APIContext) async throws -> HTTPRes
 }
 
 private let registerJob: @Sendable (APIRequest, APIContext) async throws -> HTTPResponse = { request, context in
-  try request.answer(
-    try await context.theServer().register(
-      try request.registration(), namespace: request.namespace, asManagement: request.caller.hasManagementToken))
+  try await request.register(try request.registration(), context)
 }
 
 /// HCL text to the job as JSON.

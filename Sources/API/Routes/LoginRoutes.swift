@@ -16,7 +16,7 @@ let loginRoutes: [Route] = [
     let claims: JSONObject = try await context.authenticator.claims(
       ofJWT: body.loginToken, for: method, now: server.now)
     return try await issueToken(for: claims, method, request, context)
-  }.onlyWithACLs(),
+  }.onlyWithACLs().replicated(when: APIRequest.isGlobalLogin),
   Route([.put, .post], "/v1/acl/oidc/auth-url", .leader, .public) { request, context in
     let body: OIDCRequest = try request.requiredBody(OIDCRequest.self)
     let server: Server = try context.theServer()
@@ -24,7 +24,7 @@ let loginRoutes: [Route] = [
     answer.authURL = try await context.authenticator.authorizationURL(
       for: body, try authMethod(body.authMethodName, server), now: server.now)
     return try request.json(answer)
-  }.reading().onlyWithACLs(),
+  }.reading().onlyWithACLs().replicated(when: APIRequest.isGlobalLogin),
   Route([.put, .post], "/v1/acl/oidc/complete-auth", .server, .public) { request, context in
     let body: OIDCRequest = try request.requiredBody(OIDCRequest.self)
     let server: Server = try context.theServer()
@@ -33,7 +33,7 @@ let loginRoutes: [Route] = [
       try await server.sign($0)
     }
     return try await issueToken(for: claims, method, request, context)
-  }.onlyWithACLs(),
+  }.onlyWithACLs().replicated(when: APIRequest.isGlobalLogin),
   Route([.put, .post], "/v1/acl/identity/client-introduction-token", .server, .cluster(.nodeWrite)) {
     request, context in
     var answer = IntroductionTokenResponse()

@@ -49,7 +49,7 @@ let membershipRoutes: [Route] = [
   Route([.put, .post], "/v1/agent/keyring/remove", .anyServer, .cluster(.agentWrite)) { request, context in
     try await keyRing(.remove(try key(request)), request, context)
   },
-]
+].map { $0.inEveryRegion() }
 
 private func key(_ request: APIRequest) throws(APIError) -> [UInt8] {
   guard let key = Blob(base64: try request.requiredBody(KeyringRequest.self).key)?.bytes, !key.isEmpty else {

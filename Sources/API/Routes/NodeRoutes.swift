@@ -50,7 +50,7 @@ let nodeRoutes: [Route] = [
   Route([.put, .post], "/v1/node/pools", .server, .nodePoolInBody) { request, context in
     let pool = try request.requiredBody(NodePool.self)
     return request.empty(index: try await context.theServer().upsertNodePool(pool))
-  }.inline(),
+  }.inline().replicated(),
   Route([.put, .post], "/v1/node/pool/:name", .server, .nodePool(.nodePoolWrite)) { request, context in
     var pool = try request.requiredBody(NodePool.self)
     if pool.name.isEmpty { pool.name = request.parameter("name") }
@@ -58,10 +58,10 @@ let nodeRoutes: [Route] = [
       throw APIError.badRequest("Node pool name does not match request path")
     }
     return request.empty(index: try await context.theServer().upsertNodePool(pool))
-  }.inline(),
+  }.inline().replicated(),
   Route([.delete], "/v1/node/pool/:name", .server, .nodePool(.nodePoolDelete)) { request, context in
     request.empty(index: try await context.theServer().deleteNodePool(request.parameter("name")))
-  }.inline(),
+  }.inline().replicated(),
   Route([.get], "/v1/node/:id/allocations", .server, .cluster(.nodeRead)) { request, context in
     let id = try request.identifier("id", "node")
     let (state, index) = try await request.read(context, watching: [.nodeAllocations(id)]) {
@@ -162,11 +162,11 @@ let namespaceRoutes: [Route] = [
   Route([.put, .post], "/v1/namespaces", .server, .management) { request, context in
     let namespace = try request.requiredBody(Namespace.self)
     return request.empty(index: try await context.theServer().upsertNamespace(namespace))
-  }.inline(),
+  }.inline().replicated(),
   Route([.put, .post], "/v1/namespace", .server, .management) { request, context in
     let namespace = try request.requiredBody(Namespace.self)
     return request.empty(index: try await context.theServer().upsertNamespace(namespace))
-  }.inline(),
+  }.inline().replicated(),
   Route([.get], "/v1/namespace/:name", .server, .knownNamespace) { request, context in
     let name = request.parameter("name")
     let (state, index) = try await request.read(context, watching: [.namespace(name)]) {
@@ -184,10 +184,10 @@ let namespaceRoutes: [Route] = [
       throw APIError.badRequest("Namespace name does not match request path")
     }
     return request.empty(index: try await context.theServer().upsertNamespace(namespace))
-  }.inline(),
+  }.inline().replicated(),
   Route([.delete], "/v1/namespace/:name", .server, .management) { request, context in
     request.empty(index: try await context.theServer().deleteNamespace(request.parameter("name")))
-  }.inline(),
+  }.inline().replicated(),
 ]
 
 extension APIRequest {

@@ -9,6 +9,7 @@ struct ACLSection: Record {
   var roleTTL: Nanoseconds = .seconds(30)
   var tokenMinExpirationTTL: Nanoseconds = .minutes(1)
   var tokenMaxExpirationTTL: Nanoseconds = .hours(24)
+  var replicationToken: String = ""
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Enabled", &enabled)
@@ -17,6 +18,7 @@ struct ACLSection: Record {
     v.field(4, "RoleTTL", &roleTTL)
     v.field(5, "TokenMinExpirationTTL", &tokenMinExpirationTTL)
     v.field(6, "TokenMaxExpirationTTL", &tokenMaxExpirationTTL)
+    v.field(135, "ReplicationToken", &replicationToken)
   }
 
   /// How long a client keeps what a server said of a token. One answer holds the token, its roles and its policies.
@@ -35,7 +37,7 @@ struct ACLSection: Record {
   /// The block as a server takes it.
   func configuration(serverPath: String) -> ACLConfiguration {
     var result = ACLConfiguration()
-    result.isEnabled = enabled
+    (result.isEnabled, result.replicationToken) = (enabled, replicationToken)
     (result.minimumTokenLifetime, result.maximumTokenLifetime) = (tokenMinExpirationTTL, tokenMaxExpirationTTL)
     result.bootstrapResetPath = serverPath + "/acl-bootstrap-reset"
     return result

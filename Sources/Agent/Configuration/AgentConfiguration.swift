@@ -167,6 +167,7 @@ struct ServerSection: Record {
   var jobTrackedVersions = 6
   var jobMaxSourceSize = "1M"
   var defaultSchedulerConfig = JSONValue.null
+  var authoritativeRegion: String = ""
   var variablesKeyFile = ""
   var introduction: IntroductionConfiguration = IntroductionConfiguration()
   var oidcIssuer = ""
@@ -208,6 +209,7 @@ struct ServerSection: Record {
     v.field(70, "OIDCIssuer", &oidcIssuer)
     v.field(71, "IdentityAlgorithm", &identityAlgorithm)
     v.field(90, "CSIPluginGCThreshold", &csiPluginGCThreshold)
+    v.field(135, "AuthoritativeRegion", &authoritativeRegion)
   }
 }
 

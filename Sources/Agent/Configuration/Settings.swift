@@ -131,6 +131,7 @@ struct Settings {
     result.name = "\(nodeName).\(configuration.region)"
     result.region = configuration.region
     result.datacenter = configuration.datacenter
+    if !section.authoritativeRegion.isEmpty { result.authoritativeRegion = section.authoritativeRegion }
     result.logPath = logPath
     result.snapshotsPath = snapshotsPath
     result.advertisedRPCAddress = advertisedRPC(port: rpcPort)

@@ -8,6 +8,8 @@ struct Invocation: Sendable {
   let terminal: Terminal
   /// Nanoseconds since 1970-01-01T00:00:00Z.
   let clock: @Sendable () -> Int64
+  /// The region to ask instead of the one that the flags and the environment name.
+  var region: String?
 
   var arguments: [String] { parsed.arguments }
 
@@ -15,7 +17,18 @@ struct Invocation: Sendable {
   var client: APIClient { APIClient(settings: settings) }
 
   /// Which agent to ask and as whom.
-  var settings: ConnectionSettings { ConnectionSettings(parsed: parsed) { environment[$0] } }
+  var settings: ConnectionSettings {
+    var settings = ConnectionSettings(parsed: parsed) { environment[$0] }
+    if let region { settings.region = region }
+    return settings
+  }
+
+  /// The same command line for another region.
+  func asking(region: String?) -> Invocation {
+    var other: Invocation = self
+    other.region = region
+    return other
+  }
 
   /// The same command line for another command: what `status` hands on to.
   func selecting(_ command: Command) -> Invocation {

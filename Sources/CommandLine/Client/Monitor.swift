@@ -64,6 +64,7 @@ struct Monitor {
     say("Monitoring deployment \"\(invocation.shown(id))\"")
     var index: UInt64 = 0
     var shown = ""
+    var waiting: String = ""
     var messages = DriverMessages()
     while true {
       let (deployment, next): (Deployment, UInt64) = try client.blocking(
@@ -76,7 +77,15 @@ struct Monitor {
         for row in table.split(separator: "\n", omittingEmptySubsequences: false) { line(String(row)) }
         shown = table
       }
+      let waitsForRegions: Bool =
+        [.pending, .blocked].contains(deployment.status)
+        && !deployment.statusDescription.contains(Deployment.unblockCommand)
+      if waitsForRegions, deployment.statusDescription != waiting {
+        waiting = deployment.statusDescription
+        line(waiting)
+      }
       switch deployment.status {
+      case .blocked where waitsForRegions: continue
       case .running, .pending, .initializing, .unblocking:
         // The user has asked to see it no more often; what happens meanwhile is shown afterwards.
         Clock.sleep(nanoseconds: pause.count)

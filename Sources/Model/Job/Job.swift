@@ -29,7 +29,7 @@ public struct Job: Record {
   public var taskGroups: [TaskGroup] = []
   /// The default for the groups' own `update`.
   @Indirect public var update: UpdateStrategy?
-  /// Rollout over several regions; kept, and refused at registration by this version.
+  /// The regions that each run a copy of the job, and the order of its rollout.
   @Indirect public var multiregion: Multiregion?
   /// Attributes over whose values allocations of every group are to be spread.
   public var spreads: [Spread] = []

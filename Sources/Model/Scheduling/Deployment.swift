@@ -34,6 +34,18 @@ public struct Deployment: Record {
   public var createTime: Int64 = 0
   /// Nanoseconds since 1970 of the last change to it.
   public var modifyTime: Int64 = 0
+  /// The same in the deployments of all regions that belong to one multiregion rollout.
+  public var rolloutID: Identifier?
+  /// Whether this region has not had its turn in the rollout, so that nothing may run `jobVersion`. It stays true if the
+  /// deployment ends before its turn.
+  public var isHeld: Bool = false
+  /// The version that the region goes on running while the deployment is held; absent for a new job.
+  public var precedingVersion: UInt64?
+
+  /// The description of a multiregion deployment that has just become complete in its own region.
+  public static let blockedDescription: String = "Deployment is complete, waiting for other regions"
+  /// The description of a blocked deployment names this command once waiting can't end it any more.
+  public static let unblockCommand: String = "serai deployment unblock"
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -56,6 +68,9 @@ public struct Deployment: Record {
     v.field(14, "ModifyIndex", &modifyIndex)
     v.field(15, "CreateTime", &createTime)
     v.field(16, "ModifyTime", &modifyTime)
+    v.field(135, "RolloutID", &rolloutID, .omitEmpty)
+    v.field(136, "IsHeld", &isHeld, .binaryOnly)
+    v.field(137, "PrecedingVersion", &precedingVersion, .binaryOnly)
   }
 }
 

@@ -104,7 +104,7 @@ extension SchedulingRun {
   mutating func systemDeployment(
     _ job: Shared<Job>, _ allocations: [Shared<StoredAllocation>], random: inout RandomBits
   ) -> (known: Deployment?, new: Deployment?) {
-    let latest = state.latestDeployment(ofJob: key)?.value
+    let latest = latestDeployment
     let isOfThisVersion =
       latest.map { $0.jobVersion == job.value.version && $0.jobCreateIndex == job.value.createIndex } ?? false
     if let latest, latest.isActive, !isOfThisVersion {

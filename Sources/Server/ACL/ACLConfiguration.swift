@@ -10,6 +10,8 @@ public struct ACLConfiguration: Sendable {
   public var maximumTokenLifetime: Nanoseconds = .hours(24)
   /// The file in which an operator allows another bootstrap; empty for none.
   public var bootstrapResetPath: String = ""
+  /// The secret of a management token of the authoritative region.
+  public var replicationToken: String = ""
 
   /// ACLs off.
   public init() {}

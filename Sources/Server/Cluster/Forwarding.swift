@@ -146,6 +146,9 @@ extension Server {
       }
     guard let wanted else { throw ServerError(.notFound, "unknown server \"\(name)\": see `serai server members`") }
     if wanted == id { return nil }
+    if let region = poolMembers.first(where: { $0.id == wanted })?.region, region != configuration.region {
+      throw ServerError(.invalid, "server \"\(name)\" is in another region: ask for it with -region=\(region)")
+    }
     do throws(RPCError) {
       return try await links.connection(to: ServerID(wanted))
     } catch {

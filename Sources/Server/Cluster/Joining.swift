@@ -146,7 +146,7 @@ extension Server {
   }
 
   private func ask(_ server: ServerMember, _ method: String, _ body: [UInt8]) async throws -> [UInt8] {
-    let connection = try await links.connect(to: server.rpcAddress, timeout: .seconds(1))
+    let connection = try await links.connect(to: server.rpcAddress, region: server.region, timeout: .seconds(1))
     defer { connection.close() }
     return try await connection.call(method: method, body: body, timeout: Self.callTimeout)
   }

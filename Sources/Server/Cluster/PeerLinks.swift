@@ -108,6 +108,12 @@ final class PeerLinks: Sendable {
   /// The other servers that gossip knows, by name.
   var pool: [ServerMember] { contents.withLock { $0.pool.values.sorted { $0.name < $1.name } } }
 
+  /// The other regions with a server that has not left, in order.
+  var otherRegions: [String] {
+    contents.withLock { Set($0.pool.values.lazy.filter { $0.status != .left }.map(\.region)) }.subtracting([region])
+      .sorted()
+  }
+
   /// The RPC addresses of the other members that answer. A server of the pool that is no member may have a cluster of its
   /// own, which has nothing for this one's clients to run: they would end their tasks there.
   var aliveAddresses: [String] {
@@ -207,11 +213,11 @@ final class PeerLinks: Sendable {
   }
 
   /// A connection to a server by its address, for those that are no members.
-  func connect(to address: String, timeout: Duration) async throws(RPCError) -> RPCConnection {
+  func connect(to address: String, region: String, timeout: Duration) async throws(RPCError) -> RPCConnection {
     guard let endpoint = contents.withLock({ $0.endpoint }) else {
       throw RPCError(.unavailable, "this server has no connections yet")
     }
-    return try await endpoint.connect(to: address, timeout: timeout)
+    return try await endpoint.connect(to: address, region: region, timeout: timeout)
   }
 
   /// Asks a server for a sign of life. When none comes, its connection for calls is given up with everything that waits for

@@ -28,6 +28,9 @@ enum ServerRPC {
   /// `RelayedNodeCall` → the answer of a client that is connected to the server that is asked.
   static let relayNodeCall: String = "Server.CallNode"
 
+  /// `ReplicationWait` → nothing, once the leader has copied that much of the authoritative region.
+  static let waitForCopy: String = "Server.WaitForCopy"
+
   /// The longest message of the consensus: the largest entry and room for what is around it.
   static let maximumMessageBytes = 64 << 20
 

@@ -86,6 +86,7 @@ extension Server {
 
   /// Removes a namespace without jobs.
   public func deleteNamespace(_ name: String) async throws(ServerError) -> UInt64 {
+    try await requireUnusedElsewhere(DeletionQuery(namespace: name))
     var payload = NamespaceDeletion()
     payload.names = [name]
     return try await core.propose(.namespaceDeletion(payload)).index
@@ -110,6 +111,7 @@ extension Server {
 
   /// Removes a node pool that nothing uses.
   public func deleteNodePool(_ name: String) async throws(ServerError) -> UInt64 {
+    try await requireUnusedElsewhere(DeletionQuery(nodePool: name))
     var payload = NodePoolDeletion()
     payload.names = [name]
     return try await core.propose(.nodePoolDeletion(payload)).index
@@ -172,11 +174,15 @@ extension Server {
   public func setDeployment(
     _ id: Identifier, _ status: DeploymentStatus, _ description: String
   ) async throws(ServerError) -> DeploymentUpdateResponse {
+    if status == .running, reader.deployment(id)?.value.status == .pending { return try await startDeployment(id) }
     var random = SystemRandomNumberGenerator()
     let evaluationID = Identifier(using: &random)
     let applied = try await core.propose { state throws(ServerError) in
       guard let deployment = state.deployment(id)?.value else { throw ServerError(.notFound, "deployment not found") }
       try requireActive(deployment, status == .paused ? "pause" : "resume")
+      guard deployment.status == .running || deployment.status == .paused else {
+        throw ServerError(.conflict, "can't pause or resume a deployment that is \(deployment.status.rawValue)")
+      }
       var payload = DeploymentStatusUpdates()
       var change = DeploymentStatusChange()
       change.deployment = id
@@ -246,7 +252,7 @@ extension Server {
     return response
   }
 
-  private func deploymentAnswer(_ evaluation: Identifier, _ applied: ServerCore.Applied) -> DeploymentUpdateResponse {
+  func deploymentAnswer(_ evaluation: Identifier, _ applied: ServerCore.Applied) -> DeploymentUpdateResponse {
     var response = DeploymentUpdateResponse()
     response.evalID = evaluation
     response.evalCreateIndex = applied.index
@@ -268,7 +274,8 @@ private func requireActive(_ deployment: Deployment, _ verb: String) throws(Serv
   if !deployment.isActive { throw ServerError(.notFound, "can't \(verb) terminal deployment") }
 }
 
-private func deploymentEvaluation(_ deployment: Deployment, _ state: StateReader, _ id: Identifier) -> [Evaluation] {
+/// An evaluation of a deployment's job; none if the job is gone.
+func deploymentEvaluation(_ deployment: Deployment, _ state: StateReader, _ id: Identifier) -> [Evaluation] {
   guard let job = state.job(JobKey(deployment.namespace, deployment.jobID)) else { return [] }
   var random = SystemRandomNumberGenerator()
   var evaluation = Evaluation(of: job.spec.value, because: .deploymentWatcher, random: &random)

@@ -1,4 +1,4 @@
-internal import Codec
+public import Codec
 public import Model
 internal import Replica
 internal import Scheduler
@@ -7,16 +7,14 @@ public import State
 /// Requests about jobs.
 extension Server {
   /// Registers a job or a new version of it, with an evaluation.
+  /// - Parameter rollout: what the regions of a multiregion job know this registration by.
   /// - Throws: `ServerError` `.invalid` with every mistake of the job, `.conflict` when `enforceIndex` does not hold.
-  public func register(_ request: JobRegisterRequest, namespace: String, asManagement: Bool = false)
-    async throws(ServerError)
-    -> JobRegisterResponse
-  {
-    guard let given = request.job else { throw ServerError(.invalid, "the request has no job: send {\"Job\": {…}}") }
-    try requireRegistration(asManagement: asManagement)
-    try requireEvaluationPriority(request.evalPriority)
-    let (job, warnings) = try admitted(given, namespace: namespace)
+  public func register(
+    _ request: JobRegisterRequest, namespace: String, asManagement: Bool = false, rollout: Identifier? = nil
+  ) async throws(ServerError) -> JobRegisterResponse {
+    let (job, warnings) = try admitted(request, namespace: namespace, asManagement: asManagement)
     var random = SystemRandomNumberGenerator()
+    let deployment: Identifier? = rollout != nil && job.rollsOutByRegion ? Identifier(using: &random) : nil
     let needsEvaluation = !job.launchesChildren
     let submission = kept(request.submission)
     let keptVersions = configuration.jobTrackedVersions
@@ -29,14 +27,8 @@ extension Server {
       registration.submission = submission.kept
       if keptVersions != State.keptJobVersions { registration.keptVersions = keptVersions }
       let key = JobKey(job.namespace ?? "default", job.id)
-      if request.enforceIndex { try self.enforce(request.jobModifyIndex, on: state.job(key)) }
-      if let current = state.job(key) {
-        try checkTransition(from: current.spec.value, to: job)
-        keep(request, from: current.spec.value, in: &registration.job)
-        if let problem = registration.job.instanceProblems(limit: self.configuration.jobMaxCount).first {
-          throw ServerError(.invalid, problem)
-        }
-      }
+      try self.reconcile(&registration.job, of: request, with: state.job(key))
+      if let deployment { (registration.rolloutID, registration.deploymentID) = (rollout, deployment) }
       if request.enforceIndex { registration.expectedIndex = request.jobModifyIndex }
       if needsEvaluation {
         var evaluation = evaluation
@@ -54,6 +46,27 @@ extension Server {
     response.index = applied.index
     response.knownLeader = true
     return response
+  }
+
+  /// The request's job with its defaults, when nothing is wrong with either.
+  func admitted(_ request: JobRegisterRequest, namespace: String, asManagement: Bool) throws(ServerError)
+    -> (job: Job, warnings: String)
+  {
+    guard let given = request.job else { throw ServerError(.invalid, "the request has no job: send {\"Job\": {…}}") }
+    try requireRegistration(asManagement: asManagement)
+    try requireEvaluationPriority(request.evalPriority)
+    return try admitted(given, namespace: namespace)
+  }
+
+  /// Checks a job against the one that it replaces, and takes over from that what the request asks to keep.
+  func reconcile(_ job: inout Job, of request: JobRegisterRequest, with stored: StoredJob?) throws(ServerError) {
+    if request.enforceIndex { try enforce(request.jobModifyIndex, on: stored) }
+    guard let current = stored?.spec.value else { return }
+    try checkTransition(from: current, to: job)
+    keep(request, from: current, in: &job)
+    if let problem = job.instanceProblems(limit: configuration.jobMaxCount).first {
+      throw ServerError(.invalid, problem)
+    }
   }
 
   /// Clients know this refusal by its first words.
@@ -94,7 +107,7 @@ extension Server {
 
   /// The job with its defaults, when nothing is wrong with it.
   func admitted(_ given: Job, namespace: String) throws(ServerError) -> (job: Job, warnings: String) {
-    var job = given
+    var job = given.regional(configuration.region)
     if job.namespace?.isEmpty ?? true { job.namespace = namespace }
     // "global" is what a job says that names none; the region of this server is what tasks and constraints see.
     if job.region?.isEmpty ?? true || job.region == "global" { job.region = configuration.region }
@@ -154,9 +167,7 @@ extension Server {
       )
     }
     errors += job.instanceProblems(limit: configuration.jobMaxCount)
-    if let region = job.region, region != configuration.region, region != "global" {
-      errors.append("job: region \"\(region)\" is not this server's (\(configuration.region))")
-    }
+    errors += regionProblems(of: job)
     errors += job.unknownTimeZones { configuration.duties.timeZone($0) != nil }
     errors += job.vaultProblems(configuration.identity)
     let state = reader
@@ -203,7 +214,7 @@ extension Server {
   /// Checks a job without registering it.
   public func validate(_ request: JobValidateRequest, namespace: String) -> JobValidateResponse {
     var response = JobValidateResponse()
-    guard var job = request.job else {
+    guard var job = request.job?.regional(configuration.region) else {
       response.error = "the request has no job: send {\"Job\": {…}}"
       response.validationErrors = [response.error]
       return response
@@ -301,9 +312,8 @@ extension Server {
     return response
   }
 
-  /// Registers an earlier version of a job anew.
-  public func revert(_ key: JobKey, _ request: JobRevertRequest, asManagement: Bool = false) async throws(ServerError)
-    -> JobRegisterResponse
+  /// The registration that brings an earlier version of a job back.
+  public func registration(reverting key: JobKey, _ request: JobRevertRequest) throws(ServerError) -> JobRegisterRequest
   {
     guard let stored = reader.job(key) else { throw ServerError(.notFound, "job not found") }
     let current = stored.spec.value.version ?? 0
@@ -325,7 +335,7 @@ extension Server {
     registration.submission = target.submission?.value
     registration.enforceIndex = true
     registration.jobModifyIndex = stored.spec.value.jobModifyIndex ?? 0
-    return try await register(registration, namespace: key.namespace, asManagement: asManagement)
+    return registration
   }
 
   /// Gives a version of a job a name; the current one when no version is named.

@@ -43,11 +43,15 @@ extension Server {
   }
 
   /// With TLS a server is known by its certificate, else by what it says of itself.
-  func requireServer(_ request: RPCRequest) throws(RPCError) {
-    guard request.connection.peer?.role == .server else {
+  func requireServer(_ request: RPCRequest, of region: String) throws(RPCError) {
+    guard let peer = request.connection.peer, peer.role == .server else {
       throw RPCError(.permissionDenied, "\(request.method) is for servers")
     }
-    guard let name = configuration.serverCertificateName, request.connection.isEncrypted else { return }
+    guard peer.region == region else {
+      throw RPCError(.permissionDenied, "\(request.method) is for servers of region \"\(region)\"")
+    }
+    guard configuration.serverCertificateName != nil, request.connection.isEncrypted else { return }
+    let name: String = RPCSecurity.serverName(in: region)
     guard request.connection.certificateNames.contains(name) else {
       throw RPCError(
         .permissionDenied, "\(request.method) is for servers: the certificate is not for \(name)")

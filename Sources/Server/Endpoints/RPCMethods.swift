@@ -5,8 +5,10 @@ public import Transport
 /// One RPC method of a server: who may call it, and what answers it.
 struct RPCMethod: Sendable {
   enum Caller: Sendable {
-    /// Another server. Checked before the handler runs.
+    /// Another server of this region. Checked before the handler runs.
     case server
+    /// A server of any region. Checked before the handler runs.
+    case federatedServer
     /// A registered node, whose id and secret are the request's first fields (`NodeCredentials`). Checked before the handler
     /// runs; the handler checks that what is asked for is that node's own.
     case node
@@ -57,7 +59,7 @@ struct RPCMethod: Sendable {
     ClientRPC.allocationData: stream(by: .node) { try await $0.serveAllocationData($1, $2) },
 
     ServerRPC.forward: call(by: .server) { server, request, _ in try await server.answerForwarded(request) },
-    ServerRPC.probe: call(by: .server) { server, _, _ in Binary.encode(await server.answerProbe()) },
+    ServerRPC.probe: call(by: .federatedServer) { server, _, _ in Binary.encode(await server.answerProbe()) },
     ServerRPC.bootstrapReservation: local(by: .server) { await $0.answerBootstrapReservation($1) },
     ServerRPC.variableKeys: local(by: .server) { try await $0.answerKeys($1) },
     ServerRPC.forgetVariableKey: call(by: .server) { server, request, _ in
@@ -67,6 +69,13 @@ struct RPCMethod: Sendable {
     ServerRPC.hasNode: call(by: .server) { server, request, _ in await server.answerHasNode(request) },
     ServerRPC.relayNodeCall: call(by: .server) { server, request, _ in try await server.relay(server.decoded(request))
     },
+    ServerRPC.waitForCopy: call(by: .server) { server, request, _ in
+      await server.waitAsLeaderForCopy(of: (try server.decoded(request) as ReplicationWait).index)
+      return []
+    },
+    RegionRPC.replicate: fromRegion { server, request, _ in try await server.answerReplication(request) },
+    RegionRPC.rollouts: fromRegion { server, query, _ in try await server.answerRolloutQuery(query) },
+    RegionRPC.mayDelete: fromRegion { try await $0.answerDeletionQuery($1, from: $2) },
     ServerRPC.consensus: stream(by: .server) {
       try await $0.links.takeMessages($2, isTwoWay: $1.body == ServerRPC.twoWay)
     },
@@ -86,6 +95,19 @@ struct RPCMethod: Sendable {
     by caller: Caller, _ answer: @escaping @Sendable (Server, Request) async throws -> Response
   ) -> RPCMethod {
     call(by: caller) { server, request, _ in Binary.encode(try await answer(server, server.decoded(request))) }
+  }
+
+  /// The same for a server of any region, whose name the handler gets.
+  private static func fromRegion<Request: Record, Response: Record>(
+    _ answer: @escaping @Sendable (Server, Request, _ region: String) async throws -> Response
+  ) -> RPCMethod {
+    call(by: .federatedServer) { server, request, _ in
+      do {
+        return Binary.encode(try await answer(server, server.decoded(request), request.connection.peer?.region ?? ""))
+      } catch let error as ServerError {
+        throw RPCError(error)
+      }
+    }
   }
 
   /// A client's call with a record each way, answered by the leader. It may be repeated, so it must be idempotent.
@@ -129,7 +151,8 @@ extension Server {
 
   private func authorize(_ request: RPCRequest, as caller: RPCMethod.Caller) async throws(RPCError) {
     switch caller {
-    case .server: try requireServer(request)
+    case .server: try requireServer(request, of: configuration.region)
+    case .federatedServer: try requireServer(request, of: request.connection.peer?.region ?? "")
     case .node: try await requireNode(request)
     case .joiningNode: break
     }
@@ -138,7 +161,8 @@ extension Server {
   /// Answers a client's call that another server has forwarded.
   fileprivate func answerForwarded(_ request: RPCRequest) async throws -> [UInt8] {
     let call: ForwardedCall = try decoded(request)
-    guard let method = RPCMethod.all[call.method], method.caller != .server, case .call(let answer) = method.handler
+    guard let method = RPCMethod.all[call.method], [.node, .joiningNode].contains(method.caller),
+      case .call(let answer) = method.handler
     else {
       throw RPCError(.unimplemented, "this server does not accept \(call.method) as a forwarded call")
     }

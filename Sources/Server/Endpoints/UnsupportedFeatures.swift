@@ -18,7 +18,6 @@ struct UnsupportedFeatures {
 
   private mutating func job(_ job: Job) {
     let path = "job \"\(job.id)\""
-    refuse(path, "multiregion", when: job.multiregion != nil)
     for group in job.taskGroups { self.group(group, path) }
   }
 

@@ -51,7 +51,7 @@ extension State {
     }
   }
 
-  private mutating func removeToken(_ accessor: Identifier, _ changes: inout Changes) {
+  mutating func removeToken(_ accessor: Identifier, _ changes: inout Changes) {
     remove(accessor, from: ACLTokenTable.self, &changes)
     remove(accessor, from: OneTimeTokenTable.self, &changes)
   }

@@ -15,10 +15,9 @@ extension State {
   mutating func setStatus(_ update: DeploymentStatusChange, _ changes: inout Changes) {
     storeDeploymentCounts(&changes)
     guard var deployment = reader.deployments[update.deployment]?.value else { return }
-    deployment.status = update.status
-    deployment.statusDescription = update.description
+    deployment.take(update)
     put(deployment, &changes)
-    if update.status == .successful {
+    if deployment.status == .successful {
       setStable(JobKey(deployment.namespace, deployment.jobID), deployment.jobVersion, true, &changes)
     }
   }

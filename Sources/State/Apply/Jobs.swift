@@ -4,7 +4,11 @@ import Model
 extension State {
   mutating func apply(_ payload: JobRegistration, _ changes: inout Changes) throws(StateError) {
     try check(payload)
-    register(payload.job, submission: payload.submission, kept: payload.keptVersions ?? Self.keptJobVersions, &changes)
+    let pending: Deployment? = pendingDeployment(for: payload)
+    register(
+      payload.job, submission: payload.submission, kept: payload.keptVersions ?? Self.keptJobVersions, for: pending,
+      &changes)
+    if let pending { begin(pending, &changes) }
     put(payload.evaluations, &changes)
   }
 
@@ -24,18 +28,21 @@ extension State {
   }
 
   /// Adds a job or, if its specification differs from the current one, a version.
-  /// - Parameter kept: how many versions without a tag are kept; nil for as many as before.
+  /// - Parameters:
+  ///   - kept: how many versions without a tag are kept; nil for as many as before.
+  ///   - pending: the deployment of a multiregion rollout, which needs a version even if nothing differs.
   mutating func register(
-    _ job: Job, submission: JobSubmission? = nil, kept: Int? = nil, _ changes: inout Changes
+    _ job: Job, submission: JobSubmission? = nil, kept: Int? = nil, for pending: Deployment? = nil,
+    _ changes: inout Changes
   ) {
     let key = JobKey(job.namespace ?? "default", job.id)
     var spec = Self.withoutServersFields(job)
     spec.namespace = key.namespace
     if var stored = reader.jobs[key] {
-      if Self.withoutServersFields(stored.spec.value) == spec { return touchedJobs.append(key) }
+      if pending == nil, Self.withoutServersFields(stored.spec.value) == spec { return touchedJobs.append(key) }
       setParent(of: key, from: stored.spec.value.parentID, to: spec.parentID)
       if let kept { stored.keptVersions = max(kept, 1) }
-      addVersion(spec, submitTime: job.submitTime, to: &stored)
+      addVersion(spec, submitTime: job.submitTime, to: &stored, sparing: pending?.precedingVersion)
       stored.versions[0].submission = submission.map { Shared($0) }
       put(stored, key, &changes)
     } else {
@@ -50,7 +57,8 @@ extension State {
     changes.tables.formUnion([.jobVersions, .jobSummaries])
   }
 
-  private func addVersion(_ spec: Job, submitTime: Int64?, to stored: inout StoredJob) {
+  /// - Parameter spared: a version that is kept however old it is.
+  private func addVersion(_ spec: Job, submitTime: Int64?, to stored: inout StoredJob, sparing spared: UInt64? = nil) {
     var spec = spec
     let current = stored.spec.value
     complete(
@@ -62,7 +70,7 @@ extension State {
     stored.versions.removeAll { version in
       guard version.tag == nil else { return false }
       untagged += 1
-      return untagged > kept
+      return untagged > kept && version.spec.value.version != spared
     }
     // A dead job that is registered anew is pending until something of it runs.
     if stored.status == .dead { stored.status = .pending }

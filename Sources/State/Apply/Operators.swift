@@ -13,24 +13,7 @@ extension State {
 
   mutating func apply(_ payload: NamespaceDeletion, _ changes: inout Changes) throws(StateError) {
     for name in payload.names {
-      guard name != "default" else { throw .builtIn(name) }
-      guard reader.namespace(name) != nil else { throw .noSuchNamespace(name) }
-      for (key, job) in reader.jobs.from(JobKey(name, "")) {
-        guard key.namespace == name else { break }
-        if job.status != .dead { throw .namespaceInUse(name, key) }
-      }
-      if let key = reader.csiVolumes.from(CSIVolumeKey(name, "")).first(where: { _ in true })?.key,
-        key.namespace == name
-      {
-        throw .volumeInUse("namespace \"\(name)\" has CSI volumes, such as \"\(key.id)\"; deregister them first")
-      }
-      if let volume = reader.hostVolumes.first(where: { $0.value.value.namespace == name })?.value.value {
-        throw .volumeInUse("namespace \"\(name)\" has host volumes, such as \"\(volume.name)\"; delete them first")
-      }
-      for (key, _) in reader.variables.from(VariableKey(name, "")) {
-        guard key.namespace == name else { break }
-        throw .namespaceHasVariables(name, path: key.path)
-      }
+      if let obstacle = reader.obstacle(toDeletingNamespace: name) { throw obstacle }
     }
     for name in payload.names { remove(Name(name), from: NamespaceTable.self, &changes) }
     for name in payload.names { removeRuns(inNamespace: name, &changes) }
@@ -49,14 +32,7 @@ extension State {
 
   mutating func apply(_ payload: NodePoolDeletion, _ changes: inout Changes) throws(StateError) {
     for name in payload.names {
-      guard name != "all", name != "default" else { throw .builtIn(name) }
-      guard reader.nodePool(name) != nil else { throw .noSuchNodePool(name) }
-      for (id, node) in reader.nodes where node.value.nodePool == name {
-        throw .nodePoolInUse(name, by: "node \(id)")
-      }
-      for (key, job) in reader.jobs where job.spec.value.nodePool == name && job.status != .dead {
-        throw .nodePoolInUse(name, by: "job \"\(key.id)\"")
-      }
+      if let obstacle = reader.obstacle(toDeletingNodePool: name) { throw obstacle }
     }
     for name in payload.names { remove(Name(name), from: NodePoolTable.self, &changes) }
   }
@@ -82,5 +58,43 @@ extension State {
     new.createIndex = old.createIndex == 0 ? reader.index : old.createIndex
     new.modifyIndex = reader.index
     reader.changedAutopilotConfiguration = new
+  }
+}
+
+extension StateReader {
+  /// Why a namespace can't be deleted; nil if it can.
+  public func obstacle(toDeletingNamespace name: String) -> StateError? {
+    guard name != "default" else { return .builtIn(name) }
+    guard namespace(name) != nil else { return .noSuchNamespace(name) }
+    for (key, job) in jobs.from(JobKey(name, "")) {
+      guard key.namespace == name else { break }
+      if job.status != .dead { return .namespaceInUse(name, key) }
+    }
+    if let key = csiVolumes.from(CSIVolumeKey(name, "")).first(where: { _ in true })?.key,
+      key.namespace == name
+    {
+      return .volumeInUse("namespace \"\(name)\" has CSI volumes, such as \"\(key.id)\"; deregister them first")
+    }
+    if let volume = hostVolumes.first(where: { $0.value.value.namespace == name })?.value.value {
+      return .volumeInUse("namespace \"\(name)\" has host volumes, such as \"\(volume.name)\"; delete them first")
+    }
+    for (key, _) in variables.from(VariableKey(name, "")) {
+      guard key.namespace == name else { break }
+      return .namespaceHasVariables(name, path: key.path)
+    }
+    return nil
+  }
+
+  /// Why a node pool can't be deleted; nil if it can.
+  public func obstacle(toDeletingNodePool name: String) -> StateError? {
+    guard name != "all", name != "default" else { return .builtIn(name) }
+    guard nodePool(name) != nil else { return .noSuchNodePool(name) }
+    for (id, node) in nodes where node.value.nodePool == name {
+      return .nodePoolInUse(name, by: "node \(id)")
+    }
+    for (key, job) in jobs where job.spec.value.nodePool == name && job.status != .dead {
+      return .nodePoolInUse(name, by: "job \"\(key.id)\"")
+    }
+    return nil
   }
 }

@@ -15,6 +15,11 @@ public struct JobRegistration: Record {
   @Indirect public var submission: JobSubmission?
   /// How many versions without a tag are kept of the job from now on; absent for the usual number.
   public var keptVersions: Int?
+  /// The multiregion rollout that the version belongs to. A rollout that the job is not in yet makes a new version, and a
+  /// pending deployment of it.
+  public var rolloutID: Identifier?
+  /// The id for that deployment.
+  public var deploymentID: Identifier = .none
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -26,6 +31,8 @@ public struct JobRegistration: Record {
     v.field(3, "Evaluations", &evaluations)
     v.field(4, "Submission", &_submission)
     v.field(5, "KeptVersions", &keptVersions)
+    v.field(135, "RolloutID", &rolloutID)
+    v.field(136, "DeploymentID", &deploymentID)
   }
 }
 

@@ -37,6 +37,8 @@ struct ConnectionCore {
   private let ourselves: RPCPeer
   private let admit: @Sendable (RPCPeer) -> RPCError?
 
+  /// The peer has not answered a ping in time.
+  private(set) var hasTimedOut: Bool = false
   /// The last event has been `closed`; nothing is accepted or sent but what is in the output.
   var isClosed: Bool { closeReason != nil }
   /// Why the connection is over; nil while it is not.
@@ -136,6 +138,7 @@ struct ConnectionCore {
       if lastReceived > pingSent {
         self.pingSent = nil
       } else if now >= pingSent &+ keepAlive.timeout {
+        hasTimedOut = true
         fail(
           RPCError(
             .unavailable,

@@ -59,8 +59,9 @@ public final class RPCConnection: Sendable {
   /// when it is through with what there is to read.
   public var isFollowedUp: Bool { endpoint.reactor.isFollowedUp }
 
+  /// - Parameter region: the region of the server that is connected to; nil for our own.
   init(
-    endpoint: EndpointCore, socket: Socket, address: SocketAddress, side: ConnectionCore.Side
+    endpoint: EndpointCore, socket: Socket, address: SocketAddress, side: ConnectionCore.Side, region: String? = nil
   ) throws(RPCError) {
     let configuration = endpoint.configuration
     let core = ConnectionCore(
@@ -71,7 +72,9 @@ public final class RPCConnection: Sendable {
     remoteAddress = address.description
     remoteHost = address.host
     alarm = Alarm(core.nextTimer)
-    let security = try ConnectionSecurity(side, endpoint.security)
+    var settings: RPCSecurity? = endpoint.security
+    if let region, settings?.serverName != nil { settings?.serverName = RPCSecurity.serverName(in: region) }
+    let security = try ConnectionSecurity(side, settings)
     state = Mutex(State(core: core, security: security, socket: socket, connecting: side == .initiator))
   }
 
@@ -85,6 +88,9 @@ public final class RPCConnection: Sendable {
 
   /// Whether the connection is over.
   public var isClosed: Bool { failure != nil }
+
+  /// Whether it is over because the peer did not answer a request for a sign of life.
+  public var hasTimedOut: Bool { state.withLock { $0.core.hasTimedOut } }
 
   /// A slot for what the application knows of this connection, such as the node it authenticated as.
   public var tag: (any Sendable)? {

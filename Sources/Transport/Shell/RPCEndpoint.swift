@@ -87,9 +87,19 @@ public final class RPCEndpoint: Sendable {
 
   /// Connects to a peer and waits for the end of the handshake.
   ///
-  /// - Parameter address: "host:port"; the port defaults to 4647, a name is looked up and all its addresses are tried.
-  public func connect(to address: String, timeout: Duration = .seconds(10)) async throws(RPCError) -> RPCConnection {
-    try await core.connect(address, timeout)
+  /// - Parameters:
+  ///   - address: "host:port"; the port defaults to 4647, a name is looked up and all its addresses are tried.
+  ///   - region: the peer must be a server of this region, by its certificate too where `RPCSecurity.serverName` is set. Nil
+  ///     for a peer of our own region.
+  public func connect(to address: String, region: String? = nil, timeout: Duration = .seconds(10))
+    async throws(RPCError) -> RPCConnection
+  {
+    let connection: RPCConnection = try await core.connect(address, region, timeout)
+    guard let region, connection.peer?.role != .server || connection.peer?.region != region else { return connection }
+    let refusal = RPCError(
+      .permissionDenied, "\(address) is not a server of region \"\(region)\": check its advertise.rpc")
+    connection.close(refusal)
+    throw refusal
   }
 
   /// Has something run on the thread that serves all connections, each time when it has handled everything that was there
@@ -161,7 +171,7 @@ final class EndpointCore: Sendable {
   /// Why a peer that has shown its certificate is not who it says it is; nil when there is nothing against it.
   func refusal(of peer: RPCPeer, isEncrypted: Bool, names: [String]) -> RPCError? {
     guard isEncrypted, security?.serverName != nil, peer.role == .server else { return nil }
-    let name = "server.\(peer.region).nomad"
+    let name = RPCSecurity.serverName(in: peer.region)
     guard !names.contains(name) else { return nil }
     return RPCError(
       .permissionDenied,
@@ -195,13 +205,13 @@ final class EndpointCore: Sendable {
     return SocketAddress(bound).port
   }
 
-  func connect(_ text: String, _ timeout: Duration) async throws(RPCError) -> RPCConnection {
+  func connect(_ text: String, _ region: String?, _ timeout: Duration) async throws(RPCError) -> RPCConnection {
     let (host, port) = try Resolver.split(text)
     let deadline = ContinuousClock.now + timeout
     var failure = RPCError(.unavailable, "\(host) has no address")
     for address in try await Resolver.addresses(host, port) {
       do throws(RPCError) {
-        return try await connect(address, until: deadline, timeout)
+        return try await connect(address, region, until: deadline, timeout)
       } catch {
         failure = error
       }
@@ -210,7 +220,7 @@ final class EndpointCore: Sendable {
   }
 
   private func connect(
-    _ address: SocketAddress, until deadline: ContinuousClock.Instant, _ timeout: Duration
+    _ address: SocketAddress, _ region: String?, until deadline: ContinuousClock.Instant, _ timeout: Duration
   ) async throws(RPCError) -> RPCConnection {
     var native = address.native
     let descriptor = serai_net_socket(serai_net_address_family(&native))
@@ -222,7 +232,7 @@ final class EndpointCore: Sendable {
       throw .system("connecting to", address.description, -result)
     }
     let connection = try RPCConnection(
-      endpoint: self, socket: socket, address: address, side: .initiator)
+      endpoint: self, socket: socket, address: address, side: .initiator, region: region)
     try add(connection, accepted: false)
     try connection.register()
     let timer = Task {

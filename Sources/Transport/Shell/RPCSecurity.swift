@@ -13,6 +13,9 @@ public struct RPCSecurity: Sendable {
 
   /// Protection by these credentials.
   public init(credentials: TLSCredentials) { self.credentials = credentials }
+
+  /// The name in the certificates of a region's servers.
+  public static func serverName(in region: String) -> String { "server.\(region).nomad" }
 }
 
 /// One connection's protection: none, TLS, or not known yet on a port that takes both.

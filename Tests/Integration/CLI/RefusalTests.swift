@@ -14,7 +14,6 @@ import Testing
   }
 
   private static let blocks: [Block] = [
-    Block(name: "multiregion", job: "multiregion {\n region \"global\" {\n count = 1\n}\n}"),
     Block(name: "kind", group: "service {\n name = \"web\"\n kind = \"api-gateway\"\n}"),
     Block(name: "connect", group: "service {\n name = \"web\"\n connect {\n native = true\n }\n}"),
   ]

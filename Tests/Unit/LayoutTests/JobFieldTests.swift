@@ -9,7 +9,7 @@ import Testing
 
   /// Types whose blocks are refused as a whole, with a text of the refusal.
   private static let refusedBlocks: [String: String] = [
-    "Multiregion": "\"multiregion\"", "ConsulConnect": "\"connect\"",
+    "ConsulConnect": "\"connect\""
   ]
 
   /// Fields that none of the acting modules reads, and why that is right.
@@ -20,6 +20,11 @@ import Testing
     ),
     ("ScalingPolicy.policy", "opaque data that the API returns to an autoscaler"),
     ("JobTask.actions Action.command Action.args", "run by a route of the API"),
+    (
+      "Multiregion.overridden MultiregionOverridden.groups MultiregionOverridden.datacenters MultiregionOverridden.nodePool "
+        + "MultiregionOverridden.meta MultiregionRegion.count MultiregionRegion.datacenters MultiregionRegion.nodePool "
+        + "MultiregionRegion.meta", "read through Job.regional and Job.withoutRegionalValues"
+    ),
     ("PeriodicConfig.enabled", "read through Job.isPeriodic"),
     ("PeriodicConfig.specType", "validation allows one value"),
     ("Template.vaultGrace", "has no effect in Nomad either"),

@@ -40,6 +40,7 @@ struct FieldListTests {
     JobValidateResponse.self, JobVersionTag.self, JobVersionsResponse.self, JobsParseRequest.self,
     JoinResponse.self, KeyringRequest.self, KeyringResponse.self,
     LogConfig.self, MemoryStats.self, MetricsSummary.self, MigrateStrategy.self, Multiregion.self,
+    MultiregionOverridden.self,
     MultiregionRegion.self, MultiregionStrategy.self, NUMAResource.self, Namespace.self,
     NamespaceCapabilities.self, NamespaceNodePoolConfiguration.self, NetworkResource.self, Node.self,
     NodeAllocationsMessage.self, NodeCpuResources.self, NodeDevice.self, NodeDeviceLocality.self,

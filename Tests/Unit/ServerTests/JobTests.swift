@@ -187,14 +187,16 @@ import Testing
     try await server.run(makeJob("web", cpu: 200))
     var request = JobRevertRequest()
     request.jobVersion = 0
-    _ = try await server.server.revert(JobKey("default", "web"), request)
+    _ = try await server.server.register(
+      try server.server.registration(reverting: JobKey("default", "web"), request), namespace: "default")
     let job = try #require(server.reader.job(JobKey("default", "web")))
     #expect(job.spec.value.version == 2)
     #expect(job.spec.value.taskGroups[0].tasks[0].resources?.cpu == 100)
     let error = await #expect(throws: ServerError.self) {
       var request = JobRevertRequest()
       request.jobVersion = 2
-      return try await server.server.revert(JobKey("default", "web"), request)
+      return try await server.server.register(
+        try server.server.registration(reverting: JobKey("default", "web"), request), namespace: "default")
     }
     #expect(error?.kind == .invalid)
     try await server.remove()

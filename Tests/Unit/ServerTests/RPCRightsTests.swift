@@ -26,7 +26,7 @@ import Transport
     for (name, method) in RPCMethod.all where method.caller != .joiningNode {
       // A node's own secret opens no method of servers.
       for (whose, secret) in secrets.merging(
-        method.caller == .server ? ["its own": node.secret] : [:], uniquingKeysWith: { $1 })
+        method.caller != .node ? ["its own": node.secret] : [:], uniquingKeysWith: { $1 })
       {
         let body = Binary.encode(NodeCredentials(nodeID: node.id, secretID: secret))
         let error = await #expect(throws: RPCError.self, "\(name), \(whose)") {

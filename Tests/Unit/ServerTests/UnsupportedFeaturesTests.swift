@@ -36,7 +36,6 @@ import Testing
   }
 
   static let cases: [Case] = [
-    Case(name: "multiregion", job: "multiregion {\n region \"north\" { count = 1 }\n }"),
     Case(name: "kind", group: "service {\n name = \"web\"\n kind = \"api-gateway\"\n }"),
     Case(name: "expose", task: "service {\n name = \"web\"\n check {\n expose = true\n }\n }"),
     Case(

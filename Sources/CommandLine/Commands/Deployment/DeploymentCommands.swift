@@ -52,7 +52,7 @@ func show(_ deployment: Deployment, _ invocation: Invocation) throws -> Int32 {
       ("ID", invocation.shown(deployment.id)), ("Job ID", deployment.jobID),
       ("Job Version", "\(deployment.jobVersion)"),
       ("Status", deployment.status.rawValue), ("Description", deployment.statusDescription),
-    ]) + "\n\n" + deployedTable(deployment))
+    ]) + invocation.rolloutTable(deployment) + "\n\n" + deployedTable(deployment))
   if invocation.has("verbose") {
     let allocations: [AllocationListStub] = try invocation.client.get("/v1/deployment/allocations/\(deployment.id)")
     invocation.terminal.print("\n" + invocation.terminal.bold("Allocations"))
@@ -103,7 +103,8 @@ let deploymentPause = Command(
 ) { invocation in try setPaused(true, invocation) }
 
 let deploymentResume = Command(
-  path: ["deployment", "resume"], arguments: "<deployment>", summary: "Resume a paused deployment",
+  path: ["deployment", "resume"], arguments: "<deployment>",
+  summary: "Resume a paused deployment, or start a pending one",
   flags: [detachFlag, verboseFlag], completes: .deployments
 ) { invocation in try setPaused(false, invocation) }
 

@@ -37,14 +37,16 @@ let jobRun = Command(
   completes: .files
 ) { invocation in
   let path = try invocation.onlyArgument()
-  let client = invocation.client
   let (document, submission) = try readJobDocument(path, invocation)
-  let job = document.job
   if invocation.has("output") {
     let wrapped: JSONValue = ["Job": try document.json()]
     invocation.terminal.print(JSON.text(wrapped, pretty: true))
     return 0
   }
+  return try register(document.job, submission, invocation.inRegion(of: document.job))
+}
+
+private func register(_ job: Job, _ submission: JobSubmission, _ invocation: Invocation) throws -> Int32 {
   var request = JobRegisterRequest()
   request.job = job
   request.submission = submission
@@ -55,7 +57,7 @@ let jobRun = Command(
     request.enforceIndex = true
     request.jobModifyIndex = UInt64(clamping: index)
   }
-  let response: JobRegisterResponse = try client.put("/v1/jobs", body: request, namespace: job.namespace)
+  let response: JobRegisterResponse = try invocation.client.put("/v1/jobs", body: request, namespace: job.namespace)
   if !response.warnings.isEmpty {
     invocation.terminal.print(invocation.terminal.yellow("Job Warnings:\n\(response.warnings)\n"))
   }
@@ -93,6 +95,38 @@ let jobPlan = Command(
 ) { invocation in
   let path = try invocation.onlyArgument()
   let (job, _) = try readJob(path, invocation)
+  let (terminal, home) = (invocation.terminal, invocation.inRegion(of: job))
+  var (index, changes): (UInt64, Bool) = (0, false)
+  for asked in job.regionNames.isEmpty ? [home] : job.regionNames.map(invocation.asking) {
+    if job.multiregion != nil { terminal.print(terminal.bold("Region: \"\(asked.region ?? "")\"")) }
+    let response: JobPlanResponse = try printPlan(of: job, asked)
+    if asked.region == home.region { index = response.jobModifyIndex }
+    for updates in (response.annotations?.desiredTGUpdates ?? [:]).values
+    where updates.place + updates.stop + updates.migrate + updates.destructiveUpdate + updates.canary
+      + updates.inPlaceUpdate > 0
+    {
+      changes = true
+    }
+  }
+  var flags = invocation.has("json") ? " -json" : ""
+  if invocation.parsed.value("hcl2-strict") == "false" { flags += " -hcl2-strict=false" }
+  if let region = invocation.parsed.value("region") { flags += " -region \(shellQuoted(region))" }
+  for name in ["var", "var-file"] {
+    for value in invocation.parsed.all(name) { flags += " -\(name) \(shellQuoted(value))" }
+  }
+  terminal.print(
+    """
+
+    Job Modify Index: \(index)
+    To run exactly what is planned here, and nothing if the job changes before, use:
+
+    \(Help.program) job run -check-index \(index)\(flags) \(path)
+    """)
+  return changes ? 1 : 0
+}
+
+/// Prints what one region would do with a job.
+private func printPlan(of job: Job, _ invocation: Invocation) throws -> JobPlanResponse {
   let wantsDiff = invocation.parsed.value("diff") != "false"
   var request = JobPlanRequest()
   request.job = job
@@ -129,24 +163,7 @@ let jobPlan = Command(
         ["Alloc ID", "Job ID", "Task Group"], preempted.map { [$0.id.short, $0.jobID, $0.taskGroup] }))
   }
   if !response.warnings.isEmpty { terminal.print("\n" + terminal.yellow("Job Warnings:\n\(response.warnings)")) }
-  let index = response.jobModifyIndex
-  var flags = invocation.has("json") ? " -json" : ""
-  if invocation.parsed.value("hcl2-strict") == "false" { flags += " -hcl2-strict=false" }
-  for name in ["var", "var-file"] {
-    for value in invocation.parsed.all(name) { flags += " -\(name) \(shellQuoted(value))" }
-  }
-  terminal.print(
-    """
-
-    Job Modify Index: \(index)
-    To run exactly what is planned here, and nothing if the job changes before, use:
-
-    \(Help.program) job run -check-index \(index)\(flags) \(path)
-    """)
-  let changes = response.annotations?.desiredTGUpdates.values.contains {
-    $0.place + $0.stop + $0.migrate + $0.destructiveUpdate + $0.canary + $0.inPlaceUpdate > 0
-  }
-  return changes == true ? 1 : 0
+  return response
 }
 
 /// One word for a shell, whatever is in it.
@@ -162,7 +179,7 @@ let jobValidate = Command(
   var request = JobValidateRequest()
   request.job = job
   let terminal = invocation.terminal
-  let response = try validated(request, invocation)
+  let response = try validated(request, invocation.inRegion(of: job))
   if !response.error.isEmpty || !response.validationErrors.isEmpty {
     let errors = response.validationErrors.isEmpty ? [response.error] : response.validationErrors
     terminal.printError("Job validation errors:\n" + errors.map { "  * \($0)" }.joined(separator: "\n"))

@@ -204,7 +204,7 @@ private func printDeployment(_ deployment: Deployment, _ invocation: Invocation)
     Table.keyValues([
       ("ID", invocation.shown(deployment.id)), ("Status", deployment.status.rawValue),
       ("Description", deployment.statusDescription),
-    ]))
+    ]) + invocation.rolloutTable(deployment))
   terminal.print("\n" + deployedTable(deployment))
 }
 

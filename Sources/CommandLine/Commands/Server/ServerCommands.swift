@@ -3,17 +3,24 @@ internal import Linux
 internal import Model
 
 let serverMembers = Command(
-  path: ["server", "members"], aliases: [["server", "status"]], summary: "List the servers",
+  path: ["server", "members"], aliases: [["server", "status"]], summary: "List the servers of all regions",
   flags: readFlags + [
     .bool("verbose", "Also show each server's protocol version and tags."),
     .bool("detailed", "Same as -verbose."), uiFlag,
   ]
 ) { invocation in
   let answer: AgentMembers = try invocation.client.get("/v1/agent/members")
-  let leader: String = (try? invocation.client.get("/v1/status/leader")) ?? ""
+  var leaders: [String: String] = [:]
+  for region in Set(answer.members.filter { $0.status == "alive" }.compactMap { $0.tags["region"] }).sorted() {
+    do {
+      leaders[region] = try invocation.asking(region: region).client.get("/v1/status/leader") as String
+    } catch {
+      invocation.terminal.printError("Error determining the leader of region \"\(region)\": \(error)")
+    }
+  }
   let members = answer.members.sorted { $0.name < $1.name }
   func isLeader(_ member: AgentMember) -> String {
-    "\(hostPort(member.tags["rpc_addr"] ?? member.addr, Int(member.tags["port"] ?? "") ?? 4647) == leader)"
+    "\(hostPort(member.tags["rpc_addr"] ?? member.addr, Int(member.tags["port"] ?? "") ?? 4647) == leaders[member.tags["region"] ?? ""])"
   }
   // Scripts expect the list alone, and among the tags the one thing that no server says of itself.
   let marked = members.map { member -> AgentMember in

@@ -71,6 +71,8 @@ public struct Multiregion: Record {
   @Indirect public var strategy: MultiregionStrategy?
   /// The regions, in the order of the rollout.
   public var regions: [MultiregionRegion] = []
+  /// In a region's stored copy of the job: what the job said where that region's values stand now.
+  @Indirect public var overridden: MultiregionOverridden?
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -79,6 +81,7 @@ public struct Multiregion: Record {
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Strategy", &_strategy)
     v.field(2, "Regions", &regions)
+    v.field(135, "Overridden", &_overridden, [.binaryOnly, .diffIgnore])
   }
 }
 
@@ -103,7 +106,7 @@ public struct MultiregionStrategy: Record {
 public struct MultiregionRegion: Record {
   /// Name of the region.
   public var name = ""
-  /// Count for groups that name none.
+  /// Count for the groups whose own is 0.
   public var count: Int?
   /// Datacenters in that region; the job's by default.
   public var datacenters: [String]?

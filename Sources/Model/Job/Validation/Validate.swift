@@ -179,7 +179,19 @@ struct JobValidator {
     within("multiregion") {
       $0.require(!multiregion.regions.isEmpty, "there is no region; add a region block for each")
       for name in $0.repeated(multiregion.regions.map(\.name)) { $0.fail("region \"\(name)\" is there twice") }
+      for region in multiregion.regions {
+        $0.within("region", region.name) {
+          $0.require(!region.name.isEmpty, "the name is empty; use one that `serai server members` shows")
+          $0.atLeast("count", region.count, 0)
+        }
+      }
       if let strategy = multiregion.strategy {
+        if $0.type == .batch || $0.type == .sysbatch,
+          (strategy.maxParallel ?? 0) > 0 || !(strategy.onFailure ?? "").isEmpty
+        {
+          $0.warn(
+            "strategy has no effect: a job of type \"\($0.type)\" has no deployments and starts in all regions at once")
+        }
         $0.oneOf("on_failure", strategy.onFailure, ["fail_all", "fail_local"])
         $0.atLeast("max_parallel", strategy.maxParallel, 0)
       }

@@ -80,7 +80,8 @@ import Testing
     func revert(_ change: (inout JobRevertRequest) -> Void) async throws {
       var request = JobRevertRequest()
       change(&request)
-      _ = try await server.server.revert(key, request)
+      _ = try await server.server.register(
+        try server.server.registration(reverting: key, request), namespace: key.namespace)
     }
     switch step {
     case .run(let content):

@@ -1,0 +1,109 @@
+internal import ACL
+internal import Codec
+internal import HTTP
+internal import Model
+internal import Server
+internal import State
+internal import Synchronization
+
+/// Registers and stops a multiregion job in all its regions. Each gets a request of its own with the caller's token, and so
+/// checks the caller's rights and audits the change itself.
+extension APIRequest {
+  /// Makes a registration one region's part of a larger one: `check`, or the id of the rollout. In the answer to a check: the
+  /// rollout that the unchanged job is in.
+  private static let rolloutHeader: String = "X-Serai-Rollout"
+
+  /// Registers a job, in all its regions if it has several.
+  func register(_ body: JobRegisterRequest, _ context: APIContext) async throws -> HTTPResponse {
+    let server: Server = try context.theServer()
+    let isManagement: Bool = caller.hasManagementToken
+    guard let job = body.job, job.multiregion != nil else {
+      return try answer(try await server.register(body, namespace: namespace, asManagement: isManagement))
+    }
+    var body: JobRegisterRequest = body
+    let part: String? = http.headers[Self.rolloutHeader]
+    if let rollout = part.flatMap({ Identifier($0) }), !rollout.isNone {
+      return try answer(
+        try await server.register(body, namespace: namespace, asManagement: isManagement, rollout: rollout))
+    }
+    if part == nil { body.job = server.withoutRegionalValues(job, namespace: namespace) }
+    let current: Identifier? = try server.checkRegistration(body, namespace: namespace, asManagement: isManagement)
+    guard part == nil else { return HTTPResponse(headers: [Self.rolloutHeader: current?.description ?? ""]) }
+
+    let others: [String] = job.regionNames.filter { $0 != context.agent.region }
+    var copy: JobRegisterRequest = body
+    // An index means nothing in another region.
+    (copy.enforceIndex, copy.jobModifyIndex) = (false, 0)
+    var request: HTTPRequest = http
+    request.method = .put
+    request.target = try HTTPTarget(parsing: "/v1/jobs?namespace=\(percentEncoded(job.namespace ?? namespace))")
+    request.body = JSON.encode(copy)
+    request.headers[Self.rolloutHeader] = "check"
+    let checks: [HTTPHeaders] = try await context.send(
+      request, to: others, failing: "the job was not registered in any region")
+    // Only a job that is the same everywhere stays in its rollout, and so gets no new version.
+    let isUnchanged: Bool = checks.allSatisfy { $0[Self.rolloutHeader] == current?.description }
+    var random = SystemRandomNumberGenerator()
+    let rollout: Identifier = (isUnchanged ? current : nil) ?? Identifier(using: &random)
+
+    let response = try await server.register(body, namespace: namespace, asManagement: isManagement, rollout: rollout)
+    request.headers[Self.rolloutHeader] = "\(rollout)"
+    _ = try await context.send(
+      request, to: others, failing: "the job was registered in some regions only: run it again")
+    return try answer(response)
+  }
+
+  /// Repeats this request to stop a job in the job's other regions.
+  func stop(in regions: [String], _ context: APIContext) async throws {
+    var request: HTTPRequest = http
+    let items: [HTTPQuery.Item] = query.items.filter { $0.name != "global" }
+    request.target = try HTTPTarget(parsing: "\(http.target.rawPath)?\(HTTPQuery(items).encoded)")
+    _ = try await context.send(
+      request, to: regions.filter { $0 != context.agent.region },
+      failing: "the job was stopped in some regions only: stop it with -region in the others")
+  }
+}
+
+extension APIContext {
+  /// Sends a request that may be repeated to several regions at once.
+  /// - Returns: the headers of their answers.
+  /// - Throws: `outcome` and what each region that failed has said, with the first one's status.
+  fileprivate func send(_ request: HTTPRequest, to regions: [String], failing outcome: String) async throws(APIError)
+    -> [HTTPHeaders]
+  {
+    var request: HTTPRequest = request
+    request.headers["Accept-Encoding"] = nil
+    let answers = await withTaskGroup(of: (String, Result<HTTPHeaders, APIError>).self) { [request] group in
+      for region in regions {
+        group.addTask {
+          do {
+            let response: HTTPResponse = try await forward(request, toRegion: region, isReading: true)
+            let text: String = try await response.text()
+            guard response.status == .ok else { throw APIError(response.status, "region \"\(region)\": \(text)") }
+            return (region, .success(response.headers))
+          } catch {
+            return (region, .failure(APIError(error)))
+          }
+        }
+      }
+      return await group.reduce(into: [String: Result<HTTPHeaders, APIError>]()) { $0[$1.0] = $1.1 }
+    }
+    let failures: [APIError] = regions.compactMap { if case .failure(let error)? = answers[$0] { error } else { nil } }
+    if let first = failures.first {
+      throw APIError(first.status, (failures.map(\.message) + [outcome]).joined(separator: "\n"))
+    }
+    return answers.values.compactMap { try? $0.get() }
+  }
+}
+
+extension HTTPResponse {
+  /// Reads a forwarded answer to its end.
+  /// - Returns: as much of it as an error's text can be.
+  fileprivate func text() async throws -> String {
+    guard case .stream(let produce) = body else { return "" }
+    let kept = Mutex<[UInt8]>([])
+    try await produce(
+      HTTPBodyWriter(forwardingTo: { bytes in kept.withLock { $0 += bytes.prefix((64 << 10) - $0.count) } }))
+    return String(decoding: kept.withLock { $0 }, as: UTF8.self)
+  }
+}

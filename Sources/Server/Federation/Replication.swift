@@ -1,0 +1,138 @@
+internal import ACL
+internal import Codec
+internal import Log
+internal import Model
+internal import State
+internal import Synchronization
+internal import Transport
+
+/// How far a leader has copied the authoritative region.
+public struct ReplicationStatus: Sendable, Equatable {
+  /// The authoritative region's index up to which everything is copied; 0 before the first success.
+  public var index: UInt64 = 0
+  /// Why the last attempt failed; empty if it did not.
+  public var problem: String = ""
+}
+
+/// A follower asks its leader to answer when it has copied this index of the authoritative region.
+struct ReplicationWait: Record {
+  var index: UInt64 = 0
+
+  mutating func visit<V: FieldVisitor>(_ v: inout V) { v.field(1, "Index", &index) }
+}
+
+/// The leader of every region but the authoritative one copies that one's namespaces, node pools and ACLs.
+extension Server {
+  /// How long the authoritative region holds a request while nothing changes. A server there that is cut off from its leader
+  /// notices that only at the end of it.
+  private static let replicationWait: Nanoseconds = .seconds(10)
+  /// How long a write waits for its own copy.
+  private static let copyTimeout: Duration = .seconds(2)
+
+  /// Nil on a server that does not copy: a follower, or any in the authoritative region.
+  public var replicationStatus: ReplicationStatus? {
+    raftStatus.isLeading && authoritativeRegion != configuration.region ? replication.withLock { $0 } : nil
+  }
+
+  /// Replaces `acl.replication_token`.
+  public func setReplicationToken(_ token: String) { replicationToken.withLock { $0 = token } }
+
+  /// Waits briefly until this region has copied a write of the authoritative one, so that its author can use it here at once.
+  public func waitForCopy(of index: UInt64) async {
+    if raftStatus.isLeading { return await waitAsLeaderForCopy(of: index) }
+    guard case .there(let leader)? = try? await leaderPlace(until: .now) else { return }
+    var request = ReplicationWait()
+    request.index = index
+    // The write has been made, whatever becomes of this.
+    _ = try? await leader.call(method: ServerRPC.waitForCopy, body: Binary.encode(request), timeout: Self.copyTimeout)
+  }
+
+  func waitAsLeaderForCopy(of index: UInt64) async {
+    let deadline: ContinuousClock.Instant = .now + Self.copyTimeout
+    while let status = replicationStatus, status.index < index, ContinuousClock.now < deadline, await pause() {}
+  }
+
+  func keepReplicating() async {
+    let logger: Logger = logger.named("replication", ("authoritative_region", authoritativeRegion))
+    var index: UInt64 = 0
+    while !Task.isCancelled {
+      guard raftStatus.isLeading else {
+        replication.withLock { $0 = ReplicationStatus() }
+        index = 0
+        // Nothing announces a won election.
+        try? await Task.sleep(for: .milliseconds(250))
+        continue
+      }
+      let before: ReplicationStatus = replication.withLock { $0 }
+      do {
+        index = try await replicate(after: index)
+        if before.index == 0 || !before.problem.isEmpty { logger.info("replicating from the authoritative region") }
+      } catch {
+        if Task.isCancelled { return }
+        let problem: String = (error as? RPCError)?.message ?? "\(error)"
+        if before.problem != problem {
+          logger.warn("failed to replicate; this region goes on with what it has", ("error", problem))
+        }
+        replication.withLock { $0.problem = problem }
+        index = 0
+        try? await Task.sleep(for: .milliseconds(500))
+      }
+    }
+  }
+
+  /// One round: asks what differs, and writes that.
+  /// - Returns: the index to wait from, or 0 to ask again at once.
+  private func replicate(after index: UInt64) async throws -> UInt64 {
+    var request = ReplicationRequest()
+    (request.token, request.includesACLs) = (replicationToken.withLock { $0 }, configuration.acl.isEnabled)
+    request.digests = ReplicaContents(reader, includingACLs: request.includesACLs).digests
+    request.index = index
+    let answer: ReplicationAnswer = try await ask(
+      region: authoritativeRegion, RegionRPC.replicate, request,
+      timeout: .nanoseconds(Self.replicationWait.count) + Self.requestTimeout * 2)
+    let state: StateReader = reader
+    let change = ReplicaContents(state, includingACLs: request.includesACLs).change(after: answer, in: state)
+    if let change { _ = try await core.propose(.replication(change)) }
+    replication.withLock { $0 = ReplicationStatus(index: answer.isPartial ? $0.index : answer.index) }
+    return change == nil ? max(answer.index, 1) : 0
+  }
+
+  // MARK: In the authoritative region
+
+  func answerReplication(_ request: ReplicationRequest) async throws(ServerError) -> ReplicationAnswer {
+    guard authoritativeRegion == configuration.region else {
+      throw ServerError(
+        .invalid,
+        "region \"\(configuration.region)\" copies region \"\(authoritativeRegion)\": set the same "
+          + "server.authoritative_region on all servers")
+    }
+    // Copying no policies and tokens would remove all that the other region has.
+    guard configuration.acl.isEnabled || !request.includesACLs else {
+      throw ServerError(
+        .invalid, "region \"\(configuration.region)\" has ACLs off: set acl.enabled in all regions or in none")
+    }
+    if request.index > 0 {
+      try await requireReplicationRight(request.token)
+      _ = await reader(watching: ReplicaContents.tables.map(WatchKey.table), deadline: now + Self.replicationWait) {
+        state in ReplicaContents.tables.contains { state.index(of: $0) > request.index }
+      }
+    }
+    // An old state would bring a deleted token back.
+    try await confirmRead(isConsistent: false)
+    try await requireReplicationRight(request.token)
+    let state: StateReader = reader
+    var answer = ReplicaContents(state, includingACLs: request.includesACLs).answer(to: request.digests)
+    answer.index = state.index
+    return answer
+  }
+
+  private func requireReplicationRight(_ token: String) async throws(ServerError) {
+    guard configuration.acl.isEnabled, (try? await caller(withBearer: token))?.rights.isManagement != true else {
+      return
+    }
+    throw ServerError(
+      .permissionDenied,
+      "acl.replication_token is \(token.isEmpty ? "not set" : "not valid"): it must be the secret of a management token of "
+        + "region \"\(configuration.region)\"")
+  }
+}

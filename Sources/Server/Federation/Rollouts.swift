@@ -1,0 +1,187 @@
+public import Codec
+internal import Log
+public import Model
+internal import Replica
+internal import State
+
+/// Asks a region for its deployments in some rollouts.
+struct RolloutQuery: Record {
+  struct Rollout: Record {
+    var id: Identifier = .none
+    var namespace: String = ""
+    var jobID: String = ""
+
+    mutating func visit<V: FieldVisitor>(_ v: inout V) {
+      v.field(1, "ID", &id)
+      v.field(2, "Namespace", &namespace)
+      v.field(3, "JobID", &jobID)
+    }
+  }
+
+  var rollouts: [Rollout] = []
+
+  mutating func visit<V: FieldVisitor>(_ v: inout V) { v.field(1, "Rollouts", &rollouts) }
+}
+
+struct RolloutReport: Record {
+  /// The raw `DeploymentStatus` by the rollout's id. Rollouts that the region has no deployment for are left out.
+  var statuses: [String: String] = [:]
+
+  mutating func visit<V: FieldVisitor>(_ v: inout V) { v.field(1, "Statuses", &statuses) }
+
+  func progress(of rollout: Identifier) -> RolloutStep.Progress {
+    statuses["\(rollout)"].flatMap { DeploymentStatus(rawValue: $0) }.map { .deployment($0) } ?? .absent
+  }
+}
+
+/// The leader moves this region's multiregion deployments on. It remembers nothing, so a new leader simply continues.
+extension Server {
+  /// Between two looks at the other regions.
+  private static let rolloutInterval: Duration = .milliseconds(500)
+
+  func keepRollingOut() async {
+    while !Task.isCancelled {
+      let state: StateReader = reader
+      let active: [Deployment] = state.deployments.compactMap {
+        $0.value.value.isMultiregion && $0.value.value.isActive ? $0.value.value : nil
+      }
+      if raftStatus.isLeading, !active.isEmpty { await advance(active, in: state) }
+      // Other regions are polled. The pause also bounds how often a busy region's deployments are searched.
+      try? await Task.sleep(for: Self.rolloutInterval)
+      guard active.isEmpty else { continue }
+      _ = await reader(watching: [.table(.deployments)], deadline: now + .hours(1)) {
+        $0.index(of: .deployments) != state.index(of: .deployments)
+      }
+    }
+  }
+
+  private func advance(_ deployments: [Deployment], in state: StateReader) async {
+    var queries: [String: RolloutQuery] = [:]
+    var rollouts: [(deployment: Deployment, id: Identifier, multiregion: Multiregion)] = []
+    for deployment in deployments {
+      let job: Job? = state.job(deployment.jobKey)?.version(deployment.jobVersion)?.spec.value
+      guard let id = deployment.rolloutID, let multiregion = job?.multiregion else { continue }
+      rollouts.append((deployment, id, multiregion))
+      var asked = RolloutQuery.Rollout()
+      (asked.id, asked.namespace, asked.jobID) = (id, deployment.namespace, deployment.jobID)
+      for region in multiregion.regions where region.name != configuration.region {
+        queries[region.name, default: RolloutQuery()].rollouts.append(asked)
+      }
+    }
+    let reports: [String: RolloutReport] = await withTaskGroup(of: (String, RolloutReport?).self) { group in
+      for (region, query) in queries {
+        group.addTask { (region, try? await self.ask(region: region, RegionRPC.rollouts, query)) }
+      }
+      return await group.reduce(into: [:]) { $0[$1.0] = $1.1 }
+    }
+    for (deployment, id, multiregion) in rollouts {
+      let step = RolloutStep(
+        in: configuration.region, status: deployment.status, of: multiregion,
+        progress: reports.mapValues { $0.progress(of: id) })
+      if step == .wait(nil) || step == .wait(deployment.statusDescription) { continue }
+      // If the deployment has changed meanwhile or the entry is lost, the next look decides again.
+      _ = try? await take(step, in: deployment.id, being: deployment.status)
+    }
+  }
+
+  /// - Parameter status: what the deployment must still be.
+  private func take(_ step: RolloutStep, in id: Identifier, being status: DeploymentStatus) async throws(ServerError)
+    -> ServerCore.Applied
+  {
+    try await core.propose { state throws(ServerError) in
+      guard let deployment = state.deployment(id)?.value else { throw ServerError(.notFound, "deployment not found") }
+      guard deployment.status == status, state.currentDeployment(ofJob: deployment.jobKey)?.id == id else {
+        throw ServerError(
+          .conflict, "deployment \(id) is \(deployment.status.rawValue), or its job has a newer version")
+      }
+      var random = RandomSource()
+      var (update, change) = (DeploymentStatusUpdates(), DeploymentStatusChange())
+      switch step {
+      case .fail(let reason):
+        return .deploymentStatusUpdates(
+          DeploymentWatch.failure(of: deployment, state, reason, random: &random.bits).update)
+      case .start: (change.status, change.description) = (.initializing, "Deployment is starting")
+      case .succeed: (change.status, change.description) = (.successful, "Deployment completed successfully")
+      case .wait(let reason): (change.status, change.description) = (status, reason ?? deployment.statusDescription)
+      }
+      change.deployment = id
+      update.updates = [change]
+      if change.status != status {
+        update.evaluations = deploymentEvaluation(deployment, state, Identifier(using: &random.bits))
+      }
+      return .deploymentStatusUpdates(update)
+    }
+  }
+
+  func answerRolloutQuery(_ query: RolloutQuery) async throws(ServerError) -> RolloutReport {
+    try await confirmRead(isConsistent: false)
+    let state: StateReader = reader
+    var report = RolloutReport()
+    for rollout in query.rollouts {
+      let own = state.deployments(ofJob: JobKey(rollout.namespace, rollout.jobID)).filter {
+        $0.value.rolloutID == rollout.id
+      }
+      report.statuses["\(rollout.id)"] = own.max { $0.value.createIndex < $1.value.createIndex }?.value.status.rawValue
+    }
+    return report
+  }
+
+  // MARK: Requests
+
+  /// Makes a blocked deployment successful, whatever becomes of the other regions.
+  public func unblockDeployment(_ id: Identifier) async throws(ServerError) -> DeploymentUpdateResponse {
+    if let status = reader.deployment(id)?.value.status, status != .blocked {
+      throw ServerError(
+        .invalid,
+        "can't unblock a deployment that is \(status.rawValue): only a multiregion deployment that is complete in its own "
+          + "region is blocked" + (status == .pending ? ". `serai deployment resume` starts a pending one" : ""))
+    }
+    let applied = try await take(.succeed, in: id, being: .blocked)
+    return deploymentAnswer(applied.evaluation, applied)
+  }
+
+  /// Starts a pending deployment out of turn.
+  func startDeployment(_ id: Identifier) async throws(ServerError) -> DeploymentUpdateResponse {
+    let applied = try await take(.start, in: id, being: .pending)
+    return deploymentAnswer(applied.evaluation, applied)
+  }
+
+  /// A multiregion job as all its regions get it: one that was read from this region loses this region's values.
+  public func withoutRegionalValues(_ job: Job, namespace: String) -> Job {
+    guard job.jobModifyIndex ?? 0 > 0,
+      let stored = reader.job(JobKey(job.namespace ?? namespace, job.id))?.versions.first(where: {
+        $0.spec.value.jobModifyIndex == job.jobModifyIndex
+      })
+    else { return job }
+    return job.withoutRegionalValues(of: stored.spec.value)
+  }
+
+  /// Checks this region's copy of a multiregion job without registering it.
+  /// - Returns: the rollout that the job is in, if the request changes nothing and that rollout has not failed here.
+  public func checkRegistration(_ request: JobRegisterRequest, namespace: String, asManagement: Bool)
+    throws(ServerError) -> Identifier?
+  {
+    var job: Job = try admitted(request, namespace: namespace, asManagement: asManagement).job
+    let (key, state) = (JobKey(job.namespace ?? "default", job.id), reader)
+    try reconcile(&job, of: request, with: state.job(key))
+    guard state.job(key)?.isUnchanged(by: job) == true, let deployment = state.currentDeployment(ofJob: key),
+      deployment.isActive || deployment.status == .successful
+    else { return nil }
+    return deployment.rolloutID
+  }
+
+  /// What keeps a job from running in the regions that it names.
+  func regionProblems(of job: Job) -> [String] {
+    let known: [String] = (otherRegions + [configuration.region]).sorted()
+    let named: [String] = job.multiregion == nil ? [job.region ?? "global"].filter { $0 != "global" } : job.regionNames
+    let unknown: [String] = named.filter { !known.contains($0) }
+    if unknown.isEmpty, !named.isEmpty, !named.contains(configuration.region) {
+      return ["job: it is for \(named.joined(separator: ", ")), not for this server's region \(configuration.region)"]
+    }
+    return unknown.map { "job: region \"\($0)\" is not known: the regions are \(known.joined(separator: ", "))" }
+  }
+}
+
+extension Deployment {
+  fileprivate var jobKey: JobKey { JobKey(namespace, jobID) }
+}
