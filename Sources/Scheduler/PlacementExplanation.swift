@@ -51,7 +51,18 @@ public struct PlacementExplanation {
         response.groups.append(found)
       }
     }
+    response.waiting = allocations.filter { !$0.isTerminal }.flatMap { lostWriters(before: $0, state) }
     return response
+  }
+
+  /// The writers that were lost after this allocation had been placed to succeed them.
+  private static func lostWriters(before allocation: StoredAllocation, _ state: StateReader) -> [String] {
+    allocation.csiClaims.compactMap { claim in
+      guard state.csiClaims[claim.key]?.value.isHeld == false, let other = state.csiClaim(inTheWayOf: claim),
+        state.isLostWriter(other)
+      else { return nil }
+      return "\(allocation.name) cannot start: \(state.describe(inTheWay: other))"
+    }
   }
 
   private init(_ job: Job, _ group: TaskGroup, _ state: StateReader, _ columns: NodeColumns) {

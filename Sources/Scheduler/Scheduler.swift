@@ -24,6 +24,7 @@ public import State
 /// - Several spreads are even in their combinations, too, where each by itself leaves a choice; what a spread's targets leave
 ///   open is shared by all other values; an even spread adds nothing where it is even.
 /// - An allocation is placed while the claim before it on a CSI volume is still being released; its node waits for that.
+///   It is not placed while that claim is a lost node's which may still write.
 public enum Scheduler {
   /// Works on one evaluation.
   /// - Parameters:

@@ -83,7 +83,11 @@ extension StateReader {
   public func view(of stored: StoredCSIVolume, plugin: CSIPlugin?, withAllocations: Bool) -> CSIVolume {
     var volume: CSIVolume = stored.volume
     if stored.hasMountFlags { volume.mountOptions?.mountFlags = ["[REDACTED]"] }
-    volume.claims = csiClaims(on: stored.key)
+    volume.claims = csiClaims(on: stored.key).map { claim in
+      var shown: CSIClaim = claim
+      if isLostWriter(claim) { shown.problem = "the node is lost and may still write: \(remedy(forLostWriter: claim))" }
+      return shown
+    }
     for claim in volume.claims {
       (volume.accessMode, volume.attachmentMode) = (claim.capability.accessMode, claim.capability.attachmentMode)
       let id: String = claim.allocationID.description

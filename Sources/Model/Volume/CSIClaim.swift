@@ -10,6 +10,8 @@ public enum CSIAccessMode: String, CaseIterable, Sendable {
 
   /// Whether nobody may write.
   public var isReadOnly: Bool { self == .singleNodeReaderOnly || self == .multiNodeReaderOnly }
+  /// Whether a writer relies on being the only one.
+  public var isSingleWriter: Bool { self == .singleNodeWriter || self == .multiNodeSingleWriter }
 }
 
 /// How far a claim has got. It only moves forward, and is removed at the end.
@@ -46,7 +48,7 @@ public struct CSIClaim: Record {
   public var needsAttach: Bool = false
   /// What the controller told the node plugin.
   public var publishContext: [String: String] = [:]
-  /// Why the controller's last attempt failed.
+  /// Why the controller's last attempt failed. The API also says here that the claim waits for a lost node.
   public var problem: String = ""
   /// The controller will not be asked to attach the volume again.
   public var hasFailed: Bool = false

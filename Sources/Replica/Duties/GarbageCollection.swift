@@ -135,6 +135,8 @@ struct GarbageCollection {
       let age = now.nanoseconds - record.value.statusUpdatedAt * 1_000_000_000
       guard force || age >= configuration.nodeGCThreshold.count else { continue }
       if state.allocations(onNode: id).contains(where: { !$0.value.isClientTerminal }) { continue }
+      // Removing the node would release the claim, and only an operator can know that the node is off.
+      if state.csiClaims(onNode: id).contains(where: state.isLostWriter) { continue }
       reaping.nodes.append(id)
     }
   }

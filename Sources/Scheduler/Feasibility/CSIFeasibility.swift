@@ -5,7 +5,8 @@ import State
 /// Where one allocation can have its CSI volumes.
 ///
 /// Only claims of allocations that are to keep running count. One that is being released is no obstacle to a placement:
-/// the node waits for it before it gets the volume (`StateReader.csiClaim(inTheWayOf:)`).
+/// the node waits for it before it gets the volume (`StateReader.csiClaim(inTheWayOf:)`). A lost writer's
+/// claim counts too, because nobody knows when it ends.
 struct CSIFeasibility {
   /// Why a volume cannot be had.
   struct Obstacle {
@@ -54,8 +55,14 @@ struct CSIFeasibility {
         reason: "CSI volume \(volume.id) lacks the capability \(modes)",
         requirement: "CSI volume \"\(volume.id)\" has the capability \(modes)")
     }
-    let others: [CSIClaim] =
-      state.csiClaims(on: claim.key.volume).filter(stays) + planned.filter { $0.volumeID == claim.volumeID }
+    let existing: [CSIClaim] = state.csiClaims(on: claim.key.volume)
+    if let lost = existing.first(where: { claim.conflicts(with: $0) && state.isLostWriter($0) }) {
+      let remedy: String = state.remedy(forLostWriter: lost, isGivenUp: leaving.contains(lost.allocationID))
+      return Obstacle(
+        reason: "CSI volume \(volume.id) may still be written by lost node \(lost.shortNodeID): \(remedy)",
+        requirement: "CSI volume \"\(volume.id)\" is released by lost node \(lost.shortNodeID) (\(remedy))")
+    }
+    let others: [CSIClaim] = existing.filter(stays) + planned.filter { $0.volumeID == claim.volumeID }
     if let other = others.first(where: claim.conflicts) {
       let holder: String = state.allocation(other.allocationID).map { " (\($0.value.name) has it)" } ?? ""
       return Obstacle(

@@ -26,7 +26,7 @@ extension Server {
       } else if claim.state == .attaching {
         problem = claim.problem.isEmpty ? "the controller is attaching it" : claim.problem
       } else if let other = state.csiClaim(inTheWayOf: claim) {
-        problem = other.inUse
+        problem = state.describe(inTheWay: other)
       } else if let info = node.csiNodePlugins[stored.volume.pluginID]?.nodeInfo {
         claim.externalNodeID = info.id
         do throws(ServerError) {

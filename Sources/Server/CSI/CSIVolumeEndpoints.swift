@@ -145,9 +145,13 @@ extension Server {
     try await confirmRead(isConsistent: false)
     _ = try reader.csiVolume(key)
     if let live = claims(reader).first(where: { !reader.hasEnded($0) }) {
-      throw ServerError(.conflict, "\(live.inUse), which has not ended: stop it first")
+      let remedy: String =
+        reader.allocation(live.allocationID)?.value.clientStatus == .unknown
+        ? "it may reconnect. If the node is gone, run `serai operator api -X PUT /v1/node/\(node)/purge`"
+        : "stop it first"
+      throw ServerError(.conflict, "\(live.inUse), which has not ended: \(remedy)")
     }
-    let ended: [CSIClaim] = claims(reader).filter(reader.hasEnded)
+    let ended: [CSIClaim] = claims(reader).filter(reader.hasEnded).readersFirst
     for claim in ended { _ = try await core.propose(.csiClaimChange(CSIClaimChange(.unpublished, claim))) }
     let state = await reader(watching: [.csiVolume(key)], deadline: now + .seconds(30)) { state in
       ended.allSatisfy { state.csiClaims[$0.key] == nil }

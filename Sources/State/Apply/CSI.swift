@@ -10,7 +10,7 @@ extension State {
       throw .indexMismatch(expected: payload.expectedIndex, found: old?.modifyIndex ?? 0)
     }
     for claim in reader.csiClaims(on: stored.key) {
-      if stored.isDeleting { throw .volumeInUse(claim.inUse) }
+      if stored.isDeleting { throw .volumeInUse(reader.describe(inTheWay: claim)) }
       guard stored.volume.requestedCapabilities.contains(claim.capability) else {
         throw .volumeInUse("\(claim.inUse), so it must keep the capability \(claim.capability.accessMode)")
       }
@@ -26,7 +26,9 @@ extension State {
     let key = CSIVolumeKey(payload.namespace, payload.volumeID)
     guard reader.csiVolumes[key] != nil else { throw .noSuchVolume(key) }
     let claims: [CSIClaim] = reader.csiClaims(on: key)
-    for claim in claims where !payload.isForced || !reader.hasEnded(claim) { throw .volumeInUse(claim.inUse) }
+    for claim in claims where !payload.isForced || !reader.hasEnded(claim) {
+      throw .volumeInUse(reader.describe(inTheWay: claim))
+    }
     for claim in claims { remove(claim.key, from: CSIClaimTable.self, &changes) }
     remove(key, from: CSIVolumeTable.self, &changes)
   }
@@ -35,7 +37,7 @@ extension State {
     guard var claim = reader.csiClaims[payload.claim.key]?.value else { return }
     switch (payload.event, claim.state) {
     case (.requested, .reserved):
-      if let other = reader.csiClaim(inTheWayOf: claim) { throw .volumeInUse(other.inUse) }
+      if let other = reader.csiClaim(inTheWayOf: claim) { throw .volumeInUse(reader.describe(inTheWay: other)) }
       let pluginID: String = reader.csiVolumes[claim.key.volume]?.value.volume.pluginID ?? ""
       claim.externalNodeID = payload.claim.externalNodeID
       claim.needsAttach = reader.csiPlugins[Name(pluginID)]?.value.needsAttach ?? false
@@ -56,9 +58,7 @@ extension State {
   /// The node does not use the volume for this claim any more. The last claim of a node has the volume detached.
   private mutating func release(_ claim: CSIClaim, _ changes: inout Changes) {
     if claim.state == .detaching { return }
-    let isShared: Bool = reader.csiClaims(onNode: claim.nodeID).contains {
-      $0.key.volume == claim.key.volume && $0.allocationID != claim.allocationID && $0.isHeld
-    }
+    let isShared: Bool = !reader.csiClaims(sharingNodeWith: claim).isEmpty
     guard claim.needsAttach, !isShared else { return remove(claim.key, from: CSIClaimTable.self, &changes) }
     var detaching: CSIClaim = claim
     (detaching.state, detaching.problem, detaching.hasFailed) = (.detaching, "", false)
@@ -80,6 +80,10 @@ extension State {
     }
     if reader.csiVolumes.isEmpty { return }
     var nodes: Set<Identifier> = []
+    // The volume may have lost its single-writer capability.
+    if case .csiVolumeUpsert(let payload) = entry {
+      nodes = Set(reader.csiClaims(on: payload.stored.key).map(\.nodeID))
+    }
     for record in changes.records {
       switch record {
       case .allocation(let row) where row.value.createIndex == reader.index: reserve(for: row.value, &changes)
@@ -90,9 +94,9 @@ extension State {
       }
     }
     for node in nodes.sorted() {
-      let isLost: Bool = [nil, .down, .disconnected].contains(reader.nodes[node]?.value.status)
-      for claim in reader.csiClaims(onNode: node) where reader.hasEnded(claim) && (isLost || !claim.isHeld) {
-        release(claim, &changes)
+      let isLost: Bool = reader.isLost(node: node)
+      for claim in reader.csiClaims(onNode: node).readersFirst where reader.hasEnded(claim) {
+        if !claim.isHeld || (isLost && !reader.isLostWriter(claim)) { release(claim, &changes) }
       }
     }
   }

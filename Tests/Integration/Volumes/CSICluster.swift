@@ -59,14 +59,20 @@ struct CSICluster: Sendable {
 
   // MARK: The plugin
 
+  /// Runs the job `plugin` on every node, or the job `controller` on one.
   /// - Parameter config: the driver's `config`, without `command` and `args`.
-  func startPlugin(driver: String = "raw_exec", config: String = "", options: [String] = []) async throws {
-    let arguments = ["\(store)/plugin.py", store, "${node.unique.name}"] + options
+  func startPlugin(
+    type: String = "monolith", on node: String? = nil, driver: String = "raw_exec", config: String = "",
+    options: [String] = []
+  ) async throws {
+    let arguments = ["\(store)/plugin.py", store, "${node.unique.name}", "--type", type] + options
+    let (name, count) = type == "controller" ? ("controller", "ControllersHealthy") : ("plugin", "NodesHealthy")
     try await server.submit(
-      "plugin",
+      name,
       """
-      job "plugin" {
+      job "\(name)" {
         type = "system"
+        \(constraint(to: node))
         group "plugin" {
           restart {
             attempts = 100
@@ -81,7 +87,7 @@ struct CSICluster: Sendable {
             }
             csi_plugin {
               id             = "loop"
-              type           = "monolith"
+              type           = "\(type)"
               health_timeout = "2m"
             }
             resources {
@@ -94,8 +100,12 @@ struct CSICluster: Sendable {
       """)
     try await until("the plugin is healthy everywhere", orSay: { await pluginStory }) {
       let plugin = try await server.get("/v1/plugin/csi/loop")
-      return plugin["NodesHealthy"]?.intValue == Int64(clients.count)
+      return plugin[count]?.intValue == Int64(node == nil ? clients.count : 1)
     }
+  }
+
+  private func constraint(to node: String?) -> String {
+    node.map { "constraint {\n attribute = \"${node.unique.name}\"\n value = \"\($0)\"\n}" } ?? ""
   }
 
   private var pluginStory: String {
@@ -148,11 +158,10 @@ struct CSICluster: Sendable {
     _ name: String = "app", on node: String? = nil, source: String = "data", mode: String = "single-node-writer",
     volume: String = "", group: String = ""
   ) -> String {
-    let constraint = node.map { "constraint {\n attribute = \"${node.unique.name}\"\n value = \"\($0)\"\n}" } ?? ""
-    return shellJob(
+    shellJob(
       name, script: "echo \"$NODE\" >>/data/nodes; sync /data/nodes; echo $(cat /data/nodes); exec sleep 600",
       group: """
-        \(constraint)
+        \(constraint(to: node))
         \(group)
         update { max_parallel = 0 }
         volume "data" {

@@ -1,6 +1,9 @@
 """A CSI plugin for tests. A volume is an ext4 image in a directory that all nodes see; attaching it sets up a loop device.
 
-    plugin.py STORE NODE [--zone ZONE] [--max-volumes N]
+    plugin.py STORE NODE [--zone ZONE] [--max-volumes N] [--type TYPE] [--no-attach]
+
+With --type controller or node it serves only that service. With --no-attach its controller does not attach: as with NFS,
+every node can mount every volume.
 
 It listens on $CSI_ENDPOINT, and needs the module that protoc makes of csi.proto on its path. In STORE:
 
@@ -87,6 +90,8 @@ class Plugin:
         return run("losetup", "--noheadings", "--output", "NAME", "--associated", self.image(volume))
 
     def require_attached(self, request: Any) -> str:
+        if self.options.no_attach:
+            return self.device(request.id) or run("losetup", "--find", "--show", self.image(request.id))
         if self.node not in self.attachments(request.id) or request.attachment["node"] != self.node:
             raise self.violation(f"{request.id} is used on {self.node} without being attached")
         return self.device(request.id)
@@ -107,7 +112,8 @@ class Plugin:
     # Controller
 
     def ControllerGetCapabilities(self, _: Any) -> Any:
-        return capabilities(1, 2, 3, 5, 6, 7, 9, 10)
+        attaching = () if self.options.no_attach else (2, 10)
+        return capabilities(1, 3, 5, 6, 7, 9, *attaching)
 
     def CreateVolume(self, request: Any) -> Any:
         volume = f"ext-{request.name}"
@@ -301,9 +307,13 @@ def main() -> None:
     parser.add_argument("node")
     parser.add_argument("--zone", default="")
     parser.add_argument("--max-volumes", type=int, default=0)
+    parser.add_argument("--type", choices=["controller", "node", "monolith"], default="monolith")
+    parser.add_argument("--no-attach", action="store_true")
     plugin = Plugin(parser.parse_args())
     server = grpc.server(futures.ThreadPoolExecutor(8))
     for service in pb.DESCRIPTOR.services_by_name.values():
+        if service.name != "Identity" and plugin.options.type not in ("monolith", service.name.lower()):
+            continue
         handlers = {
             method.name: grpc.unary_unary_rpc_method_handler(
                 plugin.serve(method.name),

@@ -28,10 +28,12 @@ import Testing
     return (cluster, ids)
   }
 
-  private func register(_ id: String, zone: String? = nil, in cluster: inout Cluster) throws {
-    var stored = StoredCSIVolume()
+  private func register(
+    _ id: String, zone: String? = nil, modes: [CSIAccessMode] = CSIAccessMode.allCases, in cluster: inout Cluster
+  ) throws {
+    var stored = cluster.reader.csiVolumes[CSIVolumeKey("default", id)]?.value ?? StoredCSIVolume()
     (stored.volume.namespace, stored.volume.id, stored.volume.pluginID) = ("default", id, "p")
-    stored.volume.requestedCapabilities = CSIAccessMode.allCases.map {
+    stored.volume.requestedCapabilities = modes.map {
       CSIVolumeCapability(accessMode: $0.rawValue, attachmentMode: "file-system")
     }
     stored.volume.topologies = zone.map { [CSITopology(["zone": $0])] } ?? []
@@ -151,5 +153,127 @@ import Testing
     #expect(cluster.reader.csiClaims(on: Self.data).count == 3)
     try cluster.evaluate("a", .nodeUpdate)
     #expect(cluster.reader.csiClaims(on: Self.data).map(\.state) == [.detaching])
+  }
+
+  // MARK: Lost writers
+
+  /// Runs a job on the first node alone, and has it mount the volume.
+  @discardableResult private func mount(_ job: Job, _ cluster: inout Cluster, _ nodes: [Identifier]) throws
+    -> Identifier
+  {
+    for node in nodes.dropFirst() { try cluster.setStatus(node, .down) }
+    try cluster.run(job)
+    let id = try #require(cluster.running(job.id).first).id
+    for event in [CSIClaimChange.Event.requested, .attached] { try send(event, id, &cluster) }
+    try cluster.settle(job.id, healthy: true)
+    for node in nodes.dropFirst() { try cluster.setStatus(node, .ready) }
+    return id
+  }
+
+  private func disconnecting(_ job: Job, replace: Bool = true) -> Job {
+    var (job, strategy) = (job, DisconnectStrategy())
+    (strategy.lostAfter, strategy.replace) = (.hours(1), replace)
+    job.taskGroups[0].disconnect = strategy
+    return job
+  }
+
+  private func purge(_ node: Identifier, _ cluster: inout Cluster) throws {
+    var payload = NodeDeregistration()
+    payload.nodes = [node]
+    try cluster.apply(.nodeDeregistration(payload))
+  }
+
+  @Test(arguments: [CSIAccessMode.singleNodeWriter, .multiNodeSingleWriter], [true, false])
+  func aLostWriterThatNothingCutsOffKeepsItsClaim(mode: CSIAccessMode, isPurged: Bool) throws {
+    var (cluster, nodes) = try cluster(attaches: false)
+    try register("data", modes: [mode], in: &cluster)
+    let old = try mount(job("a", mode), &cluster, nodes)
+    try cluster.setStatus(nodes[0], .down)
+    let result = try cluster.evaluate("a", .nodeUpdate)
+    #expect(cluster.reader.allocation(old)?.value.clientStatus == .lost)
+    #expect(state(old, cluster) == .attached && cluster.running("a").isEmpty)
+    let command = "`serai volume detach data \(nodes[0].description.prefix(8))`"
+    #expect(reasons(result).keys.contains { $0.contains(command) })
+    #expect(why("a", cluster).contains { $0.contains(command) })
+
+    if isPurged { try purge(nodes[0], &cluster) } else { try send(.unpublished, old, &cluster) }
+    try cluster.evaluate("a")
+    #expect(cluster.reader.csiClaims(on: Self.data).map(\.nodeID) == [nodes[1]])
+  }
+
+  @Test(arguments: [
+    (CSIAccessMode.multiNodeMultiWriter, false), (.singleNodeReaderOnly, true), (.singleNodeWriter, true),
+    (.multiNodeSingleWriter, true),
+  ])
+  func lostReadersAndMultiWritersAreReleased(mode: CSIAccessMode, readOnly: Bool) throws {
+    var (cluster, nodes) = try cluster(attaches: false)
+    try register("data", modes: [mode], in: &cluster)
+    try mount(job("a", mode, readOnly: readOnly), &cluster, nodes)
+    try cluster.setStatus(nodes[0], .down)
+    try cluster.evaluate("a", .nodeUpdate)
+    #expect(cluster.reader.csiClaims(on: Self.data).map(\.nodeID) == [nodes[1]])
+  }
+
+  @Test func aLostMultiWriterKeepsOnlyASingleWriterAway() throws {
+    var (cluster, nodes) = try cluster(attaches: false)
+    try register("data", in: &cluster)
+    let old = try mount(job("a", .multiNodeMultiWriter), &cluster, nodes)
+    try cluster.setStatus(nodes[0], .down)
+    try cluster.evaluate("a", .nodeUpdate)
+    try send(.requested, try #require(cluster.running("a").first).id, &cluster)
+    try cluster.run(job("b"))
+    #expect(why("b", cluster).contains { $0.contains("lost node") })
+    try register("data", modes: [.multiNodeMultiWriter], in: &cluster)
+    #expect(state(old, cluster) == nil)
+  }
+
+  @Test func aSuccessorThatIsPlacedAlreadyWaitsUntilTheNodeIsBackAndHasUnmounted() throws {
+    var (cluster, nodes) = try cluster(attaches: false)
+    try register("data", in: &cluster)
+    let old = try mount(job("a"), &cluster, nodes)
+    try cluster.report(old, .complete)
+    try cluster.setStatus(nodes[0], .initializing)
+    try cluster.run(job("b"))
+    let new = try #require(cluster.running("b").first).id
+    try cluster.setStatus(nodes[0], .down)
+    let answer = PlacementExplanation.explain(
+      JobKey("default", "b"), state: cluster.reader, columns: cluster.state.columns)
+    #expect(answer?.waiting.first?.contains("serai volume detach data") == true)
+    for status in [NodeStatus.down, .ready] {
+      try cluster.setStatus(nodes[0], status)
+      #expect(throws: StateError.self) { try send(.requested, new, &cluster) }
+    }
+    try send(.unpublished, old, &cluster)
+    try send(.requested, new, &cluster)
+    #expect(state(new, cluster) == .attached)
+  }
+
+  @Test(arguments: [true, false]) func aDisconnectedWriterKeepsItsClaimUntilItsNodeIsPurged(replace: Bool) throws {
+    var (cluster, nodes) = try cluster(attaches: false)
+    try register("data", in: &cluster)
+    let old = try mount(disconnecting(job("a"), replace: replace), &cluster, nodes)
+    try cluster.setStatus(nodes[0], .disconnected)
+    try cluster.evaluate("a", .nodeUpdate)
+    #expect(cluster.reader.allocation(old)?.value.clientStatus == .unknown)
+    try cluster.run(job("b"))
+    #expect(why("b", cluster).contains { $0.contains("/v1/node/\(nodes[0])/purge") })
+    try purge(nodes[0], &cluster)
+    try cluster.evaluate("a", .nodeUpdate)
+    #expect(cluster.reader.csiClaims(on: Self.data).map(\.nodeID) == [nodes[1]])
+  }
+
+  /// The controller can only detach the whole node.
+  @Test(arguments: [true, false]) func aLostWriterBesideAReaderStaysUntilTheDetach(readerMayReturn: Bool) throws {
+    var (cluster, nodes) = try cluster()
+    try register("data", in: &cluster)
+    let writer = try mount(job("a", .multiNodeSingleWriter), &cluster, nodes)
+    let reading = job("b", .multiNodeSingleWriter, readOnly: true)
+    let reader = try mount(readerMayReturn ? disconnecting(reading) : reading, &cluster, nodes)
+    try cluster.setStatus(nodes[0], readerMayReturn ? .disconnected : .down)
+    try cluster.evaluate("a", .nodeUpdate)
+    #expect(state(writer, cluster) == .attached)
+    if readerMayReturn { try purge(nodes[0], &cluster) }
+    try cluster.evaluate("b", .nodeUpdate)
+    #expect(state(writer, cluster) == .detaching && state(reader, cluster) == nil)
   }
 }

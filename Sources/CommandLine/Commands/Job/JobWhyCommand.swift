@@ -18,6 +18,7 @@ let jobWhy = Command(
         + counted(group.nodes, "node"))
     for text in relaxationLines(group, invocation) { terminal.print("  " + text) }
   }
+  for text in response.waiting { terminal.print("* " + text) }
   return 0
 }
 

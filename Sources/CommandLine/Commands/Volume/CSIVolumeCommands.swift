@@ -39,7 +39,9 @@ let volumeDetach = Command(
   path: ["volume", "detach"], arguments: "<volume> <node>", summary: "Detach a CSI volume from a node",
   details: """
     Releases the claims of the node's ended allocations without waiting for the
-    node to unmount the volume. Use it when the node's plugin is gone for good.
+    node to unmount the volume. Use it when the node or its plugin is gone for
+    good. A plugin that does not attach volumes cannot cut the node off: make sure
+    first that the node is off, or the volume may get two writers.
     """
 ) { invocation in
   try invocation.expectArguments(2...2)

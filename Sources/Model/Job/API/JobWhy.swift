@@ -10,6 +10,8 @@ public struct JobWhyResponse: Record {
   public var groups: [JobWhyGroup] = []
   /// State index that the answer is valid for, as in `X-Nomad-Index`.
   public var index: UInt64 = 0
+  /// Why allocations that are placed cannot start until a lost node returns or an operator acts.
+  public var waiting: [String] = []
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -20,6 +22,7 @@ public struct JobWhyResponse: Record {
     v.field(2, "Namespace", &namespace)
     v.field(3, "Groups", &groups, .emptyCollection)
     v.field(4, "Index", &index)
+    v.field(150, "Waiting", &waiting, .omitEmpty)
   }
 }
 
