@@ -75,6 +75,28 @@ import Testing
     }
   }
 
+  @Test func aPluginThatHangsIsKilledWithItsChildren() async throws {
+    try await Scratch.with { scratch in
+      try Files.makeDirectories("\(scratch.folder)/plugins")
+      let script = "#!/bin/sh\nsleep 600 &\necho $! >\(scratch.folder)/child\nwait\n"
+      try #require(chmod(try scratch.write("plugins/slow", script), 0o755) == 0)
+      let server = try Agent(scratch, .server, label: "server")
+      try await server.start()
+      let client = try Agent(
+        scratch, .client(server: server.rpcPort), label: "client",
+        clientSettings: "host_volume_plugin_dir = \"\(scratch.folder)/plugins\"")
+      try await client.start()
+      try await until("the other plugins work") {
+        try await submit("create", "plugin_id = \"mkdir\"\nname = \"a\"", to: server).code == 0
+      }
+      #expect(HostProcess.text("\(scratch.folder)/client.log").contains("it was killed after 5 s"))
+      let refused = try await submit("create", "plugin_id = \"slow\"\nname = \"b\"", to: server)
+      #expect(refused.errors.contains("without the plugin"), "\(refused)")
+      let child = try #require(Int32(HostProcess.text("\(scratch.folder)/child").dropLast()))
+      try await until("its child has ended") { HostProcess.text("/proc/\(child)/cmdline").isEmpty }
+    }
+  }
+
   @Test func aPluginsVolumeGrowsAndIsRestored() async throws {
     try await Scratch.with { scratch in
       try Files.makeDirectories("\(scratch.folder)/plugins")
