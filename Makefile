@@ -10,7 +10,7 @@ WAITING_TESTS := ^(IntegrationTests|SupervisorTests|ClientTests|CNITests)[.]
 # Simulations and searches do not depend on the clock, so they run at low priority while those tests wait.
 COMPUTING_SUITES := RaftTests.SimulationTests RaftTests.ClusterSimulationTests RaftTests.VolumeSimulationTests RaftTests.HistoryTests ReplicaTests.HistoryTests \
   GossipTests.DetectionTests SchedulerTests.PreemptionSearchTests SchedulerTests.HistoryPropertyTests \
-  IsolationTests.FilterCompactionTests SchedulerTests.PropertyTests StateTests.PropertyTests
+  AutoscalerTests.AutoscalerSimulationTests IsolationTests.FilterCompactionTests SchedulerTests.PropertyTests StateTests.PropertyTests
 # These measure the host or use it up, so no other agent or task runs beside them.
 EXCLUSIVE_SUITES := SupervisorTests.HogTests IntegrationTests.NeighbourTests SupervisorTests.CycleTests \
   IntegrationTests.AgentCycleTests
@@ -98,6 +98,7 @@ sim: setup ## 2,000 simulated clusters and 5,000 runs of the consensus alone, wi
 	$(SIM) --registers --seeds 1..2000 || failed=1; \
 	$(SIM) --elections --seeds 1..2000 || failed=1; \
 	$(SIM) --minority --seeds 1..1000 || failed=1; \
+	$(SIM) --autoscaler --seeds 1..2000 || failed=1; \
 	wait $$! || failed=1; cat $$clusters; exit $$failed
 
 sim-bugs: setup ## proof that the simulator can fail: every deliberate mistake, and the seeds until it is caught
@@ -188,6 +189,7 @@ include Tests/Conformance/Nomad/acl.mk
 include Tests/Benchmarks/bridge.mk
 include Tests/Benchmarks/docker.mk
 include Tests/Benchmarks/pull.mk
+include Tests/Fuzz/Autoscaler/autoscaler.mk
 include Tests/Benchmarks/scheduler.mk
 include Tests/Benchmarks/gpu.mk
 include Tests/Fuzz/fuzz.mk

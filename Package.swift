@@ -174,7 +174,8 @@ let executables: [Target] = [
 /// Programs and parts that tests and benchmarks drive; nothing of them is installed.
 let testPrograms: [Target] = [
   .target(
-    name: "Simulation", dependencies: ["Codec", "Gossip", "Model", "Raft", "Replica", "Scheduler", "State"],
+    name: "Simulation",
+    dependencies: ["Autoscaler", "Codec", "Gossip", "Model", "Raft", "Replica", "Scheduler", "State"],
     path: "Tests/Simulation/Simulator", swiftSettings: strict),
   .target(name: "TestOracles", path: "Tests/Support/TestOracles", swiftSettings: strict),
   .target(name: "CTunnel", path: "Tests/Support/CTunnel"),
@@ -274,6 +275,7 @@ let testTargets: [Target] = [
   tests("NVIDIATests", ["NVIDIA", "Devices", "Model", "Codec", "Linux"]),
   tests("StorageTests", ["Storage", "Linux", "Codec"]),
   tests("ACLTests", ["ACL", "Model"]),
+  tests("AutoscalerTests", ["Autoscaler", "Codec", "Model", "Scheduler", "Simulation", "State", "TestJobfiles"]),
   tests("StateTests", ["State", "Model", "Codec"]),
   tests("ModelTests", ["Model", "Codec"]),
   tests("HTTPTests", ["HTTP", "Linux", "TLS", "CNet", "CZ"]),

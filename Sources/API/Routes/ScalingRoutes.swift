@@ -32,6 +32,16 @@ let scalingRoutes: [Route] = [
     }.sorted { $0.id < $1.id }
     return try request.page(stubs, index: index) { $0.id }
   },
+  Route([.get], "/v1/scaling/status", .leader, .anyone(seeing: .readScalingPolicy, .operatorRead)) { request, context in
+    guard let autoscaler = try context.theServer().autoscaler else {
+      throw APIError(
+        .notImplemented, "the autoscaler is not enabled on the leader: set server { autoscaler { enabled = true } }")
+    }
+    let visible: [AutoscalerPolicyStatus] = await autoscaler.statuses.filter { status in
+      status.target["Namespace"].map { request.allows(.readScalingPolicy, on: $0) } ?? request.allows(.operatorRead)
+    }
+    return try request.json(visible)
+  },
   Route([.get], "/v1/scaling/policy/:id", .server, .scalingPolicy) { request, context in
     let id = request.parameter("id")
     let (state, index) = try await request.read(context, watching: [.table(.jobs)]) { $0.index(of: .jobs) }

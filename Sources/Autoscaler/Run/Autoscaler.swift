@@ -36,12 +36,9 @@ public struct Autoscaler: Sendable {
   }
 
   /// Takes the outcome of a policy's command, and returns its next one; nil when the evaluation is over.
-  public mutating func resume(_ policy: String, with outcome: Outcome, _ situation: Situation) -> Command? {
+  public mutating func resume(_ policy: String, with outcome: CommandResult, _ situation: Situation) -> Command? {
     controllers[policy]?.resume(with: outcome, situation)
   }
-
-  /// What the last evaluation of a policy came to.
-  public func report(of policy: String) -> Report? { controllers[policy]?.report }
 
   /// Where every policy stands, by name.
   public func statuses(_ situation: Situation) -> [AutoscalerPolicyStatus] {

@@ -23,7 +23,7 @@ public enum Command: Sendable {
 }
 
 /// What became of a `Command`.
-public enum Outcome: Sendable {
+public enum CommandResult: Sendable {
   case done
   /// It may have taken effect all the same.
   case failed(String)
@@ -59,11 +59,10 @@ public enum PolicyStatus: String, CaseIterable, Sendable {
 }
 
 /// What an evaluation came to.
-public struct Report: Sendable, Equatable {
-  /// In a word.
-  public var status: PolicyStatus
-  /// In a sentence, with its numbers.
-  public var message: String
+struct Report: Sendable {
+  var status: PolicyStatus
+  /// A sentence with the numbers.
+  var message: String
   var meta: JSONObject = JSONObject()
   /// Equal for reports that differ only in their measured values. Such a report is recorded once.
   var gist: String = ""

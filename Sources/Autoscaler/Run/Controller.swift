@@ -21,8 +21,9 @@ struct Controller: Sendable {
   var upcoming: Policy?
   private(set) var report: Report = Report(status: .pending, message: "not evaluated yet")
   private var step: Step?
-  private var due: Nanoseconds = .zero
-  private var evaluatedAt: Timestamp = .zeroValue
+  private var evaluatedAt: (wall: Timestamp, uptime: Nanoseconds)?
+  /// In place of the evaluation interval, while an operation is unfinished.
+  private var pause: Nanoseconds?
   private var count: Int?
   private var pool: PoolStatus?
   /// The index of the job or the record that the evaluation rests on.
@@ -37,7 +38,10 @@ struct Controller: Sendable {
     policy = Policy(name: name, target: .pool(Pool(provider: "", options: [:], filter: NodeFilter())), limits: 0...0)
   }
 
-  func isDue(_ situation: Situation) -> Bool { step == nil && situation.uptime >= due }
+  func isDue(_ situation: Situation) -> Bool {
+    let interval: Nanoseconds = pause ?? upcoming?.evaluationInterval ?? .zero
+    return step == nil && evaluatedAt.map { situation.uptime - $0.uptime >= interval } ?? true
+  }
 
   func isDisposable(_ situation: Situation) -> Bool {
     upcoming == nil && step == nil && situation.state.clusterScaling(policy.name)?.operation == nil
@@ -59,7 +63,7 @@ struct Controller: Sendable {
       basis = job?.spec.value.jobModifyIndex ?? 0
       // The job has changed since its policy was read.
       if policy.jobModifyIndex ?? basis != basis { return nil }
-      (due, evaluatedAt) = (situation.uptime + policy.evaluationInterval, situation.now)
+      (evaluatedAt, pause) = ((situation.now, situation.uptime), nil)
       guard let group = job?.spec.value.group(named: name.group), job?.isStopped == false else {
         report = Report(status: .waiting, message: "no running job \"\(name.job.id)\" has a group \"\(name.group)\"")
         return nil
@@ -72,7 +76,7 @@ struct Controller: Sendable {
       cooldown.note(scaled.map { Timestamp(nanoseconds: Int64(clamping: $0.time)) }, situation)
       return isCoolingDown(situation) ? nil : query()
     case .pool(let pool):
-      (due, evaluatedAt) = (situation.uptime + policy.evaluationInterval, situation.now)
+      (evaluatedAt, pause) = ((situation.now, situation.uptime), nil)
       basis = record?.modifyIndex ?? 0
       cooldown.note(record.flatMap { $0.lastScaled.isZero ? nil : $0.lastScaled }, situation)
       if isCoolingDown(situation) { return nil }
@@ -81,7 +85,7 @@ struct Controller: Sendable {
     }
   }
 
-  mutating func resume(with outcome: Outcome, _ situation: Situation) -> Command? {
+  mutating func resume(with outcome: CommandResult, _ situation: Situation) -> Command? {
     let finished: Step? = step
     step = nil
     switch (finished, outcome) {
@@ -114,13 +118,13 @@ struct Controller: Sendable {
     return .query(policy.checks.compactMap(\.query), count: count ?? 0)
   }
 
-  private mutating func operate(_ given: PoolOperation, _ outcome: Outcome?, _ situation: Situation) -> Command? {
+  private mutating func operate(_ given: PoolOperation, _ outcome: CommandResult?, _ situation: Situation) -> Command? {
     var operation: PoolOperation = given
     let command: Command? = operation.next(after: outcome, situation)
     (report, count) = (operation.report ?? report, operation.status?.count ?? count)
     step = command == nil ? nil : .operating(operation)
     let isOver: Bool = situation.state.clusterScaling(policy.name)?.operation == nil
-    (due, evaluatedAt) = (situation.uptime + (isOver ? policy.evaluationInterval : operation.pause), situation.now)
+    (evaluatedAt, pause) = ((situation.now, situation.uptime), isOver ? nil : operation.pause)
     return command
   }
 
@@ -239,7 +243,7 @@ struct Controller: Sendable {
     (status.name, status.dryRun, status.count) = (policy.name, policy.isDryRun, count.map(Int64.init))
     (status.min, status.max) = (Int64(policy.limits.lowerBound), Int64(policy.limits.upperBound))
     (status.status, status.statusDescription) = (report.status.rawValue, report.message)
-    (status.evaluatedAt, status.events) = (evaluatedAt, events(in: state))
+    (status.evaluatedAt, status.events) = (evaluatedAt?.wall ?? .zeroValue, events(in: state))
     switch policy.target {
     case .group(let name):
       status.target = ["Namespace": name.job.namespace, "Job": name.job.id, "Group": name.group]

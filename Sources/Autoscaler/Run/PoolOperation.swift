@@ -40,7 +40,7 @@ struct PoolOperation: Sendable {
 
   /// The next command; nil when there is nothing to do but wait.
   /// - Parameter outcome: of the last command; nil at the beginning.
-  mutating func next(after outcome: Outcome?, _ situation: Situation) -> Command? {
+  mutating func next(after outcome: CommandResult?, _ situation: Situation) -> Command? {
     guard situation.state.clusterScaling(record.policy)?.modifyIndex == record.modifyIndex else { return nil }
     switch (last, outcome) {
     case (.record?, _): return nil

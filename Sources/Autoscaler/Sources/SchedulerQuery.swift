@@ -12,7 +12,9 @@ public struct SchedulerQuery: Sendable, Equatable {
   let filter: NodeFilter
   /// Whether the value is the pool's size with the missing nodes, or these alone.
   let includesPool: Bool
+}
 
+extension SchedulerQuery {
   init(_ text: String, of target: Target) throws(AutoscalerError) {
     guard case .pool(let pool) = target else { throw AutoscalerError("the scheduler source is for pools of nodes") }
     guard let includesPool = ["missing_nodes": false, "required_nodes": true][text] else {

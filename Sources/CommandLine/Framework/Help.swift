@@ -88,7 +88,7 @@ enum Help {
     "operator root": "Manage variable encryption",
     "operator root keyring": "Manage the keys that encrypt variables",
     "plugin": "Inspect storage plugins",
-    "scaling": "Inspect scaling policies",
+    "scaling": "Inspect scaling policies and the autoscaler",
     "scaling policy": "Inspect scaling policies",
     "system reconcile": "Reconcile derived state",
     "tls": "Create and inspect TLS certificates",

@@ -8,6 +8,7 @@ public func runSimulations(_ arguments: [String]) -> Int32 {
   var hasMessages = false
   var shellBug: ShellBug?
   var isBugHunt = false
+  var isAutoscaler: Bool = false
   var isUntilFirst = false
   var family = Family.cluster
   var duration = UInt64.max
@@ -44,9 +45,14 @@ public func runSimulations(_ arguments: [String]) -> Int32 {
     case "--registers": family = .registers
     case "--elections": family = .elections
     case "--minority": family = .minority
+    case "--autoscaler": isAutoscaler = true
     case "--until-first": isUntilFirst = true
     default: return usage()
     }
+  }
+  if isAutoscaler {
+    guard !isBugHunt, shellBug == nil, duration == .max else { return usage() }
+    return runAutoscalerSimulations(seeds, isTraced: isTraced)
   }
   if isBugHunt { return huntBugs(upTo: seeds.count == 100 ? 5_000 : seeds.upperBound) }
   if isUntilFirst { return untilFirstFailure(seeds, bug: shellBug, family) }
@@ -56,12 +62,13 @@ public func runSimulations(_ arguments: [String]) -> Int32 {
 private func usage() -> Int32 {
   print(
     """
-    Usage: serai-sim [--cluster | --registers | --elections | --minority] [--seed N | --seeds A..B] [--seconds S]
-                     [--trace] [--messages] [--bug NAME | --bugs]
+    Usage: serai-sim [--cluster | --registers | --elections | --minority | --autoscaler] [--seed N | --seeds A..B]
+                     [--seconds S] [--trace] [--messages] [--bug NAME | --bugs]
       --cluster     whole servers, worker nodes and jobs; this unless another is named
       --registers   consensus alone, with a few registers: more faults in less time
       --elections   registers, and one disturbed election after the other
       --minority    registers, and only servers that the others can do without are in trouble
+      --autoscaler  scaling policies under changing leaders; takes --seed, --seeds and --trace
       --seed N      one run
       --seeds A..B  the runs from A to B; 1..100 without
       --seconds S   faults end after S simulated seconds, instead of 20 in clusters and 8 with registers

@@ -1,4 +1,4 @@
 /// The commands of `serai scaling`.
 let scalingCommands: [Command] = [
-  scalingPolicyList, scalingPolicyInfo,
+  scalingPolicyList, scalingPolicyInfo, scalingStatus,
 ]

@@ -124,7 +124,7 @@ let scalingPolicyInfo = Command(
   return 0
 }
 
-private func targetText(_ target: [String: String]) -> String {
+func targetText(_ target: [String: String]) -> String {
   // From the widest to the narrowest; what this version does not know comes last.
   let order = ["Namespace", "Job", "Group"]
   return target.sorted { ($0.key.place(in: order), $0.key) < ($1.key.place(in: order), $1.key) }

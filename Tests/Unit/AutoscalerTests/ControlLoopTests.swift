@@ -1,0 +1,109 @@
+import Codec
+import Model
+import State
+import TestJobfiles
+import Testing
+
+@testable import Autoscaler
+
+struct ScalingControlLoopTests {
+  private var cluster = Cluster()
+  private var autoscaler = Autoscaler(settings, filePolicies: [])
+
+  @Test mutating func aCooldownOutlastsItsLeader() throws {
+    try cluster.run(scaledJob("cooldown = \"45s\"\ncooldown_on_scale_up = \"15s\"\n" + check("pass-through")))
+    #expect(try cluster.evaluate(&autoscaler, .values([4])) == ["scaling from 2 to 4: c is 4 and wants 4"])
+    autoscaler = Autoscaler(settings, filePolicies: [])
+    #expect(try cluster.evaluate(&autoscaler, .values([12])) == [])
+    #expect(
+      try cluster.evaluate(&autoscaler, .values([12])) == ["scaling from 4 to 10: c is 12 and wants 12; max is 10"])
+    for _ in 1...4 { #expect(try cluster.evaluate(&autoscaler, .values([3])) == []) }
+    #expect(try cluster.evaluate(&autoscaler, .values([3])) == ["scaling from 10 to 3: c is 3 and wants 3"])
+  }
+
+  @Test mutating func eventsDoNotPushOutTheStartOfACooldown() throws {
+    try cluster.run(scaledJob("cooldown = \"1h\"\ncooldown_on_scale_up = \"0s\"\n" + check("pass-through")))
+    try cluster.evaluate(&autoscaler, .values([5]))
+    for turn in 1...40 { try cluster.evaluate(&autoscaler, turn % 2 == 0 ? .values([5]) : .missing("none")) }
+    autoscaler = Autoscaler(settings, filePolicies: [])
+    try cluster.evaluate(&autoscaler, .values([1]))
+    #expect(autoscaler.statuses(cluster.situation).map(\.count) == [5])
+  }
+
+  @Test mutating func aProblemIsRecordedOnceAndSoIsItsEnd() throws {
+    try cluster.run(scaledJob(check("pass-through")))
+    #expect(try cluster.evaluate(&autoscaler, .values([2])) == [])
+    #expect(try cluster.evaluate(&autoscaler, .values([.nan])) == ["staying at 2: c: the value is NaN"])
+    #expect(try cluster.evaluate(&autoscaler, .values([.nan])) == [])
+    #expect(autoscaler.statuses(cluster.situation).map(\.status) == ["no-data"])
+    #expect(try cluster.evaluate(&autoscaler, .values([2])) == ["staying at 2: c is 2 and wants 2"])
+  }
+
+  @Test mutating func aDryRunChangesNothing() throws {
+    try cluster.run(scaledJob("target \"nomad-target\" {\ndry-run = \"true\"\n}\n" + check("pass-through")))
+    #expect(try cluster.evaluate(&autoscaler, .values([4])) == ["dry run: would scale from 2 to 4: c is 4 and wants 4"])
+    #expect(try cluster.evaluate(&autoscaler, .values([4.5])) == [])
+    #expect(autoscaler.statuses(cluster.situation).map(\.count) == [2])
+  }
+
+  @Test mutating func aThresholdCountsTheValuesOfEarlierEvaluations() throws {
+    let strategy = "strategy \"threshold\" {\nlower_bound = 50\ndelta = 1\nwithin_bounds_trigger = 3\n}"
+    try cluster.run(scaledJob("check \"c\" {\nquery = \"avg_cpu\"\n\(strategy)\n}"))
+    for value in [90.0, 90, 10, 90, 90] { #expect(try cluster.evaluate(&autoscaler, .values([value])) == []) }
+    #expect(try cluster.evaluate(&autoscaler, .values([90])) == ["scaling from 2 to 3: c is 90 and wants 3"])
+  }
+
+  /// From the oldest: `full`, `system` with only a system job, `half`, `empty`.
+  private mutating func addNodes(deploys: Bool = false) throws -> PoolStatus {
+    let names = ["full", "system", "half", "empty"]
+    for name in names { try cluster.add(node: name) }
+    for (name, type, cpu) in [("full", "service", 900), ("system", "system", 100), ("half", "service", 500)] {
+      let place = "constraint {\nattribute = \"${node.unique.name}\"\nvalue = \"\(name)\"\n}"
+      try cluster.run(Jobfile(id: name, type: type, job: place, resources: "cpu = \(cpu)"), deploys: deploys)
+    }
+    return PoolStatus(count: 4, instances: names)
+  }
+
+  @Test(arguments: [
+    ("least_busy", false, ["empty", "system", "half"]), ("empty", false, ["empty"]),
+    ("newest_create_index", false, ["empty", "half", "system"]),
+    ("oldest_create_index", false, ["full", "system", "half"]),
+    ("least_busy", true, ["empty", "system"]),
+  ]) mutating func nodesAreSelected(strategy: String, deploys: Bool, expected: [String]) throws {
+    let status = try addNodes(deploys: deploys)
+    autoscaler.filePolicies = try policies(
+      poolFile(check("pass-through"), target: "node_selector_strategy = \"\(strategy)\""))
+    try cluster.evaluate(&autoscaler, pool: status)
+    #expect(cluster.state.reader.clusterScaling("pool")?.operation?.removals.map(\.instanceID) == expected)
+  }
+
+  @Test mutating func protectedMachinesAndServersAreSpared() throws {
+    var status = try addNodes()
+    var pool = Pool(provider: "", options: [:], filter: NodeFilter(), selector: .emptyIgnoringSystem)
+    #expect(
+      pool.removals(9, status, cluster.state.reader, servers: ["empty"]).map(\.instanceID) == ["system", "empty"])
+    (status.protectedInstances, pool.respectsProtection) = (["system"], true)
+    #expect(pool.removals(9, status, cluster.state.reader, servers: []).map(\.instanceID) == ["empty"])
+  }
+
+  @Test mutating func aDrainIsUndoneWhenItsPolicyIsGone() throws {
+    let status = try addNodes()
+    autoscaler.filePolicies = try policies(poolFile(check("pass-through")))
+    #expect(try cluster.evaluate(&autoscaler, .values([3]), pool: status).last == "drain")
+    #expect(try cluster.evaluate(&autoscaler, .values([3]), pool: status) == [])
+    autoscaler = Autoscaler(settings, filePolicies: [])
+    let ending = "failed to scale to 3: the policy was removed, disabled or made a dry run"
+    #expect(try cluster.evaluate(&autoscaler) == ["release", ending])
+    #expect(cluster.state.reader.nodes.allSatisfy { $0.value.value.isSchedulable })
+  }
+
+  @Test mutating func theProvidersLimitsAndActivitiesCount() throws {
+    autoscaler.filePolicies = try policies(poolFile(check("pass-through")))
+    var status = PoolStatus(count: 1, instances: [], busy: "launching")
+    #expect(try cluster.evaluate(&autoscaler, .values([9]), pool: status) == ["not scaling: launching"])
+    (status.busy, status.limits) = (nil, 0...3)
+    #expect(try cluster.evaluate(&autoscaler, .values([9]), pool: status).contains("grow 3"))
+    let saved = try #require(cluster.state.reader.clusterScaling("pool"))
+    #expect(saved.operation == nil && saved.lastScaled == cluster.situation.now)
+  }
+}
