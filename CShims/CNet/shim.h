@@ -243,6 +243,18 @@ static inline int serai_net_user_timeout(int fd, int milliseconds) {
   return serai_net_set_option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, milliseconds);
 }
 
+/// The kernel's smoothed round-trip time of a TCP connection in microseconds; 0 if it has none.
+static inline uint32_t serai_net_round_trip(int fd) {
+  struct tcp_info info = {0};
+  socklen_t size = sizeof info;
+  return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 ? info.tcpi_rtt : 0;
+}
+
+/// The socket takes no more while this many bytes wait to be sent for the first time; 0 for the system's default.
+static inline int serai_net_unsent_limit(int fd, int bytes) {
+  return serai_net_set_option(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, bytes);
+}
+
 /// send(2) without SIGPIPE: bytes sent or -errno.
 static inline ssize_t serai_net_send(int fd, const void *_Nonnull bytes, size_t count) {
   ssize_t sent = send(fd, bytes, count, MSG_NOSIGNAL | MSG_DONTWAIT);

@@ -34,6 +34,8 @@ struct ConnectionCore {
   let limits: RPCLimits
   /// `RPCLimits.pingInterval` and `pingTimeout`, or what `setKeepAlive` says, in nanoseconds: asked for with every message.
   private var keepAlive: (interval: UInt64, timeout: UInt64)
+  /// The shell keeps it current.
+  var link: LinkProfile = LinkProfile()
   private let ourselves: RPCPeer
   private let admit: @Sendable (RPCPeer) -> RPCError?
 
@@ -137,12 +139,12 @@ struct ConnectionCore {
     if let pingSent {
       if lastReceived > pingSent {
         self.pingSent = nil
-      } else if now >= pingSent &+ keepAlive.timeout {
+      } else if now >= pingSent &+ pingTimeout {
         hasTimedOut = true
         fail(
           RPCError(
             .unavailable,
-            "the peer has not answered for \(Duration.nanoseconds(keepAlive.timeout)): the peer or the "
+            "the peer has not answered for \(Duration.nanoseconds(pingTimeout)): the peer or the "
               + "network is down"),
           events: &events)
         return
@@ -161,12 +163,14 @@ struct ConnectionCore {
     keepAlive = (interval.nanoseconds, timeout.nanoseconds)
   }
 
+  private var pingTimeout: UInt64 { keepAlive.timeout &+ link.retransmissionAllowance }
+
   /// When `tick` has something to do at the earliest.
   var nextTimer: UInt64 {
     if isClosed { return .max }
     if peer == nil { return handshakeDeadline }
     let alive =
-      pingSent.map { lastReceived > $0 ? lastReceived &+ keepAlive.interval : $0 &+ keepAlive.timeout }
+      pingSent.map { lastReceived > $0 ? lastReceived &+ keepAlive.interval : $0 &+ pingTimeout }
       ?? lastReceived &+ keepAlive.interval
     return min(alive, earliestStreamDeadline)
   }
@@ -239,7 +243,7 @@ struct ConnectionCore {
     // By its place: a second reference to a stream's buffer would copy it on each append.
     guard let place = streams.index(forKey: stream), !streams.values[place].endQueued else { return }
     let room = min(streams.values[place].sendWindow, peerMaxFrame, 16 << 10)
-    if streams.values[place].pendingCount == 0, bytes.count <= room, outbox.count < 256 << 10 {
+    if streams.values[place].pendingCount == 0, bytes.count <= room, outbox.count < link.outboxBytes {
       // Nothing is in its way: straight into the outbox.
       FrameHeader(.data, length: bytes.count, stream: stream, flags: end ? FrameHeader.endFlag : 0).append(to: &outbox)
       outbox.append(contentsOf: bytes)
@@ -306,7 +310,7 @@ struct ConnectionCore {
       let stream = round[roundStart]
       roundStart += 1
       guard streams[stream] != nil else { continue }
-      streams[stream]?.produceFrame(into: &output, stream: stream, maxBytes: peerMaxFrame)
+      streams[stream]?.produceFrame(into: &output, stream: stream, maxBytes: min(peerMaxFrame, link.batchBytes))
       if streams[stream]?.takeWaitingWriter(below: limits.sendBufferBytes) == true {
         events.append(.writable(stream: stream))
       }

@@ -3,11 +3,12 @@ extension RPCEndpoint {
   /// also when it has said nothing for a while. A host that is down says nothing, and three of them in a row would cost three
   /// whole timeouts.
   /// - Parameters:
+  ///   - region: as for `connect(to:region:timeout:)`.
   ///   - hedgeDelay: how long one peer may be silent before the next is asked, too.
   ///   - timeout: how long each may take.
   /// - Throws: what each of them failed with, when all did.
   public func connect(
-    toAnyOf addresses: [String], hedgeDelay: Duration, timeout: Duration
+    toAnyOf addresses: [String], region: String? = nil, hedgeDelay: Duration, timeout: Duration
   ) async throws(RPCError) -> (address: String, connection: RPCConnection) {
     enum Event: Sendable {
       case ended(String, Result<RPCConnection, RPCError>)
@@ -24,7 +25,7 @@ extension RPCEndpoint {
         let number = attempts
         group.addTask {
           do throws(RPCError) {
-            return .ended(address, .success(try await self.connect(to: address, timeout: timeout)))
+            return .ended(address, .success(try await self.connect(to: address, region: region, timeout: timeout)))
           } catch {
             return .ended(address, .failure(error))
           }

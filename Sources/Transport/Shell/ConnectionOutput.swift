@@ -33,6 +33,7 @@ extension RPCConnection {
         state.output.removeAll(keepingCapacity: true)
         state.sent = 0
         produce(&state, &events)
+        if state.output.count >= 16 << 10 { measureLink(&state) }
       }
       publishTimer(&state)
       guard !state.output.isEmpty else {
@@ -50,16 +51,27 @@ extension RPCConnection {
     }
   }
 
+  /// Takes over the kernel's round-trip time.
+  func measureLink(_ state: inout State) {
+    guard let socket = state.socket else { return }
+    let link: LinkProfile = LinkProfile(roundTrip: UInt64(serai_net_round_trip(socket.descriptor)) * 1000)
+    // A kernel that refuses it queues more, no worse.
+    if link.isLong != state.core.link.isLong { _ = serai_net_unsent_limit(socket.descriptor, link.unsentBytes) }
+    state.core.link = link
+  }
+
   /// Fills the output from the core, through TLS where that is on.
   private func produce(_ state: inout State, _ events: inout [ConnectionCore.Event]) {
     guard state.security.isEncrypted else {
-      if state.security.mayTalk { state.core.produce(into: &state.output, limit: 128 << 10, events: &events) }
+      if state.security.mayTalk {
+        state.core.produce(into: &state.output, limit: state.core.link.batchBytes, events: &events)
+      }
       return
     }
     do throws(RPCError) {
       if state.security.mayTalk {
         var plaintext: [UInt8] = []
-        state.core.produce(into: &plaintext, limit: 128 << 10, events: &events)
+        state.core.produce(into: &plaintext, limit: state.core.link.batchBytes, events: &events)
         try state.security.send(plaintext, last: state.core.isClosed && plaintext.isEmpty)
       }
     } catch {

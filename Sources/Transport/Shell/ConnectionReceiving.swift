@@ -9,6 +9,7 @@ extension RPCConnection: Pollable {
     var events: [ConnectionCore.Event] = []
     let lingered = state.withLock { state in
       if state.core.isClosed { return true }
+      measureLink(&state)
       state.core.tick(now: now, events: &events)
       publishTimer(&state)
       return false

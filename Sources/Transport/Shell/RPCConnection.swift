@@ -107,6 +107,14 @@ public final class RPCConnection: Sendable {
   /// Calls and streams in progress, both directions.
   public var streamCount: Int { state.withLock { $0.core.streamCount } }
 
+  /// How much longer an answer may take when packets are lost: next to nothing in a data center, seconds between continents.
+  public var retransmissionAllowance: Duration {
+    state.withLock { state in
+      measureLink(&state)
+      return .nanoseconds(state.core.link.retransmissionAllowance)
+    }
+  }
+
   /// Calls a method of the peer and waits for its answer.
   ///
   /// - Parameters:
@@ -167,7 +175,7 @@ public final class RPCConnection: Sendable {
   }
 
   /// From now on a peer that is silent for `interval` is asked for a sign of life, and given up when none comes within
-  /// `timeout`.
+  /// `timeout` and the `retransmissionAllowance`.
   public func setKeepAlive(interval: Duration, timeout: Duration) {
     state.withLock { $0.core.setKeepAlive(interval: interval, timeout: timeout) }
     flush()

@@ -94,7 +94,16 @@ public final class RPCEndpoint: Sendable {
   public func connect(to address: String, region: String? = nil, timeout: Duration = .seconds(10))
     async throws(RPCError) -> RPCConnection
   {
-    let connection: RPCConnection = try await core.connect(address, region, timeout)
+    let (host, port) = try Resolver.split(address)
+    let found: [SocketAddress] = try await Resolver.addresses(host, port)
+    guard let first = found.first else { throw RPCError(.unavailable, "\(host) has no address") }
+    guard found.allSatisfy({ $0.description == first.description }) else {
+      // An address that is silent must not use up the time of the others.
+      let all: [String] = found.map(\.description)
+      return try await connect(toAnyOf: all, region: region, hedgeDelay: .milliseconds(250), timeout: timeout)
+        .connection
+    }
+    let connection: RPCConnection = try await core.connect(first, region, timeout)
     guard let region, connection.peer?.role != .server || connection.peer?.region != region else { return connection }
     let refusal = RPCError(
       .permissionDenied, "\(address) is not a server of region \"\(region)\": check its advertise.rpc")
@@ -205,23 +214,8 @@ final class EndpointCore: Sendable {
     return SocketAddress(bound).port
   }
 
-  func connect(_ text: String, _ region: String?, _ timeout: Duration) async throws(RPCError) -> RPCConnection {
-    let (host, port) = try Resolver.split(text)
+  func connect(_ address: SocketAddress, _ region: String?, _ timeout: Duration) async throws(RPCError) -> RPCConnection {
     let deadline = ContinuousClock.now + timeout
-    var failure = RPCError(.unavailable, "\(host) has no address")
-    for address in try await Resolver.addresses(host, port) {
-      do throws(RPCError) {
-        return try await connect(address, region, until: deadline, timeout)
-      } catch {
-        failure = error
-      }
-    }
-    throw failure
-  }
-
-  private func connect(
-    _ address: SocketAddress, _ region: String?, until deadline: ContinuousClock.Instant, _ timeout: Duration
-  ) async throws(RPCError) -> RPCConnection {
     var native = address.native
     let descriptor = serai_net_socket(serai_net_address_family(&native))
     guard descriptor >= 0 else { throw .system("socket for", address.description, -descriptor) }
