@@ -106,6 +106,7 @@ let modules: [Target] = [
   module("AWS", ["Codec", "HTTP", "Linux"]),
   module("Artifact", ["AWS", "BaseEncoding", "Digests", "Linux", "HTTP", "CArchive", "CZ"]),
   module("Images", ["Artifact", "BaseEncoding", "Codec", "Digests", "Linux", "HTTP", "CArchive"]),
+  module("Cloud", ["AWS", "Codec", "HTTP", "JWT", "Linux", "RegularExpression"]),
   module("ConsulAPI", ["BaseEncoding", "Codec", "HTTP", "Linux", "Log", "Telemetry"]),
   module("Membership", ["Linux", "Log", "Telemetry", "Codec", "Model", "Gossip", "TLS", "Transport", "CNet"]),
   module("Drivers", ["Linux", "Isolation", "Supervisor", "Codec", "Model", "Images"]),
@@ -120,7 +121,7 @@ let modules: [Target] = [
       "Telemetry",
       "ConsulAPI",
       "Linux", "Log", "GRPC", "Codec", "VaultAPI", "TemplateEngine", "Model", "Isolation", "Supervisor", "Drivers",
-      "Devices",
+      "Devices", "AWS", "Cloud",
       "Artifact", "LogForwarding",
       "Images", "HTTP", "Storage", "Transport", "Cron", "RegularExpression", "CNI", "CNIPlugins", "Netlink", "CSI",
       "DNS", "ProxyConfig",
@@ -141,7 +142,7 @@ let modules: [Target] = [
     [
       "Telemetry",
       "ConsulAPI",
-      "Doctor", "CCommit", "LogForwarding", "BaseEncoding",
+      "Doctor", "CCommit", "Cloud", "LogForwarding", "BaseEncoding",
       "Digests", "Linux", "Log", "Codec", "VaultAPI", "JWT", "HCL", "HCLSchema", "Model", "TLS", "HTTP", "Transport",
       "Membership",
       "Storage", "Artifact", "Images", "Replica", "Server",
@@ -262,6 +263,7 @@ let testTargets: [Target] = [
   tests("CodecTests", ["Codec"]),
   tests("ArtifactTests", ["Artifact", "BaseEncoding", "Digests", "HTTP", "Linux"]),
   tests("ImagesTests", ["Images", "Artifact", "BaseEncoding", "Codec", "HTTP", "Linux"]),
+  tests("CloudTests", ["Cloud", "AWS", "BaseEncoding", "Codec", "Digests", "HTTP", "JWT", "Linux"]),
   tests("DriversTests", ["Drivers", "Images", "Isolation", "Linux", "Supervisor", "Codec", "Model"]),
   tests(
     "ClientTests",

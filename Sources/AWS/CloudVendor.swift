@@ -8,7 +8,8 @@ public enum CloudVendor: String, Sendable {
   private static let azureAssetTag: String = "7783-7084-3265-9085-8269-3286-77"
 
   /// Reads the DMI data; nil on any other machine.
-  public static func detect(in directory: String = "/sys/class/dmi/id") -> CloudVendor? {
+  public static func detect(_ configuration: AWSConfiguration) -> CloudVendor? {
+    let directory: String = configuration["SERAI_DMI_DIR"] ?? "/sys/class/dmi/id"
     func field(_ name: String) -> String {
       ((try? Files.readText("\(directory)/\(name)", limit: 4096)) ?? "").lowercased()
     }

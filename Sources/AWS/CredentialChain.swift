@@ -55,7 +55,7 @@ struct CredentialChain: Sendable {
   }
 
   private func metadata() async throws(AWSError) -> InstanceMetadata? {
-    guard let endpoint = InstanceMetadata.endpoint(configuration, vendor: .detect()) else { return nil }
+    guard let endpoint = InstanceMetadata.endpoint(configuration, vendor: .detect(configuration)) else { return nil }
     return try await InstanceMetadata(endpoint: endpoint)
   }
 

@@ -192,7 +192,8 @@ final class Agent: Sendable {
   ) async throws {
     let section = settings.configuration.client
     try ConfigurationCheck.host(section)
-    var servers = section.servers + section.serverJoin.retryJoin + section.serverJoin.startJoin
+    let autoJoin = try AutoJoin(section.serverJoin.retryJoin, every: section.serverJoin.retryInterval, logger: logger)
+    var servers = section.servers + autoJoin.addresses + section.serverJoin.startJoin
     if settings.configuration.server.enabled {
       servers.insert(hostPort(settings.reachable(settings.rpcHost), rpcPort), at: 0)
     }
@@ -219,6 +220,7 @@ final class Agent: Sendable {
     if section.drain != nil, !settings.configuration.leaveOnInt, !settings.configuration.leaveOnTerm {
       logger.warn("client.drain_on_shutdown has no effect without leave_on_interrupt or leave_on_terminate")
     }
+    if autoJoin.hasSources { parts.withLock { $0.joining.append(Task { await autoJoin.supply(client) }) } }
     if section.serverJoin.retryMax > 0, !section.serverJoin.retryJoin.isEmpty {
       endUnlessServersAreFound(by: client, section.serverJoin)
     }
@@ -279,38 +281,16 @@ final class Agent: Sendable {
     }
     let previous = membership.previousAddresses
     guard !joins.retry.isEmpty || !previous.isEmpty else { return }
-    let task = Task { [logger, onFailure] in
-      if joins.retry.isEmpty {
-        // Nobody asked for these: they are tried for a while, for a server that was in a pool belongs there.
-        _ = await Self.retry(previous, membership, max: 10, every: .seconds(5), logger)
-      } else if await !Self.retry(joins.retry + previous, membership, max: joins.max, every: joins.interval, logger) {
-        onFailure.action?("retry_join reached no server in \(joins.max) attempts (retry_max)")
-      }
+    // Nobody asked for the previous servers: alone they are tried for a while, for a server that was in a pool belongs there.
+    let isAsked: Bool = !joins.retry.isEmpty
+    let autoJoin = try AutoJoin(joins.retry + previous, every: isAsked ? joins.interval : .seconds(5), logger: logger)
+    let task = Task { [onFailure, configuration = settings.configuration] in
+      let hasJoined: Bool = await autoJoin.join(
+        membership, attempts: isAsked ? joins.max : 10, expected: isAsked ? configuration.server.bootstrapExpect : 0,
+        region: configuration.region)
+      if isAsked, !hasJoined { onFailure.action?("retry_join reached no server in \(joins.max) attempts (retry_max)") }
     }
     parts.withLock { $0.joining.append(task) }
-  }
-
-  /// - Parameter max: attempts; 0 for any number.
-  private static func retry(
-    _ addresses: [String], _ membership: Membership, max: Int, every interval: Nanoseconds, _ logger: Logger
-  ) async -> Bool {
-    var attempt = 0
-    while !Task.isCancelled {
-      attempt += 1
-      let result = await membership.join(addresses)
-      if result.reached > 0 {
-        logger.info("joined the gossip pool", ("servers", "\(result.reached)"))
-        await membership.keepAsking(result.failures.keys.sorted())
-        return true
-      }
-      if max > 0, attempt >= max { return false }
-      logger.warn(
-        "failed to reach a server, retrying", ("after", "\(interval)"),
-        ("errors", result.failures.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value)" }.joined(separator: "; ")))
-      // Nobody tells when one of them can be reached. Cancelled when the agent stops.
-      try? await Task.sleep(for: pause(interval))
-    }
-    return true
   }
 
   /// What ends the agent when it can't go on.

@@ -1,5 +1,6 @@
 internal import API
 internal import CCommit
+internal import Cloud
 internal import Codec
 internal import Membership
 internal import Model
@@ -29,6 +30,9 @@ struct Information: AgentInformation {
     shown.server.encryptKey = shown.server.encryptKey.isEmpty ? "" : "<redacted>"
     shown.client.logSinks = shown.client.logSinks.map(\.redacted)
     shown.acl.replicationToken = shown.acl.replicationToken.isEmpty ? "" : "<redacted>"
+    for list in [\AgentConfiguration.server.retryJoin, \.server.serverJoin.retryJoin, \.client.serverJoin.retryJoin] {
+      shown[keyPath: list] = shown[keyPath: list].map(JoinSource.redacted)
+    }
     shown.consuls = shown.consuls.map(\.redacted)
     for index in shown.vaults.indices where shown.vaults[index]["Token"] != nil {
       shown.vaults[index]["Token"] = "<redacted>"

@@ -40,6 +40,7 @@ public actor Client {
   private let vaults: VaultClusters
   var servers: ServerLink?
   private var consul: NodeConsul?
+  private let cloud: CloudPlatform = CloudPlatform()
   private var consulChores: [Task<Void, Never>] = []
   var hostStatistics = HostStatistics()
   private var chores: [Task<Void, Never>] = []
@@ -107,6 +108,7 @@ public actor Client {
     await devices.start { [weak self] in await self?.lookAgain() }
     let consul = try await NodeConsul(configuration, node: identity.id, store: store, log: log)
     self.consul = consul
+    try await cloud.start(configuration, work: work, log: log)
     let fingerprint = await fingerprint()
     coreMHz = fingerprint.processor.frequencyMHz
     let node = await makeNode(fingerprint)
@@ -168,6 +170,7 @@ public actor Client {
         while let interval = self?.fingerprintInterval {
           do { try await Task.sleep(for: interval) } catch { return }
           self?.networks.beginProbe()
+          await self?.cloud.refresh()
           await self?.devices.refresh()
           await self?.hostVolumes.refresh()
           await self?.lookAgain()
@@ -196,6 +199,7 @@ public actor Client {
     node.secretID = identity.secretID
     node.status = .ready
     fingerprint.apply(to: &node, configuration: reloaded)
+    await cloud.describe(&node)
     await addDrivers(to: &node)
     node.attributes[WorkloadIdentity.nodeAttribute] = "true"
     node.attributes.merge(vaults.attributes) { _, new in new }

@@ -52,6 +52,8 @@ public struct ClientConfiguration: Sendable {
   public var allocationDirectory: String
   /// `host:port` of the servers' RPC.
   public var servers: [String] = []
+  /// How the clouds' metadata services are asked.
+  public var fingerprinters: [FingerprinterSettings] = []
   /// Admits this node at its first registration; empty for the file `intro_token.jwt` in `stateDirectory`.
   public var introductionToken: String = ""
   /// "" for the host's name.
@@ -167,6 +169,13 @@ public struct ClientConfiguration: Sendable {
   func offersDriver(_ name: String) -> Bool {
     let allowed = names("driver.allowlist")
     return (allowed.isEmpty || allowed.contains(name)) && !names("driver.denylist").contains(name)
+  }
+
+  /// Whether the options `fingerprint.allowlist` and `fingerprint.denylist`, or their older names, allow a fingerprinter.
+  func usesFingerprinter(_ name: String) -> Bool {
+    let allowed: [String] = names("fingerprint.allowlist") + names("fingerprint.whitelist")
+    let denied: [String] = names("fingerprint.denylist") + names("fingerprint.blacklist")
+    return (allowed.isEmpty || allowed.contains(name)) && !denied.contains(name)
   }
 
   /// What an option lists, separated by commas.

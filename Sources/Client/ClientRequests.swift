@@ -23,6 +23,9 @@ extension Client {
   /// Every server address this client knows.
   public var knownServers: [String] { get async { await servers?.knownServers ?? configuration.servers } }
 
+  /// Tries these servers too, until the servers' own list lacks them.
+  public func addServers(_ addresses: [String]) async { await servers?.add(found: addresses, in: "retry_join") }
+
   /// Has this client know these servers instead of those it knew, until the agent starts again.
   /// - Parameter addresses: `host:port`; the port is 4647 where it is left out.
   /// - Throws: `RPCError` when an address is none, or when no server answers at any: then nothing has changed.

@@ -50,6 +50,13 @@ fuzz-dns: ## fuzzes the reader and writer of DNS messages for FUZZ_SECONDS
 	  > .build/fuzz-dns/corpus/response
 	$(call fuzz_run,dns)
 
+.PHONY: fuzz-cloud
+fuzz-cloud: ## fuzzes the XML of AWS's responses, profiles and retry_join entries for FUZZ_SECONDS
+	Tests/Fuzz/build.sh Tests/Fuzz/Cloud/FuzzCloud.swift
+	printf '<?xml?><a b=">"><c/><!-- d --><e>&amp;&#xE9;<![CDATA[f]]></e></a>' > .build/fuzz-cloud/corpus/xml
+	printf 'provider=gce tag_value="a b" zone_pattern=us-.* port=1' > .build/fuzz-cloud/corpus/entry
+	$(call fuzz_run,cloud)
+
 fuzz-gossip: ## fuzzes the gossip core's packets and frames for FUZZ_SECONDS
 	Tests/Fuzz/build.sh Tests/Fuzz/Gossip/FuzzGossip.swift
 	$(call fuzz_run,gossip)

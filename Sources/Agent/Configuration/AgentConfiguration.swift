@@ -239,6 +239,7 @@ struct ClientSection: Record {
   var meta: [String: String] = [:]
   /// Host path → path in the task; empty for the default set.
   var chrootEnv: [String: String] = [:]
+  var fingerprinters: [FingerprinterSettings] = []
   var networkInterface = ""
   var networkSpeed = 0
   var cpuCompute = 0
@@ -281,6 +282,7 @@ struct ClientSection: Record {
     v.field(8, "Options", &options)
     v.field(9, "Meta", &meta)
     v.field(10, "ChrootEnv", &chrootEnv)
+    v.field(165, "Fingerprinters", &fingerprinters)
     v.field(11, "NetworkInterface", &networkInterface)
     v.field(12, "NetworkSpeed", &networkSpeed)
     v.field(13, "CpuCompute", &cpuCompute)

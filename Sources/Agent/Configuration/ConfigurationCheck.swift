@@ -89,12 +89,7 @@ enum ConfigurationCheck {
     for (name, span) in spans(configuration) where span < .milliseconds(1) && span != .zero {
       problems.append("\(name): \(span) is too short: write a number with its unit, such as \"30s\"")
     }
-    let (server, client) = (configuration.server, configuration.client)
-    for address in server.retryJoin + server.startJoin + server.serverJoin.retryJoin + client.serverJoin.retryJoin
-    where address.hasPrefix("provider=") || address.hasPrefix("exec=") {
-      problems.append(
-        "retry_join: \"\(address)\": this version does not support server discovery: list the servers' addresses")
-    }
+    problems += AutoJoin.problems(in: configuration)
     for (name, text) in durations(configuration) where Nanoseconds(parsing: text) == nil {
       problems.append("\(name): \"\(text)\" is not a duration such as 30s or 24h")
     }

@@ -201,6 +201,7 @@ struct Settings {
     result.region = configuration.region
     result.meta = section.meta
     result.options = section.options
+    result.fingerprinters = section.fingerprinters
     result.reserved.cpuMHz = section.reserved.cpu
     result.reserved.cores = section.reserved.cores
     result.reservableCores = section.reservableCores

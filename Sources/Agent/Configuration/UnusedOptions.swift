@@ -32,7 +32,7 @@ struct UnusedOptions {
     "client.max_dynamic_user", "client.users", "client.alloc_mounts_dir",
     "client.common_plugin_dir",
     "client.preferred_address_family", "client.gc_parallel_destroys",
-    "client.nomad_service_discovery", "client.fingerprint", "client.artifact.hg_timeout",
+    "client.nomad_service_discovery", "client.artifact.hg_timeout",
   ]
 
   /// Looks at a merged configuration, keys as in JSON.

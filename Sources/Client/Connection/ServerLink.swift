@@ -129,10 +129,10 @@ actor ServerLink {
   }
 
   /// Tries servers that were found elsewhere, at once if any is new. They stay until the servers' own list lacks them.
-  func add(found addresses: [String]) {
+  func add(found addresses: [String], in source: String = "Consul") {
     let new = addresses.filter { !servers.contains($0) }.shuffled()
     if new.isEmpty { return }
-    log.info("found servers in Consul", (key: "servers", value: new.joined(separator: ",")))
+    log.info("found servers in \(source)", (key: "servers", value: new.joined(separator: ",")))
     servers = new + servers
     pause?.cancel()
   }
@@ -237,7 +237,7 @@ actor ServerLink {
   /// does not know this node, when another one is to be asked at once.
   private func serveOneConnection(onRegistered: () -> Void) async throws {
     guard !servers.isEmpty else {
-      throw RPCError(.invalid, "no servers are configured: set client { servers = [\"host:4647\"] }")
+      throw RPCError(.invalid, "no servers are known yet: they come from client.servers, retry_join or Consul")
     }
     let (address, connection) = try await connectStrangersLast()
     hasFoundServer = true
@@ -359,7 +359,8 @@ actor ServerLink {
       let request = NodeUpdateStatusRequest(nodeID: node, secretID: client.secretID)
       let answer: NodeHeartbeatResponse
       do {
-        answer = try await Self.call(ClientRPC.updateStatus, request, over: connection, timeout: Self.beatTimeout)
+        let timeout: Duration = Self.beatTimeout + connection.retransmissionAllowance
+        answer = try await Self.call(ClientRPC.updateStatus, request, over: connection, timeout: timeout)
       } catch let error as RPCError where error.code == .notFound {
         log.info("the servers do not know this node any more, registering again")
         answer = try await register(await client.node(), over: connection)

@@ -140,6 +140,8 @@ final class Scratch: Sendable {
     var all = [
       "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "TZ": "UTC",
       "LANG": "C.UTF-8",
+      // On a cloud machine, no agent of a test asks the real metadata service.
+      "SERAI_DMI_DIR": "/nonexistent",
     ]
     all.merge(more) { _, new in new }
     return all.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
