@@ -70,7 +70,7 @@ test: setup peers $(MOTO) ## build and run the tests, as root also those that ne
 endif
 
 test-long: ## what takes too long for CI: the full simulations, failovers, chaos, the soak and the race test, the package in a guest; as root
-	$(MAKE) sim failover chaos soak race test-install
+	$(MAKE) sim failover chaos soak race test-install test-far test-terraform
 
 NOMAD ?= $(shell command -v nomad)
 test-nomad: setup ## the same jobs, API requests and commands on Serai and on the Nomad in PATH, or NOMAD=/path; as root
@@ -150,7 +150,7 @@ lint: setup $(BUILD)/ruff ## check Swift (format and documentation), C, TypeScri
 	$(SWIFT) format lint --strict --recursive --parallel Package.swift Sources cni-plugins Tests
 	find CShims Tests -name '*.c' | while read -r file; do \
 	  clang -fsyntax-only -Wall -Wextra -Werror -I"$$(dirname "$$file")/include" "$$file" || exit 1; done
-	shellcheck .ci/run Tests/Isolation/V2/init $$(find Tests debian -name '*.sh')
+	shellcheck .ci/run Tests/Isolation/V2/init $$(find Tests debian docs -name '*.sh')
 	$(BUILD)/ruff/bin/ruff check --no-cache --select E4,E7,E9,F Tests Sources
 
 bench-isolation: ## time from a start request to a task's first instruction, as root
@@ -168,6 +168,7 @@ include Tests/Isolation/Probes/isolation.mk
 include Tests/Isolation/V2/v2.mk
 include debian/packaging.mk
 include Tests/Install/install.mk
+include Tests/Cloud/cloud.mk
 include Tests/Support/consul.mk
 include Tests/Support/discovery.mk
 include Tests/Support/network.mk
