@@ -124,7 +124,7 @@ let modules: [Target] = [
       "Devices", "AWS", "Cloud",
       "Artifact", "LogForwarding",
       "Images", "HTTP", "Storage", "Transport", "Cron", "RegularExpression", "CNI", "CNIPlugins", "Netlink", "CSI",
-      "DNS", "ProxyConfig",
+      "DNS", "ProxyConfig", "TLS",
     ]),
   module(
     "API",

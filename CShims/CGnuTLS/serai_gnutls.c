@@ -52,6 +52,7 @@
   DO(gnutls_privkey_sign_data2)                                                                                       \
   DO(gnutls_protocol_get_version)                                                                                     \
   DO(gnutls_pubkey_deinit)                                                                                            \
+  DO(gnutls_pubkey_export2)                                                                                           \
   DO(gnutls_pubkey_export_ecc_raw2)                                                                                   \
   DO(gnutls_pubkey_export_rsa_raw2)                                                                                   \
   DO(gnutls_pubkey_import)                                                                                            \
@@ -94,6 +95,7 @@
   DO(gnutls_x509_crt_set_key_purpose_oid)                                                                             \
   DO(gnutls_x509_crt_set_key_usage)                                                                                   \
   DO(gnutls_x509_crt_set_name_constraints)                                                                            \
+  DO(gnutls_x509_crt_set_pubkey)                                                                                      \
   DO(gnutls_x509_crt_set_serial)                                                                                      \
   DO(gnutls_x509_crt_set_subject_alt_name)                                                                            \
   DO(gnutls_x509_crt_set_subject_key_id)                                                                              \

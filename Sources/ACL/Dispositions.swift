@@ -51,6 +51,7 @@ extension Capability {
   var implied: [Capability] {
     switch self {
     case .variableRead: [.variableList]
+    case .intentionWrite: [.intentionRead]
     case .hostVolumeCreate: [.hostVolumeRead]
     case .hostVolumeRegister: [.hostVolumeCreate, .hostVolumeRead]
     case .hostVolumeWrite: [.hostVolumeRegister, .hostVolumeCreate, .hostVolumeDelete, .hostVolumeRead]

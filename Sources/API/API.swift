@@ -20,7 +20,7 @@ public struct API: Sendable {
   static let routes =
     jobLaunchRoutes + jobActionRoutes + scalingRoutes + runRoutes + dashboardRoutes + jobRoutes + allocationRoutes
     + evaluationRoutes
-    + deploymentRoutes + nodeRoutes + namespaceRoutes + serviceRoutes + catalogRoutes
+    + deploymentRoutes + nodeRoutes + namespaceRoutes + serviceRoutes + catalogRoutes + meshRoutes
     + clientRoutes + imageRoutes + agentRoutes
     + membershipRoutes
     + operatorRoutes + searchRoutes + eventRoutes + variableRoutes + hostVolumeRoutes + volumeRoutes + jobStatusRoutes

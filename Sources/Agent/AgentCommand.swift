@@ -20,9 +20,10 @@ public enum AgentCommand {
     for signal in [SIGINT, SIGTERM, SIGHUP, SIGUSR1, SIGUSR2] { sigaddset(&waited, signal) }
     pthread_sigmask(SIG_BLOCK, &waited, nil)
     signal(SIGPIPE, SIG_IGN)
-    let isDevelopment = flags["dev"]?.last == "true" || flags["dev-consul"]?.last == "true"
+    let isDevelopment = ["dev", "dev-consul", "dev-connect"].contains { flags[$0]?.last == "true" }
     var temporary: String?
     do {
+      let flags = try DevelopmentMesh.completing(flags)
       var (configuration, object) = try load(flags, isDevelopment: isDevelopment)
       if isDevelopment, configuration.dataDir.isEmpty {
         configuration.dataDir = try makeTemporaryDirectory()

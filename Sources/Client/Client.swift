@@ -135,6 +135,7 @@ public actor Client {
     self.servers = servers
     context.catalog = TemplateCatalog(servers: servers, node: node.id, secretID: secretID)
     context.builtInCatalog = try startCatalog(servers)
+    context.builtInMesh = context.builtInCatalog?.makeMesh()
     context.transfer = AllocationDataTransfer(servers: servers, node: node.id, secretID: secretID, work: work)
     context.vaults = vaults
     context.credentials = NodeCredentials(servers: servers, node: node.id, secretID: secretID)

@@ -4,7 +4,7 @@ enum CommandRegistry {
     [
       aclCommands,
       jobCommands, scalingCommands, allocCommands, serviceCommands, volumeCommands, nodeCommands, evalCommands,
-      consulCommands, vaultCommands,
+      consulCommands, vaultCommands, intentionCommands,
       variableCommands, operatorCommands, deploymentCommands, namespaceCommands, serverCommands, tlsCommands,
       loginCommands, [migrate],
       imageCommands, setupCommands, generalCommands,

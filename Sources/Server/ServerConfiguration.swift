@@ -64,6 +64,8 @@ public struct ServerConfiguration: Sendable {
   public var variableKeyFile: VariableKeyFile?
   /// How workload identities are signed.
   public var identity: IdentityConfiguration = IdentityConfiguration()
+  /// The mesh of clients without Consul.
+  public var mesh: MeshConfiguration = MeshConfiguration()
   /// Bytes of a jobspec that are kept beside a job; a longer one is not kept.
   public var jobMaxSourceBytes = 1_000_000
   /// How the leader looks after the members of a cluster that nobody has told yet.

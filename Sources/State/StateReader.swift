@@ -62,6 +62,10 @@ public struct StateReader: Sendable {
   public internal(set) var variables = OrderedTable<VariableKey, Shared<StoredVariable>>()
   /// The keys of workload identities, by id.
   public internal(set) var signingKeys = OrderedTable<Identifier, Shared<StoredSigningKey>>()
+  /// The mesh's certificate authorities, by id.
+  public internal(set) var meshAuthorities: OrderedTable<Identifier, Shared<MeshAuthority>> = OrderedTable()
+  /// By destination and source.
+  public internal(set) var intentions: OrderedTable<Name, Shared<Intention>> = OrderedTable()
   /// The region's.
   public internal(set) var schedulerConfiguration: SchedulerConfiguration
   /// By how much the index of the state is ahead of that of the log's entry: 0 until a snapshot whose indexes were higher

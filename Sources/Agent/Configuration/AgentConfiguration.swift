@@ -170,6 +170,7 @@ struct ServerSection: Record {
   var authoritativeRegion: String = ""
   var variablesKeyFile = ""
   var introduction: IntroductionConfiguration = IntroductionConfiguration()
+  var mesh: MeshConfiguration = MeshConfiguration()
   var oidcIssuer = ""
   var identityAlgorithm = "RS256"
 
@@ -209,6 +210,7 @@ struct ServerSection: Record {
     v.field(70, "OIDCIssuer", &oidcIssuer)
     v.field(71, "IdentityAlgorithm", &identityAlgorithm)
     v.field(90, "CSIPluginGCThreshold", &csiPluginGCThreshold)
+    v.field(120, "Mesh", &mesh)
     v.field(135, "AuthoritativeRegion", &authoritativeRegion)
   }
 }

@@ -85,6 +85,7 @@ public enum AgentFlags {
       "ServerFailuresBeforeWarning"),
     consul("server-rpc-check-name", "name", "The name of the server's RPC check.", "ServerRPCCheckName"),
     consul("server-serf-check-name", "name", "The name of the server's gossip check.", "ServerSerfCheckName"),
+    flag("dev-connect", "As -dev, for jobs of the service mesh: needs root, and uses the local Consul if one runs."),
     flag("dev-consul", "As -dev, with the local Consul and default workload identities for it."),
     value("plugin-dir", "path", "The directory of device and driver plugins.", "PluginDir"),
     value("node", "name", "The node's name. Default: the host name.", "NodeName"),

@@ -41,6 +41,7 @@ enum ConfigurationCheck {
     }
     if let problem = gossipKeyProblem(configuration.server.encryptKey) { problems.append(problem) }
     problems += configuration.identityProblems
+    problems += configuration.server.mesh.problems
     for (key, block) in [
       ("Sentinel", "sentinel"),
       ("KEKProviders", "keyring"),

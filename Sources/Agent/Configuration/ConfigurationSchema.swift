@@ -373,6 +373,9 @@ let serverSchema = BlockSchema([
       int("min_term_length", "MinTermLength"),
     ])
   },
+  one("mesh", "Mesh") {
+    BlockSchema([string("default_intention", "DefaultIntention"), duration("certificate_ttl", "CertificateTTL")])
+  },
   one("client_introduction", "ClientIntroduction") {
     BlockSchema([
       string("enforcement", "Enforcement"), duration("default_identity_ttl", "DefaultIdentityTTL"),

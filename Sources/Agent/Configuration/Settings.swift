@@ -138,6 +138,7 @@ struct Settings {
     result.bootstrapExpect = section.bootstrapExpect
     result.autopilotConfiguration = autopilot
     result.introduction = section.introduction
+    result.mesh = section.mesh
     if configuration.tls.enableRPC, configuration.tls.verifyServerHostname {
       result.serverCertificateName = "server.\(configuration.region).nomad"
     }

@@ -50,6 +50,11 @@ final class BuiltInCatalog: Sendable {
     return try await link.call(ClientRPC.catalogKeys, request, after: index, wait: wait)
   }
 
+  /// The mesh whose instances are this catalog's.
+  func makeMesh() -> BuiltInMesh {
+    BuiltInMesh(servers: link.servers, node: link.node, secretID: link.secretID, region: region, services: services)
+  }
+
   func stop() {
     services.stop()
     nodes.stop()

@@ -39,5 +39,6 @@ extension Client {
   func stopCatalog() {
     networks.dns.stopServing(DNSServer.host)
     context?.builtInCatalog?.stop()
+    context?.builtInMesh?.stop()
   }
 }

@@ -51,6 +51,8 @@ struct TaskEnvironmentInput: Sendable {
   var taskDirectory = "/local"
   var secretsDirectory = "/secrets"
   var ports: [Port] = []
+  /// Those of all the group's sidecars.
+  var upstreams: [ConsulUpstream] = []
   /// The job's, group's and task's meta, the more specific winning.
   var meta: [String: String] = [:]
   /// The task's `env` block, not yet interpolated.
@@ -82,6 +84,10 @@ struct TaskEnvironment: Sendable {
     let runtime = nodeValues.merging(own) { _, variable in variable }
     let withMeta = runtime.merging(Self.meta(input.meta, runtime)) { _, meta in meta }
     own.merge(Self.meta(input.meta, withMeta)) { _, meta in meta }
+    if !input.upstreams.isEmpty {
+      let text = Interpolation(values: nodeValues.merging(own) { _, variable in variable })
+      for upstream in input.upstreams { Self.add(upstream, text, to: &own) }
+    }
     var all = input.base.merging(own) { _, variable in variable }
     // Nor can meta name a secret.
     let node = nodeValues.merging(input.secrets) { _, secret in secret }
@@ -163,6 +169,18 @@ struct TaskEnvironment: Sendable {
     all["NOMAD_ALLOC_PORT_" + label] = String(inside)
     all["NOMAD_ALLOC_ADDR_" + label] = hostPort(insideIP, inside)
     if !port.allocationInterface.isEmpty { all["NOMAD_ALLOC_INTERFACE_" + label] = port.allocationInterface }
+  }
+
+  /// Under the service's name as it is written, which templates can read, and under one that a shell can.
+  private static func add(_ upstream: ConsulUpstream, _ text: Interpolation, to all: inout [String: String]) {
+    guard upstream.localBindSocketPath.isEmpty else { return }
+    let (service, bound) = (text(upstream.destinationName), text(upstream.localBindAddress))
+    let address = ["", "0.0.0.0", "::"].contains(bound) ? "127.0.0.1" : bound
+    for name in [service, cleaned(service)] where JobTask.isVariableName(name) {
+      all["NOMAD_UPSTREAM_IP_" + name] = address
+      all["NOMAD_UPSTREAM_PORT_" + name] = String(upstream.localBindPort)
+      all["NOMAD_UPSTREAM_ADDR_" + name] = hostPort(address, upstream.localBindPort)
+    }
   }
 
   /// `name` as the name of an environment variable.

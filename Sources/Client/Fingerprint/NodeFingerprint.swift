@@ -140,7 +140,7 @@ struct NodeFingerprint: Sendable {
       "unique.hostname": hostname,
       "nomad.version": configuration.compatibleNomadVersion, "serai.version": configuration.version,
       // Nomad adds a constraint on the first to every job with a service, and exported jobs carry it.
-      "nomad.service_discovery": "true", ServiceAttribute.consulServices: "true",
+      "nomad.service_discovery": "true", ServiceAttribute.consulServices: "true", MeshTask.attribute: "true",
       "nomad.bridge.hairpin_mode": String(configuration.networks.hairpin == true),
       "nomad.revision": "serai-\(configuration.version)",
     ]

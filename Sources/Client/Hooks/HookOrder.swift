@@ -27,6 +27,7 @@ struct HookOrder: Sendable {
       PayloadHook(),
       ArtifactHook(),
       CatalogHook(),
+      NativeMeshHook(),
       TemplateHook(),
       RootHook(),
       DriverHook(),

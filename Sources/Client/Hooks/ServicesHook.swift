@@ -52,11 +52,10 @@ final class ServicesHook: AllocationHook {
       guard let driver = context.drivers[task.driver] else { continue }
       interpolations[task.name] = runner.environment(of: task, driver).interpolation
     }
-    services =
-      ServicePlanner(
-        plan: plan, nodeAddress: context.nodeValues["attr.unique.network.ip-address"] ?? "",
-        interpolations: interpolations, networks: runner.ownNetworks
-      ).services
+    let planner = ServicePlanner(
+      plan: plan, nodeAddress: context.nodeValues["attr.unique.network.ip-address"] ?? "",
+      interpolations: interpolations, networks: runner.ownNetworks)
+    services = planner.services.flatMap { Self.isExternal($0, in: runner) ? [$0] : planner.withMeshEndpoint($0) }
     checks.expect(services.filter { !Self.isExternal($0, in: runner) }.flatMap(\.checks))
     tasksChanged(in: runner)
     // A changed check is pending again, which the machine must know before it next judges the allocation's health.

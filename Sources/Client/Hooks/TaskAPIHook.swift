@@ -1,7 +1,5 @@
 internal import Drivers
-internal import Glibc
 internal import HTTP
-internal import Linux
 internal import Log
 internal import Model
 
@@ -29,8 +27,8 @@ final class TaskAPIHook: TaskHook {
     do {
       listener =
         directories.secretsMount != nil
-        ? try Self.bind(in: directories, peer: peer, server)
-        : try await runner.context.work.run { try Self.bind(in: directories, peer: peer, server) }
+        ? try server.listen(inSecretsOf: directories, as: Self.file, peer: peer)
+        : try await runner.context.work.run { try server.listen(inSecretsOf: directories, as: Self.file, peer: peer) }
     } catch {
       runner.log.warn(
         "failed to create the Task API socket, ignoring", (key: "task", value: task.name),
@@ -38,21 +36,4 @@ final class TaskAPIHook: TaskHook {
     }
   }
 
-  /// The task owns the directory, so no link in it is followed.
-  private static func bind(in directories: TaskDirectories, peer: String, _ server: HTTPServer) throws -> HTTPListener {
-    let parent = try FileDescriptor.open(
-      directories.secretsMount?.path ?? directories.task, [.path, .directory, .noFollow])
-    let secrets = try parent.open(
-      beneath: directories.secretsMount == nil ? "secrets" : ".", [.path, .directory, .noFollow])
-    // An earlier attempt may have left one. If anything else stays in the way, binding says so.
-    try? secrets.remove(file)
-    // This form also fits the 107 bytes of a socket's address, however long the directory's path is.
-    let listener = try server.listen(atUnixPath: "/proc/self/fd/\(secrets.number)/\(file)", peer: peer)
-    let socket = try secrets.open(beneath: file, [.path, .noFollow])
-    // The directory's permissions decide who can connect.
-    guard try socket.status().kind == .socket, chmod("/proc/self/fd/\(socket.number)", 0o666) == 0 else {
-      throw ClientError(.system, "failed to set the permissions of secrets/\(file)")
-    }
-    return listener
-  }
 }

@@ -49,6 +49,8 @@ struct RunnerContext: Sendable {
   var consul: [String: ConsulCluster] = [:]
   /// What stands in for Consul; nil without servers, and on a client that uses a real one.
   var builtInCatalog: BuiltInCatalog?
+  /// Present along with it.
+  var builtInMesh: BuiltInMesh?
   /// Nil without log sinks.
   var logForwarder: LogForwarder?
   /// Sends run records to the servers; nil without servers.

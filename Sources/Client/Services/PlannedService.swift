@@ -82,7 +82,7 @@ struct ServicePlanner {
       + plan.group.tasks.flatMap { task in task.services.map { planned($0, of: task) } }
   }
 
-  private func planned(_ service: Service, of task: JobTask?) -> PlannedService {
+  func planned(_ service: Service, of task: JobTask?) -> PlannedService {
     let text = interpolation(of: task)
     let isCanary = plan.allocation.deploymentStatus?.canary == true
     var planned = PlannedService(source: service)
@@ -190,7 +190,7 @@ struct ServicePlanner {
   }
 
   /// The task's values, and the names that the documentation gives to service names besides.
-  private func interpolation(of task: JobTask?) -> Interpolation {
+  func interpolation(of task: JobTask?) -> Interpolation {
     var text = interpolations[task?.name ?? ""] ?? Interpolation(values: [:])
     let job = plan.job.name ?? plan.job.id
     let own = [

@@ -74,6 +74,7 @@ enum Help {
     "operator": "Cluster administration tools",
     "server": "Inspect and manage servers",
     "service": "Inspect and manage service registrations",
+    "intention": "Decide which services may call each other through the mesh",
     "setup": "Set up a secure cluster and its integrations",
     "system": "Run cluster maintenance",
     "job periodic": "Launch periodic jobs outside their schedule",

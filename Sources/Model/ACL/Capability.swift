@@ -71,6 +71,8 @@ public enum Capability: String, CaseIterable, Sendable {
   case keyringRotate = "operator:keyring-rotate"
   case keyringRead = "operator:keyring-read"
   case keyringDelete = "operator:keyring-delete"
+  case intentionRead = "operator:intention-read"
+  case intentionWrite = "operator:intention-write"
   case pluginList = "plugin:list"
   case pluginRead = "plugin:read"
   case quotaRead = "quota:read"
@@ -101,7 +103,8 @@ public enum Capability: String, CaseIterable, Sendable {
     case .mountReadOnly, .mountReadWrite: .hostVolume
     case .nodeRead, .nodeWrite: .node
     case .agentRead, .agentWrite: .agent
-    case .operatorRead, .operatorWrite, .snapshotSave, .licenseRead, .keyringRotate, .keyringRead, .keyringDelete:
+    case .operatorRead, .operatorWrite, .snapshotSave, .licenseRead, .keyringRotate, .keyringRead, .keyringDelete,
+      .intentionRead, .intentionWrite:
       .operator
     case .pluginList, .pluginRead: .plugin
     case .quotaRead, .quotaWrite: .quota

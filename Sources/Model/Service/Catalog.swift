@@ -30,6 +30,8 @@ public struct CatalogDetails: Record {
   public var enableTagOverride: Bool = false
   /// In the order of the job.
   public var checks: [CatalogCheck] = []
+  /// Present if its port accepts the mesh's mutual TLS.
+  public var mesh: MeshEndpoint?
 
   /// A service with equal weights and no checks.
   public init() {}
@@ -41,6 +43,7 @@ public struct CatalogDetails: Record {
     v.field(3, "TaggedAddresses", &taggedAddresses)
     v.field(4, "EnableTagOverride", &enableTagOverride)
     v.field(5, "Checks", &checks)
+    v.field(120, "Mesh", &mesh, .omitEmpty)
   }
 
   /// The worst status of its checks.

@@ -20,7 +20,7 @@ public struct Service: Record {
   public var checks: [ServiceCheck] = []
   /// Restart of the task after failed checks; the default for checks without their own.
   @Indirect public var checkRestart: CheckRestart?
-  /// Consul service mesh; refused by this version.
+  /// Its part in the service mesh.
   @Indirect public var connect: ConsulConnect?
   /// Key and value pairs registered with the service.
   public var meta: [String: String] = [:]

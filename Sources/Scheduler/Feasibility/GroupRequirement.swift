@@ -80,6 +80,7 @@ struct GroupRequirement: Sendable {
     var needed = group.tasks.flatMap { DriverConfig.attributes(neededBy: $0.config, driver: $0.driver) }
     if group.networks.contains(where: { $0.dns != nil }) { needed.append(NetworkAttribute.dns) }
     if group.needsConsulServices { needed.append(ServiceAttribute.consulServices) }
+    if group.usesMesh { needed.append(MeshTask.attribute) }
     if group.runsCSIPlugin { needed.append(TaskCSIPluginConfig.nodeAttribute) }
     for attribute in Set(needed).sorted() {
       plain.append(NodeConstraint(left: "${attr.\(attribute)}", operand: "=", right: "true"))

@@ -83,6 +83,7 @@ extension Server {
       await askCandidates()
       await spreadVariableKeys()
       await maintainSigningKeys()
+      await maintainMeshAuthorities()
     }
   }
 

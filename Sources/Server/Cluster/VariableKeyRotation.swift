@@ -38,6 +38,7 @@ extension Server {
     try await onDisk { try variableKeys.activate(key, at: now) }
     try await shareVariableKeys(variableKeys)
     await rotateSigningKey()
+    await maintainMeshAuthorities()
     if isFull {
       do {
         try await encryptAnew(variableKeys)
@@ -54,7 +55,7 @@ extension Server {
 
   /// Removes a key that does not encrypt from every member.
   /// - Parameter isForced: also one that variables are encrypted with, which nobody can read then. The workload identities
-  ///   that it has signed become invalid.
+  ///   and mesh certificates that it has signed become invalid.
   public func removeRootKey(_ id: Identifier, isForced: Bool) async throws {
     let variableKeys = try ownVariableKeys()
     // Whoever leads next encrypts with the same key as this server.
@@ -87,6 +88,7 @@ extension Server {
       try await exchangeKeysWithAll(variableKeys)
     } while try variableKeys.key(id) != nil
     try await removeSigningKeys(revoking: isForced ? id : nil)
+    if isForced { try await revokeMeshAuthorities(of: id) }
     logger.info("removed a variable encryption key", ("id", "\(id)"))
   }
 

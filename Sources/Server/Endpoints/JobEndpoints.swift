@@ -113,6 +113,7 @@ extension Server {
     if job.region?.isEmpty ?? true || job.region == "global" { job.region = configuration.region }
     if job.priority == nil || job.priority == 0 { job.priority = configuration.jobDefaultPriority }
     job.canonicalize()
+    job.addMeshTasks()
     job.addConsulRequirements(configuration.consulIdentities)
     job.fillRegistrationDefaults()
     job.addIdentityRequirements(configuration.identity)
@@ -130,7 +131,7 @@ extension Server {
   /// What is allowed and yet probably not meant, one sentence a line.
   private func warnings(about job: Job) -> String {
     (job.warnings().map(\.description) + ConstraintCheck.warnings(about: job) + oversubscriptionWarnings(job)
-      + disconnectWarnings(job) + catalogWarnings(job) + (autoscaler?.warnings(about: job) ?? []))
+      + disconnectWarnings(job) + catalogWarnings(job) + meshWarnings(job) + (autoscaler?.warnings(about: job) ?? []))
       .joined(separator: "\n")
   }
 
@@ -222,6 +223,7 @@ extension Server {
     if job.namespace?.isEmpty ?? true { job.namespace = namespace }
     if job.priority == nil || job.priority == 0 { job.priority = configuration.jobDefaultPriority }
     job.canonicalize()
+    job.addMeshTasks()
     job.addConsulRequirements(configuration.consulIdentities)
     job.fillRegistrationDefaults()
     job.addIdentityRequirements(configuration.identity)

@@ -10,7 +10,7 @@ extension NamespaceCapabilities {
       let list = refused.map { "\"\($0)\"" }.joined(separator: ", ")
       return "job \"\(job.id)\": the namespace \"\(name)\" does not allow the \(what) \(list)"
     }
-    let drivers = Set(job.taskGroups.flatMap { $0.tasks.map(\.driver) })
+    let drivers = Set(job.taskGroups.flatMap { $0.tasks.filter { !$0.isBuiltInProxy }.map(\.driver) })
     let modes = Set(job.taskGroups.flatMap { $0.networks.map { $0.mode.isEmpty ? "host" : $0.mode } })
     return [
       refusal("task drivers", drivers, enabledTaskDrivers, disabledTaskDrivers),

@@ -55,13 +55,16 @@ extension Server {
     return (state, response)
   }
 
+  /// Whether some client that is up uses a real Consul.
+  var hasConsulClients: Bool {
+    reader.nodes.contains { $0.value.value.status != .down && $0.value.value.attributes["consul.configured"] == "true" }
+  }
+
   /// Says once for a job that its services of provider `consul` stay in Serai, unless some client uses a real Consul.
   func catalogWarnings(_ job: Job) -> [String] {
-    guard job.taskGroups.contains(where: { $0.allServices.contains(where: \.isConsul) }),
-      !reader.nodes.contains(where: {
-        $0.value.value.status != .down && $0.value.value.attributes["consul.configured"] == "true"
-      })
-    else { return [] }
+    guard job.taskGroups.contains(where: { $0.allServices.contains(where: \.isConsul) }), !hasConsulClients else {
+      return []
+    }
     return [
       "no client is configured for Consul, so services of provider \"consul\" are registered in Serai's own catalog; "
         + "templates and DNS (<name>.service.consul) find them there"

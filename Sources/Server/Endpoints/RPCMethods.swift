@@ -52,6 +52,9 @@ struct RPCMethod: Sendable {
     ClientRPC.signIdentity: onLeader { (server, request: NodeSignIdentityRequest) in
       try await server.signIdentity(request)
     },
+    ClientRPC.joinMesh: onLeader { (server, _: NodeMeshRequest) in try await server.joinMesh() },
+    ClientRPC.watchMesh: local(by: .node) { (server, request) in await server.watchMesh(request) },
+    ClientRPC.signMeshCertificate: onLeader { (server, request) in try await server.signMeshCertificate(request) },
     CSIRPC.claim: onLeader { try await $0.claimCSIVolume($1) },
     CSIRPC.release: onLeader { try await $0.releaseCSIVolume($1) },
     CSIRPC.endedClaims: onLeader { try $0.endedCSIClaims($1) },

@@ -30,11 +30,11 @@ struct UnsupportedFeatures {
   private mutating func services(_ services: [Service], _ path: String) {
     for service in services {
       let path = "\(path) > service \"\(service.name)\""
-      refuse(path, "connect", when: service.connect != nil)
-      guard service.isConsul, service.connect == nil else { continue }
-      let mesh = [("kind", !service.kind.isEmpty), ("expose", service.checks.contains { $0.expose })]
-      for (option, isUsed) in mesh where isUsed {
-        found.append("\(path): this version does not run \(option), which is for the service mesh: remove it")
+      for option in service.connect.map({ UnsupportedMesh($0).options }) ?? [] {
+        found.append("\(path) > connect: this version does not run \(option): remove it")
+      }
+      if service.isConsul, !service.kind.isEmpty {
+        found.append("\(path): this version does not run kind: remove it, and describe a gateway in a connect block")
       }
     }
   }

@@ -5,6 +5,7 @@ public enum Table: UInt8, CaseIterable, Sendable {
   case aclPolicies = 20, aclRoles, aclTokens, oneTimeTokens
   case authMethods = 27, bindingRules
   case signingKeys = 32
+  case meshAuthorities = 48, intentions
   case catalog = 35
   case csiVolumes = 36, csiClaims, csiPlugins
   case runs = 41
@@ -22,7 +23,7 @@ extension Table {
     ClusterScalingTable.self,
     ACLPolicyTable.self, ACLRoleTable.self, ACLTokenTable.self, OneTimeTokenTable.self,
     AuthMethodTable.self, BindingRuleTable.self,
-    SigningKeyTable.self,
+    SigningKeyTable.self, MeshAuthorityTable.self, IntentionTable.self,
     RunTable.self,
   ]
 }

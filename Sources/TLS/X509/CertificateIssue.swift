@@ -20,12 +20,16 @@ public struct CertificateSubject: Sendable {
   public var locality = ""
   /// DNS names it is for.
   public var dnsNames: [String] = []
+  /// URIs it is for, such as a SPIFFE id.
+  public var uris: [String] = []
   /// Numeric IPv4 or IPv6 addresses, as bytes.
   public var addresses: [[UInt8]] = []
   /// Of a CA: it can only issue certificates for these DNS names and those below them; empty for any.
   public var permittedDomains: [String] = []
   /// Days from now that it is valid.
   public var days: Int
+  /// Seconds that it is valid beyond those days.
+  public var seconds: Int = 0
   /// Seconds since 1970-01-01 UTC.
   public var now: Int
 
@@ -100,6 +104,13 @@ public struct CertificateAndKey: Sendable {
   static func unsigned(
     _ subject: CertificateSubject, _ key: borrowing PrivateKey
   ) throws(TLSError) -> Certificate {
+    let certificate = try unsigned(subject)
+    try check(gnutls_x509_crt_set_key(certificate.pointer, key.pointer), "make a certificate")
+    return certificate
+  }
+
+  /// A certificate without a key and a signature.
+  static func unsigned(_ subject: CertificateSubject) throws(TLSError) -> Certificate {
     let certificate = try Certificate()
     let pointer = certificate.pointer
     try check(gnutls_x509_crt_set_version(pointer, 3), "make a certificate")
@@ -110,7 +121,8 @@ public struct CertificateAndKey: Sendable {
     // A minute back: the clocks of two hosts are never quite the same.
     try check(gnutls_x509_crt_set_activation_time(pointer, subject.now - 60), "make a certificate")
     try check(
-      gnutls_x509_crt_set_expiration_time(pointer, subject.now + subject.days * 86400), "make a certificate")
+      gnutls_x509_crt_set_expiration_time(pointer, subject.now + subject.days * 86400 + subject.seconds),
+      "make a certificate")
     let fields = [
       ("2.5.4.6", subject.country), ("2.5.4.8", subject.province), ("2.5.4.7", subject.locality),
       ("2.5.4.9", subject.streetAddress), ("2.5.4.17", subject.postalCode), ("2.5.4.10", subject.organization),
@@ -121,10 +133,11 @@ public struct CertificateAndKey: Sendable {
         gnutls_x509_crt_set_dn_by_oid(pointer, identifier, 0, value, UInt32(value.utf8.count)),
         "put \"\(value)\" into a certificate")
     }
-    for name in subject.dnsNames {
+    for (kind, name) in subject.dnsNames.map({ (GNUTLS_SAN_DNSNAME, $0) }) + subject.uris.map({ (GNUTLS_SAN_URI, $0) })
+    {
       try check(
         gnutls_x509_crt_set_subject_alt_name(
-          pointer, GNUTLS_SAN_DNSNAME, name, UInt32(name.utf8.count), UInt32(GNUTLS_FSAN_APPEND)),
+          pointer, kind, name, UInt32(name.utf8.count), UInt32(GNUTLS_FSAN_APPEND)),
         "put \"\(name)\" into a certificate")
     }
     for address in subject.addresses {
@@ -133,7 +146,6 @@ public struct CertificateAndKey: Sendable {
           pointer, GNUTLS_SAN_IPADDRESS, address, UInt32(address.count), UInt32(GNUTLS_FSAN_APPEND)),
         "put an address into a certificate")
     }
-    try check(gnutls_x509_crt_set_key(pointer, key.pointer), "make a certificate")
     return certificate
   }
 

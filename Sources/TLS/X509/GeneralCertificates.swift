@@ -58,16 +58,8 @@ extension CertificateAndKey {
       try check(gnutls_x509_crt_get_key_id(made.pointer, 0, &identifier, &size), operation)
       try check(gnutls_x509_crt_set_subject_key_id(made.pointer, identifier, size), operation)
     }
-    // Without a named digest, GnuTLS takes the one that suits the signing key.
     if let issuer {
-      let signer = try Certificate(pem: issuer.certificate)
-      let signerKey = try PrivateKey.read(pem: issuer.key)
-      size = identifier.count
-      if gnutls_x509_crt_get_subject_key_id(signer.pointer, &identifier, &size, nil) == 0 {
-        try check(gnutls_x509_crt_set_authority_key_id(made.pointer, identifier, size), operation)
-      }
-      try check(
-        gnutls_x509_crt_sign2(made.pointer, signer.pointer, signerKey.pointer, GNUTLS_DIG_UNKNOWN, 0), operation)
+      try issuer.sign(made)
     } else {
       try check(gnutls_x509_crt_sign2(made.pointer, made.pointer, ownKey.pointer, GNUTLS_DIG_UNKNOWN, 0), operation)
     }

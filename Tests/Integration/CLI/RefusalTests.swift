@@ -15,7 +15,7 @@ import Testing
 
   private static let blocks: [Block] = [
     Block(name: "kind", group: "service {\n name = \"web\"\n kind = \"api-gateway\"\n}"),
-    Block(name: "connect", group: "service {\n name = \"web\"\n connect {\n native = true\n }\n}"),
+    Block(name: "gateway > mesh", group: "service {\n name = \"web\"\n connect {\n gateway {\n mesh {}\n }\n }\n}"),
   ]
 
   @Test func blocksThatAreNotRunAreNamed() async throws {

@@ -64,7 +64,7 @@ import Testing
   }
 
   @Test func everyFlagButConfigAndDevHasItsPlaceInTheConfiguration() throws {
-    for flag in AgentFlags.all where !["config", "dev", "dev-consul"].contains(flag.name) {
+    for flag in AgentFlags.all where !["config", "dev", "dev-connect", "dev-consul"].contains(flag.name) {
       let value = flag.placeholder == nil ? "true" : flag.name == "meta" ? "a=b" : "1"
       #expect(try !AgentFlags.overlay([flag.name: [value]]).members.isEmpty, "\(flag.name)")
     }

@@ -9,7 +9,7 @@ import Testing
 
   /// Types whose blocks are refused as a whole, with a text of the refusal.
   private static let refusedBlocks: [String: String] = [
-    "ConsulConnect": "\"connect\""
+    :
   ]
 
   /// Fields that none of the acting modules reads, and why that is right.

@@ -59,6 +59,8 @@ struct FieldListTests {
     NodeWatchAllocationsRequest.self, NodeServicesRequest.self, NumberedJob.self,
     CatalogCheck.self, CatalogDetails.self, CatalogEntry.self, CatalogInstance.self, CatalogNode.self,
     NodeCatalogRequest.self, NodeCatalogResponse.self,
+    Intention.self, IntentionDecision.self, MeshEndpoint.self, MeshRoot.self, MeshRootList.self, MeshTrust.self,
+    NodeMeshCertificateRequest.self, NodeMeshRequest.self, SignedMeshCertificate.self,
     NodeServicesResponse.self, ObjectDiff.self, OfferedService.self,
     ParameterizedJobConfig.self, PeriodicConfig.self, PeriodicForceResponse.self, PlanAnnotations.self,
     PointValue.self, Port.self, PortMapping.self, PreemptionConfig.self, RequestedDevice.self,

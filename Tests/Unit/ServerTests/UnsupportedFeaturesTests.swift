@@ -37,7 +37,6 @@ import Testing
 
   static let cases: [Case] = [
     Case(name: "kind", group: "service {\n name = \"web\"\n kind = \"api-gateway\"\n }"),
-    Case(name: "expose", task: "service {\n name = \"web\"\n check {\n expose = true\n }\n }"),
     Case(
       name: "run connect:",
       task: "template {\n data = \"{{ range connect `web` }}{{ .Port }}{{ end }}\"\n destination = \"local/x\"\n}"),
@@ -51,8 +50,17 @@ import Testing
           right_delimiter = ">>"
         }
         """),
-    Case(name: "connect", group: "service {\n name = \"web\"\n connect {\n sidecar_service {}\n }\n }"),
+    mesh("transparent_proxy", "sidecar_service {\n proxy {\n transparent_proxy {}\n }\n }"),
+    mesh("envoy_tracing_json", "sidecar_service {\n proxy {\n config { envoy_tracing_json = \"{}\" }\n }\n }"),
+    mesh("destination_peer", "sidecar_service {\n proxy {\n upstreams { destination_peer = \"a\" }\n }\n }"),
+    mesh("mesh_gateway", "sidecar_service {\n proxy {\n upstreams {\n mesh_gateway { mode = \"local\" }\n }\n }\n }"),
+    mesh("gateway > mesh", "gateway {\n mesh {}\n }"),
+    mesh("protocol \"http\" (L7 routing)", "gateway {\n ingress {\n listener { protocol = \"http\" }\n }\n }"),
   ]
+
+  private static func mesh(_ name: String, _ block: String) -> Case {
+    Case(name: name, group: "service {\n name = \"web\"\n connect {\n \(block)\n }\n }")
+  }
 
   @Test(arguments: cases) func aJobThatDependsOnItIsRefusedByName(_ refused: Case) async throws {
     let parser = JobspecParser(host: FunctionHost(now: { 0 }, random: { [UInt8](repeating: 0, count: $0) }))

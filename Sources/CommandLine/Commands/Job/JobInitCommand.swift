@@ -15,11 +15,10 @@ let jobInit = Command(
     .bool("short", "Omit the comments."),
     .value("template", "name", "Write this template instead of the example."),
     .bool("list-templates", "List the available templates instead of writing a file."),
-    .bool("connect", "Not supported: Serai has no service mesh."),
+    .bool("connect", "Write an example of two services in the mesh."),
   ], completes: .files
 ) { invocation in
   try invocation.expectArguments(0...1)
-  if invocation.has("connect") { throw UsageError("-connect is not possible: there is no service mesh here") }
   if invocation.has("list-templates") {
     let found: [VariableMetadata] = try invocation.client.get("/v1/vars", ["prefix": templatesPath])
     if found.isEmpty { invocation.terminal.print("No job templates found") }
@@ -31,6 +30,7 @@ let jobInit = Command(
     throw CommandFailure("Job file \"\(path)\" already exists: name another or remove it")
   }
   var text = invocation.has("short") ? exampleJobShort : exampleJob
+  if invocation.has("connect") { text = exampleMeshJob(hasComments: !invocation.has("short")) }
   if let name = invocation.parsed.value("template") { text = try jobTemplate(name, invocation.client) }
   try LocalFile.create(path, text)
   invocation.terminal.print("Example job file written to \(path)")

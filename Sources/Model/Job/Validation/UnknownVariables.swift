@@ -33,6 +33,12 @@ private struct RuntimeVariables {
     }
   }
 
+  mutating func add(upstreams: [ConsulUpstream]) {
+    for name in upstreams.flatMap({ [$0.destinationName, JobTask.variableName($0.destinationName)] }) {
+      names.formUnion(["IP", "PORT", "ADDR"].map { "UPSTREAM_\($0)_\(name)" })
+    }
+  }
+
   /// The names of the `${NOMAD_…}` references in `texts` that are not among these variables, sorted.
   func unknown(in texts: [String]) -> [String] {
     let prefix = Array("{NOMAD_".utf8)
@@ -78,6 +84,7 @@ extension JobValidator {
     for group in job.taskGroups {
       var ofGroup = ofJob
       ofGroup.add(meta: group.meta.keys)
+      ofGroup.add(upstreams: group.services.flatMap(\.upstreams))
       ofGroup.add(networks: group.networks + group.tasks.flatMap { $0.resources?.networks ?? [] })
       within("group", group.name) { validator in
         validator.warn(of: ofGroup.unknown(in: Array(group.meta.values) + group.services.flatMap(Self.texts(of:))))

@@ -40,6 +40,7 @@ extension JobValidator {
     validateNetworks(group)
     validateVolumes(group)
     validateServices(group.services, in: group, task: nil)
+    validateMesh(group)
     for task in group.tasks { within("task", task.name) { $0.validateTask(task, in: group) } }
   }
 

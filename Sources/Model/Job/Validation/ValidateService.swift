@@ -28,12 +28,7 @@ extension JobValidator {
     for check in service.checks {
       within("check", check.name) { $0.validateCheck(check, of: service, in: group, task: task) }
     }
-    if let connect = service.connect {
-      within("connect") {
-        let kinds = [connect.native, connect.sidecarService != nil, connect.gateway != nil].filter { $0 }.count
-        $0.require(kinds == 1, "it must have exactly one of native, sidecar_service and gateway")
-      }
-    }
+    validateConnect(of: service, in: group, task: task)
   }
 
   /// What the documentation gives to Consul's services alone.

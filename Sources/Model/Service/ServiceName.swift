@@ -1,23 +1,35 @@
-internal import Codec
-internal import Model
+import Codec
 
 extension Job {
   /// A service's name with the variables replaced that the job alone decides, as the client will register it. Those of the
   /// node stay as they are written: a node must not choose whose identity it gets.
-  func claimedName(of service: Service, in group: TaskGroup, _ task: JobTask?) -> String {
-    let (job, taskName) = (name ?? id, task?.name ?? "")
-    var values: [String: String] = [
-      "JOB": job, "TASKGROUP": group.name, "TASK": taskName,
-      "BASE": [job, group.name, task?.name].compactMap { $0 }.joined(separator: "-"), "NOMAD_JOB_NAME": job,
-      "NOMAD_JOB_ID": id, "NOMAD_JOB_PARENT_ID": parentID ?? "", "NOMAD_GROUP_NAME": group.name,
-      "NOMAD_TASK_NAME": taskName, "NOMAD_NAMESPACE": namespace ?? "default", "NOMAD_REGION": region ?? "global",
-    ]
+  /// - Parameter others: further values that the servers know.
+  public func claimedName(
+    of service: Service, in group: TaskGroup, _ task: JobTask?, others: [String: String] = [:]
+  ) -> String {
+    var values = nameValues(in: group, task).merging(others) { own, _ in own }
     for level in [meta, group.meta, task?.meta ?? [:]] {
       for (key, value) in level {
         (values["NOMAD_META_" + key], values["NOMAD_META_" + key.uppercased()]) = (value, value)
       }
     }
-    let pieces = service.name.split(separator: "${", omittingEmptySubsequences: false)
+    return Self.filling(service.name, with: values)
+  }
+
+  /// The variables that name the job and its parts.
+  func nameValues(in group: TaskGroup, _ task: JobTask?) -> [String: String] {
+    let (job, taskName) = (name ?? id, task?.name ?? "")
+    return [
+      "JOB": job, "TASKGROUP": group.name, "TASK": taskName,
+      "BASE": [job, group.name, task?.name].compactMap { $0 }.joined(separator: "-"), "NOMAD_JOB_NAME": job,
+      "NOMAD_JOB_ID": id, "NOMAD_JOB_PARENT_ID": parentID ?? "", "NOMAD_GROUP_NAME": group.name,
+      "NOMAD_TASK_NAME": taskName, "NOMAD_NAMESPACE": namespace ?? "default", "NOMAD_REGION": region ?? "global",
+    ]
+  }
+
+  /// Replaces each `${name}` that has a value.
+  static func filling(_ text: String, with values: [String: String]) -> String {
+    let pieces = text.split(separator: "${", omittingEmptySubsequences: false)
     let filled = pieces.dropFirst().map { piece -> String in
       guard let (name, rest) = piece.cut(atFirst: "}"), let value = values[name] else { return "${" + piece }
       return value + rest

@@ -1,31 +1,24 @@
-internal import Codec
-internal import Model
 internal import Synchronization
 
-/// A client's copy of the catalog's services or nodes.
-struct CatalogContents: Sendable {
-  /// The servers' log index of it.
-  var index: UInt64 = 0
-  /// By name in lower case.
-  var services: [String: [CatalogInstance]] = [:]
-  var nodes: [CatalogNode] = []
+/// A part of the servers' state of which a client keeps a copy.
+protocol MirroredContents: Sendable {
+  associatedtype Response: Sendable
 
+  /// Empty.
+  init()
+  /// Grows with each change.
+  var index: UInt64 { get }
+  static func index(of response: Response) -> UInt64
   /// Takes over what has changed.
-  mutating func apply(_ response: NodeCatalogResponse) {
-    let changed = Dictionary(grouping: response.instances) { $0.service.name.lowercased() }
-    services = Dictionary(response.names.map { ($0, changed[$0] ?? services[$0] ?? []) }) { first, _ in first }
-    (index, nodes) = (response.index, response.nodes)
-  }
+  mutating func apply(_ response: Response)
 }
 
-/// Keeps a copy of one part of the catalog current with a single blocking query, from its first use on.
-///
-/// DNS is answered from the copy without waiting, also while no server can be reached.
-final class CatalogMirror: Sendable {
-  typealias Fetch = @Sendable (_ index: UInt64, _ wait: Duration) async throws(ClientError) -> NodeCatalogResponse
+/// Keeps a copy current with a single blocking query, from its first use on.
+final class ServerMirror<Contents: MirroredContents>: Sendable {
+  typealias Fetch = @Sendable (_ index: UInt64, _ wait: Duration) async throws(ClientError) -> Contents.Response
 
   private struct State {
-    var contents: CatalogContents?
+    var contents: Contents?
     /// Why the copy may be out of date.
     var problem: ClientError?
     var following: Task<Void, Never>?
@@ -34,9 +27,9 @@ final class CatalogMirror: Sendable {
   }
 
   /// How long a server waits for news before it answers all the same.
-  private static let wait: Duration = .seconds(60)
+  private static var wait: Duration { .seconds(60) }
   /// Fewer failures in a row are what a change of servers causes.
-  private static let toleratedFailures: Int = 2
+  private static var toleratedFailures: Int { 2 }
 
   private let fetch: Fetch
   private let pause: Duration
@@ -46,7 +39,7 @@ final class CatalogMirror: Sendable {
   init(pause: Duration, fetch: @escaping Fetch) { (self.pause, self.fetch) = (pause, fetch) }
 
   /// Nil until the servers have answered for the first time.
-  var contents: CatalogContents? {
+  var contents: Contents? {
     start()
     return state.withLock { $0.contents }
   }
@@ -62,7 +55,7 @@ final class CatalogMirror: Sendable {
 
   /// The copy as soon as its index is not `index`, or as it is after `wait`.
   /// - Throws: while the servers cannot be asked.
-  func contents(after index: UInt64, wait: Duration) async throws(ClientError) -> CatalogContents {
+  func contents(after index: UInt64, wait: Duration) async throws(ClientError) -> Contents {
     start()
     let (news, continuation) = AsyncStream<Void>.makeStream()
     let number = state.withLock { state in
@@ -81,23 +74,23 @@ final class CatalogMirror: Sendable {
     return try state.withLock { state throws(ClientError) in
       state.waiters[number] = nil
       if let problem = state.problem { throw problem }
-      guard let contents = state.contents else { throw ClientError(.conflict, "no server has sent the catalog yet") }
+      guard let contents = state.contents else { throw ClientError(.conflict, "no server has answered yet") }
       return contents
     }
   }
 
   private func follow() async {
-    var (contents, known, failures) = (CatalogContents(), UInt64(0), 0)
+    var (contents, known, failures) = (Contents(), UInt64(0), 0)
     while !Task.isCancelled {
       do throws(ClientError) {
         let response = try await fetch(known, failures == 0 && known > 0 ? Self.wait : .zero)
         failures = 0
-        if response.index < known {
+        if Contents.index(of: response) < known {
           // This server is behind, or the cluster is a new one. It answers a first query only when it is current.
           known = 0
         } else {
           contents.apply(response)
-          known = response.index
+          known = Contents.index(of: response)
           publish { ($0.contents, $0.problem) = (contents, nil) }
         }
       } catch {

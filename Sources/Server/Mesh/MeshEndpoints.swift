@@ -1,0 +1,122 @@
+internal import Codec
+internal import Model
+internal import State
+internal import TLS
+internal import Transport
+
+/// What clients without Consul ask about the mesh.
+extension Server {
+  func joinMesh() async throws(RPCError) -> MeshTrust {
+    do throws(ServerError) {
+      try await confirmRead(isConsistent: false)
+      _ = try await activeMeshAuthority()
+    } catch {
+      throw RPCError(error)
+    }
+    return meshTrust(reader)
+  }
+
+  func watchMesh(_ request: NodeMeshRequest) async -> MeshTrust {
+    let deadline = now + min(max(request.wait, .zero), .minutes(5))
+    let state = await reader(watching: [.table(.meshAuthorities), .table(.intentions)], deadline: deadline) {
+      self.meshVersion($0) != request.version
+    }
+    return meshTrust(state)
+  }
+
+  /// The lowest bit is the default intention, which changes with a server's configuration and not with the log.
+  private func meshVersion(_ state: StateReader) -> UInt64 {
+    max(state.index(of: .meshAuthorities), state.index(of: .intentions), state.restoredAt) << 1
+      | (allowsCallsByDefault ? 1 : 0)
+  }
+
+  private func meshTrust(_ state: StateReader) -> MeshTrust {
+    var trust = MeshTrust()
+    (trust.version, trust.roots, trust.allowsByDefault) = (meshVersion(state), state.meshRoots, allowsCallsByDefault)
+    trust.intentions = state.intentions.map { _, row in
+      Intention(from: row.value.source, to: row.value.destination, allows: row.value.allows)
+    }
+    return trust
+  }
+
+  /// Signs a certificate for a service of an allocation that runs on the asking node.
+  func signMeshCertificate(_ request: NodeMeshCertificateRequest) async throws(RPCError) -> SignedMeshCertificate {
+    do throws(ServerError) {
+      // A new leader may not have applied the allocation yet.
+      try await confirmRead(isConsistent: false)
+      guard let allocation = reader.allocation(request.allocationID)?.value, allocation.nodeID == request.nodeID,
+        !allocation.isClientTerminal
+      else { throw ServerError(.conflict, "allocation \(request.allocationID) has ended or is not on this node") }
+      let datacenter = reader.node(allocation.nodeID)?.value.datacenter ?? ""
+      guard let role = allocation.meshRoles(datacenter: datacenter)[Name(request.service)] else {
+        throw ServerError(
+          .permissionDenied,
+          "allocation \(allocation.id) has no service \"\(request.service.prefix(255))\" with a connect block; "
+            + "a name may use the variables of the job and the allocation, and of the node only its datacenter")
+      }
+      guard ServiceIdentity.isValidName(request.service) else {
+        throw ServerError(.invalid, "the name of a service in the mesh has \(ServiceIdentity.nameRule): rename it")
+      }
+      return try await sign(request.publicKey, for: request.service, as: role)
+    } catch {
+      throw RPCError(error)
+    }
+  }
+
+  private func sign(_ key: String, for service: String, as role: MeshRole) async throws(ServerError)
+    -> SignedMeshCertificate
+  {
+    let (authority, signer) = try await activeMeshAuthority()
+    let state = reader
+    var signed = SignedMeshCertificate()
+    (signed.lifetime, signed.rootID) = (configuration.mesh.certificateLifetime, authority.id.description)
+    signed.version = meshVersion(state)
+    var subject = CertificateSubject(
+      commonName: String(service.prefix(64)), days: 0, now: Int(now.nanoseconds / 1_000_000_000))
+    subject.seconds = Int(signed.lifetime.count / 1_000_000_000)
+    subject.uris = [
+      ServiceIdentity(trustDomain: authority.trustDomain, datacenter: configuration.region, service: service).uri
+    ]
+    // Callers outside the mesh verify an ingress gateway by this name.
+    if role == .ingress { subject.dnsNames = ["*.ingress.consul"] }
+    do throws(TLSError) {
+      signed.chain = String(decoding: try signer.sign(publicKey: Array(key.utf8), as: subject), as: UTF8.self)
+    } catch {
+      throw ServerError(.invalid, "\(error)")
+    }
+    // A few links reach every root that a peer may still have as its newest; TLS libraries bound a chain's length.
+    signed.chain += state.meshAuthoritiesByAge.dropLast().prefix(3).map(\.crossCertificate).prefix { !$0.isEmpty }
+      .joined()
+    return signed
+  }
+
+  /// Names what will not work as the job says.
+  func meshWarnings(_ job: Job) -> [String] {
+    job.taskGroups.flatMap { group in
+      group.services.filter { $0.connect?.sidecarTask?.bringsOwnProxy == true && !hasConsulClients }.map {
+        "group \"\(group.name)\" > service \"\($0.name)\" > connect > sidecar_task: its own proxy needs Consul, which no "
+          + "client is configured for; remove driver and config to run Serai's proxy"
+      }
+    }
+  }
+}
+
+extension StoredAllocation {
+  /// The names that it may have certificates for: its services in the mesh, and those behind its terminating gateways.
+  fileprivate func meshRoles(datacenter: String) -> [Name: MeshRole] {
+    guard let group else { return [:] }
+    let values: [String: String] = [
+      "NOMAD_ALLOC_ID": "\(id)", "NOMAD_SHORT_ALLOC_ID": String("\(id)".prefix(8)),
+      "NOMAD_ALLOC_INDEX": "\(nameIndex)", "NOMAD_DC": datacenter, "node.datacenter": datacenter,
+    ]
+    var roles: [Name: MeshRole] = [:]
+    for var service in group.services {
+      guard let role = service.meshRole else { continue }
+      for name in [service.name] + service.linkedServices {
+        service.name = name
+        roles[Name(job.value.claimedName(of: service, in: group, nil, others: values))] = role
+      }
+    }
+    return roles
+  }
+}
