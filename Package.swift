@@ -142,7 +142,7 @@ let modules: [Target] = [
     [
       "Telemetry",
       "ConsulAPI",
-      "Doctor", "CCommit", "Cloud", "LogForwarding", "BaseEncoding",
+      "Doctor", "CCommit", "CNet", "Cloud", "LogForwarding", "BaseEncoding",
       "Digests", "Linux", "Log", "Codec", "VaultAPI", "JWT", "HCL", "HCLSchema", "Model", "TLS", "HTTP", "Transport",
       "Membership",
       "Storage", "Artifact", "Images", "Replica", "Server",

@@ -6,6 +6,7 @@ internal import Log
 internal import Model
 internal import Server
 internal import State
+internal import Telemetry
 internal import Transport
 
 /// The `/v1` API of an agent.
@@ -22,7 +23,7 @@ public struct API: Sendable {
     + evaluationRoutes
     + deploymentRoutes + nodeRoutes + namespaceRoutes + serviceRoutes + catalogRoutes + meshRoutes
     + clientRoutes + imageRoutes + agentRoutes
-    + membershipRoutes
+    + membershipRoutes + metricsRoutes
     + operatorRoutes + searchRoutes + eventRoutes + variableRoutes + hostVolumeRoutes + volumeRoutes + jobStatusRoutes
     + identityRoutes + authMethodRoutes + loginRoutes + aclRoutes
 
@@ -84,12 +85,15 @@ public struct API: Sendable {
   private func attempt(
     _ request: HTTPRequest, _ found: Router.Finding, requiresToken: Bool, _ outcome: inout RequestOutcome
   ) async -> HTTPResponse {
+    let began: Int64 = Metrics.now
+    defer { if case .route(let route, _) = found { route.metrics.record(outcome, of: route, since: began, context) } }
     do {
       if requiresToken { try await context.requireToken(request) }
       return try await answer(request, found, &outcome)
     } catch {
       let failure = APIError(error)
       outcome.error = failure.message
+      outcome.isServerError = failure.status.rawValue >= 500
       // Whoever handed it on asks again, many times a second, and says so itself when it gives up.
       let isAskedAgain = (error as? ServerError)?.kind == .notLeader && request.headers[Self.forwardedHeader] != nil
       if failure.status.rawValue >= 500, !isAskedAgain {

@@ -6,6 +6,7 @@ internal import Login
 public import Membership
 public import Model
 public import Server
+public import Telemetry
 
 /// What the routes work on: the parts that this agent plays, and what it knows of itself.
 public struct APIContext: Sendable {
@@ -90,4 +91,11 @@ public protocol AgentInformation: Sendable {
   var isDebugging: Bool { get }
   /// Seconds until the TLS certificate (`cert`) and its CA (`ca`) expire; empty without TLS.
   var certificateSecondsLeft: [String: Int] { get }
+  /// Which metrics it publishes.
+  var telemetry: TelemetryOptions { get }
+}
+
+extension AgentInformation {
+  /// The defaults.
+  public var telemetry: TelemetryOptions { TelemetryOptions() }
 }

@@ -59,6 +59,7 @@ struct Route: Sendable {
   /// Whether the route has work for a fraction of a millisecond at most, however large the state is: one record is read or
   /// changed. See `HTTPHandling.inline`.
   var runsInline = false
+  let metrics: RouteMetrics = RouteMetrics()
   let handle: @Sendable (APIRequest, APIContext) async throws -> HTTPResponse
 
   init(

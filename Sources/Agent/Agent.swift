@@ -34,6 +34,7 @@ final class Agent: Sendable {
     var clientStore: ClientStore?
     var api: API?
     var audit: AuditLog?
+    var telemetry: AgentTelemetry?
     var http: HTTPServer?
     var consulAPI: HTTPServer?
     var taskAPI: HTTPServer?
@@ -61,6 +62,7 @@ final class Agent: Sendable {
 
   private func startParts() async throws {
     let configuration = settings.configuration
+    configuration.telemetry.applyAggregation()
     let paths = try OwnedDirectory(configuration.dataDir)
     directory.withLock { $0 = paths }
     let audit: AuditLog? = try configuration.audit.open(
@@ -111,7 +113,8 @@ final class Agent: Sendable {
         server: server, client: client, membership: membership, agent: information, logger: logger.named("http"),
         parsers: ParserPool(program: "/proc/self/exe"), enforcesACLs: configuration.acl.enabled,
         tokenCacheLifetime: configuration.acl.cacheLifetime, audit: audit))
-    parts.withLock { $0.api = api }
+    let telemetry = try AgentTelemetry(settings, api: api, http: http, logger: logger.named("telemetry"))
+    parts.withLock { ($0.api, $0.telemetry) = (api, telemetry) }
     if let consulAPI = try settings.consulAPIServer(serving: api) {
       for address in try consulAPI.start() { logger.info("serving the Consul API", ("address", "\(address)")) }
       parts.withLock { $0.consulAPI = consulAPI }

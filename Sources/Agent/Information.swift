@@ -5,6 +5,7 @@ internal import Codec
 internal import Membership
 internal import Model
 internal import Server
+internal import Telemetry
 
 /// What the API tells of this agent.
 struct Information: AgentInformation {
@@ -20,6 +21,7 @@ struct Information: AgentInformation {
   var version: String { settings.version }
   var isDebugging: Bool { settings.configuration.enableDebug }
   var certificateSecondsLeft: [String: Int] { certificates.secondsLeft }
+  var telemetry: TelemetryOptions { settings.telemetry }
   var leader: String { server?.leaderAddress ?? "" }
   var peers: [String] { server?.peerAddresses ?? [] }
 
@@ -78,9 +80,6 @@ struct Information: AgentInformation {
       "CirconusBrokerSelectTag": "", "CirconusCheckDisplayName": "", "CirconusCheckForceMetricActivation": "",
       "CirconusCheckID": "", "CirconusCheckInstanceID": "", "CirconusCheckSearchTag": "",
       "CirconusCheckSubmissionURL": "", "CirconusCheckTags": "", "CirconusSubmissionInterval": "",
-      "CollectionInterval": "", "DataDogAddr": "", "DataDogTags": [], "DisableHostname": false,
-      "PublishAllocationMetrics": false, "PublishNodeMetrics": false, "StatsdAddr": "", "StatsiteAddr": "",
-      "UseNodeName": false,
     ],
   ]
 

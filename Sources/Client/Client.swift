@@ -43,6 +43,7 @@ public actor Client {
   private let cloud: CloudPlatform = CloudPlatform()
   private var consulChores: [Task<Void, Never>] = []
   var hostStatistics = HostStatistics()
+  var hostMeasurement: HostMeasurement = HostMeasurement()
   private var chores: [Task<Void, Never>] = []
   /// Tasks that the supervisor has and no allocation known here explains: tasks of allocations that the servers may
   /// still send. What is left after the first complete list is ended.

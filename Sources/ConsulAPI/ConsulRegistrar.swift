@@ -2,6 +2,7 @@ internal import Codec
 internal import HTTP
 public import Log
 internal import Synchronization
+internal import Telemetry
 
 /// Keeps the services on a Consul agent in step with what is wanted, and watches their checks.
 ///
@@ -95,6 +96,9 @@ public final class ConsulRegistrar: Sendable {
     var observed: [String: ConsulObservation] = [:]
     var failure: ConsulError?
     var delay = Self.checkInterval / 2
+    // An agent may have several registrars, which share the gauges.
+    var counted: (services: Int, checks: Int) = (0, 0)
+    let failures: CounterMetric = Metrics.counter("client.consul.sync_failure")
     var alarms = alarm.stream.makeAsyncIterator()
     while !Task.isCancelled {
       let (workloads, generation, removals, waiters) = state.withLock { state in
@@ -117,7 +121,12 @@ public final class ConsulRegistrar: Sendable {
           log.warn("failed to update the services in Consul, retrying", (key: "error", value: error.description))
         }
         (failure, delay) = (error, min(delay * 2, Self.comparisonInterval))
+        failures.add()
       }
+      let all: ConsulObservation = pass.observation(of: wanted, outage: nil)
+      Metrics.gauge("client.consul.services").add(Double(all.registered.count - counted.services))
+      Metrics.gauge("client.consul.checks").add(Double(all.checks.count - counted.checks))
+      counted = (all.registered.count, all.checks.count)
       for waiter in waiters { waiter.finish() }
       observed = observed.filter { workloads[$0.key] != nil }
       for (key, workload) in workloads {

@@ -1,6 +1,7 @@
 internal import Codec
 internal import HTTP
 internal import Log
+internal import Telemetry
 
 /// The requests of a `ConsulRegistrar`, and what they have shown.
 struct ReconciliationPass: Sendable {
@@ -121,10 +122,13 @@ struct ReconciliationPass: Sendable {
     do throws(ConsulError) {
       try await client.send(.put, "agent/service/register", body: JSON.encode(registration), scope: scope)
       scopes[id] = scope
+      Metrics.counter("client.consul.service_registrations").add()
+      Metrics.counter("client.consul.check_registrations").add(registration.checks.count)
       // One by one: `replace-existing-checks` would also remove those of others, such as maintenance mode.
       for check in checks.values where check.serviceID == id && check.checkID.hasPrefix("_nomad-check-") {
         if registration.checks.contains(where: { $0.id == check.checkID }) { continue }
         try await client.send(.put, "agent/check/deregister/" + check.checkID, scope: scope)
+        Metrics.counter("client.consul.check_deregistrations").add()
       }
     } catch {
       if error.isOutage { throw error }
@@ -149,6 +153,8 @@ struct ReconciliationPass: Sendable {
     for scope in scope.token.isEmpty ? [scope] : [scope, ConsulScope(namespace: scope.namespace)] {
       do throws(ConsulError) {
         try await client.send(.put, "agent/service/deregister/" + id, scope: scope)
+        Metrics.counter("client.consul.service_deregistrations").add()
+        Metrics.counter("client.consul.check_deregistrations").add(checks.values.count { $0.serviceID == id })
         log.debug("deregistered a service", (key: "id", value: id))
         break
       } catch {

@@ -38,9 +38,11 @@ extension Replica {
       return .tooLarge(bytes: bytes.count, limit: configuration.maximumEntryBytes)
     }
     let index = core.last.index + UInt64(unproposed.count) + 1
+    let began: Int64 = measuredTime
     switch state.apply(entry, index: index + state.reader.indexOffset, time: instant.wall) {
     case .failure(let error): return .refused(error)
     case .success(let changes):
+      measure(.applied(entry), since: began)
       unproposed.append(Proposal(kind: entry.kind, bytes: bytes))
       unproposedBytes += bytes.count
       pending.append(Pending(position: Position(index: index, term: core.term), changes: changes, token: token))
@@ -174,6 +176,8 @@ extension Replica {
       return
     }
     isAppliedFromLog = true
+    let began: Int64 = measuredTime
+    defer { measure(.applied(decoded), since: began) }
     switch state.apply(decoded, index: entry.index + state.reader.indexOffset, time: time) {
     case .success(let changes): publish(entry.position, changes, token)
     case .failure(let error):

@@ -41,6 +41,8 @@ public struct ReplicaConfiguration: Sendable {
   /// Nanoseconds of any clock, to measure how long an evaluation took. What comes of it is recorded and decides nothing,
   /// but it is in the log: a simulation that compares logs leaves it at 0.
   public var stopwatch: @Sendable () -> Int64 = { 0 }
+  /// Whether steps are timed with `stopwatch`, for a host that calls `Replica.takeMeasurements` with each output.
+  public var keepsMeasurements: Bool = false
 
   /// The defaults.
   public init() {}

@@ -72,6 +72,7 @@ public struct Replica: Sendable {
   /// Why this server can't apply what is committed; it takes no part any more.
   public internal(set) var halt: String?
   var output = ReplicaOutput()
+  var measurements: [Measurement] = []
 
   struct Pending: Sendable {
     let position: Position
@@ -206,13 +207,17 @@ public struct Replica: Sendable {
   ///   time since then, because its heartbeat may be waiting in a queue.
   public mutating func work(at instant: Instant, heardUntil: Timestamp? = nil) -> Bool {
     enter(instant)
+    let began: Int64 = measuredTime
     guard proposalFailure == nil,
       let action = duties.next(state, now: instant.wall, heardUntil: heardUntil, stopwatch: configuration.stopwatch)
     else { return false }
     switch action {
     case .propose(let entry):
+      let decided: Int64 = measuredTime
       if let failure = enqueue(entry, token: nil, at: instant) {
         output.notices.append(Notice(.warning, "failed to propose an internal change: \(failure)"))
+      } else {
+        measureDuty(entry, began: began, decided: decided)
       }
     case .notice(let notice): output.notices.append(notice)
     }

@@ -35,11 +35,12 @@ public struct StatsdEncoder: Sendable {
   public mutating func updates(from readings: [MetricReading]) -> [Update] {
     var seen: [SeriesKey: Double] = [:]
     var updates: [Update] = []
+    // One timer may be read under several names.
+    var samples: [ObjectIdentifier: Reservoir] = [:]
     for reading in readings {
       func growth(to total: Double, from start: Double) -> [String] {
         let key = SeriesKey(reading.name, reading.labels)
-        seen[key] = total
-        let before: Double = totals[key] ?? start
+        let before: Double = seen.updateValue(total, forKey: key) ?? totals[key] ?? start
         let growth: Double = total >= before ? total - before : total
         return growth > 0 ? ["\(growth.metricText)|c"] : []
       }
@@ -50,7 +51,8 @@ public struct StatsdEncoder: Sendable {
       case .total(let total): values = growth(to: total, from: total)
       case .counter(let counter): values = growth(to: Double(counter.value), from: 0)
       case .timer(let timer):
-        let unsent: Reservoir = timer.takeUnsent()
+        let unsent: Reservoir = samples[ObjectIdentifier(timer)] ?? timer.takeUnsent()
+        samples[ObjectIdentifier(timer)] = unsent
         let rate: String =
           unsent.count > unsent.samples.count ? "|@\(Double(unsent.samples.count) / Double(unsent.count))" : ""
         values = unsent.samples.map { "\($0)|ms\(rate)" }

@@ -18,6 +18,8 @@ struct RequestOutcome: Sendable {
   var status: HTTPStatus = .ok
   /// Why it failed here.
   var error: String?
+  /// Whether that was not the fault of the request.
+  var isServerError: Bool = false
   /// Whether it went on to another agent, which decided and reports it too.
   var wasHandedOn: Bool = false
 }

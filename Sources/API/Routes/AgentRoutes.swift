@@ -95,16 +95,6 @@ let agentRoutes: [Route] = [
     // Also those that are cut off.
     try request.json((try context.theServer().otherRegions + [context.agent.region]).sorted())
   }.inEveryRegion(),
-  Route([.get], "/v1/metrics", .agent, .anyone(seeing: .readJob)) { request, context in
-    let metrics = await AgentMetrics.of(context).restricted(toNamespaces: request.sees)
-    if request.query["format"] == "prometheus" {
-      return .text(metrics.prometheus, headers: ["Content-Type": "text/plain; version=0.0.4"])
-    }
-    var summary = MetricsSummary()
-    summary.timestamp = "\(wallClock())"
-    summary.gauges = metrics.gauges
-    return try request.json(summary)
-  },
 ]
 
 private func schedulers(_ context: APIContext) -> JSONValue {

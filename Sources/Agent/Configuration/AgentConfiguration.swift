@@ -36,6 +36,7 @@ struct AgentConfiguration: Record {
   var tls = TLSSection()
   var limits = LimitsSection()
   var audit: AuditSection = AuditSection()
+  var telemetry: TelemetrySection = TelemetrySection()
   /// One for each cluster; see `ConsulSection.resolve`.
   var consuls: [ConsulConfiguration] = []
   var ui: UIConfiguration = UIConfiguration()
@@ -77,6 +78,7 @@ struct AgentConfiguration: Record {
     v.field(70, "Vaults", &vaults)
     v.field(80, "Consuls", &consuls)
     v.field(100, "UI", &ui)
+    v.field(145, "Telemetry", &telemetry)
   }
 }
 

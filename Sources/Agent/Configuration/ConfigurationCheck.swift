@@ -29,7 +29,7 @@ enum ConfigurationCheck {
     if configuration.enableSyslog, SyslogSink(facility: configuration.syslogFacility) == nil {
       problems.append("syslog_facility: \"\(configuration.syslogFacility)\" is not a facility such as LOCAL0 or DAEMON")
     }
-    problems += configuration.acl.problems
+    problems += configuration.acl.problems + configuration.telemetry.problems
     problems += configuration.server.introduction.problems + configuration.audit.problems
     problems += tlsProblems(configuration.tls)
     problems += ConsulSection.problems(of: configuration.consuls)

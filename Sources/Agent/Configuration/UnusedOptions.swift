@@ -6,7 +6,7 @@ internal import Codec
 /// one scheduler on the thread that owns the state, nothing calls home, …) are taken, and the log says that they have no
 /// effect: a configuration written for Nomad should not have to be cut down to start.
 struct UnusedOptions {
-  /// By their names in files: `telemetry.statsd_address`.
+  /// By their names in files: `telemetry.circonus_api_token`.
   private(set) var refused: [String] = []
   /// By their names in files.
   private(set) var withoutEffect: [String] = []
@@ -16,11 +16,7 @@ struct UnusedOptions {
     "disable_update_check", "disable_anonymous_signature", "log_include_location", "autopilot",
     "reporting", "eventlog", "acl", "consul", "keyring", "sentinel",
     "tls.tls_prefer_server_cipher_suites", "limits.https_handshake_timeout", "limits.rpc_handshake_timeout",
-    "telemetry.disable_hostname", "telemetry.use_node_name", "telemetry.collection_interval",
-    "telemetry.publish_allocation_metrics", "telemetry.publish_node_metrics", "telemetry.prometheus_metrics",
-    "telemetry.prefix_filter", "telemetry.filter_default", "telemetry.disable_dispatched_job_summary_metrics",
-    "telemetry.disable_rpc_rate_metrics_labels", "telemetry.in_memory_retention_period",
-    "telemetry.in_memory_collection_interval",
+    "telemetry.disable_quota_utilization_metrics",
     "server.num_schedulers", "server.enabled_schedulers", "server.raft_protocol", "server.raft_multiplier",
     "server.raft_boltdb", "server.raft_logstore", "server.plan_rejection_tracker",
     "server.eval_nack_timeout_seconds", "server.deployment_query_rate_limit", "server.failover_heartbeat_ttl",

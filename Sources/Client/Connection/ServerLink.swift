@@ -44,6 +44,8 @@ actor ServerLink {
   private(set) var heartbeat: (ttl: Nanoseconds, at: Int64)?
   /// Whether the servers had ACLs on when they last answered.
   private(set) var enforcesACLs: Bool = false
+  /// What the servers said of this node last.
+  private(set) var standing: (status: NodeStatus, isIneligible: Bool) = (.initializing, false)
   private var waiters: [UInt64: CheckedContinuation<RPCConnection?, Never>] = [:]
   private var nextWaiter: UInt64 = 0
   /// Calls that wait for something to happen.
@@ -314,6 +316,7 @@ actor ServerLink {
   private func heard(_ answer: NodeHeartbeatResponse) {
     heartbeat = (answer.heartbeatTTL, Clock.monotonicNanoseconds)
     enforcesACLs = answer.enforcesACLs
+    standing = (answer.status, answer.isIneligible)
   }
 
   /// Tells the servers that something about the node has changed; without a connection the next one does.

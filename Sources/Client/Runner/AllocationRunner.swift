@@ -44,6 +44,7 @@ actor AllocationRunner {
   var watchedDeployment: Identifier = .none
   var lastReport: AllocationClientUpdate?
   var samples: [String: UsageSample] = [:]
+  var metrics: RunnerMetrics = RunnerMetrics()
   /// It was stopped before its tasks had ended by themselves.
   var wasBrokenOff = false
   /// The first of the host ids that the allocation's users are; 0 before it has any.
@@ -116,6 +117,7 @@ actor AllocationRunner {
     // Else the agent ends first: the tasks and what they write are the next one's.
     guard await waitUntilFinished() else { return }
     if hooks.hasFailedToUndo { await runPostruns() }
+    defer { keepCounters() }
     isDestroyed = true
     diskWatch?.cancel()
     for timer in timers.values { timer.cancel() }
@@ -148,7 +150,9 @@ actor AllocationRunner {
     guard !isDestroyed else { return }
     recordRun(endedBy: input)
     var generator = SystemRandomNumberGenerator()
+    let standings: [TaskStanding] = taskStandings
     let effects = machine.handle(redacted(input), now: .now, random: generator.next())
+    countChanges(from: standings, by: input)
     for hook in hooks.allocation { hook.tasksChanged(in: self) }
     store()
     report()

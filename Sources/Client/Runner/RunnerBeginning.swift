@@ -43,12 +43,15 @@ extension AllocationRunner {
 
   /// - Returns: false when the agent ends before what was waited for.
   func wait(for awaited: [Predecessor], takingOverFrom previous: AllocationRunner?) async -> Bool {
+    metrics.wait = .blocked
+    defer { metrics.wait = nil }
     for predecessor in awaited {
       guard await predecessor.hasEnded() else { return false }
     }
     if let previous {
       return await takeOver(from: previous)
     } else if bringsData {
+      metrics.wait = .migrating
       await bringData()
     }
     return true

@@ -19,6 +19,7 @@ struct RunnerContext: Sendable {
   var store: ClientStore
   /// Writes allocations and their jobs to `store`.
   let jobs: StoredJobs = StoredJobs()
+  let deletedTasks: DeletedTasks = DeletedTasks()
   var work: BlockingWork
   var updates: UpdateQueue
   var log: Logger

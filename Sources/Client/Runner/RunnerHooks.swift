@@ -55,7 +55,9 @@ extension AllocationRunner {
     for hook in hooks.allocation {
       if let failure = interruption { return failure }
       trace("running a hook", hook, "prerun")
-      do throws(HookFailure) { try await hook.prerun(in: self) } catch {
+      do throws(HookFailure) {
+        try await measuring(hook, isOfTask: false) { () throws(HookFailure) in try await hook.prerun(in: self) }
+      } catch {
         hooks.prerun = nil
         return error
       }
@@ -92,7 +94,7 @@ extension AllocationRunner {
     for hook in hooks.of(name) {
       if let failure = interruption { throw failure }
       trace("running a hook", hook, "prerun", name)
-      try await hook.prerun(task, in: self)
+      try await measuring(hook, isOfTask: true) { () throws(HookFailure) in try await hook.prerun(task, in: self) }
       trace("finished a hook", hook, "prerun", name)
     }
   }

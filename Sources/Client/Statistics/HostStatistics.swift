@@ -1,4 +1,5 @@
 internal import Codec
+internal import Glibc
 internal import Model
 
 /// What the whole host uses, from /proc and statvfs(3). Holds the counters of the last look, so that the next one gives
@@ -25,6 +26,11 @@ struct HostStatistics: Sendable {
     stats.allocDirStats = StorageInfo(ofDirectory: configuration.allocationDirectory).map(Self.disk)
     stats.diskStats = Self.fileSystems()
     return stats
+  }
+
+  /// How long a core had worked since boot, at the last look.
+  func busySeconds(of core: String) -> Double {
+    before[core].map { Double($0.total - $0.idle) / Double(sysconf(Int32(_SC_CLK_TCK))) } ?? 0
   }
 
   static func rate(_ now: ProcessorTimes, since before: ProcessorTimes?, coreMHz: Int) -> HostCPUStats {

@@ -13,6 +13,7 @@ final class ConnectionTable: Sendable {
 
   fileprivate struct State {
     var connections: [UInt64: ServerConnection] = [:]
+    var refused: Int = 0
     /// Accepted and handed over, not yet met by the library's threads; by descriptor.
     var arriving: [Int32: ServerConnection] = [:]
     var perClient: [String: Int] = [:]
@@ -140,6 +141,7 @@ final class ConnectionTable: Sendable {
   }
 
   var count: Int { state.withLock { $0.connections.count } }
+  var refusedCount: Int { state.withLock { $0.refused } }
 
   // MARK: The thread
 
@@ -215,7 +217,10 @@ final class ConnectionTable: Sendable {
     let deadline = UInt64(Clock.monotonicNanoseconds) &+ headerTimeout
     let connection = state.withLock { state -> ServerConnection? in
       let count = state.perClient[host, default: 0] + 1
-      guard host.isEmpty || limitPerClient <= 0 || count <= limitPerClient else { return nil }
+      guard host.isEmpty || limitPerClient <= 0 || count <= limitPerClient else {
+        state.refused += 1
+        return nil
+      }
       state.perClient[host] = count
       state.lastID += 1
       let connection = ServerConnection(

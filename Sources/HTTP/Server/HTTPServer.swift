@@ -77,6 +77,9 @@ public final class HTTPServer: Sendable {
   /// Open connections, idle ones included.
   public var connectionCount: Int { core.connections.count }
 
+  /// Connections that were turned away because of `maxConnectionsPerClient`.
+  public var refusedConnectionCount: Int { core.connections.refusedCount }
+
   /// Stops: no new connections, and 503 for new requests on open ones; requests in progress get `drain` to end, then their tasks are cancelled and get a second
   /// more; what is left is answered 503 or cut. Returns when no connection and no thread is left.
   public func stop(drain: Duration = .seconds(5)) async { await core.stop(drain: drain) }

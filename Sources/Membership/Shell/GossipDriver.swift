@@ -5,6 +5,7 @@ internal import Linux
 internal import Log
 internal import Model
 internal import Synchronization
+internal import Telemetry
 internal import Transport
 
 /// Runs the gossip core on the agent's reactor, which is the only one that steps it: packets, frames, timers and orders
@@ -156,6 +157,7 @@ final class GossipDriver: Pollable {
       // Errors of earlier packets (a port that nobody listens on) are reported here; the next call goes on.
       guard count > 0, count <= buffer.count else { continue }
       let address = SocketAddress(source)
+      GossipMetrics.bytesReceived.add(count)
       step(.packet(Array(buffer[..<count]), from: GossipAddress(host: address.host, port: address.port)))
     }
     return true
@@ -254,7 +256,9 @@ final class GossipDriver: Pollable {
       state.withLock { $0.answering.removeValue(forKey: request) }?.send(frame)
     case .refuse(let request):
       state.withLock { $0.answering.removeValue(forKey: request) }?.close()
-    case .event(let event): onEvent(event)
+    case .event(let event):
+      GossipMetrics.count(event)
+      onEvent(event)
     case .joined(let operation, let reached, let failures):
       state.withLock { $0.joins.removeValue(forKey: operation) }?.resume(
         returning: JoinOutcome(reached: reached, failures: failures))
@@ -273,6 +277,9 @@ final class GossipDriver: Pollable {
   private func send(_ bytes: [UInt8], _ target: GossipAddress) {
     guard let socket = state.withLock({ $0.socket }), let address = SocketAddress(host: target.host, port: target.port)
     else { return }
+    let began: Int64 = Metrics.now
+    defer { GossipMetrics.sending.record(since: began) }
+    GossipMetrics.bytesSent.add(bytes.count)
     var native = address.native
     // A packet that the kernel does not take is one that is lost, which the protocol is made for.
     bytes.withUnsafeBytes { source in

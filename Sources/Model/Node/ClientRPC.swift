@@ -328,6 +328,8 @@ public struct NodeHeartbeatResponse: Record {
   public var checkInterval: Nanoseconds = .zero
   /// Whether the servers have ACLs on; the client then checks tokens, too.
   public var enforcesACLs: Bool = false
+  /// Whether the node is ineligible for scheduling, for the labels of its metrics.
+  public var isIneligible: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -340,6 +342,7 @@ public struct NodeHeartbeatResponse: Record {
     v.field(4, "Status", &status)
     v.field(5, "CheckInterval", &checkInterval)
     v.field(60, "EnforcesACLs", &enforcesACLs)
+    v.field(145, "IsIneligible", &isIneligible)
   }
 }
 

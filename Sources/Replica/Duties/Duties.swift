@@ -24,6 +24,8 @@ struct Duties {
   private var purged: PurgedJobs = PurgedJobs()
   private var random: RandomBits
   private var actions: [Action] = []
+  /// The evaluation of the last plan.
+  private(set) var lastScheduled: ScheduledEvaluation?
 
   init(configuration: DutyConfiguration, random: RandomBits) {
     heartbeats = Heartbeats(configuration)
@@ -100,6 +102,7 @@ struct Duties {
     if state.reader.schedulerConfiguration.pauseEvalBroker { return reap(state.reader, now: now) }
     if let update = evaluations.unblocked(columns: state.columns) { return .propose(.evaluationUpdate(update)) }
     if let evaluation = evaluations.next() {
+      lastScheduled = ScheduledEvaluation(evaluation, now: now)
       return .propose(schedule(evaluation, state, now: now, random: &random, stopwatch: stopwatch))
     }
     return reap(state.reader, now: now)

@@ -3,6 +3,7 @@ internal import Codec
 public import Model
 internal import Raft
 internal import State
+internal import Telemetry
 
 /// Finds out who a request comes from, by this server's own state.
 extension Server {
@@ -10,6 +11,8 @@ extension Server {
   /// - Throws: `.permissionDenied` with the cause if the bearer is not valid.
   public func caller(withBearer bearer: String) async throws(ServerError) -> Caller {
     if bearer.isEmpty { return anonymous(in: reader) }
+    let began: Int64 = Metrics.now
+    defer { RequestMetrics.tokenLookup.record(since: began) }
     if let secret = Identifier(bearer) {
       let state: StateReader = reader
       return try caller(with: state.aclToken(withSecret: secret), in: state)

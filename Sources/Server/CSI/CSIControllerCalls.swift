@@ -1,6 +1,7 @@
 internal import Codec
 internal import Model
 internal import State
+internal import Telemetry
 internal import Transport
 
 /// Calls to CSI plugins, which the clients that run them make for the server.
@@ -10,6 +11,8 @@ extension Server {
 
   /// Asks the plugin on one node. A node that cannot be asked is a transient failure.
   func callPlugin(_ request: CSIPluginRequest, on node: Identifier) async -> CSIPluginResponse {
+    let began: Int64 = Metrics.now
+    defer { Metrics.timer(request.operation.timerName).record(since: began) }
     do throws(RPCError) {
       return try await call(node: node, CSIRPC.callPlugin, request, timeout: Self.pluginCallTimeout)
     } catch {

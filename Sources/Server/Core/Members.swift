@@ -5,6 +5,7 @@ internal import Model
 internal import Raft
 internal import Replica
 internal import State
+internal import Telemetry
 
 /// The members of the cluster: their coming and going, and who leads.
 extension ServerCore {
@@ -55,6 +56,8 @@ extension ServerCore {
     guard now >= nextCare else { return }
     nextCare = links.pool.isEmpty && replica.core.membership.membership.members.count < 2 ? .max : now + 500_000_000
     guard replica.isLeading else { return }
+    recordContact()
+    defer { Metrics.timer("nomad.leader.reconcile").record(since: now) }
     let decision = autopilot.next(
       membership: replica.core.membership.membership, isChanging: !replica.core.isMembershipSettled, leader: replica.id,
       progress: replica.core.progress, last: replica.core.last.index, servers: autopilotServers(),

@@ -6,6 +6,7 @@ internal import Raft
 internal import Replica
 internal import State
 internal import Storage
+internal import Telemetry
 
 /// What is done with what comes of a turn.
 extension ServerCore {
@@ -17,9 +18,11 @@ extension ServerCore {
     // The other servers have the longer way.
     links.send(output.messages)
     for write in output.writes {
-      let (number, epoch) = (write.number, epoch)
+      let (number, epoch, began) = (write.number, epoch, Metrics.now)
+      let timer: TimerMetric? = metrics.raft.began(write, at: began)
       disk.write(write, epoch: epoch, isHelped: isHelped, send: { [links] in links.send($0) }) {
         [inbox, executor] error in
+        timer?.record(since: began)
         inbox.give(error.map { .writeFailed($0, epoch: epoch) } ?? .written(number, epoch: epoch), isHelped: true)
         executor.help()
       }
@@ -63,6 +66,7 @@ extension ServerCore {
       read.completion(false)
     }
     sendAnswers()
+    recordMetrics(committed: output.publications.count)
     return isAboutToWrite
   }
 
@@ -119,6 +123,7 @@ extension ServerCore {
   /// What becomes different with the office.
   func noteOffice() {
     if !isTakingOver { resumeTakeover() }
+    recordOffice()
     let isLeading = look { $0.isLeading }
     guard isLeading != wasLeading else { return }
     wasLeading = isLeading

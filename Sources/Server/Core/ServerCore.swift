@@ -54,6 +54,7 @@ actor ServerCore {
   let monotonic: @Sendable () -> Int64
   var random: RandomBits
   var feeds = NodeFeeds()
+  var metrics: CoreMetrics = CoreMetrics()
   var nextToken: UInt64 = 1
   var proposals: [UInt64: Completion] = [:]
   /// Whether no proposal waited at the end of the last turn.
@@ -115,6 +116,7 @@ actor ServerCore {
     replicaConfiguration.snapshotInterval = UInt64(max(0, configuration.snapshotInterval.count))
     replicaConfiguration.duties = configuration.duties
     replicaConfiguration.stopwatch = { Clock.monotonicNanoseconds }
+    replicaConfiguration.keepsMeasurements = true
     replica = Replica(
       id: ServerID(opened.id), incarnation: opened.incarnation, configuration: replicaConfiguration,
       recovered: opened.recovered, state: opened.state, random: RandomSource().bits,
@@ -254,7 +256,9 @@ actor ServerCore {
       logger.info("the disk accepts writes again")
       lastStorageError = nil
       replica.storageRecovered(recovered, state: state, at: instant())
-    case .message(let message): replica.receive(message, at: instant())
+    case .message(let message):
+      metrics.raft.received(message, clock: monotonic)
+      replica.receive(message, at: instant())
     case .unreachable(let server): replica.unreachable(server, at: instant())
     case .entriesRead(let entries, let follower): replica.entriesRead(entries, for: follower, at: instant())
     case .pieceRead(let bytes, let snapshot, let offset, let follower):

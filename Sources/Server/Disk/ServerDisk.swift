@@ -7,6 +7,7 @@ internal import Replica
 internal import State
 internal import Storage
 internal import Synchronization
+internal import Telemetry
 
 /// A server's log and snapshots: carries out what the replica asks for and tells the core what came of it.
 final class ServerDisk: Sendable {
@@ -307,7 +308,9 @@ final class ServerDisk: Sendable {
   func take(_ order: SnapshotOrder, completion: @escaping @Sendable (Snapshot?) -> Void) {
     onThread({ completion(nil) }) { [self] in
       do throws(StorageError) {
+        let began: Int64 = Metrics.now
         let snapshot = try SnapshotFile.write(order, to: snapshots)
+        Metrics.timer("nomad.fsm.persist").record(since: began)
         logger.info("snapshot taken", ("index", "\(snapshot.position.index)"), ("bytes", "\(snapshot.size)"))
         completion(snapshot)
       } catch {

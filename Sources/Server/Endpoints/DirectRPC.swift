@@ -1,6 +1,7 @@
 internal import Codec
 internal import Model
 internal import State
+internal import Telemetry
 internal import Transport
 
 /// Calls of clients that come by the thousand a second, answered by the leader without a task for each: the thread that
@@ -23,13 +24,14 @@ extension Server {
   func directHeartbeat(
     _ request: RPCRequest, _ reply: RPCReply, _ beat: NodeUpdateStatusRequest
   ) -> (@Sendable (isolated ServerCore) -> Void)? {
-    { [self] core in
+    { [self, began = Metrics.now] core in
       do throws(RPCError) {
         // A status that is new is for the log.
         guard let timeToLive = try core.heartbeat(beat) else { return reply.hand(request) }
         remember(request.connection, for: beat.nodeID)
-        let answer = response(timeToLive, index: reader.index, status: beat.status)
+        let answer = response(timeToLive, index: reader.index, status: beat.status, of: beat.nodeID)
         core.answer(reply, .success(Binary.encode(answer)))
+        RequestMetrics.heartbeat.record(since: began, by: self)
       } catch {
         if error.code == .noLeader { reply.hand(request) } else { core.answer(reply, .failure(error)) }
       }
@@ -39,9 +41,10 @@ extension Server {
   func directAllocationUpdates(
     _ request: RPCRequest, _ reply: RPCReply, _ updates: NodeUpdateAllocationsRequest
   ) -> (@Sendable (isolated ServerCore) -> Void)? {
-    { core in
+    { [self, began = Metrics.now] core in
       core.take(.allocations(updates)) { core, result in
         core.answer(reply, request, result) { applied in
+          RequestMetrics.allocationUpdate.record(since: began, by: self)
           var response = NodeUpdateAllocationsResponse()
           response.index = applied.index
           return Binary.encode(response)

@@ -3,6 +3,7 @@ internal import Model
 internal import Replica
 internal import State
 internal import Synchronization
+internal import Telemetry
 internal import Transport
 
 /// What client agents and other servers ask of a server.
@@ -90,15 +91,19 @@ extension Server {
     _ deltas: AsyncStream<NodeFeeds.Delta>
   ) async throws {
     var sender = SharedJobSender(isAccepted: watch.acceptsSharedJobs)
+    var began: Int64 = Metrics.now
     var first = sender.message(for: reader.allocations(onNode: watch.nodeID))
     first.index = reader.index
     first.isComplete = true
     try await stream.write(ClientRPC.frame(first))
+    RequestMetrics.allocationWatch.record(since: began, by: self)
     for await delta in deltas {
+      began = Metrics.now
       var message = sender.message(for: delta.changed)
       message.index = delta.index
       message.removed = delta.removed
       try await stream.write(ClientRPC.frame(message))
+      RequestMetrics.allocationWatch.record(since: began, by: self)
     }
   }
 
@@ -150,7 +155,7 @@ extension Server {
 
   private func heartbeat(_ request: NodeUpdateStatusRequest) async throws -> NodeHeartbeatResponse {
     if let timeToLive = try await core.heartbeat(request) {
-      return response(timeToLive, index: reader.index, status: request.status)
+      return response(timeToLive, index: reader.index, status: request.status, of: request.nodeID)
     }
     let node = try await authenticated(request.nodeID, request.secretID)
     var index = reader.index
@@ -184,18 +189,22 @@ extension Server {
     } catch {
       throw RPCError(error)
     }
-    return response(timeToLive, index: index, status: await core.node(node)?.status ?? .ready)
+    return response(timeToLive, index: index, status: await core.node(node)?.status ?? .ready, of: node)
   }
 
-  func response(_ timeToLive: Nanoseconds, index: UInt64, status: NodeStatus) -> NodeHeartbeatResponse {
+  func response(_ timeToLive: Nanoseconds, index: UInt64, status: NodeStatus, of node: Identifier)
+    -> NodeHeartbeatResponse
+  {
     var response = NodeHeartbeatResponse()
     response.heartbeatTTL = timeToLive
     response.index = index
     response.servers = [configuration.advertisedRPCAddress] + links.aliveAddresses
     response.status = status
     response.enforcesACLs = configuration.acl.isEnabled
+    let nodes: OrderedTable<Identifier, Shared<Node>> = reader.nodes
+    response.isIneligible = nodes[node]?.value.schedulingEligibility == .ineligible
     // All clients together ask a thousand times a second at most.
-    response.checkInterval = max(.milliseconds(300), .milliseconds(Int64(reader.nodes.count)))
+    response.checkInterval = max(.milliseconds(300), .milliseconds(Int64(nodes.count)))
     return response
   }
 

@@ -1,5 +1,6 @@
 internal import Codec
 internal import Model
+internal import Telemetry
 public import Transport
 
 /// One RPC method of a server: who may call it, and what answers it.
@@ -133,8 +134,13 @@ extension Server {
   /// Answers a call; nil if a server has no such method.
   public func handle(_ request: RPCRequest) async throws -> [UInt8]? {
     guard let method = RPCMethod.all[request.method], case .call(let answer) = method.handler else { return nil }
+    var hasFailed: Bool = true
+    let began: Int64 = Metrics.now
+    defer { RequestMetrics.of(method: request.method).record(since: began, hasFailed: hasFailed, by: self) }
     try await authorize(request, as: method.caller)
-    return try await answer(self, request, false)
+    let response: [UInt8] = try await answer(self, request, false)
+    hasFailed = false
+    return response
   }
 
   /// Serves a stream; false if a server has no such method.

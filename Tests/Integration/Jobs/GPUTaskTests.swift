@@ -272,11 +272,11 @@ import Testing
       #expect(try await agent.succeeds("alloc", "status", "-stats", first.id).contains("87 %"))
       let metrics: [Substring] = try await agent.request(.get, "/v1/metrics?format=prometheus").text.split(
         separator: "\n")
-      #expect(metrics.count { $0.hasPrefix("nomad_client_host_device_temperature{") && $0.hasSuffix("} 66.0") } == 2)
+      #expect(metrics.count { $0.hasPrefix("nomad_client_host_device_temperature{") && $0.hasSuffix("} 66") } == 2)
       #expect(
         metrics.contains {
           $0.hasPrefix("nomad_client_allocs_device_memory_state_max{alloc_id=\"\(first.id)\"")
-            && $0.contains("device_id=\"GPU-a\"") && $0.hasSuffix("} 40960.0")
+            && $0.contains("device_id=\"GPU-a\"") && $0.hasSuffix("} 40960")
         })
 
       try await agent.submit("waits", job("waits", count: 1))

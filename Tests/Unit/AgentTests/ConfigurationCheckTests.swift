@@ -65,7 +65,7 @@ import Testing
   private static let base = "data_dir = \"/d\"\nserver {\n  enabled = true\n}\n"
 
   @Test(arguments: [
-    ("telemetry { statsd_address = \"127.0.0.1:8125\" }", "telemetry.statsd_address"),
+    ("telemetry { circonus_api_app = \"serai\" }", "telemetry.circonus_api_app"),
     (
       "client {\n  artifact {\n    disable_artifact_inspection = true\n  }\n}",
       "client.artifact.disable_artifact_inspection"
@@ -80,7 +80,7 @@ import Testing
   @Test func thoseThatTuneWhatIsNotHereAreTakenAndListed() throws {
     let text = """
       disable_update_check = true
-      telemetry { prometheus_metrics = true }
+      telemetry { disable_quota_utilization_metrics = true }
       ui {
         label { text = "x" }
       }
@@ -96,7 +96,7 @@ import Testing
     #expect(
       found.withoutEffect == [
         "client.gc_parallel_destroys", "disable_update_check", "server.num_schedulers", "server.search",
-        "telemetry.prometheus_metrics",
+        "telemetry.disable_quota_utilization_metrics",
       ])
   }
 

@@ -1,0 +1,90 @@
+internal import ACL
+internal import Client
+internal import Codec
+internal import HTTP
+internal import Membership
+internal import Model
+internal import Server
+public import Telemetry
+
+let metricsRoutes: [Route] = [
+  Route([.get], "/v1/metrics", .agent, .anyone(seeing: .readJob)) { request, context in
+    let isPrometheus: Bool = request.query["format"] == "prometheus"
+    guard !isPrometheus || context.agent.telemetry.servesPrometheus else {
+      throw APIError(HTTPStatus(415), "Prometheus is not enabled: set telemetry { prometheus_metrics = true }")
+    }
+    var readings: [MetricReading] = await context.metrics(showsCallers: request.allows(.agentRead))
+    readings.removeAll { $0.labels["namespace"].map(request.sees) == false }
+    guard isPrometheus else { return try request.json(MetricsSummary(readings)) }
+    return .text(prometheusText(readings), headers: ["Content-Type": "text/plain; version=0.0.4"])
+  }
+]
+
+private func prometheusText(_ readings: [MetricReading]) -> String {
+  PrometheusText.encode(readings + ProcessMetrics.standard().all)
+}
+
+extension API {
+  /// All series of this agent, with their full names and labels.
+  public func metrics() async -> [MetricReading] { await context.metrics(showsCallers: true) }
+
+  /// The same in Prometheus' text format.
+  public func metricsText() async -> String { prometheusText(await metrics()) }
+}
+
+extension APIContext {
+  /// - Parameter showsCallers: whether request rates may name tokens and allocations.
+  fileprivate func metrics(showsCallers: Bool) async -> [MetricReading] {
+    let options: TelemetryOptions = agent.telemetry
+    var readings: MetricReadings = await Metrics.read()
+    ProcessMetrics.addRuntime(to: &readings)
+    for (kind, seconds) in agent.certificateSecondsLeft {
+      readings.gauge("agent.tls.\(kind).expiration_seconds", count: seconds)
+    }
+    if showsCallers, options.labelsCallers { RequestMetrics.splitByCaller(&readings) }
+    await server?.addMetrics(to: &readings, options)
+    membership?.addMetrics(to: &readings)
+    if let client { readings.all += await client.readMetrics(options).all }
+    let node: MetricLabels = await client?.metricLabels ?? [:]
+    return readings.all.compactMap { reading in
+      var named: MetricReading = reading
+      named.name = "nomad." + reading.name
+      guard options.filter.allows(named.name) else { return nil }
+      if reading.name.hasPrefix("client.") { named.labels.merge(node) { own, _ in own } }
+      named.labels["host"] = options.host
+      return named
+    }
+  }
+}
+
+extension MetricsSummary {
+  /// The current gauges, and the counters and samples of the last interval. Totals that the kernel keeps are gauges here.
+  fileprivate init(_ readings: [MetricReading]) {
+    self.init()
+    timestamp = "\(wallClock())"
+    let now: Int64 = Metrics.now
+    for reading in readings.sorted(by: { $0.name < $1.name }) {
+      switch reading.source {
+      case .gauge(let value), .total(let value):
+        var gauge = GaugeValue()
+        (gauge.name, gauge.labels, gauge.value) = (reading.name, reading.labels, value)
+        gauges.append(gauge)
+      case .counter(let counter): counters += Self.values(of: reading, counter.lastInterval(at: now))
+      case .timer(let timer): samples += Self.values(of: reading, timer.lastInterval(at: now))
+      }
+    }
+  }
+
+  /// None for a series that was quiet.
+  private static func values(of reading: MetricReading, _ statistics: Statistics) -> [SampledValue] {
+    guard statistics.count > 0 else { return [] }
+    var value = SampledValue()
+    (value.name, value.labels, value.count, value.sum) = (
+      reading.name, reading.labels, statistics.count, statistics.sum
+    )
+    (value.min, value.max, value.mean) = (statistics.minimum, statistics.maximum, statistics.mean)
+    value.stddev = statistics.standardDeviation
+    value.rate = statistics.sum / (Double(Aggregation.interval) / 1e9)
+    return [value]
+  }
+}
