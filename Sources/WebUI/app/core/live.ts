@@ -51,6 +51,10 @@ let drawing = 0;
 let identity = "";
 let indexes: Record<string, number> = {};
 let timer = 0;
+/** The region that `indexes` are of. */
+let followedRegion = region.value;
+/** Ends the blocking query. */
+let waiting = new AbortController();
 
 /** Set while the agent cannot be asked. */
 export let outage: { since: number; reason: string } | undefined;
@@ -72,6 +76,11 @@ export function tracking(draw: () => void): void {
   const current = `${region.value} ${token.value}`;
   if (identity !== current) entries.clear();
   identity = current;
+  if (followedRegion !== region.value) {
+    // Every region has a log of its own, so one's indexes say nothing about another.
+    [followedRegion, indexes, outage] = [region.value, {}, undefined];
+    waiting.abort();
+  }
   drawing += 1;
   draw();
   const unused = [...entries].filter(([, entry]) => entry.drawing !== drawing);
@@ -138,14 +147,14 @@ async function fetchEntry(entry: Entry): Promise<void> {
 
 /** Follows the tables' indexes for as long as the page is open. */
 export async function followIndexes(): Promise<void> {
-  let waiting = new AbortController();
-  let index = 0;
+  let [asked, index] = [followedRegion, 0];
   document.addEventListener("visibilitychange", () => (document.hidden ? waiting.abort() : redraw()));
   for (;;) {
     while (document.hidden) {
       await new Promise((resolve) => document.addEventListener("visibilitychange", resolve, { once: true }));
     }
     const controller = (waiting = new AbortController());
+    if (asked !== followedRegion) [asked, index] = [followedRegion, 0];
     const deadline = setTimeout(() => controller.abort(), (waitSeconds + 10) * 1000);
     try {
       const path = `/v1/status/indexes?index=${index}&wait=${waitSeconds}s`;
@@ -163,7 +172,7 @@ export async function followIndexes(): Promise<void> {
         outage = undefined;
         refresh();
         await sleep(5000);
-      } else if (!document.hidden) {
+      } else if (!document.hidden && asked === followedRegion) {
         outage = { since: outage?.since ?? Date.now(), reason: messageOf(error) };
       }
       redraw();

@@ -31,6 +31,8 @@ export interface TaskGroup {
 
 export interface Job extends JobName {
   Name: string;
+  Region: string | null;
+  Multiregion: { Regions: List<{ Name: string }> } | null;
   Type: string;
   Priority: number;
   Version: number;

@@ -20,10 +20,14 @@ function controls(job: Job, deployment: Deployment): Content {
   const earlier = (jobVersions(job).data?.Versions ?? []).filter((each) => each.Version < deployment.JobVersion && !each.Stop);
   const target = earlier.find((each) => each.Stable) ?? earlier[0];
   const isPaused = deployment.Status === "paused";
+  const turns: Record<string, Content> = {
+    pending: <Action label="Start now" denied={may("pause")} question="Deploy in this region without waiting for the others?" run={send("pause", { Pause: false })} done="Started." />,
+    blocked: <Action label="Unblock" denied={may("unblock")} question="Mark this deployment as successful, whatever becomes of the other regions?" run={send("unblock", {})} done="Unblocked." />,
+  };
   return [
     deployment.Status !== "failed" && [
       waiting.length > 0 && <Action label="Promote canaries" tone="primary" denied={may("promote") ?? unready} run={send("promote", { All: true })} done="Promoted." />,
-      <Action label={isPaused ? "Resume" : "Pause"} denied={may("pause")} run={send("pause", { Pause: !isPaused })} />,
+      turns[deployment.Status] ?? <Action label={isPaused ? "Resume" : "Pause"} denied={may("pause")} run={send("pause", { Pause: !isPaused })} />,
       <Action label="Fail" tone="danger" denied={may("fail")} question="End this deployment as failed? With auto_revert the job returns to its last stable version." run={send("fail", {})} done="The deployment has failed." />,
     ],
     target && revertAction(job, target.Version),

@@ -104,5 +104,6 @@ export function jobActions(job: Job): Content {
       <Action label="Restart" denied={denied("alloc-lifecycle", job.Namespace)} question="Restart the running tasks in place, one allocation at a time? Keep this tab open until it is done." run={() => restart(job)} />
     ),
     <Action label="Stop" tone="danger" denied={may("deregister-job", "purge-job")} question={`Stop ${job.ID} and all its allocations?`} run={() => call("DELETE", jobRoute(job))} done="Stopped." />,
+    job.Multiregion && <Action label="Stop in all regions" tone="danger" denied={may("deregister-job", "purge-job")} question={`Stop ${job.ID} in each of its regions?`} run={() => call("DELETE", jobRoute(job, "", { global: true }))} done="Stopped." />,
   ];
 }

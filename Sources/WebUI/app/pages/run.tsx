@@ -8,10 +8,11 @@ import { Field } from "../components/inputs";
 import { PlacementFailures } from "../components/placement";
 import { table } from "../components/table";
 import { APIError, call, jobRoute, messageOf, withQuery } from "../core/api";
+import { live } from "../core/live";
 import { redraw } from "../core/redraw";
 import { denied } from "../core/rights";
-import { jobOf, jobPage, navigate, parameter, splitName } from "../core/router";
-import { concreteNamespace, namespace } from "../core/session";
+import { jobOf, jobPage, navigate, parameter, setParameters, splitName } from "../core/router";
+import { concreteNamespace, namespace, region, settings } from "../core/session";
 import { AllocationStub, Dictionary, Diff, Job, JobName, List, PlacementMetric, Submission } from "../core/types";
 import type { LineError } from "../vendor/editor";
 
@@ -132,12 +133,23 @@ async function makePlan(draft: Draft): Promise<void> {
     const parsed = await parse(submission, written ?? space);
     const job = { ...parsed, ID: parsed.ID ?? parsed.Name, Namespace: parsed.Namespace || space };
     if (!job.ID) throw new Error("The job has no ID.");
+    showRegionOf(job);
     const plan = await call<Plan>("POST", jobRoute(job, "/plan"), { Job: job, Diff: true });
     draft.planned = { job, submission, plan };
   } catch (error) {
     draft.failure = messageOf(error);
     draft.errors = lineErrors(draft.failure, draft.source);
   }
+}
+
+/** Switches to the region that a job names, so that it is planned, run and shown there. */
+function showRegionOf(job: Job): void {
+  const named = job.Multiregion?.Regions?.map((each) => each.Name) ?? (job.Region && job.Region !== "global" ? [job.Region] : []);
+  const known = live<string[]>("/v1/regions", { isAnonymous: true }).data ?? [];
+  if (named.length === 0 || named.includes(region.value || settings.Region)) return;
+  if (!known.includes(named[0])) throw new Error(`The job is for region ${named[0]}, which is not known here.`);
+  region.value = named[0] === settings.Region ? "" : named[0];
+  setParameters({ region: region.value });
 }
 
 function planView(draft: Draft, { job, submission, plan }: NonNullable<Draft["planned"]>): JSX.Element {
