@@ -178,13 +178,13 @@ include Tests/Support/grpc.mk
 include Tests/Support/images.mk
 include Tests/Support/login.mk
 include Tests/Support/logs.mk
-include Tests/Integration/Federation/regions.mk
 include Tests/Support/CSI/csi.mk
 include Tests/Support/secrets.mk
 include Tests/Conformance/CNI/cni.mk
 include Tests/Benchmarks/bench.mk
 include Tests/Benchmarks/cni.mk
 include Tests/Benchmarks/nomad.mk
+include Tests/Integration/Federation/regions.mk
 include Tests/UI/ui.mk
 include Tests/Conformance/Nomad/acl.mk
 include Tests/Benchmarks/bridge.mk

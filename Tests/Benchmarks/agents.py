@@ -200,11 +200,13 @@ def running_agent(
     root: dict[str, str] = BUSYBOX_ROOT,
     drivers: str = "exec,raw_exec",
     has_acls: bool = False,
+    bootstraps: bool = True,
 ) -> Iterator[Agent]:
     """A new agent with its data on disk and its node ready. Call `enter_namespaces` first; one agent runs at a time.
 
     `configuration` is merged into the agent's. `root` (its `chroot_env`) and `drivers` apply only to Nomad, which is
-    recognised by the name of `program`. With `has_acls`, ACLs are on and `call` uses ROOT_TOKEN.
+    recognised by the name of `program`. With `has_acls`, ACLs are on and `call` uses ROOT_TOKEN, which
+    is created unless `bootstraps` is false.
     """
     folder = Path(tempfile.mkdtemp(prefix="agent."))
     folder.chmod(0o755)
@@ -239,7 +241,7 @@ def running_agent(
         return started
 
     def bootstrap(first: Agent) -> None:
-        if has_acls:
+        if has_acls and bootstraps:
             body = {"BootstrapSecret": ROOT_TOKEN}
             first.require("ACLs are bootstrapped", lambda: bool(first.call("PUT", "/v1/acl/bootstrap", body)), 60)
 

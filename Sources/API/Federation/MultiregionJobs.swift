@@ -33,7 +33,7 @@ extension APIRequest {
     let others: [String] = job.regionNames.filter { $0 != context.agent.region }
     var copy: JobRegisterRequest = body
     // An index means nothing in another region.
-    (copy.enforceIndex, copy.jobModifyIndex) = (false, 0)
+    (copy.enforceIndex, copy.jobModifyIndex, copy.region) = (false, 0, "")
     var request: HTTPRequest = http
     request.method = .put
     request.target = try HTTPTarget(parsing: "/v1/jobs?namespace=\(percentEncoded(job.namespace ?? namespace))")
