@@ -137,7 +137,11 @@ public struct State: Sendable {
     touchedJobs.removeAll(keepingCapacity: true)
     for key in touched where seen.insert(key).inserted {
       guard var job = reader.jobs[key] else { continue }
-      let status = Self.status(of: job, reader.activity[key])
+      var status = Self.status(of: job, reader.activity[key])
+      // A new multiregion job has nothing to show while it waits for its turn.
+      if status == .dead, job.spec.value.multiregion != nil, reader.currentDeployment(ofJob: key)?.status == .pending {
+        status = .pending
+      }
       if status == job.status { continue }
       job.status = status
       job.modifyIndex = reader.index

@@ -62,8 +62,8 @@ extension Route {
       // A server without other regions, and a client, need not read the body. Its mistakes are left to the handler.
       guard context.server?.otherRegions.isEmpty == false, let body = try? read(&request) else { return named ?? own }
       // "global" is what parsers and libraries write into a job that names no region.
-      var chosen: String =
-        named ?? [body.region, body.job?.region ?? ""].first { !["", "global"].contains($0) } ?? own
+      func meant(_ name: String?) -> String? { name == "" || name == "global" ? nil : name }
+      var chosen: String = meant(body.region) ?? named ?? meant(body.job?.region) ?? own
       if let regions = body.job?.regionNames, let first = regions.first, !regions.contains(chosen) { chosen = first }
       request.http = request.http.addressed(to: chosen)
       return chosen

@@ -32,6 +32,7 @@ import Testing
     try cluster.addNodes(2)
     try register(job, rollout: 1, in: &cluster)
     #expect(cluster.running(job.id).isEmpty && cluster.deployment(job.id)?.status == .pending)
+    #expect(cluster.reader.job(JobKey("default", job.id))?.status != .dead)
     let id = cluster.deployment(job.id)?.id
     try start(job, in: &cluster)
     #expect(cluster.running(job.id).map(\.deploymentID) == [id, id] && cluster.deployment(job.id)?.status == .running)
