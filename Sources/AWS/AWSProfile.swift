@@ -12,10 +12,20 @@ public enum AWSProfile {
         let words: [Substring] = line.dropFirst().prefix { $0 != "]" }.split(whereSeparator: \.isWhitespace)
         isInside = [name, "profile " + name].contains(words.joined(separator: " "))
       } else if isInside, !line.hasPrefix("#"), !line.hasPrefix(";"), let (key, value) = line.cut(atFirst: "=") {
-        settings[trimmed(key[...]).lowercased()] = trimmed(value[...])
+        settings[trimmed(key[...]).lowercased()] = unquoted(value)
       }
     }
     return settings
+  }
+
+  /// A value without its quotes or the comment after it; nil if it is empty.
+  private static func unquoted(_ text: String) -> String? {
+    let comment: String.Index? = [" #", " ;", "\t#", "\t;"].compactMap { text.firstRange(of: $0)?.lowerBound }.min()
+    var value: String = trimmed(text[..<(comment ?? text.endIndex)])
+    if value.count >= 2, let quote = value.first, "\"'".contains(quote), value.last == quote {
+      value = String(value.dropFirst().dropLast())
+    }
+    return value.isEmpty ? nil : value
   }
 
   static func trimmed(_ text: Substring) -> String {

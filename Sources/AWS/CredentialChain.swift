@@ -84,7 +84,10 @@ struct CredentialChain: Sendable {
     {
       throw AWSError("the AWS profile has \(key), which is not supported: use an access key or the instance's role")
     }
-    guard let id = settings["aws_access_key_id"], let secret = settings["aws_secret_access_key"] else { return nil }
+    guard settings["aws_access_key_id"] != nil || settings["aws_secret_access_key"] != nil else { return nil }
+    guard let id = settings["aws_access_key_id"], let secret = settings["aws_secret_access_key"] else {
+      throw AWSError("the AWS profile has only one of aws_access_key_id and aws_secret_access_key: set both")
+    }
     return AWSCredentials(accessKeyID: id, secretKey: secret, sessionToken: settings["aws_session_token"])
   }
 

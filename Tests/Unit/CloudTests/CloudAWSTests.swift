@@ -79,7 +79,7 @@ import Testing
   @Test func credentialsAreTakenInTheOrderOfTheSDKs() async throws {
     try await MockCloud.serving(Self.ec2) { mock async throws in
       let file =
-        "\u{FEFF}[default]\r\n# a\r\naws_access_key_id = file\r\naws_secret_access_key=s3cret\r\n[b]\r\nregion=x"
+        "\u{FEFF}[default]\r\n# a\r\naws_access_key_id = 'file' # b\r\naws_secret_access_key=s3cret\r\n[b]\r\nregion=x"
       let steps = [
         ("role", [:]),
         (
@@ -103,6 +103,8 @@ import Testing
       await expectFailure("region is unknown") { try await mock.find(Self.entry, disabled) }
       await expectFailure("no AWS credentials") { try await mock.find(Self.entry + " region=eu-west-1", disabled) }
       await expectFailure("no AWS region") { try await mock.find(Self.entry + " region=a.example/", disabled) }
+      let half = ["AWS_CONFIG_FILE": try mock.write("config", "[default]\naws_secret_access_key = s3cret")]
+      await expectFailure("only one of") { try await mock.find(Self.entry, half) }
       await expectFailure("profile \"none\"") { try await mock.find(Self.entry, ["AWS_PROFILE": "none"]) }
     }
   }
