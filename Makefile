@@ -176,6 +176,7 @@ include Tests/Support/prometheus.mk
 include Tests/Support/NVML/nvidia.mk
 include Tests/Support/grpc.mk
 include Tests/Support/images.mk
+include Tests/Support/QemuGuest/qemu.mk
 include Tests/Support/login.mk
 include Tests/Support/logs.mk
 include Tests/Support/CSI/csi.mk

@@ -8,6 +8,7 @@ public import Log
 public import Model
 public import Storage
 internal import Supervisor
+internal import Telemetry
 public import Transport
 
 /// A node's client agent: makes the node known to the servers and runs the allocations that they place on it.
@@ -44,6 +45,8 @@ public actor Client {
   private var consulChores: [Task<Void, Never>] = []
   var hostStatistics = HostStatistics()
   var hostMeasurement: HostMeasurement = HostMeasurement()
+  /// Keeps the log sinks' series in the metrics.
+  var logSinkMetrics: MetricCollection?
   private var chores: [Task<Void, Never>] = []
   /// Tasks that the supervisor has and no allocation known here explains: tasks of allocations that the servers may
   /// still send. What is left after the first complete list is ended.
@@ -360,6 +363,9 @@ public actor Client {
     let java = DriverSettings.java(configuration, host)
     let all: [any TaskDriver] = [
       exec, JavaDriver(link: link, settings: java.settings, homes: java.homes),
+      QemuDriver(
+        link: link, settings: DriverSettings.qemu(configuration, host),
+        allocationDirectory: configuration.allocationDirectory),
       RawExecDriver(link: link, settings: DriverSettings.rawExec(configuration)),
     ]
     let containers: [any TaskDriver] = ContainerOptions.drivers.map { name in

@@ -4,6 +4,7 @@ internal import Linux
 internal import Log
 internal import LogForwarding
 internal import Model
+internal import Telemetry
 
 /// Forwards the output of tasks to the `log_sink` blocks of the configuration.
 extension Client {
@@ -29,6 +30,22 @@ extension Client {
     } catch {
       throw ClientError(.system, "start forwarding logs: \(error)")
     }
+    logSinkMetrics = Metrics.collect { readings in
+      for (name, figures) in forwarder.statistics { Self.add(figures, of: name, to: &readings) }
+    }
+  }
+
+  private static func add(_ figures: LogSinkStatistics, of sink: String, to readings: inout MetricReadings) {
+    let labels: MetricLabels = ["sink": sink]
+    readings.counter("client.log_sink.forwarded_lines", Double(figures.forwardedLines), labels)
+    readings.counter("client.log_sink.forwarded_bytes", Double(figures.forwardedBytes), labels)
+    for reason in DropReason.allCases {
+      let bytes: Int64 = figures.droppedBytes[reason] ?? 0
+      readings.counter("client.log_sink.dropped_bytes", Double(bytes), ["sink": sink, "reason": reason.rawValue])
+    }
+    readings.counter("client.log_sink.failures", Double(figures.failures), labels)
+    readings.gauge("client.log_sink.pending_bytes", Double(figures.pendingBytes), labels)
+    readings.gauge("client.log_sink.up", figures.isUp ? 1 : 0, labels)
   }
 
   func stopLogForwarder() async {

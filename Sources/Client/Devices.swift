@@ -29,7 +29,7 @@ enum NodeDevices {
     // The block would be obeyed where there is such a plugin; an operator who misspells its name must hear of it.
     let known = Set(
       plugins.map(\.file.name) + BundledNVIDIAPlugin.blockNames + [
-        "docker", "exec", "java", "nomad-driver-podman", "podman", "raw_exec",
+        "docker", "exec", "java", "nomad-driver-podman", "podman", "qemu", "raw_exec",
       ])
     for name in configuration.plugins.keys.sorted() where !known.contains(name) {
       log.error(

@@ -11,7 +11,7 @@ internal import Netlink
 enum DriverSettings {
   /// The directories of the host that jobs may bind with any driver.
   static func bindablePaths(_ configuration: ClientConfiguration) -> [String] {
-    ["exec", "java"].flatMap { driver in
+    ["exec", "java", "qemu"].flatMap { driver in
       var decoder = ConfigDecoder(driver: driver, config: configuration.plugins[driver] ?? JSONObject())
       return decoder.strings("allow_host_paths") ?? []
     }
@@ -26,6 +26,10 @@ enum DriverSettings {
   ) -> (settings: IsolationSettings, homes: [String]) {
     let settings: IsolationSettings = isolation("java", configuration, host)
     return (settings, settings.javaHomes)
+  }
+
+  static func qemu(_ configuration: ClientConfiguration, _ host: HostIsolation) -> IsolationSettings {
+    isolation("qemu", configuration, host)
   }
 
   static func rawExec(_ configuration: ClientConfiguration) -> RawExecDriver.Settings {

@@ -37,6 +37,9 @@ public protocol TaskDriver: Sendable {
   /// Sends a signal to the task's first process.
   func signal(_ handle: TaskHandle, _ signal: Int32) async throws(DriverError)
 
+  /// Asks the task to end; `kill` follows after its `kill_timeout`. By default this sends the signal.
+  func stop(_ handle: TaskHandle, signal: Int32) async throws(DriverError)
+
   /// SIGKILL to everything in the task's control group.
   func kill(_ handle: TaskHandle) async throws(DriverError)
 
@@ -54,6 +57,13 @@ public protocol TaskDriver: Sendable {
 
   /// Lets go of what is kept about an ended task; an unknown one is no error.
   func destroy(_ handle: TaskHandle) async throws(DriverError)
+}
+
+extension TaskDriver {
+  /// See `TaskDriver`.
+  public func stop(_ handle: TaskHandle, signal: Int32) async throws(DriverError) {
+    try await self.signal(handle, signal)
+  }
 }
 
 /// A command that is run inside a running task.
@@ -251,6 +261,8 @@ public struct TaskLimits: Equatable, Sendable {
   public var cores: String
   /// MHz of one of this host's cores, which a hard limit is a part of; 0 when it is not known.
   public var coreMHz = 0
+  /// How many cores the task has for itself; 0 when it shares them.
+  public var reservedCores: Int = 0
 
   /// Makes limits.
   public init(cpuMHz: Int, memoryBytes: Int, memoryReservationBytes: Int = 0, cores: String = "") {

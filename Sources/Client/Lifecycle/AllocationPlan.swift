@@ -141,6 +141,7 @@ struct AllocationPlan: Sendable {
     var limits = TaskLimits(
       cpuMHz: Int(held?.cpu.cpuShares ?? Int64(task.resources?.cpu ?? 0)), memoryBytes: memory,
       cores: CoreList.text(held?.cpu.reservedCores ?? []))
+    limits.reservedCores = held?.cpu.reservedCores.count ?? 0
     if maximum != 0 {
       limits.memoryReservationBytes = memory
       // -1 stands for "no limit".

@@ -153,7 +153,11 @@ extension AllocationRunner {
     let stopSignal: Int32? = handle.stopSignal > 0 ? Int32(exactly: handle.stopSignal) : SignalNames.number("SIGTERM")
     guard let number = signal.isEmpty ? stopSignal : SignalNames.number(signal), number != 0 else { return }
     do throws(DriverError) {
-      try await driver.signal(handle, number)
+      if machine.members[name]?.machine.phase == .killing {
+        try await driver.stop(handle, signal: number)
+      } else {
+        try await driver.signal(handle, number)
+      }
     } catch {
       // It may have ended meanwhile, which is what a kill signal is for.
       log.debug("signal a task, ignoring", (key: "task", value: name), (key: "error", value: error.message))

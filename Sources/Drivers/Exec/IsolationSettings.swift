@@ -1,7 +1,7 @@
 public import Codec
 public import Isolation
 
-/// What the node's configuration says about tasks with a root of their own (`exec`, `java`): defaults, and what a job may
+/// What the node's configuration says about tasks with a root of their own (`exec`, `java`, `qemu`): defaults, and what a job may
 /// ask for.
 public struct IsolationSettings: Sendable {
   /// What of the host is laid into a task's root (`chroot_env`).
@@ -37,6 +37,8 @@ public struct IsolationSettings: Sendable {
   public var deniedGroupIDs: [ClosedRange<UInt32>] = []
   /// Java runtimes besides those that are found (`java_homes`).
   public var javaHomes: [String] = []
+  /// The options of `qemu` alone.
+  var qemu: QemuSettings = QemuSettings()
   /// Why the driver cannot run tasks here; nil when it can.
   public var problem: String?
 
@@ -48,6 +50,7 @@ public struct IsolationSettings: Sendable {
   public init(driver: String, plugin: JSONObject, profiles: [String: [String: String]]) {
     var decoder = ConfigDecoder(driver: driver, config: plugin)
     if driver == "java" { javaHomes = JavaDriver.homes(&decoder) }
+    if driver == "qemu" { qemu = QemuSettings(&decoder) }
     allowedCapabilities = decoder.capabilities("allow_caps") ?? allowedCapabilities
     switch decoder.string("default_ipc_mode") ?? "private" {
     case "private": break

@@ -13,13 +13,14 @@ public enum DriverConfig {
 
   /// The attributes that must be "true" on the node of a task with this `config` block.
   public static func attributes(neededBy config: JSONObject, driver: String) -> [String] {
-    guard driver == "exec" || driver == "java" || ContainerOptions.drivers.contains(driver) else { return [] }
+    guard ["exec", "java", "qemu"].contains(driver) || ContainerOptions.drivers.contains(driver) else { return [] }
+    let needsKVM: Bool = driver == "qemu" && QemuOptions.kvmUse(of: config) == .required
     return ["cpu_hard_limit", "hugepages", "io_weight"].filter { option in
       switch config[option] {
       case nil, .null?, .bool(false)?, .string("false")?, .string("0")?: false
       default: true
       }
-    }.map(attribute(of:))
+    }.map(attribute(of:)) + (needsKVM ? [QemuOptions.kvmAttribute] : [])
   }
 
   /// The keys of a driver's `config` block; nil for a driver that is not known here.
@@ -27,6 +28,7 @@ public enum DriverConfig {
     switch driver {
     case "exec": ["args", "command"] + isolation
     case "java": ["args", "class", "class_path", "jar_path", "java_version", "jvm_options"] + isolation
+    case "qemu": QemuOptions.keys + isolation
     case "raw_exec":
       ["args", "cgroup_v1_override", "cgroup_v2_override", "command", "denied_envvars", "oom_score_adj", "work_dir"]
     case "docker", "podman": ContainerOptions.keys(of: driver)
@@ -42,6 +44,7 @@ public enum DriverConfig {
     switch driver {
     case "exec", "raw_exec": ["command"]
     case "java": ["class", "jar_path"]
+    case "qemu": ["image_path"]
     case "docker", "podman": ["image"]
     default: []
     }

@@ -49,7 +49,7 @@ import Testing
   @Test func unknownDriverIsNotPlaced() async throws {
     try await Scratch.with { scratch in
       let agent = try await Agent.development(scratch)
-      let job = shellJob("foreign", script: "true", driver: "qemu")
+      let job = shellJob("foreign", script: "true", driver: "lxc")
       let outcome = try await agent.serai("job", "run", try scratch.write("foreign.nomad.hcl", job))
       // Nomad's exit code for a job that can't be placed.
       try #require(outcome.code == 2, "\(outcome)")

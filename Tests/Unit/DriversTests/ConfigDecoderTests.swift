@@ -43,6 +43,7 @@ import Testing
     let link = SupervisorLink(launcher: SupervisorLauncher(executable: "/nowhere", runtimeDirectory: "/nowhere"))
     let drivers: [any TaskDriver] = [
       ExecDriver(link: link), JavaDriver(link: link), RawExecDriver(link: link, settings: RawExecDriver.Settings()),
+      QemuDriver(link: link, settings: IsolationSettings(), allocationDirectory: "/nowhere"),
     ]
     for driver in drivers {
       let error = #expect(throws: DriverError.self) { try driver.validate(["no such key": 1]) }

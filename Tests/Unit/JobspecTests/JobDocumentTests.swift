@@ -6,7 +6,7 @@ import Testing
 
 struct JobDocumentTests {
   private func task(_ body: String) throws -> JSONValue {
-    let text = "job \"j\" {\n group \"g\" {\n task \"t\" {\n driver = \"qemu\"\n\(body)\n}\n}\n}\n"
+    let text = "job \"j\" {\n group \"g\" {\n task \"t\" {\n driver = \"lxc\"\n\(body)\n}\n}\n}\n"
     let parser = JobspecParser(host: FunctionHost(now: { 0 }, random: { [UInt8](repeating: 7, count: $0) }))
     let job = try parser.parseDocument(SourceFile(name: "j.hcl", text: text)).json()
     return try #require(job["TaskGroups"]?.arrayValue?.first?["Tasks"]?.arrayValue?.first)
