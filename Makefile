@@ -6,7 +6,7 @@ BUILD := .build
 PARALLEL ?=
 WIDTH = --experimental-maximum-parallelization-width
 TEST_FLAGS ?= $(if $(PARALLEL),$(WIDTH) $(PARALLEL),--no-parallel)
-WAITING_TESTS := ^(IntegrationTests|SupervisorTests|ClientTests|CNITests)[.]
+WAITING_TESTS := ^(IntegrationTests|SupervisorTests|ClientTests|CNITests|ProxyTests)[.]
 # Simulations and searches do not depend on the clock, so they run at low priority while those tests wait.
 COMPUTING_SUITES := RaftTests.SimulationTests RaftTests.ClusterSimulationTests RaftTests.VolumeSimulationTests RaftTests.HistoryTests ReplicaTests.HistoryTests \
   GossipTests.DetectionTests SchedulerTests.PreemptionSearchTests SchedulerTests.HistoryPropertyTests \
@@ -133,10 +133,11 @@ RELEASE_BUILD := LD_PRELOAD=libjemalloc.so.2 MALLOC_CONF=thp:always,metadata_thp
 release: setup ## optimised and stripped serai (Swift library linked statically) and serai-supervisor and serai-cni (fully static) in .build/dist
 	$(RELEASE_BUILD) --product serai
 	$(RELEASE_BUILD) --product serai-device-nvidia
+	$(RELEASE_BUILD) --product serai-proxy
 	$(RELEASE_BUILD) --product serai-supervisor
 	$(RELEASE_BUILD) --product serai-cni
 	mkdir -p $(BUILD)/dist
-	install -s $(BUILD)/release/serai-device-nvidia $(BUILD)/dist/
+	install -s $(BUILD)/release/serai-device-nvidia $(BUILD)/release/serai-proxy $(BUILD)/dist/
 	install -s $(BUILD)/release/serai $(BUILD)/release/serai-supervisor $(BUILD)/release/serai-cni $(BUILD)/dist/
 
 format: ## rewrite the sources in the project's format
@@ -189,6 +190,7 @@ include Tests/Integration/Federation/regions.mk
 include Tests/UI/ui.mk
 include Tests/Conformance/Nomad/acl.mk
 include Tests/Benchmarks/bridge.mk
+include Tests/Benchmarks/proxy.mk
 include Tests/Benchmarks/docker.mk
 include Tests/Benchmarks/pull.mk
 include Tests/Fuzz/Autoscaler/autoscaler.mk

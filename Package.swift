@@ -113,6 +113,7 @@ let modules: [Target] = [
   module("VaultAPI", ["Codec", "HTTP"]),
   module("Devices", ["Linux", "Codec", "Model"]),
   module("LogForwarding", ["Linux", "Log", "Codec", "Supervisor", "HTTP", "TLS", "Transport", "CNet"]),
+  module("Proxy", ["Linux", "Log", "Codec", "ProxyConfig", "CGnuTLS", "CNet", "CNghttp2"]),
   module("CSI", ["GRPC", "Model"]),
   module("NVIDIA", ["Linux", "Codec", "YAML", "Model", "Devices", "CNVML"]),
   module(
@@ -164,6 +165,7 @@ let staticInRelease: [LinkerSetting] = [.unsafeFlags(["-static-executable"], .wh
 
 let executables: [Target] = [
   .executableTarget(name: "serai-device-nvidia", dependencies: ["NVIDIA"], swiftSettings: strict),
+  .executableTarget(name: "serai-proxy", dependencies: ["Proxy"], swiftSettings: strict),
   .executableTarget(name: "serai", dependencies: ["Agent", "CommandLine", "CJemalloc"], swiftSettings: strict),
   .executableTarget(
     name: "serai-supervisor", dependencies: ["Supervisor"], swiftSettings: strict, linkerSettings: staticInRelease),
@@ -238,7 +240,7 @@ let testTargets: [Target] = [
     "IntegrationTests",
     [
       "HTTP", "CTunnel", "Codec", "Model", "Linux", "Simulation", "Transport", "IsolationAttempts", "serai",
-      "serai-supervisor", "serai-cni",
+      "serai-supervisor", "serai-cni", "serai-proxy",
       "serai-device-test", "serai-device-nvidia", "Isolation", "BaseEncoding", "Images",
     ], path: "Tests/Integration"),
   tests("LoginTests", ["Login", "BaseEncoding", "Codec", "Digests", "HTTP", "JWT", "Model"]),
@@ -249,6 +251,7 @@ let testTargets: [Target] = [
   tests("DigestsTests", ["BaseEncoding", "Digests"]),
   tests("YAMLTests", ["YAML"]),
   tests("GRPCTests", ["GRPC", "Linux"]),
+  tests("ProxyTests", ["Proxy", "ProxyConfig", "Codec", "Linux", "CNet", "serai-proxy"]),
   tests("GossipTests", ["Gossip"]),
   tests("TLSTests", ["TLS"]),
   tests("JWTTests", ["JWT", "BaseEncoding", "Codec", "Linux"]),

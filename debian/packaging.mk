@@ -27,7 +27,7 @@ uninstall: ## remove what `make install` installed, except the configuration and
 
 tarball: $(NEEDS_PROGRAMS) ## the programs with an install script, as .build/serai-*.tar.gz
 	rm -rf $(BUILD)/tarball $(BUILD)/serai-*.tar.gz && mkdir -p $(BUILD)/tarball/$(TARBALL)
-	install -s $(addprefix $(PROGRAM_FOLDER)/,serai serai-supervisor serai-cni serai-device-nvidia) $(BUILD)/tarball/$(TARBALL)
+	install -s $(addprefix $(PROGRAM_FOLDER)/,serai serai-supervisor serai-cni serai-device-nvidia serai-proxy) $(BUILD)/tarball/$(TARBALL)
 	cp -r debian/common/* README.md LICENSE docs $(BUILD)/tarball/$(TARBALL)
 	tar -C $(BUILD)/tarball --owner=0 --group=0 --sort=name -czf $(BUILD)/$(TARBALL).tar.gz $(TARBALL)
 	rm -rf $(BUILD)/tarball

@@ -11,10 +11,12 @@
   DO(gnutls_alert_send)                                                                                               \
   DO(gnutls_alert_send_appropriate)                                                                                   \
   DO(gnutls_alpn_set_protocols)                                                                                       \
+  DO(gnutls_buffer_append_data)                                                                                       \
   DO(gnutls_bye)                                                                                                      \
   DO(gnutls_certificate_allocate_credentials)                                                                         \
   DO(gnutls_certificate_free_credentials)                                                                             \
   DO(gnutls_certificate_get_peers)                                                                                    \
+  DO(gnutls_certificate_send_x509_rdn_sequence)                                                                       \
   DO(gnutls_certificate_server_set_request)                                                                           \
   DO(gnutls_certificate_set_x509_key_mem)                                                                             \
   DO(gnutls_certificate_set_x509_system_trust)                                                                        \
@@ -32,6 +34,8 @@
   DO(gnutls_deinit)                                                                                                   \
   DO(gnutls_encode_rs_value)                                                                                          \
   DO(gnutls_handshake)                                                                                                \
+  DO(gnutls_handshake_set_post_client_hello_function)                                                                 \
+  DO(gnutls_handshake_set_timeout)                                                                                    \
   DO(gnutls_hash)                                                                                                     \
   DO(gnutls_hash_deinit)                                                                                              \
   DO(gnutls_hash_fast)                                                                                                \
@@ -45,6 +49,9 @@
   DO(gnutls_mac_get_name)                                                                                             \
   DO(gnutls_pcert_deinit)                                                                                             \
   DO(gnutls_pcert_list_import_x509_raw)                                                                               \
+  DO(gnutls_priority_deinit)                                                                                          \
+  DO(gnutls_priority_init)                                                                                            \
+  DO(gnutls_priority_set)                                                                                             \
   DO(gnutls_priority_set_direct)                                                                                      \
   DO(gnutls_privkey_deinit)                                                                                           \
   DO(gnutls_privkey_import_x509_raw)                                                                                  \
@@ -65,9 +72,18 @@
   DO(gnutls_record_recv)                                                                                              \
   DO(gnutls_record_send)                                                                                              \
   DO(gnutls_rnd)                                                                                                      \
+  DO(gnutls_server_name_get)                                                                                          \
   DO(gnutls_server_name_set)                                                                                          \
+  DO(gnutls_session_ext_register)                                                                                     \
+  DO(gnutls_session_get_data2)                                                                                        \
+  DO(gnutls_session_get_flags)                                                                                        \
   DO(gnutls_session_get_ptr)                                                                                          \
+  DO(gnutls_session_is_resumed)                                                                                       \
+  DO(gnutls_session_set_data)                                                                                         \
+  DO(gnutls_session_set_ptr)                                                                                          \
   DO(gnutls_session_set_verify_cert2)                                                                                 \
+  DO(gnutls_session_ticket_enable_server)                                                                             \
+  DO(gnutls_session_ticket_send)                                                                                      \
   DO(gnutls_strerror)                                                                                                 \
   DO(gnutls_transport_set_errno)                                                                                      \
   DO(gnutls_transport_set_ptr)                                                                                        \

@@ -2,6 +2,10 @@
 #define LAZY_PACKAGE "libnghttp2-14"
 #define LAZY_LOADER "serai_nghttp2_load"
 #define LAZY_FUNCTIONS(DO)                                                                                            \
+  DO(nghttp2_hd_inflate_del)                                                                                          \
+  DO(nghttp2_hd_inflate_end_headers)                                                                                  \
+  DO(nghttp2_hd_inflate_hd2)                                                                                          \
+  DO(nghttp2_hd_inflate_new)                                                                                          \
   DO(nghttp2_http2_strerror)                                                                                          \
   DO(nghttp2_session_callbacks_del)                                                                                   \
   DO(nghttp2_session_callbacks_new)                                                                                   \

@@ -28,6 +28,12 @@ public struct ConsulConfiguration: Record {
   public var keyFile: String = ""
   /// Expected in Consul's certificate instead of the address's host.
   public var tlsServerName: String = ""
+  /// Consul's gRPC port, as `host:port` or `unix:///path`; empty for the port that Consul names, on the host of `address`.
+  public var grpcAddress: String = ""
+  /// The CA of that port's certificate; empty if it has no TLS.
+  public var grpcCAFile: String = ""
+  /// Whether tasks that join the mesh themselves get the agent's TLS settings and files.
+  public var sharesTLS: Bool = true
   /// The Consul Enterprise namespace of the agent, and of jobs that name none.
   public var namespace: String = ""
   /// Of a request that does not wait for news; a Go duration.
@@ -88,7 +94,8 @@ public struct ConsulConfiguration: Record {
     let texts: [(String, WritableKeyPath<Self, String>)] = [
       ("HTTP_ADDR", \.address), ("HTTP_AUTH", \.auth), ("HTTP_TOKEN", \.token), ("CACERT", \.caFile),
       ("CAPATH", \.caPath), ("CLIENT_CERT", \.certificateFile), ("CLIENT_KEY", \.keyFile),
-      ("TLS_SERVER_NAME", \.tlsServerName), ("NAMESPACE", \.namespace),
+      ("TLS_SERVER_NAME", \.tlsServerName), ("NAMESPACE", \.namespace), ("GRPC_ADDR", \.grpcAddress),
+      ("GRPC_CACERT", \.grpcCAFile),
     ]
     for (stem, field) in texts { self[keyPath: field] = variable(stem) ?? self[keyPath: field] }
     usesTLS = ["1", "t", "true"].contains(variable("HTTP_SSL")?.lowercased())
@@ -101,11 +108,17 @@ public struct ConsulConfiguration: Record {
     }
   }
 
+  /// Whether `address` is one of HTTPS.
+  public var speaksTLS: Bool { address.hasPrefix("https://") || usesTLS && !address.hasPrefix("http://") }
+
   /// What keeps the block from working, each beginning with the option's name.
   public var problems: [String] {
     var problems: [String] = []
     if !address.contains("{{"), (try? HTTPAddress(parsing: address)) == nil {
       problems.append("address: \"\(address)\" is not host:port, an http or https URL, or unix:///path")
+    }
+    if !grpcAddress.isEmpty, !grpcAddress.contains("{{"), (try? HTTPAddress(parsing: grpcAddress)) == nil {
+      problems.append("grpc_address: \"\(grpcAddress)\" is not host:port or unix:///path")
     }
     if (Nanoseconds(parsing: timeout) ?? .zero) <= .zero {
       problems.append("timeout: \"\(timeout)\" is not a duration such as 5s")
@@ -150,6 +163,9 @@ public struct ConsulConfiguration: Record {
     v.field(31, "TaskIdentityAuthMethod", &taskAuthMethod)
     v.field(32, "ServiceIdentity", &serviceIdentity)
     v.field(33, "TaskIdentity", &taskIdentity)
+    v.field(130, "GRPCAddr", &grpcAddress)
+    v.field(131, "GRPCCAFile", &grpcCAFile)
+    v.field(132, "ShareSSL", &sharesTLS)
   }
 }
 

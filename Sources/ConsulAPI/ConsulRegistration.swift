@@ -26,6 +26,10 @@ public struct ConsulRegistration: Record {
   public var enableTagOverride: Bool = false
   /// Its health checks.
   public var checks: [ConsulCheckDefinition] = []
+  /// Of a sidecar or a gateway.
+  public var proxy: JSONObject?
+  /// Of a native service of the mesh.
+  public var connect: JSONObject?
 
   /// Every field at its default.
   public init() {}
@@ -54,10 +58,12 @@ public struct ConsulRegistration: Record {
     v.field(9, "Weights", &weights, .omitEmpty)
     v.field(10, "EnableTagOverride", &enableTagOverride, .omitEmpty)
     v.field(11, "Checks", &checks, .omitEmpty)
+    v.field(12, "Proxy", &proxy, .omitEmpty)
+    v.field(13, "Connect", &connect, .omitEmpty)
   }
 }
 
-/// A health check of a `ConsulRegistration`. One of `http`, `tcp`, `grpc` and `ttl` is set.
+/// A health check of a `ConsulRegistration`. One of `http`, `tcp`, `grpc`, `ttl` and `aliasService` is set.
 public struct ConsulCheckDefinition: Record {
   /// Set by `identify`.
   public var id: String = ""
@@ -97,6 +103,8 @@ public struct ConsulCheckDefinition: Record {
   public var failuresBeforeWarning: Int = 0
   /// In a row.
   public var failuresBeforeCritical: Int = 0
+  /// The id of a service whose health the check repeats.
+  public var aliasService: String = ""
 
   /// Every field at its default.
   public init() {}
@@ -130,5 +138,6 @@ public struct ConsulCheckDefinition: Record {
     v.field(17, "SuccessBeforePassing", &successesBeforePassing, .omitEmpty)
     v.field(18, "FailuresBeforeWarning", &failuresBeforeWarning, .omitEmpty)
     v.field(19, "FailuresBeforeCritical", &failuresBeforeCritical, .omitEmpty)
+    v.field(20, "AliasService", &aliasService, .omitEmpty)
   }
 }

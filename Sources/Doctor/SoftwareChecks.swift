@@ -36,6 +36,7 @@ enum SoftwareChecks {
     let programs: [(path: String, severity: Finding.Severity, effect: String)] = [
       (client.supervisorPath.isEmpty ? folder + "/serai-supervisor" : client.supervisorPath, .fault, "no task can run"),
       (folder + "/serai-cni", .note, "cni/ networks need the plugins of cni_path"),
+      (folder + "/serai-proxy", .note, "jobs with a connect block are not placed here"),
       (folder + "/serai-device-nvidia", .note, "no GPU is offered"),
     ]
     let missing: [Finding] = programs.filter { access($0.path, X_OK) != 0 }.map { path, severity, effect in

@@ -21,7 +21,7 @@ case $PREFIX$CONFDIR$DATADIR in
 esac
 
 root=${DESTDIR:-}
-programs="serai serai-supervisor serai-cni serai-device-nvidia"
+programs="serai serai-supervisor serai-cni serai-device-nvidia serai-proxy"
 plugins="bridge firewall host-local loopback portmap"
 lib=$root$PREFIX/lib/serai
 link=$root$PREFIX/bin/serai

@@ -35,7 +35,10 @@ enum AddressTemplate {
     try fill(list: &configuration.client.servers, "client.servers")
     try fill(list: &configuration.client.serverJoin.retryJoin, "client.server_join.retry_join")
     try fill(list: &configuration.server.serverJoin.retryJoin, "server.server_join.retry_join")
-    for index in configuration.consuls.indices { try fill(&configuration.consuls[index].address, "consul.address") }
+    for index in configuration.consuls.indices {
+      try fill(&configuration.consuls[index].address, "consul.address")
+      try fill(&configuration.consuls[index].grpcAddress, "consul.grpc_address")
+    }
     for (name, var network) in configuration.client.hostNetworks {
       try fill(&network.interface, "client.host_network.\(name).interface")
       configuration.client.hostNetworks[name] = network

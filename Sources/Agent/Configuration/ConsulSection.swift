@@ -75,8 +75,7 @@ enum ConsulSection {
     object["Consuls"] = enabled.isEmpty ? nil : .array(enabled.map(JSONValue.object))
   }
 
-  /// The options that are set and do nothing, by their names in files: those for the service mesh, those that Nomad has
-  /// dropped, and unknown ones.
+  /// The options that are set and do nothing, by their names in files: those that Nomad has dropped, and unknown ones.
   static func unusedOptions(in object: JSONObject) -> [String] {
     let used = (try? JSON.decode(JSONObject.self, from: JSON.encode(ConsulConfiguration())))?.keys ?? []
     let given = (object["Consuls"]?.arrayValue ?? []).flatMap { $0.objectValue?.keys ?? [] }

@@ -33,9 +33,11 @@ import Testing
   }
 
   @Test func optionsWithoutEffectAreNamed() throws {
-    var object: JSONObject = ["Consuls": [["GRPCAddr": "a:1", "adress": "b:2", "Timeout": "0s", "Token": "t"]]]
+    var object: JSONObject = [
+      "Consuls": [["GRPCAddr": "a:1", "UseIdentity": true, "adress": "b:2", "Timeout": "0s", "Token": "t"]]
+    ]
     try ConsulSection.resolve(&object) { _ in nil }
-    #expect(ConsulSection.unusedOptions(in: object).sorted() == ["consul.adress", "consul.grpc_address"])
+    #expect(ConsulSection.unusedOptions(in: object).sorted() == ["consul.adress", "consul.use_identity"])
     #expect(try clusters(object).map(\.timeout) == ["5s"])
   }
 

@@ -32,7 +32,7 @@ import Testing
 
   @Test func everyFolderUnderSourcesHasARow() throws {
     let rows = try layerTable(of: sources + "/README.md")
-    let executables: Set = ["serai", "serai-supervisor", "serai-device-nvidia"]
+    let executables: Set = ["serai", "serai-supervisor", "serai-device-nvidia", "serai-proxy"]
     for folder in folders(under: sources) where !executables.contains(folder) {
       #expect(rows[folder] != nil, "Sources/\(folder) has no row in Sources/README.md")
     }

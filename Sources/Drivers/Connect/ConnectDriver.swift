@@ -1,0 +1,76 @@
+public import Codec
+internal import Isolation
+internal import Linux
+
+/// `connect`: `serai-proxy` as an isolated task. Its root has the host's libraries and public certificates, and no other program.
+public struct ConnectDriver: SupervisedDriver {
+  /// See `TaskDriver`.
+  public let name: String = "connect"
+  /// See `TaskDriver`.
+  public let capabilities: DriverCapabilities = DriverCapabilities(isolation: .image)
+  /// See `SupervisedDriver`.
+  public let tasks: SupervisedTasks
+  private let isolation: IsolatedTasks
+  /// On the host.
+  private let program: String
+  /// In the task.
+  private let configurationPath: String
+
+  private static let programInTask: String = "/serai-proxy"
+  private static let hostPaths: [String] = [
+    "/etc/ld.so.cache", "/etc/ssl/certs", "/lib", "/lib64", "/usr/lib", "/usr/lib64",
+    "/usr/local/share/ca-certificates",
+    "/usr/share/ca-certificates",
+  ]
+
+  /// A driver that starts its tasks through `link`.
+  /// - Parameters:
+  ///   - exec: the settings of the `exec` driver, whose rules for users and ids hold here too.
+  ///   - configurationPath: the file in the task that the proxy is to follow.
+  public init(link: SupervisorLink, exec: IsolationSettings, program: String, configurationPath: String) {
+    var settings = IsolationSettings()
+    (settings.deniedUsers, settings.userNamespaceProblem) = (exec.deniedUsers, exec.userNamespaceProblem)
+    (settings.deniedUserIDs, settings.deniedGroupIDs) = (exec.deniedUserIDs, exec.deniedGroupIDs)
+    settings.allowsHostIDs = exec.allowsHostIDs
+    // For a gateway on a privileged port of the host.
+    settings.allowedCapabilities = exec.allowedCapabilities.filter { $0 == "net_bind_service" }
+    settings.chroot = (Self.hostPaths + Self.swiftRuntime()).map { ChrootEntry($0) }
+    tasks = SupervisedTasks(driver: "connect", link: link)
+    (isolation, self.program, self.configurationPath) = (IsolatedTasks(settings: settings), program, configurationPath)
+  }
+
+  /// A debug build loads Swift's libraries from the toolchain, as this process has.
+  private static func swiftRuntime() -> [String] {
+    #if DEBUG
+      let lines: [Substring] = ((try? Files.readText("/proc/self/maps")) ?? "").split(separator: "\n")
+      guard let line = lines.first(where: { $0.hasSuffix("/libswiftCore.so") }) else { return [] }
+      let directory: String = Files.parent(of: String(line.drop { $0 != "/" }))
+      return hostPaths.contains { directory.hasPrefix($0 + "/") } ? [] : [directory]
+    #else
+      return []
+    #endif
+  }
+
+  /// See `TaskDriver`.
+  public func fingerprint() async -> DriverFingerprint {
+    guard Files.exists(program) else { return .absent("\(program) is missing: install it beside serai") }
+    return await supervisedFingerprint(["driver.connect": "1"])
+  }
+
+  /// See `TaskDriver`.
+  public func validate(_ config: JSONObject) throws(DriverError) {
+    try ConfigDecoder(driver: name, config: config).finish()
+  }
+
+  /// See `TaskDriver`.
+  public func start(_ task: TaskStart) async throws(DriverError) -> TaskHandle {
+    let added: JSONValue = .array(isolation.settings.allowedCapabilities.map(JSONValue.string))
+    var decoder = ConfigDecoder(driver: name, config: ["cap_add": added])
+    let config = IsolationConfig(&decoder, isolation.settings)
+    try decoder.finish()
+    var sandbox: Sandbox = try isolation.sandbox(
+      for: task, command: Command(Self.programInTask, arguments: [configurationPath]), config: config)
+    sandbox.mounts.append(.bind(program, at: Self.programInTask, readOnly: true))
+    return try await tasks.start(task, sandbox: sandbox, notes: isolation.notes(of: task, config))
+  }
+}

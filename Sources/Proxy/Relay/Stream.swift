@@ -1,0 +1,202 @@
+internal import CNet
+internal import Glibc
+internal import Linux
+internal import ProxyConfig
+
+/// One of a connection's two sockets, with or without TLS. Its directions end separately.
+final class Stream: EventHandler {
+  /// What one read has given.
+  struct Arrival {
+    /// Valid until the next read on any stream.
+    var plaintext: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
+    var failure: Refusal?
+  }
+
+  var session: Session?
+  /// Nil once the stream is closed.
+  var connection: Connection?
+  /// The peer sends no more.
+  private(set) var hasEnded: Bool = false
+  /// Nothing more can be sent: we have said so, or the peer is gone.
+  private(set) var isShut: Bool = false
+  /// Whether any byte has come.
+  private(set) var hasReceived: Bool = false
+  /// Whether connect(2) is in progress.
+  private(set) var isConnecting: Bool
+  private let number: Int32
+  private let loop: EventLoop
+  private let context: SessionContext
+  /// What the socket has not taken yet, from `taken` on.
+  private var backlog: [UInt8] = []
+  private var taken: Int = 0
+  private var isFinishing: Bool = false
+  private var isClosed: Bool = false
+
+  /// While it is, nothing is read for this stream: that is the back-pressure.
+  var isCongested: Bool { !backlog.isEmpty }
+
+  init(adopting number: Int32, isConnecting: Bool = false, _ loop: EventLoop, _ context: SessionContext) {
+    (self.number, self.isConnecting, self.loop, self.context) = (number, isConnecting, loop, context)
+  }
+
+  static func connect(to target: MeshAddress, _ loop: EventLoop, _ context: SessionContext) throws(SystemError)
+    -> Stream
+  {
+    var address = try serai_net_address(target)
+    let number: Int32 = serai_net_socket(serai_net_address_family(&address))
+    guard number >= 0 else { throw SystemError("socket", "", Errno(rawValue: -number)) }
+    let stream = Stream(adopting: number, isConnecting: true, loop, context)
+    tune(number)
+    let code: Int32 = serai_net_connect(number, &address)
+    guard code == 0 || code == -EINPROGRESS else { throw SystemError("connect", "", Errno(rawValue: -code)) }
+    return stream
+  }
+
+  /// Small writes go out at once, and a peer that has vanished is noticed. Accepted sockets inherit this.
+  static func tune(_ number: Int32) {
+    // A Unix socket has none of these.
+    _ = serai_net_no_delay(number)
+    _ = serai_net_set_option(number, SOL_SOCKET, SO_KEEPALIVE, 1)
+    _ = serai_net_set_option(number, Int32(IPPROTO_TCP), TCP_KEEPIDLE, 60)
+    _ = serai_net_set_option(number, Int32(IPPROTO_TCP), TCP_KEEPINTVL, 15)
+  }
+
+  deinit { if !isClosed { _ = Glibc.close(number) } }
+
+  func handle(isReadable: Bool, isWritable: Bool) {
+    guard let connection else { return }
+    if isConnecting {
+      isConnecting = false
+      let code: Int32 = serai_net_connect_result(number)
+      connection.backConnected(code == 0 ? nil : Errno(rawValue: -code))
+    } else {
+      if isWritable { sendBacklog() }
+      if isReadable { connection.read(from: self) }
+    }
+    connection.settle()
+  }
+
+  /// Says whether more is to be read; it is written to whenever there is a backlog.
+  /// - Returns: false if it cannot be watched.
+  func watch(reading: Bool) -> Bool {
+    isClosed
+      || loop.watch(number, reading: reading && !hasEnded && !isConnecting, writing: isConnecting || isCongested, self)
+  }
+
+  /// Reads once. A TLS handshake goes on by itself, and its answers are sent.
+  func receive() -> Arrival {
+    guard let start = context.received.baseAddress else { return Arrival() }
+    let count: Int = serai_net_receive(number, start, context.received.count)
+    if count <= 0 {
+      if count == -Int(EAGAIN) || count == -Int(EINTR) { return Arrival() }
+      hasEnded = true
+      if count < 0 { abandonOutput() }
+      return Arrival()
+    }
+    hasReceived = true
+    let bytes = UnsafeRawBufferPointer(start: start, count: count)
+    guard let session else { return Arrival(plaintext: bytes) }
+    context.input = bytes
+    var arrival = Arrival(failure: shakeHands())
+    if session.isEstablished { (arrival.plaintext, arrival.failure) = session.decrypt() }
+    context.input = UnsafeRawBufferPointer(start: nil, count: 0)
+    flushSession()
+    hasEnded = session.hasEnded || arrival.failure != nil
+    if arrival.failure != nil { abandonOutput() }
+    return arrival
+  }
+
+  /// Sends a client's first message.
+  func beginHandshake() -> Refusal? {
+    defer { flushSession() }
+    return shakeHands()
+  }
+
+  private func shakeHands() -> Refusal? {
+    do throws(Refusal) { try session?.shakeHands() } catch { return error }
+    return nil
+  }
+
+  func send(_ bytes: UnsafeRawBufferPointer) {
+    if bytes.isEmpty || isShut || isFinishing { return }
+    guard let session else { return write(bytes) }
+    let isSent: Bool = session.encrypt(bytes)
+    flushSession()
+    if !isSent { abandonOutput() }
+  }
+
+  func send(_ bytes: [UInt8]) { bytes.withUnsafeBytes { send($0) } }
+
+  /// Sends what the last call of the session has written.
+  func flushSession() {
+    if context.output.isEmpty { return }
+    context.output.withUnsafeBytes { write($0) }
+    context.output.removeAll(keepingCapacity: true)
+  }
+
+  /// Ends our direction after the backlog.
+  func finish() {
+    if isShut || isFinishing { return }
+    session?.finish()
+    flushSession()
+    isFinishing = true
+    shutIfSent()
+  }
+
+  func close() {
+    if isClosed { return }
+    loop.watch(number, reading: false, writing: false, self)
+    _ = Glibc.close(number)
+    (isClosed, hasEnded, isShut, connection) = (true, true, true, nil)
+  }
+
+  private func write(_ bytes: UnsafeRawBufferPointer) {
+    if isShut { return }
+    let count: Int = backlog.isEmpty ? writeSome(bytes) : 0
+    if !isShut, count < bytes.count { backlog.append(contentsOf: UnsafeRawBufferPointer(rebasing: bytes[count...])) }
+  }
+
+  private func sendBacklog() {
+    let waiting: [UInt8] = backlog
+    let count: Int = waiting.withUnsafeBytes { writeSome(UnsafeRawBufferPointer(rebasing: $0[taken...])) }
+    if isShut { return }
+    taken += count
+    if taken == waiting.count { (backlog, taken) = ([], 0) }
+    shutIfSent()
+  }
+
+  private func writeSome(_ bytes: UnsafeRawBufferPointer) -> Int {
+    guard let start = bytes.baseAddress else { return 0 }
+    let count: Int = serai_net_send(number, start, bytes.count)
+    if count < 0, count != -Int(EAGAIN), count != -Int(EINTR) { abandonOutput() }
+    return max(count, 0)
+  }
+
+  private func shutIfSent() {
+    guard isFinishing, !isShut, backlog.isEmpty else { return }
+    // It fails only if the peer is gone.
+    _ = shutdown(number, Int32(SHUT_WR))
+    isShut = true
+  }
+
+  /// What the peer has sent before it went can still be read.
+  private func abandonOutput() { (backlog, taken, isShut) = ([], 0, true) }
+}
+
+extension serai_net_address {
+  init(_ address: MeshAddress) throws(SystemError) {
+    self.init()
+    guard let port = UInt16(exactly: address.port), serai_net_address_parse(&self, address.host, port) == 0 else {
+      throw SystemError("parse", address.text, .invalidArgument, advice: "it must be an IP address and a port")
+    }
+  }
+
+  /// For the log.
+  var text: String {
+    var copy: serai_net_address = self
+    var host = [CChar](repeating: 0, count: 64)
+    serai_net_address_host(&copy, &host, 64)
+    let name = String(decoding: host.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
+    return name.isEmpty ? "local" : hostPort(name, serai_net_address_port(&copy))
+  }
+}

@@ -1,0 +1,3 @@
+import Proxy
+
+ProxyProgram.main(arguments: Array(CommandLine.arguments.dropFirst()))
