@@ -54,12 +54,14 @@ public enum ShellBug: String, CaseIterable, Sendable {
   case ignoresReturningNodes
   /// An agent gives a volume back while the tasks that write to it are still being stopped.
   case releasesVolumesEarly
+  /// An operator detaches a volume from a lost node without making sure that the node is off.
+  case detachesLiveWriters
 
   /// Whether it needs worker nodes to show.
   public var isOfClusters: Bool {
     switch self {
     case .beginsBeforeEnd, .reusesPortsOfTheLost, .takesOlderLists, .reportsOnce, .repeatsNothing,
-      .answersChangesBeforeCommit, .releasesVolumesEarly,
+      .answersChangesBeforeCommit, .releasesVolumesEarly, .detachesLiveWriters,
       .readsAnywhere,
       .ignoresReturningNodes:
       true

@@ -20,6 +20,21 @@ import Testing
     #expect(coverage[.volumeMounted] > 3)
   }
 
+  /// Takes the first seed in which releasing a lost node's claim at once gives a volume a second writer.
+  @Test func withoutAControllerALostWriterIsWaitedFor() throws {
+    let plans = stride(from: 142 as UInt64, to: 800, by: 16).map { seed in
+      var plan = Plan(cluster: seed)
+      plan.shorten(to: 10_000_000_000)
+      return plan
+    }
+    let found = plans.first {
+      Simulator($0, bug: .detachesLiveWriters).run().failure?.contains("second writer") == true
+    }
+    let plan = try #require(found)
+    let result = Simulator(plan).run()
+    #expect(!plan.attachesVolumes && result.failure == nil && result.coverage[.lostWriterAwaited] > 0)
+  }
+
   @Test func aNodeThatReleasesEarlyIsCaught() {
     #expect(
       (1...12 as ClosedRange<UInt64>).contains { Simulator(plan($0), bug: .releasesVolumesEarly).run().failure != nil })

@@ -43,7 +43,7 @@ final class ClusterWorkload: Workload {
     gossip = (0..<simulator.plan.hosts).map { _ in GossipHost() }
     serverBits = RandomBits(seed: simulator.random.next())
     for place in 0..<nodes {
-      self.nodes.append(SimulatedNode(place: place, hasPlugin: simulator.plan.hasVolumes, random: &simulator.random))
+      self.nodes.append(SimulatedNode(place: place, plan: simulator.plan, random: &simulator.random))
     }
   }
 
@@ -300,6 +300,7 @@ final class ClusterWorkload: Workload {
       simulator.result.coverage.note(.agentKilled)
       stop(agent: place, wait)
     case .cutNode(let place, let time): nodes[place].cutUntil = now + time
+    case .cutWriter(let time): cutWriter(for: time)
     case .failTask(let place):
       let running = nodes[place].runs.filter { $0.value.phase == .running }.keys.sorted()
       guard nodes[place].isUp, !running.isEmpty else { return }

@@ -68,7 +68,7 @@ struct SimulatedNode {
 }
 
 extension SimulatedNode {
-  init(place: Int, hasPlugin: Bool, random: inout Random) {
+  init(place: Int, plan: Plan, random: inout Random) {
     self.place = place
     var node = Node()
     node.id = Identifier(using: &random)
@@ -105,7 +105,7 @@ extension SimulatedNode {
     }
     if !device.instances.isEmpty { resources.devices = [device] }
     node.nodeResources = resources
-    if hasPlugin { node.addPlugin() }
+    if plan.hasVolumes { node.addPlugin(attaches: plan.attachesVolumes) }
     registration = node
   }
 }

@@ -5,7 +5,7 @@ import State
 
 /// What happens about CSI volumes.
 enum VolumeEvent {
-  /// Leaders look for claims that wait for the controller.
+  /// Leaders look for claims that wait for the controller, and operators for those of lost nodes.
   case look
   /// A leader's call reaches the controller, with the log index at which it was decided.
   case call(CSIClaim, index: UInt64, host: Int)
@@ -89,6 +89,7 @@ extension ClusterWorkload {
     for host in simulator.hosts where host.pausedUntil <= now {
       guard let server = server(on: host), server.isLeading else { continue }
       let state: StateReader = server.replica.committed
+      detachLostWriters(state, through: host.place)
       for (_, row) in state.csiClaims where row.value.controllerOperation != nil {
         guard storage.busy.insert("\(host.place) \(row.value.volumeID)").inserted else { continue }
         let delay: UInt64 = simulator.random.between(
@@ -96,6 +97,23 @@ extension ClusterWorkload {
         later(.volume(.call(row.value, index: state.index, host: host.place)), after: delay)
       }
     }
+  }
+
+  /// `volume detach`, by an operator who has seen that the task is gone.
+  private func detachLostWriters(_ state: StateReader, through host: Int) {
+    for (_, row) in state.csiClaims where state.isLostWriter(row.value) && state.hasEnded(row.value) {
+      let run: SimulatedNode.Run? = nodes.first { $0.id == row.value.nodeID }?.runs[row.value.allocationID]
+      if run?.phase ?? .ended == .ended || simulator.bug == .detachesLiveWriters {
+        call(.volume(.release(row.value)), from: .storage, to: host)
+      } else {
+        simulator.result.coverage.note(.lostWriterAwaited)
+      }
+    }
+  }
+
+  /// A node that was detached cannot write. Without a controller, nothing keeps a node from it.
+  private func canWrite(_ node: Identifier, to volume: String) -> Bool {
+    !simulator.plan.attachesVolumes || storage.attachments[volume]?.contains(node) == true
   }
 
   private func perform(_ claim: CSIClaim) {
@@ -133,16 +151,23 @@ extension ClusterWorkload {
       nodes[place].mounts[claim.allocationID] = SimulatedMount(claim: claim)
     }
     guard nodes[place].mounts[claim.allocationID]?.phase == .published else { return false }
-    // What runs on a node that was detached cannot write.
-    let writers = nodes.filter { storage.attachments[claim.volumeID]?.contains($0.id) == true }.flatMap(\.held)
-    let isAttached: Bool = storage.attachments[claim.volumeID]?.contains(claim.nodeID) == true
-    if claim.volumeID != "shared", isAttached,
+    let writers = nodes.filter { canWrite($0.id, to: claim.volumeID) }.flatMap(\.held)
+    if claim.volumeID != "shared", canWrite(claim.nodeID, to: claim.volumeID),
       writers.contains(where: { $0.allocation.value.csiClaims.first?.volumeID == claim.volumeID })
     {
       simulator.checker.fail("single-writer volume \(claim.volumeID) gets a second writer, \(claim.allocationID)")
     }
     simulator.result.coverage.note(.volumeMounted)
     return true
+  }
+
+  /// Random cuts seldom hit a writer for long enough to have it replaced.
+  func cutWriter(for time: UInt64) {
+    let writing: [SimulatedNode] = nodes.filter { node in
+      node.mounts.values.contains { $0.phase == .published && $0.claim.volumeID != "shared" }
+    }
+    guard !writing.isEmpty, nodes.allSatisfy({ $0.cutUntil <= now }) else { return }
+    nodes[writing[simulator.random.below(writing.count)].place].cutUntil = now + time
   }
 
   /// Takes one step of each claim. An agent that is killed goes on from the stored phases.
@@ -185,7 +210,7 @@ extension ClusterWorkload {
     for (_, row) in state.csiClaims where state.hasEnded(row.value) || row.value.state != .attached {
       return "a claim is stuck \(row.value.state.rawValue): \(row.value.inUse)"
     }
-    for id in SimulatedStorage.volumes {
+    for id in SimulatedStorage.volumes where simulator.plan.attachesVolumes {
       let claiming = Set(state.csiClaims(on: CSIVolumeKey("default", id)).map(\.nodeID))
       if claiming != storage.attachments[id] ?? [] { return "volume \(id) is not attached where it is claimed" }
     }
@@ -207,10 +232,10 @@ extension Placeability {
 }
 
 extension Node {
-  /// Gives it a healthy monolith whose controller attaches volumes.
-  mutating func addPlugin() {
+  /// Gives it a healthy monolith.
+  mutating func addPlugin(attaches: Bool) {
     var (info, controller) = (CSIInfo(), CSIControllerInfo())
-    controller.supportsAttachDetach = true
+    controller.supportsAttachDetach = attaches
     (info.pluginID, info.healthy, info.nodeInfo, info.controllerInfo) = ("p", true, CSINodeInfo(), controller)
     (self.csiNodePlugins, self.csiControllerPlugins) = (["p": info], ["p": info])
   }

@@ -63,6 +63,8 @@ public enum Occurrence: Int, CaseIterable, Sendable {
   case restorationBrokenOff
   /// An allocation began with a CSI volume.
   case volumeMounted
+  /// A claim stayed for a task that went on writing on a lost node.
+  case lostWriterAwaited
 
   // Elections.
   case voterCrash

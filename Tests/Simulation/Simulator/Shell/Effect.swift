@@ -61,6 +61,8 @@ public enum WorkloadFault: Hashable, Sendable {
   case killAgent(node: Int, restartAfter: UInt64)
   /// No server hears of a node.
   case cutNode(node: Int, for: UInt64)
+  /// The same for a node on which a task writes to a single-writer volume, if there is one.
+  case cutWriter(for: UInt64)
   /// Something that runs on a node fails.
   case failTask(node: Int)
   /// Somebody sets a server's wall clock wrong by so many nanoseconds.

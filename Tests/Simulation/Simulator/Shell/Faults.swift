@@ -131,6 +131,8 @@ public struct Plan: Sendable {
   public var restoresStates = false
   /// Jobs claim CSI volumes.
   public var hasVolumes: Bool = false
+  /// Their plugin has a controller that attaches them. Otherwise every node can write to them, as with NFS.
+  public var attachesVolumes: Bool = true
   /// Operators change policies, roles and tokens.
   public var changesACLs: Bool = false
 
@@ -179,6 +181,7 @@ public struct Plan: Sendable {
     changesScheduler = more.chance(400)
     restoresStates = more.chance(400)
     hasVolumes = seed % 8 == 6
+    attachesVolumes = seed % 16 != 14
     // A restored state knows nothing of what was attached since it was saved.
     if hasVolumes { restoresStates = false }
     wakesInVain = more.chance(50)
@@ -203,6 +206,10 @@ public struct Plan: Sendable {
           .setWall(host: random.below(hosts), error: Int64(random.below(40_000_000_000 as UInt64)) - 20_000_000_000)
         }
       faults.append(Timed(at: time, fault: .workload(fault)))
+    }
+    for second in stride(from: 3 as UInt64, to: 20, by: 2) where hasVolumes {
+      let wait: UInt64 = more.between(2_000_000_000, 7_000_000_000)
+      faults.append(Timed(at: second * 1_000_000_000, fault: .workload(.cutWriter(for: wait))))
     }
     faults.sort { $0.at < $1.at }
   }
