@@ -70,7 +70,7 @@ test: setup peers $(MOTO) ## build and run the tests, as root also those that ne
 endif
 
 test-long: ## what takes too long for CI: the full simulations, failovers, chaos, the soak and the race test, the package in a guest; as root
-	$(MAKE) sim failover chaos soak race test-install test-far test-terraform
+	$(MAKE) sim failover chaos soak race test-mesh test-install test-far test-terraform
 
 NOMAD ?= $(shell command -v nomad)
 test-nomad: setup ## the same jobs, API requests and commands on Serai and on the Nomad in PATH, or NOMAD=/path; as root
@@ -172,6 +172,7 @@ include Tests/Install/install.mk
 include Tests/Cloud/cloud.mk
 include Tests/Support/consul.mk
 include Tests/Support/discovery.mk
+include Tests/Support/mesh.mk
 include Tests/Support/network.mk
 include Tests/Support/prometheus.mk
 include Tests/Support/NVML/nvidia.mk

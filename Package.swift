@@ -305,7 +305,7 @@ let testTargets: [Target] = [
     "ServerTests",
     [
       "Server", "JWT", "Replica", "Raft", "Linux", "Log", "HCL", "Jobspec", "Model", "Codec", "State", "Storage",
-      "Transport",
+      "Transport", "TLS",
       "TestJobfiles", "TestOracles",
     ]),
   tests("APITests", ["API", "Server", "Client", "Linux", "Log", "HTTP", "Model", "Codec", "State", "Transport"]),

@@ -1,0 +1,201 @@
+import Codec
+import HCL
+import Jobspec
+import Model
+import State
+import TLS
+import Testing
+import Transport
+
+@testable import Server
+
+private func meshJob(_ service: String, network: String = "network { mode = \"bridge\" }", name: String = "api") throws
+  -> Job
+{
+  let parser = JobspecParser(host: FunctionHost(now: { 0 }, random: { [UInt8](repeating: 0, count: $0) }))
+  let text = """
+    job "shop" {
+      group "g" {
+        \(network)
+        service {
+          name = "\(name)"
+          \(service.replacing(";", with: "\n"))
+        }
+        task "t" {
+          driver = "exec"
+          config { command = "x" }
+        }
+      }
+    }
+    """
+  return try parser.parse(SourceFile(name: "shop.hcl", text: text))
+}
+
+private let sidecar = "connect {; sidecar_service {}; }"
+private let exposed =
+  "check {; expose = true; type = \"http\"; path = \"/up?a=b\"; interval = \"1s\"; timeout = \"1s\"; }"
+
+/// What the servers add to a job for its `connect` blocks, and what they refuse.
+@Suite struct MeshAdmissionTests {
+  private func admitted(_ job: Job) -> Job {
+    var job = job
+    job.canonicalize()
+    job.addMeshTasks()
+    return job
+  }
+
+  @Test func aSidecarGetsATaskAPortAndItsExposedChecks() throws {
+    let job = admitted(try meshJob("port = \"80\"; \(sidecar); \(exposed)", name: "${JOB}-api"))
+    let (group, service) = (job.taskGroups[0], job.taskGroups[0].services[0])
+    #expect(job.validate() == [] && job.warnings() == [])
+    #expect(group.tasks.map(\.name) == ["t", "connect-proxy-shop-api"])
+    #expect(group.tasks[1].kind == "connect-proxy:shop-api" && group.tasks[1].isBuiltInProxy)
+    #expect(group.tasks[1].lifecycle?.hook == "prestart" && group.tasks[1].lifecycle?.sidecar == true)
+    let path = try #require(service.connect?.sidecarService?.proxy?.expose?.paths.first)
+    #expect(path.path == "/up" && path.localPathPort == 80 && path.listenerPort == service.checks[0].portLabel)
+    #expect(group.networks[0].dynamicPorts.map(\.label) == ["connect-proxy-shop-api", path.listenerPort])
+    #expect(
+      path.listenerPort.hasPrefix("svc_shop-api_ck_") && group.networks[0].dynamicPorts.allSatisfy { $0.to == -1 })
+    #expect(admitted(job) == job)
+  }
+
+  @Test func gatewaysListenOnEveryAddressOfABridge() throws {
+    let terminating = admitted(try meshJob("connect {; gateway {; terminating {; service { name = \"db\" }; }; }; }"))
+    let service = terminating.taskGroups[0].services[0]
+    #expect(service.portLabel == "connect-terminating-api")
+    #expect(service.connect?.gateway?.proxy?.envoyGatewayBindAddresses["default"]?.port == -1)
+    #expect(terminating.taskGroups[0].tasks[1].lifecycle == nil && admitted(terminating) == terminating)
+    let ingress = admitted(
+      try meshJob("connect {; gateway {; ingress {; listener {; port = 80; service { name = \"db\" }; }; }; }; }"))
+    #expect(ingress.validate() == [] && ingress.taskGroups[0].tasks[1].kind == "connect-ingress:api")
+  }
+
+  @Test(arguments: [
+    ("resources { cpu = 33 }", "connect", ""), ("driver = \"podman\"", "connect", "driver has no effect"),
+    ("config { image = \"envoyproxy/envoy:v1\" }", "connect", "config.image has no effect"),
+    ("config { image = \"haproxy\" }", "docker", ""), ("driver = \"exec\"; config { command = \"p\" }", "exec", ""),
+  ])
+  func aSidecarTaskChangesOrReplacesTheProxy(block: String, driver: String, warning: String) throws {
+    let job = admitted(try meshJob("connect {; sidecar_service {}; sidecar_task {; name = \"p\"; \(block); }; }"))
+    let task = job.taskGroups[0].tasks[1]
+    #expect(task.name == "p" && task.driver == driver && task.config.keys.isEmpty == (driver == "connect"))
+    #expect(task.resources?.cpu == (block.hasPrefix("resources") ? 33 : 100))
+    #expect(job.warnings().map { $0.problem.hasPrefix(warning) } == (warning.isEmpty ? [] : [true]))
+    #expect(admitted(job) == job)
+  }
+
+  @Test func theEnvoyTaskOfAJobThatNomadStoredBecomesTheProxy() throws {
+    var job = admitted(try meshJob(sidecar))
+    let expected = job
+    job.taskGroups[0].tasks[1].driver = "docker"
+    job.taskGroups[0].tasks[1].config = ["image": "${meta.connect.sidecar_image}", "args": ["-c"]]
+    #expect(admitted(job) == expected)
+  }
+
+  @Test(arguments: [
+    (sidecar, "network { mode = \"host\" }", "needs one network block"), (sidecar, "", "needs one network block"),
+    ("connect { native = true }", "", "needs a port"), (exposed, "", "expose needs a sidecar_service"),
+    ("\(sidecar); \(exposed)", "network { mode = \"bridge\" }", "number of the service's port"),
+    ("port = \"1\"; \(sidecar); \(exposed.replacing("http", with: "tcp"))", "", "tcp check is not valid"),
+    (
+      "connect {; sidecar_service {; proxy {; upstreams { destination_name = \"a\" }; }; }; }", "",
+      "local_bind_port is 0"
+    ),
+    ("connect {; gateway {; ingress {; listener { port = 80 }; }; }; }", "", "exactly one service"),
+  ])
+  func aMistakeIsNamed(service: String, network: String, problem: String) throws {
+    let problems = admitted(try meshJob(service, network: network)).validate()
+    #expect(problems.contains { $0.problem.contains(problem) }, "\(problems)")
+  }
+}
+
+/// Certificates and intentions of the mesh without Consul.
+@Suite(.timeLimit(.minutes(10))) struct MeshServerTests {
+  private func server(acl: Bool = false) async throws -> TestServer {
+    try await TestServer {
+      $0.variableCipher = VariableCipher(
+        seal: { plain, _ in plain.reversed() }, open: { sealed, _ in sealed.reversed() })
+      $0.acl.isEnabled = acl
+    }
+  }
+
+  private func sign(_ service: String, _ allocation: Identifier, by node: FakeNode, key: [UInt8]? = nil) async throws
+    -> SignedMeshCertificate
+  {
+    var request = NodeMeshCertificateRequest()
+    (request.nodeID, request.secretID, request.allocationID) = (node.id, node.secret, allocation)
+    (request.service, request.publicKey) = (service, String(decoding: try key ?? KeyPair().publicKey, as: UTF8.self))
+    return try await node.call(ClientRPC.signMeshCertificate, request, SignedMeshCertificate.self)
+  }
+
+  @Test func onlyTheServicesOfANodesOwnLiveAllocationGetCertificates() async throws {
+    let server = try await server()
+    let other = try await FakeNode(server, "other")
+    let node = try await FakeNode(server, "one") {
+      for name in [MeshTask.attribute, ServiceAttribute.consulServices] { $0.attributes[name] = "true" }
+      $0.attributes["driver.connect"] = "1"
+      $0.drivers["connect"] = $0.drivers["exec"]
+    }
+    let gateway = "port = \"80\"; connect {; gateway {; terminating {; service { name = \"db\" }; }; }; }"
+    try await server.run(try meshJob(gateway, network: "network {}", name: "out-${NOMAD_ALLOC_INDEX}"))
+    let allocation = try #require(server.allocations("shop").first).id
+    for name in ["out-0", "db"] {
+      let signed = try await sign(name, allocation, by: node)
+      let certificate = try Certificate(pem: Array(signed.chain.utf8))
+      let (subject, lifetime, isAuthority) = (
+        certificate.subject, certificate.notAfter - certificate.notBefore, certificate.isAuthority
+      )
+      #expect(subject == "CN=\(name)" && lifetime == 72 * 3600 + 60 && !isAuthority)
+      #expect(signed.rootID == server.reader.meshRoots.activeRootID)
+    }
+    func refusal(_ name: String, by node: FakeNode, key: [UInt8]? = nil) async -> RPCError? {
+      await #expect(throws: RPCError.self) { try await sign(name, allocation, by: node, key: key) }
+    }
+    for name in ["out-1", "DB", "*", ""] { #expect(await refusal(name, by: node)?.code == .permissionDenied) }
+    #expect(await refusal("db", by: other)?.code == .conflict)
+    #expect(await refusal("db", by: node, key: Array("no key".utf8))?.code == .invalid)
+    let stored = server.reader.meshAuthoritiesByAge
+    #expect(stored.count == 1 && !String(decoding: stored[0].sealed.bytes, as: UTF8.self).contains("PRIVATE KEY"))
+    _ = try await server.server.deregister(JobKey("default", "shop"), purge: false)
+    try await server.settle()
+    try await node.runAll(server)
+    #expect(await refusal("db", by: node)?.code == .conflict)
+    for node in [other, node] { await node.close() }
+    try await server.remove()
+  }
+
+  @Test(arguments: [false, true]) func aWatchingNodeHearsOfAnIntention(acl: Bool) async throws {
+    let server = try await server(acl: acl)
+    let node = try await FakeNode(server, "one")
+    var request = NodeMeshRequest()
+    (request.nodeID, request.secretID, request.wait) = (node.id, node.secret, .minutes(5))
+    let first = try await node.call(ClientRPC.joinMesh, request, MeshTrust.self)
+    #expect(first.roots.roots.count == 1 && first.intentions == [] && first.allowsByDefault == !acl)
+    request.version = first.version
+    async let news = { [request] in try await node.call(ClientRPC.watchMesh, request, MeshTrust.self) }()
+    let intention = Intention(from: "web", to: "*", allows: false)
+    _ = try await server.server.write(intention, replaces: false)
+    #expect(try await news.intentions == [intention])
+    for (wrong, kind) in [
+      (intention, ServerError.Kind.conflict), (Intention(from: "a/b", to: "c", allows: true), .invalid),
+    ] {
+      #expect(
+        await #expect(throws: ServerError.self) { try await server.server.write(wrong, replaces: false) }?.kind == kind)
+    }
+    await node.close()
+    try await server.remove()
+  }
+
+  @Test func theMostExactDestinationDecidesBeforeTheSource() {
+    var intentions = [
+      Intention(from: "*", to: "*", allows: true), Intention(from: "web", to: "*", allows: false),
+      Intention(from: "*", to: "db", allows: true), Intention(from: "web", to: "db", allows: false),
+      Intention(from: "other", to: "db", allows: true),
+    ].byPrecedence
+    intentions.removeFirst()
+    for isAllowed in [false, true, false, true, false] {
+      #expect(IntentionDecision(from: "web", to: "db", by: intentions, allowsByDefault: false).isAllowed == isAllowed)
+      intentions = Array(intentions.dropFirst())
+    }
+  }
+}
