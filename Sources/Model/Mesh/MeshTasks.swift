@@ -18,8 +18,9 @@ extension TaskGroup {
   fileprivate mutating func addMeshParts(ofService index: Int, in job: Job) {
     var service = services[index]
     guard let role = service.meshRole else { return }
-    // The name becomes part of a task's and a port's. Meta stays a variable, because a dispatch may change it.
-    service.name = Job.filling(service.name, with: job.nameValues(in: self, nil))
+    // The name becomes part of a task's and a port's. What a launch or another region changes stays a variable.
+    let values = job.nameValues(in: self, nil).filter { !["NOMAD_REGION", "NOMAD_JOB_PARENT_ID"].contains($0.key) }
+    service.name = Job.filling(service.name, with: values)
     switch role {
     case .native:
       if service.taskName.isEmpty, tasks.count == 1 { service.taskName = tasks[0].name }
@@ -28,6 +29,7 @@ extension TaskGroup {
       }
     case .sidecar:
       addPort(service.meshPortLabel ?? "")
+      edit(&service.connect) { edit(&$0.sidecarService) { edit(&$0.proxy) { $0.fillStoredForm() } } }
       for check in service.checks.indices { expose(check: check, of: &service) }
     case .terminating:
       if service.portLabel.isEmpty {
@@ -38,6 +40,7 @@ extension TaskGroup {
     }
     let isBridged = networks.first?.hasOwnNamespace == true
     edit(&service.connect) { edit(&$0.gateway) { $0.fillProxy(isBridged: isBridged) } }
+    edit(&service.connect) { edit(&$0.sidecarTask) { edit(&$0.resources) { $0.fillWithZeros() } } }
     services[index] = service
     if role.isProxy { addProxy(for: service, as: role, in: job) }
   }
@@ -67,6 +70,8 @@ extension TaskGroup {
     guard check.expose, ["http", "grpc"].contains(check.type), let localPort = fixedLocalPort(of: service) else {
       return
     }
+    // The program itself listens on that port, so the check needs no proxy.
+    if let port = port(check.portLabel), (port.to > 0 ? port.to : port.value) == localPort { return }
     var path = ConsulExposePath()
     (path.path, path.protocol) = (check.path.cut(atFirst: "?")?.before ?? check.path, check.protocol)
     if check.type == "grpc" { (path.path, path.protocol) = ("/grpc.health.v1.Health/Check", "http2") }
@@ -157,6 +162,20 @@ extension SidecarTask {
     return !(driver.isEmpty || Self.containerDrivers.contains(driver))
       || ["command", "entrypoint", "args"].contains { config[$0] != nil }
       || !(image.contains("envoy") || image.hasPrefix("${meta.connect."))
+  }
+}
+
+extension ConsulProxy {
+  /// Moves paths out of the fields that older API clients send, and gives each upstream the block that Nomad shows.
+  fileprivate mutating func fillStoredForm() {
+    let paths = [expose, exposeConfig].compactMap { $0 }.flatMap { $0.paths + $0.path }
+    if !paths.isEmpty {
+      var merged = ConsulExposeConfig()
+      for path in paths where !merged.paths.contains(path) { merged.paths.append(path) }
+      expose = merged
+    }
+    exposeConfig = nil
+    for index in upstreams.indices { fill(&upstreams[index].meshGateway, ConsulMeshGateway()) }
   }
 }
 

@@ -33,13 +33,7 @@ struct UnsupportedMesh {
 
   private mutating func sidecar(_ proxy: ConsulProxy) {
     let path = "sidecar_service > proxy"
-    refuse(
-      path,
-      [
-        "transparent_proxy": proxy.transparentProxy != nil,
-        "ExposeConfig": proxy.exposeConfig.map { !$0.paths.isEmpty || !$0.path.isEmpty } ?? false,
-        "Expose > Path": proxy.expose?.path.isEmpty == false,
-      ])
+    refuse(path, ["transparent_proxy": proxy.transparentProxy != nil])
     refuse(path, proxy.config, except: Self.proxyKeys)
     for upstream in proxy.upstreams {
       let path = "\(path) > upstreams \"\(upstream.destinationName)\""

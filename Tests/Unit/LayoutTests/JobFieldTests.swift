@@ -5,12 +5,10 @@ import Testing
 /// A field counts as read when a file of those modules has `.field` and also names the type or a property that leads to it.
 /// Parsing, defaults, validation and display don't count.
 @Suite struct JobFieldTests {
-  private static let actingModules = ["Client", "Drivers", "Replica", "Scheduler", "Server", "State"]
+  private static let actingModules = ["Client", "Drivers", "Model/Mesh", "Replica", "Scheduler", "Server", "State"]
 
   /// Types whose blocks are refused as a whole, with a text of the refusal.
-  private static let refusedBlocks: [String: String] = [
-    :
-  ]
+  private static let refusedBlocks: [String: String] = [:]
 
   /// Fields that none of the acting modules reads, and why that is right.
   private static let exceptions: [(fields: String, reason: String)] = [

@@ -59,6 +59,17 @@ private let exposed =
     #expect(admitted(job) == job)
   }
 
+  @Test func pathsInTheFieldsOfOlderClientsAreExposed() throws {
+    var job = try meshJob(sidecar)
+    var (proxy, old, path) = (ConsulProxy(), ConsulExposeConfig(), ConsulExposePath())
+    (path.path, path.localPathPort, path.listenerPort) = ("/metrics", 80, "9100")
+    old.path = [path]
+    proxy.exposeConfig = old
+    job.taskGroups[0].services[0].connect?.sidecarService?.proxy = proxy
+    let stored = admitted(job).taskGroups[0].services[0].connect?.sidecarService?.proxy
+    #expect(stored?.expose?.paths == [path] && stored?.exposeConfig == nil)
+  }
+
   @Test func gatewaysListenOnEveryAddressOfABridge() throws {
     let terminating = admitted(try meshJob("connect {; gateway {; terminating {; service { name = \"db\" }; }; }; }"))
     let service = terminating.taskGroups[0].services[0]
