@@ -153,13 +153,14 @@ struct NativeMeshAPI: Sendable {
     var converted = ConsulInstance(instance)
     converted.node.datacenter = mesh.region
     var entry = (try? JSON.decode(JSONObject.self, from: JSON.encode(converted))) ?? JSONObject()
-    guard let endpoint = instance.details.mesh, var service = entry["Service"]?.objectValue else {
-      return .object(entry)
-    }
-    if endpoint.role == MeshRole.native.rawValue {
-      service["Connect"] = ["Native": true]
-    } else {
-      service["Kind"] = endpoint.role == MeshRole.sidecar.rawValue ? "connect-proxy" : "terminating-gateway"
+    var service = entry["Service"]?.objectValue ?? JSONObject()
+    let endpoint = instance.details.mesh ?? MeshEndpoint()
+    let role = MeshRole(rawValue: endpoint.role)
+    // Consul's library reads both of these without looking whether they are there.
+    service["Connect"] = ["Native": .bool(role == .native)]
+    service["Proxy"] = .object(JSONObject())
+    if role?.isProxy == true {
+      service["Kind"] = role == .sidecar ? "connect-proxy" : "terminating-gateway"
       let destination = endpoint.services.contains(name) ? name : endpoint.services.first ?? ""
       service["Proxy"] = ["DestinationServiceName": .string(destination)]
     }
