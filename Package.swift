@@ -137,13 +137,19 @@ let modules: [Target] = [
       "Images", "Server", "Client",
       "State", "Scheduler", "ACL",
     ]),
+  module(
+    "Autoscaling",
+    [
+      "AWS", "Autoscaler", "BaseEncoding", "Codec", "HCLSchema", "HTTP", "Linux", "Log", "Model", "Server", "State",
+      "Telemetry", "Transport",
+    ]),
   module("Doctor", ["Linux", "Isolation", "Codec", "TLS", "CNI", "Drivers", "Client", "CTimex"]),
   module(
     "Agent",
     [
       "Telemetry",
       "ConsulAPI",
-      "Doctor", "CCommit", "CNet", "Cloud", "LogForwarding", "BaseEncoding",
+      "Doctor", "CCommit", "Autoscaling", "CNet", "Cloud", "LogForwarding", "BaseEncoding",
       "Digests", "Linux", "Log", "Codec", "VaultAPI", "JWT", "HCL", "HCLSchema", "Model", "TLS", "HTTP", "Transport",
       "Membership",
       "Storage", "Artifact", "Images", "Replica", "Server",

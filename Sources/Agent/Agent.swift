@@ -1,4 +1,5 @@
 internal import API
+internal import Autoscaling
 internal import Client
 internal import Codec
 internal import Glibc
@@ -27,6 +28,7 @@ final class Agent: Sendable {
     var endpoint: RPCEndpoint?
     var server: Server?
     var membership: Membership?
+    var autoscaler: AutoscalerService?
     /// Look for others until they are found, or watch the certificates. Cancelled when the agent stops.
     var joining: [Task<Void, Never>] = []
     var consul: ConsulPresence?
@@ -95,6 +97,9 @@ final class Agent: Sendable {
       server.attach(endpoint)
       let membership = try await startMembership(server, endpoint, identity, paths.directory.serverPath, rpcPort)
       parts.withLock { $0.membership = membership }
+      let autoscaler: AutoscalerService? = try await AutoscalerService.start(
+        configuration.server.autoscaler, server: server, logger: logger.named("autoscaler"))
+      parts.withLock { $0.autoscaler = autoscaler }
     }
     let http = try makeHTTPServer()
     let addresses = try http.start()
@@ -311,6 +316,7 @@ final class Agent: Sendable {
   func stop(leaving: Bool = false) async {
     let running = parts.withLock { $0 }
     for task in running.joining { task.cancel() }
+    await running.autoscaler?.stop()
     // All parts are needed for that, and users may look on.
     if leaving { await running.client?.leave() }
     await running.consul?.stop()
@@ -376,6 +382,7 @@ final class Agent: Sendable {
       }
     }
     if let level = LogLevel(named: configuration.logLevel) { logger.level = level }
+    await running.autoscaler?.reload()
     running.server?.setReplicationToken(configuration.acl.replicationToken)
     await running.client?.reload(
       meta: configuration.client.meta, hostVolumes: configuration.client.offeredVolumes,

@@ -1,4 +1,5 @@
 internal import API
+internal import Autoscaling
 internal import CCommit
 internal import Cloud
 internal import Codec
@@ -30,6 +31,7 @@ struct Information: AgentInformation {
     var shown = settings.configuration
     shown.client.introductionToken = shown.client.introductionToken.isEmpty ? "" : "<redacted>"
     shown.server.encryptKey = shown.server.encryptKey.isEmpty ? "" : "<redacted>"
+    shown.server.autoscaler = shown.server.autoscaler.redacted
     shown.client.logSinks = shown.client.logSinks.map(\.redacted)
     shown.acl.replicationToken = shown.acl.replicationToken.isEmpty ? "" : "<redacted>"
     for list in [\AgentConfiguration.server.retryJoin, \.server.serverJoin.retryJoin, \.client.serverJoin.retryJoin] {

@@ -1,3 +1,4 @@
+internal import Autoscaling
 internal import Client
 internal import Codec
 internal import ConsulAPI
@@ -175,6 +176,7 @@ struct ServerSection: Record {
   var mesh: MeshConfiguration = MeshConfiguration()
   var oidcIssuer = ""
   var identityAlgorithm = "RS256"
+  var autoscaler: AutoscalerConfiguration = AutoscalerConfiguration()
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Enabled", &enabled)
@@ -212,6 +214,7 @@ struct ServerSection: Record {
     v.field(70, "OIDCIssuer", &oidcIssuer)
     v.field(71, "IdentityAlgorithm", &identityAlgorithm)
     v.field(90, "CSIPluginGCThreshold", &csiPluginGCThreshold)
+    v.field(115, "Autoscaler", &autoscaler)
     v.field(120, "Mesh", &mesh)
     v.field(135, "AuthoritativeRegion", &authoritativeRegion)
   }

@@ -1,3 +1,4 @@
+internal import Autoscaling
 internal import Client
 internal import Codec
 internal import Glibc
@@ -30,6 +31,7 @@ enum ConfigurationCheck {
       problems.append("syslog_facility: \"\(configuration.syslogFacility)\" is not a facility such as LOCAL0 or DAEMON")
     }
     problems += configuration.acl.problems + configuration.telemetry.problems
+    if configuration.server.enabled { problems += configuration.server.autoscaler.problems }
     problems += configuration.server.introduction.problems + configuration.audit.problems
     problems += tlsProblems(configuration.tls)
     problems += ConsulSection.problems(of: configuration.consuls)

@@ -1,3 +1,4 @@
+internal import Autoscaling
 internal import HCLSchema
 
 /// Every block of the agent's configuration files. https://developer.hashicorp.com/nomad/docs/configuration
@@ -301,6 +302,7 @@ let serverSchema = BlockSchema([
   string("authoritative_region", "AuthoritativeRegion"),
   string("encrypt", "EncryptKey"),
   string("variables_key_file", "VariablesKeyFile"),
+  one("autoscaler", "Autoscaler") { AutoscalerConfiguration.schema },
   strings("retry_join", "RetryJoin"),
   strings("start_join", "StartJoin"),
   int("retry_max", "RetryMaxAttempts"),

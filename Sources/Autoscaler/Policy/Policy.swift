@@ -22,7 +22,6 @@ public struct Policy: Sendable, Equatable {
   public var target: Target
   /// The counts that it may set.
   public var limits: ClosedRange<Int>
-  var isEnabled: Bool = true
   var isDryRun: Bool = false
   var cooldown: Nanoseconds = .zero
   var cooldownOnScaleUp: Nanoseconds = .zero

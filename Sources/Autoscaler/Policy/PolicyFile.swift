@@ -3,16 +3,15 @@ internal import HCL
 internal import HCLSchema
 
 extension Policy {
-  /// The `scaling` blocks of files in HCL or, by their names, JSON. Disabled policies are checked and left out.
+  /// The `scaling` blocks of files in HCL or, by their names, JSON. Disabled policies are left out unread.
   /// - Throws: the first file's mistakes, and policies that share a name or a target.
   public static func policies(inFiles files: [(name: String, bytes: [UInt8])], _ settings: AutoscalerSettings)
     throws(AutoscalerError) -> [Policy]
   {
     var found: [Policy] = []
     for file in files {
-      for block in try blocks(of: SourceFile(name: file.name, bytes: file.bytes)) {
+      for block in try blocks(of: SourceFile(name: file.name, bytes: file.bytes)) where block["enabled"] != false {
         let policy: Policy = try Policy(block, inFile: file.name, settings)
-        guard policy.isEnabled else { continue }
         if let other = found.first(where: { $0.name == policy.name || $0.target.isSame(as: policy.target) }) {
           throw AutoscalerError(
             "\(file.name): scaling \"\(policy.name)\" has the same \(other.name == policy.name ? "name" : "target") as "
@@ -53,7 +52,6 @@ extension Policy {
     let (least, most) = (try options.integer("min") ?? 0, try options.integer("max") ?? 0)
     guard least <= most else { throw options.error("min is \(least), which is more than max, \(most)") }
     self.init(name: name, target: .pool(Pool(provider: "", options: [:], filter: NodeFilter())), limits: least...most)
-    isEnabled = try options.bool("enabled") ?? true
     try read(try options.body("policy"), settings, in: "\(place) > policy")
     let isCluster: Bool = if case .pool = target { true } else { false }
     // A policy without a type is a cluster policy to the Nomad Autoscaler whatever its target, so only this pair conflicts.

@@ -81,5 +81,11 @@ struct Report: Sendable {
     let known: PolicyStatus? = newest?.meta["status"]?.stringValue.flatMap(PolicyStatus.init)
     if status == .steady || status == .cooldown { return known?.isProblem == true }
     return known != status || newest?.meta["reason"]?.stringValue ?? "" != gist
+      || Self.errors(in: newest?.meta ?? JSONObject()) != Self.errors(in: meta)
+  }
+
+  /// The errors of the checks without their digits, which may be times.
+  private static func errors(in meta: JSONObject) -> [String] {
+    (meta["checks"]?.arrayValue ?? []).compactMap { $0["error"]?.stringValue?.filter { !$0.isNumber } }
   }
 }

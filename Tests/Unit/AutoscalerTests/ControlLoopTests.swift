@@ -35,6 +35,8 @@ struct ScalingControlLoopTests {
     #expect(try cluster.evaluate(&autoscaler, .values([2])) == [])
     #expect(try cluster.evaluate(&autoscaler, .values([.nan])) == ["staying at 2: c: the value is NaN"])
     #expect(try cluster.evaluate(&autoscaler, .values([.nan])) == [])
+    #expect(try cluster.evaluate(&autoscaler, .missing("9s old")) == ["staying at 2: c: 9s old"])
+    #expect(try cluster.evaluate(&autoscaler, .missing("19s old")) == [])
     #expect(autoscaler.statuses(cluster.situation).map(\.status) == ["no-data"])
     #expect(try cluster.evaluate(&autoscaler, .values([2])) == ["staying at 2: c is 2 and wants 2"])
   }

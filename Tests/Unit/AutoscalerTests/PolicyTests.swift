@@ -67,6 +67,10 @@ struct ScalingPolicyReadingTests {
     #expect(Policy.warnings(about: try scaledJob(policy).parsed(), settings).first?.contains("a job can only") == true)
   }
 
+  @Test func aDisabledPolicyIsNotRead() throws {
+    #expect(try policies(poolFile("unknown = 1", limits: "enabled = false\nmax = 1")).isEmpty)
+  }
+
   @Test func limitsAloneAreNoPolicy() throws {
     #expect(Policy.policies(of: try scaledJob("anything = 1").parsed(), settings).isEmpty)
   }

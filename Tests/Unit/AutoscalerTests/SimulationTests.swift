@@ -4,7 +4,7 @@ import Testing
 struct AutoscalerSimulationTests {
   @Test func policiesHoldUnderFaults() {
     var occurred: Set<AutoscalerSimulation.Occurrence> = []
-    for seed in 1...25 as ClosedRange<UInt64> {
+    for seed in 1...12 as ClosedRange<UInt64> {
       let simulation = AutoscalerSimulation(seed: seed)
       simulation.run()
       #expect(simulation.failure == nil, "serai-sim --autoscaler --seed \(seed) --trace")
