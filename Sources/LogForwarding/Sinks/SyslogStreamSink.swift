@@ -16,6 +16,13 @@ final class SyslogStreamSink: Sink {
     (self.host, self.port, self.tls, self.format) = (host, port, tls, format)
   }
 
+  /// Receivers log an error for a TLS connection that ends without notice.
+  deinit {
+    guard let (socket, session) = connection, let session else { return }
+    session.finish()
+    try? socket.send(session.takeOutput()) { false }
+  }
+
   func send(_ batch: [LineGroup], progress: inout Int, while keepWaiting: () -> Bool) throws(SinkError) {
     // A receiver may have closed an idle connection, which is no failure.
     if let idle = connection, (try? receive(on: idle)) == nil { connection = nil }

@@ -12,7 +12,7 @@ import Testing
       let agent = try Agent(scratch, .both)
       try await agent.start()
       let script = "trap 'printf bye; exit' INT TERM; seq 3; echo oops >&2; while :; do sleep 0.1; done"
-      try await agent.submit("web", shellJob("web", script: script))
+      try await agent.submit("web", shellJob("web", script: script, group: "update {\n max_parallel = 0\n}"))
       let first = try await agent.allocation(of: "web", being: "running")
       try await until("the task has written") { try await agent.log(first, "web", "stderr") == "oops\n" }
       let once = try await agent.serai("job", "logs", "-tail", "-n", "2", "-stdout", "web")

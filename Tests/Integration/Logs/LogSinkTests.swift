@@ -127,7 +127,8 @@ import Testing
       let server = try HTTPServer(configuration: .init(addresses: [.tcp(host: "127.0.0.1", port: 0)])) {
         loki.answer($0)
       }
-      defer { withExtendedLifetime(server) {} }
+      try server.start()
+      scratch.atEnd { await server.stop(drain: .zero) }
       let account = "tenant_id = \"team\"\n username = \"u\"\n password = \"p\""
       let agent = try Agent(
         scratch, .both, settings: "telemetry {\n prometheus_metrics = true\n}",

@@ -26,9 +26,13 @@ private final class Bench: Sendable {
       if status == 204 { receiver.lines.withLock { $0 += lines } }
       return HTTPResponse(status: HTTPStatus(status))
     }
+    try server.start()
   }
 
-  deinit { try? Files.removeTree(folder) }
+  deinit {
+    try? Files.removeTree(folder)
+    Task { [server] in await server.stop(drain: .zero) }
+  }
 
   var lines: [String] { receiver.lines.withLock { $0 } }
   func answer(_ status: @escaping @Sendable ([String]) -> Int) { receiver.answer.withLock { $0 = status } }

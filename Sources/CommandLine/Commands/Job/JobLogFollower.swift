@@ -23,6 +23,8 @@ final class JobLogFollower: Sendable {
     var growing: Set<TaskLog.Name> = []
     var streams: Int = 0
     var polls: Int = 0
+    /// When a failure was last printed, on the monotonic clock.
+    var lastWarning: Int64?
     /// Ends the command.
     var refusal: APIError?
   }
@@ -103,6 +105,16 @@ final class JobLogFollower: Sendable {
     }
   }
 
+  /// An agent that goes away fails all requests at once, and one message tells it.
+  private func mayWarn() -> Bool {
+    let now: Int64 = Clock.monotonicNanoseconds
+    return state.withLock { state in
+      if let last = state.lastWarning, now - last < 10_000_000_000 { return false }
+      state.lastWarning = now
+      return true
+    }
+  }
+
   /// - Parameter isLast: the allocation had ended before this request.
   private func request(_ entry: Entry, isLast: Bool, streams: Bool) {
     var (entry, isDone): (Entry, Bool) = (entry, isLast)
@@ -118,7 +130,9 @@ final class JobLogFollower: Sendable {
         isDone = false
       } else if answer?.status != .notFound, !entry.isFailing {
         // Not found is a log that its node has deleted.
-        invocation.terminal.printError("Failed to read \(entry.log.name)\(isLast ? "" : ", retrying"): \(error)")
+        if isLast || mayWarn() {
+          invocation.terminal.printError("Failed to read \(entry.log.name)\(isLast ? "" : ", retrying"): \(error)")
+        }
         entry.isFailing = true
       }
     }
