@@ -473,7 +473,9 @@ public struct Plan: Sendable, Equatable {
     for (index, device) in sandbox.devices.enumerated() {
       try checkPath("devices[\(index)].source", device.source)
       try checkPath("devices[\(index)].target", device.target)
-      guard device.source.hasPrefix("/dev/"), device.target.hasPrefix("/dev/") else {
+      // A driver may make a node for the task alone, where no task can reach it.
+      let isTheDrivers: Bool = Files.parent(of: device.source) == sandbox.root?.layersDirectory
+      guard device.source.hasPrefix("/dev/") || isTheDrivers, device.target.hasPrefix("/dev/") else {
         throw SandboxError("devices[\(index)]", device.source, "devices lie below /dev, on the host and in the task")
       }
       let name = device.target.dropFirst(5).pathSegments.first.map(String.init) ?? ""
