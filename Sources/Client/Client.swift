@@ -367,6 +367,7 @@ public actor Client {
         link: link, settings: DriverSettings.qemu(configuration, host),
         allocationDirectory: configuration.allocationDirectory),
       RawExecDriver(link: link, settings: DriverSettings.rawExec(configuration)),
+      DriverSettings.connect(configuration, host, link: link),
     ]
     let containers: [any TaskDriver] = ContainerOptions.drivers.map { name in
       var settings: ContainerSettings = DriverSettings.container(name, configuration)

@@ -168,7 +168,9 @@ public struct ClientConfiguration: Sendable {
   /// Whether the options `driver.allowlist` and `driver.denylist` let the servers place tasks of a driver here.
   func offersDriver(_ name: String) -> Bool {
     let allowed = names("driver.allowlist")
-    return (allowed.isEmpty || allowed.contains(name)) && !names("driver.denylist").contains(name)
+    // A list that was written for Nomad does not name the driver of the mesh's proxy.
+    return (allowed.isEmpty || allowed.contains(name) || name == MeshTask.driver)
+      && !names("driver.denylist").contains(name)
   }
 
   /// Whether the options `fingerprint.allowlist` and `fingerprint.denylist`, or their older names, allow a fingerprinter.

@@ -32,6 +32,16 @@ enum DriverSettings {
     isolation("qemu", configuration, host)
   }
 
+  /// The driver of the mesh's proxy, which is installed beside `serai`.
+  static func connect(_ configuration: ClientConfiguration, _ host: HostIsolation, link: SupervisorLink)
+    -> ConnectDriver
+  {
+    let folder: String = Files.parent(of: ((try? Files.readLink("/proc/self/exe")) ?? nil) ?? "/")
+    return ConnectDriver(
+      link: link, exec: exec(configuration, host), program: folder + "/serai-proxy",
+      configurationPath: ProxyHook.configurationPath)
+  }
+
   static func rawExec(_ configuration: ClientConfiguration) -> RawExecDriver.Settings {
     RawExecDriver.Settings(
       plugin: configuration.plugins["raw_exec"] ?? JSONObject(),

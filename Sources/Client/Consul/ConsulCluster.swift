@@ -10,9 +10,15 @@ final class ConsulCluster: Sendable {
   private let waiting: Atomic<Int> = Atomic(0)
 
   /// Consul takes 200 connections from one address by default, and registrations need some. Further queries are repeated
-  /// every few seconds instead.
-  private static let mostWaiting: Int = 150
-  private static let pollingInterval: Duration = .seconds(10)
+  /// instead, and those give way first whose answers may be late.
+  enum Urgency {
+    case relaxed
+    case normal
+    case urgent
+
+    fileprivate var mostWaiting: Int { self == .relaxed ? 50 : self == .normal ? 150 : 180 }
+    fileprivate var pollingInterval: Duration { self == .urgent ? .milliseconds(700) : .seconds(10) }
+  }
 
   init(_ configuration: ConsulConfiguration, owner: ConsulOwner, log: Logger) throws(ConsulError) {
     client = try ConsulClient(configuration)
@@ -29,14 +35,22 @@ final class ConsulCluster: Sendable {
   func read(
     _ query: ConsulQuery, after index: UInt64, wait: Duration, scope: ConsulScope
   ) async throws(ConsulError) -> ConsulAnswer {
-    guard index > 0 else { return try await client.read(query, scope: scope) }
-    let isAdmitted = waiting.add(1, ordering: .relaxed).newValue <= Self.mostWaiting
-    guard isAdmitted else {
+    try await admit(after: index, .normal) { index throws(ConsulError) in
+      try await client.read(query, after: index, wait: wait, scope: scope)
+    }
+  }
+
+  /// Runs a blocking query, or, when too many are under way, pauses and runs it with index 0.
+  func admit<Answer>(
+    after index: UInt64, _ urgency: Urgency, _ query: (UInt64) async throws(ConsulError) -> Answer
+  ) async throws(ConsulError) -> Answer {
+    guard index > 0 else { return try await query(0) }
+    guard waiting.add(1, ordering: .relaxed).newValue <= urgency.mostWaiting else {
       waiting.subtract(1, ordering: .relaxed)
-      try? await Task.sleep(for: Self.pollingInterval * Double.random(in: 0.5...1))
-      return try await client.read(query, scope: scope)
+      try? await Task.sleep(for: urgency.pollingInterval * Double.random(in: 0.5...1))
+      return try await query(0)
     }
     defer { waiting.subtract(1, ordering: .relaxed) }
-    return try await client.read(query, after: index, wait: wait, scope: scope)
+    return try await query(index)
   }
 }

@@ -98,6 +98,21 @@ extension AllocationRunner {
 
   func consulNamespace(of task: String) -> String { plan.job.consulNamespace(of: plan.group, self.task(task)) }
 
+  /// Holds a task's set-up until there is a token, and says why in its events.
+  func waitForToken(of login: ConsulLogin, for task: String) async throws(HookFailure) -> String {
+    var backoff = RetryBackoff(limit: .seconds(8))
+    var reported: ConsulError?
+    while true {
+      do throws(ConsulError) { return try await login.current() } catch {
+        if !Task.isCancelled, reported == nil || reported?.status != error.status {
+          note(.consul, "Waiting for a Consul token: \(error)", of: task)
+        }
+        reported = error
+        guard await backoff.wait() else { throw .setup("the set-up was cancelled") }
+      }
+    }
+  }
+
   func makeConsulLogin(_ selector: IdentitySelector, to cluster: ConsulCluster) -> ConsulLogin {
     ConsulLogin(
       selector, to: cluster, namespace: consulNamespace(of: selector.task), identities: identities,

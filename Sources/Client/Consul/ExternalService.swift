@@ -6,7 +6,7 @@ internal import Model
 struct ExternalService: Sendable, Equatable {
   let planned: PlannedService
   let cluster: String
-  let registration: ConsulRegistration
+  var registration: ConsulRegistration
 
   /// How long a script's result holds beyond the time of the next one.
   private static let scriptSlack: Nanoseconds = .seconds(30)

@@ -13,20 +13,7 @@ final class ConsulHook: TaskHook {
   func prerun(_ task: HookTask, in runner: isolated AllocationRunner) async throws(HookFailure) {
     prepare(task, runner)
     guard let login else { return }
-    var backoff = RetryBackoff(limit: .seconds(8))
-    var reported: ConsulError?
-    while true {
-      do throws(ConsulError) {
-        export(try await login.current())
-        break
-      } catch {
-        if !Task.isCancelled, reported == nil || reported?.status != error.status {
-          runner.note(.consul, "Waiting for a Consul token: \(error)", of: task.name)
-        }
-        reported = error
-        guard await backoff.wait() else { throw .setup("the set-up was cancelled") }
-      }
-    }
+    export(try await runner.waitForToken(of: login, for: task.name))
     if let token = variables["CONSUL_TOKEN"] {
       try await runner.write(token: token, to: "secrets/consul_token", of: task)
     }

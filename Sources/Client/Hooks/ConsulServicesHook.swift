@@ -91,12 +91,12 @@ final class ConsulServicesHook: AllocationHook {
     if all == planned { return }
     planned = all
     var ids: Set<String> = []
-    services = all.compactMap { service in
+    services = all.flatMap { service -> [ExternalService] in
       let id = service.offered.id(allocation: runner.id, group: runner.plan.group.name)
       guard service.problem == nil, service.source.isConsul,
         let cluster = runner.consulCluster(of: service.offered.task, service: service.source), ids.insert(id).inserted
-      else { return nil }
-      return ExternalService(service, id: id, cluster: cluster.client.configuration.name)
+      else { return [] }
+      return runner.registrations(of: ExternalService(service, id: id, cluster: cluster.client.configuration.name))
     }
   }
 
@@ -112,8 +112,19 @@ final class ConsulServicesHook: AllocationHook {
 
   /// Nil for a service without an identity.
   private func login(of service: ExternalService, _ runner: isolated AllocationRunner) -> LoginKey? {
-    guard let identity = service.identity, let cluster = runner.context.consul[service.cluster] else { return nil }
-    let key = LoginKey(cluster: service.cluster, identity: identity)
+    service.identity.flatMap { login($0, to: service.cluster, runner) }
+  }
+
+  /// The login that a service shares with its proxy; nil for a service without an identity.
+  func login(ofGroupService service: Service, _ runner: isolated AllocationRunner) -> ConsulLogin? {
+    guard service.identity != nil, let cluster = runner.consulCluster(of: "", service: service) else { return nil }
+    let identity = IdentitySelector(task: "", service: service.name, name: "")
+    return login(identity, to: cluster.client.configuration.name, runner).flatMap { logins[$0]?.login }
+  }
+
+  private func login(_ identity: IdentitySelector, to name: String, _ runner: isolated AllocationRunner) -> LoginKey? {
+    guard let cluster = runner.context.consul[name] else { return nil }
+    let key = LoginKey(cluster: name, identity: identity)
     if logins[key] == nil {
       let login = runner.makeConsulLogin(identity, to: cluster)
       logins[key] = Login(login: login, token: login.inherited)

@@ -7,6 +7,8 @@ struct HookOrder: Sendable {
       NetworkHook(),
       ServicesHook(),
       ConsulServicesHook(),
+      ConsulSocketsHook(),
+      MeshHook(),
     ]
   }
 
@@ -24,6 +26,7 @@ struct HookOrder: Sendable {
       SecretBlockHook(),
       ConfigHook(),
       ConsulHook(),
+      ConsulMeshHook(),
       PayloadHook(),
       ArtifactHook(),
       CatalogHook(),
@@ -33,6 +36,7 @@ struct HookOrder: Sendable {
       DriverHook(),
       TaskNetworkHook(),
       ResolverHook(),
+      ProxyHook(),
       TaskServicesHook(),
       JournalHook(),
     ]

@@ -44,6 +44,10 @@ struct AllocationPlan: Sendable {
     if allocation.desiredTransition.noShutdownDelay != true {
       settings.shutdownDelay = task.shutdownDelay
       settings.groupShutdownDelay = group.shutdownDelay ?? .zero
+      // Callers learn in this time that the instance is leaving, and the requests that it has get their answers.
+      if group.services.contains(where: { $0.meshRole == .sidecar }), !task.isBuiltInProxy {
+        settings.groupShutdownDelay = max(settings.groupShutdownDelay, .seconds(1) - task.shutdownDelay)
+      }
     }
     return settings
   }

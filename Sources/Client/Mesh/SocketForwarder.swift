@@ -1,0 +1,145 @@
+internal import ConsulAPI
+internal import Glibc
+internal import Linux
+internal import Synchronization
+
+/// Passes the connections of a Unix socket on to an address of the agent's network, byte for byte. Tasks open few of them, so
+/// each direction has a thread.
+final class SocketForwarder: Sendable {
+  /// Where connections go.
+  enum Target: Sendable, Equatable {
+    case tcp(ConsulAddress)
+    case unix(String)
+  }
+
+  private let listener: OpenFile
+  private let target: Target
+  /// The sockets of the open connections, by the task's end; nil after `stop`.
+  private let open: Mutex<[Int32: [OpenFile]]?> = Mutex([:])
+
+  private static let mostConnections: Int = 64
+  private static let streamType: Int32 = Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue)
+
+  /// Listens until `stop`. Tasks own the directory, so no link in it is followed.
+  init(_ name: String, in directory: borrowing FileDescriptor, to target: Target) throws(SystemError) {
+    // An earlier agent may have left one. If anything else stays in the way, binding says so.
+    try? directory.remove(name)
+    let number: Int32 = try Self.unixSocket("/proc/self/fd/\(directory.number)/\(name)", bind)
+    (listener, self.target) = (OpenFile(FileDescriptor(adopting: number)), target)
+    let file: FileDescriptor = try directory.open(beneath: name, [.path, .noFollow])
+    guard try file.status().kind == .socket else { throw SystemError("bind", name, .fileExists) }
+    guard chmod("/proc/self/fd/\(file.number)", 0o666) == 0, listen(number, 64) == 0 else {
+      throw SystemError("listen", name, Errno(rawValue: errno))
+    }
+    try DetachedThread.start(named: "consul-socket") { self.acceptAll() }
+  }
+
+  /// Ends all connections and threads.
+  func stop() {
+    let files: [OpenFile] = open.withLock { Array(($0.take() ?? [:]).values.joined()) }
+    for file in files + [listener] { shutdown(file.descriptor.number, Int32(SHUT_RDWR)) }
+  }
+
+  private func acceptAll() {
+    while open.withLock({ $0 != nil }) {
+      let number: Int32 = accept(listener.descriptor.number, nil, nil)
+      guard number >= 0 else {
+        // No descriptor is left, or it is stopping.
+        Clock.sleep(nanoseconds: 50_000_000)
+        continue
+      }
+      let task = OpenFile(FileDescriptor(adopting: number))
+      // No child of the agent is to keep it open.
+      try? task.descriptor.setCloseOnExec(true)
+      let isAdmitted: Bool = open.withLock { open in
+        guard let count = open?.count, count < Self.mostConnections else { return false }
+        open?[number] = [task]
+        return true
+      }
+      // The C library's default stack, because a name may be looked up.
+      if isAdmitted, (try? DetachedThread.start(named: "consul-socket", stackBytes: 0) { self.serve(task) }) == nil {
+        open.withLock { $0?[number] = nil }
+      }
+    }
+  }
+
+  private func serve(_ task: OpenFile) {
+    defer { open.withLock { $0?[task.descriptor.number] = nil } }
+    // The task sees a closed connection, as it would with a Consul that is away.
+    guard let far = connectToTarget(), open.withLock({ $0?[task.descriptor.number]?.append(far) }) != nil else {
+      return
+    }
+    let answered = Semaphore()
+    do throws(SystemError) {
+      try DetachedThread.start(named: "consul-socket") {
+        Self.copy(from: far, to: task)
+        answered.signal()
+      }
+    } catch { return }
+    Self.copy(from: task, to: far)
+    answered.wait()
+  }
+
+  private static func copy(from source: OpenFile, to sink: OpenFile) {
+    var buffer = [UInt8](repeating: 0, count: 16 << 10)
+    defer { shutdown(sink.descriptor.number, Int32(SHUT_WR)) }
+    while true {
+      let count: Int = recv(source.descriptor.number, &buffer, buffer.count, 0)
+      if count < 0, errno == EINTR { continue }
+      if count <= 0 { return }
+      var sent: Int = 0
+      while sent < count {
+        let rest = Array(buffer[sent..<count])
+        let taken: Int = send(sink.descriptor.number, rest, rest.count, Int32(MSG_NOSIGNAL))
+        if taken < 0, errno != EINTR { return }
+        sent += max(taken, 0)
+      }
+    }
+  }
+
+  private func connectToTarget() -> OpenFile? {
+    switch target {
+    case .unix(let path): return (try? Self.unixSocket(path, connect)).map { OpenFile(FileDescriptor(adopting: $0)) }
+    case .tcp(let address):
+      var (hints, list): (addrinfo, UnsafeMutablePointer<addrinfo>?) = (addrinfo(), nil)
+      hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
+      guard getaddrinfo(address.address, String(address.port), &hints, &list) == 0, let list else { return nil }
+      defer { freeaddrinfo(list) }
+      for entry in sequence(first: list, next: { $0.pointee.ai_next }) {
+        let number: Int32 = socket(entry.pointee.ai_family, Self.streamType, 0)
+        if number < 0 { continue }
+        let file = OpenFile(FileDescriptor(adopting: number))
+        if connect(number, entry.pointee.ai_addr, entry.pointee.ai_addrlen) == 0 { return file }
+      }
+      return nil
+    }
+  }
+
+  /// - Parameter attach: `bind` or `connect`.
+  private static func unixSocket(
+    _ path: String, _ attach: (Int32, UnsafePointer<sockaddr>?, socklen_t) -> Int32
+  ) throws(SystemError) -> Int32 {
+    let number: Int32 = socket(AF_UNIX, streamType, 0)
+    guard number >= 0 else { throw SystemError("socket", path, Errno(rawValue: errno)) }
+    let descriptor = FileDescriptor(adopting: number)
+    let address: [UInt8] = withUnsafeBytes(of: sa_family_t(AF_UNIX)) { Array($0) } + path.utf8 + [0]
+    let code: Int32 = address.withUnsafeBytes {
+      attach(number, $0.baseAddress?.assumingMemoryBound(to: sockaddr.self), socklen_t(clamping: $0.count)) == 0
+        ? 0 : errno
+    }
+    guard code == 0 else { throw SystemError("use the socket", path, Errno(rawValue: code)) }
+    return descriptor.release()
+  }
+}
+
+extension SocketForwarder.Target {
+  /// Reads `host`, `host:port`, a URL or `unix:///path`.
+  init(_ text: String, defaultPort: Int) {
+    if text.hasPrefix("unix://") {
+      self = .unix(String(text.dropFirst("unix://".count)))
+    } else {
+      let authority: Substring = text.split(separator: "/").dropFirst(text.contains("://") ? 1 : 0).first ?? ""
+      self = .tcp(ConsulAddress(parsing: String(authority), defaultPort: defaultPort))
+    }
+  }
+}
