@@ -190,6 +190,7 @@ include Tests/Benchmarks/nomad.mk
 include Tests/Integration/Federation/regions.mk
 include Tests/UI/ui.mk
 include Tests/Conformance/Nomad/acl.mk
+include Tests/Conformance/Nomad/telemetry.mk
 include Tests/Benchmarks/bridge.mk
 include Tests/Benchmarks/proxy.mk
 include Tests/Benchmarks/docker.mk

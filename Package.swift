@@ -316,7 +316,8 @@ let testTargets: [Target] = [
     ]),
   tests("APITests", ["API", "Server", "Client", "Linux", "Log", "HTTP", "Model", "Codec", "State", "Transport"]),
   tests(
-    "AgentTests", ["Agent", "Client", "ConsulAPI", "HCL", "HCLSchema", "Linux", "Log", "Model", "Codec", "Server"]),
+    "AgentTests",
+    ["Agent", "Telemetry", "Client", "ConsulAPI", "HCL", "HCLSchema", "Linux", "Log", "Model", "Codec", "Server"]),
 ]
 
 /// The targets that `roots` need, directly or not.

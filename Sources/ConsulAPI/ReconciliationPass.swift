@@ -20,6 +20,9 @@ struct ReconciliationPass: Sendable {
   /// Every namespace that a service was wanted in.
   private var namespaces: Set<String> = [""]
 
+  /// By service id: how many checks go with it, for the metrics.
+  private var checkCounts: [String: Int] = [:]
+
   private static let refusalPause: Duration = .seconds(8)
 
   init(client: ConsulClient, owner: ConsulOwner, log: Logger) {
@@ -56,6 +59,7 @@ struct ReconciliationPass: Sendable {
     for service in wanted {
       guard let scope = service.scope else { continue }
       let registration = service.registration
+      checkCounts[registration.id] = registration.checks.count
       // The Consul agent keeps the token for its own updates of the catalog, so it must be given a new one.
       if let found = present[registration.id], registration.matches(found.value),
         scopes[registration.id] ?? scope == scope,
@@ -69,6 +73,7 @@ struct ReconciliationPass: Sendable {
       if isOutdated() { return }
     }
     verified = verified.filter { ids.contains($0.key) }
+    checkCounts = checkCounts.filter { ids.contains($0.key) }
     await verifyTokens(of: wanted)
   }
 
@@ -154,7 +159,7 @@ struct ReconciliationPass: Sendable {
       do throws(ConsulError) {
         try await client.send(.put, "agent/service/deregister/" + id, scope: scope)
         Metrics.counter("client.consul.service_deregistrations").add()
-        Metrics.counter("client.consul.check_deregistrations").add(checks.values.count { $0.serviceID == id })
+        Metrics.counter("client.consul.check_deregistrations").add(checkCounts[id] ?? 0)
         log.debug("deregistered a service", (key: "id", value: id))
         break
       } catch {

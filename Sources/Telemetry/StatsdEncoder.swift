@@ -19,12 +19,16 @@ public struct StatsdEncoder: Sendable {
   private var totals: [SeriesKey: Double] = [:]
 
   /// The order in which Nomad appends the values of labels to a name. Others follow by name, and then `host`.
-  private static let labelOrder: [String: Int] = Dictionary(
-    uniqueKeysWithValues: zip(
-      [
-        "job", "task_group", "alloc_id", "task", "node_id", "datacenter", "node_class", "node_pool", "node_status",
-        "node_scheduling_eligibility", "namespace", "parent_id",
-      ], 0...))
+  private static func labelOrder(of name: String) -> [String] {
+    if name.hasPrefix("nomad.nomad.blocked_evals.job.") { return ["namespace", "job"] }
+    if name.hasPrefix("nomad.scheduler.allocs.") { return ["alloc_id", "job", "namespace", "task_group"] }
+    return usualOrder
+  }
+
+  private static let usualOrder: [String] = [
+    "job", "task_group", "alloc_id", "task", "node_id", "datacenter", "node_class", "node_pool", "node_status",
+    "node_scheduling_eligibility", "namespace", "parent_id", "dispatch_id", "periodic_id",
+  ]
   /// Nomad's series of an allocation lack these, and in statsd a further label would make another name.
   private static let nodeLabels: Set<String> = ["node_id", "datacenter", "node_class", "node_pool"]
 
@@ -79,7 +83,8 @@ public struct StatsdEncoder: Sendable {
   }
 
   private static func lines(_ update: Update, _ dialect: Dialect) -> [[UInt8]] {
-    func rank(_ name: String) -> Int { name == "host" ? .max : labelOrder[name] ?? .max - 1 }
+    let order: [String] = labelOrder(of: update.name)
+    func rank(_ name: String) -> Int { name == "host" ? .max : order.firstIndex(of: name) ?? .max - 1 }
     let labels: [(key: String, value: String)] = update.labels.sorted {
       (rank($0.key), $0.key) < (rank($1.key), $1.key)
     }

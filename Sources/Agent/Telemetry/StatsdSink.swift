@@ -21,9 +21,11 @@ struct StatsdTarget: Sendable {
   /// - Parameter address: `host:port`, or `unix:///path` for DogStatsD.
   init(option: String, address: String, isStream: Bool, dialect: StatsdEncoder.Dialect) throws(ConfigurationError) {
     (self.option, self.isStream, self.dialect) = (option, isStream, dialect)
+    // In Nomad a port alone means this host.
+    let complete: String = address.hasPrefix(":") && !address.hasPrefix("::") ? "127.0.0.1" + address : address
     if dialect != .statsd, address.hasPrefix("unix:///") {
       place = .unixSocket(String(decoding: address.utf8.dropFirst("unix://".count), as: UTF8.self))
-    } else if let (host, port) = try? Resolver.split(address, defaultPort: 8125),
+    } else if let (host, port) = try? Resolver.split(complete, defaultPort: 8125),
       !host.utf8.contains(where: { $0 <= 0x20 || $0 == UInt8(ascii: "/") })
     {
       place = .network(host: host, port: port)

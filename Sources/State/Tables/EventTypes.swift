@@ -42,6 +42,7 @@ extension Changes {
     static let planResult: UInt8 = 11
     static let deploymentStatusUpdates: UInt8 = 14
     static let reaping: UInt8 = 22
+    static let childJobLaunch: UInt8 = 23
     static let jobScaling: UInt8 = 24
   }
 
@@ -66,10 +67,13 @@ extension Changes {
           ? ["PlanResult", "EvaluationUpdated"] : ["EvaluationUpdated"]
       }
       return [Kind.ofNodes.contains(entryKind) ? "EvaluationUpdated" : type ?? "EvaluationUpdated"]
-    case .job:
+    case .job(_, let job):
       if [Kind.jobStability, Kind.jobVersionTagging, Kind.reaping].contains(entryKind) { return [] }
       if entryKind == Kind.planResult, !isPlacement { return ["EvaluationUpdated"] }
-      if entryKind == Kind.jobScaling, !tables.contains(.jobVersions) { return [] }
+      // Noting a parent's launch or a scaling event registers nothing.
+      if entryKind == Kind.jobScaling || entryKind == Kind.childJobLaunch, job.spec.value.jobModifyIndex != index {
+        return []
+      }
       return [endsDeployment ? "PlanResult" : type ?? "JobRegistered"]
     case .deployment(let deployment):
       return [

@@ -14,6 +14,7 @@ import Testing
     "/usr/sbin/conntrack", "/usr/bin/dig", "/usr/lib/cni/bridge",
     "/usr/lib/postgresql", "/usr/share/zoneinfo/UTC", Programs.packageFolder + "/.build/peers/usr/bin/etcd",
     Programs.packageFolder + "/.build/peers/usr/bin/serf", StandInGPUs.downloads,
+    Prometheus.tool,
     RealConsul.program, LogSinkTests.rsyslog, LogSinkTests.journald, qemuGuest,
     Registry.program, "/usr/bin/umoci", "/usr/bin/skopeo", "/usr/bin/buildah", "/usr/bin/busybox",
     Programs.packageFolder + "/.build/pyjwt/bin/python",

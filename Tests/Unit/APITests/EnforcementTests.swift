@@ -130,6 +130,21 @@ import Testing
     }
   }
 
+  @Test func metricsNameJobsAndCallersOnlyToThoseWhoMayKnow() async throws {
+    try await SecuredAPI.with { api in
+      let developer = try await api.token("dev", everything(in: "dev"))
+      let watcher = try await api.token("watcher", reader + "\n" + #"agent { policy = "read" }"#)
+      try await api.manage(.put, "/v1/jobs?namespace=dev", job("marker"))
+      #expect(try await api.ask(.get, "/v1/jobs?namespace=dev", as: developer.secret).status == 200)
+      let path = "/v1/metrics?format=prometheus"
+      let own = try await api.ask(.get, path, as: developer.secret).text
+      #expect(own.contains("marker") && own.contains("nomad_nomad_rpc_job_list "))
+      #expect(!own.contains("payroll") && !own.contains("identity="))
+      let other = try await api.ask(.get, path, as: watcher.secret).text
+      #expect(other.contains("identity=\"token:\(developer.accessor)\""))
+    }
+  }
+
   @Test func aBlockingQueryIsAnsweredWithTheRightsOfItsEnd() async throws {
     try await SecuredAPI.with { api in
       let secret = try await api.token("both", everything(in: "dev") + "\n" + reader).secret
