@@ -49,6 +49,11 @@ public struct Statistics: Sendable, Equatable {
     count < 2 ? 0 : max((sumOfSquares - sum * mean) / Double(count - 1), 0).squareRoot()
   }
 
+  init() {}
+
+  /// Of one value.
+  public init(_ value: Double) { add(value) }
+
   mutating func add(_ value: Double) {
     minimum = count == 0 ? value : min(minimum, value)
     maximum = count == 0 ? value : max(maximum, value)

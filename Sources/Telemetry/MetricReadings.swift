@@ -15,6 +15,8 @@ public struct MetricReading: Sendable {
   public var labels: MetricLabels
   /// Its figures.
   public let source: Source
+  /// The recent growth of a `total` per second, if it is known.
+  public internal(set) var rate: Double?
 }
 
 /// The series that one scrape or push consists of.
@@ -36,8 +38,9 @@ public struct MetricReadings: Sendable {
   }
 
   /// Adds a total that only grows, unless it is not finite.
-  public mutating func counter(_ name: String, _ total: Double, _ labels: MetricLabels = [:]) {
-    if total.isFinite { all.append(MetricReading(name: name, labels: labels, source: .total(total))) }
+  /// - Parameter rate: its recent growth per second. Without one, the JSON output shows the total as a gauge.
+  public mutating func counter(_ name: String, _ total: Double, _ labels: MetricLabels = [:], rate: Double? = nil) {
+    if total.isFinite { all.append(MetricReading(name: name, labels: labels, source: .total(total), rate: rate)) }
   }
 
   /// Adds a counter that the caller keeps.

@@ -24,6 +24,9 @@ tests:
       - {series: 'nomad_nomad_nodes{status="down"}', values: 0x30}
       - {series: nomad_client_host_disk_used_percent, values: 60x30}
       - {series: nomad_client_log_sink_up, values: 1x30}
+      - {series: nomad_autoscaler_failing, values: 0x30}
+      - {series: nomad_autoscaler_count, values: 2x30}
+      - {series: nomad_autoscaler_max, values: 5x30}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 30m, exp_samples: []}
   - name: everything is wrong
@@ -53,8 +56,11 @@ tests:
       - {series: nomad_client_host_memory_available, values: 1x30}
       - {series: nomad_client_host_memory_total, values: 100x30}
       - {series: nomad_client_log_sink_up, values: 0x30}
+      - {series: nomad_autoscaler_failing, values: 1x30}
+      - {series: nomad_autoscaler_count, values: 5x30}
+      - {series: nomad_autoscaler_max, values: 5x30}
       - {series: nomad_client_log_sink_dropped_bytes, values: 0+5x30}
     promql_expr_test:
       - expr: count(count by (alertname) (ALERTS{alertstate="firing"}))
         eval_time: 30m
-        exp_samples: [{labels: "{}", value: 19}]
+        exp_samples: [{labels: "{}", value: 21}]

@@ -92,6 +92,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Task {{ $labels.task }} of job {{ $labels.job }} keeps restarting."
+      - alert: SeraiAutoscalerFailing
+        expr: nomad_autoscaler_failing == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Scaling policy {{ $labels.policy }} has no data, or fails."
+      - alert: SeraiAutoscalerAtMaximum
+        expr: nomad_autoscaler_count >= nomad_autoscaler_max
+        for: 15m
+        labels: {severity: info}
+        annotations:
+          summary: "Scaling policy {{ $labels.policy }} is at its maximum and cannot follow more load."
 
   - name: serai-nodes
     rules:

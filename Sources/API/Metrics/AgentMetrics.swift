@@ -58,13 +58,15 @@ extension APIContext {
 }
 
 extension MetricsSummary {
-  /// The current gauges, and the counters and samples of the last interval. Totals that the kernel keeps are gauges here.
+  /// The current gauges, and the counters and samples of the last interval.
   fileprivate init(_ readings: [MetricReading]) {
     self.init()
     timestamp = "\(wallClock())"
     let now: Int64 = Metrics.now
     for reading in readings.sorted(by: { $0.name < $1.name }) {
       switch reading.source {
+      case .total where reading.rate != nil:
+        counters += Self.values(of: reading, Statistics((reading.rate ?? 0) * Double(Aggregation.interval) / 1e9))
       case .gauge(let value), .total(let value):
         var gauge = GaugeValue()
         (gauge.name, gauge.labels, gauge.value) = (reading.name, reading.labels, value)

@@ -159,6 +159,6 @@ extension AllocationRunner {
       readings.gauge("client.allocs.memory.max_allocated", Double(held.memory.memoryMaxMB) * megabyte, labels)
     }
     let seconds: Double = Double(usage.sample.statistics.cpuNanoseconds) / 1e9
-    readings.counter("client.allocs.cpu.total_ticks_count", seconds * Double(coreMHz), labels)
+    readings.counter("client.allocs.cpu.total_ticks_count", seconds * Double(coreMHz), labels, rate: cpu.totalTicks)
   }
 }

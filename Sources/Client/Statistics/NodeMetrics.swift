@@ -92,7 +92,7 @@ extension Client {
         "total_percent": core.totalPercent, "total_ticks": core.totalTicks,
       ] { readings.gauge("client.host.cpu." + name, value, labels) }
       let ticks: Double = host.statistics.busySeconds(of: core.cpu) * Double(coreMHz)
-      readings.counter("client.host.cpu.total_ticks_count", ticks, labels)
+      readings.counter("client.host.cpu.total_ticks_count", ticks, labels, rate: core.totalTicks)
     }
     for disk in host.stats.diskStats {
       let labels: MetricLabels = labels.merging(["disk": disk.device]) { $1 }

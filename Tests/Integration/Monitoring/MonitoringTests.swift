@@ -81,7 +81,7 @@ import Testing
       // An alert on a series that does not exist would never fire.
       let named = try Files.readText(Prometheus.rules).split { !($0.isLetter || $0 == "_") }
       for name in Set(named.filter { $0.hasPrefix("nomad_") || $0.hasPrefix("process_") })
-      where !name.contains("_tls_") && !name.contains("_log_sink_") && !name.contains("_host_disk_") {
+      where !["_tls_", "_log_sink_", "_autoscaler_", "_host_disk_"].contains(where: { name.contains($0) }) {
         #expect(!scrape.lines(String(name)).isEmpty, "\(name)")
       }
 
@@ -90,7 +90,10 @@ import Testing
         let summary = try await agent.get("/v1/metrics")
         let counter = summary["Counters"]?.arrayValue?.first { $0["Name"] == "nomad.nomad.rpc.request" }
         let sample = summary["Samples"]?.arrayValue?.first { $0["Name"] == "nomad.nomad.job.list" }
-        return counter?["Rate"]?.doubleValue ?? 0 > 0 && sample?["Max"]?.doubleValue ?? 0 > 0
+        let ticks = summary["Counters"]?.arrayValue?.contains {
+          $0["Name"] == "nomad.client.allocs.cpu.total_ticks_count"
+        }
+        return ticks == true && counter?["Rate"]?.doubleValue ?? 0 > 0 && sample?["Max"]?.doubleValue ?? 0 > 0
       }
       try await agent.succeeds("node", "eligibility", "-disable", "-self")
       try await agent.succeeds("system", "gc")

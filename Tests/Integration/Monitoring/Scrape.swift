@@ -29,9 +29,8 @@ struct Scrape: Sendable {
 }
 
 extension Agent {
-  func scrape(token: String? = nil) async throws -> Scrape {
-    let answer = try await request(
-      .get, "/v1/metrics?format=prometheus", headers: token.map { ["X-Nomad-Token": $0] } ?? [:])
+  func scrape() async throws -> Scrape {
+    let answer = try await request(.get, "/v1/metrics?format=prometheus")
     guard answer.status == .ok else { throw Failure("GET /v1/metrics: \(answer)") }
     return Scrape(text: answer.text)
   }
