@@ -15,7 +15,7 @@ COMPUTING_SUITES := RaftTests.SimulationTests RaftTests.ClusterSimulationTests R
 EXCLUSIVE_SUITES := SupervisorTests.HogTests IntegrationTests.NeighbourTests SupervisorTests.CycleTests \
   IntegrationTests.AgentCycleTests
 # The longest of the others start first.
-SLOW_SUITES := $(addprefix IntegrationTests.,OutageTests ClusterOperationTests ClusterTests ChaosTests DrainCommandTests ManualTests)
+SLOW_SUITES := $(addprefix IntegrationTests.,AutoscalingTests OutageTests ClusterOperationTests ClusterTests ChaosTests DrainCommandTests ManualTests)
 
 PACKAGES := pkg-config make tzdata libseccomp-dev libcap-dev libnl-3-dev libsqlite3-dev libgnutls28-dev \
   libmicrohttpd-dev libcurl4-gnutls-dev libarchive-dev libnghttp2-dev libyaml-dev libcrypt-dev zlib1g-dev libjemalloc-dev \

@@ -144,6 +144,9 @@ import Testing
     try load(cooldown: "2m", interval: "1m")
     let grown = try await server.policy("cluster_policy", "grows") { $0.scalingMessages.count == 2 }
     #expect(grown.scalingMessages[0] == "scaling from 1 to 2: cpu_allocated_percentage is 90 and wants 2")
+    try await until("Prometheus has the autoscaler's gauges") {
+      await prometheus.value(of: #"nomad_autoscaler_count{policy="cluster_policy"}"#) == 2
+    }
     let instances = try await moto.instances()
     try #require(instances.count == 2)
 
@@ -254,6 +257,23 @@ import Testing
       try await third.policy("pool", "has shrunk") { $0["Status"] == "steady" && $0["Count"] == 2 }
       #expect(HostProcess.text(folder + "/calls") == "grow 3 z\nterminate worker z\n")
       #expect(try await third.succeeds("scaling", "status", "po").contains("drained and terminated worker"))
+    }
+  }
+
+  @Test func aTokenSeesOnlyThePoliciesThatItMayRead() async throws {
+    try await Scratch.with { scratch in
+      let server = try Agent(
+        scratch, .server, settings: "acl { enabled = true }", serverSettings: "autoscaler { enabled = true }")
+      try await server.start()
+      let manager = try await Operator.bootstrapping(server)
+      let policy = "scaling {\nmax = 2\npolicy {\ncheck \"c\" {\nsource = \"datadog\"\n}\n}\n}"
+      let file = try scratch.write("a.nomad.hcl", shellJob("a", script: "true", group: policy))
+      let outcome = try await manager.run(["job", "run", "-detach", file])
+      #expect((outcome.output + outcome.errors).contains("the autoscaler cannot follow this policy"), "\(outcome)")
+      try await until("the policy is listed") {
+        try await manager.request(.get, "/v1/scaling/status").text.contains(#""Status":"error""#)
+      }
+      #expect(try await server.get("/v1/scaling/status") == [])
     }
   }
 
