@@ -277,7 +277,7 @@ let testTargets: [Target] = [
   tests(
     "ClientTests",
     [
-      "VaultAPI", "ConsulAPI",
+      "VaultAPI", "ConsulAPI", "ProxyConfig",
       "Client", "Drivers", "Isolation", "Linux", "Log", "Model", "Codec", "Storage", "Supervisor", "TemplateEngine",
       "Transport", "serai-supervisor", "TestJobfiles", "CNI", "CNIPlugins", "Netlink", "DNS",
     ]),

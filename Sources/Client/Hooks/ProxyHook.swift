@@ -81,7 +81,7 @@ final class ProxyHook: TaskHook {
   func detach() {
     for query in queries.values { query.cancel() }
     writer?.cancel()
-    (fed, queries, open, failures, metrics) = (nil, [:], [], [:], nil)
+    (fed, queries, open, failures, hasReportedOutage, metrics) = (nil, [:], [], [:], false, nil)
   }
 
   /// The job has changed.

@@ -183,7 +183,10 @@ extension AllocationRunner {
   /// - Returns: nil for a service without a proxy.
   func proxyPlan(of service: Service) throws(ClientError) -> ProxyPlan? {
     guard let role = service.meshRole, role.isProxy else { return nil }
-    let planner = ServicePlanner(plan: plan, nodeAddress: "", interpolations: ["": groupEnvironment.interpolation])
+    var text: Interpolation = groupEnvironment.interpolation
+    // Paths are as the proxy's task sees them.
+    text.values.merge(["NOMAD_ALLOC_DIR": "/alloc", "NOMAD_TASK_DIR": "/local", "NOMAD_SECRETS_DIR": "/secrets"]) { $1 }
+    let planner = ServicePlanner(plan: plan, nodeAddress: "", interpolations: ["": text])
     return try ProxyPlan(
       service, as: role, ports: plan.ports(visibleTo: nil), network: ownNetworks[""], planner.interpolation(of: nil))
   }

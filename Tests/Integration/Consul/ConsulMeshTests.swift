@@ -214,7 +214,8 @@ struct ConsulMeshTests {
         "own",
         shellJob(
           "own",
-          script: "\(ask)/v1/agent/connect/ca/leaf/native | grep -o svc/native; echo $CONSUL_HTTP_SSL; exec sleep 600",
+          script:
+            "\(ask)/v1/agent/connect/ca/leaf/native | grep -o svc/native; test -S /alloc/tmp/native.sock && echo $CONSUL_HTTP_SSL; exec sleep 600",
           group: """
             network { mode = "bridge" }
             service {
@@ -222,6 +223,20 @@ struct ConsulMeshTests {
               port = "8443"
               task = "own"
               connect { native = true }
+            }
+            service {
+              name = "local"
+              port = "8081"
+              connect {
+                sidecar_service {
+                  proxy {
+                    upstreams {
+                      destination_name = "native"
+                      local_bind_socket_path = "${NOMAD_ALLOC_DIR}/tmp/native.sock"
+                    }
+                  }
+                }
+              }
             }
             service {
               name = "brought"
