@@ -53,6 +53,12 @@ export PATH := $(PATH):$(abspath $(BUILD))/moto
 build: setup ## debug build of everything
 	$(SWIFT) build
 
+# CI builds once, from nothing. Whole modules without debug information take little more than half the time, but any edit
+# would compile its whole module again.
+ONE_BUILD_FLAGS := -debug-info-format none $(addprefix -Xswiftc ,-wmo -num-threads 1 -index-ignore-system-modules)
+build-tests: setup ui
+	LD_PRELOAD=libjemalloc.so.2 $(SWIFT) build --build-tests $(if $(CI),$(ONE_BUILD_FLAGS))
+
 ifdef FILTER
 # The test targets whose name or source matches FILTER. Package.swift leaves out the others; with no match it builds all.
 FILTER_TARGETS := $(shell for folder in Tests/Unit/* Tests/Conformance/OracleTests Tests/Isolation/SupervisorTests Tests/Integration; do \
@@ -61,8 +67,7 @@ FILTER_TARGETS := $(shell for folder in Tests/Unit/* Tests/Conformance/OracleTes
 test: setup peers $(MOTO)
 	$(if $(FILTER_TARGETS),SERAI_TARGETS=$(FILTER_TARGETS)) $(SWIFT) test $(TEST_FLAGS) --filter '$(FILTER)'
 else
-test: setup peers $(MOTO) ## build and run the tests, as root also those that need it; FILTER=regex runs only matching suites or tests
-	$(SWIFT) build --build-tests
+test: build-tests peers $(MOTO) ## build and run the tests, as root also those that need it; FILTER=regex runs only matching suites or tests
 	Tests/Support/run-tests.py $(abspath $(BUILD))/debug/seraiPackageTests.xctest --log $(BUILD)/test.log \
 	  --processes $(or $(PARALLEL),4) --waiting '$(WAITING_TESTS)' --computing $(COMPUTING_SUITES) \
 	  --alone $(EXCLUSIVE_SUITES) --first $(SLOW_SUITES)
@@ -163,7 +168,7 @@ bench-isolation: ## time from a start request to a task's first instruction, as 
 clean: ## remove what was built
 	rm -rf $(BUILD)
 
-.PHONY: help setup peers build test test-long test-nomad docs unit sim sim-bugs failover chaos soak run release format lint clean bench-isolation
+.PHONY: help setup peers build build-tests test test-long test-nomad docs unit sim sim-bugs failover chaos soak run release format lint clean bench-isolation
 
 include Tests/Isolation/Probes/isolation.mk
 include Tests/Isolation/V2/v2.mk
