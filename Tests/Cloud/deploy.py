@@ -122,7 +122,9 @@ class Deployment:
         self.terraform("fmt", "-check", "-diff")
 
     def terraform(self, *arguments):
-        return run(self.program, *arguments, cwd=self.folder)
+        # Version 6 of the provider puts the account's id before the host of S3 Control. No such name exists, so moto is the proxy.
+        proxy = {"HTTP_PROXY": os.environ["AWS_ENDPOINT_URL"]}
+        return run(self.program, *arguments, cwd=self.folder, env=os.environ | proxy)
 
     def apply(self, **variables):
         """The instances by name."""

@@ -36,8 +36,9 @@ import Testing
         try await Task.sleep(for: .nanoseconds(idleEnd - Clock.monotonicNanoseconds))
         for _ in 1...4 {
           downloads.addTask {
-            _ = try? await server.request(
-              .get, "/v1/client/fs/cat/\(allocation.id)?path=far/local/big", timeout: .seconds(3600))
+            let path = "/v1/client/fs/cat/\(allocation.id)?path=far/local/big"
+            let answer = try? await server.request(.get, path, timeout: .seconds(3600))
+            #expect(Task.isCancelled || answer?.status == .ok, "a download broke off")
           }
         }
         repeat {
