@@ -68,7 +68,7 @@ class RegionTests(BrowserTest):
         self.link("Logs").click()
         self.see("in west", ".log")
 
-        self.expect_failures("500", "404")
+        self.expect_failures("500", "404", "net")
         self.west.send_signal(signal.SIGSTOP)
         try:
             self.see('No path to region "west"', ".outage")

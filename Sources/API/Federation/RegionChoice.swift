@@ -59,11 +59,13 @@ extension Route {
     case .local: return own
     case .requested, .authoritative: return named ?? own
     case .ofJob(let read):
-      // A server without other regions, and a client, need not read the body. Its mistakes are left to the handler.
-      guard context.server?.otherRegions.isEmpty == false, let body = try? read(&request) else { return named ?? own }
-      // "global" is what parsers and libraries write into a job that names no region.
+      guard let others = context.server?.otherRegions else { return named ?? own }
+      // "global" is what parsers and libraries write into a job that names no region, and some copy it into the query.
       func meant(_ name: String?) -> String? { name == "" || name == "global" ? nil : name }
-      var chosen: String = meant(body.region) ?? named ?? meant(body.job?.region) ?? own
+      let queried: String? = others.contains("global") || own == "global" ? named : meant(named)
+      // Without other regions the body need not be read here. Its mistakes are left to the handler.
+      guard !others.isEmpty, let body = try? read(&request) else { return queried ?? own }
+      var chosen: String = meant(body.region) ?? queried ?? meant(body.job?.region) ?? own
       if let regions = body.job?.regionNames, let first = regions.first, !regions.contains(chosen) { chosen = first }
       request.http = request.http.addressed(to: chosen)
       return chosen

@@ -4,6 +4,7 @@ internal import Log
 internal import Model
 internal import State
 internal import Synchronization
+internal import Telemetry
 internal import Transport
 
 /// How far a leader has copied the authoritative region.
@@ -54,8 +55,10 @@ extension Server {
 
   func keepReplicating() async {
     let logger: Logger = logger.named("replication", ("authoritative_region", authoritativeRegion))
+    let failing: GaugeMetric = Metrics.gauge("federation.replication.failing")
     var index: UInt64 = 0
     while !Task.isCancelled {
+      failing.set(replicationStatus?.problem.isEmpty == false ? 1 : 0)
       guard raftStatus.isLeading else {
         replication.withLock { $0 = ReplicationStatus() }
         index = 0

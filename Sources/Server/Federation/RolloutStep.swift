@@ -77,7 +77,7 @@ extension RolloutStep.Progress {
   fileprivate var remark: String {
     switch self {
     case .unreachable: ", which can't be reached"
-    case .absent: ", which does not have this version"
+    case .absent: ", which has not registered this version"
     case .deployment(.cancelled): ", where it was cancelled"
     case .deployment: ""
     }

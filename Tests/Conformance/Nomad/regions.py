@@ -73,7 +73,7 @@ def east(program: Path) -> Iterator[subprocess.Popen[bytes]]:
             {agents.quiet_nomad_configuration({}) if program.name == "nomad" else ""}
         """)
         command: list[str | Path] = [program, "agent", "-config", Path(folder, "east.hcl")]
-        with subprocess.Popen(command, env=agents.ENVIRONMENT, stdout=subprocess.DEVNULL) as process:
+        with subprocess.Popen(command, env=agents.ENVIRONMENT, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
             try:
                 if not settles(lambda: call("east", "PUT", "/v1/acl/bootstrap", {"BootstrapSecret": agents.ROOT_TOKEN})[0] == 200):
                     raise TimeoutError(f"{program}: east has no leader")

@@ -16,7 +16,7 @@ import Testing
     }
   }
 
-  @Test(.enabled(if: getenv("SERAI_REGIONS") != nil, "takes minutes: `make test-regions`"))
+  @Test(.enabled(if: getenv("SERAI_REGIONS") != nil, "takes a minute: `make test-regions`"))
   func twoRegionsOfThreeServers() async throws {
     try await Scratch.with { scratch in
       let regions = try await TwoRegions(scratch, servers: 3)

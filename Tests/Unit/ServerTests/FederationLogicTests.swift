@@ -59,7 +59,7 @@ import Testing
     ]
     #expect(
       RolloutStep(in: "north", status: .pending, of: multiregion(0, ""), progress: seen)
-        == .wait(#"Deployment is pending, waiting for region "east", which does not have this version"#))
+        == .wait(#"Deployment is pending, waiting for region "east", which has not registered this version"#))
   }
 
   // MARK: Replication

@@ -15,6 +15,32 @@ import Transport
     return try await cluster.server.createToken(token, checksLifetime: false)
   }
 
+  @Test func aServerOfAnotherRegionIsNoMemberAndCopiesOnlyWithAManagementToken() async throws {
+    let cluster = try await TestServer { $0.acl.isEnabled = true }
+    let far = try RPCEndpoint(
+      configuration: RPCConfiguration(ourselves: RPCPeer(role: .server, region: "west", name: "far")),
+      handler: { _ in [] })
+    let connection = try await far.connect(to: cluster.address, region: "global")
+    var request = ReplicationRequest()
+    request.token = "\(try await token(cluster, lifetime: Nanoseconds(1)).secretID)"
+    cluster.clock.advance(Nanoseconds(1))
+    for (name, method) in RPCMethod.all where method.caller == .server || name == RegionRPC.replicate {
+      let error = await #expect(throws: RPCError.self, "\(name)") {
+        switch method.handler {
+        case .call: _ = try await connection.call(method: name, body: Binary.encode(request), timeout: .seconds(30))
+        case .stream: _ = try await connection.openStream(method: name).read()
+        }
+      }
+      #expect(error?.code == .permissionDenied, "\(name)")
+    }
+    request.token = "\(try await token(cluster).secretID)"
+    let answer = try await connection.call(
+      method: RegionRPC.replicate, body: Binary.encode(request), timeout: .seconds(30))
+    #expect(try Binary.decode(ReplicationAnswer.self, from: answer).missing.namespaces.map(\.name) == ["default"])
+    await far.close()
+    try await cluster.remove()
+  }
+
   @Test func noMethodServesACallerWithoutTheNodesSecret() async throws {
     let cluster = try await TestServer { $0.acl.isEnabled = true }
     let (node, other) = (try await FakeNode(cluster, "one"), try await FakeNode(cluster, "two"))

@@ -70,6 +70,23 @@ import Testing
     await server.close()
   }
 
+  @Test(arguments: [("west", "west", true), ("east", "west", false), ("west", "north", false)])
+  func aServerOfAnotherRegionNeedsThatRegionsCertificate(certified: String, wanted: String, isAccepted: Bool)
+    async throws
+  {
+    let cluster = try Cluster()
+    let east = try endpoint(
+      "e", .server, cluster.security("server.east.nomad", verifying: "server.east.nomad"), region: "east")
+    let west = try endpoint(
+      "w", .server, cluster.security("server.\(certified).nomad", verifying: "server.west.nomad"), region: "west")
+    let port = try west.listen(address: "127.0.0.1", port: 0)
+    let answer = try? await east.connect(to: "127.0.0.1:\(port)", region: wanted).call(
+      method: "m", body: [1, 2], timeout: .seconds(30))
+    #expect(answer == (isAccepted ? [2, 1] : nil))
+    await east.close()
+    await west.close()
+  }
+
   @Test func plainPeersAreToldWhatToConfigure() async throws {
     let cluster = try Cluster()
     let server = try endpoint("s", .server, cluster.security("server.global.nomad"))
