@@ -60,7 +60,8 @@ struct BuiltInMeshTests {
       try await waitForAnswer(nil, host, agent)
       #expect(try await agent.serai("intention", "create", "web", "the-api").errors.contains("-replace"))
       let rows = try await agent.succeeds("intention", "list").split(separator: "\n").map { $0.split(separator: " ") }
-      #expect(rows.dropFirst() == [["web", "the-api", "deny", "9", "for", "now"], ["*", "the-api", "allow", "8"]])
+      #expect(
+        rows.dropFirst() == [["web", "the-api", "deny", "9", "for", "now"], ["*", "the-api", "allow", "8", "<none>"]])
       try await agent.succeeds("intention", "delete", "web", "the-api")
       #expect(try await agent.succeeds("intention", "check", "web", "the-api").hasPrefix("Allowed"))
       try await waitForAnswer("the-api", host, agent)
@@ -91,23 +92,25 @@ struct BuiltInMeshTests {
       var place = Agent.Host()
       (place.ip, place.namespace) = (host.managementAddress, host.namespace)
       let server = try Agent(
-        scratch, .server, label: "server", serverSettings: "mesh { certificate_ttl = \"60s\" }", on: place)
+        scratch, .server, label: "server", serverSettings: "mesh { certificate_ttl = \"90s\" }", on: place)
       let client = try host.agent(.clientOf([server]))
       try await server.start()
       try await client.start()
       try await server.submit("api", meshServerJob("api"))
       try await server.submit("web", meshCallerJob("web", upstreams: ["api": 9001]))
       try await waitForAnswer("api", host, client)
-      let first = try await certificate(of: "api", host, server)
-      try await until("the certificate is renewed", every: .milliseconds(200)) {
-        try await expectAnswer("api", host)
-        return try await certificate(of: "api", host, server) != first
+      let first = [try await certificate(of: "api", host, server), try await certificate(of: "web", host, server)]
+      for (job, old) in zip(["api", "web"], first) {
+        try await until("the certificate of \(job) is renewed", every: .milliseconds(200)) {
+          try await expectAnswer("api", host)
+          return try await certificate(of: job, host, server) != old
+        }
       }
 
       try await server.kill()
-      try await until("the client has noticed") {
+      try await until("the client has tried for a while") {
         try await expectAnswer("api", host)
-        return client.logText.contains("goes on with what it last heard") || client.logText.contains("lost")
+        return client.logText.split(separator: "no server is reachable").count > 5
       }
       try await client.kill()
       try await expectAnswer("api", host)
