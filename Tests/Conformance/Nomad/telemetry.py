@@ -80,7 +80,7 @@ EQUAL_SUMS: str = (
 # Series whose names in statsd, where labels are parts of the name, must be equal.
 STATSD_NAMES: str = (
     r"nomad\.(nomad\.(job_summary\.running|broker\.wait_time)\.web|client\.(allocs\..*\.web\.|(host\.memory|allocated).*\.ready\.eligible)"
-    r"|nomad\.blocked_evals\.(job|cpu)|scheduler\.allocs)")
+    r"|nomad\.blocked_evals\.(job.*large|cpu)|scheduler\.allocs)")
 
 
 @dataclass

@@ -169,7 +169,7 @@ import Testing
       let prometheus = try await agent.request(.get, "/v1/metrics?format=prometheus")
       #expect(prometheus.text.contains("# TYPE nomad_"))
       for figure in [
-        "nomad_nomad_job_summary_running{host=\"", ",job=\"shape\",namespace=\"default\",task_group=\"shape\"} 1.0",
+        "nomad_nomad_job_summary_running{host=\"", ",job=\"shape\",namespace=\"default\",task_group=\"shape\"} 1\n",
         "nomad_client_allocs_memory_usage{alloc_id=\"\(allocation.id)\"", "nomad_client_unallocated_cpu{",
       ] { #expect(prometheus.text.contains(figure), "\(figure) in \(prometheus.text)") }
       // What a job does not ask for is 0 or false and not null, which clients in typed languages rely on.
