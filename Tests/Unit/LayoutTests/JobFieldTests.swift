@@ -8,7 +8,10 @@ import Testing
   private static let actingModules = ["Client", "Drivers", "Model/Mesh", "Replica", "Scheduler", "Server", "State"]
 
   /// Types whose blocks are refused as a whole, with a text of the refusal.
-  private static let refusedBlocks: [String: String] = [:]
+  private static let refusedBlocks: [String: String] = [
+    "ConsulTransparentProxy": "\"transparent_proxy\"", "ConsulGatewayTLSSDSConfig": "\"sds\"",
+    "ConsulHTTPHeaderModifiers": "\"request_headers\"",
+  ]
 
   /// Fields that none of the acting modules reads, and why that is right.
   private static let exceptions: [(fields: String, reason: String)] = [
@@ -43,7 +46,7 @@ import Testing
     #expect(unread.subtracting(excepted).sorted() == [], "act on these fields, or refuse them by name")
     for (type, text) in Self.refusedBlocks {
       #expect(
-        acting.contains { $0.contains("struct UnsupportedFeatures") && $0.contains(text) }, "\(type) is not refused")
+        acting.contains { $0.contains("struct Unsupported") && $0.contains(text) }, "\(type) is not refused")
     }
     let types = Self.records(in: model)
     for name in excepted {
