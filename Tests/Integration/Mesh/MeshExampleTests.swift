@@ -101,7 +101,8 @@ struct MeshExampleTests {
     let image = try await TestImage.busybox(scratch, config: "--config.entrypoint=/http-echo")
     try await image.addLayer(
       """
-      printf '%s\\n' '#!/bin/sh' 'echo "$2" >/tmp/index.html' 'sleep 0.3' 'exec httpd -f -p 5678 -h /tmp' >http-echo
+      printf '%s\\n' '#!/bin/sh' 'echo "$2" >/tmp/index.html' 'sleep 0.3' 'trap exit TERM' \
+        'httpd -f -p 5678 -h /tmp & wait' >http-echo
       chmod 755 http-echo
       """)
     return try await registry.push(image, as: "http-echo:1")
