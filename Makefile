@@ -192,6 +192,7 @@ include Tests/Conformance/CNI/cni.mk
 include Tests/Benchmarks/bench.mk
 include Tests/Benchmarks/cni.mk
 include Tests/Benchmarks/nomad.mk
+include Tests/Support/Plugins/plugins.mk
 include Tests/Integration/Federation/regions.mk
 include Tests/UI/ui.mk
 include Tests/Conformance/Nomad/acl.mk

@@ -17,6 +17,7 @@
   DO(nghttp2_session_del)                                                                                             \
   DO(nghttp2_session_mem_recv)                                                                                        \
   DO(nghttp2_session_mem_send)                                                                                        \
+  DO(nghttp2_session_resume_data)                                                                                     \
   DO(nghttp2_session_want_read)                                                                                       \
   DO(nghttp2_session_want_write)                                                                                      \
   DO(nghttp2_strerror)                                                                                                \

@@ -6,6 +6,7 @@ internal import Isolation
 internal import Linux
 public import Log
 public import Model
+internal import Plugins
 public import Storage
 internal import Supervisor
 internal import Telemetry
@@ -27,7 +28,7 @@ public actor Client {
   public nonisolated let images: ImageStore
   private let link: SupervisorLink
   let supervisorTasks: SupervisorTasks
-  private var drivers: [String: any TaskDriver] = [:]
+  var drivers: [String: any TaskDriver] = [:]
   var identity = NodeIdentity(id: .none, secretID: .none)
   private var metadata: NodeMetadataStore?
   var registeredNode = Node()
@@ -37,6 +38,7 @@ public actor Client {
   private let hookOrder: HookOrder
   let hostVolumes: DynamicHostVolumes
   let devices: DeviceManager
+  let plugins: PluginManager
   let networks: ClientNetworks
   private let vaults: VaultClusters
   var servers: ServerLink?
@@ -93,7 +95,8 @@ public actor Client {
       launcher: SupervisorLauncher(
         executable: configuration.supervisorPath, runtimeDirectory: directory,
         cgroup: configuration.supervisorCgroup, logFile: configuration.stateDirectory + "/supervisor.log"))
-    supervisorTasks = SupervisorTasks(link: link, log: self.log)
+    plugins = Self.makePluginManager(configuration, link: link, devices: devices, log: log)
+    supervisorTasks = SupervisorTasks(link: link, log: self.log) { [plugins] in await plugins.endOrphan($0) }
   }
 
   // MARK: - Life
@@ -109,7 +112,7 @@ public actor Client {
     let configuration = configuration
     drivers = makeDrivers(await work.run { () throws(Never) in HostIsolation(configuration) })
     try await hostVolumes.start()
-    await devices.start { [weak self] in await self?.lookAgain() }
+    await startPlugins()
     let consul = try await NodeConsul(configuration, node: identity.id, store: store, log: log)
     self.consul = consul
     try await cloud.start(configuration, work: work, log: log)
@@ -154,6 +157,8 @@ public actor Client {
     try await startLogForwarder()
     await context.csi?.release { [known = Set(runners.keys)] in !known.contains($0) }
     await noteDevices()
+    // What a plugin has said since the node was described has found nobody to tell.
+    if await !plugins.isEmpty { await pluginsChanged() }
     // Until the first answer nobody knows how long the servers have waited.
     serversAreReached(false)
     await servers.start()
@@ -193,7 +198,7 @@ public actor Client {
   /// How often the host is looked at for changes: drivers that got well or ill, addresses, memory.
   private nonisolated var fingerprintInterval: Duration { .seconds(60) }
 
-  private func fingerprint() async -> NodeFingerprint {
+  func fingerprint() async -> NodeFingerprint {
     let configuration = configuration
     return await work.run { () throws(Never) in NodeFingerprint(configuration: configuration) }
   }
@@ -277,6 +282,7 @@ public actor Client {
     context?.initialSync.speak()
     stopCatalog()
     await devices.stop()
+    await plugins.stop()
     await stopLogForwarder()
     await context?.runs?.close()
     await context?.csi?.stop()

@@ -5,6 +5,7 @@ internal import Isolation
 internal import Linux
 internal import Log
 internal import Model
+internal import Plugins
 
 /// What a client does with the devices that plugins find.
 enum NodeDevices {
@@ -21,6 +22,8 @@ enum NodeDevices {
           config: configuration.plugins[file.name] ?? JSONObject())
       }
     }
+    // Which protocol a program speaks shows in its first line, and one of Nomad's prints none without these.
+    for index in plugins.indices { plugins[index].environment = Handshake.environment }
     plugins += BundledNVIDIAPlugin.plugin(configuration, besides: plugins.map(\.file.name), log: log).map { [$0] } ?? []
     for index in plugins.indices {
       plugins[index].environment[DevicePluginProtocol.dataDirectoryVariable] =

@@ -11,7 +11,11 @@ struct SupervisorTasks: Sendable {
   private let link: SupervisorLink
   private let log: Logger
 
-  init(link: SupervisorLink, log: Logger) {
+  private let endExternal: @Sendable (String) async -> Void
+
+  /// - Parameter endExternal: ends an attempt if a plugin runs it; the supervisor has only the drain of such a one.
+  init(link: SupervisorLink, log: Logger, endExternal: @escaping @Sendable (String) async -> Void = { _ in }) {
+    self.endExternal = endExternal
     self.link = link
     self.log = log
   }
@@ -58,6 +62,7 @@ struct SupervisorTasks: Sendable {
     tasks.map { task in
       log.warn("stopping a task that belongs to no known allocation", (key: "task", value: task.id))
       return Task {
+        await endExternal(task.id)
         do throws(SupervisorError) {
           if case .exited = task.state {} else { try await link.connection().kill(task.id) }
           _ = try await link.wait(for: task.id)

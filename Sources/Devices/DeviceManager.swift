@@ -2,6 +2,14 @@ public import Codec
 internal import Linux
 public import Model
 
+/// A plugin that is kept running by somebody else than the `DeviceManager`.
+public protocol DeviceSource: Sendable {
+  /// What a task needs in order to use these devices.
+  func reserve(_ ids: [String]) async throws -> DeviceReservation
+  /// What its devices do now.
+  func statistics() async -> [DeviceGroupStatistics]
+}
+
 /// Keeps a node's device plugins running and knows their devices.
 ///
 /// A plugin that ends is started again, after a pause that grows; until it answers, its devices are there but not healthy,
@@ -37,6 +45,9 @@ public actor DeviceManager {
     var generation = 0
     /// It said that this host has nothing for it, and is started again by `refresh`.
     var isUnavailable: Bool = false
+    /// It speaks another protocol, and is not started here.
+    var isHandedOver: Bool = false
+    var source: (any DeviceSource)?
   }
 
   static let firstPause = Duration.seconds(1)
@@ -46,6 +57,7 @@ public actor DeviceManager {
   private var running: [String: Running] = [:]
   private let report: @Sendable (String) -> Void
   private var onChange: @Sendable () async -> Void = {}
+  private var onHandshake: @Sendable (Plugin, String) async -> Void = { _, _ in }
   private var isStopped = false
 
   /// - Parameter report: told, in sentences for the agent's log, what goes wrong.
@@ -61,6 +73,24 @@ public actor DeviceManager {
     await withTaskGroup(of: Void.self) { group in
       for name in running.keys { group.addTask { await self.launch(name) } }
     }
+  }
+
+  /// The programs that the operator has installed.
+  public var installed: [Plugin] { running.values.map(\.plugin).filter { !$0.isBundled } }
+
+  /// Leaves the programs that speak Nomad's plugin protocol to somebody else. To be called before `start`.
+  /// - Parameters:
+  ///   - known: the names of those that are known to; they are not started.
+  ///   - found: gets each other one, with its handshake, after the process that printed it was ended.
+  public func handOver(known: Set<String>, found: @escaping @Sendable (Plugin, String) async -> Void) {
+    for name in known { running[name]?.isHandedOver = true }
+    onHandshake = found
+  }
+
+  /// Takes the devices of a plugin that was handed over.
+  public func update(_ name: String, groups: [NodeDeviceResource], source: any DeviceSource) async {
+    running[name]?.source = source
+    await set(groups, of: name)
   }
 
   /// Ends all plugins.
@@ -106,14 +136,7 @@ public actor DeviceManager {
         throw DeviceError(
           "no plugin of this node has device \(kind) \(device.deviceIDs.joined(separator: ", ")) any more")
       }
-      guard let process = owner.value.process else {
-        throw DeviceError(owner.key, "it does not run now, so \(kind) can't be handed out")
-      }
-      var request = DevicePluginRequest()
-      request.method = "Reserve"
-      (request.vendor, request.type, request.name) = (device.vendor, device.type, device.name)
-      request.deviceIDs = device.deviceIDs
-      let reservation: DeviceReservation = try await process.call(request, timeout: Self.answerTime).reservation
+      let reservation: DeviceReservation = try await reserve(device, kind: kind, at: owner.value)
       all.merge(reservation)
       // A variable that lists the devices has to list those of all the task's device blocks.
       for (name, value) in reservation.envs where value == device.deviceIDs.joined(separator: ",") {
@@ -124,10 +147,28 @@ public actor DeviceManager {
     return all
   }
 
+  private func reserve(
+    _ device: AllocatedDeviceResource, kind: String, at owner: Running
+  ) async throws(DeviceError) -> DeviceReservation {
+    let name: String = owner.plugin.file.name
+    if let source = owner.source {
+      do { return try await source.reserve(device.deviceIDs) } catch { throw DeviceError(name, "Reserve: \(error)") }
+    }
+    guard let process = owner.process else {
+      throw DeviceError(name, "it does not run now, so \(kind) can't be handed out")
+    }
+    var request = DevicePluginRequest()
+    request.method = "Reserve"
+    (request.vendor, request.type, request.name) = (device.vendor, device.type, device.name)
+    request.deviceIDs = device.deviceIDs
+    return try await process.call(request, timeout: Self.answerTime).reservation
+  }
+
   /// What the devices do now; a plugin that can't tell is left out.
   public func statistics() async -> [DeviceGroupStatistics] {
     var all: [DeviceGroupStatistics] = []
     for (_, plugin) in active {
+      all += await plugin.source?.statistics() ?? []
       guard let process = plugin.process else { continue }
       var request = DevicePluginRequest()
       request.method = "Statistics"
@@ -139,7 +180,7 @@ public actor DeviceManager {
   // MARK: One plugin
 
   private func launch(_ name: String) async {
-    guard !isStopped, var plugin = running[name] else { return }
+    guard !isStopped, var plugin = running[name], !plugin.isHandedOver else { return }
     plugin.generation += 1
     plugin.isUnavailable = false
     let generation = plugin.generation
@@ -161,6 +202,11 @@ public actor DeviceManager {
       running[name]?.pause = Self.firstPause
       await fingerprint(name)
     } catch let error as DeviceError {
+      if let handshake = error.handshake {
+        running[name]?.process = nil
+        running[name]?.isHandedOver = true
+        return await onHandshake(plugin.plugin, handshake)
+      }
       report(error.message)
       // Its end is followed by the next start; one that answered badly is ended for that.
       running[name]?.process?.stop()
@@ -206,7 +252,9 @@ public actor DeviceManager {
   }
 
   private func ended(_ name: String, _ generation: Int, _ error: DeviceError?) async {
-    guard !isStopped, let plugin = running[name], plugin.generation == generation else { return }
+    guard !isStopped, let plugin = running[name], plugin.generation == generation, error?.handshake == nil else {
+      return
+    }
     running[name]?.process = nil
     running[name]?.pause = min(plugin.pause * 2, Self.longestPause)
     if let error { report("\(error.message); it is started again in \(plugin.pause)") }

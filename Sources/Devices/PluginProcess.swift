@@ -131,6 +131,8 @@ final class PluginProcess: Sendable {
   private func read(from pipe: borrowing FileDescriptor) {
     var buffer: [UInt8] = []
     var problem: String?
+    var handshake: String?
+    var isFirst: Bool = true
     reading: while true {
       do throws(SystemError) {
         let bytes = try pipe.read(upTo: 65536)
@@ -143,6 +145,10 @@ final class PluginProcess: Sendable {
       while let end = buffer.firstIndex(of: 0x0A) {
         let line = Array(buffer[..<end])
         buffer.removeFirst(end + 1)
+        if exchange(&isFirst, with: false), line.starts(with: "1|".utf8) {
+          (handshake, problem) = (String(decoding: line, as: UTF8.self), "it speaks Nomad's plugin protocol")
+          break reading
+        }
         do throws(CodecError) {
           received(try JSON.decode(DevicePluginAnswer.self, from: line))
         } catch {
@@ -155,7 +161,7 @@ final class PluginProcess: Sendable {
         break
       }
     }
-    ended(problem)
+    ended(problem, handshake: handshake)
   }
 
   private func received(_ answer: DevicePluginAnswer) {
@@ -169,7 +175,7 @@ final class PluginProcess: Sendable {
   }
 
   /// Reaps the process, killing one that still runs, and tells everyone.
-  private func ended(_ problem: String?) {
+  private func ended(_ problem: String?, handshake: String?) {
     var status: Int32 = 0
     var isReaped = false
     // One that has closed its output by ending is there in a moment; any other one has nothing more to say.
@@ -182,7 +188,8 @@ final class PluginProcess: Sendable {
       if !isReaped { usleep(10_000) }
     }
     let how = status & 0x7F == 0 ? "exited with status \(status >> 8 & 0xFF)" : "was ended by signal \(status & 0x7F)"
-    let error = DeviceError(name, problem ?? (isReaped ? "it \(how)" : "it ended"))
+    var error = DeviceError(name, problem ?? (isReaped ? "it \(how)" : "it ended"))
+    error.handshake = handshake
     let waiting = state.withLock { state in
       defer { state.waiting = [:] }
       if state.end == nil { state.end = error }

@@ -110,6 +110,8 @@ public struct DriverCapabilities: Equatable, Sendable {
   public var runsImages: Bool = false
   /// Whether `prepare` and `cleanUp` are to be called.
   public var preparesTasks: Bool = false
+  /// Whether another program starts the tasks. It gets `TaskStart.details`, and finds their secrets by a path of the host.
+  public var isExternal: Bool = false
 
   /// Makes the description of a driver.
   public init(isolation: Isolation, sendsSignals: Bool = true, executesCommands: Bool = false) {
@@ -181,6 +183,8 @@ public struct TaskStart: Sendable {
   public var searchPaths: [String] = []
   /// The names of variables that may hold secrets, which the driver must not write to a disk.
   public var secretVariables: [String] = []
+  /// Set for an external driver.
+  public var details: TaskDetails?
 
   /// Makes a start request.
   public init(

@@ -14,6 +14,8 @@ struct Call: Sendable {
   let receive: @Sendable ([UInt8]) throws(GRPCStatus) -> Void
   /// Called once, last.
   let finish: @Sendable (GRPCStatus) -> Void
+  /// Whether more messages follow `request`.
+  var streamsRequests: Bool = false
 }
 
 /// The calls on one HTTP/2 connection. It belongs to the thread of `GRPCLoop`.
@@ -28,6 +30,8 @@ final class Connection {
   private let target: GRPCChannel.Target
   private let session: HTTP2Session
   private var streams: [Int32: Stream] = [:]
+  /// Who waits for messages to leave.
+  private var senders: [(stream: Int32, done: @Sendable () -> Void)] = []
   /// A call has timed out, so the server may be gone without a word. New calls get a new connection.
   private var isSuspect: Bool = false
 
@@ -57,7 +61,17 @@ final class Connection {
       let timeout: String = milliseconds < 100_000_000 ? "\(milliseconds)m" : "\(milliseconds / 60000 + 1)M"
       headers.append(("grpc-timeout", timeout))
     }
-    streams[try session.request(headers: headers, body: ResponseReader.framed(call.request))] = Stream(call: call)
+    let body: [UInt8] = ResponseReader.framed(call.request)
+    streams[try session.request(headers: headers, body: body, isComplete: !call.streamsRequests)] = Stream(call: call)
+  }
+
+  /// Sends a further message of a call. `done` is called when it has left or the call has ended.
+  /// - Returns: false if the call is not on this connection.
+  func send(_ message: [UInt8], call id: UInt64, done: @escaping @Sendable () -> Void) -> Bool {
+    guard let stream = streams.first(where: { $0.value.call.id == id })?.key else { return false }
+    session.append(ResponseReader.framed(message), to: stream)
+    senders.append((stream, done))
+    return true
   }
 
   func cancel(call id: UInt64) {
@@ -81,6 +95,7 @@ final class Connection {
     if socket.isReady { try socket.queue(session.takeOutput()) }
     try socket.flush()
     deliver()
+    releaseSenders()
     if session.hasEnded { throw target.unavailable("the server has gone away, or does not speak HTTP/2") }
   }
 
@@ -88,6 +103,15 @@ final class Connection {
   func fail(_ status: GRPCStatus) {
     for stream in streams.values { stream.call.finish(status) }
     streams = [:]
+    releaseSenders()
+  }
+
+  private func releaseSenders() {
+    senders.removeAll { stream, done in
+      if streams[stream] != nil, session.hasUnsent(stream) { return false }
+      done()
+      return true
+    }
   }
 
   private func deliver() {

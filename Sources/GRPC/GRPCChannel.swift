@@ -89,17 +89,37 @@ public final class GRPCChannel: Sendable {
   public func stream<Response: ProtoMessage>(
     _ method: String, _ request: some ProtoMessage, of _: Response.Type
   ) -> AsyncThrowingStream<Response, any Error> {
-    AsyncThrowingStream(bufferingPolicy: .bufferingOldest(Self.maximumBacklog)) { continuation in
+    responses(to: method, request, id: GRPCLoop.makeID(), streamsRequests: false, backlog: Self.maximumBacklog)
+  }
+
+  /// A call with a stream in each direction. `send` returns when its message has left or the call has ended.
+  /// - Parameter backlog: the call is cancelled when its reader is this many messages behind.
+  public func bidirectionalStream<Request: ProtoMessage, Response: ProtoMessage>(
+    _ method: String, first: Request, of _: Response.Type, backlog: Int
+  ) -> (responses: AsyncThrowingStream<Response, any Error>, send: @Sendable (Request) async -> Void) {
+    let callID: UInt64 = GRPCLoop.makeID()
+    let send: @Sendable (Request) async -> Void = { message in
+      await withCheckedContinuation { continuation in
+        GRPCLoop.post(.send(Protobuf.encode(message), call: callID, done: { continuation.resume() }))
+      }
+    }
+    return (responses(to: method, first, id: callID, streamsRequests: true, backlog: backlog), send)
+  }
+
+  private func responses<Response: ProtoMessage>(
+    to method: String, _ request: some ProtoMessage, id callID: UInt64, streamsRequests: Bool, backlog: Int
+  ) -> AsyncThrowingStream<Response, any Error> {
+    AsyncThrowingStream(bufferingPolicy: .bufferingOldest(backlog)) { continuation in
       let call: Call = Call(
-        id: GRPCLoop.makeID(), channel: id, target: target, tls: tls, method: method, request: Protobuf.encode(request),
+        id: callID, channel: id, target: target, tls: tls, method: method, request: Protobuf.encode(request),
         deadline: nil,
         receive: { message throws(GRPCStatus) in
           if case .dropped = continuation.yield(try Self.decode(message, of: method)) {
             throw GRPCStatus(code: .resourceExhausted, message: "\(method) sends faster than its messages are read")
           }
-        }, finish: { continuation.finish(throwing: $0.code == .ok ? nil : $0) })
+        }, finish: { continuation.finish(throwing: $0.code == .ok ? nil : $0) }, streamsRequests: streamsRequests)
       // The closure keeps the channel, and so its connection, for as long as the stream lasts.
-      continuation.onTermination = { [self, callID = call.id] _ in
+      continuation.onTermination = { [self] _ in
         withExtendedLifetime(self) { GRPCLoop.post(.cancel(call: callID)) }
       }
       GRPCLoop.post(.start(call))

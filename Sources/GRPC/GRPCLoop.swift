@@ -5,6 +5,7 @@ internal import Synchronization
 final class GRPCLoop: Sendable {
   enum Command: Sendable {
     case start(Call)
+    case send([UInt8], call: UInt64, done: @Sendable () -> Void)
     case cancel(call: UInt64)
     case close(channel: UInt64)
   }
@@ -26,6 +27,7 @@ final class GRPCLoop: Sendable {
         if loop == nil, case .start = command { loop = try GRPCLoop() }
         return loop
       }
+      if loop == nil, case .send(_, _, let done) = command { done() }
       loop?.commands.withLock { $0.append(command) }
       loop?.wakeUp.signal()
     } catch {
@@ -79,6 +81,11 @@ final class GRPCLoop: Sendable {
       } catch {
         call.finish(error)
       }
+    case .send(let message, let call, let done):
+      guard let found = connections.first(where: { $0.value.send(message, call: call, done: done) }) else {
+        return done()
+      }
+      ready.insert(found.key)
     case .cancel(let call):
       for connection in connections.values { connection.cancel(call: call) }
       ready.formUnion(connections.keys)

@@ -13,6 +13,8 @@ final class HTTP2Session {
   private var events: [Event] = []
   /// What is left to send of each request's body.
   private var bodies: [Int32: ArraySlice<UInt8>] = [:]
+  /// The requests to whose bodies more may be added.
+  private var unfinished: Set<Int32> = []
 
   init() throws(GRPCStatus) {
     if let problem = serai_nghttp2_try_load() {
@@ -38,6 +40,7 @@ final class HTTP2Session {
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks) { _, stream, code, context in
       let reset: String? = code == 0 ? nil : String(cString: nghttp2_http2_strerror(code))
       HTTP2Session.from(context)?.bodies[stream] = nil
+      HTTP2Session.from(context)?.unfinished.remove(stream)
       HTTP2Session.from(context)?.events.append(.closed(stream: stream, reset: reset))
       return 0
     }
@@ -55,16 +58,21 @@ final class HTTP2Session {
   var hasEnded: Bool { nghttp2_session_want_read(session) == 0 && nghttp2_session_want_write(session) == 0 }
 
   /// Queues a request and returns its stream.
-  func request(headers: [(name: String, value: String)], body: [UInt8]) throws(GRPCStatus) -> Int32 {
+  /// - Parameter isComplete: false if `append` will add to the body.
+  func request(headers: [(name: String, value: String)], body: [UInt8], isComplete: Bool = true) throws(GRPCStatus)
+    -> Int32
+  {
     var source: nghttp2_data_provider = nghttp2_data_provider()
     source.read_callback = { _, stream, target, room, flags, _, context in
       guard let owner = HTTP2Session.from(context), let rest = owner.bodies[stream] else {
         return Int(NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE.rawValue)
       }
+      let isComplete: Bool = !owner.unfinished.contains(stream)
+      if rest.isEmpty, !isComplete { return Int(NGHTTP2_ERR_DEFERRED.rawValue) }
       let count: Int = min(room, rest.count)
       UnsafeMutableRawBufferPointer(start: target, count: count).copyBytes(from: rest.prefix(count))
       owner.bodies[stream] = rest.dropFirst(count)
-      if count == rest.count { flags?.pointee |= NGHTTP2_DATA_FLAG_EOF.rawValue }
+      if count == rest.count, isComplete { flags?.pointee |= NGHTTP2_DATA_FLAG_EOF.rawValue }
       return count
     }
     var text: [UInt8] = headers.flatMap { Array($0.name.utf8) + $0.value.utf8 }
@@ -80,8 +88,20 @@ final class HTTP2Session {
     }
     try Self.check(stream)
     bodies[stream] = body[...]
+    if !isComplete { unfinished.insert(stream) }
     return stream
   }
+
+  /// Adds to the body of a request that is not complete.
+  func append(_ bytes: [UInt8], to stream: Int32) {
+    guard let rest = bodies[stream] else { return }
+    bodies[stream] = (Array(rest) + bytes)[...]
+    // It fails when the stream was not waiting for data, which is as good.
+    _ = nghttp2_session_resume_data(session, stream)
+  }
+
+  /// Whether flow control still holds back a part of the request's body.
+  func hasUnsent(_ stream: Int32) -> Bool { bodies[stream]?.isEmpty == false }
 
   /// Tells the server that a request is no longer wanted.
   func cancel(_ stream: Int32) { _ = nghttp2_submit_rst_stream(session, 0, stream, NGHTTP2_CANCEL.rawValue) }

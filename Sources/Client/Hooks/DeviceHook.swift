@@ -35,7 +35,10 @@ final class DeviceHook: TaskHook {
   func apply(to input: inout TaskEnvironmentInput) { input.base.merge(variables) { _, device in device } }
 
   func apply(to start: inout TaskStart, _ task: HookTask, in runner: isolated AllocationRunner) throws(ClientError) {
-    try NodeDevices.apply(reservation ?? DeviceReservation(), to: &start, task.driver.capabilities.isolation)
+    // An external driver is told everything and decides for itself.
+    let isolation = task.driver.capabilities.isExternal ? .image : task.driver.capabilities.isolation
+    try NodeDevices.apply(reservation ?? DeviceReservation(), to: &start, isolation)
+    start.details?.deviceVariables = variables
   }
 
   /// Reports the changes since the last call as task events.

@@ -15,7 +15,7 @@ final class SecretsHook: TaskHook {
 
   func prerun(_ task: HookTask, in runner: isolated AllocationRunner) async throws(HookFailure) {
     do throws(SystemError) {
-      let isNew: Bool = task.isIsolated ? try makeMount(task) : try await link(task, runner)
+      let isNew: Bool = task.mountsSecrets ? try makeMount(task) : try await link(task, runner)
       if isNew { runner.hook(ArtifactHook.self, of: task.name)?.secretsWereEmptied(task) }
     } catch {
       mount = nil
@@ -30,14 +30,14 @@ final class SecretsHook: TaskHook {
 
   func restore(_ task: HookTask, pid: Int, in runner: isolated AllocationRunner) async {
     // A task of an earlier release has a directory instead.
-    if task.isIsolated { mount = try? SecretsMount(ofRunning: pid) } else { _ = try? await link(task, runner) }
+    if task.mountsSecrets { mount = try? SecretsMount(ofRunning: pid) } else { _ = try? await link(task, runner) }
   }
 
   func poststart(_ task: HookTask, isRecovered: Bool, in runner: isolated AllocationRunner) { replaced = nil }
 
   func postrun(_ task: HookTask, in runner: isolated AllocationRunner) async throws(HookFailure) {
     (mount, replaced) = (nil, nil)
-    guard !task.isIsolated, task.spec.receivesSecrets else { return }
+    guard !task.mountsSecrets, task.spec.receivesSecrets else { return }
     let linked = LinkedSecrets(directories: runner.directory.task(task.name))
     do throws(SystemError) {
       try await runner.context.work.run { () throws(SystemError) in try linked.removeAll() }
@@ -62,6 +62,11 @@ final class SecretsHook: TaskHook {
     mount = found?.secrets
     return found?.isNew ?? false
   }
+}
+
+extension HookTask {
+  /// Whether its driver can attach a file system that is mounted nowhere on the host.
+  fileprivate var mountsSecrets: Bool { isIsolated && !driver.capabilities.isExternal }
 }
 
 extension JobTask {

@@ -83,6 +83,10 @@ extension AllocationRunner {
       throw ClientError(
         .conflict, "\(task.map { "task \"\($0)\"" } ?? "every task") of allocation \(id) is not running")
     }
+    for driver in names.compactMap({ driver(of: $0) })
+    where driver.capabilities.isExternal && !driver.capabilities.sendsSignals {
+      throw ClientError(.invalid, "driver \"\(driver.name)\" cannot send signals to a task")
+    }
     handle(.signal(tasks: names, signal, reason: "User requested signal"))
   }
 

@@ -63,6 +63,7 @@ extension AllocationRunner {
       environment: environment.block, user: environment.interpolation(task.user), resources: limits,
       directories: directories(of: name), logs: plan.logs(of: task, directory: directory))
     request.userNamespace = context.identifiers.range(for: id.description)
+    if driver.capabilities.isExternal { request.details = details(of: task) }
     if !task.secrets.isEmpty || hooks.of(name).contains(where: { !($0 is DeviceHook) && !$0.variables.isEmpty }) {
       request.secretVariables = Array(environment.variables.keys)
     }
