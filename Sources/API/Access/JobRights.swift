@@ -57,10 +57,17 @@ extension Right {
       try request.require(.allocExec, on: allocation.namespace)
       let named: String = request.query["task"] ?? ""
       let tasks: [JobTask] = allocation.job?.taskGroups.first { $0.name == allocation.taskGroup }?.tasks ?? []
-      if tasks.contains(where: { (named.isEmpty || $0.name == named) && $0.driver == "raw_exec" }) {
+      if tasks.contains(where: { (named.isEmpty || $0.name == named) && $0.mayRunOnHost }) {
         try request.require(.allocNodeExec, on: allocation.namespace)
       }
     }
+  }
+}
+
+extension JobTask {
+  /// Only its node knows how an external driver isolates a task.
+  fileprivate var mayRunOnHost: Bool {
+    driver == "raw_exec" || DriverConfig.keys(of: driver) == nil && driver != MeshTask.driver
   }
 }
 
