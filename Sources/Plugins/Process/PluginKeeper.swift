@@ -80,11 +80,8 @@ actor PluginKeeper {
     while true {
       let began = ContinuousClock.now
       var reason: String = ""
-      do { try await serve() } catch { reason = "\(error)" }
+      do { try await serve() } catch { reason = await explain(error) }
       if Task.isCancelled { return }
-      // A process that has died is seen to end a moment after its socket has.
-      _ = await waitUntil(within: .milliseconds(100)) { record.process?.end != nil }
-      reason = record.process?.end ?? reason
       await role?.lost(reason)
       await endProcess()
       hasTried = true
@@ -95,6 +92,14 @@ actor PluginKeeper {
       do { try await Task.sleep(for: pause) } catch { return }
       pause = min(pause * 2, Self.longestPause)
     }
+  }
+
+  /// A call fails with little to say when the process has died.
+  private func explain(_ error: any Error) async -> String {
+    guard error is GRPCStatus else { return "\(error)" }
+    // It is seen to end a moment after its socket has.
+    _ = await waitUntil(within: .milliseconds(100)) { record.process?.end != nil }
+    return record.process?.end ?? "\(error)"
   }
 
   private func serve() async throws {
@@ -197,6 +202,7 @@ actor PluginKeeper {
       return bytes.contains(0x0A) || bytes.count == 8192 || process.end != nil
     }
     guard isThere else { throw PluginError("it has printed no handshake within \(PluginConnection.answerTime)") }
+    if line.isEmpty, let end = process.end { throw PluginError(end) }
     return line
   }
 

@@ -45,6 +45,7 @@ client {
     "driver.allowlist" = "script"
   }
 }
+telemetry { publish_allocation_metrics = true }
 consul {
   auto_advertise = false
   server_auto_join = false
@@ -197,15 +198,14 @@ def observe(agent: Agent) -> dict[str, Any]:
 
     seen["usage"] = eventually("statistics", usage)
     eventually("a signal", lambda: hang_up(1))
+    count = logs().count("hup")
     os.kill(agent.pid("script"), signal.SIGKILL)
-    eventually("a signal after the plugin's crash", lambda: hang_up(logs().count("hup") + 1))
-    before = agent.pid("script")
-    agent.process.kill()
+    eventually("a signal after the plugin's crash", lambda: hang_up(count + 1))
+    agent.process.terminate()
     agent.process.wait()
     agent.start()
-    count = len(eventually("logs after the agent's restart", logs))
-    eventually("a signal after the agent's restart", lambda: hang_up(count) or len(logs()) > count)
-    os.kill(before, 0)
+    count = eventually("logs after the agent's restart", logs).count("hup")
+    eventually("a signal after the agent's restart", lambda: hang_up(count + 1))
     agent.run("job", "stop", "-detach", "j")
     eventually("the task's end", lambda: state()["State"] == "dead")
     seen["end"] = [
@@ -218,6 +218,7 @@ def observe(agent: Agent) -> dict[str, Any]:
 
 def trial(program: str) -> dict[str, Any]:
     with tempfile.TemporaryDirectory(prefix="serai-plugins-", ignore_cleanup_errors=True) as folder:
+        os.environ["TMPDIR"] = folder
         agent = Agent(program, Path(folder))
         try:
             return observe(agent)

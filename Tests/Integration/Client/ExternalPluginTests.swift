@@ -71,7 +71,7 @@ import Testing
       try await until("it has its device") { try await agent.log(web, "t") == "W0\n" }
       try await until("there are statistics") {
         let shown = try await agent.succeeds("alloc", "status", "-stats", web.short)
-        return shown.contains("7.0 MiB") && shown.contains("acme/widget/w1[W0]")
+        return shown.contains("7 MiB/") && shown.contains("acme/widget/w1[W0]")
       }
       let executed = try await agent.serai(
         "alloc", "exec", "-i=false", web.short, "sh", "-c", "echo $NOMAD_JOB_NAME; exit 5")
