@@ -10,7 +10,8 @@ import Testing
     let made = try await scratch.run("\(Programs.packageFolder)/Tests/Support/Plugins/install.sh", [scratch.folder])
     try #require(made.code == 0, "\(made)")
     try Files.replace(
-      "\(scratch.folder)/plugins/noise", with: Array("#!/bin/sh\necho '1|7|noise'\n".utf8), permissions: 0o755)
+      "\(scratch.folder)/plugins/noise", with: Array("#!/bin/sh\necho '1|7|unix|/none|grpc'\n".utf8), permissions: 0o755
+    )
     let settings = """
       plugin_dir = "\(scratch.folder)/plugins"
       plugin "script" {
