@@ -214,7 +214,8 @@ final class EndpointCore: Sendable {
     return SocketAddress(bound).port
   }
 
-  func connect(_ address: SocketAddress, _ region: String?, _ timeout: Duration) async throws(RPCError) -> RPCConnection {
+  func connect(_ address: SocketAddress, _ region: String?, _ timeout: Duration) async throws(RPCError) -> RPCConnection
+  {
     let deadline = ContinuousClock.now + timeout
     var native = address.native
     let descriptor = serai_net_socket(serai_net_address_family(&native))
