@@ -193,7 +193,7 @@ include Tests/Benchmarks/bench.mk
 include Tests/Benchmarks/cni.mk
 include Tests/Benchmarks/nomad.mk
 include Tests/Support/Plugins/plugins.mk
-include Tests/Integration/Federation/regions.mk
+include Tests/Support/regions.mk
 include Tests/UI/ui.mk
 include Tests/Conformance/Nomad/acl.mk
 include Tests/Conformance/Nomad/telemetry.mk

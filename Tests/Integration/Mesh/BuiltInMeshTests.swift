@@ -127,6 +127,44 @@ struct BuiltInMeshTests {
     }
   }
 
+  @Test(.enabled(if: isLong, long)) func theMeshSpansNodesAndOutlivesItsLeader() async throws {
+    try await Scratch.with { scratch in
+      let host = try await NetworkHost(scratch)
+      try await host.output("ip route add default via \(NetworkHost.address)", on: .remote)
+      var (here, there) = (Agent.Host(), Agent.Host())
+      (here.ip, here.namespace) = (host.managementAddress, host.namespace)
+      (there.ip, there.namespace) = (NetworkHost.remoteAddress, host.remoteNamespace)
+      var servers: [Agent] = []
+      for number in 1...3 {
+        let others = servers.map { "\"\($0.serfAddress)\"" }.joined(separator: ", ")
+        let join = "server_join {\n retry_join = [\(others)]\n retry_interval = \"200ms\"\n}"
+        servers.append(try Agent(scratch, .server, label: "s\(number)", serverSettings: join, expect: 3, on: here))
+      }
+      let group = ServerGroup(servers)
+      try await group.start()
+      let near = try host.agent(.clientOf(servers))
+      try await near.start()
+      try Agent(scratch, .clientOf(servers), label: "far", ownCgroup: true, on: there).launch()
+      func submit(_ job: String, _ text: String, on node: String) async throws {
+        let constraint = "constraint {\n attribute = \"${node.unique.name}\"\n value = \"\(node)\"\n}\n"
+        try await near.submit(job, text.replacing("type = ", with: constraint + "type = ", maxReplacements: 1))
+      }
+      try await submit("api", meshServerJob("api"), on: "far")
+      try await submit("web", meshCallerJob("web", upstreams: ["api": 9001, "late": 9002]), on: near.label)
+      try await waitForAnswer("api", host, near)
+
+      let leader = try await group.leader()
+      try await leader.kill()
+      try await expectAnswer("api", host)
+      _ = try await group.leader(among: group.others(than: leader))
+      // The new leader signs with the same authority, so the old caller trusts the new callee.
+      try await submit("late", meshServerJob("late"), on: "far")
+      try await waitForAnswer("late", at: "http://127.0.0.1:9002/", host, near)
+      try await near.succeeds("intention", "create", "-deny", "web", "api")
+      try await waitForAnswer(nil, host, near)
+    }
+  }
+
   @Test(.enabled(if: isLong, long)) func gatewaysLeadIntoAndOutOfTheMesh() async throws {
     try await Scratch.with { scratch in
       let host = try await NetworkHost(scratch)
