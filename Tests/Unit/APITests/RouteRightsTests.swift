@@ -24,7 +24,7 @@ import Testing
     "v1/search", "v1/vars", "v1/acl/token/self/rights", "v1/search/fuzzy",
   ]
   /// The routes that every valid token may use.
-  private static let ownRoutes: Set<String> = ["v1/acl/policy/self", "v1/acl/token/onetime"]
+  private static let ownRoutes: Set<String> = ["v1/acl/policy/self", "v1/acl/token/onetime", "v1/mesh/roots"]
 
   private struct Call {
     let route: Route
