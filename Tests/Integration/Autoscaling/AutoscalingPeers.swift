@@ -43,9 +43,10 @@ struct ScrapingPrometheus {
   }
 
   /// Nil while it has none, or does not answer.
-  func value(of query: String) async -> Double? {
+  func value(of query: String, secondsAgo: Int = 0) async -> Double? {
+    let moment = secondsAgo == 0 ? "" : "&time=\(time(nil) - secondsAgo)"
     let request = HTTPClientRequest(
-      url: "\(address)/api/v1/query?query=\(percentEncoded(query))", timeout: .seconds(30))
+      url: "\(address)/api/v1/query?query=\(percentEncoded(query))\(moment)", timeout: .seconds(30))
     guard let bytes = try? await scratch.http.request(request).bytes() else { return nil }
     let result = (try? JSON.decode(JSONValue.self, from: bytes))?["data"]?["result"]?.arrayValue?.first
     return result?["value"]?.arrayValue?.last?.stringValue.flatMap { Double($0) }

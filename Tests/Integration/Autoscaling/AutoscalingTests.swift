@@ -140,7 +140,8 @@ import Testing
     try await server.submit("large", job("large", cpu: 600, on: "first"))
     try await server.submit("small", job("small", cpu: 300, on: "first"))
     try await moto.create()
-    try await until("Prometheus has the load", within: 120) { await prometheus.value(of: query) == 90 }
+    // The policy's range query has one point a second, and would miss a sample that is newer than its last.
+    try await until("Prometheus has the load", within: 120) { await prometheus.value(of: query, secondsAgo: 2) == 90 }
     try load(cooldown: "2m", interval: "1m")
     let grown = try await server.policy("cluster_policy", "grows") { $0.scalingMessages.count == 2 }
     #expect(grown.scalingMessages[0] == "scaling from 1 to 2: cpu_allocated_percentage is 90 and wants 2")

@@ -49,8 +49,9 @@ struct BuiltInMeshTests {
         #expect(try await host.fetch(Self.api, timeout: 1) == nil)
         return try await agent.log(api, "connect-proxy-the-api", "stderr").contains("reason=intention")
       }
-      let variables = try await agent.log(web, "web")
-      #expect(variables.contains("NOMAD_UPSTREAM_ADDR_the_api=127.0.0.1:9001"), "\(variables)")
+      try await until("the caller has printed its upstream", orSay: { (try? await agent.log(web, "web")) ?? "" }) {
+        try await agent.log(web, "web").contains("NOMAD_UPSTREAM_ADDR_the_api=127.0.0.1:9001")
+      }
 
       let denied = try await agent.serai("intention", "check", "web", "the-api")
       #expect(denied.code == 2 && denied.output.contains("the default is deny"), "\(denied)")
