@@ -78,6 +78,7 @@ public final class AWSClient: Sendable {
         if error.isExpiry { lease.withLock { $0 = nil } }
         guard error.isTransient || error.isExpiry, attempt < chain.configuration.attempts else { throw error }
         let pause: Int = 200 << min(attempt, 6)
+        // Backoff with jitter, as AWS asks of throttled callers. Cancellation ends it with the last error.
         guard (try? await Task.sleep(for: .milliseconds(Int.random(in: pause / 2...pause)))) != nil else { throw error }
         attempt += 1
       }

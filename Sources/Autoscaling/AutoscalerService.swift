@@ -53,6 +53,7 @@ public actor AutoscalerService: AttachedAutoscaler {
 
   private func begin() {
     loop = Task {
+      // Time is an input of the core, which decides at each tick what is due. Cancellation ends the loop.
       repeat { tick() } while (try? await Task.sleep(for: Self.tickInterval)) != nil
     }
     metrics = Metrics.collect { [weak self] readings in

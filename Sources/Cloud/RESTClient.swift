@@ -63,6 +63,7 @@ struct RESTClient: Sendable {
       guard Self.isTransient(status, document), attempt < attempts, asked <= Self.longestPause else { throw error }
       let backoff: Int = 200 << attempt
       let pause: Duration = max(.seconds(asked), .milliseconds(Int.random(in: backoff / 2...backoff)))
+      // Backoff with jitter, or what Retry-After asks for. Cancellation ends it with the last error.
       guard (try? await Task.sleep(for: pause)) != nil else { throw error }
       attempt += 1
     }

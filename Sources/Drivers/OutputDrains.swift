@@ -44,6 +44,7 @@ public struct OutputDrains: Sendable {
     let deadline = ContinuousClock.now + .seconds(30)
     // The second is opened last.
     while !Self.hasReader(paths.errors) {
+      // Nothing signals that a FIFO has got a reader, so it is polled.
       guard ContinuousClock.now < deadline, (try? await Task.sleep(for: .milliseconds(5))) != nil else {
         await remove(handle)
         throw DriverError(.system, "\(program) -drain has not opened \(paths.errors)")

@@ -36,7 +36,7 @@ def eventually(attempt: Callable[[], Any]) -> Any:
         except (OSError, subprocess.CalledProcessError):
             if time.monotonic() > deadline:
                 raise
-            time.sleep(0.2)
+            time.sleep(0.2)  # The interval of the polling.
 
 
 def write_configurations(folder: Path) -> list[Path]:

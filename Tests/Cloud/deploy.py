@@ -36,7 +36,7 @@ def wait_for(what, condition, seconds):
     deadline = time.monotonic() + seconds
     while not condition():
         assert time.monotonic() < deadline, f"not within {seconds} s: {what}"
-        time.sleep(0.5)
+        time.sleep(0.5)  # The interval of the polling.
 
 
 def listens(port):

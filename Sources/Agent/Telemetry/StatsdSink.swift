@@ -74,6 +74,7 @@ struct StatsdSink {
         }
       }
       var encoder = StatsdEncoder()
+      // One push per collection interval, until the task is cancelled.
       while (try? await Task.sleep(for: .nanoseconds(interval))) != nil {
         let updates: [StatsdEncoder.Update] = encoder.updates(from: await read())
         for (target, queue) in zip(targets, queues) {
@@ -92,6 +93,7 @@ struct StatsdSink {
       while let packet = left.first {
         try await Self.write(packet, to: socket, since: began, limit: max(interval, 1_000_000_000))
         left.removeFirst()
+        // Datagrams have no flow control: the receiver needs time to empty its buffer.
         if !target.isStream, left.count % Self.burst == 0 { try? await Task.sleep(for: .milliseconds(1)) }
       }
     } catch {
@@ -147,6 +149,7 @@ struct StatsdSink {
         continue
       }
       guard sent == -Int(EAGAIN) else { throw Failure(reason: "send: \(errnoName(Int32(-sent)))") }
+      // The socket is not on the reactor, so a full buffer is polled. Cancellation counts as a failure.
       guard Metrics.now - began < limit, (try? await Task.sleep(for: .milliseconds(5))) != nil else {
         throw Failure(reason: "the receiver is too slow, or does not answer")
       }

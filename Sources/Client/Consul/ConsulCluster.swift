@@ -47,6 +47,7 @@ final class ConsulCluster: Sendable {
     guard index > 0 else { return try await query(0) }
     guard waiting.add(1, ordering: .relaxed).newValue <= urgency.mostWaiting else {
       waiting.subtract(1, ordering: .relaxed)
+      // Consul limits the connections of one address, so a query beyond that limit polls instead of blocking.
       try? await Task.sleep(for: urgency.pollingInterval * Double.random(in: 0.5...1))
       return try await query(0)
     }

@@ -53,6 +53,7 @@ final class ProxyHook: TaskHook {
         written = configuration
         return flush(runner)
       }
+      // The configuration is complete only when all its queries have answered, so it is polled.
       guard (try? await Task.sleep(for: pause)) != nil else { throw .setup("the set-up was cancelled") }
       pause = min(pause + Self.pollingInterval, .milliseconds(250))
     }
@@ -217,6 +218,7 @@ final class ProxyHook: TaskHook {
     let deadline: ContinuousClock.Instant = .now + startLimit
     for proxy in runner.plan.group.tasks where proxy.isBuiltInProxy && proxy.meshRole == .sidecar {
       while runner.machine.serves(proxy.name), .now < deadline, await report(of: proxy.name, runner) == nil {
+        // The proxy reports in a file, which has to be polled.
         guard (try? await Task.sleep(for: pollingInterval)) != nil else { return }
       }
     }

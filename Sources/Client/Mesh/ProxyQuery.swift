@@ -31,6 +31,7 @@ struct ProxyQuery: Sendable {
         if Task.isCancelled { return }
         await deliver(.success(change))
         backoff = RetryBackoff(limit: backoff.limit)
+        // Bounds the rate of queries. After a cancellation the loop ends.
         try? await Task.sleep(for: Self.spacing)
       } catch {
         if Task.isCancelled { return }

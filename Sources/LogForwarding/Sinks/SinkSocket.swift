@@ -102,6 +102,7 @@ final class SinkSocket {
       var unacknowledged: Int32 = 0
       guard ioctl(descriptor.number, UInt(TIOCOUTQ), &unacknowledged) == 0, unacknowledged > 0 else { return }
       guard pause < 10_000_000 || keepWaiting() else { throw .interrupted }
+      // No event says that the peer has acknowledged everything, so the queue is polled.
       Clock.sleep(nanoseconds: pause)
       pause = min(pause * 2, 50_000_000)
     }

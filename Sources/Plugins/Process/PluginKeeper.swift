@@ -10,7 +10,7 @@ protocol PluginRole: AnyObject, Sendable {
   /// Works with a configured process until that fails.
   /// - Parameter ready: to be called after each fingerprint.
   func serve(_ connection: PluginConnection, _ record: PluginRecord, ready: @Sendable () async -> Void) async throws
-  /// There is no process for now.
+  /// The process has ended, and its replacement has not started yet.
   func lost(_ reason: String) async
 }
 

@@ -78,6 +78,7 @@ extension Server {
         }
         replication.withLock { $0.problem = problem }
         index = 0
+        // Keeps a region that fails at once from being asked in a tight loop.
         try? await Task.sleep(for: .milliseconds(500))
       }
     }

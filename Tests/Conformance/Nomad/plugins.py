@@ -112,7 +112,7 @@ def eventually(what: str, look: Callable[[], Any]) -> Any:
         with contextlib.suppress(OSError, LookupError, TypeError):
             if found := look():
                 return found
-        time.sleep(0.2)
+        time.sleep(0.2)  # The interval of the polling.
     raise TimeoutError(what)
 
 

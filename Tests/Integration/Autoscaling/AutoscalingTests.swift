@@ -235,10 +235,10 @@ import Testing
       // A drain waits for batch work, and this ends when the test says so.
       let blocked = "count = 3\nconstraint { distinct_hosts = true }"
       try await worker.submit(
-        "work", shellJob("work", type: "batch", script: "until [ -e local/done ]; do sleep 0.1; done", group: blocked))
+        "load", shellJob("load", type: "batch", script: "until [ -e local/done ]; do sleep 0.1; done", group: blocked))
       try await worker.policy("pool", "has grown") { $0["Status"] == "cooldown" }
       #expect(HostProcess.text(folder + "/calls") == "grow 3 z\n")
-      let allocation = try await worker.allocation(of: "work", being: "running")
+      let allocation = try await worker.allocation(of: "load", being: "running")
 
       try writePolicy("strategy \"fixed-value\" { value = 2 }", cooldown: "1h")
       let first = try await group.leader()
@@ -254,7 +254,7 @@ import Testing
       let third = try await group.leader(among: group.others(than: second))
       try await third.policy("pool", "still drains") { $0["Status"] == "draining" }
       #expect(HostProcess.text(folder + "/calls") == "grow 3 z\n")
-      try Files.replace("\(worker.dataFolder)/alloc/\(allocation.id)/work/local/done", with: [])
+      try Files.replace("\(worker.dataFolder)/alloc/\(allocation.id)/load/local/done", with: [])
       try await third.policy("pool", "has shrunk") { $0["Status"] == "steady" && $0["Count"] == 2 }
       #expect(HostProcess.text(folder + "/calls") == "grow 3 z\nterminate worker z\n")
       #expect(try await third.succeeds("scaling", "status", "po").contains("drained and terminated worker"))

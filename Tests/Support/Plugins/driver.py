@@ -76,7 +76,7 @@ def start(request: Any, _: Any) -> Any:
     while read(handle, ".pid") is None:
         if keeper.poll():
             return pb.Started(result=1, error="the script cannot be started")
-        time.sleep(0.01)
+        time.sleep(0.01)  # The interval of the polling.
     handles[task.id] = handle
     events.put(pb.Event(id=task.id, alloc_id=task.alloc_id, task=task.name, time=now(), message=config["greeting"]))
     return pb.Started(handle=handle)
@@ -102,7 +102,7 @@ def stop(request: Any, context: Any) -> Any:
     send(handle, signal.Signals[request.signal or "SIGTERM"])
     deadline = time.monotonic() + request.timeout.seconds + request.timeout.nanos / 1e9
     while read(handle, ".status") is None and time.monotonic() < deadline:
-        time.sleep(0.02)
+        time.sleep(0.02)  # The interval of the polling.
     send(handle, signal.SIGKILL)
     return pb.Empty()
 
