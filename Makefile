@@ -61,7 +61,7 @@ build-tests: setup ui
 
 ifdef FILTER
 # The test targets whose name or source matches FILTER. Package.swift leaves out the others; with no match it builds all.
-FILTER_TARGETS := $(shell for folder in Tests/Unit/* Tests/Conformance/OracleTests Tests/Isolation/SupervisorTests Tests/Integration; do \
+FILTER_TARGETS := $(shell for folder in Tests/Unit/*/* Tests/Conformance/OracleTests Tests/Isolation/SupervisorTests Tests/Integration; do \
   name=$$(basename $$folder Tests)Tests; \
   { echo $$name; grep -rhE '(struct|func) ' $$folder; } | grep -qE '$(FILTER)' && echo $$name; done | paste -sd,)
 test: setup peers $(MOTO)

@@ -1,7 +1,7 @@
 // swift-tools-version: 6.1
 import PackageDescription
 
-// The layers and what each module is for: Sources/README.md. A test (Tests/Unit/LayoutTests) reads the import lines and
+// The layers and what each module is for: Sources/README.md. A test (Tests/Unit/Project/LayoutTests) reads the import lines and
 // fails when a module imports what its row there does not allow; the dependencies below only tell SwiftPM the build order.
 
 let strict: [SwiftSetting] = [
@@ -15,17 +15,29 @@ let strict: [SwiftSetting] = [
 /// None is left unoptimised: in the CLI that made every command a fifth slower.
 let optimisedForSpeed: Set<String> = ["Codec", "Model", "State", "Scheduler"]
 
-func module(_ name: String, _ dependencies: [String] = [], path: String? = nil) -> Target {
-  let level: String = optimisedForSpeed.contains(name) ? "-O" : "-Osize"
+/// The last component of `Group/Name`.
+func name(of folder: String) -> String { String(folder.split(separator: "/").last ?? "") }
+
+/// - Parameter folder: below Sources, unless `path` says where else.
+func module(_ folder: String, _ dependencies: [String] = [], path: String? = nil, exclude: [String] = []) -> Target {
+  let level: String = optimisedForSpeed.contains(name(of: folder)) ? "-O" : "-Osize"
   return .target(
-    name: name, dependencies: dependencies.map { .init(stringLiteral: $0) }, path: path,
+    name: name(of: folder), dependencies: dependencies.map { .init(stringLiteral: $0) },
+    path: path ?? "Sources/\(folder)", exclude: exclude,
     swiftSettings: strict + [.unsafeFlags([level], .when(configuration: .release))])
 }
 
-func tests(_ name: String, _ dependencies: [String], path: String? = nil) -> Target {
+func program(_ name: String, _ dependencies: [String], path: String? = nil, linker: [LinkerSetting] = []) -> Target {
+  .executableTarget(
+    name: name, dependencies: dependencies.map { .init(stringLiteral: $0) }, path: path ?? "Sources/Programs/\(name)",
+    swiftSettings: strict, linkerSettings: linker)
+}
+
+/// - Parameter folder: below Tests/Unit, unless `path` says where else.
+func tests(_ folder: String, _ dependencies: [String], path: String? = nil) -> Target {
   .testTarget(
-    name: name, dependencies: dependencies.map { .init(stringLiteral: $0) }, path: path ?? "Tests/Unit/\(name)",
-    swiftSettings: strict)
+    name: name(of: folder), dependencies: dependencies.map { .init(stringLiteral: $0) },
+    path: path ?? "Tests/Unit/\(folder)", swiftSettings: strict)
 }
 
 func library(_ name: String, _ package: String) -> Target {
@@ -55,115 +67,110 @@ let shims: [Target] = [
 ]
 
 let modules: [Target] = [
-  module("Linux", ["CLinux"]),
-  module("Log", ["Linux"]),
-  module("Telemetry", ["Linux"]),
-  module("Isolation", ["Linux", "Codec", "CSeccomp", "CCap"]),
-  module("Netlink", ["Linux", "CNetlink"]),
-  module("CNIPlugins", ["Linux", "Codec", "Netlink"], path: "cni-plugins/Plugins"),
-  module("CNI", ["Linux", "Codec", "Netlink", "CNIPlugins"]),
-  module("BaseEncoding"),
-  module("Digests", ["CGnuTLS", "CCrypt"]),
-  module("YAML", ["CYAML"]),
-  module("Codec", ["BaseEncoding"]),
-  module("Cron"),
-  module("DNS"),
-  module("Raft"),
-  module("RegularExpression"),
-  module("HCL", ["BaseEncoding", "Digests", "RegularExpression", "YAML"]),
-  module("TemplateEngine", ["BaseEncoding", "Codec", "Digests", "RegularExpression", "TLS", "YAML"]),
-  module("FilterExpression", ["Codec", "RegularExpression"]),
-  module("Model", ["Codec", "Cron"]),
-  module("Gossip"),
-  module("ProxyConfig", ["Codec"]),
-  module("TLS", ["CGnuTLS"]),
-  module("JWT", ["BaseEncoding", "Codec", "CGnuTLS"]),
-  module("Supervisor", ["Linux", "Isolation", "Codec"]),
-  module("Login", ["BaseEncoding", "Codec", "Digests", "FilterExpression", "HTTP", "JWT", "Linux", "Model"]),
-  module("HCLSchema", ["HCL", "Codec"]),
-  module("Jobspec", ["HCL", "HCLSchema", "Model", "Codec"]),
-  module("ACL", ["HCL", "HCLSchema", "Model", "Codec"]),
-  module("State", ["Model", "Codec"]),
-  module("Scheduler", ["Codec", "Model", "State", "RegularExpression"]),
-  module("Autoscaler", ["Codec", "HCL", "HCLSchema", "Model", "Scheduler", "State"]),
-  module("Replica", ["Codec", "Cron", "Model", "Raft", "Scheduler", "State"]),
-  module("Transport", ["Linux", "Codec", "TLS", "CNet"]),
-  module("GRPC", ["Linux", "TLS", "CNet", "CNghttp2"]),
-  module("Storage", ["Linux", "Codec", "CSQLite"]),
+  module("Base/Linux", ["CLinux"]),
+  module("Base/Async", ["Linux"]),
+  module("Base/Log", ["Linux"]),
+  module("Base/Telemetry", ["Linux"]),
+  module("Base/BaseEncoding"),
+  module("Base/Digests", ["CCrypt", "CGnuTLS"]),
+  module("Base/Codec", ["BaseEncoding"]),
+  module("Base/Storage", ["CSQLite", "Codec", "Linux"]),
+
+  module("Protocols/DNS"),
+  module("Protocols/TLS", ["CGnuTLS"]),
+  module("Protocols/JWT", ["BaseEncoding", "CGnuTLS", "Codec"]),
+  module("Protocols/Transport", ["CNet", "Codec", "Linux", "TLS"]),
+  module("Protocols/GRPC", ["CNet", "CNghttp2", "Linux", "TLS"]),
   module(
-    "HTTP", ["BaseEncoding", "Digests", "Linux", "Codec", "TLS", "CMicrohttpd", "CCurl", "CGnuTLS", "CNet", "CZ"]),
+    "Protocols/HTTP",
+    ["BaseEncoding", "CCurl", "CGnuTLS", "CMicrohttpd", "CNet", "CZ", "Codec", "Digests", "Linux", "TLS"]),
+
+  module("Languages/YAML", ["CYAML"]),
+  module("Languages/Cron"),
+  module("Languages/RegularExpression"),
+  module("Languages/HCL", ["BaseEncoding", "Digests", "RegularExpression", "YAML"]),
+  module("Languages/TemplateEngine", ["BaseEncoding", "Codec", "Digests", "RegularExpression", "TLS", "YAML"]),
+  module("Languages/FilterExpression", ["Codec", "RegularExpression"]),
+  module("Languages/HCLSchema", ["Codec", "HCL"]),
+  module("Languages/Jobspec", ["Codec", "HCL", "HCLSchema", "Model"]),
+
+  module("Core/Raft"),
+  module("Core/Model", ["Codec", "Cron"]),
+  module("Core/Gossip"),
+  module("Core/ACL", ["Codec", "HCL", "HCLSchema", "Model"]),
+  module("Core/State", ["Codec", "Model"]),
+  module("Core/Scheduler", ["Codec", "Model", "RegularExpression", "State"]),
+  module("Core/Autoscaler", ["Codec", "HCL", "HCLSchema", "Model", "Scheduler", "State"]),
+  module("Core/Replica", ["Codec", "Cron", "Model", "Raft", "Scheduler", "State"]),
+
   module(
-    "Server",
+    "Server/Server",
     [
-      "Telemetry",
-      "Linux", "Log", "Codec", "JWT", "Cron", "Model", "Raft", "State", "Scheduler", "Replica", "Storage", "Transport",
-      "Jobspec", "ACL", "Digests", "TLS",
-    ]
-  ),
-  .target(
-    name: "WebUI", dependencies: ["Codec", "HTTP", "Linux", "CWebUI"], exclude: ["app"],
-    swiftSettings: strict + [.unsafeFlags(["-Osize"], .when(configuration: .release))]),
-  module("AWS", ["Codec", "HTTP", "Linux"]),
-  module("Artifact", ["AWS", "BaseEncoding", "Digests", "Linux", "HTTP", "CArchive", "CZ"]),
-  module("Images", ["Artifact", "BaseEncoding", "Codec", "Digests", "Linux", "HTTP", "CArchive"]),
-  module("Cloud", ["AWS", "Codec", "HTTP", "JWT", "Linux", "RegularExpression"]),
-  module("ConsulAPI", ["BaseEncoding", "Codec", "HTTP", "Linux", "Log", "Telemetry"]),
-  module("Membership", ["Linux", "Log", "Telemetry", "Codec", "Model", "Gossip", "TLS", "Transport", "CNet"]),
-  module("Drivers", ["Linux", "Isolation", "Supervisor", "Codec", "Model", "Images"]),
-  module("VaultAPI", ["Codec", "HTTP"]),
-  module("Devices", ["Linux", "Codec", "Model"]),
-  module("LogForwarding", ["Linux", "Log", "Codec", "Supervisor", "HTTP", "TLS", "Transport", "CNet"]),
-  module("Proxy", ["Linux", "Log", "Codec", "ProxyConfig", "CGnuTLS", "CNet", "CNghttp2"]),
-  module("CSI", ["GRPC", "Model"]),
-  module("Plugins", ["Codec", "Devices", "Drivers", "GRPC", "HCL", "Isolation", "Linux", "Log", "Model"]),
-  module("NVIDIA", ["Linux", "Codec", "YAML", "Model", "Devices", "CNVML"]),
-  module(
-    "Client",
-    [
-      "Telemetry",
-      "ConsulAPI",
-      "Linux", "Log", "GRPC", "Codec", "VaultAPI", "TemplateEngine", "Model", "Isolation", "Supervisor", "Drivers",
-      "Devices", "Plugins", "AWS", "Cloud",
-      "Artifact", "LogForwarding",
-      "Images", "HTTP", "Storage", "Transport", "Cron", "RegularExpression", "CNI", "CNIPlugins", "Netlink", "CSI",
-      "DNS", "ProxyConfig", "TLS",
+      "ACL", "Codec", "Cron", "Digests", "JWT", "Jobspec", "Linux", "Log", "Model", "Raft", "Replica", "Scheduler",
+      "State", "Storage", "TLS", "Telemetry", "Transport",
     ]),
+  module("Server/Membership", ["CNet", "Codec", "Gossip", "Linux", "Log", "Model", "TLS", "Telemetry", "Transport"]),
   module(
-    "API",
-    [
-      "Telemetry",
-      "Digests", "Linux", "Log", "HCL", "ConsulAPI", "Codec", "FilterExpression", "Model", "Jobspec", "HTTP",
-      "Transport", "Gossip", "Login",
-      "Membership",
-      "Images", "Server", "Client",
-      "State", "Scheduler", "ACL",
-    ]),
-  module(
-    "Autoscaling",
+    "Server/Autoscaling",
     [
       "AWS", "Autoscaler", "BaseEncoding", "Codec", "HCLSchema", "HTTP", "Linux", "Log", "Model", "Server", "State",
       "Telemetry", "Transport",
     ]),
-  module("Doctor", ["Linux", "Isolation", "Codec", "TLS", "CNI", "Drivers", "Client", "CTimex"]),
+
+  module("Node/Isolation", ["CCap", "CSeccomp", "Codec", "Linux"]),
+  module("Node/Netlink", ["CNetlink", "Linux"]),
+  module("Node/CNI", ["CNIPlugins", "Codec", "Linux", "Netlink"]),
+  module("Node/ProxyConfig", ["Codec"]),
+  module("Node/Supervisor", ["Codec", "Isolation", "Linux"]),
+  module("Node/Artifact", ["AWS", "BaseEncoding", "CArchive", "CZ", "Digests", "HTTP", "Linux"]),
+  module("Node/Images", ["Artifact", "BaseEncoding", "CArchive", "Codec", "Digests", "HTTP", "Linux"]),
+  module("Node/Drivers", ["Codec", "Images", "Isolation", "Linux", "Model", "Supervisor"]),
+  module("Node/Devices", ["Codec", "Linux", "Model"]),
+  module("Node/Proxy", ["CGnuTLS", "CNet", "CNghttp2", "Codec", "Linux", "Log", "ProxyConfig"]),
+  module("Node/Plugins", ["Codec", "Devices", "Drivers", "GRPC", "HCL", "Isolation", "Linux", "Log", "Model"]),
+  module("Node/NVIDIA", ["CNVML", "Codec", "Devices", "Linux", "Model", "YAML"]),
   module(
-    "Agent",
+    "Node/Client",
     [
-      "Telemetry",
-      "ConsulAPI",
-      "Doctor", "CCommit", "Autoscaling", "CNet", "Cloud", "LogForwarding", "BaseEncoding",
-      "Digests", "Linux", "Log", "Codec", "VaultAPI", "JWT", "HCL", "HCLSchema", "Model", "TLS", "HTTP", "Transport",
-      "Membership",
-      "Storage", "Artifact", "Images", "Replica", "Server",
-      "Client", "API", "WebUI",
+      "AWS", "Artifact", "CNI", "CNIPlugins", "CSI", "Cloud", "Codec", "ConsulAPI", "Cron", "DNS", "Devices", "Drivers",
+      "GRPC", "HTTP", "Images", "Isolation", "Linux", "Log", "LogForwarding", "Model", "Netlink", "Plugins",
+      "ProxyConfig", "RegularExpression", "Storage", "Supervisor", "TLS", "Telemetry", "TemplateEngine", "Transport",
+      "VaultAPI",
+    ]),
+  module("Node/Doctor", ["CNI", "CTimex", "Client", "Codec", "Drivers", "Isolation", "Linux", "TLS"]),
+
+  module(
+    "Integrations/Login", ["BaseEncoding", "Codec", "Digests", "FilterExpression", "HTTP", "JWT", "Linux", "Model"]),
+  module("Integrations/AWS", ["Codec", "HTTP", "Linux"]),
+  module("Integrations/Cloud", ["AWS", "Codec", "HTTP", "JWT", "Linux", "RegularExpression"]),
+  module("Integrations/ConsulAPI", ["BaseEncoding", "Codec", "HTTP", "Linux", "Log", "Telemetry"]),
+  module("Integrations/VaultAPI", ["Codec", "HTTP"]),
+  module("Integrations/LogForwarding", ["CNet", "Codec", "HTTP", "Linux", "Log", "Supervisor", "TLS", "Transport"]),
+  module("Integrations/CSI", ["GRPC", "Model"]),
+
+  module("Interface/WebUI", ["CWebUI", "Codec", "HTTP", "Linux"], exclude: ["app"]),
+  module(
+    "Interface/API",
+    [
+      "ACL", "Client", "Codec", "ConsulAPI", "Digests", "FilterExpression", "Gossip", "HCL", "HTTP", "Images",
+      "Jobspec", "Linux", "Log", "Login", "Membership", "Model", "Scheduler", "Server", "State", "Telemetry",
+      "Transport",
     ]),
   module(
-    "CommandLine",
+    "Interface/Agent",
     [
-      "Linux", "TLS", "Codec", "VaultAPI", "Model", "HCL", "HCLSchema", "Jobspec", "HTTP", "TemplateEngine", "Images",
-      "Server",
-      "CCommit",
-      "ConsulAPI",
+      "API", "Artifact", "Autoscaling", "BaseEncoding", "CCommit", "CNet", "Client", "Cloud", "Codec", "ConsulAPI",
+      "Digests", "Doctor", "HCL", "HCLSchema", "HTTP", "Images", "JWT", "Linux", "Log", "LogForwarding", "Membership",
+      "Model", "Replica", "Server", "Storage", "TLS", "Telemetry", "Transport", "VaultAPI", "WebUI",
     ]),
+  module(
+    "Interface/CommandLine",
+    [
+      "CCommit", "Codec", "ConsulAPI", "HCL", "HCLSchema", "HTTP", "Images", "Jobspec", "Linux", "Model", "Server",
+      "TLS", "TemplateEngine", "VaultAPI",
+    ]),
+
+  module("CNIPlugins", ["Codec", "Linux", "Netlink"], path: "cni-plugins/Plugins"),
 ]
 
 /// For programs that run on every node or for every task. Being a linker setting, it lets them share compiled modules with
@@ -171,14 +178,11 @@ let modules: [Target] = [
 let staticInRelease: [LinkerSetting] = [.unsafeFlags(["-static-executable"], .when(configuration: .release))]
 
 let executables: [Target] = [
-  .executableTarget(name: "serai-device-nvidia", dependencies: ["NVIDIA"], swiftSettings: strict),
-  .executableTarget(name: "serai-proxy", dependencies: ["Proxy"], swiftSettings: strict),
-  .executableTarget(name: "serai", dependencies: ["Agent", "CommandLine", "CJemalloc"], swiftSettings: strict),
-  .executableTarget(
-    name: "serai-supervisor", dependencies: ["Supervisor"], swiftSettings: strict, linkerSettings: staticInRelease),
-  .executableTarget(
-    name: "serai-cni", dependencies: ["CNIPlugins"], path: "cni-plugins/serai-cni", swiftSettings: strict,
-    linkerSettings: staticInRelease),
+  program("serai", ["Agent", "CommandLine", "CJemalloc"]),
+  program("serai-device-nvidia", ["NVIDIA"]),
+  program("serai-proxy", ["Proxy"]),
+  program("serai-supervisor", ["Supervisor"], linker: staticInRelease),
+  program("serai-cni", ["CNIPlugins"], path: "cni-plugins/serai-cni", linker: staticInRelease),
 ]
 
 /// Programs and parts that tests and benchmarks drive; nothing of them is installed.
@@ -239,87 +243,96 @@ let testPrograms: [Target] = [
 ]
 
 let testTargets: [Target] = [
-  tests("RaftTests", ["Raft", "Simulation", "Linux"]),
-  tests("ReplicaTests", ["Replica", "Raft", "State", "Scheduler", "Model", "Codec"]),
-  tests("LayoutTests", []),
-  tests("DocumentationTests", ["API", "Agent", "CommandLine", "HCLSchema", "HTTP", "Jobspec", "Linux"]),
+  tests("Base/AsyncTests", ["Async", "Linux"]),
+  tests("Base/LogTests", ["Log"]),
+  tests("Base/TelemetryTests", ["Telemetry"]),
+  tests("Base/BaseEncodingTests", ["BaseEncoding"]),
+  tests("Base/DigestsTests", ["BaseEncoding", "Digests"]),
+  tests("Base/LinuxTests", ["Linux"]),
+  tests("Base/CodecTests", ["Codec"]),
+  tests("Base/StorageTests", ["Codec", "Linux", "Storage"]),
+
+  tests("Protocols/GRPCTests", ["GRPC", "Linux"]),
+  tests("Protocols/TLSTests", ["TLS"]),
+  tests("Protocols/JWTTests", ["BaseEncoding", "Codec", "JWT", "Linux"]),
+  tests("Protocols/HTTPTests", ["CNet", "CZ", "HTTP", "Linux", "TLS"]),
+  tests("Protocols/TransportTests", ["CNet", "Linux", "TLS", "Transport"]),
+  tests("Protocols/DNSTests", ["DNS"]),
+
+  tests("Languages/YAMLTests", ["YAML"]),
+  tests("Languages/RegularExpressionTests", ["RegularExpression"]),
+  tests("Languages/CronTests", ["Cron", "TestOracles"]),
+  tests("Languages/FilterExpressionTests", ["Codec", "FilterExpression"]),
+  tests("Languages/HCLTests", ["HCL"]),
+  tests("Languages/JobspecTests", ["Codec", "HCL", "HCLSchema", "Jobspec", "Model", "TestJobfiles"]),
+  tests("Languages/TemplateEngineTests", ["TemplateEngine", "TemplateOracleProtocol", "TestOracles"]),
+
+  tests("Core/RaftTests", ["Linux", "Raft", "Simulation"]),
+  tests("Core/ReplicaTests", ["Codec", "Model", "Raft", "Replica", "Scheduler", "State"]),
+  tests("Core/GossipTests", ["Gossip"]),
+  tests("Core/ACLTests", ["ACL", "Model"]),
+  tests("Core/AutoscalerTests", ["Autoscaler", "Codec", "Model", "Scheduler", "Simulation", "State", "TestJobfiles"]),
+  tests("Core/StateTests", ["Codec", "Model", "State"]),
+  tests("Core/ModelTests", ["Codec", "Model"]),
+  tests("Core/SchedulerTests", ["Codec", "Model", "Scheduler", "State", "TestJobfiles", "TestOracles"]),
+
+  tests("Server/MembershipTests", ["Codec", "Gossip", "Linux", "Log", "Membership", "Model", "Transport"]),
+  tests(
+    "Server/ServerTests",
+    [
+      "Codec", "HCL", "JWT", "Jobspec", "Linux", "Log", "Model", "Raft", "Replica", "Server", "State", "Storage", "TLS",
+      "TestJobfiles", "TestOracles", "Transport",
+    ]),
+
+  tests("Node/ProxyTests", ["CNet", "Codec", "Linux", "Proxy", "ProxyConfig", "serai-proxy"]),
+  tests("Node/IsolationTests", ["Isolation", "Linux"]),
+  tests("Node/CNITests", ["CNI", "CNIPlugins", "Codec", "Linux", "Netlink", "serai-cni"]),
+  tests("Node/ArtifactTests", ["Artifact", "BaseEncoding", "Digests", "HTTP", "Linux"]),
+  tests("Node/ImagesTests", ["Artifact", "BaseEncoding", "Codec", "HTTP", "Images", "Linux"]),
+  tests("Node/DriversTests", ["Codec", "Drivers", "Images", "Isolation", "Linux", "Model", "Supervisor"]),
+  tests(
+    "Node/ClientTests",
+    [
+      "CNI", "CNIPlugins", "Client", "Codec", "ConsulAPI", "DNS", "Drivers", "Isolation", "Linux", "Log", "Model",
+      "Netlink", "ProxyConfig", "Storage", "Supervisor", "TemplateEngine", "TestJobfiles", "Transport", "VaultAPI",
+      "serai-supervisor",
+    ]),
+  tests("Node/DoctorTests", ["Client", "Doctor", "Linux", "TLS"]),
+  tests("Node/DevicesTests", ["Codec", "Devices", "Linux", "Model", "serai-device-test"]),
+  tests("Node/PluginsTests", ["Codec", "GRPC", "HCL", "Isolation", "Plugins"]),
+  tests("Node/NVIDIATests", ["Codec", "Devices", "Linux", "Model", "NVIDIA"]),
+
+  tests("Integrations/LoginTests", ["BaseEncoding", "Codec", "Digests", "HTTP", "JWT", "Login", "Model"]),
+  tests("Integrations/LogForwardingTests", ["Codec", "HTTP", "Linux", "Log", "LogForwarding", "Supervisor"]),
+  tests("Integrations/CloudTests", ["AWS", "BaseEncoding", "Cloud", "Codec", "Digests", "HTTP", "JWT", "Linux"]),
+
+  tests("Interface/CommandLineTests", ["Codec", "CommandLine", "HTTP", "Model"]),
+  tests("Interface/WebUITests", ["Codec", "HTTP", "WebUI"]),
+  tests(
+    "Interface/APITests", ["API", "Client", "Codec", "HTTP", "Linux", "Log", "Model", "Server", "State", "Transport"]),
+  tests(
+    "Interface/AgentTests",
+    ["Agent", "Client", "Codec", "ConsulAPI", "HCL", "HCLSchema", "Linux", "Log", "Model", "Server", "Telemetry"]),
+
+  tests("Project/LayoutTests", []),
+  tests("Project/DocumentationTests", ["API", "Agent", "CommandLine", "HCLSchema", "HTTP", "Jobspec", "Linux"]),
+
   tests(
     "IntegrationTests",
     [
-      "HTTP", "CTunnel", "Codec", "Model", "Linux", "Simulation", "Transport", "IsolationAttempts", "serai",
-      "serai-supervisor", "serai-cni", "serai-proxy",
-      "serai-device-test", "serai-device-nvidia", "Isolation", "BaseEncoding", "Images",
+      "BaseEncoding", "CTunnel", "Codec", "HTTP", "Images", "Isolation", "IsolationAttempts", "Linux", "Model",
+      "Simulation", "Transport", "serai", "serai-cni", "serai-device-nvidia", "serai-device-test", "serai-proxy",
+      "serai-supervisor",
     ], path: "Tests/Integration"),
-  tests("LoginTests", ["Login", "BaseEncoding", "Codec", "Digests", "HTTP", "JWT", "Model"]),
-  tests("LogTests", ["Log"]),
-  tests("TelemetryTests", ["Telemetry"]),
-  tests("LogForwardingTests", ["LogForwarding", "Codec", "HTTP", "Linux", "Log", "Supervisor"]),
-  tests("BaseEncodingTests", ["BaseEncoding"]),
-  tests("DigestsTests", ["BaseEncoding", "Digests"]),
-  tests("YAMLTests", ["YAML"]),
-  tests("GRPCTests", ["GRPC", "Linux"]),
-  tests("ProxyTests", ["Proxy", "ProxyConfig", "Codec", "Linux", "CNet", "serai-proxy"]),
-  tests("GossipTests", ["Gossip"]),
-  tests("TLSTests", ["TLS"]),
-  tests("JWTTests", ["JWT", "BaseEncoding", "Codec", "Linux"]),
-  tests("MembershipTests", ["Membership", "Gossip", "Model", "Codec", "Linux", "Log", "Transport"]),
-  tests("CommandLineTests", ["CommandLine", "HTTP", "Codec", "Model"]),
-  tests("LinuxTests", ["Linux"]),
-  tests("IsolationTests", ["Isolation", "Linux"]),
   tests(
-    "SupervisorTests", ["Supervisor", "Isolation", "Linux", "IsolationAttempts", "serai-supervisor"],
+    "SupervisorTests", ["Isolation", "IsolationAttempts", "Linux", "Supervisor", "serai-supervisor"],
     path: "Tests/Isolation/SupervisorTests"),
-  tests("CNITests", ["CNI", "CNIPlugins", "Netlink", "Linux", "Codec", "serai-cni"]),
-  tests("CodecTests", ["Codec"]),
-  tests("ArtifactTests", ["Artifact", "BaseEncoding", "Digests", "HTTP", "Linux"]),
-  tests("ImagesTests", ["Images", "Artifact", "BaseEncoding", "Codec", "HTTP", "Linux"]),
-  tests("CloudTests", ["Cloud", "AWS", "BaseEncoding", "Codec", "Digests", "HTTP", "JWT", "Linux"]),
-  tests("DriversTests", ["Drivers", "Images", "Isolation", "Linux", "Supervisor", "Codec", "Model"]),
-  tests(
-    "ClientTests",
-    [
-      "VaultAPI", "ConsulAPI", "ProxyConfig",
-      "Client", "Drivers", "Isolation", "Linux", "Log", "Model", "Codec", "Storage", "Supervisor", "TemplateEngine",
-      "Transport", "serai-supervisor", "TestJobfiles", "CNI", "CNIPlugins", "Netlink", "DNS",
-    ]),
-  tests("DoctorTests", ["Doctor", "Client", "Linux", "TLS"]),
-  tests("DevicesTests", ["Devices", "Model", "Codec", "Linux", "serai-device-test"]),
-  tests("PluginsTests", ["Plugins", "Codec", "GRPC", "HCL", "Isolation"]),
-  tests("NVIDIATests", ["NVIDIA", "Devices", "Model", "Codec", "Linux"]),
-  tests("StorageTests", ["Storage", "Linux", "Codec"]),
-  tests("ACLTests", ["ACL", "Model"]),
-  tests("AutoscalerTests", ["Autoscaler", "Codec", "Model", "Scheduler", "Simulation", "State", "TestJobfiles"]),
-  tests("StateTests", ["State", "Model", "Codec"]),
-  tests("ModelTests", ["Model", "Codec"]),
-  tests("HTTPTests", ["HTTP", "Linux", "TLS", "CNet", "CZ"]),
-  tests("WebUITests", ["WebUI", "HTTP", "Codec"]),
-  tests("TransportTests", ["Transport", "Linux", "TLS", "CNet"]),
-  tests("RegularExpressionTests", ["RegularExpression"]),
-  tests("DNSTests", ["DNS"]),
-  tests("CronTests", ["Cron", "TestOracles"]),
-  tests("FilterExpressionTests", ["FilterExpression", "Codec"]),
-  tests("HCLTests", ["HCL"]),
   tests(
     "OracleTests",
     [
       "Codec", "Cron", "FilterExpression", "FilterExpressionTests", "HCL", "HCLOracleProtocol", "Jobspec", "Model",
-      "Scheduler",
-      "TemplateEngine", "TemplateOracleProtocol", "TestOracles", "serai-hcldec",
+      "Scheduler", "TemplateEngine", "TemplateOracleProtocol", "TestOracles", "serai-hcldec",
     ], path: "Tests/Conformance/OracleTests"),
-  tests("JobspecTests", ["Jobspec", "HCL", "HCLSchema", "Codec", "Model", "TestJobfiles"]),
-  tests("TemplateEngineTests", ["TemplateEngine", "TemplateOracleProtocol", "TestOracles"]),
-  tests("SchedulerTests", ["Scheduler", "State", "Model", "Codec", "TestJobfiles", "TestOracles"]),
-  tests(
-    "ServerTests",
-    [
-      "Server", "JWT", "Replica", "Raft", "Linux", "Log", "HCL", "Jobspec", "Model", "Codec", "State", "Storage",
-      "Transport", "TLS",
-      "TestJobfiles", "TestOracles",
-    ]),
-  tests("APITests", ["API", "Server", "Client", "Linux", "Log", "HTTP", "Model", "Codec", "State", "Transport"]),
-  tests(
-    "AgentTests",
-    ["Agent", "Telemetry", "Client", "ConsulAPI", "HCL", "HCLSchema", "Linux", "Log", "Model", "Codec", "Server"]),
 ]
 
 /// The targets that `roots` need, directly or not.

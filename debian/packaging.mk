@@ -5,7 +5,7 @@ NEEDS_PROGRAMS := $(if $(PROGRAMS),,release)
 # Empty outside a git checkout, also where another project's checkout lies above.
 GIT = $(if $(wildcard .git),git,true)
 COMMIT = $(shell $(GIT) rev-parse HEAD)$(if $(shell $(GIT) status --porcelain --untracked-files=no),+CHANGES)
-RELEASE_VERSION = $(shell sed -n 's/.*let text = "\(.*\)"/\1/p' Sources/Model/Cluster/SeraiVersion.swift)
+RELEASE_VERSION = $(shell sed -n 's/.*let text = "\(.*\)"/\1/p' Sources/Core/Model/Cluster/SeraiVersion.swift)
 # A later commit has a higher version, so that apt takes its package for an upgrade.
 VERSION ?= $(RELEASE_VERSION)$(shell TZ=UTC $(GIT) log -1 --date=format-local:%Y%m%d.%H%M%S --format=+git%cd.%h)
 DEB = $(BUILD)/serai_$(VERSION)_$(shell dpkg --print-architecture).deb

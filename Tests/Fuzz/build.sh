@@ -39,7 +39,7 @@ build_c() { # a shim: C sources, or only a header for a library of the system
   fi
 }
 
-folder() { if [ "$1" = CNIPlugins ]; then echo cni-plugins/Plugins; else echo "Sources/$1"; fi; }
+folder() { if [ "$1" = CNIPlugins ]; then echo cni-plugins/Plugins; else echo Sources/*/"$1"; fi; }
 
 build_module() { # a module after those that it imports
   case $built in *" $1 "*) return ;; esac

@@ -1,5 +1,5 @@
 # The web UI: its bundle, its linters, its tests in a browser and its benchmark.
-UI_APP := Sources/WebUI/app
+UI_APP := Sources/Interface/WebUI/app
 UI_BUILD := $(BUILD)/ui
 # What the bundle is made with and of.
 UI_PACKAGES := esbuild node-preact node-xterm node-chart.js libjs-codemirror python3

@@ -2,7 +2,7 @@ import Linux
 
 /// The manual's files, by their paths from the top of the repository.
 enum Pages {
-  static let root = "/" + #filePath.split(separator: "/").dropLast(4).joined(separator: "/")
+  static let root = "/" + #filePath.split(separator: "/").dropLast(5).joined(separator: "/")
 
   /// The pages that are not generated.
   static func written() throws -> [String] {

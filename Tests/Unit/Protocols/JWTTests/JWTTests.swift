@@ -9,7 +9,7 @@ import Testing
 
   /// Public keys, and a token for each algorithm that PyJWT signed with their private halves.
   private func fixture() throws -> (bytes: [UInt8], json: JSONValue) {
-    let tests = Files.parent(of: Files.parent(of: Files.parent(of: #filePath)))
+    let tests = Files.parent(of: #filePath) + "/../../.."
     let text = try Files.readText(tests + "/Support/JWT/pyjwt.json")
     return (Array(text.utf8), try JSON.decode(JSONValue.self, from: text))
   }

@@ -9,8 +9,7 @@ import Testing
     let rows = try layerTable(of: sources + "/README.md")
     #expect(rows.count > 15)
     for (module, row) in rows.sorted(by: { $0.key < $1.key }) {
-      let folder = module == "CNIPlugins" ? sources + "/../cni-plugins/Plugins" : sources + "/" + module
-      let files = swiftFiles(under: folder)
+      let files = swiftFiles(under: moduleFolders()[module] ?? "")
       #expect(!files.isEmpty, "\(module) has a row and no sources")
       for file in files {
         for imported in importedModules(of: try contents(of: file)) {
@@ -33,8 +32,8 @@ import Testing
   @Test func everyFolderUnderSourcesHasARow() throws {
     let rows = try layerTable(of: sources + "/README.md")
     let executables: Set = ["serai", "serai-supervisor", "serai-device-nvidia", "serai-proxy"]
-    for folder in folders(under: sources) where !executables.contains(folder) {
-      #expect(rows[folder] != nil, "Sources/\(folder) has no row in Sources/README.md")
+    for (module, folder) in moduleFolders() where !executables.contains(module) {
+      #expect(rows[module] != nil, "\(folder) has no row in Sources/README.md")
     }
   }
 
@@ -102,7 +101,17 @@ func importedModules(of source: String) -> [String] {
 }
 
 func sourcesFolder(_ file: String = #filePath) -> String {
-  file.split(separator: "/", omittingEmptySubsequences: false).dropLast(4).joined(separator: "/") + "/Sources"
+  file.split(separator: "/", omittingEmptySubsequences: false).dropLast(5).joined(separator: "/") + "/Sources"
+}
+
+/// The folder of each module and program, by its name.
+func moduleFolders() -> [String: String] {
+  let sources = sourcesFolder()
+  var found = ["CNIPlugins": sources + "/../cni-plugins/Plugins"]
+  for group in folders(under: sources) {
+    for module in folders(under: "\(sources)/\(group)") { found[module] = "\(sources)/\(group)/\(module)" }
+  }
+  return found
 }
 
 func trimmed(_ text: some StringProtocol) -> String {

@@ -93,7 +93,7 @@ struct FieldListTests {
   ]
 
   @Test func theListAboveIsComplete() throws {
-    let sources = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../../Sources/Model")
+    let sources = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../../../Sources/Core/Model")
     var names: Set<String> = []
     for file in try FileManager.default.subpathsOfDirectory(atPath: sources.path) where file.hasSuffix(".swift") {
       let text = try String(contentsOf: sources.appending(path: file), encoding: .utf8)

@@ -5,7 +5,9 @@ import Testing
 /// A field counts as read when a file of those modules has `.field` and also names the type or a property that leads to it.
 /// Parsing, defaults, validation and display don't count.
 @Suite struct JobFieldTests {
-  private static let actingModules = ["Client", "Drivers", "Model/Mesh", "Replica", "Scheduler", "Server", "State"]
+  private static let actingModules = [
+    "Node", "Core/Model/Mesh", "Core/Replica", "Core/Scheduler", "Core/State", "Server/Server",
+  ]
 
   /// Types whose blocks are refused as a whole, with a text of the refusal.
   private static let refusedBlocks: [String: String] = [
@@ -39,7 +41,7 @@ import Testing
 
   @Test func everyFieldOfAJobIsActedOnOrRefused() throws {
     let sources = sourcesFolder()
-    let model = try swiftFiles(under: sources + "/Model").map(contents)
+    let model = try swiftFiles(under: sources + "/Core/Model").map(contents)
     let acting = try Self.actingModules.flatMap { swiftFiles(under: sources + "/" + $0) }.map(contents)
     let unread = Self.unreadFields(model: model, acting: acting)
     let excepted = Self.exceptions.flatMap { $0.fields.split(separator: " ").map(String.init) }

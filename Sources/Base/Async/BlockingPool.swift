@@ -1,0 +1,109 @@
+internal import Linux
+internal import Synchronization
+
+/// Runs calls that block or compute for long on a bounded number of threads, never on Swift's cooperative pool.
+///
+/// Most work uses `shared`. Work that needs a limit, an order or a stack of its own, or that can block for as long as an
+/// outside caller likes, gets a pool of its own, so that it cannot starve the rest. Threads end when nothing waits. A
+/// thread serves many calls, so a call must not change it: no `setns`, `unshare` or change of ids.
+public final class BlockingPool: Sendable {
+  /// The pool for work that needs nothing special. Its stacks have room for the buffers of libcurl and libarchive.
+  public static let shared: BlockingPool = BlockingPool(named: "blocking", threads: 256)
+
+  private typealias Job = @Sendable () -> Void
+
+  private struct State {
+    var waiting: ArraySlice<Job> = []
+    var threads: Int = 0
+  }
+
+  private let name: String
+  private let limit: Int
+  private let stackBytes: Int
+  private let state: Mutex<State> = Mutex(State())
+
+  /// - Parameters:
+  ///   - name: of its threads, as `ps` shows it.
+  ///   - threads: at most so many calls run at once; the others wait in the order of their arrival.
+  ///   - stackBytes: address space for each thread's stack.
+  public init(named name: String, threads: Int, stackBytes: Int = 2 << 20) {
+    (self.name, self.limit, self.stackBytes) = (name, threads, stackBytes)
+  }
+
+  /// Runs `body` to its end, also if the task is cancelled.
+  public func run<Value: Sendable, Failure: Error>(
+    _ body: @escaping @Sendable () throws(Failure) -> Value
+  ) async throws(Failure) -> Value {
+    let result: Result<Value, Failure> = await withCheckedContinuation { continuation in
+      submit { continuation.resume(returning: Result(catching: body)) }
+    }
+    return try result.get()
+  }
+
+  /// Runs `body`, which asks its argument now and then whether the task has been cancelled.
+  public func runCancellable<Value: Sendable, Failure: Error>(
+    _ body: @escaping @Sendable (Cancellation) throws(Failure) -> Value
+  ) async throws(Failure) -> Value {
+    let cancellation: Cancellation = Cancellation()
+    let result: Result<Value, Failure> = await withTaskCancellationHandler {
+      await run { Result { () throws(Failure) in try body(cancellation) } }
+    } onCancel: {
+      cancellation.cancel()
+    }
+    return try result.get()
+  }
+
+  /// Runs `job` without waiting for it. When the process can start no thread and the pool has none, the caller's thread
+  /// does the work: that is better than losing it.
+  public func submit(_ job: @escaping @Sendable () -> Void) {
+    let startsThread: Bool = state.withLock { state in
+      state.waiting.append(job)
+      guard state.threads < limit else { return false }
+      state.threads += 1
+      return true
+    }
+    guard startsThread else { return }
+    do throws(SystemError) {
+      try DetachedThread.start(named: name, stackBytes: stackBytes) { [self] in work() }
+    } catch {
+      let isAlone: Bool = state.withLock { state in
+        guard state.threads > 1 else { return true }
+        state.threads -= 1
+        return false
+      }
+      if isAlone { work() }
+    }
+  }
+
+  private func work() {
+    while let job = takeJob() { job() }
+  }
+
+  private func takeJob() -> Job? {
+    state.withLock { state in
+      guard !state.waiting.isEmpty else {
+        (state.waiting, state.threads) = ([], state.threads - 1)
+        return nil
+      }
+      // The slice's storage would keep the job, and all that it captures, until the queue is empty.
+      var job: Job = {}
+      swap(&job, &state.waiting[state.waiting.startIndex])
+      state.waiting.removeFirst()
+      return job
+    }
+  }
+}
+
+/// Tells blocking work that nobody waits for its result any more.
+public final class Cancellation: Sendable {
+  private let flag: Atomic<Bool> = Atomic(false)
+
+  /// Not cancelled.
+  public init() {}
+
+  /// Whether `cancel` has been called.
+  public var isCancelled: Bool { flag.load(ordering: .relaxed) }
+
+  /// May be called from any thread, and again.
+  public func cancel() { flag.store(true, ordering: .relaxed) }
+}

@@ -1,0 +1,35 @@
+/// Sleeps. False if the task was cancelled before the time was over.
+@discardableResult
+public func sleep(for duration: Duration) async -> Bool {
+  // The runtime traps on a deadline that does not fit into 64 bits of nanoseconds.
+  let century: Duration = .seconds(100 * 365 * 86_400)
+  do { try await Task.sleep(for: min(max(duration, .zero), century)) } catch { return false }
+  return true
+}
+
+/// Polls until `condition` holds; for what cannot send a `Signal`. False if the time is over or the task was cancelled.
+public func waitUntil<Failure: Error>(
+  within limit: Duration, every interval: Duration = .milliseconds(20), isolation: isolated (any Actor)? = #isolation,
+  _ condition: () async throws(Failure) -> Bool
+) async throws(Failure) -> Bool {
+  let started: ContinuousClock.Instant = .now
+  while try await !condition() {
+    guard started.duration(to: .now) < limit, await sleep(for: interval) else { return false }
+  }
+  return true
+}
+
+/// Runs `body`, and cancels it when the time is over. Nil then, once `body` has returned, or if the task was cancelled.
+public func withTimeout<Value: Sendable>(
+  _ limit: Duration, _ body: @escaping @Sendable () async throws -> Value
+) async rethrows -> Value? {
+  try await withThrowingTaskGroup(of: Value?.self) { group in
+    group.addTask { try await body() }
+    group.addTask {
+      await sleep(for: limit)
+      return nil
+    }
+    defer { group.cancelAll() }
+    return try await group.next() ?? nil
+  }
+}
