@@ -69,7 +69,7 @@ let shims: [Target] = [
 let modules: [Target] = [
   module("Base/Linux", ["CLinux"]),
   module("Base/Async", ["Linux"]),
-  module("Base/Log", ["Linux"]),
+  module("Base/Log"),
   module("Base/Telemetry", ["Linux"]),
   module("Base/BaseEncoding"),
   module("Base/Digests", ["CCrypt", "CGnuTLS"]),
@@ -121,7 +121,7 @@ let modules: [Target] = [
   module("Node/Netlink", ["CNetlink", "Linux"]),
   module("Node/CNI", ["CNIPlugins", "Codec", "Linux", "Netlink"]),
   module("Node/ProxyConfig", ["Codec"]),
-  module("Node/Supervisor", ["Codec", "Isolation", "Linux"]),
+  module("Node/Supervisor", ["Isolation", "Linux"]),
   module("Node/Artifact", ["AWS", "BaseEncoding", "CArchive", "CZ", "Digests", "HTTP", "Linux"]),
   module("Node/Images", ["Artifact", "BaseEncoding", "CArchive", "Codec", "Digests", "HTTP", "Linux"]),
   module("Node/Drivers", ["Codec", "Images", "Isolation", "Linux", "Model", "Supervisor"]),

@@ -19,6 +19,46 @@ import Testing
     }
   }
 
+  @Test func noRowAllowsWhatItsModuleDoesNotImport() throws {
+    let folders = moduleFolders()
+    for (module, row) in try layerTable(of: sources + "/README.md") {
+      let imports = try swiftFiles(under: folders[module] ?? "").flatMap { importedModules(of: try contents(of: $0)) }
+      let unused = row.allowed.subtracting(imports).sorted()
+      #expect(unused.isEmpty, "\(module) does not import \(unused): remove that from its row of Sources/README.md")
+    }
+  }
+
+  @Test func everyRowStandsUnderTheHeadingOfItsFolder() throws {
+    let folders = moduleFolders()
+    for (module, row) in try layerTable(of: sources + "/README.md") where module != "CNIPlugins" {
+      #expect(folders[module] == "\(sources)/\(row.group)/\(module)", "\(module)'s row stands under \(row.group)")
+    }
+  }
+
+  @Test func theCoresImportNothingThatDoesInputOrOutput() throws {
+    let rows = try layerTable(of: sources + "/README.md")
+    let cores = folders(under: sources + "/Core")
+    #expect(cores.contains("Raft"))
+    for core in cores {
+      let impure = impureImports(of: core, in: rows)
+      #expect(impure.isEmpty, "\(core) depends on \(impure): do the I/O in a shell, and pass its result in")
+    }
+    // The C library has I/O too. These files take only arithmetic and constants from it.
+    let arithmetic: Set = ["Packets.swift", "Suspicion.swift", "SignalNames.swift", "FitScore.swift"]
+    for file in swiftFiles(under: sources + "/Core") {
+      var forbidden: Set = ["Glibc", "FoundationEssentials"]
+      if arithmetic.contains(where: { file.hasSuffix("/" + $0) }) { forbidden.remove("Glibc") }
+      let found = forbidden.intersection(importedModules(of: try contents(of: file)))
+      #expect(found.isEmpty, "\(file) imports \(found), which can do I/O")
+    }
+  }
+
+  @Test func inputOrOutputBelowACoreIsNoticed() throws {
+    var rows = try layerTable(of: sources + "/README.md")
+    rows["Cron"]?.allowed.insert("Linux")
+    #expect(impureImports(of: "State", in: rows) == ["Linux"])
+  }
+
   @Test func importsGoDownTheLayersOrSidewaysOnlyWhereTheRowSaysSo() throws {
     let rows = try layerTable(of: sources + "/README.md")
     for (module, row) in rows {
@@ -57,6 +97,8 @@ import Testing
 
 /// One row of the table.
 struct LayerRow {
+  /// The heading that the row stands under.
+  var group: String
   var layer: Int
   var allowed: Set<String>
   /// Modules that must link without Foundation.
@@ -72,14 +114,29 @@ struct LayerRow {
 func layerTable(of path: String) throws -> [String: LayerRow] {
   let glibcOnly: Set = ["Linux", "Isolation", "Codec", "Supervisor", "Netlink", "CNIPlugins"]
   var rows: [String: LayerRow] = [:]
-  for line in try contents(of: path).split(separator: "\n") where line.hasPrefix("| ") {
+  var group = ""
+  for line in try contents(of: path).split(separator: "\n") {
+    if line.hasPrefix("## ") { group = String(line.dropFirst(3)) }
     let cells = line.split(separator: "|", omittingEmptySubsequences: false).map { trimmed($0) }
     guard cells.count >= 6, let layer = Int(cells[1]) else { continue }
     let module = cells[2].filter { $0 != "`" }
-    let allowed = cells[4].split(separator: ",").map { trimmed($0).filter { $0 != "`" } }
-    rows[module] = LayerRow(layer: layer, allowed: Set(allowed), glibcOnly: glibcOnly.contains(module))
+    let allowed = cells[4].split(separator: ",").map { trimmed($0).filter { $0 != "`" } }.filter { !$0.isEmpty }
+    rows[module] = LayerRow(group: group, layer: layer, allowed: Set(allowed), glibcOnly: glibcOnly.contains(module))
   }
   return rows
+}
+
+/// What a module depends on, directly or not, that is neither a core nor known only to compute.
+func impureImports(of module: String, in rows: [String: LayerRow]) -> Set<String> {
+  let pure: Set = [
+    "BaseEncoding", "Codec", "Cron", "Digests", "FilterExpression", "HCL", "HCLSchema", "Jobspec", "RegularExpression",
+    "YAML",
+  ]
+  // These two hand bytes in memory to a C library.
+  let shims = ["Digests": ["CGnuTLS", "CCrypt"], "YAML": ["CYAML"]]
+  return (rows[module]?.allowed ?? []).subtracting(shims[module] ?? []).reduce(into: []) { found, other in
+    found.formUnion(pure.contains(other) || rows[other]?.group == "Core" ? impureImports(of: other, in: rows) : [other])
+  }
 }
 
 /// The modules named by import lines, in order; comments and strings that merely mention imports do not count.
