@@ -93,7 +93,7 @@ def user_data(instance):
 
 
 class Deployment:
-    """A copy of the example, prepared as docs/cloud.md says."""
+    """A copy of the example, prepared as docs/integrate/cloud.md says."""
 
     def __init__(self, options, work):
         self.program, self.folder = options.terraform, work / "example"

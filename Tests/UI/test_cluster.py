@@ -99,7 +99,7 @@ class ClusterTests(BrowserTest):
     def test_behind_the_documented_nginx_with_an_outage(self):
         self.expect_failures("net")
         folder = self.folder()
-        server = re.search(r"```nginx\n(.*?)```", (REPOSITORY / "docs/ui.md").read_text(), re.S)[1]
+        server = re.search(r"```nginx\n(.*?)```", (REPOSITORY / "docs/operate/ui.md").read_text(), re.S)[1]
         server = re.sub(r"listen .*;", "listen 127.0.0.1:8080;", re.sub(r"ssl_.*;", "", server))
         paths = "".join(f"{kind}_temp_path {folder};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
         (folder / "nginx.conf").write_text(f"daemon off; user root; pid {folder}/pid; events {{}} http {{ access_log off; {paths} {server} }}")

@@ -1,4 +1,4 @@
-# Alerting rules for Prometheus. Name this file under `rule_files`, and see docs/monitoring.md for the scrape
+# Alerting rules for Prometheus. Name this file under `rule_files`, and see docs/operate/monitoring.md for the scrape
 # configuration that they expect: a scrape job called "serai" with `honor_labels: true`.
 groups:
   - name: serai-servers

@@ -3,7 +3,7 @@ import CSQLite
 /// An open SQLite database; the only owner of its handle, so it is closed exactly once.
 ///
 /// Every database of this module has `synchronous=FULL`: a COMMIT that returned is on the disk
-/// (sqlite.org/pragma.html#pragma_synchronous), which is what rule 7 of docs/architecture.md asks.
+/// (sqlite.org/pragma.html#pragma_synchronous), which is what rule 7 of docs/develop/architecture.md asks.
 ///
 /// Sendable though it holds a C pointer: the handle never leaves this value, the value can't be copied, and SQLite in
 /// its multi-thread mode (SQLITE_OPEN_NOMUTEX) allows any thread to use a connection as long as only one does at a

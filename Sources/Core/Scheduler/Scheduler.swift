@@ -12,7 +12,7 @@ public import State
 /// - Every feasible node is scored, not a sample; nodes are not shuffled. Equal nodes are told apart by random bits.
 /// - What a plan stops is not free for the same plan. Only the replacement of an allocation may count on that one's place,
 ///   on the same node, and a placement that preempts on its victims' place: `Placement.startsAfter` names whom its client
-///   waits for before it starts it (rule 6 of docs/architecture.md).
+///   waits for before it starts it (rule 6 of docs/develop/architecture.md).
 /// - Who is preempted is the smallest sacrifice on any node (`PreemptionCost`), whatever the node's score and the victims'
 ///   `migrate` block; room that stopping allocations are about to give is waited for before anybody is preempted.
 /// - Every task with `cores` has cores of its own, also tasks that never run at the same time.

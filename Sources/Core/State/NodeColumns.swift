@@ -5,7 +5,7 @@ public import Model
 ///
 /// Each node has a slot as long as it is registered; a free slot has no flags, so `isCandidate` is false, and is given to
 /// the next node. Slots and class numbers mean nothing outside this process. What is used covers every allocation whose
-/// client has not said that it ended, also one that is being stopped (rule 6 of docs/architecture.md).
+/// client has not said that it ended, also one that is being stopped (rule 6 of docs/develop/architecture.md).
 ///
 /// A value type: the scheduler can keep a copy.
 public struct NodeColumns: Sendable {

@@ -7,7 +7,7 @@ internal import Supervisor
 
 // Which allocations this node has: what an earlier agent left, and what the servers say.
 //
-// Room on a node is free when what held it has ended (rule 6 of docs/architecture.md). The servers know that of all that they heard of;
+// Room on a node is free when what held it has ended (rule 6 of docs/develop/architecture.md). The servers know that of all that they heard of;
 // of what they gave up while this node was not heard of (lost, or forgotten) they can only suppose it. They may have
 // placed others in that room, so no allocation begins here before all of that has ended.
 

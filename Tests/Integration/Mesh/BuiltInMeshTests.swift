@@ -178,7 +178,7 @@ struct BuiltInMeshTests {
         "old",
         shellJob("old", script: webServerScript(text: "old", ports: "8000"), group: plain.replacing("80", with: "8000"))
       )
-      let page = try Files.readText("\(Programs.packageFolder)/docs/mesh.md").split(separator: "```")
+      let page = try Files.readText("\(Programs.packageFolder)/docs/jobs/mesh.md").split(separator: "```")
       let gateways = try #require(page.first { $0.hasPrefix("hcl\njob \"gateways\"") })
       try await agent.submit("gateways", String(gateways.dropFirst(4)))
       try await waitForAnswer("api", at: "http://127.0.0.1:8080/", host, agent)

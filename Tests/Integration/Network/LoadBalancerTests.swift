@@ -2,7 +2,7 @@ import Codec
 import Linux
 import Testing
 
-/// The job of docs/networking.md and the two bridge jobs of docs/examples.
+/// The job of docs/jobs/networking.md and the two bridge jobs of docs/examples.
 @Suite(
   .enabled(if: NetworkHost.isAvailable, NetworkHost.requirement),
   .enabled(if: Files.exists("/usr/sbin/nginx"), "needs the package nginx"), .timeLimit(.minutes(20)))
@@ -47,7 +47,7 @@ struct LoadBalancerTests {
       for name in ["echo-bridge", "load-balancer"] {
         try await agent.succeeds("job", "run", "-detach", "\(Self.examples)/\(name).nomad.hcl")
       }
-      let page = try Files.readText("\(Programs.packageFolder)/docs/networking.md").split(separator: "```")
+      let page = try Files.readText("\(Programs.packageFolder)/docs/jobs/networking.md").split(separator: "```")
       try await agent.submit("web", String(try #require(page.first { $0.hasPrefix("hcl\n") }).dropFirst(4)))
       #expect(try await host.answer("http://127.0.0.1:8080/").hasPrefix("Hello from 172.26.64."))
 

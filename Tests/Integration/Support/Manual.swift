@@ -72,7 +72,7 @@ struct Manual {
   var sections: [Section] = []
 
   init() throws {
-    for page in ["README.md", "docs/first-job.md", "docs/operations.md", "docs/contributing.md"] {
+    for page in ["README.md", "docs/start/first-job.md", "docs/operate/cluster.md", "docs/develop/contributing.md"] {
       read(try Files.readText("\(Programs.packageFolder)/\(page)"))
     }
   }

@@ -1,4 +1,4 @@
-# Three servers and three clients with mutual TLS, gossip encryption, ACLs and auto-join. See ../../cloud.md.
+# Three servers and three clients with mutual TLS, gossip encryption, ACLs and auto-join. See docs/integrate/cloud.md.
 
 terraform {
   required_version = ">= 1.5"

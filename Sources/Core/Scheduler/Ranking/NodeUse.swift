@@ -3,7 +3,7 @@ import Model
 import State
 
 /// The columns, and beside them what the plan in the making takes from nodes. Nothing is given back: what the plan stops
-/// is free when its client says so (rule 6 of docs/architecture.md), not before.
+/// is free when its client says so (rule 6 of docs/develop/architecture.md), not before.
 struct NodeUse {
   let columns: NodeColumns
   private(set) var taken: [Int: Taken] = [:]

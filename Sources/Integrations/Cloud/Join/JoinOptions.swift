@@ -46,7 +46,7 @@ struct JoinOptions {
   /// Refuses what nobody has taken.
   func requireNoMore() throws(CloudError) {
     guard let key = values.keys.min() else { return }
-    throw CloudError("there is no option \(key.prefix(40)): see cloud.md for the provider's options")
+    throw CloudError("there is no option \(key.prefix(40)): see docs/integrate/cloud.md for the provider's options")
   }
 
   /// Splits at white space outside quotes. A quote opens at the start of a word or after its first `=`, and inside double quotes a

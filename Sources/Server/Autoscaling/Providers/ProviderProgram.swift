@@ -3,7 +3,7 @@ internal import Codec
 internal import Linux
 
 /// The `exec` target: a program that gets the operation as its last argument and the request as JSON on standard input.
-/// docs/autoscaling.md has the protocol.
+/// docs/operate/autoscaling.md has the protocol.
 struct ProviderProgram: PoolProvider {
   private let path: String
   private let arguments: [String]

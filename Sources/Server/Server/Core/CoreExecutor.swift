@@ -4,7 +4,7 @@ internal import Synchronization
 
 /// Runs an actor on one thread of its own, or on one that has something for it while that thread sleeps.
 ///
-/// The state has one writer (rule 2 of docs/architecture.md). A thread and not a task of the cooperative pool: an evaluation of a large
+/// The state has one writer (rule 2 of docs/develop/architecture.md). A thread and not a task of the cooperative pool: an evaluation of a large
 /// job takes milliseconds of processor, during which heartbeats and requests elsewhere must go on; and a leader that is
 /// late with its own heartbeats is deposed.
 ///

@@ -17,19 +17,25 @@ import Testing
 
   @Test func everyLinkLeadsToAFileAndAHeading() throws {
     for page in try Pages.written() {
-      let folder = page.hasPrefix("docs/") ? "docs/" : ""
       for link in Self.links(in: try Pages.text(page)) {
         let parts = link.split(separator: "#", omittingEmptySubsequences: false).map(String.init)
-        let target = parts[0].isEmpty ? page : folder + parts[0]
+        let target = parts[0].isEmpty ? page : "\(Files.parent(of: page))/\(parts[0])"
         try #require(Files.exists("\(Pages.root)/\(target)"), "\(page): \(link)")
         if parts.count > 1 { #expect(Self.anchors(in: try Pages.text(target)).contains(parts[1]), "\(page): \(link)") }
       }
     }
   }
 
-  @Test func theReadmeIsShortAndLinksEveryPage() throws {
+  @Test func theIndexLinksEveryPage() throws {
+    let linked = Set(Self.links(in: try Pages.text(Pages.index)).map { "docs/" + $0 })
+    let pages = try Pages.all().filter { $0 != Pages.index }
+    try #require(pages.contains("docs/start/install.md"))
+    for page in pages { #expect(linked.contains(page), "\(Pages.index) has no link to \(page)") }
+  }
+
+  @Test func theReadmeIsShortAndLinksTheIndex() throws {
     let readme = try Pages.text("README.md")
     #expect(readme.utf8.count <= 7000)
-    for page in try Pages.written().dropFirst() { #expect(Self.links(in: readme).contains(page)) }
+    #expect(Self.links(in: readme).contains(Pages.index))
   }
 }

@@ -27,7 +27,7 @@ enum Reference: String, CaseIterable {
       """
       Every block and attribute that the parser reads, with its member in a JSON job. They mean what they mean in
       [Nomad](https://developer.hashicorp.com/nomad/docs/job-specification). Blocks for features that Serai
-      [lacks](../../README.md#limits) are parsed, then refused at registration. [Drivers](../drivers.md) describes `config`.
+      [lacks](../../README.md#limits) are parsed, then refused at registration. [Drivers](../jobs/drivers.md) describes `config`.
       """,
     ] + sections(of: jobSchema, named: "job")
   }
