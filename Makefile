@@ -1,4 +1,4 @@
-# Everything a person does with this project. `make` alone lists it.
+# Everything a person does with this project. `make` alone lists the common targets, `make help-all` all of them.
 SHELL := /bin/bash
 SWIFT ?= swift
 BUILD := .build
@@ -20,20 +20,41 @@ SLOW_SUITES := $(addprefix IntegrationTests.,AutoscalingTests OutageTests Cluste
 PACKAGES := pkg-config make tzdata libseccomp-dev libcap-dev libnl-3-dev libsqlite3-dev libgnutls28-dev \
   libmicrohttpd-dev libcurl4-gnutls-dev libarchive-dev libnghttp2-dev libyaml-dev libcrypt-dev zlib1g-dev libjemalloc-dev \
   iproute2 iptables curl python3 zsh default-jdk-headless gcc libc6-dev libcap2-bin stress-ng e2fsprogs libfaketime \
-  fiu-utils openssl jq busybox git shellcheck python3-pip python3-venv xz-utils
+  fiu-utils openssl jq git shellcheck python3-pip python3-venv xz-utils
+# Either busybox will do, and installing one of the two packages removes the other.
+PACKAGES += $(if $(wildcard /bin/busybox),,busybox-static)
 # The example jobs need these. Installing them starts services on the host, so only CI does it unasked.
 PACKAGES += $(if $(CI),redis-server nginx postgresql)
 
 .DEFAULT_GOAL := help
 
-help: ## this list
-	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 16
+COMMON_TARGETS := setup build run unit test lint format docs install deb clean help-all
+describe = grep -hE "^$(1):.*\#\# " $(MAKEFILE_LIST) | sed -E 's/:.*\#\# /\t/'
+
+help: ## the common targets
+	@for target in $(COMMON_TARGETS); do $(call describe,$$target); done | expand -t 10
+
+help-all: ## every target: long tests, comparisons with Nomad, fuzzing and benchmarks too
+	@$(call describe,[a-z0-9-]+) | sort | expand -t 20
 
 setup: ## install what is missing from Debian's packages
 	@missing=""; for p in $(PACKAGES); do dpkg -s $$p >/dev/null 2>&1 || missing="$$missing $$p"; done; \
 	if [ -n "$$missing" ]; then echo "installing:$$missing"; \
 	  [ $$(id -u) = 0 ] || { echo "run 'make setup' as root, or install these packages:$$missing"; exit 1; }; \
 	  apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -yq --no-install-recommends $$missing; fi
+
+# Debian has no Nomad, Vault or Traefik; micromamba fetches them from conda-forge. Without it their tests are skipped, but CI fails.
+USES_CONDA := $(or $(CI),$(shell command -v micromamba))
+# $(1): folder, $(2): packages
+conda_create = command -v micromamba >/dev/null || \
+  { echo "micromamba is missing: install it, so that it can fetch $(strip $(2)) from conda-forge"; exit 1; }; \
+  rm -rf $(1); micromamba create --quiet --yes --prefix $(abspath $(1)) --channel conda-forge $(2) || { rm -rf $(1); exit 1; }
+
+# The Nomad to compare with: the one in PATH or named by NOMAD=/path, otherwise conda-forge's.
+NOMAD ?= $(shell command -v nomad)
+BENCH_NOMAD := $(or $(NOMAD),$(BUILD)/nomad/bin/nomad)
+$(BUILD)/nomad/bin/nomad:
+	@$(call conda_create,$(BUILD)/nomad,nomad=1.11.3)
 
 # Unpacked and not installed: two of the packages would start a service, the third bring a hundred more.
 peers: $(BUILD)/peers ## unpack what tests compare with: Debian's etcd, its quorum cases, and Serf
@@ -50,6 +71,8 @@ $(BUILD)/moto: | setup
 	mkdir -p $@ && ln -sf ../moto-venv/bin/moto_server $@/
 export PATH := $(PATH):$(abspath $(BUILD))/moto
 
+test-tools: peers $(MOTO) ## download all that `make test` needs
+
 build: setup ## debug build of everything
 	$(SWIFT) build
 
@@ -64,25 +87,31 @@ ifdef FILTER
 FILTER_TARGETS := $(shell for folder in Tests/Unit/*/* Tests/Conformance/OracleTests Tests/Isolation/SupervisorTests Tests/Integration; do \
   name=$$(basename $$folder Tests)Tests; \
   { echo $$name; grep -rhE '(struct|func) ' $$folder; } | grep -qE '$(FILTER)' && echo $$name; done | paste -sd,)
-test: setup peers $(MOTO)
+test: setup test-tools
 	$(if $(FILTER_TARGETS),SERAI_TARGETS=$(FILTER_TARGETS)) $(SWIFT) test $(TEST_FLAGS) --filter '$(FILTER)'
 else
-test: build-tests peers $(MOTO) ## build and run the tests, as root also those that need it; FILTER=regex runs only matching suites or tests
+test: build-tests test-tools ## build and run the tests, as root also those that need it; FILTER=regex selects suites or tests
 	Tests/Support/run-tests.py $(abspath $(BUILD))/debug/seraiPackageTests.xctest --log $(BUILD)/test.log \
 	  --processes $(or $(PARALLEL),4) --waiting '$(WAITING_TESTS)' --computing $(COMPUTING_SUITES) \
 	  --alone $(EXCLUSIVE_SUITES) --first $(SLOW_SUITES)
 	$(UI_TESTS)
 endif
 
-test-long: ## what takes too long for CI: the full simulations, failovers, chaos, the soak and the race test, the package in a guest; as root
-	$(MAKE) sim failover chaos soak race test-mesh test-install test-far test-terraform
+LONG_TESTS ?= sim failover chaos soak race test-mesh test-regions csi-crashes network-leaks test-far \
+  test-jobs-nomad test-cni-nomad test-acl-nomad test-metrics-nomad test-regions-nomad test-plugins test-docker \
+  test-v2 test-install test-terraform $(FUZZ_TARGETS)
+test-long: ## what takes too long for CI, each part to its end, then a list of what failed; LONG_TESTS selects parts; as root
+	@failed=""; summary=""; trap 'exit 130' INT; for target in $(LONG_TESTS); do \
+	  echo "== make $$target"; SECONDS=0; result=passed; \
+	  $(MAKE) --no-print-directory $$target FUZZ_SECONDS=60 || { result=FAILED; failed="$$failed $$target"; }; \
+	  summary+=$$(printf '\n%6d s  %s  %s' $$SECONDS $$result $$target); \
+	done; echo "$$summary"; [ -z "$$failed" ] || { echo "failed:$$failed"; exit 1; }
 
-NOMAD ?= $(shell command -v nomad)
-test-nomad: setup ## the same jobs, API requests and commands on Serai and on the Nomad in PATH, or NOMAD=/path; as root
-	@[ -n "$(NOMAD)" ] || { echo "no nomad in PATH: install it, or name it with NOMAD=/path/to/nomad"; exit 1; }
+test-nomad: test-cni-nomad test-jobs-nomad ## Serai beside the Nomad in PATH, NOMAD=/path or conda-forge's; as root
+test-jobs-nomad: setup $(BENCH_NOMAD) ## the same jobs, API requests and commands on Serai and on Nomad; as root
 	$(SWIFT) build --product serai
 	$(SWIFT) build --product serai-supervisor
-	Tests/Conformance/Nomad/compare.py $(abspath $(BUILD))/debug/serai --nomad $(abspath $(NOMAD))
+	Tests/Conformance/Nomad/compare.py $(abspath $(BUILD))/debug/serai --nomad $(abspath $(BENCH_NOMAD))
 
 docs: setup ## regenerate docs/reference from the tables in the code
 	SERAI_WRITE_DOCS=1 SERAI_TARGETS=DocumentationTests $(SWIFT) test --filter ReferenceTests
@@ -168,7 +197,8 @@ bench-isolation: ## time from a start request to a task's first instruction, as 
 clean: ## remove what was built
 	rm -rf $(BUILD)
 
-.PHONY: help setup peers build build-tests test test-long test-nomad docs unit sim sim-bugs failover chaos soak run release format lint clean bench-isolation
+.PHONY: help help-all setup peers test-tools build build-tests test test-long test-nomad test-jobs-nomad docs unit sim sim-bugs
+.PHONY: failover chaos soak run release format lint clean bench-isolation
 
 include Tests/Isolation/Probes/isolation.mk
 include Tests/Isolation/V2/v2.mk

@@ -11,4 +11,4 @@ fuzz-proxy: ## fuzzes the proxy's filters of HTTP/1 and HTTP/2 for FUZZ_SECONDS
 	printf 'spiffe://a/ns/b/dc/c/svc/%%64' >.build/fuzz-proxy/corpus/id
 	$(call fuzz_run,proxy)
 
-.PHONY: bench-proxy fuzz-proxy
+.PHONY: bench-proxy

@@ -7,7 +7,7 @@ FAR_SECONDS ?= 300
 .PHONY: test-terraform test-far
 
 $(BUILD)/terraform/bin/terraform:
-	micromamba create --quiet --yes --prefix $(abspath $(BUILD))/terraform --channel conda-forge terraform terraform-provider-aws
+	@$(call conda_create,$(BUILD)/terraform,terraform terraform-provider-aws)
 
 test-terraform: deb $(TERRAFORM) $(MOTO) ## apply docs/examples/terraform-aws on moto, and boot a server and a client from its user data; as root
 	@$(MAKE) --no-print-directory setup PACKAGES='qemu-system-x86 mmdebstrap e2fsprogs openssh-client'

@@ -1,4 +1,4 @@
-# make fuzz-hcl | fuzz-text | fuzz-gossip | fuzz-consensus | fuzz-transport | fuzz-records | fuzz-supervisor [FUZZ_SECONDS=600]:
+# make fuzz-NAME [FUZZ_SECONDS=600], for each folder of Tests/Fuzz:
 # feeds a parser random input until something crashes, hangs or eats memory. The corpus stays in .build/fuzz-<name>/corpus; a
 # find is written beside it and replayed with .build/fuzz-<name>/fuzz FILE.
 
@@ -9,7 +9,12 @@ FUZZ_MEMORY ?= 2048
 fuzz_run = SWIFT_BACKTRACE=enable=no .build/fuzz-$(1)/fuzz -max_total_time=$(FUZZ_SECONDS) -max_len=4096 -timeout=10 \
   -rss_limit_mb=$(FUZZ_MEMORY) -artifact_prefix=.build/fuzz-$(1)/ .build/fuzz-$(1)/corpus
 
-.PHONY: fuzz-hcl fuzz-text fuzz-gossip fuzz-consensus fuzz-transport fuzz-records fuzz-supervisor
+FUZZ_SOURCES := $(wildcard Tests/Fuzz/*/*.swift)
+FUZZ_TARGETS := $(shell echo $(patsubst Tests/Fuzz/%/,fuzz-%,$(dir $(FUZZ_SOURCES))) | tr A-Z a-z)
+.PHONY: check-fuzz $(FUZZ_TARGETS)
+
+check-fuzz: build-tests ## compile every fuzz target against the debug modules, without linking or running it
+	Tests/Fuzz/build.sh --check $(FUZZ_SOURCES)
 
 fuzz-hcl: ## fuzzes the HCL module for FUZZ_SECONDS
 	Tests/Fuzz/build.sh Tests/Fuzz/HCL/FuzzHCL.swift
@@ -21,13 +26,11 @@ fuzz-text: ## fuzzes cron expressions, time zone files and filters for FUZZ_SECO
 	  (printf '\001'; cat /usr/share/zoneinfo/$$zone) > .build/fuzz-text/corpus/$$(basename $$zone); done
 	$(call fuzz_run,text)
 
-.PHONY: fuzz-cdi
 fuzz-cdi: ## fuzzes the GPU plugin's readers of CDI specs and /proc files for FUZZ_SECONDS
 	Tests/Fuzz/build.sh Tests/Fuzz/CDI/FuzzCDI.swift
 	printf 'kind: nvidia.com/gpu\ndevices:\n- {name: 0, containerEdits: {env: [A=b], deviceNodes: [{path: /dev/a}]}}\n' > .build/fuzz-cdi/corpus/spec
 	$(call fuzz_run,cdi)
 
-.PHONY: fuzz-jwt
 fuzz-jwt: ## fuzzes JSON Web Tokens and key sets for FUZZ_SECONDS
 	Tests/Fuzz/build.sh Tests/Fuzz/JWT/FuzzJWT.swift
 	jq -c '{keys}' Tests/Support/JWT/pyjwt.json >.build/fuzz-jwt/corpus/keys
@@ -35,7 +38,6 @@ fuzz-jwt: ## fuzzes JSON Web Tokens and key sets for FUZZ_SECONDS
 	printf '{"alg":"ES256"}\n{"iss":"a","aud":["a"],"exp":2e9,"nbf":1,"iat":1}\n%064d' 1 >.build/fuzz-jwt/corpus/parts
 	$(call fuzz_run,jwt)
 
-.PHONY: fuzz-cni
 fuzz-cni: ## fuzzes CNI configurations, plugin results and the output of iptables-save for FUZZ_SECONDS
 	Tests/Fuzz/build.sh Tests/Fuzz/CNI/FuzzCNI.swift
 	printf '%s' '{"cniVersion":"1.1.0","name":"a","type":"bridge","ips":[{"address":"10.0.0.2/8","interface":0}],"routes":[{"dst":"::/0"}],"ipam":{"ranges":[[{"subnet":"10.0.0.0/8","rangeEnd":"10.0.0.9"}]]}}' \
@@ -43,14 +45,12 @@ fuzz-cni: ## fuzzes CNI configurations, plugin results and the output of iptable
 	printf '*nat\n:A - [0:0]\n-A OUTPUT -m comment --comment "a b" -j A\nCOMMIT\n' > .build/fuzz-cni/corpus/rules
 	$(call fuzz_run,cni)
 
-.PHONY: fuzz-dns
 fuzz-dns: ## fuzzes the reader and writer of DNS messages for FUZZ_SECONDS
 	Tests/Fuzz/build.sh Tests/Fuzz/DNS/FuzzDNS.swift
 	printf '\0\1\1\0\0\1\0\1\0\0\0\0\3web\6consul\0\0\41\0\1\300\14\0\41\0\1\0\0\0\0\0\10\0\1\0\1\0\120\300\20' \
 	  > .build/fuzz-dns/corpus/response
 	$(call fuzz_run,dns)
 
-.PHONY: fuzz-cloud
 fuzz-cloud: ## fuzzes the XML of AWS's responses, profiles and retry_join entries for FUZZ_SECONDS
 	Tests/Fuzz/build.sh Tests/Fuzz/Cloud/FuzzCloud.swift
 	printf '<?xml?><a b=">"><c/><!-- d --><e>&amp;&#xE9;<![CDATA[f]]></e></a>' > .build/fuzz-cloud/corpus/xml
@@ -79,7 +79,6 @@ fuzz-supervisor: ## fuzzes the supervisor's inputs for FUZZ_SECONDS
 	Tests/Fuzz/build.sh Tests/Fuzz/Supervisor/FuzzSupervisor.swift
 	$(call fuzz_run,supervisor)
 
-.PHONY: fuzz-images
 fuzz-images: ## fuzzes image references, manifests, registry headers and layers for FUZZ_SECONDS; as root
 	Tests/Fuzz/build.sh Tests/Fuzz/Images/FuzzImages.swift
 	printf '\000localhost:5000/a/b:1' >.build/fuzz-images/corpus/reference

@@ -12,7 +12,6 @@ $(BUILD)/consul: | setup
 	cd $@.new && dpkg -x consul_*.deb . && rm -rf consul_*.deb lists *.bin
 	mv $@.new $@
 
-.PHONY: fuzz-consul
 fuzz-consul: ## fuzzes the readers of Consul's answers for FUZZ_SECONDS
 	Tests/Fuzz/build.sh Tests/Fuzz/Consul/FuzzConsul.swift
 	printf '%s' '[{"Key":"a","Value":"Yg==","Node":{"Node":"n"},"Service":{"Port":1,"Tags":["t"]},"Checks":[{"Status":"warning"}]}]' \

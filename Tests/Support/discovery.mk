@@ -1,9 +1,6 @@
-# The catalog's tests ask with dig, and route through a real Traefik. Debian has none, so it comes from conda-forge where
-# micromamba is installed; without it that one suite is skipped.
+# The catalog's tests ask with dig, and route through a real Traefik.
 PACKAGES += bind9-dnsutils
 
-ifneq ($(shell command -v micromamba),)
-test: $(BUILD)/traefik
+test-tools: $(if $(USES_CONDA),$(BUILD)/traefik)
 $(BUILD)/traefik:
-	micromamba create --quiet --yes --prefix $(abspath $@) --channel conda-forge traefik || { rm -rf $@; exit 1; }
-endif
+	@$(call conda_create,$@,traefik)

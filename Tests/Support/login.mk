@@ -4,11 +4,10 @@ $(BUILD)/oidc-provider: | setup
 	python3 -m venv $@-venv && $@-venv/bin/pip install --quiet 'oidc-provider-mock==0.3.4' 'authlib<1.7'
 	ln -sfn oidc-provider-venv $@
 
-.PHONY: fuzz-login
 fuzz-login: ## fuzzes auth methods, binding rules, claims and providers' documents for FUZZ_SECONDS
 	Tests/Fuzz/build.sh Tests/Fuzz/Login/FuzzLogin.swift
 	printf '%s' '{"Name":"a","Type":"JWT","TokenNameFormat":"$${value.a}","Config":{"ClaimMappings":{"/Config/a~1/0":"a"}},"Selector":"a in list.a","BindType":"role","BindName":"$${value.a}","State":"AA","issuer":"a"}' >.build/fuzz-login/corpus/all
 	$(call fuzz_run,login)
 
-# `serai migrate` is tested against a real Nomad, which conda-forge has and Debian has not.
-peers: $(if $(shell command -v micromamba),$(BUILD)/nomad/bin/nomad)
+# `serai migrate` is tested against a real Nomad.
+peers: $(if $(USES_CONDA),$(BUILD)/nomad/bin/nomad)

@@ -1,7 +1,6 @@
 test-regions: setup ## two regions of three servers in network namespaces, with the link between them cut and healed; as root
 	$(SWIFT) build --build-tests
 	SERAI_REGIONS=1 $(SWIFT) test --skip-build --no-parallel --filter FederationTests
-test-long: test-regions
 
 test-regions-nomad: setup $(BENCH_NOMAD) ## the same commands and requests in two regions of Serai and of Nomad; as root
 	$(SWIFT) build --product serai

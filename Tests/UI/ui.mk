@@ -33,7 +33,7 @@ $(UI_BUILD)/nginx: | setup
 UI_TEST_TOOLS := $(UI_BUILD)/venv/complete $(UI_BUILD)/nginx $(BUILD)/oidc-provider
 UI_TESTS = $(UI_PYTHON) Tests/UI/browser_tests.py $(BUILD)/debug --nginx $(UI_BUILD)/nginx/usr/sbin/nginx \
   --oidc-provider $(BUILD)/oidc-provider/bin/oidc-provider-mock
-test: $(if $(FILTER),,$(UI_TEST_TOOLS))
+test-tools: $(if $(FILTER),,$(UI_TEST_TOOLS))
 
 test-ui: ui $(UI_TEST_TOOLS) ## the web UI in Chromium against real agents; as root. UI_FILTER=text runs only matching tests
 	$(SWIFT) build

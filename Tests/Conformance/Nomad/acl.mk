@@ -16,4 +16,4 @@ fuzz-policy: ## fuzzes the parser of ACL policies for FUZZ_SECONDS
 	printf '{"node_pool":{"a":{"capabilities":["read"]}},"operator":{"policy":"deny"}}' >.build/fuzz-policy/corpus/json
 	$(call fuzz_run,policy)
 
-.PHONY: test-acl-nomad bench-acl fuzz-policy
+.PHONY: test-acl-nomad bench-acl

@@ -1,4 +1,3 @@
-test-long: test-metrics-nomad
 test-metrics-nomad: setup $(BENCH_NOMAD) ## the same work on Serai and on Nomad, then their metrics and events compared; as root
 	$(SWIFT) build --product serai
 	$(SWIFT) build --product serai-supervisor

@@ -1,7 +1,6 @@
 # What the test CSI plugin needs besides python3-grpcio.
 PACKAGES += protobuf-compiler python3-protobuf mount
 
-test-long: csi-crashes
 .PHONY: csi-crashes
 csi-crashes: setup ## kill client, server and plugin at each step of moving a CSI volume; as root
 	$(SWIFT) build --build-tests

@@ -1,6 +1,6 @@
 # What the GPU tests compare with. It is NVIDIA's, so it is downloaded and never committed: nvml.h and the Python bindings
 # from PyPI, and the real NVML from Debian's non-free, through package lists of its own.
-test: $(BUILD)/nvidia
+test-tools: $(BUILD)/nvidia
 $(BUILD)/nvidia: | setup
 	rm -rf $@.new && mkdir -p $@.new/apt/lists/partial
 	python3 -m pip install --quiet --no-deps --target $@.new/python 'nvidia-nvml-dev>=13,<14' 'nvidia-ml-py>=13,<14'
