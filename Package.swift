@@ -106,8 +106,8 @@ let modules: [Target] = [
   module(
     "Server/Server",
     [
-      "ACL", "Codec", "Cron", "Digests", "JWT", "Jobspec", "Linux", "Log", "Model", "Raft", "Replica", "Scheduler",
-      "State", "Storage", "TLS", "Telemetry", "Transport",
+      "ACL", "Async", "Codec", "Cron", "Digests", "JWT", "Jobspec", "Linux", "Log", "Model", "Raft", "Replica",
+      "Scheduler", "State", "Storage", "TLS", "Telemetry", "Transport",
     ]),
   module("Server/Membership", ["CNet", "Codec", "Gossip", "Linux", "Log", "Model", "TLS", "Telemetry", "Transport"]),
   module(
@@ -132,8 +132,8 @@ let modules: [Target] = [
   module(
     "Node/Client",
     [
-      "AWS", "Artifact", "CNI", "CNIPlugins", "CSI", "Cloud", "Codec", "ConsulAPI", "Cron", "DNS", "Devices", "Drivers",
-      "GRPC", "HTTP", "Images", "Isolation", "Linux", "Log", "LogForwarding", "Model", "Netlink", "Plugins",
+      "AWS", "Artifact", "Async", "CNI", "CNIPlugins", "CSI", "Cloud", "Codec", "ConsulAPI", "Cron", "DNS", "Devices",
+      "Drivers", "GRPC", "HTTP", "Images", "Isolation", "Linux", "Log", "LogForwarding", "Model", "Netlink", "Plugins",
       "ProxyConfig", "RegularExpression", "Storage", "Supervisor", "TLS", "Telemetry", "TemplateEngine", "Transport",
       "VaultAPI",
     ]),

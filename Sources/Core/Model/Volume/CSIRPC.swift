@@ -194,11 +194,6 @@ public struct CSIFailure: Record {
     }
   }
 
-  /// How long to wait after so many failed attempts: from a quarter of a second, doubling up to 16 seconds.
-  public static func backoff(afterAttempts attempts: Int) -> Duration {
-    .milliseconds(250 << min(max(attempts - 1, 0), 6))
-  }
-
   /// Each field once, with the tag of the binary format and the name in JSON.
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Message", &message)

@@ -1,3 +1,4 @@
+internal import Async
 internal import CSI
 internal import Codec
 internal import Linux
@@ -258,7 +259,7 @@ extension CSIManager {
   }
 
   private func pause(_ mount: CSIMount, attempts: Int) async {
-    let pause = Task<Void, Never> { try? await Task.sleep(for: CSIFailure.backoff(afterAttempts: attempts)) }
+    let pause = Task<Void, Never> { await sleep(for: Backoff(limit: .seconds(16)).pause(after: attempts - 1)) }
     mount.pause = pause
     await pause.value
   }

@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Log
 internal import Model
@@ -49,7 +50,7 @@ extension Server {
       let step = Step(allocation: claim.allocationID, state: claim.state)
       let attempts: Int = (retries[step]?.attempts ?? 0) + 1
       let response: CSIPluginResponse = await callController(for: claim, in: state)
-      retries[step] = (attempts, .now + CSIFailure.backoff(afterAttempts: attempts))
+      retries[step] = (attempts, .now + Backoff(limit: .seconds(16)).pause(after: attempts - 1))
       guard let change = claim.change(after: response, attempts: attempts) else { continue }
       if change.event == .failed {
         logger.warn(
