@@ -5,7 +5,9 @@ internal import Synchronization
 ///
 /// Most work uses `shared`. Work that needs a limit, an order or a stack of its own, or that can block for as long as an
 /// outside caller likes, gets a pool of its own, so that it cannot starve the rest. Threads end when nothing waits. A
-/// thread serves many calls, so a call must not change it: no `setns`, `unshare` or change of ids.
+/// thread serves many calls, so a call must not change it: no `setns`, `unshare` or change of ids. Nor may a call wait for
+/// another call of its pool, which may be queued behind it. `DetachedThread.run` is for both. A new thread inherits the
+/// namespaces of its creator, so a thread that has changed them must not submit either.
 public final class BlockingPool: Sendable {
   /// The pool for work that needs nothing special. Its stacks have room for the buffers of libcurl and libarchive.
   public static let shared: BlockingPool = BlockingPool(named: "blocking", threads: 256)

@@ -20,6 +20,7 @@ public func waitUntil<Failure: Error>(
 }
 
 /// Runs `body`, and cancels it when the time is over. Nil then, once `body` has returned, or if the task was cancelled.
+/// What `body` returns or throws after that is dropped.
 public func withTimeout<Value: Sendable>(
   _ limit: Duration, _ body: @escaping @Sendable () async throws -> Value
 ) async rethrows -> Value? {

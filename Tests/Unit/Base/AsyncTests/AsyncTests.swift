@@ -63,6 +63,30 @@ private final class Count: Sendable {
   }
 }
 
+@Suite struct OwnThreadTests {
+  @Test func moreCallsThanAPoolHasThreadsCanWaitForEachOther() async throws {
+    let (calls, arrived, release) = (300, Count(), Semaphore())
+    let deadline = Linux.Clock.monotonicNanoseconds + 60_000_000_000
+    let released = try await withThrowingTaskGroup(of: Bool.self) { group in
+      for _ in 0..<calls {
+        group.addTask {
+          try await DetachedThread.run(named: "test") {
+            if arrived.add() == calls { for _ in 0..<calls { release.signal() } }
+            return release.wait(until: deadline)
+          }
+        }
+      }
+      return try await group.reduce(0) { $0 + ($1 ? 1 : 0) }
+    }
+    #expect(released == calls)
+  }
+
+  @Test func errorsComeBackAlsoThatOfTheStart() async {
+    await #expect(throws: Refusal()) { try await DetachedThread.run(named: "test") { throw Refusal() } }
+    await #expect(throws: SystemError.self) { try await DetachedThread.run(named: "test", stackBytes: 1 << 60) {} }
+  }
+}
+
 @Suite struct BackoffTests {
   @Test func pausesDoubleUpToTheLimit() {
     var backoff = Backoff(first: .seconds(1), limit: .seconds(5), jitter: false)
