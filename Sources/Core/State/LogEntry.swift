@@ -60,8 +60,8 @@ public enum LogEntry: Sendable, Equatable {
   /// The newest log format that this version reads and writes.
   ///
   /// - 1: entry kinds 0 to 28.
-  /// - 2: a Raft configuration can name servers that were removed. Release 91ff400 reads up to this format.
-  /// - 3: a stopped job keeps its source; a transition can have `migrateDisablePlacement`.
+  /// - 2: a Raft configuration can name servers that were removed. Release 0.1 reads up to this format.
+  /// - 3: a stopped job keeps its source; a transition can have `migrateDisablePlacement`. Release 0.2 reads up to this format.
   public static let newestFormat: UInt8 = 3
 
   /// The number that the log stores for this case.

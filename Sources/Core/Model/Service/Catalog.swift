@@ -152,7 +152,7 @@ extension TaskGroup {
   /// Its own services and those of its tasks.
   public var allServices: [Service] { services + tasks.flatMap(\.services) }
 
-  /// Whether it has services that release 91ff400 would take for something else.
+  /// Whether it has services that release 0.1 would take for something else.
   public var needsConsulServices: Bool {
     func isNew(_ service: Service) -> Bool {
       service.isConsul || service.checks.contains { $0.type == "grpc" || $0.type == "script" }

@@ -1,6 +1,7 @@
 import Codec
 import Glibc
 import Linux
+import Model
 import Testing
 
 @testable import CommandLine
@@ -54,7 +55,7 @@ import Testing
 
   @Test func versionHasManySpellings() async {
     for words in [["version"], ["-version"], ["--version"], ["-v"]] {
-      #expect(await runTool(words).output.hasPrefix("Serai v0.1.0\nRevision "))
+      #expect(await runTool(words).output.hasPrefix("Serai v\(SeraiVersion.text)\nRevision "))
     }
   }
 
