@@ -12,7 +12,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "Benchmarks"))
 from agents import PORT, Agent, argument_parser, enter_namespaces  # noqa: E402
 from containers import container_agent, container_job, running_registry  # noqa: E402
 
-# Each probe prints one line. Differences that docs/jobs/containers.md lists are not probed.
+# Each probe prints one line. Differences that docs/start/differences.md lists are not probed.
 PROBES: dict[str, str] = {
     "process": "echo $$ $PWD $(umask)",
     "user": "id",

@@ -34,7 +34,7 @@ job "%s" {
   }
 }
 """
-# What docs/operate/regions.md lists as different.
+# What docs/start/differences.md lists as different.
 KNOWN_DIFFERENCES: set[str] = {"regions while east is away", "agent/health of an unknown region"}
 
 

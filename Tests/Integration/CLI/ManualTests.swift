@@ -84,7 +84,7 @@ import Testing
           return list.code == 0 && list.output.contains("ready")
         }
       }
-      try #require(manual.section("Requirements").inline.contains("source <(serai completion bash)"))
+      try #require(manual.section("Shell completion").inline.contains("source <(serai completion bash)"))
       let folder = Files.parent(of: try Programs.path("serai"))
       for (shell, check) in [("bash", "complete -p serai"), ("zsh", "echo $_comps[serai]")] {
         let prelude = shell == "zsh" ? "autoload -Uz compinit; compinit -u -d \"$PWD/zcompdump\"; " : ""
@@ -203,8 +203,8 @@ import Testing
       "serai alloc status": "everyCommandOfTheFirstJobWorks",
       "serai agent -config": "serverAndClientRunFromTheFilesShown, everyCommandOfTheThreeServersWorks",
       "source <(serai completion bash)": "serverAndClientRunFromTheFilesShown",
-      "serai server members": "everyCommandOfTheThreeServersWorks",
-      "serai setup cluster": "SetupClusterTests",
+      "serai setup cluster": "SetupClusterTests", "serai doctor": "DoctorTests", "serai version": "ToolTests",
+      "serai tls cert create": "everyCommandOfTLSAndGossipWorks",
       "serai server force-leave": "MembershipTests, ClusterTests", "serai operator raft remove-peer": "ClusterTests",
       "serai operator raft recover": "ClusterTests", "serai -autocomplete-install": "ToolTests",
     ]

@@ -72,7 +72,11 @@ struct Manual {
   var sections: [Section] = []
 
   init() throws {
-    for page in ["README.md", "docs/start/first-job.md", "docs/operate/cluster.md", "docs/develop/contributing.md"] {
+    let pages = [
+      "README.md", "docs/start/first-job.md", "docs/operate/cluster.md", "docs/operate/security.md",
+      "docs/operate/upgrading.md", "docs/develop/contributing.md",
+    ]
+    for page in pages {
       read(try Files.readText("\(Programs.packageFolder)/\(page)"))
     }
   }
