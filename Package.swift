@@ -189,8 +189,9 @@ let executables: [Target] = [
 let testPrograms: [Target] = [
   .target(
     name: "Simulation",
-    dependencies: ["Autoscaler", "Codec", "Gossip", "Model", "Raft", "Replica", "Scheduler", "State"],
+    dependencies: ["Autoscaler", "Codec", "Gossip", "Model", "Raft", "Replica", "Scheduler", "SeededRandom", "State"],
     path: "Tests/Simulation/Simulator", swiftSettings: strict),
+  .target(name: "SeededRandom", path: "Tests/Support/SeededRandom", swiftSettings: strict),
   .target(name: "TestOracles", path: "Tests/Support/TestOracles", swiftSettings: strict),
   .target(name: "CTunnel", path: "Tests/Support/CTunnel"),
   .target(
@@ -201,7 +202,8 @@ let testPrograms: [Target] = [
   .target(
     name: "IsolationAttempts", dependencies: ["Linux"], path: "Tests/Isolation/Attempts", swiftSettings: strict),
   .target(
-    name: "HCLOracleProtocol", dependencies: ["HCL"], path: "Tests/Conformance/HCLOracleProtocol", swiftSettings: strict
+    name: "HCLOracleProtocol", dependencies: ["HCL", "SeededRandom"], path: "Tests/Conformance/HCLOracleProtocol",
+    swiftSettings: strict
   ),
   .executableTarget(
     name: "serai-hcl", dependencies: ["HCLOracleProtocol"], path: "Tests/Conformance/serai-hcl", swiftSettings: strict),
@@ -229,7 +231,7 @@ let testPrograms: [Target] = [
   .executableTarget(
     name: "serai-hcldec", dependencies: ["HCL", "Linux"], path: "Tests/Conformance/serai-hcldec", swiftSettings: strict),
   .target(
-    name: "TemplateOracleProtocol", dependencies: ["TemplateEngine", "TestOracles"],
+    name: "TemplateOracleProtocol", dependencies: ["SeededRandom", "TemplateEngine", "TestOracles"],
     path: "Tests/Conformance/TemplateOracleProtocol",
     swiftSettings: strict),
   .executableTarget(
@@ -243,6 +245,9 @@ let testPrograms: [Target] = [
 ]
 
 let testTargets: [Target] = [
+  // A test target, because it imports Testing, which static builds do not have.
+  tests("TestKit", ["Async", "Linux", "SeededRandom"], path: "Tests/Support/TestKit"),
+
   tests("Base/AsyncTests", ["Async", "Linux"]),
   tests("Base/LogTests", ["Log"]),
   tests("Base/TelemetryTests", ["Telemetry"]),
@@ -261,11 +266,11 @@ let testTargets: [Target] = [
 
   tests("Languages/YAMLTests", ["YAML"]),
   tests("Languages/RegularExpressionTests", ["RegularExpression"]),
-  tests("Languages/CronTests", ["Cron", "TestOracles"]),
+  tests("Languages/CronTests", ["Cron", "TestKit", "TestOracles"]),
   tests("Languages/FilterExpressionTests", ["Codec", "FilterExpression"]),
   tests("Languages/HCLTests", ["HCL"]),
   tests("Languages/JobspecTests", ["Codec", "HCL", "HCLSchema", "Jobspec", "Model", "TestJobfiles"]),
-  tests("Languages/TemplateEngineTests", ["TemplateEngine", "TemplateOracleProtocol", "TestOracles"]),
+  tests("Languages/TemplateEngineTests", ["TemplateEngine", "TemplateOracleProtocol", "TestKit", "TestOracles"]),
 
   tests("Core/RaftTests", ["Linux", "Raft", "Simulation"]),
   tests("Core/ReplicaTests", ["Codec", "Model", "Raft", "Replica", "Scheduler", "State"]),
@@ -281,7 +286,7 @@ let testTargets: [Target] = [
     "Server/ServerTests",
     [
       "Codec", "HCL", "JWT", "Jobspec", "Linux", "Log", "Model", "Raft", "Replica", "Server", "State", "Storage", "TLS",
-      "TestJobfiles", "TestOracles", "Transport",
+      "TestJobfiles", "TestKit", "TestOracles", "Transport",
     ]),
 
   tests("Node/ProxyTests", ["CNet", "Codec", "Linux", "Proxy", "ProxyConfig", "serai-proxy"]),
@@ -294,8 +299,8 @@ let testTargets: [Target] = [
     "Node/ClientTests",
     [
       "CNI", "CNIPlugins", "Client", "Codec", "ConsulAPI", "DNS", "Drivers", "Isolation", "Linux", "Log", "Model",
-      "Netlink", "ProxyConfig", "Storage", "Supervisor", "TemplateEngine", "TestJobfiles", "Transport", "VaultAPI",
-      "serai-supervisor",
+      "Netlink", "ProxyConfig", "Storage", "Supervisor", "TemplateEngine", "TestJobfiles", "TestKit", "Transport",
+      "VaultAPI", "serai-supervisor",
     ]),
   tests("Node/DoctorTests", ["Client", "Doctor", "Linux", "TLS"]),
   tests("Node/DevicesTests", ["Codec", "Devices", "Linux", "Model", "serai-device-test"]),
@@ -321,8 +326,8 @@ let testTargets: [Target] = [
     "IntegrationTests",
     [
       "BaseEncoding", "CTunnel", "Codec", "HTTP", "Images", "Isolation", "IsolationAttempts", "Linux", "Model",
-      "Simulation", "Transport", "serai", "serai-cni", "serai-device-nvidia", "serai-device-test", "serai-proxy",
-      "serai-supervisor",
+      "Simulation", "TestKit", "Transport", "serai", "serai-cni", "serai-device-nvidia", "serai-device-test",
+      "serai-proxy", "serai-supervisor",
     ], path: "Tests/Integration"),
   tests(
     "SupervisorTests", ["Isolation", "IsolationAttempts", "Linux", "Supervisor", "serai-supervisor"],
@@ -331,7 +336,7 @@ let testTargets: [Target] = [
     "OracleTests",
     [
       "Codec", "Cron", "FilterExpression", "FilterExpressionTests", "HCL", "HCLOracleProtocol", "Jobspec", "Model",
-      "Scheduler", "TemplateEngine", "TemplateOracleProtocol", "TestOracles", "serai-hcldec",
+      "Scheduler", "TemplateEngine", "TemplateOracleProtocol", "TestKit", "TestOracles", "serai-hcldec",
     ], path: "Tests/Conformance/OracleTests"),
 ]
 

@@ -1,11 +1,13 @@
+import SeededRandom
+
 /// Makes random requests about the corners that mostly valid programs seldom reach: every function with arguments of every
 /// kind, conversions of every value to every type, spellings of numbers and identifiers, templates within templates, trimming
 /// in heredocs, grouping, null where a collection is expected, nested dynamic blocks.
 package struct CornerGenerator {
-  private var random: Randomness
+  private var random: SeededGenerator
 
   /// The requests of a seed.
-  package init(seed: UInt64) { random = Randomness(seed: seed) }
+  package init(seed: UInt64) { random = SeededGenerator(seed: seed) }
 
   /// The next request, one line of JSON.
   package mutating func next() -> String {

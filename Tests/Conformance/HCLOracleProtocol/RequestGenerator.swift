@@ -1,17 +1,18 @@
 import HCL
+import SeededRandom
 
 /// Makes random requests, the same ones for the same seed: mostly valid text of every construct of the language, some of it
 /// broken on purpose.
 package struct RequestGenerator {
-  private var random: Randomness
+  private var random: SeededGenerator
   private var variables: [String] = []
 
   /// The requests of a seed.
   package init(seed: UInt64) {
-    random = Randomness(seed: seed)
+    random = SeededGenerator(seed: seed)
   }
 
-  private mutating func bits() -> UInt64 { random.bits() }
+  private mutating func bits() -> UInt64 { random.next() }
   private mutating func below(_ n: Int) -> Int { random.below(n) }
   private mutating func chance(_ percent: Int) -> Bool { random.chance(percent) }
   private mutating func pick<T>(_ items: [T]) -> T { random.pick(items) }

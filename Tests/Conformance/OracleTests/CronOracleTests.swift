@@ -1,5 +1,6 @@
 import Codec
 import Glibc
+import TestKit
 import TestOracles
 import Testing
 

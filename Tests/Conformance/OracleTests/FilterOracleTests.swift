@@ -1,5 +1,6 @@
 import Codec
 import FilterExpression
+import TestKit
 import TestOracles
 import Testing
 

@@ -1,5 +1,6 @@
 import TemplateEngine
 import TemplateOracleProtocol
+import TestKit
 import TestOracles
 import Testing
 

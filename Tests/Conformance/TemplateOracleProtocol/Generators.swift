@@ -1,5 +1,5 @@
+import SeededRandom
 import TemplateEngine
-import TestOracles
 
 /// Makes random requests for the oracle: most templates are well formed, a share is damaged afterwards.
 struct TemplateGenerator {

@@ -1,5 +1,5 @@
+import SeededRandom
 import TemplateEngine
-import TestOracles
 
 /// Makes random calls of sprig functions for the oracle.
 struct SprigGenerator {

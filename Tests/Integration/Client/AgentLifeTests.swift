@@ -69,7 +69,7 @@ import Testing
     }
   }
 
-  /// timeout(1), sudo and whoever else passes signals on send two at once; only a later one means impatience.
+  /// timeout(1), sudo and whoever else passes signals on send two at once; only a later one means "stop now".
   @Test func twoSignalsAtOnceAreOne() async throws {
     try await Scratch.with { scratch in
       let agent = try Agent(scratch, .server)

@@ -99,8 +99,8 @@ import Testing
       try agent.launch()
       _ = try await agent.waitForEnd()
       try #require(agent.logText.contains("start_join reached no server") && agent.logText.contains("ECONNREFUSED"))
-      let patient = try Agent(
-        scratch, .server, label: "patient",
+      let retrying = try Agent(
+        scratch, .server, label: "retrying",
         serverSettings: """
           server_join {
             retry_join = ["127.0.0.1:\(closed)"]
@@ -108,9 +108,9 @@ import Testing
             retry_interval = "100ms"
           }
           """)
-      try patient.launch()
-      _ = try await patient.waitForEnd()
-      try #require(patient.logText.contains("retry_join reached no server in 2 attempts"))
+      try retrying.launch()
+      _ = try await retrying.waitForEnd()
+      try #require(retrying.logText.contains("retry_join reached no server in 2 attempts"))
     }
   }
 }

@@ -12,18 +12,6 @@ import Testing
   ]
   static let rounds: UInt64 = getenv("SERAI_NUMERIC_ROUNDS").flatMap { UInt64(String(cString: $0)) } ?? 24
 
-  /// SplitMix64.
-  struct Generator: RandomNumberGenerator {
-    var state: UInt64
-
-    mutating func next() -> UInt64 {
-      state &+= 0x9E37_79B9_7F4A_7C15
-      var word: UInt64 = (state ^ state >> 30) &* 0xBF58_476D_1CE4_E5B9
-      word = (word ^ word >> 27) &* 0x94D0_49BB_1331_11EB
-      return word ^ word >> 31
-    }
-  }
-
   /// A job with every block that has numbers. Its tasks fail now and then, so that restart and reschedule policies apply.
   private static func jobspec(_ id: String, type: String, fails: Bool) -> String {
     let placement = """
@@ -119,7 +107,7 @@ import Testing
   }
 
   /// Replaces one number, and some of its neighbours in the same block.
-  private func mutated(_ value: JSONValue, _ generator: inout Generator) -> JSONValue {
+  private func mutated(_ value: JSONValue, _ generator: inout SeededGenerator) -> JSONValue {
     var paths: [String] = []
     _ = mapNumbers(value) { path, number in
       paths.append(path)
@@ -154,7 +142,7 @@ import Testing
       let pid = try agent.pid
       var placed = 0
       for seed in 0..<Self.rounds {
-        var generator = Generator(state: seed)
+        var generator = SeededGenerator(seed: seed)
         let id = "seed-\(seed)"
         let text = Self.jobspec(id, type: ["service", "batch", "system"][Int(seed % 3)], fails: seed % 2 == 1)
         var job = try await ask(agent, .put, "/v1/jobs/parse", ["JobHCL": .string(text), "Canonicalize": true]).json
@@ -200,7 +188,7 @@ import Testing
       let allocation = try await agent.allocation(of: "logs", being: "complete").id
       let node = try #require(try await agent.get("/v1/nodes").arrayValue?.first?["ID"]?.stringValue)
       let autopilot = try await agent.get("/v1/operator/autopilot/configuration")
-      var generator = Generator(state: 1)
+      var generator = SeededGenerator(seed: 1)
       for number in Set(Self.extremes).sorted() {
         let (value, other) = (JSONValue.int(number), Self.extremes.randomElement(using: &generator) ?? 0)
         let duration = JSONValue.string("\(number)ns")

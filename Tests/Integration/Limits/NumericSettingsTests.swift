@@ -52,7 +52,7 @@ extension NumericFieldTests {
     "autopilot { min_quorum = # }",
   ]
 
-  private func filled(_ option: String, _ generator: inout Generator) -> String {
+  private func filled(_ option: String, _ generator: inout SeededGenerator) -> String {
     option.map { $0 == "#" ? "\(Self.extremes.randomElement(using: &generator) ?? 0)" : String($0) }.joined()
   }
 
@@ -62,7 +62,7 @@ extension NumericFieldTests {
       try await agent.submit("plain", shellJob("plain", type: "batch", script: "true"))
       _ = try await agent.allocation(of: "plain", being: "complete")
       let before = (agent: try agent.pid, supervisor: agent.supervisor?.pid)
-      var generator = Generator(state: 2)
+      var generator = SeededGenerator(seed: 2)
       var statuses: Set<String> = []
       for round in 0..<Self.rounds / 4 {
         let groups: [String] = Self.driverOptions.enumerated().map { number, option in
@@ -101,7 +101,7 @@ extension NumericFieldTests {
     try await Scratch.with { scratch in
       var started = 0
       for seed in 0..<Self.rounds / 4 {
-        var generator = Generator(state: seed)
+        var generator = SeededGenerator(seed: seed)
         var settings: [String] = []
         for (block, options) in [
           ("server", Self.serverOptions), ("client", Self.clientOptions), ("", Self.otherOptions),

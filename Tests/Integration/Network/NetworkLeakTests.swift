@@ -139,7 +139,7 @@ struct NetworkLeakTests {
   private func expectAnswers(_ ports: [String: Int64], _ host: NetworkHost) async throws {
     let urls = ports.values.map { "http://\(NetworkHost.address):\($0)/" }.joined(separator: " ")
     let expected = ports.keys.map { $0 + "\n" }.joined()
-    try await until("every allocation answers", within: 60 + Int64(count), every: .milliseconds(300)) {
+    try await until("every allocation answers", within: 60 + count, every: .milliseconds(300)) {
       try await host.shell("curl -s -m 2 --fail-early \(urls)", on: .remote).output == expected
     }
   }

@@ -13,10 +13,8 @@ final class Scratch: Sendable {
   private let cleanUps = Mutex<[@Sendable () async throws -> Void]>([])
 
   private init() throws {
-    name =
-      "serai-it-" + (try Randomness.bytes(5).map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined())
-    folder = "/var/tmp/\(name)"
-    try Files.makeDirectories(folder, permissions: 0o755)
+    folder = try TemporaryFolder.makePath("it", in: "/var/tmp", permissions: 0o755)
+    name = String(folder.trimmingPrefix("/var/tmp/"))
   }
 
   /// Runs a test's body and cleans up after it, also when it throws. What the agents logged is kept when it does.
@@ -58,7 +56,7 @@ final class Scratch: Sendable {
         "\(process): in \(HostProcess.text("/proc/\(process.pid)/wchan"))\n\(HostProcess.text("/proc/\(process.pid)/stack"))"
       )
     }
-    let names = (try? FileDescriptor.open(folder, [.directory]).entries().map(\.name)) ?? []
+    let names = (try? fileNames(in: folder)) ?? []
     let supervisors = names.map { "\($0)/client/supervisor.log" }.filter { Files.exists("\(folder)/\($0)") }
     for file in (names.filter { $0.hasSuffix(".log") } + supervisors).sorted() {
       guard let bytes = try? Files.read("\(folder)/\(file)", limit: 256 << 20), !bytes.isEmpty else { continue }
@@ -146,48 +144,4 @@ final class Scratch: Sendable {
     all.merge(more) { _, new in new }
     return all.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
   }
-}
-
-/// Ports that no agent of this test run has been given.
-enum FreePorts {
-  private static let given = Mutex<Set<UInt16>>([])
-
-  /// A port that nothing listens on now. Below the kernel's own range for outgoing connections and outside of the range
-  /// for tasks' dynamic ports, so that nobody takes it by chance while an agent restarts.
-  static func next() throws -> UInt16 {
-    for _ in 0..<1000 {
-      let port = UInt16.random(in: 10000..<20000)
-      guard given.withLock({ $0.insert(port).inserted }) else { continue }
-      if let socket = try? ListeningSocket(port: port) {
-        socket.close()
-        return port
-      }
-    }
-    throw Failure("no free port between 10000 and 20000")
-  }
-}
-
-/// A TCP socket that listens on every address of the host: the program in the way of a task.
-struct ListeningSocket {
-  let descriptor: Int32
-
-  init(port: UInt16) throws {
-    descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
-    var on: Int32 = 1
-    setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &on, socklen_t(MemoryLayout<Int32>.size))
-    var address = sockaddr_in()
-    address.sin_family = sa_family_t(AF_INET)
-    address.sin_port = port.bigEndian
-    let bound = withUnsafePointer(to: &address) {
-      $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-        bind(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size))
-      }
-    }
-    guard bound == 0, listen(descriptor, 8) == 0 else {
-      Glibc.close(descriptor)
-      throw Failure("port \(port) is taken")
-    }
-  }
-
-  func close() { Glibc.close(descriptor) }
 }

@@ -61,7 +61,7 @@ struct ServerGroup: Sendable {
   }
 
   /// The server that leads, by the word of a majority.
-  func leader(among some: [Agent]? = nil, within seconds: Int64 = 60) async throws -> Agent {
+  func leader(among some: [Agent]? = nil, within seconds: Int = 60) async throws -> Agent {
     let asked = some ?? servers
     return try await eventually("a server leads", within: seconds, orSay: { logs }) {
       var votes: [String: Int] = [:]

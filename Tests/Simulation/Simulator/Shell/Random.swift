@@ -1,18 +1,14 @@
-/// SplitMix64: all randomness of a simulation comes from one seed.
+internal import SeededRandom
+
+/// All randomness of a simulation comes from one seed.
 public struct Random: RandomNumberGenerator, Sendable {
-  private var state: UInt64
+  private var bits: SeededGenerator
 
   /// The sequence of a seed.
-  public init(seed: UInt64) { state = seed }
+  public init(seed: UInt64) { bits = SeededGenerator(seed: seed) }
 
   /// 64 bits.
-  public mutating func next() -> UInt64 {
-    state &+= 0x9E37_79B9_7F4A_7C15
-    var z = state
-    z = (z ^ (z >> 30)) &* 0xBF58_476D_1CE4_E5B9
-    z = (z ^ (z >> 27)) &* 0x94D0_49BB_1331_11EB
-    return z ^ (z >> 31)
-  }
+  public mutating func next() -> UInt64 { bits.next() }
 
   /// Below `bound`, which must not be 0.
   mutating func below(_ bound: UInt64) -> UInt64 { next() % bound }

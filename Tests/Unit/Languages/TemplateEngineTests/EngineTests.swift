@@ -1,4 +1,5 @@
 import TemplateEngine
+import TestKit
 import TestOracles
 import Testing
 

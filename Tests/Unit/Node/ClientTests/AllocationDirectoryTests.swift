@@ -1,6 +1,7 @@
 import Glibc
 import Linux
 import Supervisor
+import TestKit
 import Testing
 
 @testable import Client
@@ -8,11 +9,8 @@ import Testing
 /// What tasks do to their own directories, and what the client makes of it.
 @Suite struct AllocationDirectoryTests {
   private func withDirectory(_ body: (AllocationDirectory) throws -> Void) throws {
-    var template = Array("/tmp/serai-directory-XXXXXX".utf8CString)
-    try #require(mkdtemp(&template) != nil)
-    let folder = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
-    defer { try? Files.removeTree(folder) }
-    let directory = AllocationDirectory(folder + "/allocation")
+    let folder = try TemporaryFolder()
+    let directory = AllocationDirectory(folder.path + "/allocation")
     try directory.ensure()
     try directory.ensure(task: "t", owner: (geteuid(), getegid()))
     try body(directory)

@@ -7,12 +7,12 @@ import Model
 import Storage
 import Supervisor
 import Synchronization
+import TestKit
 import Testing
 import Transport
 
 @testable import Client
 
-let isRoot = geteuid() == 0
 let needsRoot: Comment = "starts tasks under a supervisor: needs root"
 
 /// Servers as a client sees them: takes registrations and updates, pushes allocations.
@@ -35,17 +35,15 @@ final class FakeServer: Sendable {
   let port: UInt16
 
   init(port wanted: UInt16 = 0) throws {
-    let box = Box()
+    let box = Locked<FakeServer?>(nil)
     let made = try RPCEndpoint(
       configuration: RPCConfiguration(ourselves: RPCPeer(role: .server, region: "global", name: "fake")),
-      handler: { request in try box.value.withLock { $0 }?.answer(request) ?? [] },
-      streamHandler: { request, stream in try await box.value.withLock { $0 }?.stream(request, stream) })
+      handler: { request in try box.withLock { $0 }?.answer(request) ?? [] },
+      streamHandler: { request, stream in try await box.withLock { $0 }?.stream(request, stream) })
     port = try made.listen(address: "127.0.0.1", port: wanted)
     endpoint.withLock { $0 = made }
-    box.value.withLock { $0 = self }
+    box.withLock { $0 = self }
   }
-
-  private final class Box: Sendable { let value = Mutex<FakeServer?>(nil) }
 
   var address: String { "127.0.0.1:\(port)" }
 
@@ -177,36 +175,18 @@ final class FakeServer: Sendable {
 
   /// The first update that fulfils the condition, waiting at most `seconds`.
   func update(
-    of id: Identifier, within seconds: Int = 20, _ what: String, where condition: (AllocationClientUpdate) -> Bool
+    of id: Identifier, within seconds: Int = 60, _ what: String, sourceLocation: SourceLocation = #_sourceLocation,
+    where condition: (AllocationClientUpdate) -> Bool
   ) async throws -> AllocationClientUpdate {
-    var found: AllocationClientUpdate?
-    try await eventually(what, within: seconds) {
-      found = updates(id).last(where: condition)
-      return found != nil
-    } orSay: {
+    func last() -> String {
       updates(id).last.map { "last: \($0.clientStatus) \($0.taskStates.mapValues { $0.events.map(\.displayMessage) })" }
         ?? "no update"
     }
-    return try #require(found)
+    return try await eventually(what, within: seconds, orSay: last, sourceLocation: sourceLocation) {
+      updates(id).last(where: condition)
+    }
   }
 }
-
-/// Polls until the condition holds; records an issue and throws when it does not in time.
-func eventually(
-  _ what: String, within seconds: Int = 20, _ condition: () async throws -> Bool, orSay: () -> String = { "" }
-) async throws {
-  let deadline = Clock.monotonicNanoseconds + Int64(seconds) * 1_000_000_000
-  var looks = 0
-  // A machine that is busy with other tests may not come back here for as long: the time alone says nothing.
-  while Clock.monotonicNanoseconds < deadline || looks < 100 {
-    looks += 1
-    if try await condition() { return }
-    try await Task.sleep(for: .milliseconds(10))
-  }
-  throw TestTimeout(description: "not within \(seconds) s: \(what); \(orSay())")
-}
-
-struct TestTimeout: Error, CustomStringConvertible { var description: String }
 
 /// A client with a data directory, a supervisor and a cgroup that exist for one test only.
 final class ClientFixture: Sendable {
@@ -218,8 +198,8 @@ final class ClientFixture: Sendable {
 
   init(server: FakeServer? = nil, maxAllocations: Int = 50) throws {
     self.maxAllocations = maxAllocations
-    name = "serai-ct-" + (try Randomness.bytes(4).map { String($0, radix: 16) }.joined())
-    base = "/var/tmp/\(name)"
+    base = try TemporaryFolder.makePath("ct", in: "/var/tmp")
+    name = String(base.trimmingPrefix("/var/tmp/"))
     self.server = try server ?? FakeServer()
     try Files.makeDirectories(base + "/client", permissions: 0o700)
     _ = chmod(base, 0o711)
@@ -234,26 +214,13 @@ final class ClientFixture: Sendable {
       configuration.nodeName = name
       configuration.nodeClass = "test"
       configuration.plugins = ["raw_exec": ["enabled": true]]
-      configuration.supervisorPath = try Self.supervisorPath()
+      configuration.supervisorPath = try Programs.path("serai-supervisor")
       configuration.supervisorDirectory = "/run/\(name)"
       configuration.supervisorCgroup = name
       configuration.version = "0.1.0"
       configuration.garbageCollection.maxAllocations = maxAllocations
       return configuration
     }
-  }
-
-  private static func supervisorPath() throws -> String {
-    var directory = Files.parent(of: try FileDescriptor.open("/proc/self", [.directory]).readSymbolicLink("exe"))
-    // `swift test` runs a helper of the toolchain; the bundle it loads is in its arguments.
-    for argument in CommandLine.arguments where argument.contains(".build/") {
-      let bundle = argument.split(separator: "=").last.map(String.init) ?? argument
-      directory = Files.parent(of: bundle)
-      if Files.exists(directory + "/serai-supervisor") { break }
-    }
-    let path = directory + "/serai-supervisor"
-    try #require(Files.exists(path), "no serai-supervisor beside the tests in \(directory)")
-    return path
   }
 
   /// A client on the data directory; what an earlier one left is there.

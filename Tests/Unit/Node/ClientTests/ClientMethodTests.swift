@@ -1,6 +1,7 @@
 import Linux
 import Log
 import Storage
+import TestKit
 import Testing
 import Transport
 
@@ -9,15 +10,15 @@ import Transport
 @Suite(.timeLimit(.minutes(10))) struct ClientMethodTests {
   /// An agent that is both server and client takes connections from anybody.
   @Test(arguments: [RPCRole.client, .tool]) func onlyAServerCallsAClient(role: RPCRole) async throws {
-    let folder = "/tmp/serai-methods-\(UInt64.random(in: 0...UInt64.max))"
-    try Files.makeDirectories(folder, permissions: 0o700)
+    let folder = try TemporaryFolder()
     func settings(_ role: RPCRole) -> RPCConfiguration {
       RPCConfiguration(ourselves: RPCPeer(role: role, region: "global", name: "\(role)"))
     }
     let caller = try RPCEndpoint(configuration: settings(role), handler: { _ in [] })
-    let store = try ClientStore(owning: try ClientDatabase(opening: folder + "/state.db"))
+    let store = try ClientStore(owning: try ClientDatabase(opening: folder.path + "/state.db"))
     let client = Client(
-      configuration: ClientConfiguration(stateDirectory: folder, allocationDirectory: folder), endpoint: caller,
+      configuration: ClientConfiguration(stateDirectory: folder.path, allocationDirectory: folder.path),
+      endpoint: caller,
       store: store, log: .silent)
     let agent = try RPCEndpoint(
       configuration: settings(.server), handler: { try await client.handle($0) ?? [] },
@@ -35,6 +36,5 @@ import Transport
     }
     for endpoint in [caller, agent] { await endpoint.close() }
     await store.close()
-    try Files.removeTree(folder)
   }
 }

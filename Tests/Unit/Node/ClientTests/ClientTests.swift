@@ -3,6 +3,7 @@ import Glibc
 import Linux
 import Model
 import Storage
+import TestKit
 import Testing
 import Transport
 
@@ -35,7 +36,7 @@ import Transport
       #expect(running.clientDescription == "Tasks are running")
       #expect(
         running.taskStates["main"]?.events.map(\.type.rawValue) == ["Received", "Task Setup", "Started"])
-      try await eventually("the output") { fixture.logText(allocation, "main").hasSuffix("ready\n") }
+      try await until("the output") { fixture.logText(allocation, "main").hasSuffix("ready\n") }
       let log = fixture.logText(allocation, "main")
       #expect(log.hasPrefix("65534\n"))
       #expect(log.contains("NOMAD_ALLOC_DIR=/alloc\n") && log.contains("NOMAD_TASK_DIR=/local\n"))
@@ -57,7 +58,7 @@ import Transport
           "Sent interrupt. Waiting 30s before force killing", "Exit Code: 0", "Task successfully killed",
         ])
       fixture.server.remove(allocation.id)
-      try await eventually("the directory is gone") { !Files.exists("\(fixture.base)/alloc/\(allocation.id)") }
+      try await until("the directory is gone") { !Files.exists("\(fixture.base)/alloc/\(allocation.id)") }
     }
   }
 
@@ -95,7 +96,7 @@ import Transport
       task.killTimeout = .milliseconds(200)
       let allocation = makeAllocation(tasks: [task])
       fixture.server.put(allocation)
-      try await eventually("up") { fixture.logText(allocation, "main") == "up\n" }
+      try await until("up") { fixture.logText(allocation, "main") == "up\n" }
       fixture.server.stop(allocation.id)
       let done = try await fixture.server.update(of: allocation.id, "complete") { $0.clientStatus == .complete }
       #expect(
@@ -184,7 +185,7 @@ import Transport
       for one in [allocation, short] {
         _ = try await fixture.server.update(of: one.id, "running") { $0.clientStatus == .running }
       }
-      try await eventually("start") { fixture.logText(allocation, "main") == "start\n" }
+      try await until("start") { fixture.logText(allocation, "main") == "start\n" }
       await fixture.leave()
       // One task ends while no agent is there.
       try Files.replace("\(fixture.base)/alloc/\(short.id)/main/local/go", with: [])
@@ -209,7 +210,7 @@ import Transport
       await fixture.leave()
       fixture.server.remove(allocation.id)
       let next = try await fixture.start()
-      try await eventually("gone") { await next.allocationIDs.isEmpty }
+      try await until("gone") { await next.allocationIDs.isEmpty }
       #expect(!Files.exists("\(fixture.base)/alloc/\(allocation.id)"))
     }
   }
@@ -224,7 +225,7 @@ import Transport
     _ = try await server.update(of: allocation.id, "running") { $0.clientStatus == .running }
     await server.close()
     try Files.replace("\(fixture.base)/alloc/\(allocation.id)/main/local/go", with: [])
-    try await eventually("it ends") { await client.allocation(allocation.id)?.clientStatus == .complete }
+    try await until("it ends") { await client.allocation(allocation.id)?.clientStatus == .complete }
     let again = try FakeServer(port: server.port)
     again.put(allocation)
     _ = try await again.update(of: allocation.id, "the late update") { $0.clientStatus == .complete }
@@ -234,27 +235,27 @@ import Transport
 
   @Test func aNodeThatTheServersForgotRegistersAgain() async throws {
     try await withClient { fixture, _ in
-      try await eventually("registered") { fixture.server.registrations > 0 }
+      try await until("registered") { fixture.server.registrations > 0 }
       let node = try #require(fixture.server.node)
       #expect(node.attributes["driver.exec"] == "1" && node.attributes["driver.raw_exec"] == "1")
       #expect(node.drivers["exec"]?.healthy == true && node.nodeClass == "test" && node.status == .ready)
       let before = fixture.server.registrations
       fixture.server.forgetNodes()
-      try await eventually("registered again") { fixture.server.registrations > before }
+      try await until("registered again") { fixture.server.registrations > before }
     }
   }
 
   /// A server without a leader registers no node, but tells what it knows.
   @Test func aServerWithoutALeaderIsThereForThoseWhoOnlyAsk() async throws {
     try await withClient { fixture, client in
-      try await eventually("registered") { await client.server != nil }
+      try await until("registered") { await client.server != nil }
       fixture.server.setLeader(false)
-      try await eventually("registered nowhere") { await client.server == nil }
+      try await until("registered nowhere") { await client.server == nil }
       let connection = try await client.anyServerConnection()
       #expect(!connection.isClosed)
       fixture.server.setLeader(true)
-      try await eventually("registered again") { await client.server != nil }
-      try await eventually("the other connection is not kept") { connection.isClosed }
+      try await until("registered again") { await client.server != nil }
+      try await until("the other connection is not kept") { connection.isClosed }
     }
   }
 
@@ -280,11 +281,11 @@ import Transport
         tasks: [makeTask(script: "trap 'echo hup' HUP; trap 'exit 0' INT; echo up; while :; do sleep 0.02; done")])
       fixture.server.put(allocation)
       _ = try await fixture.server.update(of: allocation.id, "running") { $0.clientStatus == .running }
-      try await eventually("up") { fixture.logText(allocation, "main") == "up\n" }
+      try await until("up") { fixture.logText(allocation, "main") == "up\n" }
       try await client.signal(allocation: allocation.id, signal: "SIGHUP")
-      try await eventually("hup") { fixture.logText(allocation, "main") == "up\nhup\n" }
+      try await until("hup") { fixture.logText(allocation, "main") == "up\nhup\n" }
       try await client.restart(allocation: allocation.id)
-      try await eventually("up again") { fixture.logText(allocation, "main") == "up\nhup\nup\n" }
+      try await until("up again") { fixture.logText(allocation, "main") == "up\nhup\nup\n" }
       await #expect(throws: ClientError.self) { try await client.signal(allocation: allocation.id, signal: "SIGNOPE") }
       await #expect(throws: ClientError.self) { try await client.restart(allocation: allocation.id, task: "nope") }
     }
@@ -322,7 +323,7 @@ import Transport
         "echo mine > /local/f; echo ours > /alloc/data/f; trap 'sleep 0.3; touch /alloc/data/end; exit 0' INT; "
           + "echo up; while :; do sleep 0.02; done")
       fixture.server.put(first)
-      try await eventually("up") { fixture.logText(first, "main") == "up\n" }
+      try await until("up") { fixture.logText(first, "main") == "up\n" }
       fixture.server.stop(first.id)
       let second = make("cat /local/f /alloc/data/f; ls /alloc/data", after: first.id)
       fixture.server.put(second)
@@ -338,7 +339,7 @@ import Transport
       let script = "trap 'sleep 0.8; exit 0' INT; echo up; while :; do sleep 0.02; done"
       let first = makeAllocation(tasks: [makeTask(script: script)])
       fixture.server.put(first)
-      try await eventually("up") { fixture.logText(first, "main") == "up\n" }
+      try await until("up") { fixture.logText(first, "main") == "up\n" }
       fixture.server.stop(first.id)
       let second = makeAllocation(tasks: [makeTask(script: script)]) { _, allocation in
         allocation.previousAllocation = first.id
@@ -346,7 +347,7 @@ import Transport
       }
       fixture.server.put(second)
       if hasWaited {
-        try await eventually("known") { await client.allocation(second.id) != nil }
+        try await until("known") { await client.allocation(second.id) != nil }
         fixture.server.stop(second.id)
       }
       let third = makeAllocation(type: "batch", tasks: [makeTask(script: "echo mine")]) { _, allocation in
@@ -369,7 +370,7 @@ import Transport
       let bystander = makeAllocation(tasks: [makeTask(script: script)])
       for allocation in [first, second, bystander] { fixture.server.put(allocation) }
       for allocation in [first, second, bystander] {
-        try await eventually("up") { fixture.logText(allocation, "main") == "up\n" }
+        try await until("up") { fixture.logText(allocation, "main") == "up\n" }
       }
       let waiting = makeAllocation(type: "batch", tasks: [makeTask(script: "echo mine")]) { _, allocation in
         allocation.startsAfter = [first.id, second.id]
@@ -379,7 +380,7 @@ import Transport
       _ = try await fixture.server.update(of: first.id, "complete") { $0.clientStatus == .complete }
       await fixture.leave()
       let next = try await fixture.start()
-      try await eventually("known") { await next.allocation(waiting.id) != nil }
+      try await until("known") { await next.allocation(waiting.id) != nil }
       #expect(await next.allocation(waiting.id)?.clientStatus == .pending)
       fixture.server.stop(second.id)
       let ended = try await fixture.server.update(of: second.id, "complete") { $0.clientStatus == .complete }
@@ -405,11 +406,11 @@ import Transport
       for allocation in [limited, other] {
         fixture.server.put(allocation)
         _ = try await fixture.server.update(of: allocation.id, "running") { $0.clientStatus == .running }
-        try await eventually("up") { fixture.logText(allocation, "main") == "up\n" }
+        try await until("up") { fixture.logText(allocation, "main") == "up\n" }
       }
       await fixture.server.close()
       // Not complete: it would count as done.
-      try await eventually("ended") { await client.allocation(limited.id)?.clientStatus == .lost }
+      try await until("ended") { await client.allocation(limited.id)?.clientStatus == .lost }
       #expect(fixture.logText(limited, "main") == "up\nend\n")
       #expect(await client.allocation(other.id)?.clientStatus == .running)
     }
@@ -419,21 +420,24 @@ import Transport
   @Test(arguments: [0, 1, 2, 3, 5, 8, 12, 20])
   func anAgentLostDuringAStartLeadsToOneStart(milliseconds: Int) async throws {
     try await withClient { fixture, _ in
-      try await eventually("registered") { fixture.server.registrations > 0 }
+      try await until("registered") { fixture.server.registrations > 0 }
       let allocation = makeAllocation(
         tasks: [makeTask(script: "echo start >> /alloc/data/starts; trap 'exit 0' INT; while :; do sleep 0.02; done")])
       fixture.server.put(allocation)
       try await Task.sleep(for: .milliseconds(milliseconds))
       await fixture.leave()
       let next = try await fixture.start()
-      try await eventually("running") {
+      try await until(
+        "running",
+        orSay: {
+          "\(fixture.server.updates(allocation.id).last?.taskStates["main"]?.events.map(\.displayMessage) ?? [])"
+        }
+      ) {
         await next.allocation(allocation.id)?.clientStatus == .running
-      } orSay: {
-        "\(fixture.server.updates(allocation.id).last?.taskStates["main"]?.events.map(\.displayMessage) ?? [])"
       }
       let starts = "\(fixture.base)/alloc/\(allocation.id)/alloc/data/starts"
       // The shell makes the file before it writes to it.
-      try await eventually("started") { try Files.exists(starts) && !Files.readText(starts).isEmpty }
+      try await until("started") { try Files.exists(starts) && !Files.readText(starts).isEmpty }
       fixture.server.stop(allocation.id)
       _ = try await fixture.server.update(of: allocation.id, "complete") { $0.clientStatus == .complete }
       #expect(try Files.readText(starts) == "start\n")
@@ -446,10 +450,10 @@ import Transport
         tasks: [makeTask(script: "trap 'echo end; exit 4' INT; echo start; while :; do sleep 0.02; done")])
       fixture.server.put(allocation)
       _ = try await fixture.server.update(of: allocation.id, "running") { $0.clientStatus == .running }
-      try await eventually("start") { fixture.logText(allocation, "main") == "start\n" }
+      try await until("start") { fixture.logText(allocation, "main") == "start\n" }
       let supervisor = try #require(await fixture.supervisorProcess())
       #expect(kill(supervisor, SIGKILL) == 0)
-      try await eventually("another supervisor") { await fixture.supervisorProcess().map { $0 != supervisor } ?? false }
+      try await until("another supervisor") { await fixture.supervisorProcess().map { $0 != supervisor } ?? false }
       fixture.server.stop(allocation.id)
       let done = try await fixture.server.update(of: allocation.id, "complete") { $0.clientStatus == .complete }
       #expect(done.taskStates["main"]?.restarts == 0)
@@ -502,7 +506,7 @@ import Transport
 
   @Test func aNodeIDThatIsSomebodyElsesIsRefusedAndTheClientGoesOnAsking() async throws {
     try await withClient { fixture, client in
-      try await eventually("registered") { fixture.server.registrations > 0 }
+      try await until("registered") { fixture.server.registrations > 0 }
       let other = try ClientFixture(server: fixture.server)
       let store = try ClientStore(owning: try ClientDatabase(opening: other.base + "/client/state.db"))
       let strange = Identifier(high: 1, low: 2)

@@ -2,6 +2,7 @@ import Codec
 import Glibc
 import Linux
 import Model
+import TestKit
 import Testing
 
 @testable import Client
@@ -112,11 +113,9 @@ import Testing
   }
 
   private func withDirectories(_ body: (Place, Place) throws -> Void) throws {
-    var template = Array("/tmp/serai-archive-XXXXXX".utf8CString)
-    try #require(mkdtemp(&template) != nil)
-    let folder = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
-    defer { try? Files.removeTree(folder) }
+    let folder = try TemporaryFolder()
     try body(
-      Place(directory: AllocationDirectory(folder + "/old")), Place(directory: AllocationDirectory(folder + "/new")))
+      Place(directory: AllocationDirectory(folder.path + "/old")),
+      Place(directory: AllocationDirectory(folder.path + "/new")))
   }
 }

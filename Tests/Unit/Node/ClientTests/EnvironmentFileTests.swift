@@ -1,4 +1,5 @@
 import TemplateEngine
+import TestKit
 import Testing
 
 @testable import Client
@@ -32,11 +33,8 @@ import Testing
     var template = TemplateEngine.Template("t")
     template.functions = FunctionSets.consulTemplate
     try template.parse("A={{ . | toJSON }}\nB={{ . | toUnescapedJSON }}\n")
-    var state: UInt64 = 1
-    func random(_ limit: UInt32) -> UInt32 {
-      state = state &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407
-      return UInt32(state >> 33) % limit
-    }
+    var generator = SeededGenerator(seed: 1)
+    func random(_ limit: UInt32) -> UInt32 { .random(in: 0..<limit, using: &generator) }
     let limits: [UInt32] = [0x30, 0x80, 0x80, 0x400, 0x2100, 0x10FFFF]
     for _ in 0..<2000 {
       var text = ""

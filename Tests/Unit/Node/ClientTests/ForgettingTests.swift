@@ -2,6 +2,7 @@ import Codec
 import Glibc
 import Linux
 import Model
+import TestKit
 import Testing
 
 @testable import Client
@@ -17,7 +18,7 @@ import Testing
       fixture.server.refuseUpdates(true)
       for allocation in all.prefix(2) {
         fixture.server.put(allocation)
-        try await eventually("it has ended") { await client.runners[allocation.id]?.isFinished == true }
+        try await until("it has ended") { await client.runners[allocation.id]?.isFinished == true }
       }
       await client.collectByThresholds()
       #expect(await client.runners.count == 2)
@@ -25,10 +26,10 @@ import Testing
 
       fixture.server.refuseUpdates(false)
       let updates = await client.updates
-      try await eventually("the servers know") { all.prefix(2).allSatisfy { updates.isConfirmed($0.id) } }
+      try await until("the servers know") { all.prefix(2).allSatisfy { updates.isConfirmed($0.id) } }
       fixture.server.put(all[2])
-      try await eventually("room was made") { !Files.exists(directories[0]) && !Files.exists(directories[1]) }
-      try await eventually("the last has ended") { await client.runners[all[2].id]?.isFinished == true }
+      try await until("room was made") { !Files.exists(directories[0]) && !Files.exists(directories[1]) }
+      try await until("the last has ended") { await client.runners[all[2].id]?.isFinished == true }
       #expect(Files.exists(directories[2]))
     } catch {
       await fixture.cleanUp()
@@ -45,9 +46,9 @@ import Testing
     do {
       _ = try await fixture.start()
       fixture.server.put(allocation)
-      try await eventually("up") { fixture.logText(allocation, "main") == "up\n" }
+      try await until("up") { fixture.logText(allocation, "main") == "up\n" }
       fixture.server.remove(allocation.id)
-      try await eventually("ending") { fixture.logText(allocation, "main") == "up\nending\n" }
+      try await until("ending") { fixture.logText(allocation, "main") == "up\nending\n" }
       await fixture.leave()
       #expect(fixture.logText(allocation, "main") == "up\nending\n")
     } catch {
@@ -66,12 +67,12 @@ import Testing
     do {
       let client = try await fixture.start()
       fixture.server.put(allocation)
-      try await eventually("it has ended") { await client.runners[allocation.id]?.isFinished == true }
+      try await until("it has ended") { await client.runners[allocation.id]?.isFinished == true }
       let result = mount("none", mounted, "tmpfs", 0, nil)
       try #require(result == 0)
       defer { _ = umount(mounted) }
       await client.collectGarbage()
-      try await eventually("it was tried") { await client.runners[allocation.id] == nil }
+      try await until("it was tried") { await client.runners[allocation.id] == nil }
       #expect(Files.exists(mounted))
       await fixture.leave()
     } catch {
@@ -81,7 +82,7 @@ import Testing
     do {
       let next = try await fixture.start()
       await next.collectGarbage()
-      try await eventually("it is gone") { await next.runners[allocation.id] == nil }
+      try await until("it is gone") { await next.runners[allocation.id] == nil }
       #expect(!Files.exists(directory))
     } catch {
       await fixture.cleanUp()

@@ -2,6 +2,7 @@ import Codec
 import Linux
 import Model
 import Storage
+import TestKit
 import Testing
 
 @testable import Client
@@ -26,7 +27,7 @@ import Testing
     do {
       _ = try await fixture.start()
       fixture.server.put(old)
-      try await eventually("up") { fixture.logText(old, "main") == "up\n" }
+      try await until("up") { fixture.logText(old, "main") == "up\n" }
       try await body(fixture, old, Self.quick())
     } catch {
       await fixture.cleanUp()
@@ -89,7 +90,7 @@ import Testing
       let pending = try await fixture.server.update(of: new.id, "pending") { $0.clientStatus == .pending }
       #expect(pending.taskStates["main"]?.state == .pending)
       try await expectInOrder(fixture, old, new)
-      try await eventually("the directory is gone") { !Files.exists("\(fixture.base)/alloc/\(old.id)") }
+      try await until("the directory is gone") { !Files.exists("\(fixture.base)/alloc/\(old.id)") }
     }
   }
 

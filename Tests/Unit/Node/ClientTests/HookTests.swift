@@ -1,6 +1,7 @@
 import Codec
 import Model
 import Synchronization
+import TestKit
 import Testing
 
 @testable import Client
@@ -20,10 +21,8 @@ private final class Journal: Sendable {
 
   /// The entries up to and including `last`, which are then forgotten.
   func take(through last: String) async throws -> [String] {
-    try await eventually(last) {
+    try await until(last, orSay: { entries.withLock { "\($0)" } }) {
       entries.withLock { $0.contains(last) }
-    } orSay: {
-      entries.withLock { "\($0)" }
     }
     return entries.withLock { all in
       defer { all = [] }

@@ -3,6 +3,7 @@ import Glibc
 import Linux
 import Model
 import Synchronization
+import TestKit
 import Testing
 
 @testable import Client
@@ -213,19 +214,9 @@ import Testing
     private let listener: Mutex<Int32?>
 
     init(_ serve: @escaping @Sendable (Int32) -> Void) throws {
-      let listener = socket(AF_INET, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
-      var address = sockaddr_in()
-      address.sin_family = sa_family_t(AF_INET)
-      address.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
-      var length = socklen_t(MemoryLayout<sockaddr_in>.size)
-      let result = withUnsafeMutablePointer(to: &address) { pointer in
-        pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { native in
-          bind(listener, native, length) == 0 && listen(listener, 16) == 0
-            && getsockname(listener, native, &length) == 0
-        }
-      }
-      try #require(result)
-      port = Int(UInt16(bigEndian: address.sin_port))
+      let socket = try ListeningSocket()
+      let listener = socket.descriptor
+      port = Int(socket.port)
       self.listener = Mutex(listener)
       try DetachedThread.start {
         while true {

@@ -3,6 +3,7 @@ import Glibc
 import Linux
 import Model
 import Storage
+import TestKit
 import Testing
 
 @testable import Client
@@ -20,10 +21,8 @@ import Testing
   }
 
   @Test func aJobIsStoredOnceUntilItsLastAllocationGoes() async throws {
-    var template = Array("/tmp/serai-jobs-XXXXXX".utf8CString)
-    let folder = try #require(mkdtemp(&template).map { String(cString: $0) } as String?)
-    defer { try? Files.removeTree(folder) }
-    let store = try ClientStore(owning: try ClientDatabase(opening: folder + "/state.db"))
+    let folder = try TemporaryFolder()
+    let store = try ClientStore(owning: try ClientDatabase(opening: folder.path + "/state.db"))
     var (first, second) = (allocation(priority: 1), allocation(priority: 1))
     // As earlier versions stored it.
     let older = allocation(priority: 3)

@@ -1,7 +1,7 @@
 import Codec
 import Model
 import State
-import TestOracles
+import TestKit
 import Testing
 
 @testable import Server
