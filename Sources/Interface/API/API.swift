@@ -362,10 +362,10 @@ public struct API: Sendable {
 
   private func connection(to node: Identifier) async throws(APIError) -> RPCConnection {
     let server = try context.theServer()
-    if let connection = server.connection(toNode: node) { return connection }
+    if let connection = server.clients.connection(toNode: node) { return connection }
     guard let record = server.reader.node(node)?.value else { throw .notFound("Unknown node \(node)") }
     // Its client may be connected to another server.
-    if let connection = await server.connection(toServerOf: node) { return connection }
+    if let connection = await server.clients.connection(toServerOf: node) { return connection }
     throw APIError(
       .notFound,
       "No path to node \"\(node)\" (\(record.name), \(record.status.rawValue)): its client is not connected to a server"

@@ -320,7 +320,7 @@ final class Agent: Sendable {
     // All parts are needed for that, and users may look on.
     if leaving { await running.client?.leave() }
     await running.consul?.stop()
-    await running.server?.handOver()
+    await running.server?.operations.handOver()
     if leaving { await running.membership?.leave() }
     await running.client?.stop(endingTasks: settings.isDevelopment)
     await running.consulAPI?.stop(drain: .zero)
@@ -383,7 +383,7 @@ final class Agent: Sendable {
     }
     if let level = LogLevel(named: configuration.logLevel) { logger.level = level }
     await running.autoscaler?.reload()
-    running.server?.setReplicationToken(configuration.acl.replicationToken)
+    running.server?.replication.setReplicationToken(configuration.acl.replicationToken)
     await running.client?.reload(
       meta: configuration.client.meta, hostVolumes: configuration.client.offeredVolumes,
       hostNetworks: configuration.client.offeredNetworks)

@@ -37,7 +37,7 @@ public actor AutoscalerService: AttachedAutoscaler {
     }
     let service: AutoscalerService = AutoscalerService(server, setup, policies, logger)
     await service.begin()
-    server.autoscaler = service
+    server.admission.autoscaler = service
     return service
   }
 
@@ -70,7 +70,7 @@ public actor AutoscalerService: AttachedAutoscaler {
   /// Stops at once. The next leader finishes what is recorded.
   public func stop() {
     loop?.cancel()
-    (loop, metrics, server.autoscaler) = (nil, nil, nil)
+    (loop, metrics, server.admission.autoscaler) = (nil, nil, nil)
     resign()
   }
 

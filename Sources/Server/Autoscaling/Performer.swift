@@ -16,10 +16,10 @@ struct Performer: Sendable {
       case .describe(let pool): return .pool(try await provider(of: pool).describe(pool))
       case .query(let queries, let count): return .readings(await readings(queries, policy, count))
       case .scaleGroup(let job, let request):
-        await server.catchUp(to: try await server.scale(job, request, namespace: job.namespace).index)
-      case .record(let update): try await server.record(update)
-      case .drain(let node, let request): await server.catchUp(to: try await server.drain(node, request).index)
-      case .purge(let node): await server.catchUp(to: try await server.purgeNode(node).index)
+        await server.catchUp(to: try await server.jobs.scale(job, request, namespace: job.namespace).index)
+      case .record(let update): try await server.operations.record(update)
+      case .drain(let node, let request): await server.catchUp(to: try await server.nodes.drain(node, request).index)
+      case .purge(let node): await server.catchUp(to: try await server.nodes.purgeNode(node).index)
       case .grow(let pool, let count):
         try await confirmLeadership()
         try await provider(of: pool).grow(pool, to: count)
@@ -63,7 +63,7 @@ struct Performer: Sendable {
     case .allocated(let query): return query.reading(in: server.reader)
     case .usage(let query): return await usage(query)
     case .scheduler(let query):
-      let (state, now) = (await server.schedulingState, server.now)
+      let (state, now) = (await server.jobs.schedulingState, server.now)
       do {
         return try await offCooperativePool { query.reading(in: state, policy: policy, count: count, at: now) }
       } catch {
@@ -79,7 +79,7 @@ struct Performer: Sendable {
       for (node, own) in Dictionary(grouping: allocations, by: \.nodeID) {
         group.addTask {
           do throws(RPCError) {
-            return .success(try await server.usage(of: own.map(\.id), on: node))
+            return .success(try await server.clients.usage(of: own.map(\.id), on: node))
           } catch {
             let why: String = error.code == .unimplemented ? "upgrade its agent" : error.message
             return .failure(AutoscalerError("node \(own[0].nodeName) did not report its usage: \(why)"))

@@ -5,35 +5,59 @@ public import Model
 internal import Raft
 internal import Replica
 internal import Scheduler
-public import State
+internal import State
 internal import Storage
 internal import Synchronization
 public import Transport
 
-/// A server of the cluster: the replica with its disk and its connections, and what clients and the API ask of it.
-public final class Server: Sendable {
-  /// As given.
-  public let configuration: ServerConfiguration
-  /// Who this server is for good.
-  public let id: Identifier
-  let core: ServerCore
-  let links: PeerLinks
-  let regionLinks: RegionLinks
-  let replication: Mutex<ReplicationStatus> = Mutex(ReplicationStatus())
-  let replicationToken: Mutex<String>
-  private let executor: CoreExecutor
-  let disk: ServerDisk
-  let logger: Logger
-  private let clock: @Sendable () -> Timestamp
-  let clients = Mutex<[Identifier: ConnectedClient]>([:])
-  let bootstrapReservation = BootstrapReservation()
-  let rightsCache: RightsCache = RightsCache()
-  let foreign = LogOnce()
-  let disagreeing = LogOnce()
-  let silent = UnresponsiveServers()
-  let variableKeys: VariableKeys?
-  let signingKeyCache: SigningKeyCache = SigningKeyCache()
-  let attachedAutoscaler: Mutex<(any AttachedAutoscaler)?> = Mutex(nil)
+/// A server of the cluster: the replica with its disk and its connections, and the parts that answer clients and the API.
+public final class Server: Subsystem {
+  /// What the parts of a server share.
+  public let base: ServerBase
+  /// Registers, plans, launches, scales and stops jobs.
+  public let jobs: JobEndpoints
+  /// Checks jobs.
+  public let admission: JobAdmission
+  /// Stops allocations and removes their services.
+  public let allocations: AllocationEndpoints
+  /// Steers deployments.
+  public let deployments: DeploymentEndpoints
+  /// Drains and purges nodes.
+  public let nodes: NodeEndpoints
+  /// Reaches the clients of nodes.
+  public let clients: ConnectedClients
+  /// Namespaces and node pools.
+  public let namespaces: NamespaceEndpoints
+  /// Callers, tokens, policies, roles and logins.
+  public let acl: ACLEndpoints
+  /// Signs and verifies tokens.
+  public let identities: IdentityEndpoints
+  /// Variables and their locks.
+  public let variables: VariableEndpoints
+  /// Lists, rotates and removes root keys.
+  public let keys: KeyRotation
+  /// CSI volumes and snapshots.
+  public let csi: CSIEndpoints
+  /// Dynamic host volumes.
+  public let hostVolumes: HostVolumeEndpoints
+  /// Intentions and the mesh's certificates.
+  public let mesh: MeshEndpoints
+  /// Reaches other regions.
+  public let regions: Regions
+  /// Copies the authoritative region.
+  public let replication: Replication
+  /// Members, leadership, and the configuration of autopilot and the scheduler.
+  public let operations: OperatorEndpoints
+  /// Saves and restores the state.
+  public let snapshots: SnapshotEndpoints
+  /// Asks the servers that gossip knows.
+  public let joining: Joining
+  /// The series of a scrape.
+  public let metrics: ServerMetrics
+  let keyring: Keyring
+  let rollouts: Rollouts
+  let nodeRPC: NodeRPC
+  let nodeQueries: NodeQueries
   private let work = Mutex<[Task<Void, Never>]>([])
 
   /// Opens the log, brings the state back and begins to take part in the cluster. A server that is the whole cluster leads
@@ -66,28 +90,38 @@ public final class Server: Sendable {
       logger: logger.named("raft"), clock: clock, monotonic: monotonic ?? { Clock.bootNanoseconds })
     links.lost.set { [inbox = core.inbox] in inbox.give(.unreachable($0)) }
     let server = Server(
-      configuration: configuration, id: opened.id, core: core, links: links, executor: executor, disk: disk,
-      logger: logger, clock: clock, variableKeys: variableKeys)
+      ServerBase(configuration: configuration, core: core, links: links, logger: logger, clock: clock))
     await core.start()
     try await server.waitWhileAlone()
     return server
   }
 
-  private init(
-    configuration: ServerConfiguration, id: Identifier, core: ServerCore, links: PeerLinks, executor: CoreExecutor,
-    disk: ServerDisk, logger: Logger, clock: @escaping @Sendable () -> Timestamp, variableKeys: VariableKeys?
-  ) {
-    self.configuration = configuration
-    self.id = id
-    self.core = core
-    self.links = links
-    regionLinks = RegionLinks(peers: links)
-    replicationToken = Mutex(configuration.acl.replicationToken)
-    self.executor = executor
-    self.disk = disk
-    self.logger = logger
-    self.clock = clock
-    self.variableKeys = variableKeys
+  private init(_ base: ServerBase) {
+    self.base = base
+    keyring = Keyring(base: base, variableKeys: base.core.variableKeys, disk: base.core.disk)
+    clients = ConnectedClients(base: base)
+    regions = Regions(base: base, regionLinks: RegionLinks(peers: base.links))
+    admission = JobAdmission(base: base)
+    allocations = AllocationEndpoints(base: base)
+    nodes = NodeEndpoints(base: base)
+    operations = OperatorEndpoints(base: base)
+    joining = Joining(base: base)
+    jobs = JobEndpoints(base: base, admission: admission)
+    rollouts = Rollouts(base: base, regions: regions)
+    deployments = DeploymentEndpoints(base: base, rollouts: rollouts)
+    namespaces = NamespaceEndpoints(base: base, regions: regions)
+    variables = VariableEndpoints(base: base, keyring: keyring)
+    identities = IdentityEndpoints(base: base, keyring: keyring)
+    acl = ACLEndpoints(base: base, identities: identities)
+    mesh = MeshEndpoints(base: base, keyring: keyring)
+    csi = CSIEndpoints(base: base, keyring: keyring, clients: clients)
+    hostVolumes = HostVolumeEndpoints(base: base, clients: clients)
+    keys = KeyRotation(base: base, keyring: keyring, variables: variables, identities: identities, mesh: mesh, csi: csi)
+    replication = Replication(base: base, regions: regions, acl: acl)
+    snapshots = SnapshotEndpoints(base: base, disk: base.core.disk, keyring: keyring, variables: variables)
+    metrics = ServerMetrics(base: base, operations: operations)
+    nodeRPC = NodeRPC(base: base, clients: clients, identities: identities)
+    nodeQueries = NodeQueries(base: base, acl: acl, store: variables)
   }
 
   /// Nobody else can lead a cluster of one, and until it does its state is not what its log says.
@@ -119,7 +153,7 @@ public final class Server: Sendable {
   /// Hands the server its way to the others. Until then it neither sends nor asks.
   public func attach(_ endpoint: RPCEndpoint) {
     links.attach(endpoint, inbox: core.inbox)
-    endpoint.followUp { [executor, disk = core.disk] block in
+    endpoint.followUp { [executor = core.executor, disk = core.disk] block in
       executor.help()
       disk.help(block)
     }
@@ -132,17 +166,24 @@ public final class Server: Sendable {
     }
     let task = Task { [weak self] in
       while let self, !Task.isCancelled {
-        await self.lookForServers()
+        if raftStatus.isBlank, raftStatus.problem.isEmpty {
+          await joining.bootstrapIfComplete()
+        } else if raftStatus.isLeading {
+          await joining.askCandidates()
+          await keyring.spreadVariableKeys()
+          await identities.maintainSigningKeys()
+          await mesh.maintainMeshAuthorities()
+        }
         // Gossip tells of news, and the first look may come a moment later.
         let pause: Duration = self.links.pool.isEmpty ? .seconds(1) : .milliseconds(250)
         do { try await Task.sleep(for: pause) } catch { return }
       }
     }
     work.withLock { $0.append(task) }
-    work.withLock { $0.append(Task { [weak self] in await self?.keepAttachingCSIVolumes() }) }
-    work.withLock { $0.append(Task { [weak self] in await self?.keepRollingOut() }) }
+    work.withLock { $0.append(Task { [weak self] in await self?.csi.keepAttachingCSIVolumes() }) }
+    work.withLock { $0.append(Task { [weak self] in await self?.rollouts.keepRollingOut() }) }
     if authoritativeRegion != configuration.region {
-      work.withLock { $0.append(Task { [weak self] in await self?.keepReplicating() }) }
+      work.withLock { $0.append(Task { [weak self] in await self?.replication.keepReplicating() }) }
     }
   }
 
@@ -151,58 +192,21 @@ public final class Server: Sendable {
     for task in work.withLock({ $0 }) { task.cancel() }
     await core.stop()
     links.close()
-    await disk.close()
-    executor.close()
+    await core.disk.close()
+    core.executor.close()
   }
 
-  // MARK: the cluster
-
-  /// What this server knows of its cluster now.
-  public var raftStatus: RaftStatus { core.raftStatus.current }
+  /// Returns when the core's thread has taken a turn: never, if it is stuck.
+  public func waitForCore() async { _ = await core.instant() }
 
   /// Takes in what gossip learned of another server. Never blocks; changes of one server come in order.
   public func poolChanged(_ change: ServerMemberChange) {
     guard change.member.id != id else {
       // Where this server is, it knows itself.
-      Task { await lookAtDouble(change.member) }
+      Task { await joining.lookAtDouble(change.member) }
       return
     }
     links.apply(change)
     Task { await core.poolChanged() }
-  }
-
-  /// The other servers that gossip knows, also failed ones and those that left, by name.
-  public var poolMembers: [ServerMember] { links.pool }
-
-  // MARK: reading
-
-  /// The state as it is durable, for reading on any thread.
-  public var reader: StateReader { core.committed.reader }
-  /// The server's clock.
-  public var now: Timestamp { clock() }
-
-  /// What changes, as it becomes durable.
-  public var events: EventBroker { core.events }
-
-  /// Answers a blocking query: reads again and again, each time one of `keys` changed, until `isNews` or `deadline`.
-  /// - Returns: the state to answer from.
-  public func reader(
-    watching keys: [WatchKey], deadline: Timestamp, until isNews: @Sendable (StateReader) -> Bool
-  ) async -> StateReader {
-    let watches = core.watches
-    // Waiting is measured on a clock that nobody sets.
-    let end = ContinuousClock.now + .nanoseconds(max(0, (deadline - now).count))
-    while true {
-      let generation = watches.generation
-      let current = reader
-      if isNews(current) || ContinuousClock.now >= end || Task.isCancelled { return current }
-      await withTaskGroup(of: Void.self) { group in
-        group.addTask { await watches.wait(for: keys, since: generation) }
-        // Cancelled when the change came first.
-        group.addTask { try? await Task.sleep(until: end, clock: .continuous) }
-        await group.next()
-        group.cancelAll()
-      }
-    }
   }
 }

@@ -73,7 +73,7 @@ extension APIContext {
   private func caller(withBearer bearer: String, isFresh: Bool) async throws(APIError) -> Caller {
     guard let server else { return try await resolver.caller(withBearer: bearer, isFresh: isFresh, try theClient()) }
     do throws(ServerError) {
-      return try await server.caller(withBearer: bearer)
+      return try await server.acl.caller(withBearer: bearer)
     } catch {
       throw error.kind == .permissionDenied ? .denied(error.message) : APIError(error)
     }

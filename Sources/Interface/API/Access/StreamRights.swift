@@ -58,12 +58,12 @@ extension APIContext {
     while true {
       if let server {
         index = server.reader.index
-        request.caller = try server.refreshed(request.caller)
+        request.caller = try server.acl.refreshed(request.caller)
       } else {
         (request.caller, index) = try await nextAnswer(about: request, after: index)
       }
       try await right.check(&request, self)
-      _ = await server?.waitForChange(of: request.caller, after: index)
+      _ = await server?.acl.waitForChange(of: request.caller, after: index)
       try Task.checkCancellation()
     }
   }

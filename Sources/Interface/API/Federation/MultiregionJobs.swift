@@ -18,16 +18,17 @@ extension APIRequest {
     let server: Server = try context.theServer()
     let isManagement: Bool = caller.hasManagementToken
     guard let job = body.job, job.multiregion != nil else {
-      return try answer(try await server.register(body, namespace: namespace, asManagement: isManagement))
+      return try answer(try await server.jobs.register(body, namespace: namespace, asManagement: isManagement))
     }
     var body: JobRegisterRequest = body
     let part: String? = http.headers[Self.rolloutHeader]
     if let rollout = part.flatMap({ Identifier($0) }), !rollout.isNone {
       return try answer(
-        try await server.register(body, namespace: namespace, asManagement: isManagement, rollout: rollout))
+        try await server.jobs.register(body, namespace: namespace, asManagement: isManagement, rollout: rollout))
     }
-    if part == nil { body.job = server.withoutRegionalValues(job, namespace: namespace) }
-    let current: Identifier? = try server.checkRegistration(body, namespace: namespace, asManagement: isManagement)
+    if part == nil { body.job = server.admission.withoutRegionalValues(job, namespace: namespace) }
+    let current: Identifier? = try server.admission.checkRegistration(
+      body, namespace: namespace, asManagement: isManagement)
     guard part == nil else { return HTTPResponse(headers: [Self.rolloutHeader: current?.description ?? ""]) }
 
     let others: [String] = job.regionNames.filter { $0 != context.agent.region }
@@ -46,7 +47,8 @@ extension APIRequest {
     var random = SystemRandomNumberGenerator()
     let rollout: Identifier = (isUnchanged ? current : nil) ?? Identifier(using: &random)
 
-    let response = try await server.register(body, namespace: namespace, asManagement: isManagement, rollout: rollout)
+    let response = try await server.jobs.register(
+      body, namespace: namespace, asManagement: isManagement, rollout: rollout)
     request.headers[Self.rolloutHeader] = "\(rollout)"
     _ = try await context.send(
       request, to: others, failing: "the job was registered in some regions only: run it again")

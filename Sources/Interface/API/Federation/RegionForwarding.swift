@@ -26,10 +26,10 @@ extension APIContext {
     // The way within that region begins anew.
     onward.headers[API.forwardedHeader] = nil
     onward.headers[API.hopsHeader] = nil
-    return try await server.inRegion(region, isIdempotent: isReading) { connection in
+    return try await server.regions.inRegion(region, isIdempotent: isReading) { connection in
       let response: HTTPResponse = try await HTTPOverRPC.forward(onward, over: connection)
       // This server may be cut off from its leader while the others are not.
-      if response.status.rawValue >= 500 { server.avoid(connection, in: region) }
+      if response.status.rawValue >= 500 { server.regions.avoid(connection, in: region) }
       return response
     }
   }
@@ -39,7 +39,7 @@ extension APIContext {
     let server: Server = try theServer()
     let response = try await forward(request.http, toRegion: server.authoritativeRegion, isReading: request.isReading)
     if response.status == .ok, let index = response.headers["X-Nomad-Index"].flatMap({ UInt64($0) }) {
-      await server.waitForCopy(of: index)
+      await server.replication.waitForCopy(of: index)
     }
     return response
   }

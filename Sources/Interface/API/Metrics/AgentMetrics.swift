@@ -42,7 +42,7 @@ extension APIContext {
       readings.gauge("agent.tls.\(kind).expiration_seconds", count: seconds)
     }
     if showsCallers, options.labelsCallers { RequestMetrics.splitByCaller(&readings) }
-    await server?.addMetrics(to: &readings, options)
+    await server?.metrics.addMetrics(to: &readings, options)
     membership?.addMetrics(to: &readings)
     if let client { readings.all += await client.readMetrics(options).all }
     let node: MetricLabels = await client?.metricLabels ?? [:]

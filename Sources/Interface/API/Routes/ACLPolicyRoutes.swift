@@ -38,10 +38,10 @@ let aclPolicyRoutes: [Route] = [
     guard policy.name == request.parameter("name") else {
       throw APIError.badRequest("ACL policy name does not match request path")
     }
-    return request.empty(index: try await context.theServer().setPolicy(policy))
+    return request.empty(index: try await context.theServer().acl.setPolicy(policy))
   }.replicated(),
   Route([.delete], "/v1/acl/policy/:name", .server, .management) { request, context in
-    request.empty(index: try await context.theServer().deletePolicy(request.parameter("name")))
+    request.empty(index: try await context.theServer().acl.deletePolicy(request.parameter("name")))
   }.replicated(),
 ]
 

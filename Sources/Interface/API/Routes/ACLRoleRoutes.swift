@@ -19,7 +19,7 @@ let aclRoleRoutes: [Route] = [
   Route([.put, .post], "/v1/acl/role", .server, .management, writeRole).replicated(),
   Route([.put, .post], "/v1/acl/role/:id", .server, .management, writeRole).replicated(),
   Route([.delete], "/v1/acl/role/:id", .server, .management) { request, context in
-    request.empty(index: try await context.theServer().deleteRole(try request.identifier("id", "ACL role")))
+    request.empty(index: try await context.theServer().acl.deleteRole(try request.identifier("id", "ACL role")))
   }.replicated(),
 ]
 
@@ -36,7 +36,7 @@ private func writeRole(_ request: APIRequest, _ context: APIContext) async throw
   if let id = request.parameters["id"], Identifier(id) != given.id {
     throw APIError.badRequest("ACL role ID does not match request path")
   }
-  let role: ACLRole = try await context.theServer().setRole(given)
+  let role: ACLRole = try await context.theServer().acl.setRole(given)
   return try request.json(role, headers: request.indexHeaders(role.modifyIndex))
 }
 

@@ -34,12 +34,12 @@ private let decisionRoute = Route([.get], "/v1/acl/can", .server, .decision) { r
 
 private func subject(of request: APIRequest, _ server: Server) async throws -> Caller {
   guard let accessor = request.query["accessor"], !accessor.isEmpty else { return request.caller }
-  if accessor == "anonymous" { return try await server.caller(withBearer: "") }
+  if accessor == "anonymous" { return try await server.acl.caller(withBearer: "") }
   guard let token = Identifier(accessor).flatMap({ server.reader.aclTokens[$0] }) else {
     throw APIError.notFound("ACL token not found")
   }
   guard !token.value.isExpired(at: server.now) else { throw APIError.badRequest("token \(accessor) has expired") }
-  return try server.refreshed(Caller(.token(token), rights: .none))
+  return try server.acl.refreshed(Caller(.token(token), rights: .none))
 }
 
 extension Right {

@@ -11,7 +11,7 @@ let aclTokenRoutes: [Route] = [
     guard let secret = Identifier(text), text.isEmpty || !secret.isNone else {
       throw APIError.badRequest("invalid acl token: BootstrapSecret must be a UUID")
     }
-    return try request.answer(try await context.theServer().bootstrapACLs(secret: secret))
+    return try request.answer(try await context.theServer().acl.bootstrapACLs(secret: secret))
   }.replicated(),
   Route([.get], "/v1/acl/tokens", .server, .management) { request, context in
     let (state, index) = try await request.read(context, tables: .aclTokens)
@@ -27,18 +27,18 @@ let aclTokenRoutes: [Route] = [
   Route([.put, .post], "/v1/acl/token", .server, .management) { request, context in
     let (given, server) = (try request.requiredBody(ACLToken.self), try context.theServer())
     return try request.answer(
-      given.accessorID.isNone ? try await server.createToken(given) : try await server.updateToken(given))
+      given.accessorID.isNone ? try await server.acl.createToken(given) : try await server.acl.updateToken(given))
   }.replicated(when: APIRequest.isAboutGlobalToken),
   Route([.put, .post], "/v1/acl/token/onetime", .server, .anyToken) { request, context in
     guard let token = request.caller.token else {
       throw APIError.badRequest("a one-time token stands for an ACL token, not for a workload identity")
     }
-    let oneTime: OneTimeToken = try await context.theServer().createOneTimeToken(for: token.accessorID)
+    let oneTime: OneTimeToken = try await context.theServer().acl.createOneTimeToken(for: token.accessorID)
     return try request.answer(oneTime, named: "OneTimeToken", index: oneTime.modifyIndex)
   },
   Route([.put, .post], "/v1/acl/token/onetime/exchange", .server, .public) { request, context in
     let secret: Identifier = Identifier(try request.requiredBody(SecretRequest.self).oneTimeSecretID) ?? .none
-    let (token, index) = try await context.theServer().exchangeOneTimeToken(secret)
+    let (token, index) = try await context.theServer().acl.exchangeOneTimeToken(secret)
     return try request.answer(token, named: "Token", index: index)
   },
   Route([.get], "/v1/acl/token/:id", .server, .ownToken) { request, context in
@@ -54,13 +54,13 @@ let aclTokenRoutes: [Route] = [
     guard Identifier(request.parameter("id")) == given.accessorID else {
       throw APIError.badRequest("ACL token accessor does not match request path")
     }
-    return try request.answer(try await context.theServer().updateToken(given))
+    return try request.answer(try await context.theServer().acl.updateToken(given))
   }.replicated(when: APIRequest.isAboutGlobalToken),
   Route([.delete], "/v1/acl/token/:id", .server, .management) { request, context in
     guard let id = Identifier(request.parameter("id")) else {
       throw APIError.badRequest("Cannot delete nonexistent tokens: an accessor is a UUID")
     }
-    return request.empty(index: try await context.theServer().deleteToken(id))
+    return request.empty(index: try await context.theServer().acl.deleteToken(id))
   }.replicated(when: APIRequest.isAboutGlobalToken),
 ]
 

@@ -117,7 +117,7 @@ private func statistics(_ context: APIContext) async -> [String: [String: String
     "runtime": HostReport.runtime(),
   ]
   if let server = context.server {
-    if let status = server.replicationStatus {
+    if let status = server.replication.replicationStatus {
       stats["replication"] = [
         "authoritative_region": server.authoritativeRegion, "index": "\(status.index)", "error": status.problem,
       ]

@@ -28,7 +28,7 @@ let allocationRoutes: [Route] = [
       allocation.allocation(includingJob: true).withOldResources(), headers: request.indexHeaders(index))
   },
   Route([.put, .post], "/v1/allocation/:id/stop", .server, .allocation(.allocLifecycle)) { request, context in
-    let response = try await context.theServer().stopAllocation(
+    let response = try await context.theServer().allocations.stopAllocation(
       try request.identifier("id", "alloc"), noShutdownDelay: try request.flag("no_shutdown_delay"))
     return try request.json(response, headers: request.indexHeaders(response.index))
   }.inline(),
@@ -68,7 +68,7 @@ let evaluationRoutes: [Route] = [
       let all = state.evaluations.map { $0.1.value }.filter { request.includes($0.namespace) }
       ids = try request.selected(all, by: { $0 }, filter: body.filter).map(\.id)
     }
-    let index = try await context.theServer().deleteEvaluations(ids)
+    let index = try await context.theServer().operations.deleteEvaluations(ids)
     var answer = JSONObject()
     answer["Count"] = .int(Int64(ids.count))
     return try request.json(answer, headers: request.indexHeaders(index))
@@ -144,33 +144,36 @@ let deploymentRoutes: [Route] = [
   },
   Route([.put, .post], "/v1/deployment/fail/:id", .server, .deployment(.submitJob, .failDeployment)) {
     request, context in
-    let response = try await context.theServer().failDeployment(try request.identifier("id", "deployment"))
+    let response = try await context.theServer().deployments.failDeployment(try request.identifier("id", "deployment"))
     return try request.json(response, headers: request.indexHeaders(response.index))
   }.inline(),
   Route([.put, .post], "/v1/deployment/pause/:id", .server, .deployment(.submitJob, .pauseDeployment)) {
     request, context in
     let body = try request.requiredBody(DeploymentPauseRequest.self)
-    let response = try await context.theServer().setDeployment(
+    let response = try await context.theServer().deployments.setDeployment(
       try request.identifier("id", "deployment"), body.pause ? .paused : .running,
       body.pause ? "Deployment is paused" : "Deployment is running")
     return try request.json(response, headers: request.indexHeaders(response.index))
   }.inline(),
   Route([.put, .post], "/v1/deployment/unblock/:id", .server, .deployment(.submitJob, .unblockDeployment)) {
     request, context in
-    let response = try await context.theServer().unblockDeployment(try request.identifier("id", "deployment"))
+    let response = try await context.theServer().deployments.unblockDeployment(
+      try request.identifier("id", "deployment"))
     return try request.json(response, headers: request.indexHeaders(response.index))
   },
   Route([.put, .post], "/v1/deployment/promote/:id", .server, .deployment(.submitJob, .promoteDeployment)) {
     request, context in
     let body = try request.requiredBody(DeploymentPromoteRequest.self)
-    let response = try await context.theServer().promoteDeployment(body, try request.identifier("id", "deployment"))
+    let response = try await context.theServer().deployments.promoteDeployment(
+      body, try request.identifier("id", "deployment"))
     return try request.json(response, headers: request.indexHeaders(response.index))
   }.inline(),
   Route(
     [.put, .post], "/v1/deployment/allocation-health/:id", .server, .deployment(.submitJob, .setAllocHealthDeployment)
   ) { request, context in
     let body = try request.requiredBody(DeploymentAllocHealthRequest.self)
-    let response = try await context.theServer().setAllocationHealth(body, try request.identifier("id", "deployment"))
+    let response = try await context.theServer().deployments.setAllocationHealth(
+      body, try request.identifier("id", "deployment"))
     return try request.json(response, headers: request.indexHeaders(response.index))
   }.inline(),
   Route([.get], "/v1/deployment/:id", .server, .deployment(.readJob)) { request, context in

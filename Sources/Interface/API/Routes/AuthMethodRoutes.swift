@@ -24,7 +24,7 @@ let authMethodRoutes: [Route] = [
   },
   Route([.delete], "/v1/acl/auth-method/:name", .server, .management) { request, context in
     HTTPResponse(
-      headers: request.indexHeaders(try await context.theServer().deleteAuthMethod(request.parameter("name"))))
+      headers: request.indexHeaders(try await context.theServer().acl.deleteAuthMethod(request.parameter("name"))))
   }.replicated(),
 
   Route([.get], "/v1/acl/binding-rules", .server, .management) { request, context in
@@ -43,7 +43,7 @@ let authMethodRoutes: [Route] = [
   },
   Route([.delete], "/v1/acl/binding-rule/:id", .server, .management) { request, context in
     let id: Identifier = try request.identifier("id", "ACL binding rule")
-    return HTTPResponse(headers: request.indexHeaders(try await context.theServer().deleteBindingRule(id)))
+    return HTTPResponse(headers: request.indexHeaders(try await context.theServer().acl.deleteBindingRule(id)))
   }.replicated(),
 ].map { $0.onlyWithACLs() }
 
@@ -56,7 +56,7 @@ let authMethodRoutes: [Route] = [
   let lifetimes = (server.configuration.acl.minimumTokenLifetime, server.configuration.acl.maximumTokenLifetime)
   let old: AuthMethod? = server.reader.authMethod(given.name)
   let method: AuthMethod = try given.validated(replacing: old, lifetimes: lifetimes)
-  let stored: AuthMethod = try await server.upsertAuthMethod(method, replacing: old)
+  let stored: AuthMethod = try await server.acl.upsertAuthMethod(method, replacing: old)
   return try request.json(stored.redacted, headers: request.indexHeaders(stored.modifyIndex))
 }
 
@@ -73,7 +73,7 @@ let authMethodRoutes: [Route] = [
   guard given.id.isNone || old != nil else { throw APIError.badRequest("cannot find binding rule \(given.id)") }
   // An empty selector matches everybody, so it must be asked for.
   given.selector = try request.body(GivenSelector.self).selector ?? old?.selector ?? ""
-  let stored: BindingRule = try await server.upsertBindingRule(try given.validated(replacing: old), replacing: old)
+  let stored: BindingRule = try await server.acl.upsertBindingRule(try given.validated(replacing: old), replacing: old)
   return try request.json(stored, headers: request.indexHeaders(stored.modifyIndex))
 }
 

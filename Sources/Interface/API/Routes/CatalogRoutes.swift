@@ -103,7 +103,7 @@ extension APIRequest {
     if !isPrefix, key.isEmpty { throw APIError.badRequest("no key is named: name one, or add ?recurse") }
     let keys = CatalogKeys(namespace: namespace, key: key, isPrefix: isPrefix)
     let (state, index) = try await read(context, watching: keys.watchKeys) { $0.index(of: .variables) }
-    let entries = try await context.theServer().entries(keys, in: state) {
+    let entries = try await context.theServer().variables.entries(keys, in: state) {
       allows(.variableRead, on: namespace, path: $0)
     }
     var headers = CatalogView.headers(index: index)

@@ -19,7 +19,7 @@ let eventRoutes: [Route] = [
         defer { encoded.followerLeft() }
         try await follow(broker.follow(from: index), to: writer, pulse: "{}\n") { entry in
           // The rights of this moment: the entry may be the one that took some away.
-          guard let rights = try? server.refreshed(request.caller).rights else { return nil }
+          guard let rights = try? server.acl.refreshed(request.caller).rights else { return nil }
           return encoded.message(of: entry) { filter.includes($0) && EventRights.allows($0, rights) }
         }
       })

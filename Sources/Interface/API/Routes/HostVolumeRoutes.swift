@@ -8,13 +8,13 @@ internal import State
 let hostVolumeRoutes: [Route] = [
   Route([.put, .post], "/v1/volume/host/create", .server, .hostVolume(.hostVolumeCreate)) { request, context in
     let specification: DynamicHostVolume = try request.hostVolume()
-    var volume: DynamicHostVolume = try await context.theServer().createHostVolume(specification)
+    var volume: DynamicHostVolume = try await context.theServer().hostVolumes.createHostVolume(specification)
     // Nomad answers with a new volume as it was first stored, and its clients then wait for it to become ready.
     if specification.id.isNone { (volume.state, volume.modifyIndex) = (DynamicHostVolume.pending, volume.createIndex) }
     return try request.answer(volume)
   },
   Route([.put, .post], "/v1/volume/host/register", .server, .hostVolume(.hostVolumeRegister)) { request, context in
-    try request.answer(try await context.theServer().registerHostVolume(try request.hostVolume()))
+    try request.answer(try await context.theServer().hostVolumes.registerHostVolume(try request.hostVolume()))
   },
   Route([.get], "/v1/volume/host/:id", .server, .namespace(.hostVolumeRead)) { request, context in
     let (state, index) = try await request.readHostVolumes(context, also: [.allocations])
@@ -26,7 +26,7 @@ let hostVolumeRoutes: [Route] = [
     return try request.json(volume, headers: request.indexHeaders(index))
   },
   Route([.delete], "/v1/volume/host/:id", .server, .namespace(.hostVolumeDelete)) { request, context in
-    let index: UInt64 = try await context.theServer().deleteHostVolume(
+    let index: UInt64 = try await context.theServer().hostVolumes.deleteHostVolume(
       try request.identifier("id", "volume"), namespace: request.singleNamespace, force: try request.flag("force"))
     return try request.answer(index: index)
   },
@@ -43,7 +43,7 @@ let hostVolumeRoutes: [Route] = [
     return try request.page(try request.selected(claims) { $0 }, index: index) { $0.id.description }
   }.filtered(),
   Route([.delete], "/v1/volumes/claim/:id", .server, .namespace(.hostVolumeWrite)) { request, context in
-    let index: UInt64 = try await context.theServer().deleteHostVolumeClaim(
+    let index: UInt64 = try await context.theServer().hostVolumes.deleteHostVolumeClaim(
       try request.identifier("id", "claim"), namespace: request.singleNamespace)
     return try request.answer(index: index)
   },

@@ -6,7 +6,7 @@ internal import Server
 let identityRoutes: [Route] = [
   Route([.get], "/.well-known/jwks.json", .leader, .public) { request, context in
     // A rotated key signs at once, so verifiers must not keep the set for long.
-    try request.json(try await context.theServer().publishedKeys(), headers: ["Cache-Control": "max-age=60"])
+    try request.json(try await context.theServer().identities.publishedKeys(), headers: ["Cache-Control": "max-age=60"])
   },
   Route([.get], "/.well-known/openid-configuration", .anyServer, .public) { request, context in
     let issuer = try context.theServer().configuration.identity.issuer

@@ -8,7 +8,7 @@ let jobLaunchRoutes: [Route] = [
   Route([.put, .post], "/v1/job/:id*/dispatch", .server, .namespace(.dispatchJob)) { request, context in
     let body = try request.body(JobDispatchRequest.self)
     if !body.jobID.isEmpty, body.jobID != request.parameter("id") { throw APIError.badRequest("Job ID does not match") }
-    let response = try await context.theServer().dispatch(
+    let response = try await context.theServer().jobs.dispatch(
       request.jobKey, body, idempotencyToken: request.query["idempotency_token"] ?? "",
       asManagement: request.caller.hasManagementToken)
     return try request.json(response, headers: request.indexHeaders(response.index))
@@ -17,14 +17,14 @@ let jobLaunchRoutes: [Route] = [
     // For senders that know nothing of this interface, such as webhooks: whatever the body is, the job gets it.
     var dispatch = JobDispatchRequest()
     dispatch.payload = Blob(request.http.body)
-    let response = try await context.theServer().dispatch(
+    let response = try await context.theServer().jobs.dispatch(
       request.jobKey, dispatch, idempotencyToken: request.query["idempotency_token"] ?? "",
       asManagement: request.caller.hasManagementToken)
     return try request.json(response, headers: request.indexHeaders(response.index))
   }.inline(),
   Route([.put, .post], "/v1/job/:id*/periodic/force", .server, .namespace(.dispatchJob, .submitJob, .forcePeriodicJob))
   { request, context in
-    let response = try await context.theServer().forcePeriodic(request.jobKey)
+    let response = try await context.theServer().jobs.forcePeriodic(request.jobKey)
     return try request.json(response, headers: request.indexHeaders(response.index))
   }.inline(),
 ]

@@ -17,7 +17,7 @@ let jobRoutes: [Route] = [
     var body = try request.requiredBody(JobValidateRequest.self)
     guard let job = body.job else { throw APIError.badRequest("Job must be specified: send {\"Job\": {…}}") }
     body.job = request.placed(job, body.namespace)
-    return try request.json(try context.theServer().validate(body, namespace: request.namespace))
+    return try request.json(try context.theServer().admission.validate(body, namespace: request.namespace))
   }.reading().inRegionOfJob(JobValidateRequest.self),
   Route([.get], "/v1/job/:id*/allocations", .server, .namespace(.readJob), jobAllocations).filtered(),
   Route([.get], "/v1/job/:id*/evaluations", .server, .namespace(.readJob)) { request, context in
@@ -58,29 +58,30 @@ let jobRoutes: [Route] = [
   },
   Route([.get], "/v1/job/:id*/versions", .server, .namespace(.readJob), jobVersions),
   Route([.get], "/v1/job/:id*/why", .server, .namespace(.readJob)) { request, context in
-    let answer = try await context.theServer().explainPlacement(of: request.jobKey)
+    let answer = try await context.theServer().jobs.explainPlacement(of: request.jobKey)
     return try request.json(answer, headers: request.indexHeaders(answer.index))
   },
   Route(put, "/v1/job/:id*/plan", .server, .plan) { request, context in
     var body = try request.requiredBody(JobPlanRequest.self)
     try sameJob(request, body.job)
     if let job = body.job { body.job = request.placed(job, body.namespace) }
-    return try request.json(try await context.theServer().plan(body, namespace: request.namespace))
+    return try request.json(try await context.theServer().jobs.plan(body, namespace: request.namespace))
   }.inRegionOfJob(JobPlanRequest.self),
   Route(put, "/v1/job/:id*/evaluate", .server, .namespace(.submitJob, .evaluateJob)) { request, context in
     let body = try request.body(JobEvaluateRequest.self)
     if !body.jobID.isEmpty, body.jobID != request.parameter("id") { throw APIError.badRequest("Job ID does not match") }
-    return try request.answer(try await context.theServer().evaluate(request.jobKey, body.evalOptions))
+    return try request.answer(try await context.theServer().jobs.evaluate(request.jobKey, body.evalOptions))
   }.inline(),
   Route(put, "/v1/job/:id*/revert", .server, .revert) { request, context in
     let body = try request.requiredBody(JobRevertRequest.self)
     try requireJobID(request, body.jobID)
-    return try await request.register(try context.theServer().registration(reverting: request.jobKey, body), context)
+    return try await request.register(
+      try context.theServer().jobs.registration(reverting: request.jobKey, body), context)
   },
   Route(put, "/v1/job/:id*/stable", .server, .namespace(.submitJob, .stableJob)) { request, context in
     let body = try request.requiredBody(JobStabilityRequest.self)
     try requireJobID(request, body.jobID)
-    let response = try await context.theServer().setStability(request.jobKey, body)
+    let response = try await context.theServer().jobs.setStability(request.jobKey, body)
     return try request.json(response, headers: request.indexHeaders(response.index))
   }.inline(),
   Route([.get], "/v1/job/:id*/submission", .server, .namespace(.readJob)) { request, context in
@@ -110,7 +111,7 @@ let jobRoutes: [Route] = [
     var tag = JobVersionTag()
     tag.name = request.parameter("tag")
     tag.description = body.description
-    let (tagged, index) = try await context.theServer().tag(request.jobKey, tag, version: body.version)
+    let (tagged, index) = try await context.theServer().jobs.tag(request.jobKey, tag, version: body.version)
     var answer = JSONObject()
     answer["Name"] = .string(tagged.name)
     answer["Description"] = .string(tagged.description)
@@ -123,7 +124,7 @@ let jobRoutes: [Route] = [
   },
   Route([.delete], "/v1/job/:id*/versions/:tag/tag", .server, .namespace(.submitJob, .tagJobVersion)) {
     request, context in
-    let index = try await context.theServer().removeTag(request.jobKey, request.parameter("tag"))
+    let index = try await context.theServer().jobs.removeTag(request.jobKey, request.parameter("tag"))
     var response = JobRegisterResponse()
     response.jobModifyIndex = index
     response.index = index
@@ -149,7 +150,7 @@ let jobRoutes: [Route] = [
     let regions: [String]? = try context.theServer().reader.job(request.jobKey)?.spec.value.regionNames
     let isGlobal: Bool = try request.flag("global")
     do {
-      let response = try await context.theServer().deregister(
+      let response = try await context.theServer().jobs.deregister(
         request.jobKey, purge: purge, evalPriority: priority, noShutdownDelay: noShutdownDelay)
       if isGlobal, let regions { try await request.stop(in: regions, context) }
       return try request.answer(response)

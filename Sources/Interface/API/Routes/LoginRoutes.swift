@@ -30,14 +30,15 @@ let loginRoutes: [Route] = [
     let server: Server = try context.theServer()
     let method: AuthMethod = try authMethod(body.authMethodName, server)
     let claims: JSONObject = try await context.authenticator.claims(completing: body, method, now: server.now) {
-      try await server.sign($0)
+      try await server.identities.sign($0)
     }
     return try await issueToken(for: claims, method, request, context)
   }.onlyWithACLs().replicated(when: APIRequest.isGlobalLogin),
   Route([.put, .post], "/v1/acl/identity/client-introduction-token", .server, .cluster(.nodeWrite)) {
     request, context in
     var answer = IntroductionTokenResponse()
-    answer.jwt = try await context.theServer().createIntroductionToken(try request.body(IntroductionTokenRequest.self))
+    answer.jwt = try await context.theServer().identities.createIntroductionToken(
+      try request.body(IntroductionTokenRequest.self))
     return try request.json(answer)
   },
 ]
@@ -85,7 +86,7 @@ private func issueToken(
           + "\"\(method.name)\" grants it a role or policy that exists")
     }
   }
-  let created: ACLToken = try await server.createToken(token, checksLifetime: false)
+  let created: ACLToken = try await server.acl.createToken(token, checksLifetime: false)
   logger.info(
     "issued a token", ("accessor_id", "\(created.accessorID)"), ("subject", claims["sub"]?.stringValue ?? ""))
   return try request.json(created, headers: request.indexHeaders(created.modifyIndex))

@@ -28,7 +28,7 @@ let membershipRoutes: [Route] = [
         "\"\(node)\" is the server that was asked: it leaves when it is stopped with leave_on_terminate")
     }
     // It would object and be back, but without its vote for a while.
-    if await context.server?.answers(node) == true {
+    if await context.server?.joining.answers(node) == true {
       throw APIError(
         .conflict,
         "\"\(node)\" runs: stop its agent first, or take it out of the cluster with `serai operator raft remove-peer`")

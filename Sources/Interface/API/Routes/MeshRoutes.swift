@@ -12,7 +12,7 @@ let meshRoutes: [Route] = [
     return try request.json(found, headers: request.indexHeaders(index))
   }.filtered(),
   Route([.put, .post], "/v1/intentions", .server, .writeIntentions) { request, context in
-    let stored = try await context.theServer().write(
+    let stored = try await context.theServer().mesh.write(
       try request.requiredBody(Intention.self), replaces: try request.flag("replace"))
     return try request.json(stored, headers: request.indexHeaders(stored.modifyIndex))
   },
@@ -24,7 +24,7 @@ let meshRoutes: [Route] = [
     let (state, index) = try await request.readIntentions(context)
     let decision = IntentionDecision(
       from: source, to: destination, by: state.intentions.map(\.1.value),
-      allowsByDefault: try context.theServer().allowsCallsByDefault)
+      allowsByDefault: try context.theServer().mesh.allowsCallsByDefault)
     return try request.json(decision, headers: request.indexHeaders(index))
   },
   Route([.get], "/v1/intention/:source/:destination", .server, .readIntentions) { request, context in
@@ -36,7 +36,7 @@ let meshRoutes: [Route] = [
   },
   Route([.delete], "/v1/intention/:source/:destination", .server, .writeIntentions) { request, context in
     request.empty(
-      index: try await context.theServer().deleteIntention(
+      index: try await context.theServer().mesh.deleteIntention(
         from: request.parameter("source"), to: request.parameter("destination")))
   },
   Route([.get], "/v1/mesh/roots", .server, .anyToken) { request, context in

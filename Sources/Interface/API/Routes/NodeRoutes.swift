@@ -49,7 +49,7 @@ let nodeRoutes: [Route] = [
   }.inline(),
   Route([.put, .post], "/v1/node/pools", .server, .nodePoolInBody) { request, context in
     let pool = try request.requiredBody(NodePool.self)
-    return request.empty(index: try await context.theServer().upsertNodePool(pool))
+    return request.empty(index: try await context.theServer().namespaces.upsertNodePool(pool))
   }.inline().replicated(),
   Route([.put, .post], "/v1/node/pool/:name", .server, .nodePool(.nodePoolWrite)) { request, context in
     var pool = try request.requiredBody(NodePool.self)
@@ -57,10 +57,10 @@ let nodeRoutes: [Route] = [
     guard pool.name == request.parameter("name") else {
       throw APIError.badRequest("Node pool name does not match request path")
     }
-    return request.empty(index: try await context.theServer().upsertNodePool(pool))
+    return request.empty(index: try await context.theServer().namespaces.upsertNodePool(pool))
   }.inline().replicated(),
   Route([.delete], "/v1/node/pool/:name", .server, .nodePool(.nodePoolDelete)) { request, context in
-    request.empty(index: try await context.theServer().deleteNodePool(request.parameter("name")))
+    request.empty(index: try await context.theServer().namespaces.deleteNodePool(request.parameter("name")))
   }.inline().replicated(),
   Route([.get], "/v1/node/:id/allocations", .server, .cluster(.nodeRead)) { request, context in
     let id = try request.identifier("id", "node")
@@ -77,7 +77,7 @@ let nodeRoutes: [Route] = [
     return try request.json(allocations, headers: request.indexHeaders(index))
   },
   Route([.put, .post], "/v1/node/:id/evaluate", .server, .cluster(.nodeWrite)) { request, context in
-    let result = try await context.theServer().evaluateNode(try request.identifier("id", "node"))
+    let result = try await context.theServer().nodes.evaluateNode(try request.identifier("id", "node"))
     return try request.nodeUpdate(result.evaluations, result.index)
   },
   Route([.put, .post], "/v1/node/:id/eligibility", .server, .cluster(.nodeWrite)) { request, context in
@@ -86,18 +86,18 @@ let nodeRoutes: [Route] = [
       throw APIError.badRequest(
         "Invalid scheduling eligibility \"\(body.eligibility)\": it is \"eligible\" or \"ineligible\"")
     }
-    let index = try await context.theServer().setEligibility(try request.identifier("id", "node"), eligibility)
+    let index = try await context.theServer().nodes.setEligibility(try request.identifier("id", "node"), eligibility)
     return try request.nodeUpdate([], index)
   }.inline(),
   Route([.put, .post], "/v1/node/:id/drain", .server, .cluster(.nodeWrite)) { request, context in
     var body = try request.body(NodeUpdateDrainRequest.self)
     // The form that clients of old send: with a flag and without a body.
     if request.query["enable"] != nil { body.drainSpec = try request.flag("enable") ? DrainSpec() : nil }
-    let result = try await context.theServer().drain(try request.identifier("id", "node"), body)
+    let result = try await context.theServer().nodes.drain(try request.identifier("id", "node"), body)
     return try request.nodeUpdate(result.evaluations, result.index)
   }.inline(),
   Route([.put, .post], "/v1/node/:id/purge", .server, .cluster(.nodeWrite)) { request, context in
-    let result = try await context.theServer().purgeNode(try request.identifier("id", "node"))
+    let result = try await context.theServer().nodes.purgeNode(try request.identifier("id", "node"))
     return try request.nodeUpdate(result.evaluations, result.index)
   },
   Route([.get], "/v1/node/:id", .server, .cluster(.nodeRead)) { request, context in
@@ -161,11 +161,11 @@ let namespaceRoutes: [Route] = [
   }.filtered(),
   Route([.put, .post], "/v1/namespaces", .server, .management) { request, context in
     let namespace = try request.requiredBody(Namespace.self)
-    return request.empty(index: try await context.theServer().upsertNamespace(namespace))
+    return request.empty(index: try await context.theServer().namespaces.upsertNamespace(namespace))
   }.inline().replicated(),
   Route([.put, .post], "/v1/namespace", .server, .management) { request, context in
     let namespace = try request.requiredBody(Namespace.self)
-    return request.empty(index: try await context.theServer().upsertNamespace(namespace))
+    return request.empty(index: try await context.theServer().namespaces.upsertNamespace(namespace))
   }.inline().replicated(),
   Route([.get], "/v1/namespace/:name", .server, .knownNamespace) { request, context in
     let name = request.parameter("name")
@@ -183,10 +183,10 @@ let namespaceRoutes: [Route] = [
     guard namespace.name == request.parameter("name") else {
       throw APIError.badRequest("Namespace name does not match request path")
     }
-    return request.empty(index: try await context.theServer().upsertNamespace(namespace))
+    return request.empty(index: try await context.theServer().namespaces.upsertNamespace(namespace))
   }.inline().replicated(),
   Route([.delete], "/v1/namespace/:name", .server, .management) { request, context in
-    request.empty(index: try await context.theServer().deleteNamespace(request.parameter("name")))
+    request.empty(index: try await context.theServer().namespaces.deleteNamespace(request.parameter("name")))
   }.inline().replicated(),
 ]
 

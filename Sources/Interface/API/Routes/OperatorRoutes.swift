@@ -11,7 +11,7 @@ let operatorRoutes: [Route] = [
     HTTPResponse()
   },
   Route([.put, .post], "/v1/system/gc", .server, .management) { _, context in
-    try await context.theServer().collectGarbage()
+    try await context.theServer().operations.collectGarbage()
     return HTTPResponse()
   },
   Route([.get], "/v1/operator/scheduler/configuration", .server, .cluster(.operatorRead)) { request, context in
@@ -27,7 +27,7 @@ let operatorRoutes: [Route] = [
     let cas = try request.integer("cas").map { UInt64(clamping: $0) }
     var answer = SchedulerSetConfigurationResponse()
     do {
-      answer.index = try await context.theServer().setSchedulerConfiguration(body, expectedIndex: cas)
+      answer.index = try await context.theServer().operations.setSchedulerConfiguration(body, expectedIndex: cas)
       answer.updated = true
     } catch let error as ServerError where error.kind == .conflict {
       // Somebody else was first: no failure, but nothing was changed.
@@ -53,7 +53,7 @@ let operatorRoutes: [Route] = [
     return try request.json(answer)
   },
   Route([.get], "/v1/operator/snapshot", .server, .cluster(.snapshotSave)) { request, context in
-    let snapshot = try await context.theServer().saveSnapshot(passphrase: try passphrase(request))
+    let snapshot = try await context.theServer().snapshots.saveSnapshot(passphrase: try passphrase(request))
     var headers = request.indexHeaders(snapshot.index)
     headers["Content-Type"] = "application/octet-stream"
     headers["Digest"] = "sha-256=" + (try await checksum(of: snapshot))
@@ -62,7 +62,7 @@ let operatorRoutes: [Route] = [
   },
   Route([.put, .post], "/v1/operator/snapshot", .leader, .management) { request, context in
     guard !request.http.body.isEmpty else { throw APIError.badRequest("the body is to be a snapshot") }
-    let (index, unreadable) = try await context.theServer().restoreSnapshot(
+    let (index, unreadable) = try await context.theServer().snapshots.restoreSnapshot(
       request.http.body, passphrase: try passphrase(request))
     // The body is documented to be empty.
     var headers = request.indexHeaders(index)
@@ -71,12 +71,12 @@ let operatorRoutes: [Route] = [
   },
   Route([.delete], "/v1/operator/raft/peer", .leader, .management) { request, context in
     let (id, address) = try peer(request)
-    try await context.theServer().removePeer(id: id, address: address)
+    try await context.theServer().operations.removePeer(id: id, address: address)
     return HTTPResponse()
   },
   Route([.put, .post], "/v1/operator/raft/transfer-leadership", .leader, .management) { request, context in
     let (id, address) = try peer(request)
-    let chosen = try await context.theServer().transferLeadership(id: id, address: address)
+    let chosen = try await context.theServer().operations.transferLeadership(id: id, address: address)
     var answer = JSONObject()
     answer["To"] = .string(chosen.description)
     return try request.json(answer)
@@ -84,7 +84,7 @@ let operatorRoutes: [Route] = [
   Route([.get], "/v1/operator/keyring/keys", .leader, .cluster(.keyringRead)) { request, context in
     // Keys are in no log, and their changes wake nobody: who waits for one looks again when the wait is over.
     let (_, index) = try await request.read(context, watching: []) { _ in 1 }
-    return try request.json(try context.theServer().rootKeys(), headers: request.indexHeaders(index))
+    return try request.json(try context.theServer().keys.rootKeys(), headers: request.indexHeaders(index))
   },
   Route([.put, .post], "/v1/operator/keyring/rotate", .leader, .cluster(.keyringRotate)) { request, context in
     if let time = try request.integer("publish_time"), time != 0 {
@@ -92,13 +92,13 @@ let operatorRoutes: [Route] = [
     }
     let server = try context.theServer()
     var answer = RootKeyRotation()
-    answer.key = try await server.rotateRootKey(isFull: try request.flag("full"))
+    answer.key = try await server.keys.rotateRootKey(isFull: try request.flag("full"))
     answer.index = server.reader.index
     return try request.json(answer, headers: request.indexHeaders(answer.index))
   },
   Route([.delete], "/v1/operator/keyring/key/:id", .leader, .cluster(.keyringDelete)) { request, context in
     let server = try context.theServer()
-    try await server.removeRootKey(try request.identifier("id", "root key"), isForced: try request.flag("force"))
+    try await server.keys.removeRootKey(try request.identifier("id", "root key"), isForced: try request.flag("force"))
     var answer = JSONObject()
     answer["Index"] = .int(Int64(clamping: server.reader.index))
     return try request.json(answer, headers: request.indexHeaders(server.reader.index))
@@ -111,7 +111,7 @@ let operatorRoutes: [Route] = [
     if let option = body.unsupportedOption { throw APIError.badRequest("\(option) is not supported by this version") }
     let cas = try request.integer("cas").map { UInt64(clamping: $0) }
     do {
-      _ = try await context.theServer().setAutopilotConfiguration(body, expectedIndex: cas)
+      _ = try await context.theServer().operations.setAutopilotConfiguration(body, expectedIndex: cas)
       return try request.json(true)
     } catch let error as ServerError where error.kind == .conflict {
       // Somebody else was first: no failure, but nothing was changed.
@@ -119,7 +119,7 @@ let operatorRoutes: [Route] = [
     }
   },
   Route([.get], "/v1/operator/autopilot/health", .leader, .cluster(.operatorRead)) { request, context in
-    let servers = try await context.theServer().health()
+    let servers = try await context.theServer().operations.health()
     var answer = OperatorHealth()
     answer.servers = servers
     answer.healthy = servers.allSatisfy(\.healthy)
@@ -142,7 +142,7 @@ private func passphrase(_ request: APIRequest) throws(APIError) -> [UInt8]? {
 }
 
 /// SHA-256 in Base64. The libraries that people use refuse a snapshot that comes without.
-private func checksum(of snapshot: Server.SavedSnapshot) async throws -> String {
+private func checksum(of snapshot: SnapshotEndpoints.SavedSnapshot) async throws -> String {
   var digest = try Digest(.sha256)
   try await snapshot.read { digest.add($0) }
   return Blob(digest.value()).base64

@@ -8,7 +8,7 @@ internal import State
 let scalingRoutes: [Route] = [
   Route([.put, .post], "/v1/job/:id*/scale", .server, .namespace(.scaleJob, .submitJob)) { request, context in
     let body = try request.requiredBody(ScalingRequest.self)
-    let response = try await context.theServer().scale(
+    let response = try await context.theServer().jobs.scale(
       request.jobKey, body, namespace: request.namespace, asManagement: request.caller.hasManagementToken)
     return try request.answer(response)
   }.inline(),
@@ -33,7 +33,7 @@ let scalingRoutes: [Route] = [
     return try request.page(stubs, index: index) { $0.id }
   },
   Route([.get], "/v1/scaling/status", .leader, .anyone(seeing: .readScalingPolicy, .operatorRead)) { request, context in
-    guard let autoscaler = try context.theServer().autoscaler else {
+    guard let autoscaler = try context.theServer().admission.autoscaler else {
       throw APIError(
         .notImplemented, "the autoscaler is not enabled on the leader: set server { autoscaler { enabled = true } }")
     }

@@ -30,7 +30,7 @@ let serviceRoutes: [Route] = [
   Route([.delete], "/v1/service/:name/:id", .server, .namespace(.submitJob, .deleteServiceRegistration)) {
     request, context in
     let namespace = request.namespace == "*" ? "default" : request.namespace
-    let index = try await context.theServer().deleteService(
+    let index = try await context.theServer().allocations.deleteService(
       ServiceKey(namespace, request.parameter("name")), id: request.parameter("id"))
     return request.empty(index: index)
   },

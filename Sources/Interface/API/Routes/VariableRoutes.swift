@@ -19,7 +19,7 @@ let variableRoutes: [Route] = [
     let (state, index) = try await request.read(context, watching: [.variable(key)]) {
       $0.variables[key]?.value.modifyIndex ?? $0.index(of: .variables)
     }
-    guard let variable = try await context.theServer().variable(key, in: state) else {
+    guard let variable = try await context.theServer().variables.variable(key, in: state) else {
       return request.missing("variable not found", index: index)
     }
     return try request.json(variable, headers: request.indexHeaders(index))
@@ -35,15 +35,15 @@ let variableRoutes: [Route] = [
       let server = try context.theServer()
       let variable =
         operation == .none
-        ? try await server.setVariable(body, key, expecting: try request.checkedIndex())
-        : try await server.changeLock(body, key, operation)
+        ? try await server.variables.setVariable(body, key, expecting: try request.checkedIndex())
+        : try await server.variables.changeLock(body, key, operation)
       let shown: Variable = operation == .none ? variable : request.readable(variable)
       return try request.json(shown, headers: request.indexHeaders(variable.modifyIndex))
     }
   }.inline(),
   Route([.delete], "/v1/var/:path*", .server, .variable(.variableDestroy)) { request, context in
     try await answer(request) {
-      let index = try await context.theServer().deleteVariable(
+      let index = try await context.theServer().variables.deleteVariable(
         request.variableKey, expecting: try request.checkedIndex())
       var response = request.empty(index: index)
       response.status = .noContent

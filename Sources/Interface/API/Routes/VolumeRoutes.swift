@@ -21,14 +21,15 @@ private let csiVolumeRoutes: [Route] = [
   },
   Route([.delete], "/v1/volume/csi/:id*/delete", .server, withPlugins(.csiWriteVolume)) { request, context in
     let server: Server = try context.theServer()
-    return request.empty(index: try await server.deleteCSIVolume(request.csiVolumeKey, secrets: request.csiSecrets()))
+    return request.empty(
+      index: try await server.csi.deleteCSIVolume(request.csiVolumeKey, secrets: request.csiSecrets()))
   },
   Route([.delete], "/v1/volume/csi/:id*/detach", .server, withPlugins(.csiMountVolume, .csiWriteVolume)) {
     request, context in
     guard let node = Identifier(request.query["node"] ?? "") else {
       throw APIError.badRequest("the query's node must be the full id of a node")
     }
-    return request.empty(index: try await context.theServer().detachCSIVolume(request.csiVolumeKey, from: node))
+    return request.empty(index: try await context.theServer().csi.detachCSIVolume(request.csiVolumeKey, from: node))
   },
   Route([.get], "/v1/volume/csi/:id*", .server, .namespace(.csiReadVolume, .csiMountVolume, .readJob)) {
     request, context in
@@ -44,7 +45,7 @@ private let csiVolumeRoutes: [Route] = [
   Route([.delete], "/v1/volume/csi/:id*", .server, .namespace(.csiWriteVolume)) { request, context in
     let server: Server = try context.theServer()
     return request.empty(
-      index: try await server.deregisterCSIVolume(request.csiVolumeKey, isForced: try request.flag("force")))
+      index: try await server.csi.deregisterCSIVolume(request.csiVolumeKey, isForced: try request.flag("force")))
   },
 ]
 
@@ -54,7 +55,7 @@ private let csiProviderRoutes: [Route] = [
   {
     request, context in
     let server: Server = try context.theServer()
-    let page: CSIExternalVolumes = try await server.externalCSIVolumes(
+    let page: CSIExternalVolumes = try await server.csi.externalCSIVolumes(
       plugin: request.pluginID(), size: try request.pageSize ?? 0, token: request.query["next_token"] ?? "")
     return try request.json(page, headers: request.indexHeaders(server.reader.index))
   },
@@ -62,7 +63,7 @@ private let csiProviderRoutes: [Route] = [
   {
     request, context in
     let server: Server = try context.theServer()
-    let page: CSISnapshots = try await server.csiSnapshots(
+    let page: CSISnapshots = try await server.csi.csiSnapshots(
       plugin: request.pluginID(), secrets: request.csiSecrets(), size: try request.pageSize ?? 0,
       token: request.query["next_token"] ?? "")
     return try request.json(page, headers: request.indexHeaders(server.reader.index))
@@ -74,13 +75,13 @@ private let csiProviderRoutes: [Route] = [
     var created = CSISnapshots()
     for var snapshot in wanted {
       snapshot.secrets.merge(try request.csiSecrets()) { _, header in header }
-      created.snapshots.append(try await server.createCSISnapshot(snapshot, namespace: request.singleNamespace))
+      created.snapshots.append(try await server.csi.createCSISnapshot(snapshot, namespace: request.singleNamespace))
     }
     return try request.json(created, headers: request.indexHeaders(server.reader.index))
   },
   Route([.delete], "/v1/volumes/snapshot", .server, withPlugins(.csiWriteVolume)) { request, context in
     let server: Server = try context.theServer()
-    try await server.deleteCSISnapshot(
+    try await server.csi.deleteCSISnapshot(
       request.query["snapshot_id"] ?? "", plugin: request.pluginID(), secrets: request.csiSecrets())
     return request.empty(index: server.reader.index)
   },
@@ -151,7 +152,7 @@ private func listCSIVolumes(_ request: APIRequest, _ context: APIContext) async 
 private func putCSIVolumes(_ request: APIRequest, _ context: APIContext, isCreation: Bool) async throws -> HTTPResponse
 {
   var answer = CSIVolumes()
-  answer.volumes = try await context.theServer().putCSIVolumes(request.csiVolumes(), isCreation: isCreation)
+  answer.volumes = try await context.theServer().csi.putCSIVolumes(request.csiVolumes(), isCreation: isCreation)
   return try request.json(answer, headers: request.indexHeaders(answer.volumes.map(\.modifyIndex).max() ?? 1))
 }
 

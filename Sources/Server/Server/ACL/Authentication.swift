@@ -5,8 +5,13 @@ internal import Raft
 internal import State
 internal import Telemetry
 
-/// Finds out who a request comes from, by this server's own state.
-extension Server {
+/// Tokens, policies, roles and logins. This file finds out who a request comes from, by this server's own state.
+public struct ACLEndpoints: Subsystem {
+  /// What the parts of a server share.
+  public let base: ServerBase
+  let identities: IdentityEndpoints
+  let rightsCache: RightsCache = RightsCache()
+
   /// The caller that a bearer stands for: a token's secret, a workload identity, or nothing.
   /// - Throws: `.permissionDenied` with the cause if the bearer is not valid.
   public func caller(withBearer bearer: String) async throws(ServerError) -> Caller {
@@ -67,14 +72,6 @@ extension Server {
       return max(state.index(of: .aclPolicies), state.index(of: .aclRoles)) > max(index, 1)
     }
     return state.index
-  }
-
-  /// Makes sure that a follower has every change that was acknowledged, such as a new token.
-  /// - Returns: false if there was nothing to wait for, or nobody to ask.
-  public func catchUpWithLeader() async -> Bool {
-    let status: RaftStatus = raftStatus
-    guard !status.isLeading, status.leader != nil else { return false }
-    return (try? await core.confirmRead(.lease)) != nil
   }
 
   /// Tells a client whose token it was shown, and the policies that apply.

@@ -4,7 +4,7 @@ public import Model
 internal import State
 
 /// Requests that change policies and roles.
-extension Server {
+extension ACLEndpoints {
   /// Adds or replaces a policy.
   /// - Returns: the index of the change.
   public func setPolicy(_ given: ACLPolicy) async throws(ServerError) -> UInt64 {

@@ -5,7 +5,7 @@ public import Model
 internal import State
 
 /// Requests that change tokens.
-extension Server {
+extension ACLEndpoints {
   /// How long a one-time token can be exchanged.
   private static let oneTimeTokenLifetime: Nanoseconds = .minutes(10)
   /// The policies and roles that one token may have together.

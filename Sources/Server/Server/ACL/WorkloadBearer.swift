@@ -3,7 +3,7 @@ internal import JWT
 internal import Model
 internal import State
 
-extension Server {
+extension ACLEndpoints {
   /// The workload that a signed identity stands for.
   /// - Throws: `.permissionDenied` with the cause if the identity is not valid.
   func workload(ofBearer jwt: String) async throws(ServerError) -> Workload {
@@ -16,7 +16,7 @@ extension Server {
   }
 
   private func verifiedWorkload(_ jwt: String) throws(JWTError) -> Workload {
-    let claims = try verifySigned(jwt, audience: WorkloadIdentity.clusterAudience)
+    let claims = try identities.verifySigned(jwt, audience: WorkloadIdentity.clusterAudience)
     guard let id = claims["nomad_allocation_id"]?.stringValue.flatMap({ Identifier($0) }) else {
       throw .missingClaim("nomad_allocation_id")
     }

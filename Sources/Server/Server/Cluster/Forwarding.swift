@@ -14,9 +14,9 @@ public enum Place: Sendable {
 }
 
 /// How servers that don't lead answer what only the leader can.
-extension Server {
+extension Subsystem {
   /// How long a request waits for a leader.
-  public static let requestTimeout = Duration.seconds(5)
+  public static var requestTimeout: Duration { .seconds(5) }
 
   /// Where the leader is now; waits for one to be elected.
   /// - Throws: `.notLeader` when there is none for a while; nothing has been asked then.
@@ -53,6 +53,14 @@ extension Server {
         }
       }
     }
+  }
+
+  /// Makes sure that a follower has every change that was acknowledged, such as a new token.
+  /// - Returns: false if there was nothing to wait for, or nobody to ask.
+  public func catchUpWithLeader() async -> Bool {
+    let status: RaftStatus = raftStatus
+    guard !status.isLeading, status.leader != nil else { return false }
+    return (try? await core.confirmRead(.lease)) != nil
   }
 
   /// Waits until this server's state has an index that the leader answered with, so that who has written reads what it
@@ -153,38 +161,6 @@ extension Server {
       return try await links.connection(to: ServerID(wanted))
     } catch {
       throw ServerError(.notFound, "No path to server \"\(name)\": \(error.message)")
-    }
-  }
-
-  // MARK: clients of other servers
-
-  /// The connection of a server that a node's client is connected to; nil when none of those that answer is.
-  /// - Parameter process: only a client counts that is another process than this one; `none` for any client.
-  public func connection(toServerOf node: Identifier, besides process: Identifier = .none) async -> RPCConnection? {
-    let body = Array((process.isNone ? "\(node)" : "\(node) \(process)").utf8)
-    let requestTimeout = Duration.seconds(2)
-    // A client that registers waits for this, maybe because the server it had stands still. One that does not first has to ask
-    // its client, which may be far away.
-    let sign = process.isNone ? requestTimeout : .milliseconds(150)
-    return await withTaskGroup(of: RPCConnection?.self) { group in
-      for peer in raftStatus.peers where peer.id != id {
-        group.addTask { [links] in
-          guard
-            let connection = try? await links.connection(
-              to: peer.serverID, timeout: min(sign, PeerLinks.connectTimeout)),
-            (try? await connection.call(method: ServerRPC.probe, body: [], timeout: sign)) != nil,
-            let answer = try? await connection.call(method: ServerRPC.hasNode, body: body, timeout: requestTimeout)
-          else { return nil }
-          return answer == [1] ? connection : nil
-        }
-      }
-      for await found in group {
-        if let found {
-          group.cancelAll()
-          return found
-        }
-      }
-      return nil
     }
   }
 }

@@ -71,25 +71,19 @@ final class UnresponsiveServers: Sendable {
 }
 
 /// How servers that gossip knows become members of one cluster.
-extension Server {
-  private static let callTimeout = Duration.seconds(2)
+public struct Joining: Subsystem {
+  /// What the parts of a server share.
+  public let base: ServerBase
+  let bootstrapReservation: BootstrapReservation = BootstrapReservation()
+  let foreign: LogOnce = LogOnce()
+  let disagreeing: LogOnce = LogOnce()
+  let silent: UnresponsiveServers = UnresponsiveServers()
 
-  /// Makes a cluster when it is time for one, or asks new servers whether they may become members.
-  func lookForServers() async {
-    let raftStatus = raftStatus
-    if raftStatus.isBlank, raftStatus.problem.isEmpty {
-      await bootstrapIfComplete()
-    } else if raftStatus.isLeading {
-      await askCandidates()
-      await spreadVariableKeys()
-      await maintainSigningKeys()
-      await maintainMeshAuthorities()
-    }
-  }
+  private static let callTimeout = Duration.seconds(2)
 
   /// As leader: a server with a part in another cluster has entries that this one doesn't know, and must not become a
   /// member: one of the two logs would be lost.
-  private func askCandidates() async {
+  func askCandidates() async {
     let members = Set(raftStatus.peers.map(\.serverID))
     for candidate in links.unknownCandidates {
       guard let answer = await probeCandidate(candidate) else { continue }
@@ -154,7 +148,7 @@ extension Server {
 
   /// When as many servers as `bootstrap_expect` says have found each other and none has a cluster, the one with the lowest
   /// identity makes it, once all others have promised to be in that one and no other.
-  private func bootstrapIfComplete() async {
+  func bootstrapIfComplete() async {
     let expect = configuration.bootstrapExpect
     guard expect > 1 else { return }
     await logMismatchedBootstrapExpect(than: expect)

@@ -32,12 +32,10 @@ struct DeletionAnswer: Record {
 }
 
 /// The other regions of the gossip pool, and the ways to them.
-extension Server {
-  /// The other regions with a server that has not left, in order.
-  public var otherRegions: [String] { links.otherRegions }
-
-  /// The region that namespaces, node pools and ACLs are written in.
-  public var authoritativeRegion: String { configuration.authoritativeRegion ?? configuration.region }
+public struct Regions: Subsystem {
+  /// What the parts of a server share.
+  public let base: ServerBase
+  let regionLinks: RegionLinks
 
   /// Runs `work` with a connection to a server of another region.
   /// - Parameter isIdempotent: it is run again on another server if the connection is closed under it.

@@ -23,7 +23,19 @@ struct ReplicationWait: Record {
 }
 
 /// The leader of every region but the authoritative one copies that one's namespaces, node pools and ACLs.
-extension Server {
+public final class Replication: Subsystem {
+  /// What the parts of a server share.
+  public let base: ServerBase
+  private let regions: Regions
+  private let acl: ACLEndpoints
+  private let replication: Mutex<ReplicationStatus> = Mutex(ReplicationStatus())
+  private let replicationToken: Mutex<String>
+
+  init(base: ServerBase, regions: Regions, acl: ACLEndpoints) {
+    (self.base, self.regions, self.acl) = (base, regions, acl)
+    replicationToken = Mutex(base.configuration.acl.replicationToken)
+  }
+
   /// How long the authoritative region holds a request while nothing changes. A server there that is cut off from its leader
   /// notices that only at the end of it.
   private static let replicationWait: Nanoseconds = .seconds(10)
@@ -91,7 +103,7 @@ extension Server {
     (request.token, request.includesACLs) = (replicationToken.withLock { $0 }, configuration.acl.isEnabled)
     request.digests = ReplicaContents(reader, includingACLs: request.includesACLs).digests
     request.index = index
-    let answer: ReplicationAnswer = try await ask(
+    let answer: ReplicationAnswer = try await regions.ask(
       region: authoritativeRegion, RegionRPC.replicate, request,
       timeout: .nanoseconds(Self.replicationWait.count) + Self.requestTimeout * 2)
     let state: StateReader = reader
@@ -131,7 +143,7 @@ extension Server {
   }
 
   private func requireReplicationRight(_ token: String) async throws(ServerError) {
-    guard configuration.acl.isEnabled, (try? await caller(withBearer: token))?.rights.isManagement != true else {
+    guard configuration.acl.isEnabled, (try? await acl.caller(withBearer: token))?.rights.isManagement != true else {
       return
     }
     throw ServerError(

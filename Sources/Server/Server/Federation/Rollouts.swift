@@ -1,6 +1,6 @@
-public import Codec
+internal import Codec
 internal import Log
-public import Model
+internal import Model
 internal import Replica
 internal import State
 
@@ -35,7 +35,10 @@ struct RolloutReport: Record {
 }
 
 /// The leader moves this region's multiregion deployments on. It remembers nothing, so a new leader simply continues.
-extension Server {
+struct Rollouts: Subsystem {
+  let base: ServerBase
+  let regions: Regions
+
   /// Between two looks at the other regions.
   private static let rolloutInterval: Duration = .milliseconds(500)
 
@@ -70,7 +73,7 @@ extension Server {
     }
     let reports: [String: RolloutReport] = await withTaskGroup(of: (String, RolloutReport?).self) { group in
       for (region, query) in queries {
-        group.addTask { (region, try? await self.ask(region: region, RegionRPC.rollouts, query)) }
+        group.addTask { (region, try? await self.regions.ask(region: region, RegionRPC.rollouts, query)) }
       }
       return await group.reduce(into: [:]) { $0[$1.0] = $1.1 }
     }
@@ -85,7 +88,7 @@ extension Server {
   }
 
   /// - Parameter status: what the deployment must still be.
-  private func take(_ step: RolloutStep, in id: Identifier, being status: DeploymentStatus) async throws(ServerError)
+  func take(_ step: RolloutStep, in id: Identifier, being status: DeploymentStatus) async throws(ServerError)
     -> ServerCore.Applied
   {
     try await core.propose { state throws(ServerError) in
@@ -126,60 +129,6 @@ extension Server {
     return report
   }
 
-  // MARK: Requests
-
-  /// Makes a blocked deployment successful, whatever becomes of the other regions.
-  public func unblockDeployment(_ id: Identifier) async throws(ServerError) -> DeploymentUpdateResponse {
-    if let status = reader.deployment(id)?.value.status, status != .blocked {
-      throw ServerError(
-        .invalid,
-        "can't unblock a deployment that is \(status.rawValue): only a multiregion deployment that is complete in its own "
-          + "region is blocked" + (status == .pending ? ". `serai deployment resume` starts a pending one" : ""))
-    }
-    let applied = try await take(.succeed, in: id, being: .blocked)
-    return deploymentAnswer(applied.evaluation, applied)
-  }
-
-  /// Starts a pending deployment out of turn.
-  func startDeployment(_ id: Identifier) async throws(ServerError) -> DeploymentUpdateResponse {
-    let applied = try await take(.start, in: id, being: .pending)
-    return deploymentAnswer(applied.evaluation, applied)
-  }
-
-  /// A multiregion job as all its regions get it: one that was read from this region loses this region's values.
-  public func withoutRegionalValues(_ job: Job, namespace: String) -> Job {
-    guard job.jobModifyIndex ?? 0 > 0,
-      let stored = reader.job(JobKey(job.namespace ?? namespace, job.id))?.versions.first(where: {
-        $0.spec.value.jobModifyIndex == job.jobModifyIndex
-      })
-    else { return job }
-    return job.withoutRegionalValues(of: stored.spec.value)
-  }
-
-  /// Checks this region's copy of a multiregion job without registering it.
-  /// - Returns: the rollout that the job is in, if the request changes nothing and that rollout has not failed here.
-  public func checkRegistration(_ request: JobRegisterRequest, namespace: String, asManagement: Bool)
-    throws(ServerError) -> Identifier?
-  {
-    var job: Job = try admitted(request, namespace: namespace, asManagement: asManagement).job
-    let (key, state) = (JobKey(job.namespace ?? "default", job.id), reader)
-    try reconcile(&job, of: request, with: state.job(key))
-    guard state.job(key)?.isUnchanged(by: job) == true, let deployment = state.currentDeployment(ofJob: key),
-      deployment.isActive || deployment.status == .successful
-    else { return nil }
-    return deployment.rolloutID
-  }
-
-  /// What keeps a job from running in the regions that it names.
-  func regionProblems(of job: Job) -> [String] {
-    let known: [String] = (otherRegions + [configuration.region]).sorted()
-    let named: [String] = job.multiregion == nil ? [job.region ?? "global"].filter { $0 != "global" } : job.regionNames
-    let unknown: [String] = named.filter { !known.contains($0) }
-    if unknown.isEmpty, !named.isEmpty, !named.contains(configuration.region) {
-      return ["job: it is for \(named.joined(separator: ", ")), not for this server's region \(configuration.region)"]
-    }
-    return unknown.map { "job: region \"\($0)\" is not known: the regions are \(known.joined(separator: ", "))" }
-  }
 }
 
 extension Deployment {

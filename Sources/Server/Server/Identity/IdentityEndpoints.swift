@@ -3,7 +3,13 @@ internal import Model
 internal import State
 internal import Transport
 
-extension Server {
+/// What the cluster signs: the identities of workloads, and the introductions of nodes.
+public struct IdentityEndpoints: Subsystem {
+  /// What the parts of a server share.
+  public let base: ServerBase
+  let keyring: Keyring
+  let signingKeyCache: SigningKeyCache = SigningKeyCache()
+
   /// Signs an identity for the node that runs the allocation.
   func signIdentity(_ request: NodeSignIdentityRequest) async throws(RPCError) -> SignedIdentity {
     do throws(ServerError) {

@@ -38,7 +38,7 @@ public struct IntroductionConfiguration: Record {
 }
 
 /// Introduction tokens: JWTs, signed by the cluster's key, that let new nodes join.
-extension Server {
+extension IdentityEndpoints {
   private static let audience: String = "nomadproject.io"
   /// Workload identities have the same key and audience; this subject, and the lack of an allocation, tell the two apart.
   private static let subjectPrefix: String = "node-introduction:"

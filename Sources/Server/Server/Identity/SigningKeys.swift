@@ -8,7 +8,7 @@ internal import State
 ///
 /// Each root key of the key ring gets one signing key when it is first needed. The state holds its public half, which any server
 /// verifies with, and its private half encrypted by the root key. Only the leader signs.
-extension Server {
+extension IdentityEndpoints {
   /// A token with these claims, signed with the active key.
   public func sign(_ claims: JSONObject) async throws(ServerError) -> String {
     let key = try await activeSigningKey()
@@ -38,7 +38,7 @@ extension Server {
   }
 
   func activeSigningKey() async throws(ServerError) -> JWTSigningKey {
-    let cipher = try await variableCipher()
+    let cipher = try await keyring.variableCipher()
     if reader.signingKeys[cipher.keyID] == nil { try await createSigningKey(cipher) }
     guard let stored = reader.signingKeys[cipher.keyID]?.value else {
       throw ServerError(.unavailable, "the signing key was removed while it was being made: try again")
@@ -100,7 +100,7 @@ extension Server {
   /// - Parameter revoked: a key that is removed even so, which invalidates its tokens.
   func removeSigningKeys(revoking revoked: Identifier? = nil) async throws(ServerError) {
     let state = reader
-    let ciphers = [configuration.variableCipher, variableKeys?.opening].compactMap { $0 }
+    let ciphers = keyring.openingCiphers
     let keys = state.signingKeys.map(\.1.value)
     let orphans = keys.filter { key in
       !ciphers.contains { (try? $0.open(key.sealed.bytes, Self.sealingContext(key.id))) != nil }

@@ -4,7 +4,7 @@ public import Model
 internal import State
 
 /// Requests about intentions.
-extension Server {
+extension MeshEndpoints {
   /// What holds for a call that no intention matches.
   public var allowsCallsByDefault: Bool {
     let action = configuration.mesh.defaultIntention

@@ -9,14 +9,14 @@ internal import TLS
 /// Its private key is in the state, encrypted by the active key of the key ring. A new active key brings a new authority. The
 /// old one signs the new one's key too, so that a proxy that has not yet heard of the change accepts the new certificates, and
 /// it stays trusted until its own have expired.
-extension Server {
+extension MeshEndpoints {
   private static let authorityDays: Int = 3650
   /// An authority is replaced at this age, well before it expires.
   private static let longestService: Nanoseconds = .hours(8 * 8760)
 
   /// The authority that signs, with its private key. The leader creates it when it is first needed.
   func activeMeshAuthority() async throws(ServerError) -> (stored: MeshAuthority, signer: CertificateAndKey) {
-    let cipher = try await variableCipher()
+    let cipher = try await keyring.variableCipher()
     if let active = usableMeshAuthority(cipher) { return active }
     // A new leader may not have applied the newest authority yet.
     try await confirmRead(isConsistent: false)

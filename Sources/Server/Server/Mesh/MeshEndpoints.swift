@@ -5,7 +5,11 @@ internal import TLS
 internal import Transport
 
 /// What clients without Consul ask about the mesh.
-extension Server {
+public struct MeshEndpoints: Subsystem {
+  /// What the parts of a server share.
+  public let base: ServerBase
+  let keyring: Keyring
+
   func joinMesh() async throws(RPCError) -> MeshTrust {
     do throws(ServerError) {
       try await confirmRead(isConsistent: false)
@@ -90,15 +94,6 @@ extension Server {
     return signed
   }
 
-  /// Names what will not work as the job says.
-  func meshWarnings(_ job: Job) -> [String] {
-    job.taskGroups.flatMap { group in
-      group.services.filter { $0.connect?.sidecarTask?.bringsOwnProxy == true && !hasConsulClients }.map {
-        "group \"\(group.name)\" > service \"\($0.name)\" > connect > sidecar_task: its own proxy needs Consul, which no "
-          + "client is configured for; remove driver and config to run Serai's proxy"
-      }
-    }
-  }
 }
 
 extension StoredAllocation {

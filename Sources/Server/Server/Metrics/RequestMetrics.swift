@@ -107,7 +107,7 @@ public final class RequestMetrics: Sendable {
   static func of(method: String) -> RequestMetrics { byMethod[method] ?? other }
 
   /// Records a call of a client that `server` has answered.
-  func record(since began: Int64, hasFailed: Bool = false, by server: Server) {
+  func record(since began: Int64, hasFailed: Bool = false, by server: some Subsystem) {
     record(since: began, hasFailed: hasFailed, identity: server.configuration.acl.isEnabled ? .client : nil)
   }
 }

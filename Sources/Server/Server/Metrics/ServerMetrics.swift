@@ -3,7 +3,12 @@ internal import Model
 internal import State
 public import Telemetry
 
-extension Server {
+/// What a server adds to a scrape.
+public struct ServerMetrics: Subsystem {
+  /// What the parts of a server share.
+  public let base: ServerBase
+  let operations: OperatorEndpoints
+
   /// Adds this server's series. Those about the whole cluster come from the leader alone, so that sums over servers are right.
   public func addMetrics(to readings: inout MetricReadings, _ options: TelemetryOptions) async {
     let (raft, scheduling) = await core.recorded
@@ -21,7 +26,7 @@ extension Server {
     Self.addJobs(of: state, to: &readings, includingDispatched: options.publishesDispatchedJobs)
     addNodesAndLocks(of: state, to: &readings)
     // It fails on a server that has just lost the lead.
-    guard let servers = try? await health() else { return }
+    guard let servers = try? await operations.health() else { return }
     let voters: [ServerHealth] = servers.filter(\.voter)
     readings.gauge("nomad.autopilot.healthy", servers.allSatisfy(\.healthy) ? 1 : 0)
     readings.gauge(

@@ -158,7 +158,7 @@ import Testing
     for _ in 0..<2 { try await node.runAll(server, healthy: true) }
     var request = DeploymentPromoteRequest()
     request.all = true
-    _ = try await server.server.promoteDeployment(request, try #require(server.deployment("web")?.id))
+    _ = try await server.server.deployments.promoteDeployment(request, try #require(server.deployment("web")?.id))
     try await server.settle()
     let new = server.running("web").filter { $0.job.value.version == 1 && $0.deploymentStatus?.healthy != true }
     try #require(!new.isEmpty)
@@ -199,7 +199,7 @@ import Testing
     try await server.run(rolling(150, autoRevert: true, progress: .zero))
     for round in 0..<2 {
       let id = try #require(server.deployment("web")?.id)
-      _ = try await server.server.failDeployment(id)
+      _ = try await server.server.deployments.failDeployment(id)
       try await server.settle()
       let text = server.reader.deployment(id)?.value.statusDescription ?? ""
       #expect(text.contains(round == 0 ? "rolling back to job version 0" : "not rolling back"), "\(text)")
@@ -227,7 +227,7 @@ import Testing
     #expect(server.running("web").filter { $0.job.value.version == 0 }.count == 2)
     var request = DeploymentPromoteRequest()
     request.all = true
-    _ = try await server.server.promoteDeployment(request, deployment.id)
+    _ = try await server.server.deployments.promoteDeployment(request, deployment.id)
     try await server.settle()
     // From here on the time counts again.
     try await pass(300, server, node)
@@ -288,13 +288,13 @@ import Testing
     all.all = true
     let request = all
     // The rolling update that a promotion is for could not follow on it.
-    _ = try await server.server.setDeployment(deployment.id, .paused, "Deployment is paused")
+    _ = try await server.server.deployments.setDeployment(deployment.id, .paused, "Deployment is paused")
     let error = await #expect(throws: ServerError.self) {
-      try await server.server.promoteDeployment(request, deployment.id)
+      try await server.server.deployments.promoteDeployment(request, deployment.id)
     }
     #expect(error?.kind == .conflict && error?.message.contains("deployment resume \(deployment.id)") == true)
-    _ = try await server.server.setDeployment(deployment.id, .running, "Deployment is running")
-    _ = try await server.server.promoteDeployment(request, deployment.id)
+    _ = try await server.server.deployments.setDeployment(deployment.id, .running, "Deployment is running")
+    _ = try await server.server.deployments.promoteDeployment(request, deployment.id)
     try await server.settle()
     for _ in 0..<6 { try await node.runAll(server, healthy: true) }
     #expect(server.running("web").map { $0.job.value.version } == [1, 1])
@@ -308,15 +308,15 @@ import Testing
     let node = try await deployed(server, rolling())
     try await server.run(rolling(150))
     let id = try #require(server.deployment("web")?.id)
-    _ = try await server.server.setDeployment(id, .paused, "Deployment is paused")
+    _ = try await server.server.deployments.setDeployment(id, .paused, "Deployment is paused")
     for _ in 0..<3 { try await node.runAll(server, healthy: true) }
     #expect(server.running("web").filter { $0.job.value.version == 1 }.count == 1)
-    _ = try await server.server.setDeployment(id, .running, "Deployment is running")
+    _ = try await server.server.deployments.setDeployment(id, .running, "Deployment is running")
     try await server.settle()
     for _ in 0..<4 { try await node.runAll(server, healthy: true) }
     #expect(server.running("web").map { $0.job.value.version } == [1, 1])
     let error = await #expect(throws: ServerError.self) {
-      try await server.server.setDeployment(id, .paused, "too late")
+      try await server.server.deployments.setDeployment(id, .paused, "too late")
     }
     #expect(error?.kind == .notFound, "a deployment that has ended stays as it is")
     await node.close()
@@ -372,13 +372,13 @@ import Testing
     let id = try #require(server.deployment("web")?.id)
     var request = DeploymentPromoteRequest()
     request.groups = ["db"]
-    _ = try await server.server.promoteDeployment(request, id)
+    _ = try await server.server.deployments.promoteDeployment(request, id)
     for _ in 0..<3 { try await node.runAll(server, healthy: true) }
     #expect(group("db", of: server, version: 0).isEmpty && group("db", of: server, version: 1).count == 1)
     #expect(group("web", of: server, version: 0).count == 1 && group("web", of: server, version: 1).count == 1)
     #expect(server.deployment("web")?.status == .running)
     request.groups = ["web"]
-    _ = try await server.server.promoteDeployment(request, id)
+    _ = try await server.server.deployments.promoteDeployment(request, id)
     for _ in 0..<4 { try await node.runAll(server, healthy: true) }
     #expect(server.deployment("web")?.status == .successful)
     #expect(group("web", of: server, version: 0).isEmpty)
@@ -413,7 +413,7 @@ import Testing
     #expect(deployment.status == .running && deployment.taskGroups["web"]?.healthyAllocs == 0)
     var request = DeploymentAllocHealthRequest()
     request.healthyAllocationIDs = server.running("web").map(\.id)
-    _ = try await server.server.setAllocationHealth(request, deployment.id)
+    _ = try await server.server.deployments.setAllocationHealth(request, deployment.id)
     try await server.settle()
     #expect(server.deployment("web")?.status == .successful)
     await node.close()
@@ -427,7 +427,7 @@ import Testing
     let id = try #require(server.deployment("web")?.id)
     var request = DeploymentAllocHealthRequest()
     request.unhealthyAllocationIDs = [try #require(server.reader.allocations(ofDeployment: id).first?.value.id)]
-    let response = try await server.server.setAllocationHealth(request, id)
+    let response = try await server.server.deployments.setAllocationHealth(request, id)
     #expect(response.revertedJobVersion == 0)
     let failed = try #require(server.reader.deployment(id)?.value)
     #expect(failed.status == .failed)
@@ -442,7 +442,7 @@ import Testing
     let node = try await deployed(server, rolling(autoRevert: true))
     try await server.run(rolling(150, autoRevert: true))
     let id = try #require(server.deployment("web")?.id)
-    let response = try await server.server.failDeployment(id)
+    let response = try await server.server.deployments.failDeployment(id)
     try await server.settle()
     #expect(response.revertedJobVersion == 0 && !(response.evalID ?? .none).isNone)
     let failed = try #require(server.reader.deployment(id)?.value)

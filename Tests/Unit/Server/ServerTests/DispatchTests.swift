@@ -26,7 +26,7 @@ import Testing
   private func register(_ server: TestServer, _ job: Job) async throws {
     var request = JobRegisterRequest()
     request.job = job
-    let response = try await server.server.register(request, namespace: "default")
+    let response = try await server.server.jobs.register(request, namespace: "default")
     #expect(response.evalID.isNone, "a parameterized job is not evaluated")
   }
 
@@ -38,7 +38,7 @@ import Testing
     request.payload = payload.map { Blob(Array($0.utf8)) }
     request.meta = meta
     change(&request)
-    return try await server.server.dispatch(key, request, idempotencyToken: token)
+    return try await server.server.jobs.dispatch(key, request, idempotencyToken: token)
   }
 
   @Test func aDispatchIsAJobWithPayloadAndMetadata() async throws {
@@ -94,13 +94,13 @@ import Testing
     try await server.run(makeJob("encode"))
     let plain = await #expect(throws: ServerError.self) { try await dispatch(server) }
     #expect(plain?.message.contains("not a parameterized job") == true)
-    _ = try await server.server.deregister(key, purge: true)
+    _ = try await server.server.jobs.deregister(key, purge: true)
     try await register(server, parameterized())
-    _ = try await server.server.deregister(key, purge: false)
+    _ = try await server.server.jobs.deregister(key, purge: false)
     let stopped = await #expect(throws: ServerError.self) { try await dispatch(server) }
     #expect(stopped?.message.contains("stopped") == true)
     let gone = await #expect(throws: ServerError.self) {
-      try await server.server.dispatch(JobKey("default", "none"), JobDispatchRequest(), idempotencyToken: "")
+      try await server.server.jobs.dispatch(JobKey("default", "none"), JobDispatchRequest(), idempotencyToken: "")
     }
     #expect(gone?.kind == .notFound)
     try await server.remove()
@@ -112,7 +112,7 @@ import Testing
     job.dispatched = true
     var request = JobRegisterRequest()
     request.job = job
-    await #expect(throws: ServerError.self) { try await server.server.register(request, namespace: "default") }
+    await #expect(throws: ServerError.self) { try await server.server.jobs.register(request, namespace: "default") }
     try await server.remove()
   }
 

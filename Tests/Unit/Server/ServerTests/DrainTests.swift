@@ -17,7 +17,7 @@ import Transport
     spec.ignoreSystemJobs = ignoreSystem
     request.drainSpec = spec
     request.meta = ["message": "new disk"]
-    _ = try await server.server.drain(node.id, request)
+    _ = try await server.server.nodes.drain(node.id, request)
     try await server.settle()
   }
 
@@ -199,14 +199,14 @@ import Transport
     try await drain(server, full)
     var end = NodeUpdateDrainRequest()
     end.meta = ["cancel_message": "changed my mind"]
-    _ = try await server.server.drain(full.id, end)
+    _ = try await server.server.nodes.drain(full.id, end)
     #expect(record(server, full)?.schedulingEligibility == .ineligible, "not asked to be eligible")
     #expect(record(server, full)?.lastDrain?.status == .canceled)
     #expect(
       record(server, full)?.lastDrain?.meta == ["message": "new disk", "cancel_message": "changed my mind"])
     end.markEligible = true
     try await drain(server, full)
-    _ = try await server.server.drain(full.id, end)
+    _ = try await server.server.nodes.drain(full.id, end)
     #expect(record(server, full)?.schedulingEligibility == .eligible)
     await full.close()
     await empty.close()

@@ -25,7 +25,7 @@ let isRoot = geteuid() == 0
       var request = JobRegisterRequest()
       request.job = makeJob("job-\(number)") { $0.meta = ["filler": String(repeating: "x", count: 1 << 16)] }
       do {
-        _ = try await server.server.register(request, namespace: "default")
+        _ = try await server.server.jobs.register(request, namespace: "default")
         accepted.append("job-\(number)")
         // What follows from it may be what finds the disk full.
         try await server.settle()
@@ -61,7 +61,7 @@ let isRoot = geteuid() == 0
             request.job = makeJob("job-\(writer)-\(number)") {
               $0.meta = ["filler": String(repeating: "x", count: 1 << 14)]
             }
-            guard (try? await server.server.register(request, namespace: "default")) != nil else { break }
+            guard (try? await server.server.jobs.register(request, namespace: "default")) != nil else { break }
             accepted.append("job-\(writer)-\(number)")
           }
           return accepted

@@ -98,7 +98,7 @@ final class TestServer: Sendable {
   func run(_ job: Job) async throws -> Evaluation {
     var request = JobRegisterRequest()
     request.job = job
-    let response = try await server.register(request, namespace: "default")
+    let response = try await server.jobs.register(request, namespace: "default")
     try await settle()
     return try #require(reader.evaluation(response.evalID)?.value)
   }

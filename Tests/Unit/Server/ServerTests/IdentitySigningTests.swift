@@ -45,12 +45,12 @@ import Transport
     let allocation = try #require(server.allocations("web").first)
     #expect(allocation.nodeID == node.id)
     let token = try await sign(node, allocation.id, "vault_default")
-    let claims = try server.server.verifySigned(token, audience: "vault.io")
+    let claims = try server.server.identities.verifySigned(token, audience: "vault.io")
     #expect(claims["sub"] == "global:default:web:g:t:vault_default" && claims["vault_role"] == "${job.id}")
     #expect(claims["extra_claims"] == ["who": "web/${job.id}/dc1/${unknown}"])
     #expect(await #expect(throws: RPCError.self) { try await sign(node, allocation.id, "other") }?.code == .invalid)
     #expect(await #expect(throws: RPCError.self) { try await sign(plain, allocation.id, "default") }?.code == .conflict)
-    _ = try await server.server.deregister(JobKey("default", "web"), purge: false)
+    _ = try await server.server.jobs.deregister(JobKey("default", "web"), purge: false)
     try await server.settle()
     _ = try await sign(node, allocation.id, "default")
     try await node.runAll(server)
@@ -66,7 +66,7 @@ import Transport
     for (path, isReadable) in [("nomad/jobs/web/g/t", true), ("nomad/jobs/other", false)] {
       var (variable, request) = (Variable(), NodeVariablesRequest())
       variable.items = ["key": "value"]
-      _ = try await server.server.setVariable(variable, VariableKey("default", path), expecting: nil)
+      _ = try await server.server.variables.setVariable(variable, VariableKey("default", path), expecting: nil)
       (request.nodeID, request.secretID, request.namespace, request.path) = (node.id, node.secret, "default", path)
       #expect(
         try await (node.call(ClientRPC.variables, request, NodeVariablesResponse.self).variable != nil) == isReadable)

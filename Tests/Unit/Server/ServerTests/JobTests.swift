@@ -26,12 +26,12 @@ import Testing
     let node = try await FakeNode(server, "one")
     try await server.run(makeJob("web", count: 2))
     try await node.runAll(server)
-    _ = try await server.server.deregister(JobKey("default", "web"), purge: false)
+    _ = try await server.server.jobs.deregister(JobKey("default", "web"), purge: false)
     try await server.settle()
     #expect(server.allocations("web").allSatisfy { $0.desiredStatus == .stop })
     try await node.runAll(server)
     #expect(server.reader.job(JobKey("default", "web"))?.status == .dead)
-    _ = try await server.server.deregister(JobKey("default", "web"), purge: true)
+    _ = try await server.server.jobs.deregister(JobKey("default", "web"), purge: true)
     #expect(server.reader.job(JobKey("default", "web")) == nil)
     await node.close()
     try await server.remove()
@@ -44,7 +44,7 @@ import Testing
     try await server.run(makeJob("web", count: 2))
     try await node.runAll(server)
     let old = server.allocations("web").map(\.id)
-    _ = try await server.server.deregister(JobKey("default", "web"), purge: true)
+    _ = try await server.server.jobs.deregister(JobKey("default", "web"), purge: true)
     try await server.settle()
     #expect(server.allocations("web").map(\.id) == old)
     #expect(server.reader.deployments(ofJob: JobKey("default", "web")).isEmpty)
@@ -64,11 +64,11 @@ import Testing
     let key = JobKey("default", "web")
     try await server.run(makeJob("web", count: 2))
     try await node.runAll(server, healthy: true)
-    _ = try await server.server.deregister(key, purge: false)
+    _ = try await server.server.jobs.deregister(key, purge: false)
     try await server.settle()
     let before = server.reader.index
     #expect(server.allocations("web").allSatisfy { $0.desiredTransition.noShutdownDelay == nil })
-    _ = try await server.server.deregister(key, purge: purge, noShutdownDelay: true)
+    _ = try await server.server.jobs.deregister(key, purge: purge, noShutdownDelay: true)
     #expect(
       server.allocations("web").allSatisfy {
         $0.desiredTransition.noShutdownDelay == true && $0.allocModifyIndex > before
@@ -93,7 +93,7 @@ import Testing
     for _ in 0..<2 { try await node.runAll(server, healthy: true) }
     try await node.report(server.allocations("web").map(\.id), .failed, on: server)
     #expect(server.reader.job(key)?.status == .pending)
-    _ = try await server.server.deregister(key, purge: false)
+    _ = try await server.server.jobs.deregister(key, purge: false)
     try await server.settle()
     #expect(server.reader.job(key)?.status == .dead)
     #expect(server.evaluations("web").allSatisfy { !$0.isOpen })
@@ -107,10 +107,10 @@ import Testing
     let key = JobKey("default", "web")
     for _ in 0..<20 {
       try await server.run(makeJob("web"))
-      async let removal = server.server.deregister(key, purge: true)
+      async let removal = server.server.jobs.deregister(key, purge: true)
       var refusal: ServerError?
       while refusal == nil {
-        do { _ = try await server.server.deregister(key, purge: true) } catch { refusal = error }
+        do { _ = try await server.server.jobs.deregister(key, purge: true) } catch { refusal = error }
       }
       #expect(refusal?.kind == .notFound && server.reader.job(key) == nil)
       _ = try? await removal
@@ -140,7 +140,7 @@ import Testing
     try await node.runAll(server)
     let second = try await server.run(makeJob("second", cpu: 800))
     #expect(!second.blockedEval.isNone)
-    _ = try await server.server.deregister(JobKey("default", "first"), purge: false)
+    _ = try await server.server.jobs.deregister(JobKey("default", "first"), purge: false)
     try await server.settle()
     #expect(server.allocations("second").isEmpty, "what a stopping task holds is free only when it has ended")
     try await node.runAll(server)
@@ -157,7 +157,7 @@ import Testing
     try await node.runAll(server)
     let update = try await server.run(makeJob("agent", cpu: 800) { $0.type = .system })
     #expect(!update.blockedEval.isNone)
-    _ = try await server.server.deregister(JobKey("default", "other"), purge: false)
+    _ = try await server.server.jobs.deregister(JobKey("default", "other"), purge: false)
     try await server.settle()
     try await node.runAll(server)
     #expect(server.running("agent").map(\.demand.cpu) == [800])
@@ -170,14 +170,14 @@ import Testing
     var request = JobRegisterRequest()
     request.job = makeJob("web")
     request.enforceIndex = true
-    let first = try await server.server.register(request, namespace: "default")
+    let first = try await server.server.jobs.register(request, namespace: "default")
     let error = await #expect(throws: ServerError.self) {
-      try await server.server.register(request, namespace: "default")
+      try await server.server.jobs.register(request, namespace: "default")
     }
     #expect(error?.kind == .conflict)
     #expect("\(try #require(error))".contains("Enforcing job modify index 0: the job exists"), "clients look for it")
     request.jobModifyIndex = first.jobModifyIndex
-    _ = try await server.server.register(request, namespace: "default")
+    _ = try await server.server.jobs.register(request, namespace: "default")
     try await server.remove()
   }
 
@@ -187,16 +187,16 @@ import Testing
     try await server.run(makeJob("web", cpu: 200))
     var request = JobRevertRequest()
     request.jobVersion = 0
-    _ = try await server.server.register(
-      try server.server.registration(reverting: JobKey("default", "web"), request), namespace: "default")
+    _ = try await server.server.jobs.register(
+      try server.server.jobs.registration(reverting: JobKey("default", "web"), request), namespace: "default")
     let job = try #require(server.reader.job(JobKey("default", "web")))
     #expect(job.spec.value.version == 2)
     #expect(job.spec.value.taskGroups[0].tasks[0].resources?.cpu == 100)
     let error = await #expect(throws: ServerError.self) {
       var request = JobRevertRequest()
       request.jobVersion = 2
-      return try await server.server.register(
-        try server.server.registration(reverting: JobKey("default", "web"), request), namespace: "default")
+      return try await server.server.jobs.register(
+        try server.server.jobs.registration(reverting: JobKey("default", "web"), request), namespace: "default")
     }
     #expect(error?.kind == .invalid)
     try await server.remove()
@@ -210,7 +210,7 @@ import Testing
     var request = JobPlanRequest()
     request.job = makeJob("web", count: 2)
     request.diff = true
-    let response = try await server.server.plan(request, namespace: "default")
+    let response = try await server.server.jobs.plan(request, namespace: "default")
     #expect(response.annotations?.desiredTGUpdates["web"]?.place == 2)
     #expect(response.diff?.type == .added)
     #expect(server.reader.index == before)
@@ -220,7 +220,7 @@ import Testing
 
   @Test func aServerKnowsItsOwnVersion() async throws {
     let server = try await TestServer()
-    #expect(try await server.server.health().map(\.version) == [SeraiVersion.text])
+    #expect(try await server.server.operations.health().map(\.version) == [SeraiVersion.text])
     try await server.remove()
   }
 
@@ -256,7 +256,7 @@ import Testing
     try await server.run(makeJob("web"))
     try await node.runAll(server)
     let first = try #require(server.allocations("web").first)
-    _ = try await server.server.stopAllocation(first.id, noShutdownDelay: false)
+    _ = try await server.server.allocations.stopAllocation(first.id, noShutdownDelay: false)
     try await server.settle()
     #expect(server.reader.allocation(first.id)?.value.desiredStatus == .stop)
     let replacement = try #require(server.running("web").first)

@@ -28,7 +28,7 @@ import Testing
     await join(member(2, reading: 1), server)
     try await eventually("it is a member") { server.raftStatus.peers.count == 2 }
     await join(member(2, reading: 0), server)
-    let error = await #expect(throws: ServerError.self) { try await server.upsertNamespace(namespace) }
+    let error = await #expect(throws: ServerError.self) { try await server.namespaces.upsertNamespace(namespace) }
     #expect(error?.kind == .unavailable)
     #expect(error?.message.contains("needs log format 1, but server s2.global") == true)
     #expect(server.reader.namespace("new") == nil)
@@ -36,7 +36,7 @@ import Testing
     await join(member(2, reading: 1), server)
     // A server that is not a member does not count.
     await join(member(3, reading: 0), server)
-    _ = try await server.upsertNamespace(namespace)
+    _ = try await server.namespaces.upsertNamespace(namespace)
     #expect(server.reader.namespace("new") != nil)
     try await cluster.remove()
   }
@@ -50,8 +50,8 @@ import Testing
     request.job = makeJob("web")
     request.submission = JobSubmission()
     request.submission?.source = "job \"web\" {}"
-    _ = try await server.register(request, namespace: "default")
-    _ = try await server.deregister(key, purge: false)
+    _ = try await server.jobs.register(request, namespace: "default")
+    _ = try await server.jobs.deregister(key, purge: false)
     let job = try #require(server.reader.job(key))
     #expect(job.isStopped && (job.versions[0].submission != nil) == (format == 3))
     #expect(server.reader.logFormat == (format == 3 ? 3 : 1))

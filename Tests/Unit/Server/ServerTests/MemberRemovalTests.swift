@@ -26,7 +26,7 @@ import Testing
     let gone = Self.server(2, logFormat: logFormat)
     join(gone)
     try await eventually("a new server is a member") { isMember(gone) }
-    try await server.removePeer(id: gone.id, address: nil)
+    try await server.operations.removePeer(id: gone.id, address: nil)
     // Autopilot would take the other one in first.
     let next = Self.server(3, logFormat: logFormat)
     join(next)

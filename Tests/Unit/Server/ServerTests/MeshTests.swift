@@ -167,7 +167,7 @@ private let exposed =
     #expect(await refusal("db", by: node, key: Array("no key".utf8))?.code == .invalid)
     let stored = server.reader.meshAuthoritiesByAge
     #expect(stored.count == 1 && !String(decoding: stored[0].sealed.bytes, as: UTF8.self).contains("PRIVATE KEY"))
-    _ = try await server.server.deregister(JobKey("default", "shop"), purge: false)
+    _ = try await server.server.jobs.deregister(JobKey("default", "shop"), purge: false)
     try await server.settle()
     try await node.runAll(server)
     #expect(await refusal("db", by: node)?.code == .conflict)
@@ -185,13 +185,14 @@ private let exposed =
     request.version = first.version
     async let news = { [request] in try await node.call(ClientRPC.watchMesh, request, MeshTrust.self) }()
     let intention = Intention(from: "web", to: "*", allows: false)
-    _ = try await server.server.write(intention, replaces: false)
+    _ = try await server.server.mesh.write(intention, replaces: false)
     #expect(try await news.intentions == [intention])
     for (wrong, kind) in [
       (intention, ServerError.Kind.conflict), (Intention(from: "a/b", to: "c", allows: true), .invalid),
     ] {
       #expect(
-        await #expect(throws: ServerError.self) { try await server.server.write(wrong, replaces: false) }?.kind == kind)
+        await #expect(throws: ServerError.self) { try await server.server.mesh.write(wrong, replaces: false) }?.kind
+          == kind)
     }
     await node.close()
     try await server.remove()

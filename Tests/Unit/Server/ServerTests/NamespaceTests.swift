@@ -20,7 +20,7 @@ import Testing
     capabilities.enabledTaskDrivers = enabled
     capabilities.disabledTaskDrivers = disabled
     namespace.capabilities = capabilities
-    _ = try await server.server.upsertNamespace(namespace)
+    _ = try await server.server.namespaces.upsertNamespace(namespace)
     let job = makeJob("web") { $0.namespace = "team" }
     let error = await #expect(throws: ServerError.self) { try await server.run(job) }
     #expect(error?.message.contains(words) == true && error?.message.contains("\"team\"") == true)
@@ -35,7 +35,7 @@ import Testing
     capabilities.enabledTaskDrivers = ["exec"]
     capabilities.disabledNetworkModes = ["bridge"]
     namespace.capabilities = capabilities
-    _ = try await server.server.upsertNamespace(namespace)
+    _ = try await server.server.namespaces.upsertNamespace(namespace)
     _ = try await server.run(makeJob("web") { $0.namespace = "team" })
     #expect(server.reader.job(JobKey("team", "web")) != nil)
     try await server.remove()
@@ -46,13 +46,17 @@ import Testing
     var namespace = Namespace()
     namespace.name = "team"
     namespace.quota = "small"
-    let quota = await #expect(throws: ServerError.self) { try await server.server.upsertNamespace(namespace) }
+    let quota = await #expect(throws: ServerError.self) {
+      try await server.server.namespaces.upsertNamespace(namespace)
+    }
     #expect(quota?.message.contains("Quota") == true)
     namespace.quota = ""
     var pools = NamespaceNodePoolConfiguration()
     pools.default = "gpu"
     namespace.nodePoolConfiguration = pools
-    let refused = await #expect(throws: ServerError.self) { try await server.server.upsertNamespace(namespace) }
+    let refused = await #expect(throws: ServerError.self) {
+      try await server.server.namespaces.upsertNamespace(namespace)
+    }
     #expect(refused?.message.contains("NodePoolConfiguration") == true)
     try await server.remove()
   }

@@ -18,7 +18,7 @@ import Transport
   private func set(_ server: TestServer, _ path: String, _ value: String) async throws -> Variable {
     var variable = Variable()
     variable.items = ["key": value]
-    return try await server.server.setVariable(variable, VariableKey("default", path), expecting: nil)
+    return try await server.server.variables.setVariable(variable, VariableKey("default", path), expecting: nil)
   }
 
   private func ask(
@@ -38,8 +38,8 @@ import Transport
     for name in ["other", "hidden"] {
       var (namespace, variable) = (Namespace(), Variable())
       (namespace.name, variable.items) = (name, ["key": "value"])
-      _ = try await server.server.upsertNamespace(namespace)
-      _ = try await server.server.setVariable(variable, VariableKey(name, "app/\(name)"), expecting: nil)
+      _ = try await server.server.namespaces.upsertNamespace(namespace)
+      _ = try await server.server.variables.setVariable(variable, VariableKey(name, "app/\(name)"), expecting: nil)
     }
     try await set(server, "app/db", "secret")
     try await set(server, "else", "secret")
@@ -66,7 +66,7 @@ import Transport
       try await ask(node, "app/db", secret: Identifier(high: 1, low: 2))
     }
     #expect(error?.code == .permissionDenied)
-    _ = try await server.server.deregister(JobKey("default", "web"), purge: false)
+    _ = try await server.server.jobs.deregister(JobKey("default", "web"), purge: false)
     try await server.settle()
     #expect(try await ask(node, "app/db").variable != nil, "what is being stopped still runs")
     try await node.runAll(server)
@@ -86,7 +86,7 @@ import Transport
     let first = try await made
     #expect(first.variable?.items == ["key": "first"] && first.index == variable.modifyIndex)
     async let gone = ask(node, "app/db", since: first.index)
-    _ = try await server.server.deleteVariable(VariableKey("default", "app/db"), expecting: nil)
+    _ = try await server.server.variables.deleteVariable(VariableKey("default", "app/db"), expecting: nil)
     let last = try await gone
     #expect(last.variable == nil && last.index > first.index)
     await node.close()

@@ -29,7 +29,7 @@ import Testing
   private func register(_ server: TestServer, _ job: Job) async throws -> JobRegisterResponse {
     var request = JobRegisterRequest()
     request.job = job
-    let response = try await server.server.register(request, namespace: "default")
+    let response = try await server.server.jobs.register(request, namespace: "default")
     try await server.settle()
     return response
   }
@@ -44,7 +44,7 @@ import Testing
     #expect(response.evalID.isNone)
     #expect(server.reader.job(JobKey("default", "report"))?.status == .running)
     #expect(children(server).isEmpty)
-    _ = try await server.server.deregister(JobKey("default", "report"), purge: false)
+    _ = try await server.server.jobs.deregister(JobKey("default", "report"), purge: false)
     #expect(server.reader.job(JobKey("default", "report"))?.status == .dead)
     try await server.pass(.minutes(30))
     #expect(children(server).isEmpty, "a stopped job is launched no more")
@@ -143,15 +143,15 @@ import Testing
   @Test func forceLaunchesAtOnce() async throws {
     let server = try await serverAtFriday()
     _ = try await register(server, periodic(["0 0 1 1 *"]))
-    let forced = try await server.server.forcePeriodic(JobKey("default", "report"))
+    let forced = try await server.server.jobs.forcePeriodic(JobKey("default", "report"))
     #expect(!forced.evalID.isNone)
     #expect(children(server) == ["report/periodic-1800000000"])
-    _ = try await server.server.forcePeriodic(JobKey("default", "report"))
+    _ = try await server.server.jobs.forcePeriodic(JobKey("default", "report"))
     #expect(
       children(server) == ["report/periodic-1800000000", "report/periodic-1800000001"], "twice within one second")
     try await server.run(makeJob("plain"))
     let plain = await #expect(throws: ServerError.self) {
-      try await server.server.forcePeriodic(JobKey("default", "plain"))
+      try await server.server.jobs.forcePeriodic(JobKey("default", "plain"))
     }
     #expect(plain?.kind == .invalid)
     try await server.remove()
@@ -166,7 +166,7 @@ import Testing
       var request = JobRegisterRequest()
       request.job = job
       let error = await #expect(throws: ServerError.self) {
-        try await server.server.register(request, namespace: "default")
+        try await server.server.jobs.register(request, namespace: "default")
       }
       #expect(error?.kind == .invalid && error?.message.contains(part) == true, "\(error?.message ?? "")")
     }

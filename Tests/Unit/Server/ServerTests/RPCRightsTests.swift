@@ -12,7 +12,7 @@ import Transport
   private func token(_ cluster: TestServer, lifetime: Nanoseconds = .zero) async throws -> ACLToken {
     var token = ACLToken()
     (token.type, token.expirationTTL) = ("management", lifetime)
-    return try await cluster.server.createToken(token, checksLifetime: false)
+    return try await cluster.server.acl.createToken(token, checksLifetime: false)
   }
 
   @Test func aServerOfAnotherRegionIsNoMemberAndCopiesOnlyWithAManagementToken() async throws {
@@ -95,15 +95,15 @@ import Transport
       var (policy, job) = (ACLPolicy(), JobACL())
       (job.namespace, job.jobID, job.group, job.task) = (parts[0], parts[1], parts[2], parts[3])
       (policy.name, policy.rules, policy.jobACL) = (name, #"node { policy = "read" }"#, job)
-      _ = try await cluster.server.setPolicy(policy)
+      _ = try await cluster.server.acl.setPolicy(policy)
     }
     var workload = Workload()
     (workload.namespace, workload.jobID, workload.group, workload.task) = ("default", "web", "g", "t")
     workload.allocationID = try #require(cluster.allocations("web").first).id
-    let rights = try cluster.server.caller(for: workload).rights
+    let rights = try cluster.server.acl.caller(for: workload).rights
     #expect(rights.policyNames == ["job", "namespace", "task"] && rights.allows(.nodeRead))
     try await node.report([workload.allocationID], .complete, on: cluster)
-    #expect(throws: ServerError.self) { try cluster.server.caller(for: workload) }
+    #expect(throws: ServerError.self) { try cluster.server.acl.caller(for: workload) }
     await node.close()
     try await cluster.remove()
   }

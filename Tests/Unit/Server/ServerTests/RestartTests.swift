@@ -24,7 +24,7 @@ import Testing
     try await server.run(makeJob("web", count: 3, cpu: 120))
     var namespace = Namespace()
     namespace.name = "team"
-    _ = try await server.server.upsertNamespace(namespace)
+    _ = try await server.server.namespaces.upsertNamespace(namespace)
     await node.close()
   }
 
@@ -70,8 +70,8 @@ import Testing
     let path = "\(folder)/\(try #require(try names(in: folder).filter { !$0.hasSuffix(".tmp") }.max()))"
     let other = try await TestServer()
     let database = try Files.read(path, limit: 1 << 20)
-    await #expect(throws: ServerError.self) { try await other.server.restoreSnapshot(database) }
-    _ = try await other.server.restoreSnapshot(SnapshotTool.restorable(path, limit: 1 << 20).bytes)
+    await #expect(throws: ServerError.self) { try await other.server.snapshots.restoreSnapshot(database) }
+    _ = try await other.server.snapshots.restoreSnapshot(SnapshotTool.restorable(path, limit: 1 << 20).bytes)
     #expect(other.reader.nodes.count > 0)
     try await other.remove()
     try Files.removeTree(first.path)

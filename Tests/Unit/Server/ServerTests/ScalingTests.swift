@@ -31,7 +31,7 @@ import Testing
     request.target = ["Group": "web"]
     request.message = "test"
     change(&request)
-    let response = try await server.server.scale(key, request, namespace: "default")
+    let response = try await server.server.jobs.scale(key, request, namespace: "default")
     try await server.settle()
     return response
   }
@@ -150,7 +150,7 @@ import Testing
     let second = try await TestServer(at: first.path, clock: first.clock)
     #expect(second.reader.scalingPolicies.first?.id == policy.id)
     #expect(second.reader.job(key)?.scalingEvents["web"]?.count == 1, "events outlive a restart")
-    _ = try await second.server.deregister(key, purge: false)
+    _ = try await second.server.jobs.deregister(key, purge: false)
     #expect(second.reader.scalingPolicies.isEmpty)
     try await second.remove()
   }

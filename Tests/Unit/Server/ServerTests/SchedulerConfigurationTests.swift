@@ -10,7 +10,7 @@ import Testing
   private func set(_ server: TestServer, _ change: (inout SchedulerConfiguration) -> Void) async throws {
     var configuration = server.reader.schedulerConfiguration
     change(&configuration)
-    _ = try await server.server.setSchedulerConfiguration(configuration, expectedIndex: nil)
+    _ = try await server.server.operations.setSchedulerConfiguration(configuration, expectedIndex: nil)
     try await server.settle()
   }
 
@@ -35,7 +35,7 @@ import Testing
     pool.name = "wide"
     pool.schedulerConfiguration = NodePoolSchedulerConfiguration()
     pool.schedulerConfiguration?.schedulerAlgorithm = "spread"
-    _ = try await server.server.upsertNodePool(pool)
+    _ = try await server.server.namespaces.upsertNodePool(pool)
     let nodes = [
       try await FakeNode(server, "one") { $0.nodePool = "wide" },
       try await FakeNode(server, "two") { $0.nodePool = "wide" },
@@ -54,7 +54,7 @@ import Testing
     pool.name = "odd"
     pool.schedulerConfiguration = NodePoolSchedulerConfiguration()
     pool.schedulerConfiguration?.schedulerAlgorithm = "random"
-    await #expect(throws: ServerError.self) { try await server.server.upsertNodePool(pool) }
+    await #expect(throws: ServerError.self) { try await server.server.namespaces.upsertNodePool(pool) }
     try await server.remove()
   }
 
@@ -69,9 +69,9 @@ import Testing
     request.count = 2
     request.target = ["Group": "web"]
     await #expect(throws: ServerError.self) {
-      try await server.server.scale(JobKey("default", "before"), request, namespace: "default")
+      try await server.server.jobs.scale(JobKey("default", "before"), request, namespace: "default")
     }
-    _ = try await server.server.deregister(JobKey("default", "before"), purge: false)
+    _ = try await server.server.jobs.deregister(JobKey("default", "before"), purge: false)
     try await set(server) { $0.rejectJobRegistration = false }
     try await server.run(makeJob("after"))
     try await server.remove()
@@ -95,7 +95,7 @@ import Testing
     func job(_ id: String) -> Job { makeJob(id) { $0.taskGroups[0].tasks[0].resources?.memoryMaxMB = 256 } }
     var request = JobRegisterRequest()
     request.job = job("plain")
-    let response = try await server.server.register(request, namespace: "default")
+    let response = try await server.server.jobs.register(request, namespace: "default")
     #expect(response.warnings.contains("memory oversubscription is not enabled"), "\(response.warnings)")
     try await server.settle()
     func held(_ id: String) -> Int64? {
@@ -105,7 +105,7 @@ import Testing
     try await set(server) { $0.memoryOversubscriptionEnabled = true }
     #expect(held("plain") == 0, "what was placed before stays as it was")
     request.job = job("more")
-    #expect(try await server.server.register(request, namespace: "default").warnings.isEmpty)
+    #expect(try await server.server.jobs.register(request, namespace: "default").warnings.isEmpty)
     try await server.settle()
     #expect(held("more") == 256)
     // A pool may say otherwise.
@@ -114,7 +114,7 @@ import Testing
     pool.name = "strict"
     pool.schedulerConfiguration = NodePoolSchedulerConfiguration()
     pool.schedulerConfiguration?.memoryOversubscriptionEnabled = false
-    _ = try await server.server.upsertNodePool(pool)
+    _ = try await server.server.namespaces.upsertNodePool(pool)
     var strict = job("strict")
     strict.nodePool = "strict"
     try await server.run(strict)

@@ -26,7 +26,7 @@ import Testing
   private func makeNamespace(_ name: String, _ server: TestServer) async throws {
     var namespace = Namespace()
     namespace.name = name
-    _ = try await server.server.upsertNamespace(namespace)
+    _ = try await server.server.namespaces.upsertNamespace(namespace)
   }
 
   private func names(_ state: JSONValue) -> [String] {
@@ -109,8 +109,8 @@ import Testing
     submission.source = "job \"web\" {}"
     submission.variableFlags = ["password": "hunter2"]
     request.submission = submission
-    _ = try await running.server.register(request, namespace: "default")
-    let saved = try await running.server.saveSnapshot()
+    _ = try await running.server.jobs.register(request, namespace: "default")
+    let saved = try await running.server.snapshots.saveSnapshot()
     let path = "\(running.path)/copy.snap"
     try Files.replace(path, with: try Files.read(saved.file.path, limit: 64 << 20), permissions: 0o600)
     #expect(contains("hunter2", in: try Files.read(path, limit: 64 << 20)))
@@ -146,10 +146,12 @@ import Testing
   @Test func aSnapshotThatIsDamagedIsRefusedWithWhatToDo() async throws {
     let running = try await TestServer()
     try await makeNamespace("kept", running)
-    let saved = try await running.server.saveSnapshot()
+    let saved = try await running.server.snapshots.saveSnapshot()
     var file = try Files.read(saved.file.path, limit: 64 << 20)
     file[file.count / 2] ^= 0xFF
-    let refused = await #expect(throws: ServerError.self) { _ = try await running.server.restoreSnapshot(file) }
+    let refused = await #expect(throws: ServerError.self) {
+      _ = try await running.server.snapshots.restoreSnapshot(file)
+    }
     #expect(refused?.message.contains("copy it again from where it was saved") == true)
     #expect(refused?.message.contains(running.path) == false)
     try await running.remove()
@@ -159,12 +161,12 @@ import Testing
   @Test func membersAreForcedUponAStateThatIsAheadOfItsLog() async throws {
     let old = try await TestServer()
     for number in 0..<40 { try await makeNamespace("n\(number)", old) }
-    let saved = try await old.server.saveSnapshot()
+    let saved = try await old.server.snapshots.saveSnapshot()
     let file = try Files.read(saved.file.path, limit: 64 << 20)
     try await old.remove()
 
     let new = try await TestServer()
-    _ = try await new.server.restoreSnapshot(file)
+    _ = try await new.server.snapshots.restoreSnapshot(file)
     try await makeNamespace("after", new)
     #expect(new.reader.indexOffset > 0)
     let count = new.reader.namespaces.count

@@ -75,7 +75,7 @@ import Testing
     #expect(server.reader.jobs.count == 0)
     var validate = JobValidateRequest()
     validate.job = job
-    #expect(server.server.validate(validate, namespace: "default").error.contains(refused.name))
+    #expect(server.server.admission.validate(validate, namespace: "default").error.contains(refused.name))
     try await server.remove()
   }
 

@@ -35,7 +35,7 @@ import Testing
     _ server: TestServer, _ path: String, _ items: [String: String], expecting: UInt64? = nil,
     namespace: String = "default"
   ) async throws -> Variable {
-    try await server.server.setVariable(variable(items), VariableKey(namespace, path), expecting: expecting)
+    try await server.server.variables.setVariable(variable(items), VariableKey(namespace, path), expecting: expecting)
   }
 
   private func server(at path: String? = nil) async throws -> TestServer {
@@ -51,11 +51,11 @@ import Testing
     let changed = try await set(server, "app/db", ["user": "you"])
     #expect(changed.items == ["user": "you"], "all items are replaced")
     #expect(changed.createIndex == made.createIndex && changed.modifyIndex > made.modifyIndex)
-    #expect(try await server.server.variable(key, in: server.reader) == changed)
+    #expect(try await server.server.variables.variable(key, in: server.reader) == changed)
     #expect(server.reader.variables.map { $0.1.value.metadata.path } == ["app/db"])
-    _ = try await server.server.deleteVariable(key, expecting: nil)
-    #expect(try await server.server.variable(key, in: server.reader) == nil)
-    _ = try await server.server.deleteVariable(key, expecting: nil)
+    _ = try await server.server.variables.deleteVariable(key, expecting: nil)
+    #expect(try await server.server.variables.variable(key, in: server.reader) == nil)
+    _ = try await server.server.variables.deleteVariable(key, expecting: nil)
     try await server.remove()
   }
 
@@ -66,10 +66,10 @@ import Testing
     #expect(again?.current == first)
     let second = try await set(server, "a", ["k": "2"], expecting: first.modifyIndex)
     let late = await #expect(throws: VariableConflict.self) {
-      try await server.server.deleteVariable(VariableKey("default", "a"), expecting: first.modifyIndex)
+      try await server.server.variables.deleteVariable(VariableKey("default", "a"), expecting: first.modifyIndex)
     }
     #expect(late?.current == second)
-    _ = try await server.server.deleteVariable(VariableKey("default", "a"), expecting: second.modifyIndex)
+    _ = try await server.server.variables.deleteVariable(VariableKey("default", "a"), expecting: second.modifyIndex)
     try await server.remove()
   }
 
@@ -105,14 +105,14 @@ import Testing
     var lock = VariableLock()
     (lock.id, lock.ttl, lock.lockDelay) = (id, ttl, delay)
     given.lock = lock
-    return try await server.server.changeLock(given, VariableKey("default", "leader"), operation)
+    return try await server.server.variables.changeLock(given, VariableKey("default", "leader"), operation)
   }
 
   private func put(_ server: TestServer, _ items: [String: String], id: String = "") async throws -> Variable {
     var given = variable(items)
     given.lock = VariableLock()
     given.lock?.id = id
-    return try await server.server.setVariable(given, VariableKey("default", "leader"), expecting: nil)
+    return try await server.server.variables.setVariable(given, VariableKey("default", "leader"), expecting: nil)
   }
 
   /// A lock is laid on a variable that is there, or makes one.
@@ -124,13 +124,15 @@ import Testing
     await #expect(throws: VariableConflict.self) { try await lock(server, .acquire) }
     // Others see that it is locked, not by whom, and can neither change nor remove it.
     let key = VariableKey("default", "leader")
-    let seen = try await server.server.variable(key, in: server.reader)
+    let seen = try await server.server.variables.variable(key, in: server.reader)
     #expect(seen?.lock?.id == "" && seen?.lock?.ttl == "20s")
     await #expect(throws: VariableConflict.self) { try await put(server, ["who": "b"]) }
     await #expect(throws: VariableConflict.self) {
       try await put(server, ["who": "b"], id: Identifier(high: 1, low: 2).description)
     }
-    await #expect(throws: VariableConflict.self) { try await server.server.deleteVariable(key, expecting: nil) }
+    await #expect(throws: VariableConflict.self) {
+      try await server.server.variables.deleteVariable(key, expecting: nil)
+    }
     #expect(try await put(server, ["who": "a again"], id: id).items == ["who": "a again"])
     await #expect(throws: VariableConflict.self) {
       try await lock(server, .release, id: Identifier(high: 1, low: 2).description)
@@ -151,7 +153,8 @@ import Testing
     }
     server.clock.advance(.seconds(10))
     await #expect(throws: VariableConflict.self) { try await lock(server, .renew, id: id) }
-    #expect(try await server.server.variable(VariableKey("default", "leader"), in: server.reader)?.lock == nil)
+    #expect(
+      try await server.server.variables.variable(VariableKey("default", "leader"), in: server.reader)?.lock == nil)
     await #expect(throws: VariableConflict.self, "within the delay") { try await lock(server, .acquire) }
     server.clock.advance(.seconds(30))
     let next = try #require(try await lock(server, .acquire).lock)
@@ -215,7 +218,7 @@ import Testing
   @Test func aServerMakesItselfAKeyWhenItNeedsOne() async throws {
     let file = KeyFile()
     let first = try await TestServer { $0.variableKeyFile = file.file }
-    #expect(try await first.server.variable(VariableKey("default", "a"), in: first.reader) == nil)
+    #expect(try await first.server.variables.variable(VariableKey("default", "a"), in: first.reader) == nil)
     #expect(file.ring.withLock { $0 }.keys.isEmpty)
     _ = try await set(first, "a", ["k": "v"])
     let made = file.ring.withLock { $0 }
@@ -223,18 +226,21 @@ import Testing
     _ = try await set(first, "b", ["k": "v"])
     await first.stop()
     let second = try await TestServer(at: first.path) { $0.variableKeyFile = file.file }
-    #expect(try await second.server.variable(VariableKey("default", "a"), in: second.reader)?.items == ["k": "v"])
+    #expect(
+      try await second.server.variables.variable(VariableKey("default", "a"), in: second.reader)?.items == ["k": "v"])
     #expect(file.ring.withLock { $0 } == made)
     await second.stop()
     // An operator who names a key of his own later still reads what is there, and new variables are under his.
     let third = try await TestServer(at: first.path) {
       ($0.variableKeyFile, $0.variableCipher) = (file.file, Self.cipher)
     }
-    #expect(try await third.server.variable(VariableKey("default", "a"), in: third.reader)?.items == ["k": "v"])
+    #expect(
+      try await third.server.variables.variable(VariableKey("default", "a"), in: third.reader)?.items == ["k": "v"])
     _ = try await set(third, "c", ["k": "new"])
     await third.stop()
     let fourth = try await TestServer(at: first.path) { $0.variableCipher = Self.cipher }
-    #expect(try await fourth.server.variable(VariableKey("default", "c"), in: fourth.reader)?.items == ["k": "new"])
+    #expect(
+      try await fourth.server.variables.variable(VariableKey("default", "c"), in: fourth.reader)?.items == ["k": "new"])
     try await fourth.remove()
   }
 
@@ -244,30 +250,31 @@ import Testing
     let first = try await TestServer { $0.variableKeyFile = file.file }
     _ = try await set(first, "a", ["k": "old"])
     _ = try await lock(first, .acquire, ttl: "1h", items: ["who": "a"])
-    let old = try #require(try first.server.rootKeys().first)
+    let old = try #require(try first.server.keys.rootKeys().first)
     first.clock.advance(.seconds(1))
-    let new = try await first.server.rotateRootKey(isFull: false)
+    let new = try await first.server.keys.rotateRootKey(isFull: false)
     #expect(new.keyID != old.keyID && new.createTime == first.clock.now.nanoseconds)
-    #expect(try first.server.rootKeys().map(\.state) == ["active", "inactive"])
+    #expect(try first.server.keys.rootKeys().map(\.state) == ["active", "inactive"])
     let active = await #expect(throws: ServerError.self) {
-      try await first.server.removeRootKey(new.keyID, isForced: true)
+      try await first.server.keys.removeRootKey(new.keyID, isForced: true)
     }
     #expect(active?.message.contains("active") == true)
     let needed = await #expect(throws: ServerError.self) {
-      try await first.server.removeRootKey(old.keyID, isForced: false)
+      try await first.server.keys.removeRootKey(old.keyID, isForced: false)
     }
     #expect(needed?.kind == .conflict && needed?.message.contains("variable \"a\"") == true)
-    let newest = try await first.server.rotateRootKey(isFull: true)
-    for key in [old, new] { try await first.server.removeRootKey(key.keyID, isForced: false) }
-    #expect(try first.server.rootKeys().map(\.keyID) == [newest.keyID])
+    let newest = try await first.server.keys.rotateRootKey(isFull: true)
+    for key in [old, new] { try await first.server.keys.removeRootKey(key.keyID, isForced: false) }
+    #expect(try first.server.keys.rootKeys().map(\.keyID) == [newest.keyID])
     let unknown = await #expect(throws: ServerError.self) {
-      try await first.server.removeRootKey(old.keyID, isForced: false)
+      try await first.server.keys.removeRootKey(old.keyID, isForced: false)
     }
     #expect(unknown?.kind == .notFound)
     await first.stop()
     let second = try await TestServer(at: first.path, clock: first.clock) { $0.variableKeyFile = file.file }
-    #expect(try await second.server.variable(VariableKey("default", "a"), in: second.reader)?.items == ["k": "old"])
-    let held = try await second.server.variable(VariableKey("default", "leader"), in: second.reader)
+    #expect(
+      try await second.server.variables.variable(VariableKey("default", "a"), in: second.reader)?.items == ["k": "old"])
+    let held = try await second.server.variables.variable(VariableKey("default", "leader"), in: second.reader)
     #expect(held?.items == ["who": "a"] && held?.lock != nil, "whoever holds it need not notice")
     try await second.remove()
   }
@@ -277,14 +284,14 @@ import Testing
     let file = KeyFile()
     let server = try await TestServer { $0.variableKeyFile = file.file }
     for path in ["a", "b"] { _ = try await set(server, path, ["k": "old"]) }
-    let saved = try await server.server.saveSnapshot()
+    let saved = try await server.server.snapshots.saveSnapshot()
     let snapshot = try Files.read(saved.file.path, limit: 64 << 20)
-    let old = try #require(try server.server.rootKeys().first)
-    _ = try await server.server.rotateRootKey(isFull: true)
-    #expect(try await server.server.restoreSnapshot(snapshot).unreadableVariables == 0)
+    let old = try #require(try server.server.keys.rootKeys().first)
+    _ = try await server.server.keys.rotateRootKey(isFull: true)
+    #expect(try await server.server.snapshots.restoreSnapshot(snapshot).unreadableVariables == 0)
     // The state has the variables of before again, so only force removes their key.
-    try await server.server.removeRootKey(old.keyID, isForced: true)
-    #expect(try await server.server.restoreSnapshot(snapshot).unreadableVariables == 2)
+    try await server.server.keys.removeRootKey(old.keyID, isForced: true)
+    #expect(try await server.server.snapshots.restoreSnapshot(snapshot).unreadableVariables == 2)
     try await server.remove()
   }
 
@@ -298,10 +305,10 @@ import Testing
         group.addTask { for round in 0..<10 { _ = try await set(server, path, ["k": "\(round)"]) } }
       }
       for _ in 0..<50 {
-        _ = try await server.server.rotateRootKey(isFull: false)
-        for key in try server.server.rootKeys().dropFirst() {
+        _ = try await server.server.keys.rotateRootKey(isFull: false)
+        for key in try server.server.keys.rootKeys().dropFirst() {
           do {
-            try await server.server.removeRootKey(key.keyID, isForced: false)
+            try await server.server.keys.removeRootKey(key.keyID, isForced: false)
           } catch let error as ServerError where error.kind == .conflict {
             continue
           }
@@ -310,7 +317,7 @@ import Testing
       try await group.waitForAll()
     }
     for path in paths {
-      let variable = try await server.server.variable(VariableKey("default", path), in: server.reader)
+      let variable = try await server.server.variables.variable(VariableKey("default", path), in: server.reader)
       #expect(variable?.items == ["k": "9"])
     }
     try await server.remove()
@@ -320,13 +327,13 @@ import Testing
     let file = KeyFile()
     let server = try await TestServer { $0.variableKeyFile = file.file }
     for number in 0..<20 { _ = try await set(server, "v\(number)", ["k": "v"]) }
-    async let first = server.server.rotateRootKey(isFull: true)
-    async let second = server.server.rotateRootKey(isFull: true)
+    async let first = server.server.keys.rotateRootKey(isFull: true)
+    async let second = server.server.keys.rotateRootKey(isFull: true)
     _ = try await (first, second)
-    for key in try server.server.rootKeys().dropFirst() {
-      try await server.server.removeRootKey(key.keyID, isForced: false)
+    for key in try server.server.keys.rootKeys().dropFirst() {
+      try await server.server.keys.removeRootKey(key.keyID, isForced: false)
     }
-    #expect(try server.server.rootKeys().count == 1)
+    #expect(try server.server.keys.rootKeys().count == 1)
     try await server.remove()
   }
 
@@ -351,7 +358,7 @@ import Testing
 
   @Test func keysOfAnOperatorsFileAreHisToChange() async throws {
     let server = try await server()
-    let error = await #expect(throws: ServerError.self) { try await server.server.rotateRootKey(isFull: false) }
+    let error = await #expect(throws: ServerError.self) { try await server.server.keys.rotateRootKey(isFull: false) }
     #expect(error?.kind == .invalid && error?.message.contains("variables_key_file") == true)
     try await server.remove()
   }
@@ -376,12 +383,12 @@ import Testing
     let server = try await server()
     var namespace = Namespace()
     namespace.name = "team"
-    _ = try await server.server.upsertNamespace(namespace)
+    _ = try await server.server.namespaces.upsertNamespace(namespace)
     _ = try await set(server, "a", ["k": "v"], namespace: "team")
-    let error = await #expect(throws: ServerError.self) { try await server.server.deleteNamespace("team") }
+    let error = await #expect(throws: ServerError.self) { try await server.server.namespaces.deleteNamespace("team") }
     #expect(error?.kind == .conflict && error?.message.contains("variables") == true)
-    _ = try await server.server.deleteVariable(VariableKey("team", "a"), expecting: nil)
-    _ = try await server.server.deleteNamespace("team")
+    _ = try await server.server.variables.deleteVariable(VariableKey("team", "a"), expecting: nil)
+    _ = try await server.server.namespaces.deleteNamespace("team")
     await #expect(throws: ServerError.self) { try await set(server, "a", ["k": "v"], namespace: "team") }
     try await server.remove()
   }
@@ -404,13 +411,15 @@ import Testing
     #expect(seen > 0, "the file that has the variable was looked at")
     let second = try await server(at: first.path)
     let key = VariableKey("default", "app/db")
-    #expect(try await second.server.variable(key, in: second.reader)?.items == ["password": secret])
+    #expect(try await second.server.variables.variable(key, in: second.reader)?.items == ["password": secret])
     await second.stop()
     // Another key: said, not guessed.
     let third = try await TestServer(at: first.path) {
       $0.variableCipher = VariableCipher(seal: { plaintext, _ in plaintext }, open: { _, _ in nil })
     }
-    let error = await #expect(throws: ServerError.self) { try await third.server.variable(key, in: third.reader) }
+    let error = await #expect(throws: ServerError.self) {
+      try await third.server.variables.variable(key, in: third.reader)
+    }
     #expect(error?.message.contains("another key") == true)
     try await third.remove()
   }

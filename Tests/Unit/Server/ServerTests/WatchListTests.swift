@@ -105,7 +105,7 @@ private final class Shelf<Value: Sendable>: Sendable {
     _ = try await server.run(makeJob("unrelated"))
     var namespace = Namespace()
     namespace.name = "team"
-    let index = try await server.server.upsertNamespace(namespace)
+    let index = try await server.server.namespaces.upsertNamespace(namespace)
     #expect(await read.index >= index)
     try await server.remove()
   }

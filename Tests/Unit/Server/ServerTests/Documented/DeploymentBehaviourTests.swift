@@ -172,16 +172,16 @@ import Testing
     case .promote:
       var request = DeploymentPromoteRequest()
       request.all = true
-      _ = try await server.server.promoteDeployment(request, deployment)
-    case .pause: _ = try await server.server.setDeployment(deployment, .paused, "Deployment is paused")
-    case .resume: _ = try await server.server.setDeployment(deployment, .running, "Deployment is running")
-    case .fail: _ = try await server.server.failDeployment(deployment)
+      _ = try await server.server.deployments.promoteDeployment(request, deployment)
+    case .pause: _ = try await server.server.deployments.setDeployment(deployment, .paused, "Deployment is paused")
+    case .resume: _ = try await server.server.deployments.setDeployment(deployment, .running, "Deployment is running")
+    case .fail: _ = try await server.server.deployments.failDeployment(deployment)
     case .setHealthy:
       var request = DeploymentAllocHealthRequest()
       request.healthyAllocationIDs = new
-      _ = try await server.server.setAllocationHealth(request, deployment)
+      _ = try await server.server.deployments.setAllocationHealth(request, deployment)
     case .newVersion: try await server.register(file(row, "3"))
-    case .stop: _ = try await server.server.deregister(JobKey("default", "web"), purge: false)
+    case .stop: _ = try await server.server.jobs.deregister(JobKey("default", "web"), purge: false)
     }
     try await server.settle()
   }

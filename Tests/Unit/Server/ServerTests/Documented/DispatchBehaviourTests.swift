@@ -44,11 +44,11 @@ import Testing
     request.meta = row.meta
     if let refusal = row.refusal {
       let error = await #expect(throws: ServerError.self) {
-        try await server.server.dispatch(JobKey("default", "a"), request, idempotencyToken: "")
+        try await server.server.jobs.dispatch(JobKey("default", "a"), request, idempotencyToken: "")
       }
       #expect(error?.kind == .invalid && error?.message.contains(refusal) == true, "\(error?.message ?? "")")
     } else {
-      let response = try await server.server.dispatch(JobKey("default", "a"), request, idempotencyToken: "")
+      let response = try await server.server.jobs.dispatch(JobKey("default", "a"), request, idempotencyToken: "")
       #expect(server.job(response.dispatchedJobID)?.spec.value.payload?.bytes.count ?? 0 == row.payload ?? 0)
     }
     #expect(server.reader.jobs(inNamespace: "default").count == (row.refusal == nil ? 2 : 1))

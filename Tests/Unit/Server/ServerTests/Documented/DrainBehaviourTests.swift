@@ -58,7 +58,7 @@ import Testing
     var spec = DrainSpec()
     (spec.deadline, spec.ignoreSystemJobs) = (row.deadline, row.ignoresSystem)
     request.drainSpec = spec
-    _ = try await server.server.drain(full.id, request)
+    _ = try await server.server.nodes.drain(full.id, request)
     try await server.settle()
     try await server.pass(row.after, [full, empty])
     let here = server.reader.allocations(onNode: full.id).map(\.value)

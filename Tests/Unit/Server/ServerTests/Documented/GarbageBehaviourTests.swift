@@ -87,7 +87,7 @@ import Testing
     case .finishedBatchJob, .finishedSysbatchJob:
       try await node.report(server.running("web").map(\.id), .complete, on: server)
     default:
-      _ = try await server.server.deregister(JobKey("default", "web"), purge: false)
+      _ = try await server.server.jobs.deregister(JobKey("default", "web"), purge: false)
       try await server.settle()
       try await node.runAll(server)
     }
@@ -115,7 +115,7 @@ import Testing
     for _ in 0..<6 {
       try await server.pass(.hours(1))
       try await node.beat()
-      try await server.server.collectGarbage()
+      try await server.server.operations.collectGarbage()
       try await server.settle()
     }
     #expect(server.job("web") != nil && server.running("web").count == 1)
@@ -128,12 +128,12 @@ import Testing
     try await server.register(Jobfile(id: "web"))
     var tag = JobVersionTag()
     tag.name = "golden"
-    _ = try await server.server.tag(JobKey("default", "web"), tag, version: nil)
-    _ = try await server.server.deregister(JobKey("default", "web"), purge: false)
-    try await server.server.collectGarbage()
+    _ = try await server.server.jobs.tag(JobKey("default", "web"), tag, version: nil)
+    _ = try await server.server.jobs.deregister(JobKey("default", "web"), purge: false)
+    try await server.server.operations.collectGarbage()
     #expect(server.job("web") != nil)
-    _ = try await server.server.removeTag(JobKey("default", "web"), "golden")
-    try await server.server.collectGarbage()
+    _ = try await server.server.jobs.removeTag(JobKey("default", "web"), "golden")
+    try await server.server.operations.collectGarbage()
     #expect(server.job("web") == nil)
     try await server.remove()
   }

@@ -80,16 +80,16 @@ import Testing
     func revert(_ change: (inout JobRevertRequest) -> Void) async throws {
       var request = JobRevertRequest()
       change(&request)
-      _ = try await server.server.register(
-        try server.server.registration(reverting: key, request), namespace: key.namespace)
+      _ = try await server.server.jobs.register(
+        try server.server.jobs.registration(reverting: key, request), namespace: key.namespace)
     }
     switch step {
     case .run(let content):
       try await server.register(
         Jobfile(task: "env { CONTENT = \"\(content)\" }", resources: "cpu = 10\nmemory = 10"))
-    case .stop: _ = try await server.server.deregister(key, purge: false)
-    case .purge: _ = try await server.server.deregister(key, purge: true)
-    case .evaluate: _ = try await server.server.evaluate(key, EvalOptions())
+    case .stop: _ = try await server.server.jobs.deregister(key, purge: false)
+    case .purge: _ = try await server.server.jobs.deregister(key, purge: true)
+    case .evaluate: _ = try await server.server.jobs.evaluate(key, EvalOptions())
     case .revert(let version): try await revert { $0.jobVersion = version }
     case .revertChecked(let version, let prior):
       try await revert {
@@ -100,7 +100,7 @@ import Testing
     case .tag(let name, let version):
       var tag = JobVersionTag()
       tag.name = name
-      _ = try await server.server.tag(key, tag, version: version)
+      _ = try await server.server.jobs.tag(key, tag, version: version)
     }
     try await server.settle()
   }

@@ -45,7 +45,7 @@ import Testing
   @Test(arguments: changes) func aNewVersionIsOfTheSameKind(_ row: Change) async throws {
     let server = try await TestServer()
     try await server.register(row.old)
-    if row.purges { _ = try await server.server.deregister(key(), purge: true) }
+    if row.purges { _ = try await server.server.jobs.deregister(key(), purge: true) }
     var plan = JobPlanRequest()
     plan.job = try row.new.parsed()
     if let refusal = row.refusal {
@@ -53,9 +53,9 @@ import Testing
       #expect(error?.kind == .invalid && error?.message.contains(refusal) == true, "\(error?.message ?? "")")
       #expect(error?.message.contains("-purge") == true, "it says what to do")
       #expect(server.job("a")?.versions.count == 1)
-      await #expect(throws: ServerError.self) { try await server.server.plan(plan, namespace: "default") }
+      await #expect(throws: ServerError.self) { try await server.server.jobs.plan(plan, namespace: "default") }
     } else {
-      _ = try await server.server.plan(plan, namespace: "default")
+      _ = try await server.server.jobs.plan(plan, namespace: "default")
       try await server.register(row.new)
       #expect(server.job("a")?.spec.value.periodic?.specs == plan.job?.periodic?.specs)
     }
@@ -87,14 +87,14 @@ import Testing
   @Test(arguments: forces) func aPeriodicJobIsForced(_ row: Force) async throws {
     let server = try await TestServer()
     try await server.register(row.job)
-    if row.stops { _ = try await server.server.deregister(key(), purge: false) }
+    if row.stops { _ = try await server.server.jobs.deregister(key(), purge: false) }
     if let refusal = row.refusal {
-      let error = await #expect(throws: ServerError.self) { try await server.server.forcePeriodic(key()) }
+      let error = await #expect(throws: ServerError.self) { try await server.server.jobs.forcePeriodic(key()) }
       #expect(error?.message.contains(refusal) == true, "\(error?.message ?? "")")
       #expect(server.reader.jobs(inNamespace: "default", prefix: "a/").isEmpty)
     } else {
       for count in 1...2 {
-        #expect(try await !server.server.forcePeriodic(key()).evalID.isNone)
+        #expect(try await !server.server.jobs.forcePeriodic(key()).evalID.isNone)
         #expect(server.reader.jobs(inNamespace: "default", prefix: "a/").count == count)
         try await server.pass(.seconds(1))
       }
@@ -110,7 +110,7 @@ import Testing
     #expect(server.reader.jobs(inNamespace: "default", prefix: "a/").isEmpty)
     var request = JobDispatchRequest()
     request.meta = ["who": "me"]
-    let dispatched = try await server.server.dispatch(key(), request, idempotencyToken: "")
+    let dispatched = try await server.server.jobs.dispatch(key(), request, idempotencyToken: "")
     #expect(dispatched.evalID.isNone, "it is not evaluated itself")
     let child = dispatched.dispatchedJobID
     try await server.pass(.minutes(6))
@@ -118,7 +118,7 @@ import Testing
     #expect(launches.count == 1)
     #expect(launches.first?.spec.value.meta["who"] == "me")
     try await server.pass(.seconds(1))
-    _ = try await server.server.forcePeriodic(key(child))
+    _ = try await server.server.jobs.forcePeriodic(key(child))
     #expect(server.reader.jobs(inNamespace: "default", prefix: child + "/periodic-").count == 2)
     try await server.remove()
   }
@@ -156,12 +156,12 @@ import Testing
     request.count = row.count
     if let refusal = row.refusal {
       let error = await #expect(throws: ServerError.self) {
-        try await server.server.scale(key(), request, namespace: "default")
+        try await server.server.jobs.scale(key(), request, namespace: "default")
       }
       #expect(error?.message.contains(refusal) == true, "\(error?.message ?? "")")
       #expect(server.running("a").count == 2)
     } else {
-      _ = try await server.server.scale(key(), request, namespace: "default")
+      _ = try await server.server.jobs.scale(key(), request, namespace: "default")
       try await server.settle()
       #expect(server.running("a").count == Int(row.count))
     }
@@ -195,7 +195,7 @@ import Testing
     #expect(error?.kind == .invalid && error?.message.contains(row.refusal) == true, "\(error?.message ?? "")")
     var request = JobValidateRequest()
     request.job = try row.job.parsed()
-    #expect(server.server.validate(request, namespace: "default").error.contains(row.refusal))
+    #expect(server.server.admission.validate(request, namespace: "default").error.contains(row.refusal))
     try await server.remove()
   }
 
@@ -203,7 +203,7 @@ import Testing
     let server = try await TestServer()
     var request = JobValidateRequest()
     request.job = try Jobfile(group: "disconnect {\nstop_on_client_after = \"5s\"\nreplace = false\n}").parsed()
-    let answer = server.server.validate(request, namespace: "default")
+    let answer = server.server.admission.validate(request, namespace: "default")
     #expect(answer.validationErrors.isEmpty && answer.warnings.contains("stop_on_client_after is 5s"))
     try await server.remove()
   }
@@ -213,7 +213,7 @@ import Testing
     var request = JobValidateRequest()
     request.job = try Jobfile(job: "constraint {\nattribute = \"${cpu.numcores}\"\noperator = \">\"\nvalue = \"4\"\n}")
       .parsed()
-    let answer = server.server.validate(request, namespace: "default")
+    let answer = server.server.admission.validate(request, namespace: "default")
     #expect(answer.validationErrors.isEmpty && answer.warnings.contains("${cpu.numcores}"))
     try await server.remove()
   }

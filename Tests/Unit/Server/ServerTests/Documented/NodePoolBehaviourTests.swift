@@ -43,7 +43,7 @@ import Testing
 
   @Test(arguments: rows) func aPool(_ row: Row) async throws {
     let server = try await TestServer()
-    for name in ["unused", "nodes", "jobs"] { _ = try await server.server.upsertNodePool(pool(name)) }
+    for name in ["unused", "nodes", "jobs"] { _ = try await server.server.namespaces.upsertNodePool(pool(name)) }
     let member = try await FakeNode(server, "member") { $0.nodePool = "nodes" }
     try await server.register(Jobfile(id: "user", job: "node_pool = \"jobs\""))
     var refusal: String?
@@ -70,10 +70,10 @@ import Testing
   private func perform(_ act: Act, _ server: TestServer) async throws {
     switch act {
     case .make(let name):
-      _ = try await server.server.upsertNodePool(pool(name))
+      _ = try await server.server.namespaces.upsertNodePool(pool(name))
       #expect(server.reader.nodePool(name) != nil)
     case .remove(let name):
-      _ = try await server.server.deleteNodePool(name)
+      _ = try await server.server.namespaces.deleteNodePool(name)
       #expect(server.reader.nodePool(name) == nil)
     case .register(let pool):
       try await server.register(Jobfile(job: "node_pool = \"\(pool)\""))

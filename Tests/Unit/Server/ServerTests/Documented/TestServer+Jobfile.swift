@@ -10,7 +10,7 @@ extension TestServer {
   func register(_ file: Jobfile) async throws {
     var request = JobRegisterRequest()
     request.job = try file.parsed()
-    _ = try await server.register(request, namespace: "default")
+    _ = try await server.jobs.register(request, namespace: "default")
     try await settle()
   }
 

@@ -1,0 +1,272 @@
+public import Codec
+public import Model
+internal import Replica
+internal import Scheduler
+internal import State
+internal import Synchronization
+
+/// What a job goes through before it is validated, planned or registered: defaults, additions and checks.
+public final class JobAdmission: Subsystem {
+  /// What the parts of a server share.
+  public let base: ServerBase
+  private let attachedAutoscaler: Mutex<(any AttachedAutoscaler)?> = Mutex(nil)
+
+  init(base: ServerBase) { self.base = base }
+
+  /// The autoscaler; nil unless it is enabled.
+  public var autoscaler: (any AttachedAutoscaler)? {
+    get { attachedAutoscaler.withLock { $0 } }
+    set { attachedAutoscaler.withLock { $0 = newValue } }
+  }
+
+  /// Checks a job without registering it.
+  public func validate(_ request: JobValidateRequest, namespace: String) -> JobValidateResponse {
+    var response = JobValidateResponse()
+    guard var job = request.job?.regional(configuration.region) else {
+      response.error = "the request has no job: send {\"Job\": {…}}"
+      response.validationErrors = [response.error]
+      return response
+    }
+    if job.namespace?.isEmpty ?? true { job.namespace = namespace }
+    if job.priority == nil || job.priority == 0 { job.priority = configuration.jobDefaultPriority }
+    job.canonicalize()
+    job.addMeshTasks()
+    job.addConsulRequirements(configuration.consulIdentities)
+    job.fillRegistrationDefaults()
+    job.addIdentityRequirements(configuration.identity)
+    response.driverConfigValidated = true
+    response.validationErrors = problems(of: job)
+    response.error = response.validationErrors.joined(separator: "\n")
+    response.warnings = warnings(about: job)
+    return response
+  }
+
+  /// A multiregion job as all its regions get it: one that was read from this region loses this region's values.
+  public func withoutRegionalValues(_ job: Job, namespace: String) -> Job {
+    guard job.jobModifyIndex ?? 0 > 0,
+      let stored = reader.job(JobKey(job.namespace ?? namespace, job.id))?.versions.first(where: {
+        $0.spec.value.jobModifyIndex == job.jobModifyIndex
+      })
+    else { return job }
+    return job.withoutRegionalValues(of: stored.spec.value)
+  }
+
+  /// Checks this region's copy of a multiregion job without registering it.
+  /// - Returns: the rollout that the job is in, if the request changes nothing and that rollout has not failed here.
+  public func checkRegistration(_ request: JobRegisterRequest, namespace: String, asManagement: Bool)
+    throws(ServerError) -> Identifier?
+  {
+    var job: Job = try admitted(request, namespace: namespace, asManagement: asManagement).job
+    let (key, state) = (JobKey(job.namespace ?? "default", job.id), reader)
+    try reconcile(&job, of: request, with: state.job(key))
+    guard state.job(key)?.isUnchanged(by: job) == true, let deployment = state.currentDeployment(ofJob: key),
+      deployment.isActive || deployment.status == .successful
+    else { return nil }
+    return deployment.rolloutID
+  }
+
+  /// The request's job with its defaults, when nothing is wrong with either.
+  func admitted(_ request: JobRegisterRequest, namespace: String, asManagement: Bool) throws(ServerError)
+    -> (job: Job, warnings: String)
+  {
+    guard let given = request.job else { throw ServerError(.invalid, "the request has no job: send {\"Job\": {…}}") }
+    try requireRegistration(asManagement: asManagement)
+    try requireEvaluationPriority(request.evalPriority)
+    return try admitted(given, namespace: namespace)
+  }
+
+  /// Checks a job against the one that it replaces, and takes over from that what the request asks to keep.
+  func reconcile(_ job: inout Job, of request: JobRegisterRequest, with stored: StoredJob?) throws(ServerError) {
+    if request.enforceIndex { try enforce(request.jobModifyIndex, on: stored) }
+    guard let current = stored?.spec.value else { return }
+    try checkTransition(from: current, to: job)
+    keep(request, from: current, in: &job)
+    if let problem = job.instanceProblems(limit: configuration.jobMaxCount).first {
+      throw ServerError(.invalid, problem)
+    }
+  }
+
+  /// Clients know this refusal by its first words.
+  func enforce(_ index: UInt64, on job: StoredJob?) throws(ServerError) {
+    let found = job?.spec.value.jobModifyIndex ?? 0
+    guard found != index else { return }
+    let state = job == nil ? "there is no such job" : "the job exists and is at \(found)"
+    throw ServerError(.conflict, "Enforcing job modify index \(index): \(state); plan the job again")
+  }
+
+  /// An operator may have refused everything that makes jobs or changes them, unless a management token asks.
+  func requireRegistration(asManagement: Bool) throws(ServerError) {
+    guard !asManagement, reader.schedulerConfiguration.rejectJobRegistration else { return }
+    throw ServerError(
+      .permissionDenied,
+      "job registration, dispatch, and scale are disabled by the scheduler configuration: see "
+        + "`serai operator scheduler set-config -reject-job-registration=false`")
+  }
+
+  /// 0 stands for the job's own.
+  func requireEvaluationPriority(_ priority: Int) throws(ServerError) {
+    let most = configuration.jobMaxPriority
+    guard (0...most).contains(priority) else {
+      throw ServerError(.invalid, "the evaluation's priority must be from 1 to \(most), not \(priority)")
+    }
+  }
+
+  /// The job with its defaults, when nothing is wrong with it.
+  func admitted(_ given: Job, namespace: String) throws(ServerError) -> (job: Job, warnings: String) {
+    var job = given.regional(configuration.region)
+    if job.namespace?.isEmpty ?? true { job.namespace = namespace }
+    // "global" is what a job says that names none; the region of this server is what tasks and constraints see.
+    if job.region?.isEmpty ?? true || job.region == "global" { job.region = configuration.region }
+    if job.priority == nil || job.priority == 0 { job.priority = configuration.jobDefaultPriority }
+    job.canonicalize()
+    job.addMeshTasks()
+    job.addConsulRequirements(configuration.consulIdentities)
+    job.fillRegistrationDefaults()
+    job.addIdentityRequirements(configuration.identity)
+    var errors = problems(of: job)
+    // What only servers set.
+    if given.dispatched { errors.append("job: only servers may set Dispatched: remove it") }
+    if given.payload != nil { errors.append("job: it has a payload: dispatch it with that payload instead") }
+    guard errors.isEmpty else {
+      throw ServerError(
+        .invalid, "\(errors.count) error(s) in the job:\n" + errors.map { "* \($0)" }.joined(separator: "\n"))
+    }
+    return (job, warnings(about: job))
+  }
+
+  /// What is allowed and yet probably not meant, one sentence a line.
+  private func warnings(about job: Job) -> String {
+    (job.warnings().map(\.description) + ConstraintCheck.warnings(about: job) + oversubscriptionWarnings(job)
+      + disconnectWarnings(job) + catalogWarnings(job) + meshWarnings(job) + (autoscaler?.warnings(about: job) ?? []))
+      .joined(separator: "\n")
+  }
+
+  /// Names groups that a short network outage would stop for good.
+  private func disconnectWarnings(_ job: Job) -> [String] {
+    let ttl = configuration.duties.minHeartbeatTTL
+    return job.taskGroups.compactMap { group in
+      guard let disconnect = group.disconnect, disconnect.replace == false, let stop = disconnect.stopOnClientAfter,
+        stop > .zero, stop < ttl
+      else { return nil }
+      return
+        "group \"\(group.name)\" > disconnect: stop_on_client_after is \(stop) and replace is false, so an "
+        + "outage shorter than the heartbeat TTL of \(ttl) would stop allocations that are never replaced; "
+        + "make it longer"
+    }
+  }
+
+  /// Says of tasks with `memory_max` that it has no effect, where it has none.
+  private func oversubscriptionWarnings(_ job: Job) -> [String] {
+    if reader.memoryOversubscription(inPool: job.nodePool ?? "default") { return [] }
+    return job.taskGroups.flatMap { group in
+      group.tasks.filter { ($0.resources?.memoryMaxMB ?? 0) > 0 }.map { task in
+        "memory oversubscription is not enabled; the memory_max of task \"\(group.name).\(task.name)\" is ignored"
+      }
+    }
+  }
+
+  /// Everything that keeps a canonical job from being registered here.
+  func problems(of job: Job) -> [String] {
+    var errors = job.validate().map(\.description) + ConstraintCheck.problems(of: job)
+    if let priority = job.priority, priority > configuration.jobMaxPriority, JobLimits.priorities.contains(priority) {
+      errors.append(
+        "job: priority is \(priority); it must be from 1 to \(configuration.jobMaxPriority) (job_max_priority of the servers)"
+      )
+    }
+    errors += job.instanceProblems(limit: configuration.jobMaxCount)
+    errors += regionProblems(of: job)
+    errors += job.unknownTimeZones { configuration.duties.timeZone($0) != nil }
+    errors += job.vaultProblems(configuration.identity)
+    let state = reader
+    if let namespace = job.namespace, state.namespace(namespace) == nil {
+      errors.append(
+        "job: namespace \"\(namespace)\" does not exist: create it with `serai namespace apply \(namespace)`")
+    }
+    if let pool = job.nodePool, !pool.isEmpty, state.nodePool(pool) == nil {
+      errors.append("job: node pool \"\(pool)\" does not exist")
+    }
+    let capabilities = reader.namespace(job.namespace ?? "default")?.value.capabilities
+    if let capabilities { errors += capabilities.problems(of: job) }
+    return errors + UnsupportedFeatures.sentences(for: job)
+  }
+
+  /// What keeps a job from running in the regions that it names.
+  private func regionProblems(of job: Job) -> [String] {
+    let known: [String] = (otherRegions + [configuration.region]).sorted()
+    let named: [String] = job.multiregion == nil ? [job.region ?? "global"].filter { $0 != "global" } : job.regionNames
+    let unknown: [String] = named.filter { !known.contains($0) }
+    if unknown.isEmpty, !named.isEmpty, !named.contains(configuration.region) {
+      return ["job: it is for \(named.joined(separator: ", ")), not for this server's region \(configuration.region)"]
+    }
+    return unknown.map { "job: region \"\($0)\" is not known: the regions are \(known.joined(separator: ", "))" }
+  }
+
+  /// Whether some client that is up uses a real Consul.
+  private var hasConsulClients: Bool {
+    reader.nodes.contains { $0.value.value.status != .down && $0.value.value.attributes["consul.configured"] == "true" }
+  }
+
+  /// Says once for a job that its services of provider `consul` stay in Serai, unless some client uses a real Consul.
+  private func catalogWarnings(_ job: Job) -> [String] {
+    guard job.taskGroups.contains(where: { $0.allServices.contains(where: \.isConsul) }), !hasConsulClients else {
+      return []
+    }
+    return [
+      "no client is configured for Consul, so services of provider \"consul\" are registered in Serai's own catalog; "
+        + "templates and DNS (<name>.service.consul) find them there"
+    ]
+  }
+
+  /// Names what will not work as the job says.
+  private func meshWarnings(_ job: Job) -> [String] {
+    job.taskGroups.flatMap { group in
+      group.services.filter { $0.connect?.sidecarTask?.bringsOwnProxy == true && !hasConsulClients }.map {
+        "group \"\(group.name)\" > service \"\($0.name)\" > connect > sidecar_task: its own proxy needs Consul, which no "
+          + "client is configured for; remove driver and config to run Serai's proxy"
+      }
+    }
+  }
+
+}
+
+/// What a server's requests need of the autoscaler.
+public protocol AttachedAutoscaler: Sendable {
+  /// Where every policy stands; none unless this server leads.
+  var statuses: [AutoscalerPolicyStatus] { get async }
+  /// Why policies of this job will not be followed, one sentence each.
+  func warnings(about job: Job) -> [String]
+}
+
+/// Refuses a version that is another kind of thing than the one before: what runs could not be compared with it.
+func checkTransition(from current: Job, to job: Job) throws(ServerError) {
+  let remedy = "stop the job with -purge first, or give the new one another id"
+  func refuse(_ what: String) -> ServerError { ServerError(.invalid, "\(what): \(remedy)") }
+  let (old, new) = (current.type ?? .service, job.type ?? .service)
+  if old != new { throw refuse("can't change the type of job \"\(job.id)\" from \"\(old)\" to \"\(new)\"") }
+  if (current.periodic != nil) != (job.periodic != nil) {
+    throw refuse(
+      "can't make job \"\(job.id)\" \(job.periodic == nil ? "non-periodic" : "periodic"), which it is not now")
+  }
+  if (current.parameterizedJob != nil) != (job.parameterizedJob != nil) {
+    throw refuse(
+      "can't make job \"\(job.id)\" \(job.parameterizedJob == nil ? "non-parameterized" : "parameterized"), which it is "
+        + "not now")
+  }
+}
+
+/// Counts and resources that the running version keeps when the request says so.
+private func keep(_ request: JobRegisterRequest, from current: Job, in job: inout Job) {
+  guard request.preserveCounts || request.preserveResources else { return }
+  let positions: [String: Int] = current.groupPositions
+  for place in job.taskGroups.indices {
+    guard let old = positions[job.taskGroups[place].name].map({ current.taskGroups[$0] }) else { continue }
+    if request.preserveCounts { job.taskGroups[place].count = old.count }
+    guard request.preserveResources else { continue }
+    for task in job.taskGroups[place].tasks.indices {
+      let name = job.taskGroups[place].tasks[task].name
+      if let resources = old.tasks.first(where: { $0.name == name })?.resources {
+        job.taskGroups[place].tasks[task].resources = resources
+      }
+    }
+  }
+}

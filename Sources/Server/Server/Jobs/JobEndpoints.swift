@@ -1,0 +1,247 @@
+public import Codec
+public import Model
+internal import Replica
+internal import Scheduler
+public import State
+
+/// Requests about jobs.
+public struct JobEndpoints: Subsystem {
+  /// What the parts of a server share.
+  public let base: ServerBase
+  let admission: JobAdmission
+
+  /// Registers a job or a new version of it, with an evaluation.
+  /// - Parameter rollout: what the regions of a multiregion job know this registration by.
+  /// - Throws: `ServerError` `.invalid` with every mistake of the job, `.conflict` when `enforceIndex` does not hold.
+  public func register(
+    _ request: JobRegisterRequest, namespace: String, asManagement: Bool = false, rollout: Identifier? = nil
+  ) async throws(ServerError) -> JobRegisterResponse {
+    let (job, warnings) = try admission.admitted(request, namespace: namespace, asManagement: asManagement)
+    var random = SystemRandomNumberGenerator()
+    let deployment: Identifier? = rollout != nil && job.rollsOutByRegion ? Identifier(using: &random) : nil
+    let needsEvaluation = !job.launchesChildren
+    let submission = kept(request.submission)
+    let keptVersions = configuration.jobTrackedVersions
+    let evaluation = Evaluation(of: job, because: .jobRegister, random: &random)
+    let now = now
+    let applied = try await core.propose { state throws(ServerError) in
+      var registration = JobRegistration()
+      registration.job = job
+      registration.job.submitTime = now.nanoseconds
+      registration.submission = submission.kept
+      if keptVersions != State.keptJobVersions { registration.keptVersions = keptVersions }
+      let key = JobKey(job.namespace ?? "default", job.id)
+      try self.admission.reconcile(&registration.job, of: request, with: state.job(key))
+      if let deployment { (registration.rolloutID, registration.deploymentID) = (rollout, deployment) }
+      if request.enforceIndex { registration.expectedIndex = request.jobModifyIndex }
+      if needsEvaluation {
+        var evaluation = evaluation
+        if request.evalPriority > 0 { evaluation.priority = request.evalPriority }
+        registration.evaluations = [evaluation]
+      }
+      return .jobRegistration(registration)
+    }
+    var response = JobRegisterResponse()
+    response.evalID = needsEvaluation ? evaluation.id : .none
+    response.evalCreateIndex = needsEvaluation ? applied.index : 0
+    response.jobModifyIndex =
+      applied.job(JobKey(job.namespace ?? "default", job.id))?.spec.value.jobModifyIndex ?? applied.index
+    response.warnings = [warnings, submission.warning].filter { !$0.isEmpty }.joined(separator: "\n")
+    response.index = applied.index
+    response.knownLeader = true
+    return response
+  }
+
+  /// The text of a job as far as it is kept, and what there is to say where it is not.
+  private func kept(_ submission: JobSubmission?) -> (kept: JobSubmission?, warning: String) {
+    guard let submission, !submission.source.isEmpty else { return (nil, "") }
+    let size = submission.variableFlags.reduce(submission.source.utf8.count + submission.variables.utf8.count) {
+      $0 + $1.key.utf8.count + $1.value.utf8.count
+    }
+    let limit = configuration.jobMaxSourceBytes
+    guard size > limit else { return (submission, "") }
+    return (nil, "the job's source of \(size) bytes is not stored: the limit is \(limit) (job_max_source_size)")
+  }
+
+  /// What registering the job would do.
+  public func plan(_ request: JobPlanRequest, namespace: String) async throws(ServerError) -> JobPlanResponse {
+    guard let given = request.job else { throw ServerError(.invalid, "the request has no job: send {\"Job\": {…}}") }
+    let (job, warnings) = try admission.admitted(given, namespace: namespace)
+    if let current = reader.job(JobKey(job.namespace ?? "default", job.id)) {
+      try checkTransition(from: current.spec.value, to: job)
+    }
+    let outcome: DryRun = try await dryRun(job, on: core.currentState, now: now)
+    var response = request.diff ? outcome.responseWithDiff : outcome.response
+    response.warnings = warnings
+    if job.isPeriodic, !job.isParameterized, let periodic = job.periodic,
+      let schedule = PeriodicLaunches(timeZone: configuration.duties.timeZone).schedule(periodic)
+    {
+      response.nextPeriodicLaunch = PeriodicLaunches.next(schedule, after: now) ?? .zeroValue
+    }
+    return response
+  }
+
+  /// What keeps a job's groups from being placed: for each that isn't fully placed the smallest sets of requirements whose
+  /// relaxation would place it.
+  public func explainPlacement(of key: JobKey) async throws(ServerError) -> JobWhyResponse {
+    let state: State = await core.currentState
+    guard let response = PlacementExplanation.explain(key, state: state.reader, columns: state.columns) else {
+      throw ServerError(.notFound, "job \"\(key.id)\" not found")
+    }
+    return response
+  }
+
+  /// Stops a job; with `purge` it is forgotten.
+  /// - Parameter noShutdownDelay: nothing of it waits for `shutdown_delay`; asked of a stopped job, what waits goes on.
+  public func deregister(
+    _ key: JobKey, purge: Bool, evalPriority: Int = 0, noShutdownDelay: Bool = false
+  ) async throws(ServerError) -> JobRegisterResponse {
+    try admission.requireEvaluationPriority(evalPriority)
+    var random = SystemRandomNumberGenerator()
+    let id = Identifier(using: &random)
+    let applied = try await core.propose { state throws(ServerError) in
+      guard let job = state.job(key) else { throw ServerError(.notFound, "job not found") }
+      var payload = JobDeregistration()
+      payload.namespace = key.namespace
+      payload.jobID = key.id
+      payload.purge = purge
+      payload.keepsSubmission = !purge && job.versions[0].submission != nil
+      var random = SystemRandomNumberGenerator()
+      var evaluation = Evaluation(of: job.spec.value, because: .jobDeregister, random: &random)
+      evaluation.id = id
+      if evalPriority > 0 { evaluation.priority = evalPriority }
+      payload.evaluations = [evaluation]
+      // What was to be looked at later is over now, and the job would not be dead before.
+      for var later in state.evaluations(ofJob: key).map(\.value)
+      where later.status == .pending && later.waitUntil != nil {
+        later.status = .canceled
+        later.statusDescription = "the job was stopped"
+        payload.evaluations.append(later)
+      }
+      return .jobDeregistration(payload)
+    }
+    if noShutdownDelay { try await forgoShutdownDelay(of: key) }
+    return answer(id, applied)
+  }
+
+  /// An entry of its own, which servers of earlier versions know. Where it fails, the job can be stopped once more.
+  private func forgoShutdownDelay(of key: JobKey) async throws(ServerError) {
+    _ = try await core.propose { state throws(ServerError) in
+      var payload = AllocationTransitions()
+      payload.allocations = state.allocations(ofJob: key).filter { !$0.value.isClientTerminal }.map(\.value.id)
+      payload.transition.noShutdownDelay = true
+      return .allocationTransitions(payload)
+    }
+  }
+
+  /// Makes a new evaluation of a job.
+  public func evaluate(_ key: JobKey, _ options: EvalOptions) async throws(ServerError) -> JobRegisterResponse {
+    var random = SystemRandomNumberGenerator()
+    let id = Identifier(using: &random)
+    let applied = try await core.propose { state throws(ServerError) in
+      guard let job = state.job(key) else { throw ServerError(.notFound, "job not found") }
+      if job.spec.value.periodic != nil { throw ServerError(.invalid, "can't evaluate periodic job") }
+      if job.spec.value.isParameterized { throw ServerError(.invalid, "can't evaluate parameterized job") }
+      var random = SystemRandomNumberGenerator()
+      var evaluation = Evaluation(of: job.spec.value, because: .jobRegister, random: &random)
+      evaluation.id = id
+      if options.forceReschedule {
+        var payload = AllocationTransitions()
+        payload.allocations = state.allocations(ofJob: key).filter {
+          $0.value.clientStatus == .failed && $0.value.nextAllocation.isNone && !$0.value.isServerTerminal
+        }.map(\.value.id)
+        payload.transition.forceReschedule = true
+        payload.evaluations = [evaluation]
+        return .allocationTransitions(payload)
+      }
+      var payload = EvaluationUpdate()
+      payload.evaluations = [evaluation]
+      return .evaluationUpdate(payload)
+    }
+    return answer(id, applied)
+  }
+
+  private func answer(_ evaluation: Identifier, _ applied: ServerCore.Applied) -> JobRegisterResponse {
+    var response = JobRegisterResponse()
+    response.evalID = evaluation
+    response.evalCreateIndex = applied.index
+    response.jobModifyIndex = applied.index
+    response.index = applied.index
+    response.knownLeader = true
+    return response
+  }
+
+  /// The registration that brings an earlier version of a job back.
+  public func registration(reverting key: JobKey, _ request: JobRevertRequest) throws(ServerError) -> JobRegisterRequest
+  {
+    guard let stored = reader.job(key) else { throw ServerError(.notFound, "job not found") }
+    let current = stored.spec.value.version ?? 0
+    if let expected = request.enforcePriorVersion, expected != current {
+      throw ServerError(.conflict, "the job is at version \(current), not at \(expected)")
+    }
+    let target =
+      request.taggedVersion.isEmpty
+      ? stored.version(request.jobVersion) : stored.versions.first { $0.tag?.name == request.taggedVersion }
+    guard let target else {
+      throw ServerError(.notFound, "job \"\(key.id)\" has no such version: see `serai job history`")
+    }
+    if (target.spec.value.version ?? 0) == current {
+      throw ServerError(.invalid, "can't revert to current version")
+    }
+    var registration = JobRegisterRequest()
+    registration.job = target.spec.value
+    registration.job?.stop = false
+    registration.submission = target.submission?.value
+    registration.enforceIndex = true
+    registration.jobModifyIndex = stored.spec.value.jobModifyIndex ?? 0
+    return registration
+  }
+
+  /// Gives a version of a job a name; the current one when no version is named.
+  public func tag(
+    _ key: JobKey, _ tag: JobVersionTag, version: UInt64?
+  ) async throws(ServerError) -> (tag: JobVersionTag, index: UInt64) {
+    guard !tag.name.isEmpty, tag.name.utf8.count <= 255 else {
+      throw ServerError(.invalid, "a tag's name must have 1 to 255 bytes")
+    }
+    let applied = try await core.propose { state throws(ServerError) in
+      guard let job = state.job(key) else { throw ServerError(.notFound, "job not found") }
+      var payload = JobVersionTagging()
+      payload.namespace = key.namespace
+      payload.jobID = key.id
+      payload.version = version ?? job.spec.value.version ?? 0
+      payload.tag = tag
+      return .jobVersionTagging(payload)
+    }
+    let stored = applied.job(key)?.versions.first { $0.tag?.name == tag.name }?.tag
+    return (stored ?? tag, applied.index)
+  }
+
+  /// Takes a name away from the version that has it.
+  public func removeTag(_ key: JobKey, _ name: String) async throws(ServerError) -> UInt64 {
+    var payload = JobVersionTagging()
+    payload.namespace = key.namespace
+    payload.jobID = key.id
+    payload.tag.name = name
+    return try await core.propose(.jobVersionTagging(payload)).index
+  }
+
+  /// Says whether a version of a job is known to work.
+  public func setStability(_ key: JobKey, _ request: JobStabilityRequest) async throws(ServerError)
+    -> JobStabilityResponse
+  {
+    var payload = JobStability()
+    payload.namespace = key.namespace
+    payload.jobID = key.id
+    payload.version = request.jobVersion
+    payload.stable = request.stable
+    let applied = try await core.propose(.jobStability(payload))
+    var response = JobStabilityResponse()
+    response.index = applied.index
+    response.jobModifyIndex = applied.index
+    return response
+  }
+
+  /// A copy of the state that the scheduler works on.
+  public var schedulingState: State { get async { await core.currentState } }
+}

@@ -1,0 +1,63 @@
+internal import Codec
+internal import Model
+internal import State
+internal import Transport
+
+/// What clients read for DNS and templates. This file has Serai's own catalog.
+struct NodeQueries: Subsystem {
+  let base: ServerBase
+  let acl: ACLEndpoints
+  let store: VariableEndpoints
+
+  func catalogServices(_ request: NodeCatalogRequest) async throws(RPCError) -> NodeCatalogResponse {
+    var (state, response) = try await news(in: .catalog, for: request, watching: [.table(.catalog)])
+    // After a restore, what the client knows says nothing about this state.
+    let known = request.index < state.restoredAt ? 0 : request.index
+    for (name, offers) in state.catalog {
+      response.names.append(name.text)
+      if offers.modifyIndex > known { response.instances += state.catalogInstances(of: name.text) }
+    }
+    return response
+  }
+
+  func catalogNodes(_ request: NodeCatalogRequest) async throws(RPCError) -> NodeCatalogResponse {
+    var (state, response) = try await news(in: .nodes, for: request, watching: [.table(.nodes)])
+    response.nodes = state.catalogNodes
+    return response
+  }
+
+  /// A node reads the keys of the namespaces whose allocations it runs.
+  func catalogKeys(_ request: NodeCatalogRequest) async throws(RPCError) -> NodeCatalogResponse {
+    let keys = CatalogKeys(namespace: request.namespace, key: request.key, isPrefix: request.isPrefix)
+    var (state, response) = try await news(in: .variables, for: request, watching: keys.watchKeys)
+    let runsNamespace = state.allocations(onNode: request.nodeID).contains {
+      !$0.value.isClientTerminal && $0.value.jobKey.namespace == request.namespace
+    }
+    guard runsNamespace else {
+      throw RPCError(.permissionDenied, "node \(request.nodeID) runs nothing of namespace \"\(request.namespace)\"")
+    }
+    do throws(ServerError) { response.entries = try await store.entries(keys, in: state) } catch {
+      throw RPCError(error)
+    }
+    return response
+  }
+
+  /// Waits until `table` is newer than what the client knows, and returns the state with an answer that has its index.
+  private func news(
+    in table: Table, for request: NodeCatalogRequest, watching keys: [WatchKey]
+  ) async throws(RPCError) -> (StateReader, NodeCatalogResponse) {
+    do throws(ServerError) {
+      // The first answer decides what a task is started with, so this server must not be behind then.
+      if request.index == 0 { try await confirmRead(isConsistent: false) }
+      _ = try NodeAuthentication.node(request.nodeID, request.secretID, in: reader)
+    } catch {
+      throw RPCError(error)
+    }
+    @Sendable func index(_ state: StateReader) -> UInt64 { max(state.index(of: table), state.restoredAt) }
+    let wait = min(max(request.wait, .zero), .minutes(5))
+    let state = await reader(watching: keys, deadline: now + wait) { index($0) > request.index }
+    var response = NodeCatalogResponse()
+    response.index = index(state)
+    return (state, response)
+  }
+}

@@ -1,0 +1,115 @@
+public import Codec
+public import Model
+internal import Replica
+internal import State
+
+/// Requests about nodes.
+public struct NodeEndpoints: Subsystem {
+  /// What the parts of a server share.
+  public let base: ServerBase
+
+  /// Begins, changes or ends the drain of a node.
+  /// - Returns: the evaluations that it made, and the index of the change.
+  public func drain(_ id: Identifier, _ request: NodeUpdateDrainRequest) async throws(ServerError)
+    -> (evaluations: [Identifier], index: UInt64)
+  {
+    let now = now
+    let applied = try await core.propose { state throws(ServerError) in
+      guard let node = state.node(id)?.value else { throw ServerError(.notFound, "node not found") }
+      var payload = NodeDrainUpdate()
+      payload.node = id
+      payload.meta = request.meta
+      if let spec = request.drainSpec {
+        var strategy = DrainStrategy()
+        strategy.deadline = spec.deadline
+        strategy.ignoreSystemJobs = spec.ignoreSystemJobs
+        strategy.startedAt = node.drainStrategy?.startedAt ?? now
+        if spec.deadline > .zero { strategy.forceDeadline = now + spec.deadline }
+        payload.strategy = strategy
+      } else {
+        payload.markEligible = request.markEligible
+        // Why it was begun stays known beside why it was ended.
+        if node.drainStrategy != nil, let known = node.lastDrain?.meta {
+          payload.meta = known.merging(request.meta) { $1 }
+        }
+        // What the node could run again, system jobs above all, is looked at now.
+        if request.markEligible { payload.evaluations = systemEvaluations(state) }
+      }
+      return .nodeDrainUpdate(payload)
+    }
+    return (applied.newEvaluations, applied.index)
+  }
+
+  /// Drains the node of a client that is about to leave, or tells it whether that is done.
+  func drain(_ request: NodeDrainRequest) async throws(ServerError) -> NodeDrainResponse {
+    // A leader that is new may not know yet that the drain has begun.
+    try await confirmRead(isConsistent: false)
+    _ = try NodeAuthentication.node(request.nodeID, request.secretID, in: reader)
+    if let spec = request.drainSpec {
+      var drain = NodeUpdateDrainRequest()
+      drain.drainSpec = spec
+      drain.meta = ["message": "the client agent leaves"]
+      _ = try await self.drain(request.nodeID, drain)
+    }
+    var response = NodeDrainResponse()
+    response.isDrained = reader.node(request.nodeID)?.value.drainStrategy == nil
+    return response
+  }
+
+  /// Says whether new work may be placed on a node.
+  public func setEligibility(_ id: Identifier, _ eligibility: NodeEligibility) async throws(ServerError) -> UInt64 {
+    try await core.propose { state throws(ServerError) in
+      guard state.node(id) != nil else { throw ServerError(.notFound, "node not found") }
+      var payload = NodeEligibilityUpdate()
+      payload.node = id
+      payload.eligibility = eligibility
+      if eligibility == .eligible { payload.evaluations = systemEvaluations(state) }
+      return .nodeEligibilityUpdate(payload)
+    }.index
+  }
+
+  /// Evaluates every job that has something on a node, and the system jobs.
+  public func evaluateNode(_ id: Identifier) async throws(ServerError) -> (evaluations: [Identifier], index: UInt64) {
+    guard reader.node(id) != nil else { throw ServerError(.notFound, "node not found") }
+    let applied = try await core.propose { state throws(ServerError) in
+      var payload = EvaluationUpdate()
+      var random = RandomSource()
+      payload.evaluations = nodeEvaluations(id, state, random: &random.bits) + systemEvaluations(state)
+      return .evaluationUpdate(payload)
+    }
+    return (applied.newEvaluations, applied.index)
+  }
+
+  /// Forgets a node; what it ran is replaced elsewhere.
+  public func purgeNode(_ id: Identifier) async throws(ServerError) -> (evaluations: [Identifier], index: UInt64) {
+    let applied = try await core.propose { state throws(ServerError) in
+      guard state.node(id) != nil else { throw ServerError(.notFound, "node not found") }
+      var payload = NodeDeregistration()
+      payload.nodes = [id]
+      var random = RandomSource()
+      payload.evaluations = nodeEvaluations(id, state, random: &random.bits)
+      return .nodeDeregistration(payload)
+    }
+    return (applied.newEvaluations, applied.index)
+  }
+}
+
+extension ServerCore.Applied {
+  /// The evaluations that the entry has made.
+  var newEvaluations: [Identifier] {
+    changes.records.compactMap { record -> Identifier? in
+      guard case .evaluation(let evaluation) = record, evaluation.value.createIndex == index else { return nil }
+      return evaluation.value.id
+    }
+  }
+}
+
+/// One evaluation for every job that wants an instance on each node.
+func systemEvaluations(_ state: StateReader) -> [Evaluation] {
+  var random = SystemRandomNumberGenerator()
+  return state.jobs.compactMap { _, job in
+    let type = job.spec.value.type
+    guard !job.isStopped, type == .system || type == .sysbatch, !job.spec.value.launchesChildren else { return nil }
+    return Evaluation(of: job.spec.value, because: .nodeUpdate, random: &random)
+  }
+}

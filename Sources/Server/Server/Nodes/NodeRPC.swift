@@ -1,0 +1,280 @@
+internal import Codec
+internal import Model
+internal import Replica
+internal import State
+internal import Synchronization
+internal import Telemetry
+internal import Transport
+
+/// What client agents report to a server, and the streams that they open.
+struct NodeRPC: Subsystem {
+  let base: ServerBase
+  let clients: ConnectedClients
+  let identities: IdentityEndpoints
+
+  func answerRegistration(_ request: RPCRequest, isForwarded: Bool) async throws -> [UInt8] {
+    let registration: NodeRegisterRequest = try request.decoded()
+    if !isForwarded { try await clients.refuseCopy(registration) }
+    let bytes = try await asLeader(request, isForwarded: isForwarded) {
+      Binary.encode(try await registerNode(registration))
+    }
+    let connection = isForwarded ? nil : request.connection
+    return try await answered(bytes, registration.node.id, connection, process: registration.process)
+  }
+
+  func answerHeartbeat(_ request: RPCRequest, isForwarded: Bool) async throws -> [UInt8] {
+    let beat: NodeUpdateStatusRequest = try request.decoded()
+    let bytes = try await asLeader(request, isForwarded: isForwarded) { Binary.encode(try await heartbeat(beat)) }
+    return try await answered(bytes, beat.nodeID, isForwarded ? nil : request.connection)
+  }
+
+  /// The leader has taken a client's word: this server, to which it is connected, knows it when it answers.
+  private func answered(
+    _ bytes: [UInt8], _ node: Identifier, _ connection: RPCConnection?, process: Identifier? = nil
+  ) async throws -> [UInt8] {
+    guard let connection else { return bytes }
+    clients.remember(connection, for: node, process: process)
+    if !raftStatus.isLeading, let answer = try? Binary.decode(NodeHeartbeatResponse.self, from: bytes) {
+      await catchUp(to: answer.index)
+    }
+    return bytes
+  }
+
+  func serveAllocationData(_ request: RPCRequest, _ stream: RPCStream) async throws {
+    let wanted: AllocationDataRequest = try request.decoded()
+    _ = try await authenticated(wanted.nodeID, wanted.secretID)
+    try await clients.sendAllocationData(wanted, to: stream)
+  }
+
+  func serveAllocationWatch(_ request: RPCRequest, _ stream: RPCStream) async throws {
+    let watch: NodeWatchAllocationsRequest = try request.decoded()
+    // What this server knows may be older than what the client was told by another one, and a complete list takes all
+    // that it lacks for deleted.
+    do throws(ServerError) {
+      try await confirmRead(isConsistent: false)
+    } catch {
+      throw RPCError(error)
+    }
+    _ = try await authenticated(watch.nodeID, watch.secretID)
+    clients.remember(request.connection, for: watch.nodeID)
+    let (reader, token, deltas) = await core.openFeed(watch.nodeID)
+    do {
+      try await feed(stream, watch, reader, deltas)
+    } catch {
+      await core.closeFeed(watch.nodeID, token: token)
+      throw error
+    }
+    await core.closeFeed(watch.nodeID, token: token)
+  }
+
+  private func feed(
+    _ stream: RPCStream, _ watch: NodeWatchAllocationsRequest, _ reader: StateReader,
+    _ deltas: AsyncStream<NodeFeeds.Delta>
+  ) async throws {
+    var sender = SharedJobSender(isAccepted: watch.acceptsSharedJobs)
+    var began: Int64 = Metrics.now
+    var first = sender.message(for: reader.allocations(onNode: watch.nodeID))
+    first.index = reader.index
+    first.isComplete = true
+    try await stream.write(ClientRPC.frame(first))
+    RequestMetrics.allocationWatch.record(since: began, by: self)
+    for await delta in deltas {
+      began = Metrics.now
+      var message = sender.message(for: delta.changed)
+      message.index = delta.index
+      message.removed = delta.removed
+      try await stream.write(ClientRPC.frame(message))
+      RequestMetrics.allocationWatch.record(since: began, by: self)
+    }
+  }
+
+  /// The node that a request claims to come from.
+  func authenticated(_ id: Identifier, _ secret: Identifier) async throws(RPCError) -> Node {
+    guard let node = await core.node(id) else { throw RPCError(.notFound, "node \(id) is not registered") }
+    try NodeAuthentication.check(node.secretID, secret, of: id)
+    return node
+  }
+
+  private func registerNode(_ request: NodeRegisterRequest) async throws -> NodeHeartbeatResponse {
+    guard !request.node.id.isNone, !request.secretID.isNone else {
+      throw RPCError(.invalid, "node registration requires an ID and a secret")
+    }
+    // Every node is in it anyway; one that is in no other could get no job that names its pool.
+    guard request.node.nodePool != "all" else {
+      throw RPCError(
+        .invalid, "node pool \"all\" is reserved, because it contains every node: set another node_pool")
+    }
+    try await identities.requireIntroduction(request)
+    do {
+      let applied = try await core.propose { state throws(ServerError) in
+        var payload = NodeRegistration()
+        payload.node = request.node
+        payload.node.secretID = request.secretID
+        payload.node.status = .ready
+        let before = state.node(request.node.id)?.value
+        if before == nil, request.onlyIfKnown {
+          throw ServerError(.notFound, "node \(request.node.id) is not registered")
+        }
+        if before == nil || before?.status != .ready || before?.computedClass != request.node.computeClass() {
+          payload.evaluations = systemEvaluations(state)
+        }
+        return .nodeRegistration(payload)
+      }
+      return try await answer(request.node.id, index: applied.index)
+    } catch let error as ServerError {
+      throw RPCError(error)
+    }
+  }
+
+  private func heartbeat(_ request: NodeUpdateStatusRequest) async throws -> NodeHeartbeatResponse {
+    if let timeToLive = try await core.heartbeat(request) {
+      return response(timeToLive, index: reader.index, status: request.status, of: request.nodeID)
+    }
+    let node = try await authenticated(request.nodeID, request.secretID)
+    var index = reader.index
+    if node.status != request.status {
+      do {
+        let applied = try await core.propose { state throws(ServerError) in
+          var payload = NodeStatusUpdate()
+          var change = NodeStatusChange()
+          change.node = node.id
+          change.status = request.status
+          change.message =
+            request.status == .ready ? "Node reregistered by heartbeat" : "Node is \(request.status.rawValue)"
+          payload.updates = [change]
+          var random = RandomSource()
+          payload.evaluations =
+            request.status == .ready ? systemEvaluations(state) : nodeEvaluations(node.id, state, random: &random.bits)
+          return .nodeStatusUpdate(payload)
+        }
+        index = applied.index
+      } catch {
+        throw RPCError(error)
+      }
+    }
+    return try await answer(node.id, index: index)
+  }
+
+  private func answer(_ node: Identifier, index: UInt64) async throws -> NodeHeartbeatResponse {
+    let timeToLive: Nanoseconds
+    do throws(ServerError) {
+      timeToLive = try await core.heartbeat(node)
+    } catch {
+      throw RPCError(error)
+    }
+    return response(timeToLive, index: index, status: await core.node(node)?.status ?? .ready, of: node)
+  }
+
+  func response(_ timeToLive: Nanoseconds, index: UInt64, status: NodeStatus, of node: Identifier)
+    -> NodeHeartbeatResponse
+  {
+    var response = NodeHeartbeatResponse()
+    response.heartbeatTTL = timeToLive
+    response.index = index
+    response.servers = [configuration.advertisedRPCAddress] + links.aliveAddresses
+    response.status = status
+    response.enforcesACLs = configuration.acl.isEnabled
+    let nodes: OrderedTable<Identifier, Shared<Node>> = reader.nodes
+    response.isIneligible = nodes[node]?.value.schedulingEligibility == .ineligible
+    // All clients together ask a thousand times a second at most.
+    response.checkInterval = max(.milliseconds(300), .milliseconds(Int64(nodes.count)))
+    return response
+  }
+
+  func updateAllocations(_ request: NodeUpdateAllocationsRequest) async throws -> NodeUpdateAllocationsResponse {
+    var response = NodeUpdateAllocationsResponse()
+    response.index = try await take(.allocations(request))
+    return response
+  }
+
+  /// Of this server's own state: it may be a moment behind, and the next answer has what is new.
+  func services(_ request: NodeServicesRequest) async throws -> NodeServicesResponse {
+    _ = try await authenticated(request.nodeID, request.secretID)
+    try await requireAllocation(on: request.nodeID, in: request.namespace)
+    let key = ServiceKey(request.namespace, request.name)
+    let namesAll = request.name.isEmpty
+    @Sendable func index(_ state: StateReader) -> UInt64 {
+      max(namesAll ? state.index(of: .services) : state.index(ofService: key), state.restoredAt)
+    }
+    let state = await reader(
+      watching: [namesAll ? .table(.services) : .service(key)], deadline: now + min(request.wait, .minutes(5))
+    ) { index($0) > request.index }
+    var response = NodeServicesResponse()
+    response.index = index(state)
+    if namesAll {
+      for (key, _) in state.services where key.namespace == request.namespace {
+        response.services.append(state.stub(ofService: key))
+      }
+    } else {
+      response.registrations = state.registrations(ofService: key)
+    }
+    return response
+  }
+
+  /// With ACLs on, a node reads only in the namespaces of its own allocations.
+  private func requireAllocation(on node: Identifier, in namespace: String) async throws(RPCError) {
+    func hasOne() -> Bool {
+      reader.allocations(onNode: node).contains { !$0.value.isClientTerminal && $0.value.jobKey.namespace == namespace }
+    }
+    if !configuration.acl.isEnabled || hasOne() { return }
+    if await catchUpWithLeader(), hasOne() { return }
+    throw RPCError(.permissionDenied, "node \(node) runs nothing in namespace \"\(namespace)\"")
+  }
+
+  func emitEvents(_ request: NodeEmitEventsRequest) async throws -> NodeEmitEventsResponse {
+    var response = NodeEmitEventsResponse()
+    guard !request.events.isEmpty else {
+      _ = try await authenticated(request.nodeID, request.secretID)
+      response.index = reader.index
+      return response
+    }
+    response.index = try await take(.events(request))
+    return response
+  }
+
+  private func take(_ report: ClientReport) async throws(RPCError) -> UInt64 {
+    do throws(ServerError) { return try await core.take(report).index } catch { throw RPCError(error) }
+  }
+}
+
+/// Whether a request comes from the node that it names.
+enum NodeAuthentication {
+  /// The node, for a request that is to become an entry.
+  static func node(
+    _ id: Identifier, _ secret: Identifier, in state: StateReader
+  ) throws(ServerError) -> Shared<Node> {
+    guard let node = state.node(id) else { throw ServerError(.notFound, "node \(id) is not registered") }
+    do throws(RPCError) {
+      try check(node.value.secretID, secret, of: id)
+    } catch {
+      throw ServerError(.permissionDenied, error.message)
+    }
+    return node
+  }
+
+  static func check(_ registered: Identifier, _ given: Identifier, of node: Identifier) throws(RPCError) {
+    guard registered.isSameSecret(as: given), !given.isNone else {
+      throw RPCError(
+        .permissionDenied, "node \(node) is registered with another secret: this client is using another node's ID")
+    }
+  }
+}
+
+extension RPCError {
+  /// A server's refusal on the wire.
+  init(_ error: ServerError) {
+    let code: Code =
+      switch error.kind {
+      case .invalid: .invalid
+      case .notFound: .notFound
+      case .permissionDenied: .permissionDenied
+      case .conflict: .conflict
+      case .notLeader: .noLeader
+      case .uncertain: .unavailable
+      // Not `.unavailable`, which `asLeader` asks again at once, a hundred times a second for each client.
+      case .unavailable: .resourceExhausted
+      case .internal: .internal
+      }
+    self.init(code, error.message)
+  }
+}

@@ -1,0 +1,211 @@
+internal import Codec
+internal import Model
+internal import Telemetry
+public import Transport
+
+/// One RPC method of a server: who may call it, and what answers it.
+struct RPCMethod: Sendable {
+  enum Caller: Sendable {
+    /// Another server of this region. Checked before the handler runs.
+    case server
+    /// A server of any region. Checked before the handler runs.
+    case federatedServer
+    /// A registered node, whose id and secret are the request's first fields (`NodeCredentials`). Checked before the handler
+    /// runs; the handler checks that what is asked for is that node's own.
+    case node
+    /// A node that may not be registered yet. The handler decides whether it may join.
+    case joiningNode
+  }
+
+  /// `isForwarded` is true if another server has passed the call on to this one as the leader.
+  typealias Call = @Sendable (Server, RPCRequest, _ isForwarded: Bool) async throws -> [UInt8]
+  typealias Stream = @Sendable (Server, RPCRequest, RPCStream) async throws -> Void
+  /// Answers a frequent call without a task. Returns false to leave it to the ordinary handler.
+  typealias FastPath = @Sendable (Server, RPCRequest, RPCReply) -> Bool
+
+  enum Handler: Sendable {
+    case call(Call)
+    case stream(Stream)
+  }
+
+  let caller: Caller
+  let handler: Handler
+  var fastPath: FastPath?
+
+  /// Every method, by name.
+  static let all: [String: RPCMethod] = [
+    ClientRPC.register: call(by: .joiningNode) { try await $0.nodeRPC.answerRegistration($1, isForwarded: $2) },
+    ClientRPC.updateStatus: call(by: .node) { try await $0.nodeRPC.answerHeartbeat($1, isForwarded: $2) }
+      .withFastPath { $0.nodeRPC.take($1, $2, $0.nodeRPC.directHeartbeat) },
+    ClientRPC.updateAllocations: onLeader { try await $0.nodeRPC.updateAllocations($1) }
+      .withFastPath { $0.nodeRPC.take($1, $2, $0.nodeRPC.directAllocationUpdates) },
+    ClientRPC.emitEvents: onLeader { try await $0.nodeRPC.emitEvents($1) },
+    ClientRPC.recordRuns: onLeader { try await $0.nodeRPC.recordRuns($1) },
+    ClientRPC.drain: onLeader { (server, request: NodeDrainRequest) in try await server.nodes.drain(request) },
+    ClientRPC.services: local(by: .node) { try await $0.nodeRPC.services($1) },
+    ClientRPC.catalogServices: local(by: .node) { (server, request) in
+      try await server.nodeQueries.catalogServices(request)
+    },
+    ClientRPC.catalogNodes: local(by: .node) { (server, request) in try await server.nodeQueries.catalogNodes(request)
+    },
+    ClientRPC.catalogKeys: local(by: .node) { (server, request) in try await server.nodeQueries.catalogKeys(request) },
+    ClientRPC.variables: local(by: .node) { (server, request: NodeVariablesRequest) in
+      try await server.nodeQueries.variables(request)
+    },
+    ClientRPC.resolveCaller: local(by: .node) { await $0.acl.resolveCaller($1) },
+    ClientRPC.signIdentity: onLeader { (server, request: NodeSignIdentityRequest) in
+      try await server.identities.signIdentity(request)
+    },
+    ClientRPC.joinMesh: onLeader { (server, _: NodeMeshRequest) in try await server.mesh.joinMesh() },
+    ClientRPC.watchMesh: local(by: .node) { (server, request) in await server.mesh.watchMesh(request) },
+    ClientRPC.signMeshCertificate: onLeader { (server, request) in try await server.mesh.signMeshCertificate(request) },
+    CSIRPC.claim: onLeader { try await $0.csi.claimCSIVolume($1) },
+    CSIRPC.release: onLeader { try await $0.csi.releaseCSIVolume($1) },
+    CSIRPC.endedClaims: onLeader { try $0.csi.endedCSIClaims($1) },
+    ClientRPC.watchAllocations: stream(by: .node) { try await $0.nodeRPC.serveAllocationWatch($1, $2) },
+    ClientRPC.allocationData: stream(by: .node) { try await $0.nodeRPC.serveAllocationData($1, $2) },
+
+    ServerRPC.forward: call(by: .server) { server, request, _ in try await server.answerForwarded(request) },
+    ServerRPC.probe: call(by: .federatedServer) { server, _, _ in Binary.encode(await server.joining.answerProbe()) },
+    ServerRPC.bootstrapReservation: local(by: .server) { await $0.joining.answerBootstrapReservation($1) },
+    ServerRPC.variableKeys: local(by: .server) { try await $0.keyring.answerKeys($1) },
+    ServerRPC.forgetVariableKey: call(by: .server) { server, request, _ in
+      try await server.keys.forgetVariableKey(Identifier(String(decoding: request.body, as: UTF8.self)) ?? .none)
+      return []
+    },
+    ServerRPC.hasNode: call(by: .server) { server, request, _ in await server.clients.answerHasNode(request) },
+    ServerRPC.relayNodeCall: call(by: .server) { server, request, _ in try await server.clients.relay(request.decoded())
+    },
+    ServerRPC.waitForCopy: call(by: .server) { server, request, _ in
+      await server.replication.waitAsLeaderForCopy(of: (try request.decoded() as ReplicationWait).index)
+      return []
+    },
+    RegionRPC.replicate: fromRegion { server, request, _ in try await server.replication.answerReplication(request) },
+    RegionRPC.rollouts: fromRegion { server, query, _ in try await server.rollouts.answerRolloutQuery(query) },
+    RegionRPC.mayDelete: fromRegion { try await $0.regions.answerDeletionQuery($1, from: $2) },
+    ServerRPC.consensus: stream(by: .server) {
+      try await $0.links.takeMessages($2, isTwoWay: $1.body == ServerRPC.twoWay)
+    },
+    ServerRPC.relayAllocationData: stream(by: .server) {
+      try await $0.clients.relayAllocationData($1.decoded(), to: $2)
+    },
+  ]
+
+  private static func call(by caller: Caller, _ handler: @escaping Call) -> RPCMethod {
+    RPCMethod(caller: caller, handler: .call(handler))
+  }
+
+  private static func stream(by caller: Caller, _ handler: @escaping Stream) -> RPCMethod {
+    RPCMethod(caller: caller, handler: .stream(handler))
+  }
+
+  /// A call with a record each way, answered by the server that receives it.
+  private static func local<Request: Record, Response: Record>(
+    by caller: Caller, _ answer: @escaping @Sendable (Server, Request) async throws -> Response
+  ) -> RPCMethod {
+    call(by: caller) { server, request, _ in Binary.encode(try await answer(server, request.decoded())) }
+  }
+
+  /// The same for a server of any region, whose name the handler gets.
+  private static func fromRegion<Request: Record, Response: Record>(
+    _ answer: @escaping @Sendable (Server, Request, _ region: String) async throws -> Response
+  ) -> RPCMethod {
+    call(by: .federatedServer) { server, request, _ in
+      do {
+        return Binary.encode(try await answer(server, request.decoded(), request.connection.peer?.region ?? ""))
+      } catch let error as ServerError {
+        throw RPCError(error)
+      }
+    }
+  }
+
+  /// A client's call with a record each way, answered by the leader. It may be repeated, so it must be idempotent.
+  private static func onLeader<Request: Record, Response: Record>(
+    _ answer: @escaping @Sendable (Server, Request) async throws -> Response
+  ) -> RPCMethod {
+    call(by: .node) { server, request, isForwarded in
+      try await server.asLeader(request, isForwarded: isForwarded) {
+        Binary.encode(try await answer(server, request.decoded()))
+      }
+    }
+  }
+
+  private func withFastPath(_ fastPath: @escaping FastPath) -> RPCMethod {
+    RPCMethod(caller: caller, handler: handler, fastPath: fastPath)
+  }
+}
+
+extension Server {
+  /// Answers a call; nil if a server has no such method.
+  public func handle(_ request: RPCRequest) async throws -> [UInt8]? {
+    guard let method = RPCMethod.all[request.method], case .call(let answer) = method.handler else { return nil }
+    var hasFailed: Bool = true
+    let began: Int64 = Metrics.now
+    defer { RequestMetrics.of(method: request.method).record(since: began, hasFailed: hasFailed, by: self) }
+    try await authorize(request, as: method.caller)
+    let response: [UInt8] = try await answer(self, request, false)
+    hasFailed = false
+    return response
+  }
+
+  /// Serves a stream; false if a server has no such method.
+  public func handle(_ request: RPCRequest, _ stream: RPCStream) async throws -> Bool {
+    guard let method = RPCMethod.all[request.method], case .stream(let serve) = method.handler else { return false }
+    try await authorize(request, as: method.caller)
+    try await serve(self, request, stream)
+    return true
+  }
+
+  /// Accepts a call, to answer it later without a task; false if the call must go to `handle`. Never blocks. The
+  /// core checks the node's secret.
+  public func take(_ request: RPCRequest, _ reply: RPCReply) -> Bool {
+    guard let method = RPCMethod.all[request.method], method.caller == .node else { return false }
+    return method.fastPath?(self, request, reply) ?? false
+  }
+
+  private func authorize(_ request: RPCRequest, as caller: RPCMethod.Caller) async throws(RPCError) {
+    switch caller {
+    case .server: try requireServer(request, of: configuration.region)
+    case .federatedServer: try requireServer(request, of: request.connection.peer?.region ?? "")
+    case .node: try await nodeRPC.requireNode(request)
+    case .joiningNode: break
+    }
+  }
+
+  /// With TLS a server is known by its certificate, else by what it says of itself.
+  private func requireServer(_ request: RPCRequest, of region: String) throws(RPCError) {
+    guard let peer = request.connection.peer, peer.role == .server else {
+      throw RPCError(.permissionDenied, "\(request.method) is for servers")
+    }
+    guard peer.region == region else {
+      throw RPCError(.permissionDenied, "\(request.method) is for servers of region \"\(region)\"")
+    }
+    guard configuration.serverCertificateName != nil, request.connection.isEncrypted else { return }
+    let name: String = RPCSecurity.serverName(in: region)
+    guard request.connection.certificateNames.contains(name) else {
+      throw RPCError(
+        .permissionDenied, "\(request.method) is for servers: the certificate is not for \(name)")
+    }
+  }
+
+  /// Answers a client's call that another server has forwarded.
+  fileprivate func answerForwarded(_ request: RPCRequest) async throws -> [UInt8] {
+    let call: ForwardedCall = try request.decoded()
+    guard let method = RPCMethod.all[call.method], [.node, .joiningNode].contains(method.caller),
+      case .call(let answer) = method.handler
+    else {
+      throw RPCError(.unimplemented, "this server does not accept \(call.method) as a forwarded call")
+    }
+    let inner = RPCRequest(method: call.method, body: call.body.bytes, connection: request.connection)
+    try await authorize(inner, as: method.caller)
+    return try await answer(self, inner, true)
+  }
+}
+
+extension RPCRequest {
+  func decoded<Body: Record>() throws(RPCError) -> Body {
+    do throws(CodecError) { return try Binary.decode(Body.self, from: body) } catch {
+      throw RPCError(.invalid, "\(method): \(error)")
+    }
+  }
+}

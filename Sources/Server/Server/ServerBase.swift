@@ -1,0 +1,91 @@
+internal import Async
+public import Codec
+internal import Log
+public import Model
+internal import Raft
+public import State
+
+/// What all parts of a server share.
+public final class ServerBase: Sendable {
+  let configuration: ServerConfiguration
+  let core: ServerCore
+  let links: PeerLinks
+  let logger: Logger
+  let clock: @Sendable () -> Timestamp
+
+  init(
+    configuration: ServerConfiguration, core: ServerCore, links: PeerLinks, logger: Logger,
+    clock: @escaping @Sendable () -> Timestamp
+  ) {
+    (self.configuration, self.core, self.links, self.logger, self.clock) = (configuration, core, links, logger, clock)
+  }
+}
+
+/// A part of a server. Each can propose (`core.propose`), read, forward and ask who leads; for anything else it holds the
+/// parts that it needs.
+public protocol Subsystem: Sendable {
+  /// What it shares with the other parts.
+  var base: ServerBase { get }
+}
+
+extension Subsystem {
+  var core: ServerCore { base.core }
+  var links: PeerLinks { base.links }
+  var logger: Logger { base.logger }
+  /// As given.
+  public var configuration: ServerConfiguration { base.configuration }
+  /// Who this server is for good.
+  public var id: Identifier { core.id }
+
+  // MARK: the cluster
+
+  /// What this server knows of its cluster now.
+  public var raftStatus: RaftStatus { core.raftStatus.current }
+
+  /// The other servers that gossip knows, also failed ones and those that left, by name.
+  public var poolMembers: [ServerMember] { links.pool }
+
+  /// The other regions with a server that has not left, in order.
+  public var otherRegions: [String] { links.otherRegions }
+
+  /// The region that namespaces, node pools and ACLs are written in.
+  public var authoritativeRegion: String { configuration.authoritativeRegion ?? configuration.region }
+
+  /// The name of a member in the pool; empty when gossip does not know it.
+  public func name(of member: Identifier) -> String {
+    if ServerID(member) == ServerID(id) { return configuration.name }
+    return poolMembers.first { !$0.id.isNone && ServerID($0.id) == ServerID(member) }?.name ?? ""
+  }
+
+  // MARK: reading
+
+  /// The state as it is durable, for reading on any thread.
+  public var reader: StateReader { core.committed.reader }
+  /// The server's clock.
+  public var now: Timestamp { base.clock() }
+
+  /// What changes, as it becomes durable.
+  public var events: EventBroker { core.events }
+
+  /// Answers a blocking query: reads again and again, each time one of `keys` changed, until `isNews` or `deadline`.
+  /// - Returns: the state to answer from.
+  public func reader(
+    watching keys: [WatchKey], deadline: Timestamp, until isNews: @Sendable (StateReader) -> Bool
+  ) async -> StateReader {
+    let watches = core.watches
+    // Waiting is measured on a clock that nobody sets.
+    let end = ContinuousClock.now + .nanoseconds(max(0, (deadline - now).count))
+    while true {
+      let generation = watches.generation
+      let current = reader
+      if isNews(current) || ContinuousClock.now >= end || Task.isCancelled { return current }
+      await withTaskGroup(of: Void.self) { group in
+        group.addTask { await watches.wait(for: keys, since: generation) }
+        // Cancelled when the change came first.
+        group.addTask { try? await Task.sleep(until: end, clock: .continuous) }
+        await group.next()
+        group.cancelAll()
+      }
+    }
+  }
+}

@@ -1,0 +1,161 @@
+public import Codec
+internal import Raft
+internal import Synchronization
+
+/// All keys of variables that a server has.
+public struct VariableKeyRing: Record, Equatable {
+  /// The first encrypts, all decrypt.
+  public var keys: [Blob] = []
+  /// Since when the first key encrypts, in nanoseconds since 1970; 0 in files of versions that did not write it down. Of two
+  /// orders the later one holds.
+  public var activeSince: Int64 = 0
+
+  /// No keys.
+  public init() {}
+
+  /// These keys.
+  public init(_ keys: [Blob], activeSince: Int64 = 0) { (self.keys, self.activeSince) = (keys, activeSince) }
+
+  /// Each field once, with the tag of the binary format and the name in JSON.
+  public mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Keys", &keys)
+    // 2 was a flag once, which older servers still send.
+    v.field(3, "ActiveSince", &activeSince)
+  }
+
+  /// Has the keys of both afterwards.
+  mutating func merge(_ other: VariableKeyRing) {
+    let (leading, following) = other.activeSince > activeSince ? (other.keys, keys) : (keys, other.keys)
+    keys = leading + following.filter { !leading.contains($0) }
+    activeSince = max(activeSince, other.activeSince)
+  }
+}
+
+/// The file in which a server keeps the keys of variables that no operator has named, and what is made of them.
+public struct VariableKeyFile: Sendable {
+  /// What is there.
+  public let load: @Sendable () throws -> VariableKeyRing
+  /// Puts this in the place of what is there; it is on disk when it returns.
+  public let save: @Sendable (VariableKeyRing) throws -> Void
+  /// A new key.
+  public let make: @Sendable () throws -> Blob
+  /// What a key is called where it must not be seen: the same on every server, and no way back to the key.
+  public let identify: @Sendable (Blob) throws -> Identifier
+  /// A cipher that encrypts with the first of several keys and decrypts with any.
+  public let cipher: @Sendable ([Blob]) -> VariableCipher
+
+  /// A file of five functions, the first two of which may block.
+  public init(
+    load: @escaping @Sendable () throws -> VariableKeyRing, save: @escaping @Sendable (VariableKeyRing) throws -> Void,
+    make: @escaping @Sendable () throws -> Blob, identify: @escaping @Sendable (Blob) throws -> Identifier,
+    cipher: @escaping @Sendable ([Blob]) -> VariableCipher
+  ) {
+    (self.load, self.save, self.make, self.identify, self.cipher) = (load, save, make, identify, cipher)
+  }
+}
+
+/// The keys of variables of a cluster whose operator has named none.
+///
+/// Every server keeps every key that any of them has made until an operator removes it, and encrypts with one only when a
+/// majority has it on disk: who is left of the cluster can read what it knows. Nothing has to be agreed upon: two servers
+/// that make a key in the same moment leave two, and both go on being kept.
+final class VariableKeys: Sendable {
+  private struct Contents {
+    var ring: VariableKeyRing
+    var cipher: VariableCipher?
+    /// Members that have all of `ring` on disk.
+    var holders: Set<ServerID> = []
+    /// Whether a majority has.
+    var isShared = false
+  }
+
+  private let file: VariableKeyFile
+  private let contents: Mutex<Contents>
+  /// Held while the file is written, which may take a while.
+  private let writing = Mutex(())
+
+  /// Reads the file.
+  init(_ file: VariableKeyFile) throws {
+    self.file = file
+    let ring = try file.load()
+    contents = Mutex(Contents(ring: ring, cipher: ring.keys.isEmpty ? nil : file.cipher(ring.keys)))
+  }
+
+  var ring: VariableKeyRing { contents.withLock { $0.ring } }
+
+  /// Decrypts what any of the keys has encrypted; nil without keys.
+  var opening: VariableCipher? { contents.withLock { $0.cipher } }
+
+  /// Encrypts; nil until a majority is known to have the key.
+  var sealing: VariableCipher? { contents.withLock { $0.isShared ? $0.cipher : nil } }
+
+  /// Makes the first key. Blocks until it is on disk.
+  func makeFirst(at time: Int64) throws {
+    try change { ring in if ring.keys.isEmpty { ring = VariableKeyRing([try file.make()], activeSince: time) } }
+  }
+
+  /// Makes another key, which only decrypts until it is activated. Blocks until it is on disk.
+  func makeAnother() throws -> Blob {
+    let key = try file.make()
+    try merge(VariableKeyRing([key]))
+    return key
+  }
+
+  /// Has a key encrypt from now on, which all members must have. Blocks until that is on disk.
+  func activate(_ key: Blob, at time: Int64) throws {
+    // A clock that was set back is no reason for the order before to hold.
+    try change { $0.merge(VariableKeyRing([key], activeSince: max(time, $0.activeSince + 1))) }
+  }
+
+  /// Forgets a key, unless it is the one that encrypts. Blocks until that is on disk.
+  func remove(_ id: Identifier) throws {
+    guard let key = try key(id) else { return }
+    try change { ring in if key != ring.keys.first { ring.keys.removeAll { $0 == key } } }
+  }
+
+  /// What the keys are called, in their order.
+  func identifiers() throws -> [Identifier] { try ring.keys.map(file.identify) }
+
+  /// The key that is called so.
+  func key(_ id: Identifier) throws -> Blob? { try ring.keys.first { try file.identify($0) == id } }
+
+  /// Encrypts and decrypts with one key alone.
+  func cipher(of key: Blob) -> VariableCipher { file.cipher([key]) }
+
+  /// Takes in what another server has. Blocks until it is on disk.
+  func merge(_ other: VariableKeyRing) throws { try change { $0.merge(other) } }
+
+  private func change(_ body: (inout VariableKeyRing) throws -> Void) throws {
+    try writing.withLock { _ in
+      let known = ring
+      var ring = known
+      try body(&ring)
+      guard ring != known else { return }
+      try file.save(ring)
+      let cipher = file.cipher(ring.keys)
+      contents.withLock { $0 = Contents(ring: ring, cipher: cipher) }
+    }
+  }
+
+  /// A member has taken in this ring, which counts while it is the newest.
+  func note(_ ring: VariableKeyRing, heldBy member: ServerID) {
+    contents.withLock { if $0.ring == ring { $0.holders.insert(member) } }
+  }
+
+  /// Any member may have lost a key: all are to be asked again.
+  func doubtHolders() { contents.withLock { $0.holders = [] } }
+
+  /// A majority has taken in this ring. False when it is not the newest any more.
+  func noteShared(_ ring: VariableKeyRing) -> Bool {
+    contents.withLock { contents in
+      guard contents.ring == ring else { return false }
+      contents.isShared = true
+      return true
+    }
+  }
+
+  /// Whether a member is known to have all keys that there are.
+  func isHeld(by member: ServerID) -> Bool {
+    contents.withLock { $0.ring.keys.isEmpty || $0.holders.contains(member) }
+  }
+}

@@ -1,0 +1,191 @@
+public import Codec
+public import Model
+internal import Replica
+internal import Scheduler
+internal import State
+internal import Transport
+
+/// Dynamic host volumes. A change is in the log before its node is asked, so no volume can exist without a record, and a request
+/// that was cut off can be repeated.
+public struct HostVolumeEndpoints: Subsystem {
+  /// What the parts of a server share.
+  public let base: ServerBase
+  let clients: ConnectedClients
+
+  /// Longer than a client lets a plugin run.
+  private static let hostVolumeTimeout: Duration = .seconds(90)
+
+  /// Has a plugin create a volume, or resize the one whose id is given.
+  public func createHostVolume(_ specification: DynamicHostVolume) async throws(ServerError) -> DynamicHostVolume {
+    guard !specification.pluginID.isEmpty || !specification.id.isNone else {
+      throw ServerError(.invalid, "plugin_id is missing: name a plugin, such as the built-in \"mkdir\"")
+    }
+    var volume: DynamicHostVolume = specification
+    (volume.hostPath, volume.capacityBytes) = ("", 0)
+    return try await provide(volume, by: HostVolumeRPC.create)
+  }
+
+  /// Makes a volume of a path that exists on a node.
+  public func registerHostVolume(_ specification: DynamicHostVolume) async throws(ServerError) -> DynamicHostVolume {
+    guard !specification.nodeID.isNone || !specification.id.isNone else {
+      throw ServerError(.invalid, "node_id is missing: name the node that has the path")
+    }
+    guard specification.hostPath.hasPrefix("/"), !specification.hostPath.split(atASCII: "/").contains("..") else {
+      throw ServerError(.invalid, "host_path \"\(specification.hostPath)\" must be an absolute path without \"..\"")
+    }
+    return try await provide(specification, by: HostVolumeRPC.register)
+  }
+
+  /// Deletes a volume that no allocation uses.
+  /// - Parameter force: removes the record even if the node cannot delete the volume.
+  public func deleteHostVolume(_ id: Identifier, namespace: String, force: Bool) async throws(ServerError) -> UInt64 {
+    let volume: DynamicHostVolume = try Self.hostVolume(id, namespace, in: reader)
+    _ = try await core.propose { state throws(ServerError) in
+      var current: DynamicHostVolume = try Self.hostVolume(id, namespace, in: state)
+      try Self.requireUnused(current, state)
+      current.state = DynamicHostVolume.unavailable
+      return Self.entry(storing: current)
+    }
+    do throws(ServerError) {
+      let outcome: HostVolumeOutcome = try await ask(HostVolumeRPC.delete, about: volume)
+      guard outcome.error.isEmpty else { throw ServerError(.internal, outcome.error) }
+    } catch {
+      // Part of the data may be gone, so the volume stays unavailable.
+      guard force else {
+        throw ServerError(
+          error.kind,
+          "\(error.message). Delete the volume again, create or register it again with -id, or remove its record with -force"
+        )
+      }
+    }
+    return try await remove(hostVolume: id)
+  }
+
+  /// Lets the next allocation of a claim's number use any volume of that name.
+  public func deleteHostVolumeClaim(_ id: Identifier, namespace: String) async throws(ServerError) -> UInt64 {
+    try await core.propose { state throws(ServerError) in
+      guard let claim = state.hostVolumeClaims[id]?.value, claim.namespace == namespace else {
+        throw ServerError(.notFound, "host volume claim not found")
+      }
+      var payload: HostVolumeChange = HostVolumeChange()
+      payload.removedClaim = id
+      payload.evaluations = Self.evaluations(releasing: [claim], state)
+      return .hostVolumeChange(payload)
+    }.index
+  }
+
+  private func provide(_ specification: DynamicHostVolume, by method: String) async throws(ServerError)
+    -> DynamicHostVolume
+  {
+    var random: SystemRandomNumberGenerator = SystemRandomNumberGenerator()
+    let isNew: Bool = specification.id.isNone
+    let id: Identifier = isNew ? Identifier(using: &random) : specification.id
+    let region: String = configuration.region
+    _ = try await core.propose { state throws(ServerError) in
+      var volume: DynamicHostVolume = try Self.checked(specification, state)
+      guard isNew else { return .noOperation }
+      do throws(HostVolumePlacement.Failure) {
+        volume.nodeID = try HostVolumePlacement.node(for: volume, state: state, region: region)
+      } catch {
+        throw ServerError(.conflict, error.message)
+      }
+      (volume.id, volume.state) = (id, DynamicHostVolume.pending)
+      volume.nodePool = state.node(volume.nodeID)?.value.nodePool ?? ""
+      return Self.entry(storing: volume)
+    }
+    let stored: DynamicHostVolume = try Self.hostVolume(id, specification.namespace, in: reader)
+    var volume: DynamicHostVolume = isNew ? stored : try Self.checked(specification, reader)
+    let outcome: HostVolumeOutcome
+    do {
+      outcome = try await ask(method, about: volume)
+    } catch {
+      throw ServerError(error.kind, "\(error.message). Repeat the request with -id \(id), or delete the volume")
+    }
+    guard outcome.error.isEmpty else {
+      if isNew { _ = try await remove(hostVolume: id) }
+      throw ServerError(.invalid, outcome.error)
+    }
+    (volume.hostPath, volume.capacityBytes) = (outcome.hostPath, outcome.capacityBytes)
+    (volume.nodePool, volume.state) = (stored.nodePool, DynamicHostVolume.ready)
+    _ = try await core.propose { [volume] state throws(ServerError) in
+      guard try Self.hostVolume(id, volume.namespace, in: state).modifyIndex == stored.modifyIndex else {
+        throw ServerError(
+          .conflict, "volume \(id) was changed by another request meanwhile: repeat this one with -id \(id)")
+      }
+      var payload: HostVolumeChange = HostVolumeChange()
+      payload.volume = volume
+      payload.evaluations = systemEvaluations(state)
+      return .hostVolumeChange(payload)
+    }
+    return try Self.hostVolume(id, volume.namespace, in: reader)
+  }
+
+  private func ask(_ method: String, about volume: DynamicHostVolume) async throws(ServerError) -> HostVolumeOutcome {
+    do throws(RPCError) {
+      return try await clients.call(node: volume.nodeID, method, volume, timeout: Self.hostVolumeTimeout)
+    } catch {
+      throw ServerError(.unavailable, "node \(volume.nodeID) did not answer about volume \"\(volume.name)\": \(error)")
+    }
+  }
+
+  private static func checked(_ specification: DynamicHostVolume, _ state: StateReader) throws(ServerError)
+    -> DynamicHostVolume
+  {
+    let old: DynamicHostVolume? =
+      specification.id.isNone ? nil : try hostVolume(specification.id, specification.namespace, in: state)
+    var volume: DynamicHostVolume = specification
+    volume.canonicalize(updating: old)
+    let problems: [String] = volume.problems(updating: old)
+    guard problems.isEmpty else {
+      throw ServerError(.invalid, "volume validation failed: \(problems.joined(separator: "; "))")
+    }
+    if let old,
+      volume.requestedCapabilities != old.requestedCapabilities || !["", old.hostPath].contains(volume.hostPath)
+    {
+      try requireUnused(old, state)
+    }
+    return volume
+  }
+
+  private static func hostVolume(_ id: Identifier, _ namespace: String, in state: StateReader) throws(ServerError)
+    -> DynamicHostVolume
+  {
+    guard let volume = state.hostVolumes[id]?.value, volume.namespace == namespace else {
+      throw ServerError(.notFound, "volume not found: namespace \"\(namespace)\" has no host volume \(id)")
+    }
+    return volume
+  }
+
+  private static func requireUnused(_ volume: DynamicHostVolume, _ state: StateReader) throws(ServerError) {
+    let users: [String] = state.allocations(using: volume).prefix(10).map(\.value.id.description)
+    guard users.isEmpty else {
+      throw ServerError(
+        .conflict, "volume \(volume.id) in use by allocations \(users.joined(separator: ", ")): stop them first")
+    }
+  }
+
+  /// Evaluates the jobs of claims that end, whose allocations may have been waiting for the claimed volume.
+  private static func evaluations(releasing claims: [HostVolumeClaim], _ state: StateReader) -> [Evaluation] {
+    var random: SystemRandomNumberGenerator = SystemRandomNumberGenerator()
+    return Set(claims.map { JobKey($0.namespace, $0.jobID) }).sorted().compactMap { key in
+      guard let job = state.job(key), !job.isStopped else { return nil }
+      return Evaluation(of: job.spec.value, because: .nodeUpdate, random: &random)
+    }
+  }
+
+  private static func entry(storing volume: DynamicHostVolume) -> LogEntry {
+    var payload: HostVolumeChange = HostVolumeChange()
+    payload.volume = volume
+    return .hostVolumeChange(payload)
+  }
+
+  private func remove(hostVolume id: Identifier) async throws(ServerError) -> UInt64 {
+    try await core.propose { state throws(ServerError) in
+      var payload: HostVolumeChange = HostVolumeChange()
+      payload.removedVolume = id
+      payload.evaluations = Self.evaluations(
+        releasing: state.hostVolumeClaims.map(\.value.value).filter { $0.volumeID == id }, state)
+      return .hostVolumeChange(payload)
+    }.index
+  }
+}
