@@ -121,13 +121,14 @@ let modules: [Target] = [
   module("Node/Netlink", ["CNetlink", "Linux"]),
   module("Node/CNI", ["CNIPlugins", "Codec", "Linux", "Netlink"]),
   module("Node/ProxyConfig", ["Codec"]),
-  module("Node/Supervisor", ["Isolation", "Linux"]),
-  module("Node/Artifact", ["AWS", "BaseEncoding", "CArchive", "CZ", "Digests", "HTTP", "Linux"]),
-  module("Node/Images", ["Artifact", "BaseEncoding", "CArchive", "Codec", "Digests", "HTTP", "Linux"]),
-  module("Node/Drivers", ["Codec", "Images", "Isolation", "Linux", "Model", "Supervisor"]),
-  module("Node/Devices", ["Codec", "Linux", "Model"]),
+  module("Node/Supervisor", ["Async", "Isolation", "Linux"]),
+  module("Node/Artifact", ["AWS", "Async", "BaseEncoding", "CArchive", "CZ", "Digests", "HTTP", "Linux"]),
+  module("Node/Images", ["Artifact", "Async", "BaseEncoding", "CArchive", "Codec", "Digests", "HTTP", "Linux"]),
+  module("Node/Drivers", ["Async", "Codec", "Images", "Isolation", "Linux", "Model", "Supervisor"]),
+  module("Node/Devices", ["Async", "Codec", "Linux", "Model"]),
   module("Node/Proxy", ["CGnuTLS", "CNet", "CNghttp2", "Codec", "Linux", "Log", "ProxyConfig"]),
-  module("Node/Plugins", ["Codec", "Devices", "Drivers", "GRPC", "HCL", "Isolation", "Linux", "Log", "Model"]),
+  module(
+    "Node/Plugins", ["Async", "Codec", "Devices", "Drivers", "GRPC", "HCL", "Isolation", "Linux", "Log", "Model"]),
   module("Node/NVIDIA", ["CNVML", "Codec", "Devices", "Linux", "Model", "YAML"]),
   module(
     "Node/Client",
@@ -140,11 +141,12 @@ let modules: [Target] = [
   module("Node/Doctor", ["CNI", "CTimex", "Client", "Codec", "Drivers", "Isolation", "Linux", "TLS"]),
 
   module(
-    "Integrations/Login", ["BaseEncoding", "Codec", "Digests", "FilterExpression", "HTTP", "JWT", "Linux", "Model"]),
-  module("Integrations/AWS", ["Codec", "HTTP", "Linux"]),
-  module("Integrations/Cloud", ["AWS", "Codec", "HTTP", "JWT", "Linux", "RegularExpression"]),
-  module("Integrations/ConsulAPI", ["BaseEncoding", "Codec", "HTTP", "Linux", "Log", "Telemetry"]),
-  module("Integrations/VaultAPI", ["Codec", "HTTP"]),
+    "Integrations/Login",
+    ["Async", "BaseEncoding", "Codec", "Digests", "FilterExpression", "HTTP", "JWT", "Linux", "Model"]),
+  module("Integrations/AWS", ["Async", "Codec", "HTTP", "Linux"]),
+  module("Integrations/Cloud", ["AWS", "Async", "Codec", "HTTP", "JWT", "Linux", "RegularExpression"]),
+  module("Integrations/ConsulAPI", ["Async", "BaseEncoding", "Codec", "HTTP", "Linux", "Log", "Telemetry"]),
+  module("Integrations/VaultAPI", ["Async", "Codec", "HTTP"]),
   module("Integrations/LogForwarding", ["CNet", "Codec", "HTTP", "Linux", "Log", "Supervisor", "TLS", "Transport"]),
   module("Integrations/CSI", ["GRPC", "Model"]),
 
@@ -166,8 +168,8 @@ let modules: [Target] = [
   module(
     "Interface/CommandLine",
     [
-      "CCommit", "Codec", "ConsulAPI", "HCL", "HCLSchema", "HTTP", "Images", "Jobspec", "Linux", "Model", "Server",
-      "TLS", "TemplateEngine", "VaultAPI",
+      "Async", "CCommit", "Codec", "ConsulAPI", "HCL", "HCLSchema", "HTTP", "Images", "Jobspec", "Linux", "Model",
+      "Server", "TLS", "TemplateEngine", "VaultAPI",
     ]),
 
   module("CNIPlugins", ["Codec", "Linux", "Netlink"], path: "cni-plugins/Plugins"),

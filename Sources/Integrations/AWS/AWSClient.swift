@@ -1,3 +1,4 @@
+internal import Async
 public import Codec
 internal import HTTP
 internal import Linux
@@ -68,7 +69,7 @@ public final class AWSClient: Sendable {
   private func send(_ request: HTTPClientRequest, to service: AWSService, action: String)
     async throws(AWSError) -> [UInt8]
   {
-    var attempt: Int = 1
+    var backoff: Backoff = Backoff(first: .milliseconds(400), limit: .milliseconds(12_800))
     while true {
       do throws(AWSError) {
         let (status, body) = try await chain.http.exchange(signed(request, for: service))
@@ -76,11 +77,9 @@ public final class AWSClient: Sendable {
         return body
       } catch {
         if error.isExpiry { lease.withLock { $0 = nil } }
-        guard error.isTransient || error.isExpiry, attempt < chain.configuration.attempts else { throw error }
-        let pause: Int = 200 << min(attempt, 6)
-        // Backoff with jitter, as AWS asks of throttled callers. Cancellation ends it with the last error.
-        guard (try? await Task.sleep(for: .milliseconds(Int.random(in: pause / 2...pause)))) != nil else { throw error }
-        attempt += 1
+        guard error.isTransient || error.isExpiry, backoff.attempts + 1 < chain.configuration.attempts,
+          await backoff.wait()
+        else { throw error }
       }
     }
   }

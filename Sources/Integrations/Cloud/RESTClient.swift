@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import HTTP
 
@@ -7,7 +8,7 @@ struct RESTClient: Sendable {
   private let timeout: Duration
   private let attempts: Int
 
-  private static let longestPause: Int = 30
+  private static let longestPause: Duration = .seconds(30)
 
   /// For a provider's API.
   init() { (http, timeout, attempts) = (HTTPClient(), .seconds(30), 4) }
@@ -46,7 +47,7 @@ struct RESTClient: Sendable {
   private func send(_ request: HTTPClientRequest) async throws(CloudError) -> [UInt8] {
     var request: HTTPClientRequest = request
     request.timeout = timeout
-    var attempt: Int = 1
+    var backoff: Backoff = Backoff(first: .milliseconds(400), limit: Self.longestPause)
     while true {
       let (response, body): (HTTPClientResponse, [UInt8])
       do throws(HTTPClientError) {
@@ -59,13 +60,10 @@ struct RESTClient: Sendable {
       if status == 200 { return body }
       let document: JSONValue? = Self.decoded(body)
       let error: CloudError = Self.error(request, status, document)
-      let asked: Int = max(response.headers["Retry-After"].flatMap { Int($0) } ?? 0, 0)
-      guard Self.isTransient(status, document), attempt < attempts, asked <= Self.longestPause else { throw error }
-      let backoff: Int = 200 << attempt
-      let pause: Duration = max(.seconds(asked), .milliseconds(Int.random(in: backoff / 2...backoff)))
-      // Backoff with jitter, or what Retry-After asks for. Cancellation ends it with the last error.
-      guard (try? await Task.sleep(for: pause)) != nil else { throw error }
-      attempt += 1
+      let asked: Duration = RetryAfter.pause(response.headers["Retry-After"]) ?? .zero
+      guard Self.isTransient(status, document), backoff.attempts + 1 < attempts, asked <= Self.longestPause,
+        await backoff.wait(atLeast: asked)
+      else { throw error }
     }
   }
 

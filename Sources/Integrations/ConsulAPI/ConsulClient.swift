@@ -1,3 +1,4 @@
+internal import Async
 internal import BaseEncoding
 public import Codec
 public import HTTP
@@ -134,7 +135,7 @@ public final class ConsulClient: Sendable {
       let words = String(decoding: bytes.prefix(Self.longestQuote), as: UTF8.self).split(whereSeparator: \.isWhitespace)
       var error = ConsulError(
         "\(what) gave \(response.status): \(words.joined(separator: " "))", status: response.status.rawValue)
-      error.retryAfter = response.headers["Retry-After"].flatMap { UInt16($0) }.map { .seconds($0) }
+      error.retryAfter = RetryAfter.pause(response.headers["Retry-After"])
       throw error
     }
     let index = response.headers["X-Consul-Index"].flatMap { UInt64($0) } ?? 0

@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import HTTP
 public import Log
@@ -32,16 +33,16 @@ public final class ConsulRegistrar: Sendable {
     var generation: UInt64 = 0
     /// Counts those of the changes that took a service away.
     var removals: UInt64 = 0
-    /// Who waits for a whole pass that begins from now on.
-    var waiters: [AsyncStream<Never>.Continuation] = []
+    /// Counts the calls of `flush`, and those that a whole pass has followed.
+    var flushes: (asked: UInt64, done: UInt64) = (0, 0)
   }
 
   private let client: ConsulClient
   private let owner: ConsulOwner
   private let log: Logger
   private let state: Mutex<State> = Mutex(State())
-  private let alarm: (stream: AsyncStream<Void>, continuation: AsyncStream<Void>.Continuation) =
-    AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
+  private let workArrived: Signal = Signal()
+  private let passEnded: Signal = Signal()
 
   /// Between two looks at the checks. The Consul agent has no blocking query for them.
   private static let checkInterval: Duration = .seconds(1)
@@ -67,26 +68,23 @@ public final class ConsulRegistrar: Sendable {
       state.workloads[key] = marked
       state.generation += 1
     }
-    alarm.continuation.yield()
+    workArrived.notify()
   }
 
   /// Passes the result of a script check on to its TTL check, as soon as that is registered.
   public func report(check id: String, status: String, output: String) {
     state.withLock { $0.reports[id] = ["Status": .string(status), "Output": .string(output)] }
-    alarm.continuation.yield()
+    workArrived.notify()
   }
 
   /// Returns when Consul has been told what is wanted now, when that has failed, or after `timeout`.
   public func flush(timeout: Duration) async {
-    let (stream, waiter) = AsyncStream<Never>.makeStream()
-    state.withLock { $0.waiters.append(waiter) }
-    alarm.continuation.yield()
-    let timer = Task {
-      try? await Task.sleep(for: timeout)
-      waiter.finish()
+    let flush: UInt64 = state.withLock { state in
+      state.flushes.asked += 1
+      return state.flushes.asked
     }
-    for await _ in stream {}
-    timer.cancel()
+    workArrived.notify()
+    await passEnded.wait(for: timeout) { state.withLock { $0.flushes.done >= flush } }
   }
 
   /// Works until the task is cancelled. All workloads that exist must be set before: the services of others are removed.
@@ -95,15 +93,14 @@ public final class ConsulRegistrar: Sendable {
     var compared: (generation: UInt64, at: ContinuousClock.Instant)?
     var observed: [String: ConsulObservation] = [:]
     var failure: ConsulError?
-    var delay = Self.checkInterval / 2
+    var backoff: Backoff = Backoff(first: Self.checkInterval, limit: Self.comparisonInterval)
     // An agent may have several registrars, which share the gauges.
     var counted: (services: Int, checks: Int) = (0, 0)
     let failures: CounterMetric = Metrics.counter("client.consul.sync_failure")
-    var alarms = alarm.stream.makeAsyncIterator()
     while !Task.isCancelled {
-      let (workloads, generation, removals, waiters) = state.withLock { state in
-        defer { state.waiters = [] }
-        return (state.workloads, state.generation, state.removals, state.waiters)
+      let mark: Signal.Mark = workArrived.mark
+      let (workloads, generation, removals, flushes) = state.withLock {
+        ($0.workloads, $0.generation, $0.removals, $0.flushes.asked)
       }
       let wanted = workloads.values.flatMap(\.services)
       let hasChanged = compared?.generation != generation
@@ -115,19 +112,21 @@ public final class ConsulRegistrar: Sendable {
         }
         try await sendReports(for: wanted, known: pass.checks)
         if failure != nil { log.info("Consul answers again") }
-        (failure, delay) = (nil, Self.checkInterval / 2)
+        failure = nil
+        backoff.reset()
       } catch {
         if failure == nil, !Task.isCancelled {
           log.warn("failed to update the services in Consul, retrying", (key: "error", value: error.description))
         }
-        (failure, delay) = (error, min(delay * 2, Self.comparisonInterval))
+        failure = error
         failures.add()
       }
       let all: ConsulObservation = pass.observation(of: wanted, outage: nil)
       Metrics.gauge("client.consul.services").add(Double(all.registered.count - counted.services))
       Metrics.gauge("client.consul.checks").add(Double(all.checks.count - counted.checks))
       counted = (all.registered.count, all.checks.count)
-      for waiter in waiters { waiter.finish() }
+      state.withLock { $0.flushes.done = flushes }
+      passEnded.notify()
       observed = observed.filter { workloads[$0.key] != nil }
       for (key, workload) in workloads {
         let observation = pass.observation(of: workload.services, outage: failure)
@@ -135,15 +134,12 @@ public final class ConsulRegistrar: Sendable {
         observed[key] = observation
       }
       let watches = wanted.contains { $0.isWatched && !$0.registration.checks.isEmpty }
-      var pause = watches ? Self.checkInterval : Self.comparisonInterval
-      if let failure { pause = min(failure.retryAfter ?? .zero, .seconds(60)) + delay * Double.random(in: 0.5...1) }
-      // After a failure, changes wait their turn: a Consul in trouble is not asked more often for them.
-      if failure != nil { try? await Task.sleep(for: pause) }
-      let timer = Task { [alarm, rest = failure == nil ? pause : .zero] in
-        if (try? await Task.sleep(for: rest)) != nil { alarm.continuation.yield() }
+      if let failure {
+        // Changes wait their turn: a Consul in trouble is not asked more often for them.
+        await backoff.wait(atLeast: failure.retryAfter.map { min($0, .seconds(60)) })
+      } else {
+        await workArrived.wait(after: mark, for: watches ? Self.checkInterval : Self.comparisonInterval)
       }
-      await alarms.next()
-      timer.cancel()
     }
   }
 

@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import HTTP
 
@@ -29,7 +30,7 @@ public struct VaultError: Error, Sendable, Equatable, CustomStringConvertible {
     }
     words = String(words.split(whereSeparator: \.isWhitespace).joined(separator: " ").prefix(300))
     self.init("\(request) answered \(status)" + (words.isEmpty ? "" : ": " + words), status: status)
-    retryAfter = headers["Retry-After"].flatMap { UInt16($0) }.map { .seconds(min($0, 60)) }
+    retryAfter = RetryAfter.pause(headers["Retry-After"]).map { min($0, .seconds(60)) }
   }
 
   private static func texts(in values: [JSONValue]) -> [String] {

@@ -1,3 +1,4 @@
+internal import Async
 public import Codec
 internal import Linux
 public import Model
@@ -40,7 +41,7 @@ public actor DeviceManager {
     let plugin: Plugin
     var process: PluginProcess?
     var groups: [NodeDeviceResource] = []
-    var pause = DeviceManager.firstPause
+    var backoff: Backoff = Backoff(first: .seconds(1), limit: .seconds(60), jitter: false)
     /// Counts starts: what an earlier process still says is not heard.
     var generation = 0
     /// It said that this host has nothing for it, and is started again by `refresh`.
@@ -50,8 +51,6 @@ public actor DeviceManager {
     var source: (any DeviceSource)?
   }
 
-  static let firstPause = Duration.seconds(1)
-  static let longestPause = Duration.seconds(60)
   private static let answerTime = Duration.seconds(10)
 
   private var running: [String: Running] = [:]
@@ -199,7 +198,7 @@ public actor DeviceManager {
         process.stop()
         return await set([], of: name)
       }
-      running[name]?.pause = Self.firstPause
+      running[name]?.backoff.reset()
       await fingerprint(name)
     } catch let error as DeviceError {
       if let handshake = error.handshake {
@@ -256,13 +255,9 @@ public actor DeviceManager {
       return
     }
     running[name]?.process = nil
-    running[name]?.pause = min(plugin.pause * 2, Self.longestPause)
-    if let error { report("\(error.message); it is started again in \(plugin.pause)") }
-    let pause = plugin.pause
-    Task { [weak self] in
-      do { try await Task.sleep(for: pause) } catch { return }
-      await self?.launch(name)
-    }
+    let pause: Duration = running[name]?.backoff.next() ?? .zero
+    if let error { report("\(error.message); it is started again in \(pause)") }
+    Task { [weak self] in if await sleep(for: pause) { await self?.launch(name) } }
     await set(
       plugin.groups.map { group in
         var group = group

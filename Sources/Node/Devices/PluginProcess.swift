@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Glibc
 internal import Linux
@@ -57,8 +58,8 @@ final class PluginProcess: Sendable {
     // Signals of the agent's terminal are the agent's; a plugin ends when its input does.
     request.newSession = true
     pid = try request.start()
-    let reading = OwnedDescriptor(fromPlugin)
-    let writing = OwnedDescriptor(toPlugin)
+    let reading = OpenFile(fromPlugin)
+    let writing = OpenFile(toPlugin)
     try DetachedThread.start(named: "device-plugin") { [self] in read(from: reading.descriptor) }
     try DetachedThread.start(named: "device-plugin") { [self] in write(to: writing) }
   }
@@ -76,7 +77,7 @@ final class PluginProcess: Sendable {
     let name = name
     let method = request.method
     let timer = Task { [weak self] in
-      do { try await Task.sleep(for: timeout) } catch { return }
+      guard await sleep(for: timeout) else { return }
       self?.finish(number, .failure(DeviceError(name, "it did not answer \(method) within \(timeout)")))
     }
     defer { timer.cancel() }
@@ -104,14 +105,14 @@ final class PluginProcess: Sendable {
     hasOutput.signal()
     Task { [self] in
       // Not cancelled by anyone: the process must not stay.
-      try? await Task.sleep(for: .seconds(2))
+      await sleep(for: .seconds(2))
       state.withLock { if !$0.isReaped { _ = kill(pid, SIGKILL) } }
     }
   }
 
   // MARK: Threads
 
-  private func write(to pipe: OwnedDescriptor) {
+  private func write(to pipe: OpenFile) {
     while true {
       hasOutput.wait()
       let (lines, isOver) = state.withLock { state in
@@ -200,10 +201,4 @@ final class PluginProcess: Sendable {
     for continuation in waiting { continuation.resume(returning: .failure(error)) }
     onEnd(error)
   }
-}
-
-/// A descriptor that a thread's body holds on to.
-private final class OwnedDescriptor: Sendable {
-  let descriptor: FileDescriptor
-  init(_ descriptor: consuming FileDescriptor) { self.descriptor = descriptor }
 }

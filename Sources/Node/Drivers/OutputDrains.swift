@@ -1,3 +1,4 @@
+internal import Async
 internal import Glibc
 internal import Isolation
 internal import Linux
@@ -41,14 +42,10 @@ public struct OutputDrains: Sendable {
     (plain.network, plain.secretVariables, plain.directories.secretsMount) = (TaskNetwork(), [], nil)
     sandbox.joinNetwork(of: plain)
     let handle: TaskHandle = try await tasks.start(plain, sandbox: sandbox)
-    let deadline = ContinuousClock.now + .seconds(30)
-    // The second is opened last.
-    while !Self.hasReader(paths.errors) {
-      // Nothing signals that a FIFO has got a reader, so it is polled.
-      guard ContinuousClock.now < deadline, (try? await Task.sleep(for: .milliseconds(5))) != nil else {
-        await remove(handle)
-        throw DriverError(.system, "\(program) -drain has not opened \(paths.errors)")
-      }
+    // The second is opened last. Nothing signals that a FIFO has got a reader, so it is polled.
+    guard await waitUntil(within: .seconds(30), every: .milliseconds(5), { Self.hasReader(paths.errors) }) else {
+      await remove(handle)
+      throw DriverError(.system, "\(program) -drain has not opened \(paths.errors)")
     }
     return handle
   }

@@ -1,3 +1,4 @@
+internal import Async
 public import Supervisor
 
 /// This agent's connection to the node's supervisor, made anew whenever it breaks; tasks run on meanwhile.
@@ -70,14 +71,13 @@ public actor SupervisorLink {
       client = nil
       known = []
       // Somebody waits for a task: find it again. Backs off, for a supervisor that cannot start must not be hammered.
-      var delay = Duration.milliseconds(50)
+      var backoff: Backoff = Backoff(first: .milliseconds(50), limit: .seconds(2), jitter: false)
       while !waiters.isEmpty, !isClosed, client == nil {
         do throws(SupervisorError) {
           _ = try await connection()
         } catch {
           // Cancellation cannot happen here: nobody holds this task.
-          try? await Task.sleep(for: delay)
-          delay = min(delay * 2, .seconds(2))
+          await backoff.wait()
         }
       }
     }
@@ -151,8 +151,7 @@ public actor SupervisorLink {
   /// Whether the connection is what failed and there is time for another; waits until its end can have been noticed.
   private func mayAskAgain(after error: SupervisorError, until deadline: ContinuousClock.Instant) async -> Bool {
     guard error.kind == .disconnected, !isClosed, ContinuousClock.now < deadline else { return false }
-    do { try await Task.sleep(for: .milliseconds(20)) } catch { return false }
-    return true
+    return await sleep(for: .milliseconds(20))
   }
 
   /// Returns when the task has ended; nil when the supervisor knows no such task.

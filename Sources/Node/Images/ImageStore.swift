@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Glibc
 public import Linux
@@ -32,7 +33,7 @@ public final class ImageStore: Sendable {
     if request.credentials?.isEmpty == true { normalized.credentials = nil }
     let request = normalized
     do throws(ImageError) {
-      let cached = try await onThread { [self] () -> Image? in
+      let cached = try await blocking { [self] () -> Image? in
         let catalog = try catalog()
         guard request.policy == .ifMissing, let name = try CachedName(request, catalog, settings), name.isAllowed
         else { return nil }
@@ -58,20 +59,16 @@ public final class ImageStore: Sendable {
     do throws(ImageError) {
       return try await lease(to: holder) {
         try await assemble(ProgressTracker(image: name ?? "") { _ in }) { assembly in
-          let cancellation = Cancellation()
-          let members = try await withTaskCancellationHandler {
-            try await onThread { [settings] in
-              try ImageArchive(
-                archive, scratch: assembly.scratch, limits: settings.limits, checkCancellation: cancellation.check)
+          let members = try await BlockingPool.shared.runCancellable { [settings] cancellation in
+            try ImageArchive(archive, scratch: assembly.scratch, limits: settings.limits) {
+              if cancellation.isCancelled { throw ImageError.cancelled }
             }
-          } onCancel: {
-            cancellation.cancel()
           }
           let selection = try await members.select(name)
-          let document = try await onThread { try ConfigurationDocument(parsing: selection.configuration) }
+          let document = try await blocking { try ConfigurationDocument(parsing: selection.configuration) }
           try await assembly.store(document, layers: selection.layers, from: members)
           let label = NameRecord(name: "archive:" + (name.map { printable($0) } ?? document.id.short))
-          try await onThread { try assembly.catalog.setName(label, of: document.id.description) }
+          try await blocking { try assembly.catalog.setName(label, of: document.id.description) }
           return document.id.description
         }
       }
@@ -115,7 +112,7 @@ public final class ImageStore: Sendable {
   private func lease(to holder: String?, obtain: () async throws -> String) async throws(ImageError) -> Image {
     for _ in 0..<3 {
       let id = try await outcome(of: obtain).get()
-      if let image = try await onThread({ [self] in try catalog().lease(id, to: holder) }) { return image }
+      if let image = try await blocking({ [self] in try catalog().lease(id, to: holder) }) { return image }
     }
     throw ImageError(.temporary, "it was removed again before it could be used: is the disk nearly full?")
   }
@@ -125,13 +122,13 @@ public final class ImageStore: Sendable {
     -> String
   {
     guard geteuid() == 0 else { throw ImageError(.system, "unpacking an image needs an agent that runs as root") }
-    let catalog = try await onThread { [self] in try self.catalog() }
+    let catalog = try await blocking { [self] in try self.catalog() }
     func attempt() async throws(ImageError) -> String {
-      let scratch = try await onThread { try catalog.beginPull() }
+      let scratch = try await blocking { try catalog.beginPull() }
       let assembly = ImageAssembly(
         catalog: catalog, settings: settings, claims: claims, tracker: tracker, scratch: scratch)
       let result = await outcome { try await body(assembly) }
-      try await onThread { catalog.endPull(scratch) }
+      try await blocking { catalog.endPull(scratch) }
       return try result.get()
     }
     do throws(ImageError) {
@@ -146,7 +143,7 @@ public final class ImageStore: Sendable {
   private func ifPresent<Value: Sendable>(
     _ body: @escaping @Sendable (Catalog) throws -> Value
   ) async throws(ImageError) -> Value? {
-    try await onThread { [self] in Files.exists(directory) ? try body(try catalog()) : nil }
+    try await blocking { [self] in Files.exists(directory) ? try body(try catalog()) : nil }
   }
 
   /// Blocks.
@@ -156,16 +153,5 @@ public final class ImageStore: Sendable {
       opened = catalog
       return catalog
     }
-  }
-}
-
-/// Tells a thread that its task was cancelled.
-private final class Cancellation: Sendable {
-  private let isCancelled: Atomic<Bool> = Atomic(false)
-
-  func cancel() { isCancelled.store(true, ordering: .relaxed) }
-
-  func check() throws {
-    if isCancelled.load(ordering: .relaxed) { throw ImageError.cancelled }
   }
 }

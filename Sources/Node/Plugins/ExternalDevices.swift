@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Devices
 internal import GRPC
@@ -20,7 +21,7 @@ actor ExternalDevices: PluginRole, DeviceSource {
       repeat {
         // Devices are usable without statistics.
         try? await follow(connection.stream(.device, "Stats", request, of: DeviceStatsResponse.self))
-      } while (try? await Task.sleep(for: .seconds(5))) != nil
+      } while await sleep(for: .seconds(5))
     }
     defer { measuring.cancel() }
     try await connection.followFingerprints(.device, of: DeviceFingerprint.self) { @Sendable found in

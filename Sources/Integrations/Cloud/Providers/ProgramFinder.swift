@@ -1,3 +1,4 @@
+internal import Async
 internal import Glibc
 internal import Linux
 
@@ -13,16 +14,7 @@ struct ProgramFinder: ServerFinder {
   }
 
   func find() async throws(CloudError) -> [String] {
-    let outcome: Result<[String], CloudError> = await withCheckedContinuation { continuation in
-      do throws(SystemError) {
-        try DetachedThread.start(named: "auto-join", stackBytes: 0) {
-          continuation.resume(returning: Result { () throws(CloudError) in try run() })
-        }
-      } catch {
-        continuation.resume(returning: .failure(CloudError("\(error)")))
-      }
-    }
-    return try outcome.get()
+    try await BlockingPool.shared.run { () throws(CloudError) in try run() }
   }
 
   private func run() throws(CloudError) -> [String] {

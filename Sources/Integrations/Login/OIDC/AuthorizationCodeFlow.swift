@@ -1,8 +1,8 @@
+internal import Async
 internal import BaseEncoding
 public import Codec
 internal import HTTP
 internal import JWT
-internal import Linux
 public import Model
 
 /// The two steps of OpenID Connect's authorization code flow (Core 1.0 §3.1).
@@ -107,15 +107,7 @@ extension Authenticator {
     let claims: JSONObject = assertion.claims(clientID: config.clientID, now: now)
     do {
       if assertion.keySource == "nomad" { return try await signer(claims) }
-      return try await withCheckedThrowingContinuation { continuation in
-        do {
-          try DetachedThread.start(named: "assertion") {
-            continuation.resume(with: Result { try assertion.signed(claims, clientSecret: config.clientSecret) })
-          }
-        } catch {
-          continuation.resume(throwing: error)
-        }
-      }
+      return try await BlockingPool.shared.run { try assertion.signed(claims, clientSecret: config.clientSecret) }
     } catch {
       throw LoginError(.provider, "failed to sign the client assertion: \(error)")
     }

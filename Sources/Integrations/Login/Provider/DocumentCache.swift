@@ -1,3 +1,5 @@
+internal import Async
+
 /// Discovery documents and key sets. Anybody may attempt a login, so requests for one document are shared, and it is fetched at
 /// most once a second.
 actor DocumentCache {
@@ -35,7 +37,7 @@ actor DocumentCache {
     let start: ContinuousClock.Instant = fetches[source].map { $0.start + Self.shortestInterval } ?? now
     let task = Task { () -> Result<[UInt8], LoginError> in
       // Nobody cancels this task.
-      try? await Task.sleep(until: start)
+      await sleep(for: start - .now)
       do throws(LoginError) { return .success(try await source.client.get(source.url)) } catch {
         return .failure(error)
       }

@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Glibc
 internal import HTTP
@@ -56,10 +57,7 @@ struct RemoteSession: Sendable {
   private func converse(over socket: WebSocket, hasTerminal: Bool) async throws -> Int32 {
     if hasTerminal { try await Self.sendSize(over: socket) }
     let beating = Task {
-      while true {
-        try await Task.sleep(for: Self.heartbeat)
-        try await Self.send(ExecInput(), over: socket)
-      }
+      while await sleep(for: Self.heartbeat) { try await Self.send(ExecInput(), over: socket) }
     }
     defer { beating.cancel() }
     let userLeft = Mutexed(false)
@@ -121,35 +119,13 @@ struct RemoteSession: Sendable {
     try await socket.send(.text(String(decoding: JSON.encode(message), as: UTF8.self)))
   }
 
-  // MARK: Blocking calls, on threads of their own
-
-  /// The next bytes of standard input; empty at its end.
+  /// The next bytes of standard input; empty at its end, or when it cannot be read.
   private func readInput() async -> [UInt8] {
-    await onThread {
-      // An input that cannot be read has ended.
-      (try? FileDescriptor.duplicate(of: STDIN_FILENO).read(upTo: 16 << 10)) ?? []
-    } orElse: {
-      []
-    }
+    await BlockingPool.shared.run { (try? FileDescriptor.duplicate(of: STDIN_FILENO).read(upTo: 16 << 10)) ?? [] }
   }
 
   private func write(_ bytes: [UInt8], to descriptor: Int32) async {
-    await onThread {
-      terminal.write(bytes: bytes, to: descriptor)
-    } orElse: {
-    }
-  }
-
-  private func onThread<Value: Sendable>(
-    _ body: @escaping @Sendable () -> Value, orElse: () -> Value
-  ) async -> Value {
-    await withCheckedContinuation { continuation in
-      do throws(SystemError) {
-        try DetachedThread.start { continuation.resume(returning: body()) }
-      } catch {
-        continuation.resume(returning: orElse())
-      }
-    }
+    await BlockingPool.shared.run { terminal.write(bytes: bytes, to: descriptor) }
   }
 }
 

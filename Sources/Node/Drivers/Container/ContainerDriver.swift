@@ -1,3 +1,4 @@
+internal import Async
 public import Codec
 public import Images
 internal import Isolation
@@ -80,7 +81,7 @@ public struct ContainerDriver: SupervisedDriver {
     guard let image = await images.image(heldBy: Self.holder(task.allocationID, task.taskName)) else {
       throw DriverError(.system, "the image \(config.image.name) is no longer on this node: the next start pulls it")
     }
-    let made: (sandbox: Sandbox, notes: [String]) = try await Self.blocking { [settings] () throws(DriverError) in
+    let made: (sandbox: Sandbox, notes: [String]) = try await Self.files.run { [settings] () throws(DriverError) in
       try Self.makeSandbox(task, config, settings, image)
     }
     var request: TaskStart = task
@@ -163,22 +164,11 @@ public struct ContainerDriver: SupervisedDriver {
   private static func blocking<Value: Sendable>(
     _ what: String, _ body: @escaping @Sendable () throws(SystemError) -> Value
   ) async throws(DriverError) -> Value {
-    try await blocking { () throws(DriverError) in
+    try await files.run { () throws(DriverError) in
       do throws(SystemError) { return try body() } catch { throw DriverError(.system, "\(what): \(error)") }
     }
   }
 
-  /// Runs file system work on a thread of its own: a volume on a server that does not answer must not hold up other tasks.
-  private static func blocking<Value: Sendable>(
-    _ body: @escaping @Sendable () throws(DriverError) -> Value
-  ) async throws(DriverError) -> Value {
-    let result: Result<Value, DriverError> = await withCheckedContinuation { continuation in
-      do throws(SystemError) {
-        try DetachedThread.start { continuation.resume(returning: Result(catching: body)) }
-      } catch {
-        continuation.resume(returning: .failure(DriverError(.system, "\(error)")))
-      }
-    }
-    return try result.get()
-  }
+  /// For file system work: a volume on a server that does not answer holds its thread, and must not starve the shared pool.
+  private static let files: BlockingPool = BlockingPool(named: "container", threads: 1024)
 }

@@ -1,3 +1,4 @@
+internal import Async
 internal import Linux
 
 /// A Java runtime of this host.
@@ -59,7 +60,7 @@ actor JavaRuntimes {
     for program in Self.candidates(homes: homes) {
       guard let status = try? FileStatus.of(program) else { continue }
       if known[program]?.status != status {
-        known[program] = Known(status: status, runtime: await Self.ask(program))
+        known[program] = Known(status: status, runtime: await BlockingPool.shared.run { Self.run(program) })
       }
       if let runtime = known[program]?.runtime, !result.contains(runtime) { result.append(runtime) }
     }
@@ -88,16 +89,6 @@ actor JavaRuntimes {
   private static func resolved(_ path: String) -> String? {
     guard let file = try? FileDescriptor.open(path, [.path]) else { return nil }
     return try? FileDescriptor.open("/proc/self/fd", [.path, .directory]).readSymbolicLink("\(file.number)")
-  }
-
-  private static func ask(_ program: String) async -> JavaRuntime? {
-    await withCheckedContinuation { continuation in
-      do throws(SystemError) {
-        try DetachedThread.start { continuation.resume(returning: run(program)) }
-      } catch {
-        continuation.resume(returning: nil)
-      }
-    }
   }
 
   /// Runs `java -version`, which prints to standard error; nil for a program that is no Java or does not answer in time.

@@ -1,3 +1,4 @@
+internal import Async
 public import Codec
 internal import Isolation
 internal import Linux
@@ -60,7 +61,7 @@ public struct QemuDriver: SupervisedDriver {
     if config.kvm == .required && !hasKVM {
       throw DriverError(.unsupported, "task \"\(task.taskName)\" needs KVM, and this node cannot open /dev/kvm")
     }
-    let (sandbox, notes): (Sandbox, [String]) = try await offPool { () throws(DriverError) in
+    let (sandbox, notes): (Sandbox, [String]) = try await BlockingPool.shared.run { () throws(DriverError) in
       var sandbox: Sandbox = try self.sandbox(for: task, config, program: program)
       if config.kvm != .unused && hasKVM { sandbox.devices.append(try KVMDevice.node(in: task.directories.layers)) }
       return (sandbox, try isolation.notes(of: task, config.isolation))
@@ -71,7 +72,9 @@ public struct QemuDriver: SupervisedDriver {
   /// Presses the guest's power button. Without `graceful_shutdown`, or if QEMU does not answer, it gets the signal.
   public func stop(_ handle: TaskHandle, signal: Int32) async throws(DriverError) {
     do throws(DriverError) {
-      try await offPool { () throws(DriverError) in try QMPConnection.pressPowerButton(in: try directory(of: handle)) }
+      try await BlockingPool.shared.run { () throws(DriverError) in
+        try QMPConnection.pressPowerButton(in: try directory(of: handle))
+      }
     } catch {
       try await self.signal(handle, signal)
     }
@@ -101,19 +104,6 @@ public struct QemuDriver: SupervisedDriver {
     try HostImages(settings: isolation.settings).expose(to: &sandbox, config)
     return sandbox
   }
-}
-
-/// Runs blocking work on a thread of its own.
-func offPool<Value: Sendable>(_ body: @escaping @Sendable () throws(DriverError) -> Value) async throws(DriverError)
-  -> Value
-{
-  try await withCheckedContinuation { (continuation: CheckedContinuation<Result<Value, DriverError>, Never>) in
-    do throws(SystemError) {
-      try DetachedThread.start { continuation.resume(returning: Result(catching: body)) }
-    } catch {
-      continuation.resume(returning: .failure(DriverError(.system, "\(error)")))
-    }
-  }.get()
 }
 
 extension String {

@@ -1,3 +1,4 @@
+internal import Async
 internal import Glibc
 internal import Isolation
 internal import Linux
@@ -9,16 +10,16 @@ actor QemuInstallation {
 
   /// The programs in the agent's PATH, by what follows `qemu-system-`.
   func emulators() async -> [String: String] {
-    (try? await offPool { () throws(DriverError) in Self.findEmulators() }) ?? [:]
+    await BlockingPool.shared.run { Self.findEmulators() }
   }
 
-  func hasKVM() async -> Bool { (try? await offPool { () throws(DriverError) in KVMDevice.isUsable }) ?? false }
+  func hasKVM() async -> Bool { await BlockingPool.shared.run { KVMDevice.isUsable } }
 
   /// Such as `7.2.22`; nil for a program that prints none.
   func version(of program: String) async -> String? {
     guard let status = try? FileStatus.of(program) else { return nil }
     if let known, known.status == status { return known.version }
-    let version: String? = try? await offPool { () throws(DriverError) in
+    let version: String? = await BlockingPool.shared.run {
       let request = SpawnRequest(path: program, arguments: [program, "--version"], environment: ["LC_ALL=C"])
       return (try? request.run(timeout: .seconds(30))).flatMap { Self.version(in: $0.output) }
     }

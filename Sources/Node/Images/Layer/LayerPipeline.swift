@@ -1,7 +1,12 @@
+internal import Async
 internal import Digests
+internal import Linux
 
 /// Fetches, decompresses and unpacks one layer in three concurrent stages, without storing the blob. The result may be
 /// used only if `run` returns: both digests are verified by then.
+///
+/// The stages wait for each other and for lower layers, so each has a thread of its own. In a pool, those that wait could
+/// hold every thread while the one that they wait for is queued.
 struct LayerPipeline: Sendable {
   let blob: Descriptor
   let diffID: ContentDigest
@@ -27,9 +32,13 @@ struct LayerPipeline: Sendable {
     }
     let result: Result<LayerWriter.Summary, ImageError> = await withTaskCancellationHandler {
       async let decoding = outcome {
-        do { try await onThread { try decode() } } catch { throw stop(ImageError(error)) }
+        do { try await DetachedThread.run(named: "image-decode") { try decode() } } catch {
+          throw stop(ImageError(error))
+        }
       }
-      let written = await outcome { try await onThread { try write(in: staging, lowerLayers) } }
+      let written = await outcome {
+        try await DetachedThread.run(named: "image-write") { try write(in: staging, lowerLayers) }
+      }
       if case .failure(let error) = written { tar.fail(error) }
       if case .failure(let error) = written, error.kind != .refused { compressed.fail(error) }
       return await decoding.flatMap { written }

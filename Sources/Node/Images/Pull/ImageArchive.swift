@@ -1,4 +1,5 @@
 internal import Artifact
+internal import Async
 internal import Codec
 internal import Digests
 internal import Linux
@@ -128,7 +129,7 @@ struct ImageArchive: BlobSource {
     guard member.blob.size <= ImageLimits.configurationBytes else {
       throw ImageError(.refused, "\(printable(name)) is larger than \(ImageLimits.configurationBytes >> 20) MiB")
     }
-    return try await onThread { try Files.read(member.file) }
+    return try await blocking { try Files.read(member.file) }
   }
 
   // MARK: - BlobSource
@@ -146,7 +147,8 @@ struct ImageArchive: BlobSource {
   func read(_ blob: Descriptor, into queue: ChunkQueue) async throws {
     if blob.size == 0 { return }
     let member = try members.values.first { $0.blob.digest == blob.digest } ?? member(Self.path(blob))
-    try await onThread {
+    // The first stage of a `LayerPipeline`: it waits for the second.
+    try await DetachedThread.run(named: "image-read") {
       let file = try FileDescriptor.open(member.file)
       while case let chunk = try file.read(upTo: ChunkQueue.chunkBytes), !chunk.isEmpty { try queue.push(chunk) }
     }

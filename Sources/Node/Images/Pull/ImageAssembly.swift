@@ -1,3 +1,4 @@
+internal import Async
 internal import Linux
 internal import Synchronization
 
@@ -17,13 +18,16 @@ protocol BlobSource: Sendable {
 /// Lets one pull at a time work on a layer.
 final class LayerClaims: Sendable {
   private let claimed: Mutex<Set<String>> = Mutex([])
+  private let released: Signal = Signal()
 
   func claim(_ key: String) async throws(ImageError) {
-    // Polling keeps cancellation simple, and the interval is small against the time that a layer takes.
-    while !claimed.withLock({ $0.insert(key).inserted }) { try await pause(.milliseconds(20)) }
+    guard await released.wait(until: { claimed.withLock { $0.insert(key).inserted } }) else { throw .cancelled }
   }
 
-  func release(_ key: String) { _ = claimed.withLock { $0.remove(key) } }
+  func release(_ key: String) {
+    _ = claimed.withLock { $0.remove(key) }
+    released.notify()
+  }
 }
 
 /// Brings the layers of one image into the store, several at a time, and then records the image.
@@ -68,7 +72,7 @@ struct ImageAssembly: Sendable {
     }
     try await fill(slots, from: source)
     let keys = slots.compactMap { slot in slot.result.withLock { $0?.key } }
-    try await onThread { try catalog.addImage(document, layers: keys) }
+    try await blocking { try catalog.addImage(document, layers: keys) }
   }
 
   /// Layers start lowest first, so one that waits for lower layers never keeps them from starting.
@@ -102,7 +106,7 @@ struct ImageAssembly: Sendable {
     let claim = "\(source.name) \(slot.stackedKey)"
     try await claims.claim(claim)
     defer { claims.release(claim) }
-    let stored = try await onThread { catalog.pinLayer([slot.diffID.hex, slot.stackedKey], for: scratch) }
+    let stored = try await blocking { catalog.pinLayer([slot.diffID.hex, slot.stackedKey], for: scratch) }
     var (key, record, staging): (String, LayerRecord, String?)
     // Knowing a private layer's digest must not be enough to get its content.
     if let stored, await isShared(stored.record, slot, source) {
@@ -121,7 +125,7 @@ struct ImageAssembly: Sendable {
         origins: [source.origin(of: slot.blob)])
     }
     if await source.isPublic { record.isPublic = true }
-    try await onThread { [key, record, staging] in try catalog.addLayer(key, record, from: staging, for: scratch) }
+    try await blocking { [key, record, staging] in try catalog.addLayer(key, record, from: staging, for: scratch) }
     slot.result.withLock { $0 = (key, record.isOpaque) }
     tracker.finishLayer(cachedBytes: staging == nil ? slot.blob.size : 0)
   }

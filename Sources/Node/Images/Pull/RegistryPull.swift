@@ -45,7 +45,7 @@ struct RegistryPull: Sendable {
   }
 
   func run() async throws -> String {
-    let cached = try await onThread { try CachedName(request, assembly.catalog, assembly.settings) }
+    let cached = try await blocking { try CachedName(request, assembly.catalog, assembly.settings) }
     let fallback = cached?.isAllowed == true && request.policy != .always ? cached?.id : nil
     // Another pull may have ended since the caller looked.
     if let fallback, request.policy == .ifMissing { return fallback }
@@ -71,7 +71,7 @@ struct RegistryPull: Sendable {
     var credentials = own
     do {
       if own == nil {
-        credentials = try await onThread { try NodeCredentials(assembly.settings).credentials(for: endpoint) }
+        credentials = try await blocking { try NodeCredentials(assembly.settings).credentials(for: endpoint) }
       }
     } catch {
       guard request.ignoresAuthFailure || endpoint.isMirror else { throw error }
@@ -81,7 +81,7 @@ struct RegistryPull: Sendable {
     } catch {
       guard ImageError(error).kind == .denied, !endpoint.isMirror else { throw error }
       let refused = credentials == nil ? [Grant.everybody, Grant.node] : [grant]
-      try await onThread { try assembly.catalog.revoke(refused, from: request.reference) }
+      try await blocking { try assembly.catalog.revoke(refused, from: request.reference) }
       guard request.ignoresAuthFailure, credentials != nil else { throw error }
       return try await pull(from: endpoint, as: nil, grant, cached, retries: retries)
     }
@@ -92,7 +92,7 @@ struct RegistryPull: Sendable {
     retries: Bool
   ) async throws -> String {
     let registries = assembly.settings.registries
-    var tls = try await onThread { try RegistryTrust.tls(for: endpoint, registries, scratch: assembly.scratch) }
+    var tls = try await blocking { try RegistryTrust.tls(for: endpoint, registries, scratch: assembly.scratch) }
     tls.skipVerify = !request.verifiesTLS
     let transport = RegistryTransport(client: client, settings: registries, registry: endpoint.host, tls: tls)
     let blobs = RegistryBlobs(
@@ -103,7 +103,7 @@ struct RegistryPull: Sendable {
     let name = NameRecord(
       name: request.reference.description, digest: digest,
       grants: [request.verifiesTLS ? proof : Grant.unverified(proof)])
-    try await onThread { try assembly.catalog.setName(name, of: id) }
+    try await blocking { try assembly.catalog.setName(name, of: id) }
     return id
   }
 

@@ -1,3 +1,4 @@
+internal import Async
 internal import Synchronization
 
 /// Lets concurrent callers with the same request wait for one pull. It is cancelled when the last of them gives up.
@@ -51,7 +52,7 @@ final class SharedPulls: Sendable {
       pulls[key] = pull
     }
     let timer = Task {
-      try await Task.sleep(for: min(request.timeout, .seconds(365 * 86400)))
+      guard await sleep(for: request.timeout) else { return }
       let seconds = request.timeout.components.seconds
       let limit = seconds > 0 ? "\(seconds) s" : "\(request.timeout)"
       continuation.yield(.end(.failure(ImageError(.timedOut, "it took more than \(limit): raise image_pull_timeout"))))

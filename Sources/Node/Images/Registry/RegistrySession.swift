@@ -1,6 +1,6 @@
+internal import Async
 internal import Codec
 internal import HTTP
-internal import Linux
 
 /// The requests of one pull to one repository: finds the scheme, answers challenges and waits out rate limits.
 actor RegistrySession {
@@ -37,14 +37,16 @@ actor RegistrySession {
     _ path: String, method: HTTPMethod = .get, headers: HTTPHeaders = [:], retries: Bool = true
   ) async throws(ImageError) -> HTTPClientResponse {
     var delays = retries ? Self.retryDelays[...] : []
-    var waits = 0
+    var backoff: Backoff = Backoff(first: .seconds(1), limit: .seconds(32), jitter: false)
     while true {
       do {
         return try await attempt(path, method, headers)
       } catch let limit as RateLimit {
-        waits += 1
-        let seconds = limit.seconds ?? 1 << min(waits - 1, 5)
-        guard retries, waits < Self.rateLimitedAttempts, seconds <= Self.longestWaitSeconds else { throw limit.error }
+        let usual: Duration = backoff.next()
+        let seconds: Int64 = limit.seconds ?? usual.components.seconds
+        guard retries, backoff.attempts < Self.rateLimitedAttempts, seconds <= Self.longestWaitSeconds else {
+          throw limit.error
+        }
         tracker.note("\(endpoint.host) limits requests: waiting \(seconds) s")
         try await pause(max(.seconds(seconds), .milliseconds(100)))
       } catch {
@@ -144,8 +146,7 @@ actor RegistrySession {
     let body = (try? await response.bytes(upTo: 64 << 10)) ?? []
     let detail = (try? JSON.decode(JSONValue.self, from: body))?["errors"]?.arrayValue?.first?["message"]?.stringValue
     let text = "\(server) answered \(response.status)" + (detail.map { " (\(printable($0)))" } ?? "")
-    let now = Timestamp(nanoseconds: Clock.realtimeNanoseconds)
-    let wait = response.headers["Retry-After"].flatMap { RetryAfter.seconds($0, now: now) }
+    let wait: Int64? = RetryAfter.pause(response.headers["Retry-After"])?.components.seconds
     switch response.status.rawValue {
     case 401, 403:
       let advice =
@@ -172,5 +173,5 @@ actor RegistrySession {
 
 /// Waits between two attempts.
 func pause(_ duration: Duration) async throws(ImageError) {
-  do { try await Task.sleep(for: duration) } catch { throw .cancelled }
+  guard await sleep(for: duration) else { throw .cancelled }
 }

@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Glibc
 internal import Linux
@@ -182,7 +183,7 @@ final class Catalog: Sendable {
     }
     guard let first = pending.first else { return }
     // On any failure the layers stay unmarked, and the next pull tries again.
-    try? DetachedThread.start(named: "image-sync") {
+    BlockingPool.shared.submit {
       guard (try? first.synchronizeFileSystem()) != nil else { return }
       for layer in pending { _ = try? layer.open(Array(StoreIndex.syncedMarker.utf8), [.writeOnly, .create]) }
     }

@@ -1,3 +1,4 @@
+internal import Async
 internal import Drivers
 internal import GRPC
 internal import Glibc
@@ -90,9 +91,12 @@ struct ExternalCommand: Sendable {
     }
   }
 
+  /// Every session keeps a thread busy for as long as its user likes.
+  private static let polls: BlockingPool = BlockingPool(named: "plugin-exec", threads: 1024)
+
   /// Not for long, so that a cancellation or a new terminal size is noticed.
   private func wait(for interest: EventQueue.Interest, _ stream: OpenFile) async throws {
     try Task.checkCancellation()
-    _ = try await blocking { try Linux.poll(stream.descriptor, interest, timeoutMilliseconds: 200) }
+    _ = try await Self.polls.run { try Linux.poll(stream.descriptor, interest, timeoutMilliseconds: 200) }
   }
 }

@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Drivers
 internal import GRPC
@@ -31,6 +32,7 @@ actor ExternalDriver: TaskDriver, PluginRole {
   private let onChange: @Sendable () async -> Void
   private let onEvent: PluginManager.EventHandler
   private var connection: PluginConnection?
+  private let connected: Signal = Signal()
   private var health = DriverFingerprint(detected: true, healthy: false, description: "its plugin is starting")
   private var hostMHz: Int?
   /// By the attempt's name.
@@ -52,11 +54,12 @@ actor ExternalDriver: TaskDriver, PluginRole {
   func serve(_ connection: PluginConnection, _ record: PluginRecord, ready: @Sendable () async -> Void) async throws {
     description.withLock { $0 = (record.capabilities ?? Capabilities(), record.taskSchema) }
     self.connection = connection
+    connected.notify()
     let listening = Task {
       repeat {
         // Tasks run without their events.
         try? await forward(connection.stream(.driver, "TaskEvents", of: DriverEvent.self))
-      } while (try? await Task.sleep(for: .seconds(5))) != nil
+      } while await sleep(for: .seconds(5))
     }
     defer { listening.cancel() }
     try await connection.followFingerprints(.driver, of: DriverHealth.self) { @Sendable found in
@@ -82,8 +85,8 @@ actor ExternalDriver: TaskDriver, PluginRole {
     }
   }
 
-  private func currentConnection(within patience: Duration) async throws(DriverError) -> PluginConnection {
-    _ = await waitUntil(within: patience) { connection != nil }
+  private func currentConnection(within limit: Duration) async throws(DriverError) -> PluginConnection {
+    await connected.wait(for: limit) { connection != nil }
     guard let connection else {
       throw DriverError(.system, "driver \"\(name)\" does not run now: \(health.description)")
     }
@@ -140,10 +143,10 @@ actor ExternalDriver: TaskDriver, PluginRole {
     _ task: TaskStart, config: [UInt8], _ handle: TaskHandle, _ own: Capabilities, at connection: PluginConnection
   ) async throws {
     if hostMHz == nil {
-      let (cores, speed): (Int, Int) = try await blocking { [settings] in settings.processor() }
+      let (cores, speed): (Int, Int) = await BlockingPool.shared.run { [settings] in settings.processor() }
       hostMHz = cores * speed
     }
-    var request: TaskConfig = try await blocking { [hostMHz] in
+    var request: TaskConfig = await BlockingPool.shared.run { [hostMHz] in
       TaskConfig(task, own, drain: handle.pid, hostMHz: hostMHz ?? 0)
     }
     request.config = config
@@ -181,12 +184,12 @@ actor ExternalDriver: TaskDriver, PluginRole {
   /// A process that knows the task, and its name for it.
   /// - Throws: `.unknownTask` when the plugin cannot recover it.
   private func attach(
-    _ handle: TaskHandle, within patience: Duration = .zero
+    _ handle: TaskHandle, within limit: Duration = .zero
   ) async throws(DriverError) -> (connection: PluginConnection, id: String) {
     guard let record = record(of: handle) else {
       throw DriverError(.unknownTask, "driver \"\(name)\" has no task \(handle.id)")
     }
-    let connection: PluginConnection = try await currentConnection(within: patience)
+    let connection: PluginConnection = try await currentConnection(within: limit)
     if tasks[handle.id]?.attachment?.connection !== connection {
       let stop: StopRequest? = tasks[handle.id]?.stop
       tasks[handle.id]?.attachment = (connection, Task { await Self.introduce(record, to: connection, stop: stop) })

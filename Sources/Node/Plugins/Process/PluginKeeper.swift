@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Devices
 internal import Drivers
@@ -18,7 +19,6 @@ protocol PluginRole: AnyObject, Sendable {
 /// pause that grows.
 actor PluginKeeper {
   private static let apiVersion: String = "v0.1.0"
-  private static let firstPause: Duration = .seconds(1)
   private static let longestPause: Duration = .seconds(60)
   private static let checkInterval: Duration = .seconds(2)
   private static let checkTimeout: Duration = .seconds(4)
@@ -34,7 +34,8 @@ actor PluginKeeper {
   private var loop: Task<Void, Never>?
   private var role: (any PluginRole)?
   private var connection: PluginConnection?
-  private var hasTried: Bool = false
+  private var hasTried: Bool = false { didSet { tried.notify() } }
+  private let tried: Signal = Signal()
 
   private var name: String { plugin.file.name }
   private var stem: String { "\(settings.stateDirectory)/\(name)" }
@@ -59,7 +60,7 @@ actor PluginKeeper {
 
   func start() { loop = Task { await run() } }
 
-  func waitForFirstAttempt(within limit: Duration) async { _ = await waitUntil(within: limit) { hasTried } }
+  func waitForFirstAttempt(within limit: Duration) async { await tried.wait(for: limit) { hasTried } }
 
   /// - Parameter keepsProcess: leave it for the next agent.
   func stop(keepsProcess: Bool) async {
@@ -76,7 +77,7 @@ actor PluginKeeper {
 
   private func run() async {
     for index in outputs.indices { outputs[index].skip() }
-    var pause: Duration = Self.firstPause
+    var backoff: Backoff = Backoff(first: .seconds(1), limit: Self.longestPause, jitter: false)
     while true {
       let began = ContinuousClock.now
       var reason: String = ""
@@ -85,12 +86,12 @@ actor PluginKeeper {
       await role?.lost(reason)
       await endProcess()
       hasTried = true
-      if ContinuousClock.now - began > Self.longestPause { pause = Self.firstPause }
+      if ContinuousClock.now - began > Self.longestPause { backoff.reset() }
+      let pause: Duration = backoff.next()
       log.error(
         "a plugin failed and is started again", (key: "plugin", value: name), (key: "error", value: reason),
         (key: "pause", value: "\(pause)"))
-      do { try await Task.sleep(for: pause) } catch { return }
-      pause = min(pause * 2, Self.longestPause)
+      guard await sleep(for: pause) else { return }
     }
   }
 
@@ -157,7 +158,7 @@ actor PluginKeeper {
   private func launch() async throws -> PluginConnection {
     await endProcess()
     record.signature = Self.signature(of: plugin)
-    let process: PluginProcess = try await blocking { [plugin, settings, stem] in
+    let process: PluginProcess = try await BlockingPool.shared.run { [plugin, settings, stem] in
       try Files.makeDirectories(settings.stateDirectory, permissions: 0o700)
       var variables: [String: String] = settings.environment().merging(Handshake.environment) { $1 }
       variables["PLUGIN_UNIX_SOCKET_DIR"] = try settings.memoryDirectory()
@@ -171,7 +172,7 @@ actor PluginKeeper {
     do {
       // The supervisor makes the group.
       _ = try await link.connection()
-      try await blocking { [settings] in try process.join(cgroup: settings.cgroup) }
+      try await BlockingPool.shared.run { [settings] in try process.join(cgroup: settings.cgroup) }
     } catch {
       log.warn(
         "a plugin stays in the agent's control group", (key: "plugin", value: name), (key: "error", value: "\(error)"))
@@ -219,7 +220,7 @@ actor PluginKeeper {
     do throws(PluginError) { request.config = try SpecDecoder.encode(plugin.config, by: schema) } catch {
       throw PluginError("plugin \"\(name)\" { config } in the agent's configuration is wrong: \(error)")
     }
-    let (count, speed): (Int, Int) = try await blocking { [settings] in settings.processor() }
+    let (count, speed): (Int, Int) = await BlockingPool.shared.run { [settings] in settings.processor() }
     let cores: [Core] = (0..<max(count, 0)).map {
       Core(id: UInt32(clamping: $0), baseMHz: UInt64(clamping: speed), maximumMHz: UInt64(clamping: speed))
     }
@@ -244,7 +245,9 @@ actor PluginKeeper {
   }
 
   private func store() async throws {
-    try await blocking { [stem, record] in try Files.replace(stem + ".record", with: Protobuf.encode(record)) }
+    try await BlockingPool.shared.run { [stem, record] in
+      try Files.replace(stem + ".record", with: Protobuf.encode(record))
+    }
   }
 }
 

@@ -1,3 +1,4 @@
+internal import Async
 internal import GRPC
 internal import Glibc
 internal import Linux

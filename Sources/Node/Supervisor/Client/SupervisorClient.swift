@@ -1,3 +1,4 @@
+internal import Async
 public import Isolation
 internal import Linux
 internal import Synchronization
@@ -56,22 +57,9 @@ public final class SupervisorClient: Sendable {
 
   deinit { close() }
 
-  /// `init(connectingTo:)` on a thread of its own.
+  /// `init(connectingTo:)` off the cooperative pool.
   public static func open(_ path: String) async throws(SupervisorError) -> SupervisorClient {
-    let result: Result<SupervisorClient, SupervisorError> = await withCheckedContinuation { continuation in
-      do {
-        try DetachedThread.start {
-          do throws(SupervisorError) {
-            continuation.resume(returning: .success(try SupervisorClient(connectingTo: path)))
-          } catch {
-            continuation.resume(returning: .failure(error))
-          }
-        }
-      } catch {
-        continuation.resume(returning: .failure(SupervisorError(.system, "\(error)")))
-      }
-    }
-    return try result.get()
+    try await BlockingPool.shared.run { () throws(SupervisorError) in try SupervisorClient(connectingTo: path) }
   }
 
   /// Ends the connection. The tasks run on.

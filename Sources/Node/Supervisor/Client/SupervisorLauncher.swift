@@ -1,3 +1,4 @@
+internal import Async
 internal import Linux
 
 /// Finds the node's supervisor, or starts it: in a session and a cgroup of its own, so that nothing that happens to the
@@ -126,21 +127,8 @@ public struct SupervisorLauncher: Sendable {
     return running.device != installed.device || running.inode != installed.inode
   }
 
-  /// `connectBlocking` on a thread of its own.
+  /// `connectBlocking` off the cooperative pool.
   public func connect() async throws(SupervisorError) -> SupervisorClient {
-    let result: Result<SupervisorClient, SupervisorError> = await withCheckedContinuation { continuation in
-      do {
-        try DetachedThread.start {
-          do throws(SupervisorError) {
-            continuation.resume(returning: .success(try connectBlocking()))
-          } catch {
-            continuation.resume(returning: .failure(error))
-          }
-        }
-      } catch {
-        continuation.resume(returning: .failure(SupervisorError(.system, "\(error)")))
-      }
-    }
-    return try result.get()
+    try await BlockingPool.shared.run { () throws(SupervisorError) in try connectBlocking() }
   }
 }

@@ -72,11 +72,6 @@ import Testing
         Challenge(
           scheme: "bearer", parameters: ["realm": "https://a/t?x=1", "scope": "repository:a:pull,push", "e": "\""]),
       ])
-    let now = try #require(Timestamp(parsing: "2015-10-21T07:27:00Z"))
-    #expect(
-      ["7", "Wed, 21 Oct 2015 07:28:00 GMT", "-1", "soon"].map { RetryAfter.seconds($0, now: now) } == [
-        7, 60, nil, nil,
-      ])
   }
 
   @Test func anIndexYieldsTheBasicVariantOfThisPlatform() throws {

@@ -282,34 +282,20 @@ let allocLogs = Command(
     return 0
   }
   // Both are followed: each request holds its thread.
-  let end = StreamEnd()
-  try DetachedThread.start(stackBytes: 1 << 20) {
+  let failure = Mutex<String?>(nil)
+  let errors = try JoinableThread(stackBytes: 1 << 20) {
     do {
       try printFile(
         path, ["task": task, "type": "stderr"], allocation, follow: true, on: STDERR_FILENO, invocation)
     } catch {
-      end.failure = "\(error)"
+      failure.withLock { $0 = "\(error)" }
     }
-    end.isReached = true
   }
   try show("stdout", on: STDOUT_FILENO)
   // The task is over: what is left of its standard error comes at once.
-  while !end.isReached { usleep(10_000) }
-  if let failure = end.failure { throw CommandFailure(failure) }
+  errors.join()
+  if let failure = failure.withLock({ $0 }) { throw CommandFailure(failure) }
   return 0
-}
-
-/// How following standard error ended, on a thread of its own.
-private final class StreamEnd: Sendable {
-  private let state = Mutex<(isReached: Bool, failure: String?)>((false, nil))
-  var isReached: Bool {
-    get { state.withLock { $0.isReached } }
-    set { state.withLock { $0.isReached = newValue } }
-  }
-  var failure: String? {
-    get { state.withLock { $0.failure } }
-    set { state.withLock { $0.failure = newValue } }
-  }
 }
 
 /// Prints a log or a file of an allocation as -tail, -n, -c and -f of the command line ask.

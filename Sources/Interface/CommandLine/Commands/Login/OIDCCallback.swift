@@ -79,12 +79,7 @@ final class OIDCCallback: Sendable {
       visit.answer.resume(returning: .text("The login failed: your terminal says why.\n", status: .forbidden))
     }
     // The page must be sent before the process ends.
-    let isStopped = Semaphore()
-    Task { [server] in
-      await server.stop(drain: .seconds(2))
-      isStopped.signal()
-    }
-    isStopped.wait()
+    waiting { [server] in await server.stop(drain: .seconds(2)) }
     return try result.get()
   }
 }
