@@ -69,6 +69,7 @@ let shims: [Target] = [
 let modules: [Target] = [
   module("Base/Linux", ["CLinux"]),
   module("Base/Async", ["Linux"]),
+  module("Base/Net", ["CNet", "Linux"]),
   module("Base/Log"),
   module("Base/Telemetry", ["Linux"]),
   module("Base/BaseEncoding"),
@@ -79,7 +80,7 @@ let modules: [Target] = [
   module("Protocols/DNS"),
   module("Protocols/TLS", ["CGnuTLS"]),
   module("Protocols/JWT", ["BaseEncoding", "CGnuTLS", "Codec"]),
-  module("Protocols/Transport", ["CNet", "Codec", "Linux", "TLS"]),
+  module("Protocols/Transport", ["Async", "CNet", "Codec", "Linux", "Net", "TLS"]),
   module("Protocols/GRPC", ["CNet", "CNghttp2", "Linux", "TLS"]),
   module(
     "Protocols/HTTP",
@@ -109,7 +110,8 @@ let modules: [Target] = [
       "ACL", "Async", "Codec", "Cron", "Digests", "JWT", "Jobspec", "Linux", "Log", "Model", "Raft", "Replica",
       "Scheduler", "State", "Storage", "TLS", "Telemetry", "Transport",
     ]),
-  module("Server/Membership", ["CNet", "Codec", "Gossip", "Linux", "Log", "Model", "TLS", "Telemetry", "Transport"]),
+  module(
+    "Server/Membership", ["CNet", "Codec", "Gossip", "Linux", "Log", "Model", "Net", "TLS", "Telemetry", "Transport"]),
   module(
     "Server/Autoscaling",
     [
@@ -118,8 +120,8 @@ let modules: [Target] = [
     ]),
 
   module("Node/Isolation", ["CCap", "CSeccomp", "Codec", "Linux"]),
-  module("Node/Netlink", ["CNetlink", "Linux"]),
-  module("Node/CNI", ["CNIPlugins", "Codec", "Linux", "Netlink"]),
+  module("Node/Netlink", ["CNetlink", "Linux", "Net"]),
+  module("Node/CNI", ["CNIPlugins", "Codec", "Linux", "Net", "Netlink"]),
   module("Node/ProxyConfig", ["Codec"]),
   module("Node/Supervisor", ["Async", "Isolation", "Linux"]),
   module("Node/Artifact", ["AWS", "Async", "BaseEncoding", "CArchive", "CZ", "Digests", "HTTP", "Linux"]),
@@ -134,9 +136,9 @@ let modules: [Target] = [
     "Node/Client",
     [
       "AWS", "Artifact", "Async", "CNI", "CNIPlugins", "CSI", "Cloud", "Codec", "ConsulAPI", "Cron", "DNS", "Devices",
-      "Drivers", "GRPC", "HTTP", "Images", "Isolation", "Linux", "Log", "LogForwarding", "Model", "Netlink", "Plugins",
-      "ProxyConfig", "RegularExpression", "Storage", "Supervisor", "TLS", "Telemetry", "TemplateEngine", "Transport",
-      "VaultAPI",
+      "Drivers", "GRPC", "HTTP", "Images", "Isolation", "Linux", "Log", "LogForwarding", "Model", "Net", "Netlink",
+      "Plugins", "ProxyConfig", "RegularExpression", "Storage", "Supervisor", "TLS", "Telemetry", "TemplateEngine",
+      "Transport", "VaultAPI",
     ]),
   module("Node/Doctor", ["CNI", "CTimex", "Client", "Codec", "Drivers", "Isolation", "Linux", "TLS"]),
 
@@ -147,7 +149,8 @@ let modules: [Target] = [
   module("Integrations/Cloud", ["AWS", "Async", "Codec", "HTTP", "JWT", "Linux", "RegularExpression"]),
   module("Integrations/ConsulAPI", ["Async", "BaseEncoding", "Codec", "HTTP", "Linux", "Log", "Telemetry"]),
   module("Integrations/VaultAPI", ["Async", "Codec", "HTTP"]),
-  module("Integrations/LogForwarding", ["CNet", "Codec", "HTTP", "Linux", "Log", "Supervisor", "TLS", "Transport"]),
+  module(
+    "Integrations/LogForwarding", ["CNet", "Codec", "HTTP", "Linux", "Log", "Net", "Supervisor", "TLS", "Transport"]),
   module("Integrations/CSI", ["GRPC", "Model"]),
 
   module("Interface/WebUI", ["CWebUI", "Codec", "HTTP", "Linux"], exclude: ["app"]),
@@ -163,7 +166,7 @@ let modules: [Target] = [
     [
       "API", "Artifact", "Autoscaling", "BaseEncoding", "CCommit", "CNet", "Client", "Cloud", "Codec", "ConsulAPI",
       "Digests", "Doctor", "HCL", "HCLSchema", "HTTP", "Images", "JWT", "Linux", "Log", "LogForwarding", "Membership",
-      "Model", "Replica", "Server", "Storage", "TLS", "Telemetry", "Transport", "VaultAPI", "WebUI",
+      "Model", "Net", "Replica", "Server", "Storage", "TLS", "Telemetry", "Transport", "VaultAPI", "WebUI",
     ]),
   module(
     "Interface/CommandLine",
@@ -172,7 +175,7 @@ let modules: [Target] = [
       "Server", "TLS", "TemplateEngine", "VaultAPI",
     ]),
 
-  module("CNIPlugins", ["Codec", "Linux", "Netlink"], path: "cni-plugins/Plugins"),
+  module("CNIPlugins", ["Codec", "Linux", "Net", "Netlink"], path: "cni-plugins/Plugins"),
 ]
 
 /// For programs that run on every node or for every task. Being a linker setting, it lets them share compiled modules with
@@ -220,7 +223,8 @@ let testPrograms: [Target] = [
   .executableTarget(
     name: "net-bench", dependencies: ["HTTP", "Transport"], path: "Tests/Benchmarks/net-bench", swiftSettings: strict),
   .executableTarget(
-    name: "cni-bench", dependencies: ["CNI", "CNIPlugins", "Linux", "Netlink"], path: "Tests/Benchmarks/cni-bench",
+    name: "cni-bench", dependencies: ["CNI", "CNIPlugins", "Linux", "Net", "Netlink"],
+    path: "Tests/Benchmarks/cni-bench",
     swiftSettings: strict),
   .executableTarget(
     name: "isolation-bench", dependencies: ["Supervisor", "Isolation", "Linux"],
@@ -251,6 +255,7 @@ let testTargets: [Target] = [
   tests("TestKit", ["Async", "Linux", "SeededRandom"], path: "Tests/Support/TestKit"),
 
   tests("Base/AsyncTests", ["Async", "Linux"]),
+  tests("Base/NetTests", ["Linux", "Net"]),
   tests("Base/LogTests", ["Log"]),
   tests("Base/TelemetryTests", ["Telemetry"]),
   tests("Base/BaseEncodingTests", ["BaseEncoding"]),
@@ -293,7 +298,7 @@ let testTargets: [Target] = [
 
   tests("Node/ProxyTests", ["CNet", "Codec", "Linux", "Proxy", "ProxyConfig", "serai-proxy"]),
   tests("Node/IsolationTests", ["Isolation", "Linux"]),
-  tests("Node/CNITests", ["CNI", "CNIPlugins", "Codec", "Linux", "Netlink", "serai-cni"]),
+  tests("Node/CNITests", ["CNI", "CNIPlugins", "Codec", "Linux", "Net", "Netlink", "serai-cni"]),
   tests("Node/ArtifactTests", ["Artifact", "BaseEncoding", "Digests", "HTTP", "Linux"]),
   tests("Node/ImagesTests", ["Artifact", "BaseEncoding", "Codec", "HTTP", "Images", "Linux"]),
   tests("Node/DriversTests", ["Codec", "Drivers", "Images", "Isolation", "Linux", "Model", "Supervisor"]),
@@ -301,8 +306,8 @@ let testTargets: [Target] = [
     "Node/ClientTests",
     [
       "CNI", "CNIPlugins", "Client", "Codec", "ConsulAPI", "DNS", "Drivers", "Isolation", "Linux", "Log", "Model",
-      "Netlink", "ProxyConfig", "Storage", "Supervisor", "TemplateEngine", "TestJobfiles", "TestKit", "Transport",
-      "VaultAPI", "serai-supervisor",
+      "Net", "Netlink", "ProxyConfig", "Storage", "Supervisor", "TemplateEngine", "TestJobfiles", "TestKit",
+      "Transport", "VaultAPI", "serai-supervisor",
     ]),
   tests("Node/DoctorTests", ["Client", "Doctor", "Linux", "TLS"]),
   tests("Node/DevicesTests", ["Codec", "Devices", "Linux", "Model", "serai-device-test"]),

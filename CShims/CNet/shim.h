@@ -121,6 +121,52 @@ static inline int serai_net_address_local(struct serai_net_address *_Nonnull add
   return 0;
 }
 
+/// Fills in an address of AF_INET from 4 bytes, or of AF_INET6 from 16.
+static inline void serai_net_address_ip(struct serai_net_address *_Nonnull address, int family, const void *_Nonnull bytes,
+                                        uint16_t port) {
+  memset(address, 0, sizeof *address);
+  address->bytes.any.sa_family = (sa_family_t)family;
+  if (family == AF_INET) {
+    memcpy(&address->bytes.ipv4.sin_addr, bytes, 4);
+    address->bytes.ipv4.sin_port = htons(port);
+    address->length = sizeof address->bytes.ipv4;
+  } else {
+    memcpy(&address->bytes.ipv6.sin6_addr, bytes, 16);
+    address->bytes.ipv6.sin6_port = htons(port);
+    address->length = sizeof address->bytes.ipv6;
+  }
+}
+
+/// Copies the IP address to bytes, which has room for 16, and returns its length: 4, 16, or 0 for another family.
+static inline int serai_net_address_bytes(const struct serai_net_address *_Nonnull address, void *_Nonnull bytes) {
+  if (address->bytes.any.sa_family == AF_INET) {
+    memcpy(bytes, &address->bytes.ipv4.sin_addr, 4);
+    return 4;
+  }
+  if (address->bytes.any.sa_family != AF_INET6) return 0;
+  memcpy(bytes, &address->bytes.ipv6.sin6_addr, 16);
+  return 16;
+}
+
+/// Fills in the address of a Unix socket; -ENAMETOOLONG beyond 107 bytes. An abstract name follows a zero byte, a path
+/// is followed by one, and the length counts that byte in both cases.
+static inline int serai_net_address_unix(struct serai_net_address *_Nonnull address, const char *_Nonnull path, bool abstract) {
+  memset(address, 0, sizeof *address);
+  size_t length = strlen(path);
+  if (length == 0) return -EINVAL;
+  if (length >= sizeof address->bytes.local.sun_path) return -ENAMETOOLONG;
+  address->bytes.local.sun_family = AF_UNIX;
+  memcpy(address->bytes.local.sun_path + (abstract ? 1 : 0), path, length);
+  address->length = (socklen_t)(sizeof(sa_family_t) + length + 1);
+  return 0;
+}
+
+/// The path or abstract name of a Unix socket. The union's zeroed rest ends even the longest.
+static inline const char *_Nonnull serai_net_address_path(const struct serai_net_address *_Nonnull address) {
+  const char *path = address->bytes.local.sun_path;
+  return path[0] == 0 ? path + 1 : path;
+}
+
 /// Copies an address of any family; one that is too long becomes empty.
 static inline void serai_net_address_copy(struct serai_net_address *_Nonnull address, const struct sockaddr *_Nonnull from,
                                       socklen_t length) {

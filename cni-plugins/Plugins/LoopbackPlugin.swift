@@ -1,4 +1,5 @@
 internal import Codec
+internal import Net
 internal import Netlink
 
 /// `loopback`: brings up `lo` in the container, whatever `CNI_IFNAME` says.

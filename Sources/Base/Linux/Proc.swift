@@ -57,6 +57,11 @@ public enum Proc {
     public var superOptions: [String]
   }
 
+  /// The mounts that this process sees, in the order of their making.
+  public static func mounts() throws(SystemError) -> [MountInfo] {
+    mounts(in: try Files.readText("/proc/self/mountinfo", limit: 64 << 20))
+  }
+
   /// The mounts in the text of a mountinfo file; lines that make no sense are left out.
   public static func mounts(in text: String) -> [MountInfo] {
     text.split(separator: "\n").compactMap { line in

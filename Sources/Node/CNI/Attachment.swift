@@ -1,5 +1,6 @@
 public import CNIPlugins
-public import Netlink
+public import Net
+internal import Netlink
 
 /// What a network namespace is connected to.
 public enum NetworkMode: Hashable, Sendable {

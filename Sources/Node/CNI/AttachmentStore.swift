@@ -1,6 +1,7 @@
 internal import CNIPlugins
 internal import Codec
 internal import Linux
+internal import Net
 internal import Netlink
 internal import Synchronization
 

@@ -1,4 +1,5 @@
 internal import CNIPlugins
+internal import Net
 internal import Netlink
 
 /// An attachment's place on the built-in bridge.

@@ -1,6 +1,7 @@
 public import CNIPlugins
 internal import Linux
-public import Netlink
+public import Net
+internal import Netlink
 
 /// The options of the built-in bridge network, as the user wrote them.
 public struct BridgeSettings: Sendable {

@@ -1,5 +1,5 @@
 internal import CNIPlugins
-internal import Netlink
+internal import Net
 
 /// The shared rules that are known to exist because nobody else has changed the ruleset since they were last checked.
 ///

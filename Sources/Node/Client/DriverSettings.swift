@@ -4,7 +4,7 @@ internal import Drivers
 internal import Images
 internal import Isolation
 internal import Linux
-internal import Netlink
+internal import Net
 
 /// Gives each driver its `plugin` block and what the client's configuration and host add to it. A mistake in a block makes
 /// the driver refuse to run and say why.

@@ -1,6 +1,7 @@
 internal import CNetlink
 internal import Glibc
 public import Linux
+public import Net
 
 /// An entry of a routing table.
 public struct Route: Equatable, Sendable {

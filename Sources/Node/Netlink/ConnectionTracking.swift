@@ -1,5 +1,6 @@
 internal import CNetlink
 public import Linux
+public import Net
 
 /// The kernel's table of tracked connections, in the calling thread's namespace.
 public enum ConnectionTracking {

@@ -1,3 +1,5 @@
+public import Net
+
 /// An Ethernet address.
 public struct MACAddress: Hashable, Sendable, CustomStringConvertible {
   /// The 48 bits, with the first byte as the most significant.

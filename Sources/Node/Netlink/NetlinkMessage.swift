@@ -1,4 +1,5 @@
 internal import CNetlink
+internal import Net
 
 /// An attribute of a message to the kernel.
 struct Attribute {

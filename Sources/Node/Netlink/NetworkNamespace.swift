@@ -1,5 +1,6 @@
 internal import Glibc
 public import Linux
+public import Net
 
 /// An open network namespace. It lives as long as it is open, has a process or is mounted on a file.
 public final class NetworkNamespace: Sendable {

@@ -4,6 +4,7 @@ public import Gossip
 internal import Linux
 public import Log
 public import Model
+internal import Net
 internal import Synchronization
 internal import TLS
 public import Transport

@@ -1,6 +1,7 @@
 // The libFuzzer target of what networking reads from others: `make fuzz-cni`. Nothing here touches the host's network.
 
 import Codec
+import Net
 import Netlink
 
 @testable import CNI

@@ -1,4 +1,5 @@
 internal import Linux
+package import Net
 package import Netlink
 
 /// A Linux bridge on the host, and the steps that connect a container to it.

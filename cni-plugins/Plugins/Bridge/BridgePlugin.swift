@@ -1,5 +1,6 @@
 internal import Codec
 internal import Linux
+internal import Net
 internal import Netlink
 
 /// `bridge`: connects a container to a bridge with a veth pair, with addresses from the plugin that `ipam` names.

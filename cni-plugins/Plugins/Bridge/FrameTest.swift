@@ -1,3 +1,4 @@
+internal import Net
 internal import Netlink
 
 /// A condition on the bytes of a frame, which compiles to classic BPF.

@@ -1,3 +1,4 @@
+package import Net
 package import Netlink
 
 /// Programs that filter the frames of one bridge port.

@@ -1,4 +1,5 @@
 internal import Codec
+internal import Net
 internal import Netlink
 
 /// `firewall`: lets a container's own connections, and those to its mapped ports, through the host's firewall.

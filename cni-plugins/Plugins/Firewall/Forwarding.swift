@@ -1,4 +1,4 @@
-package import Netlink
+package import Net
 
 /// Rules that let containers' packets through a FORWARD chain that drops by default.
 package enum Forwarding {

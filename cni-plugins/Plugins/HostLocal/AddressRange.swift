@@ -1,4 +1,4 @@
-internal import Netlink
+internal import Net
 
 /// Consecutive addresses of a subnet that `host-local` hands out.
 struct AddressRange: Equatable, CustomStringConvertible {

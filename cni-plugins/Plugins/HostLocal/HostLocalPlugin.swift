@@ -1,6 +1,6 @@
 internal import Codec
 internal import Linux
-internal import Netlink
+internal import Net
 
 /// `host-local`: hands out addresses from ranges and remembers them in files.
 struct HostLocalPlugin: Plugin {

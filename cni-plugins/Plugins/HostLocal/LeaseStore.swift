@@ -1,5 +1,5 @@
 internal import Linux
-internal import Netlink
+internal import Net
 
 /// The addresses in use in one network: a file for each, named after it, that holds the container ID and interface name.
 ///

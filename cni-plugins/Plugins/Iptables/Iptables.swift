@@ -1,6 +1,7 @@
 internal import Glibc
 internal import Linux
-package import Netlink
+package import Net
+internal import Netlink
 
 /// Applies rules of one address family with the host's `iptables-restore`, of either flavour.
 ///

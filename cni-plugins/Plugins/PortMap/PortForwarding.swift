@@ -1,5 +1,6 @@
 internal import Linux
-package import Netlink
+package import Net
+internal import Netlink
 
 /// The port mappings to one address of a container, and the rules that implement them.
 package struct PortForwarding: Sendable {

@@ -1,4 +1,5 @@
 internal import Codec
+internal import Net
 internal import Netlink
 
 /// `portmap`: forwards ports of the host to the addresses that an earlier plugin gave the container.

@@ -1,5 +1,5 @@
 package import Codec
-public import Netlink
+public import Net
 
 /// A port of the host that leads to a port of a container.
 public struct PortMapping: Hashable, Sendable {

@@ -1,4 +1,5 @@
 package import Codec
+package import Net
 package import Netlink
 
 /// The resolver settings that a network asks for.

@@ -1,5 +1,5 @@
 package import Codec
-package import Netlink
+package import Net
 
 /// A place in a JSON document. Its accessors return nil for what is absent or null, and name the place in their errors.
 package struct ConfigValue: Sendable {

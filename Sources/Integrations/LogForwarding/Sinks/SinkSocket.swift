@@ -1,6 +1,7 @@
 internal import CNet
 internal import Glibc
 internal import Linux
+internal import Net
 internal import Transport
 
 /// A connected socket whose calls block in slices.

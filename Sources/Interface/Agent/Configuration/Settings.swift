@@ -6,6 +6,7 @@ internal import Glibc
 internal import Linux
 internal import Membership
 internal import Model
+internal import Net
 internal import Replica
 internal import Server
 internal import Transport

@@ -1,6 +1,7 @@
 internal import CNet
 internal import Glibc
 internal import Log
+internal import Net
 internal import Telemetry
 internal import Transport
 

@@ -1,6 +1,6 @@
 internal import DNS
 internal import Model
-internal import Netlink
+internal import Net
 
 /// What a name in the domain `consul` asks for.
 enum CatalogName: Equatable {

@@ -1,3 +1,4 @@
+internal import Net
 internal import ProxyConfig
 internal import Transport
 

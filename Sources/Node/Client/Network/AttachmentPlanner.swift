@@ -3,6 +3,7 @@ internal import CNIPlugins
 internal import Codec
 internal import Drivers
 internal import Model
+internal import Net
 internal import Netlink
 
 /// Turns a `network` block, or a task's request for a network of its own, into what CNI is asked for. Pure.

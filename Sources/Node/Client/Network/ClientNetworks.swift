@@ -4,6 +4,7 @@ internal import Drivers
 internal import Linux
 internal import Log
 internal import Model
+internal import Net
 internal import Netlink
 internal import Synchronization
 

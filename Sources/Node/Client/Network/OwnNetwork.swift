@@ -1,6 +1,7 @@
 internal import CNI
 internal import CNIPlugins
 internal import Model
+internal import Net
 internal import Netlink
 
 /// A network namespace that belongs to an allocation or to one of its tasks, with its addresses.

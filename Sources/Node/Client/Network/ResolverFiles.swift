@@ -1,5 +1,6 @@
 internal import Drivers
 internal import Model
+internal import Net
 internal import Netlink
 
 /// Decides a task's host name and what its `/etc/hosts` and `/etc/resolv.conf` hold. Pure.

@@ -2,7 +2,7 @@ internal import Codec
 internal import GRPC
 internal import HTTP
 internal import Model
-internal import Netlink
+internal import Net
 internal import Transport
 
 /// Asks services how they do. All questions of a client share one thread, which waits for none of them: a service that does

@@ -1,6 +1,7 @@
 internal import CNet
 internal import Glibc
 internal import Linux
+package import Net
 internal import Synchronization
 
 /// Takes the connections that come to a listening socket.

@@ -1,6 +1,7 @@
 internal import CNet
 internal import Glibc
 internal import Linux
+internal import Net
 internal import Synchronization
 
 /// One connection to a peer, over which both sides call each other.

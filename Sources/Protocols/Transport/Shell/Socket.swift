@@ -1,6 +1,7 @@
-package import CNet
+internal import CNet
 internal import Glibc
 internal import Linux
+internal import Net
 
 /// A stream socket that closes itself when its last user lets go: a thread that is just sending keeps it open, so that
 /// the number can't be reused under it.
@@ -23,35 +24,6 @@ package final class Socket: Sendable {
   }
 }
 
-/// A numeric socket address.
-package struct SocketAddress: Sendable {
-  package var native: serai_net_address
-
-  /// Nil if `host` is not a numeric IPv4 or IPv6 address.
-  package init?(host: String, port: UInt16) {
-    native = serai_net_address()
-    guard serai_net_address_parse(&native, host, port) == 0 else { return nil }
-  }
-
-  package init(_ native: serai_net_address) { self.native = native }
-
-  package var host: String {
-    var native = native
-    return withUnsafeTemporaryAllocation(of: CChar.self, capacity: 64) { text in
-      guard let base = text.baseAddress else { return "" }
-      serai_net_address_host(&native, base, 64)
-      return String(cString: base)
-    }
-  }
-
-  package var port: UInt16 {
-    var native = native
-    return serai_net_address_port(&native)
-  }
-
-  package var description: String { hostPort(host, port) }
-}
-
 /// The address of this host that others reach it at.
 package enum OwnAddress {
   /// The address that packets to other networks leave from: a UDP socket that is connected, over which nothing is sent,
@@ -59,14 +31,8 @@ package enum OwnAddress {
   package static var outgoing: String? {
     // Addresses for documentation (RFC 5737, RFC 3849): any will do that is not on this host's own networks.
     for target in ["192.0.2.1", "2001:db8::1"] {
-      guard var native = SocketAddress(host: target, port: 9)?.native else { continue }
-      let descriptor = serai_net_datagram_socket(serai_net_address_family(&native))
-      guard descriptor >= 0 else { continue }
-      let socket = Socket(owning: descriptor)
-      var own = serai_net_address()
-      guard serai_net_connect(socket.descriptor, &native) == 0, serai_net_socket_name(socket.descriptor, &own) == 0
-      else { continue }
-      return SocketAddress(own).host
+      guard let socket = try? SocketAddress(host: target, port: 9)?.startDial(.datagram) else { continue }
+      if let own = try? SocketAddress(boundTo: socket.number) { return own.host }
     }
     return nil
   }

@@ -4,6 +4,7 @@ internal import Gossip
 internal import Linux
 internal import Log
 internal import Model
+internal import Net
 internal import Synchronization
 internal import Telemetry
 internal import Transport

@@ -1,5 +1,6 @@
 internal import CNet
 internal import Glibc
+internal import Net
 internal import Transport
 
 /// The UDP socket and the TCP listener of gossip, on the same port.

@@ -1,5 +1,6 @@
 import CNIPlugins
 import Linux
+import Net
 import Netlink
 import Testing
 

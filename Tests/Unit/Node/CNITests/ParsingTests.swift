@@ -1,4 +1,5 @@
 import Codec
+import Net
 import Netlink
 import Testing
 

@@ -1,6 +1,7 @@
 import CNIPlugins
 import Codec
 import Linux
+import Net
 import Netlink
 import Testing
 

@@ -1,6 +1,7 @@
 import CNIPlugins
 import Glibc
 import Linux
+import Net
 import Netlink
 import Synchronization
 import Testing

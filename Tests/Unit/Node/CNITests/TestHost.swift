@@ -3,6 +3,7 @@ import CNIPlugins
 import Codec
 import Glibc
 import Linux
+import Net
 import Netlink
 import Testing
 

@@ -1,5 +1,6 @@
 import Glibc
 import Linux
+import Net
 import Netlink
 import Testing
 

@@ -3,7 +3,6 @@ import CNIPlugins
 import Codec
 import Drivers
 import Model
-import Netlink
 import Testing
 
 @testable import Client

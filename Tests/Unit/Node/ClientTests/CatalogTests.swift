@@ -1,6 +1,6 @@
 import DNS
 import Model
-import Netlink
+import Net
 import Synchronization
 import Testing
 
