@@ -256,19 +256,19 @@ let testTargets: [Target] = [
 
   tests("Base/AsyncTests", ["Async", "Linux"]),
   tests("Base/NetTests", ["Linux", "Net"]),
-  tests("Base/LogTests", ["Log"]),
+  tests("Base/LogTests", ["Log", "TestKit"]),
   tests("Base/TelemetryTests", ["Telemetry"]),
   tests("Base/BaseEncodingTests", ["BaseEncoding"]),
   tests("Base/DigestsTests", ["BaseEncoding", "Digests"]),
-  tests("Base/LinuxTests", ["Linux"]),
-  tests("Base/CodecTests", ["Codec"]),
-  tests("Base/StorageTests", ["Codec", "Linux", "Storage"]),
+  tests("Base/LinuxTests", ["Linux", "TestKit"]),
+  tests("Base/CodecTests", ["Codec", "TestKit"]),
+  tests("Base/StorageTests", ["Codec", "Linux", "Storage", "TestKit"]),
 
-  tests("Protocols/GRPCTests", ["GRPC", "Linux"]),
+  tests("Protocols/GRPCTests", ["GRPC", "Linux", "TestKit"]),
   tests("Protocols/TLSTests", ["TLS"]),
-  tests("Protocols/JWTTests", ["BaseEncoding", "Codec", "JWT", "Linux"]),
-  tests("Protocols/HTTPTests", ["CNet", "CZ", "HTTP", "Linux", "TLS"]),
-  tests("Protocols/TransportTests", ["CNet", "Linux", "TLS", "Transport"]),
+  tests("Protocols/JWTTests", ["BaseEncoding", "Codec", "JWT", "Linux", "TestKit"]),
+  tests("Protocols/HTTPTests", ["CNet", "CZ", "HTTP", "Linux", "TLS", "TestKit"]),
+  tests("Protocols/TransportTests", ["CNet", "Linux", "TLS", "TestKit", "Transport"]),
   tests("Protocols/DNSTests", ["DNS"]),
 
   tests("Languages/YAMLTests", ["YAML"]),
@@ -279,16 +279,16 @@ let testTargets: [Target] = [
   tests("Languages/JobspecTests", ["Codec", "HCL", "HCLSchema", "Jobspec", "Model", "TestJobfiles"]),
   tests("Languages/TemplateEngineTests", ["TemplateEngine", "TemplateOracleProtocol", "TestKit", "TestOracles"]),
 
-  tests("Core/RaftTests", ["Linux", "Raft", "Simulation"]),
+  tests("Core/RaftTests", ["Linux", "Raft", "Simulation", "TestKit"]),
   tests("Core/ReplicaTests", ["Codec", "Model", "Raft", "Replica", "Scheduler", "State"]),
   tests("Core/GossipTests", ["Gossip"]),
   tests("Core/ACLTests", ["ACL", "Model"]),
   tests("Core/AutoscalerTests", ["Autoscaler", "Codec", "Model", "Scheduler", "Simulation", "State", "TestJobfiles"]),
-  tests("Core/StateTests", ["Codec", "Model", "State"]),
-  tests("Core/ModelTests", ["Codec", "Model"]),
-  tests("Core/SchedulerTests", ["Codec", "Model", "Scheduler", "State", "TestJobfiles", "TestOracles"]),
+  tests("Core/StateTests", ["Codec", "Model", "State", "TestKit"]),
+  tests("Core/ModelTests", ["Codec", "Model", "TestKit"]),
+  tests("Core/SchedulerTests", ["Codec", "Model", "Scheduler", "State", "TestJobfiles", "TestKit", "TestOracles"]),
 
-  tests("Server/MembershipTests", ["Codec", "Gossip", "Linux", "Log", "Membership", "Model", "Transport"]),
+  tests("Server/MembershipTests", ["Codec", "Gossip", "Linux", "Log", "Membership", "Model", "TestKit", "Transport"]),
   tests(
     "Server/ServerTests",
     [
@@ -296,11 +296,11 @@ let testTargets: [Target] = [
       "TestJobfiles", "TestKit", "TestOracles", "Transport",
     ]),
 
-  tests("Node/ProxyTests", ["CNet", "Codec", "Linux", "Proxy", "ProxyConfig", "serai-proxy"]),
-  tests("Node/IsolationTests", ["Isolation", "Linux"]),
-  tests("Node/CNITests", ["CNI", "CNIPlugins", "Codec", "Linux", "Net", "Netlink", "serai-cni"]),
-  tests("Node/ArtifactTests", ["Artifact", "BaseEncoding", "Digests", "HTTP", "Linux"]),
-  tests("Node/ImagesTests", ["Artifact", "BaseEncoding", "Codec", "HTTP", "Images", "Linux"]),
+  tests("Node/ProxyTests", ["CNet", "Codec", "Linux", "Proxy", "ProxyConfig", "TestKit", "serai-proxy"]),
+  tests("Node/IsolationTests", ["Isolation", "Linux", "TestKit"]),
+  tests("Node/CNITests", ["CNI", "CNIPlugins", "Codec", "Linux", "Net", "Netlink", "TestKit", "serai-cni"]),
+  tests("Node/ArtifactTests", ["Artifact", "BaseEncoding", "Digests", "HTTP", "Linux", "TestKit"]),
+  tests("Node/ImagesTests", ["Artifact", "BaseEncoding", "Codec", "HTTP", "Images", "Linux", "TestKit"]),
   tests("Node/DriversTests", ["Codec", "Drivers", "Images", "Isolation", "Linux", "Model", "Supervisor"]),
   tests(
     "Node/ClientTests",
@@ -309,35 +309,43 @@ let testTargets: [Target] = [
       "Net", "Netlink", "ProxyConfig", "Storage", "Supervisor", "TemplateEngine", "TestJobfiles", "TestKit",
       "Transport", "VaultAPI", "serai-supervisor",
     ]),
-  tests("Node/DoctorTests", ["Client", "Doctor", "Linux", "TLS"]),
-  tests("Node/DevicesTests", ["Codec", "Devices", "Linux", "Model", "serai-device-test"]),
-  tests("Node/PluginsTests", ["Codec", "GRPC", "HCL", "Isolation", "Plugins"]),
-  tests("Node/NVIDIATests", ["Codec", "Devices", "Linux", "Model", "NVIDIA"]),
+  tests("Node/DoctorTests", ["Client", "Doctor", "Linux", "TLS", "TestKit"]),
+  tests("Node/DevicesTests", ["Codec", "Devices", "Linux", "Model", "TestKit", "serai-device-test"]),
+  tests("Node/PluginsTests", ["Codec", "GRPC", "HCL", "Isolation", "Plugins", "TestKit"]),
+  tests("Node/NVIDIATests", ["Codec", "Devices", "Linux", "Model", "NVIDIA", "TestKit"]),
 
-  tests("Integrations/LoginTests", ["BaseEncoding", "Codec", "Digests", "HTTP", "JWT", "Login", "Model"]),
-  tests("Integrations/LogForwardingTests", ["Codec", "HTTP", "Linux", "Log", "LogForwarding", "Supervisor"]),
-  tests("Integrations/CloudTests", ["AWS", "BaseEncoding", "Cloud", "Codec", "Digests", "HTTP", "JWT", "Linux"]),
+  tests("Integrations/LoginTests", ["BaseEncoding", "Codec", "Digests", "HTTP", "JWT", "Login", "Model", "TestKit"]),
+  tests(
+    "Integrations/LogForwardingTests", ["Codec", "HTTP", "Linux", "Log", "LogForwarding", "Supervisor", "TestKit"]),
+  tests(
+    "Integrations/CloudTests", ["AWS", "BaseEncoding", "Cloud", "Codec", "Digests", "HTTP", "JWT", "Linux", "TestKit"]),
 
-  tests("Interface/CommandLineTests", ["Codec", "CommandLine", "HTTP", "Model"]),
+  tests("Interface/CommandLineTests", ["Codec", "CommandLine", "HTTP", "Model", "TestKit"]),
   tests("Interface/WebUITests", ["Codec", "HTTP", "WebUI"]),
   tests(
-    "Interface/APITests", ["API", "Client", "Codec", "HTTP", "Linux", "Log", "Model", "Server", "State", "Transport"]),
+    "Interface/APITests",
+    ["API", "Client", "Codec", "HTTP", "Linux", "Log", "Model", "Server", "State", "TestKit", "Transport"]),
   tests(
     "Interface/AgentTests",
-    ["Agent", "Client", "Codec", "ConsulAPI", "HCL", "HCLSchema", "Linux", "Log", "Model", "Server", "Telemetry"]),
+    [
+      "Agent", "Client", "Codec", "ConsulAPI", "HCL", "HCLSchema", "Linux", "Log", "Model", "Server", "Telemetry",
+      "TestKit",
+    ]),
 
-  tests("Project/LayoutTests", []),
-  tests("Project/DocumentationTests", ["API", "Agent", "CommandLine", "HCLSchema", "HTTP", "Jobspec", "Linux"]),
+  tests("Project/LayoutTests", ["Linux", "TestKit"]),
+  tests(
+    "Project/DocumentationTests", ["API", "Agent", "CommandLine", "HCLSchema", "HTTP", "Jobspec", "Linux", "TestKit"]),
 
   tests(
     "IntegrationTests",
     [
-      "BaseEncoding", "CTunnel", "Codec", "HTTP", "Images", "Isolation", "IsolationAttempts", "Linux", "Model",
+      "Async", "BaseEncoding", "CTunnel", "Codec", "HTTP", "Images", "Isolation", "IsolationAttempts", "Linux", "Model",
       "Simulation", "TestKit", "Transport", "serai", "serai-cni", "serai-device-nvidia", "serai-device-test",
       "serai-proxy", "serai-supervisor",
     ], path: "Tests/Integration"),
   tests(
-    "SupervisorTests", ["Isolation", "IsolationAttempts", "Linux", "Supervisor", "serai-supervisor"],
+    "SupervisorTests",
+    ["Async", "Isolation", "IsolationAttempts", "Linux", "Supervisor", "TestKit", "serai-supervisor"],
     path: "Tests/Isolation/SupervisorTests"),
   tests(
     "OracleTests",

@@ -170,7 +170,7 @@ def make_disk(options, work, name, machine, serai):
     }
     if name.startswith("server"):
         # An emulated client on a busy host can stand still for longer than the default.
-        files["etc/serai.d/patience.hcl"] = 'server { heartbeat_grace = "3m" }\n'
+        files["etc/serai.d/timeout.hcl"] = 'server { heartbeat_grace = "3m" }\n'
     for path, text in files.items():
         (tree / path).parent.mkdir(parents=True, exist_ok=True)
         (tree / path).write_text(text)

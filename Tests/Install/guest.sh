@@ -47,7 +47,7 @@ before_reboot() {
   dpkg --install first.deb
   not systemctl is-active --quiet serai
   # Emulated on a busy host, the client can take longer to start than its own server waits for it.
-  echo 'server { heartbeat_grace = "3m" }' >/etc/serai.d/patience.hcl
+  echo 'server { heartbeat_grace = "3m" }' >/etc/serai.d/timeout.hcl
   serai doctor
   systemctl enable --now serai
   # Type=notify: the API answers as soon as systemctl has returned.

@@ -1,5 +1,6 @@
 import Glibc
 import HCLOracleProtocol
+import TestKit
 import TestOracles
 import Testing
 
@@ -191,15 +192,9 @@ struct Comparison {
 struct HCLOracleTests {
   private var bin: String { (Oracle.folder ?? "") + "/bin" }
 
-  /// The program that the tests were built with, beside them.
-  private var products: String {
-    let bundle = CommandLine.arguments.first { $0.hasSuffix(".xctest") } ?? CommandLine.arguments[0]
-    return bundle.split(separator: "/", omittingEmptySubsequences: false).dropLast().joined(separator: "/")
-  }
-
   @Test func specificationSuitePasses() throws {
     let lines = try Oracle.lines(
-      of: "'\(bin)/hclspecsuite' '\(HCLOracle.sources)/specsuite/tests' '\(products)/serai-hcldec' 2>&1")
+      of: "'\(bin)/hclspecsuite' '\(HCLOracle.sources)/specsuite/tests' '\(try Programs.path("serai-hcldec"))' 2>&1")
     #expect(lines.filter { $0.hasPrefix("- ") }.count >= 15)
     #expect(!lines.contains { $0.contains("Error") })
   }

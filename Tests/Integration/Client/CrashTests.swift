@@ -13,7 +13,7 @@ import Testing
       try await server.start()
       var acknowledged: Set<String> = []
       for round in 0..<4 {
-        let written = Names()
+        let written = Locked<Set<String>>([])
         await withTaskGroup(of: Void.self) { group in
           for writer in 0..<4 {
             group.addTask {
@@ -26,17 +26,17 @@ import Testing
                 guard let answer = try? await server.request(.put, "/v1/jobs", body: job), answer.status == .ok else {
                   return
                 }
-                _ = written.all.withLock { $0.insert(name) }
+                _ = written.withLock { $0.insert(name) }
               }
             }
           }
           group.addTask {
-            try? await until("something is written") { written.all.withLock { !$0.isEmpty } }
+            try? await until("something is written") { written.withLock { !$0.isEmpty } }
             try? await Task.sleep(for: .milliseconds(Int.random(in: 100...400)))
             try? await server.kill()
           }
         }
-        let new = written.all.withLock { $0 }
+        let new = written.withLock { $0 }
         try #require(!new.isEmpty, "something was written before the crash")
         acknowledged.formUnion(new)
         try await server.start()
@@ -96,9 +96,4 @@ import Testing
       }
     }
   }
-}
-
-/// Names that several writers gather.
-private final class Names: Sendable {
-  let all = Mutex<Set<String>>([])
 }

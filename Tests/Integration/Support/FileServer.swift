@@ -1,3 +1,4 @@
+import Async
 import HTTP
 import Synchronization
 import Testing
@@ -24,7 +25,9 @@ struct FileServer {
       if let bytes = held[request.target.path] {
         return HTTPResponse(
           body: .stream { writer in
-            while !gate.isOpen { try await Task.sleep(for: .milliseconds(5)) }
+            guard await waitUntil(within: .seconds(86_400), every: .milliseconds(5), { gate.isOpen }) else {
+              throw CancellationError()
+            }
             try await writer.write(bytes)
           })
       }

@@ -2,14 +2,10 @@ import Glibc
 import Isolation
 import Linux
 import Supervisor
+import TestKit
 import Testing
 
-/// Whether this process may do what the supervisor does.
-let isRoot = geteuid() == 0
 let needsRoot: Comment = "starts isolated tasks: needs root"
-
-/// How many times longer than elsewhere tests wait for what must come about: SERAI_PATIENCE, in an emulated machine.
-let timeoutFactor = getenv("SERAI_PATIENCE").flatMap { Int(String(cString: $0)) } ?? 1
 
 /// A supervisor of its own, with a runtime directory, a cgroup and a task area that exist for one test only.
 final class Fixture: Sendable {
@@ -18,11 +14,10 @@ final class Fixture: Sendable {
   let launcher: SupervisorLauncher
 
   init(idleMilliseconds: Int64 = SupervisorLauncher.standardIdleMilliseconds) throws {
-    let random = try Randomness.bytes(4).map { String($0, radix: 16) }.joined()
-    name = "serai-test-\(random)"
     // On disk, not tmpfs: overlays get their upper layer here as they do in a data directory.
-    base = "\(getenv("SERAI_BASE").map { String(cString: $0) } ?? "/var/tmp")/\(name)"
-    try Files.makeDirectories(base, permissions: 0o755)
+    let parent = getenv("SERAI_BASE").map { String(cString: $0) } ?? "/var/tmp"
+    base = try TemporaryFolder.makePath("test", in: parent, permissions: 0o755)
+    name = String(base.trimmingPrefix(parent + "/"))
     var launcher = SupervisorLauncher(
       executable: try Self.supervisorPath(), runtimeDirectory: "\(Self.runtimeParent)/\(name)", cgroup: name,
       logFile: base + "/supervisor.log")
@@ -36,17 +31,7 @@ final class Fixture: Sendable {
 
   /// The supervisor that was built with the tests lies beside the test program.
   static func supervisorPath() throws -> String {
-    if let named = getenv("SERAI_SUPERVISOR") { return String(cString: named) }
-    var directory = Files.parent(of: try FileDescriptor.open("/proc/self", [.directory]).readSymbolicLink("exe"))
-    // `swift test` runs a helper of the toolchain; the bundle it loads is in its arguments.
-    for argument in CommandLine.arguments where argument.contains(".build/") {
-      let bundle = argument.split(separator: "=").last.map(String.init) ?? argument
-      directory = Files.parent(of: bundle)
-      if Files.exists(directory + "/serai-supervisor") { break }
-    }
-    let path = directory + "/serai-supervisor"
-    try #require(Files.exists(path), "no serai-supervisor beside the tests in \(directory)")
-    return path
+    try getenv("SERAI_SUPERVISOR").map { String(cString: $0) } ?? Programs.path("serai-supervisor")
   }
 
   func task(_ id: String, _ script: String, change: (inout Sandbox) -> Void = { _ in }) throws -> TaskSpec {
@@ -126,24 +111,12 @@ func withSupervisor(
 
 extension SupervisorClient {
   /// Waits until the task has ended, at most `seconds`.
-  func exit(of id: String, seconds: Int = 20) async throws -> TaskExit {
-    let deadline = Clock.monotonicNanoseconds + Int64(seconds * timeoutFactor) * 1_000_000_000
-    while Clock.monotonicNanoseconds < deadline {
-      for task in try await list() where task.id == id {
-        if case .exited(let exit) = task.state { return exit }
-      }
-      try await Task.sleep(for: .milliseconds(5))
+  func exit(of id: String, seconds: Int = 20, sourceLocation: SourceLocation = #_sourceLocation) async throws
+    -> TaskExit
+  {
+    try await eventually("task \(id) ends", within: seconds, sourceLocation: sourceLocation) {
+      guard case .exited(let exit)? = try await list().first(where: { $0.id == id })?.state else { return nil }
+      return exit
     }
-    throw SupervisorError(.system, "task \(id) did not end within \(seconds * timeoutFactor) s")
   }
-}
-
-/// Polls until a condition holds.
-func eventually(seconds: Int = 60, _ condition: () async throws -> Bool) async throws -> Bool {
-  let deadline = Clock.monotonicNanoseconds + Int64(seconds * timeoutFactor) * 1_000_000_000
-  while Clock.monotonicNanoseconds < deadline {
-    if try await condition() { return true }
-    try await Task.sleep(for: .milliseconds(5))
-  }
-  return false
 }

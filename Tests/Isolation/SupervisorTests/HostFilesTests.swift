@@ -3,6 +3,7 @@ import Isolation
 import IsolationAttempts
 import Linux
 import Supervisor
+import TestKit
 import Testing
 
 /// Which of the host's files a task sees through its chroot entries.
@@ -100,11 +101,10 @@ import Testing
       for number in 0..<3 {
         // The child that waits for the next task has made its overlays before the file changes.
         if number > 0 {
-          let ready = try await eventually {
+          try await until {
             guard let pid = try SpareTests().sparePID(fixture) else { return false }
             return (try? Files.readText("/proc/\(pid)/mountinfo"))?.contains("/ready/dev") == true
           }
-          try #require(ready)
         }
         let line = "app:x:\(2000 + number):2000::/:/bin/sh\n"
         try Files.replace(etc + "/passwd", with: Array(line.utf8), permissions: 0o644)

@@ -2,6 +2,7 @@ import Glibc
 import Isolation
 import Linux
 import Supervisor
+import TestKit
 import Testing
 
 /// Tasks whose root is a stack of image layers. The layers are made by hand, so these tests also run in `make test-v2`.

@@ -2,6 +2,7 @@ import Glibc
 import Isolation
 import Linux
 import Supervisor
+import TestKit
 import Testing
 
 /// What a task sees and cannot do. Each check that something is refused has a control beside it: the same attempt on
@@ -228,8 +229,7 @@ import Testing
           if ownIDs { $0.userNamespace = UserNamespaceChecks.range }
         }
         let notes = try await client.start(spec).notes
-        let hasTold = try await eventually { fixture.log(id).split(separator: "\n").count == 2 }
-        #expect(hasTold, "\(fixture.log(id, "stderr"))")
+        try await until(orSay: { fixture.log(id, "stderr") }) { fixture.log(id).split(separator: "\n").count == 2 }
         return notes
       }
       #expect(try await start("host", ownIDs: false).contains { $0.contains("groups 0, 6, 42") })

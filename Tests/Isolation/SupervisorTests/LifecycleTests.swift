@@ -2,6 +2,7 @@ import Glibc
 import Isolation
 import Linux
 import Supervisor
+import TestKit
 import Testing
 
 /// Ends, limits, logs, and what survives whom.
@@ -61,7 +62,7 @@ import Testing
     try await withSupervisor { fixture, client in
       let handler = try fixture.task("trap", "trap 'echo got; exit 7' TERM; echo ready; while :; do sleep 0.01; done")
       _ = try await client.start(handler)
-      #expect(try await eventually { fixture.log("trap") == "ready\n" })
+      try await until { fixture.log("trap") == "ready\n" }
       try await client.signal(handler.id, SIGTERM)
       #expect(try await client.exit(of: handler.id).exitCode == 7)
       #expect(fixture.log("trap") == "ready\ngot\n")
@@ -92,7 +93,7 @@ import Testing
           spec.sandbox = sandbox
         }
         let status = try await client.start(spec)
-        #expect(try await eventually { fixture.log(id) == "up\n" })
+        try await until { fixture.log(id) == "up\n" }
         let begin = Clock.monotonicNanoseconds
         try await client.kill(spec.id)
         let exit = try await client.exit(of: spec.id)
@@ -114,7 +115,7 @@ import Testing
       #expect(exit.exitCode == 0)
       let pid = try #require(Int32(fixture.log("leftover").split(separator: "\n").first ?? ""))
       // It may still be a zombie of the host's init, or about to become one.
-      #expect(try await eventually { ((try? Files.readText("/proc/\(pid)/stat")) ?? ") Z").contains(") Z") })
+      try await until { ((try? Files.readText("/proc/\(pid)/stat")) ?? ") Z").contains(") Z") }
     }
   }
 
@@ -285,7 +286,7 @@ import Testing
       let started = try await first.start(spec)
       kill(first.pid, SIGKILL)
       try Files.replace("\(fixture.base)/unnoticed/local/go", with: [])
-      #expect(try await eventually { try Files.readText("/proc/\(started.pid)/stat").contains(") Z ") })
+      try await until { try Files.readText("/proc/\(started.pid)/stat").contains(") Z ") }
       let next = try await fixture.launcher.connect()
       // By the supervisor's own clock: until it runs, and until this process hears of it, may take any time.
       let connected = Clock.realtimeNanoseconds
@@ -321,7 +322,7 @@ import Testing
       #expect(kill(client.pid, SIGKILL) == 0)
       // One task ends while no supervisor is there.
       try Files.replace("\(fixture.base)/brief/local/go", with: [])
-      #expect(try await eventually { !Files.exists("/proc/\(client.pid)") })
+      try await until { !Files.exists("/proc/\(client.pid)") }
       #expect(kill(started.pid, 0) == 0)
 
       let next = try await fixture.launcher.connect()
@@ -334,7 +335,7 @@ import Testing
       #expect(try await next.exit(of: done.id).exitCode == 5)
       // The log goes on where it was.
       let before = fixture.log("long").split(separator: "\n").count
-      #expect(try await eventually { fixture.log("long").split(separator: "\n").count > before + 5 })
+      try await until { fixture.log("long").split(separator: "\n").count > before + 5 }
       let numbers = fixture.log("long").split(separator: "\n").compactMap { Int($0) }
       #expect(numbers.prefix(before) == ArraySlice(0..<before))
       // An adopted task is no child: its status comes from the kernel.
@@ -403,11 +404,10 @@ import Testing
       request.newSession = true
       let process = try ProcessHandle.open(pid: try request.start())
       var status: WaitStatus?
-      #expect(
-        try await eventually {
-          status = try process.reap()
-          return status != nil
-        })
+      try await until {
+        status = try process.reap()
+        return status != nil
+      }
       #expect(status?.exitCode == 0)
       #expect(try await client.list().isEmpty)
     }
@@ -421,7 +421,7 @@ import Testing
       _ = try await client.start(spec)
       let process = try ProcessHandle.open(pid: client.pid)
       client.close()
-      #expect(try await eventually { try !poll(process.descriptor, .readable, timeoutMilliseconds: 0).isEmpty })
+      try await until { try !poll(process.descriptor, .readable, timeoutMilliseconds: 0).isEmpty }
       #expect(fixture.supervisorLog.contains("no agent and no task"), "\(fixture.supervisorLog)")
       #expect(try CgroupLayout.ofThisHost().driver.children(fixture.name).isEmpty, "nothing of it is left")
       let next = try await fixture.launcher.connect()

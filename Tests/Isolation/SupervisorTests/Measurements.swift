@@ -2,6 +2,7 @@ import Glibc
 import Isolation
 import Linux
 import Supervisor
+import TestKit
 import Testing
 
 /// Figures, not checks: printed when SERAI_BENCH is set. SERAI_SUPERVISOR names a release build to measure.

@@ -2,6 +2,7 @@ import Glibc
 import Isolation
 import Linux
 import Supervisor
+import TestKit
 import Testing
 
 /// The parts of a sandbox that a job or a client switches on.
@@ -53,7 +54,7 @@ import Testing
       let listening = try fixture.spec(
         "listening", Command("/usr/bin/python3", arguments: ["-c", server]), change: change("one"))
       _ = try await client.start(listening)
-      #expect(try await eventually { fixture.log("listening") == "ready\n" })
+      try await until { fixture.log("listening") == "ready\n" }
       let ask = """
         readlink /proc/self/ns/net; ls /sys/class/net
         python3 -c "import socket; print(socket.create_connection(('127.0.0.1', 81), 15).recv(9).decode())" 2>&1 | tail -1
@@ -66,7 +67,7 @@ import Testing
       // A supervisor that did not start them knows who shares.
       kill(client.pid, SIGKILL)
       let pid = client.pid
-      #expect(try await eventually { !Files.exists("/proc/\(pid)/exe") })
+      try await until { !Files.exists("/proc/\(pid)/exe") }
       let next = try await fixture.launcher.connect()
       let again = try await output(fixture, next, "again", ask, change: change("one"))
       #expect(again.prefix { $0 != "\n" } == same.prefix { $0 != "\n" } && again.hasSuffix("hello\n"), "\(again)")
@@ -197,7 +198,7 @@ import Testing
       var raw = server
       raw.sandbox = Sandbox.unconfined(server.sandbox.command)
       _ = try await client.start(raw)
-      #expect(try await eventually { fixture.log("server") == "up\n" })
+      try await until { fixture.log("server") == "up\n" }
       let script = """
         /usr/bin/python3 -c "import socket; s=socket.socket(socket.AF_UNIX); s.connect('\\0\(fixture.name)'); print('reached')" 2>&1 | tail -1
         echo x > /dev/stdout; echo y > /local/a; mkdir /local/d; mv /local/a /local/d/b && cat /local/d/b
@@ -311,15 +312,15 @@ import Testing
       }
       let first = try spec("first")
       _ = try await client.start(first)
-      #expect(try await eventually { fixture.log("first").contains("/\(name)") }, "\(fixture.log("first"))")
+      try await until(orSay: { fixture.log("first") }) { fixture.log("first").contains("/\(name)") }
       try await client.kill(first.id)
       #expect(try await client.exit(of: first.id).signal == SIGKILL)
       let second = try spec("second")
       _ = try await client.start(second)
-      #expect(try await eventually { fixture.log("second").contains("/\(name)") })
+      try await until { fixture.log("second").contains("/\(name)") }
       let pid = client.pid
       kill(pid, SIGKILL)
-      #expect(try await eventually { !Files.exists("/proc/\(pid)/exe") })
+      try await until { !Files.exists("/proc/\(pid)/exe") }
       let next = try await fixture.launcher.connect()
       try await next.kill(second.id)
       _ = try await next.exit(of: second.id)

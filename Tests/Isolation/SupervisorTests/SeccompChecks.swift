@@ -1,6 +1,7 @@
 import Isolation
 import Linux
 import Supervisor
+import TestKit
 import Testing
 
 @Suite(.enabled(if: isRoot, needsRoot)) struct SeccompChecks {

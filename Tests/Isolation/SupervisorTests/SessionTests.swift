@@ -2,6 +2,7 @@ import Glibc
 import Isolation
 import Linux
 import Supervisor
+import TestKit
 import Testing
 
 /// Commands inside running tasks.
@@ -18,7 +19,7 @@ import Testing
         $0.command.environment.append("MARK=task")
       }
       _ = try await client.start(spec)
-      #expect(try await eventually { fixture.log("inside", "stderr") == "ready\n" })
+      try await until { fixture.log("inside", "stderr") == "ready\n" }
       let pipe = try Pipe()
       let null = try FileDescriptor.open("/dev/null", [.readWrite])
       let exit = try await client.execute(
@@ -27,7 +28,7 @@ import Testing
       #expect(exit.exitCode == 4 && exit.isKnown)
       let output = String(decoding: try pipe.read.read(upTo: 65536), as: UTF8.self)
       // What the task has printed may still be on its way to the log.
-      #expect(try await eventually { fixture.log("inside") == output }, "\(output)")
+      try await until(orSay: { output }) { fixture.log("inside") == output }
       #expect(output.contains("MARK") == false && output.hasSuffix("task\n"))
     }
   }
@@ -87,7 +88,7 @@ import Testing
       // Before it runs, the end of its task would be a failure to enter it.
       let command = Command("sh", arguments: ["-c", "echo > /local/runs; exec sleep 1000"])
       async let session = client.execute(command, in: spec.id, streams: streams)
-      #expect(try await eventually { Files.exists("\(fixture.base)/end/local/runs") })
+      try await until { Files.exists("\(fixture.base)/end/local/runs") }
       try await client.kill(spec.id)
       #expect(try await session.signal == SIGKILL)
       // The command may be gone a moment before the task is.
@@ -112,15 +113,15 @@ import Testing
         }
       }
       let cancelled = session()
-      #expect(try await eventually { try await client.statistics(spec.id).pids >= before + 2 })
+      try await until { try await client.statistics(spec.id).pids >= before + 2 }
       cancelled.cancel()
       #expect(try await cancelled.value.signal == SIGKILL)
-      #expect(try await eventually { try await client.statistics(spec.id).pids == before })
+      try await until { try await client.statistics(spec.id).pids == before }
       // Cancelled before the request is on its way.
       let early = session()
       early.cancel()
       #expect(try await early.value.signal == SIGKILL)
-      #expect(try await eventually { try await client.statistics(spec.id).pids == before })
+      try await until { try await client.statistics(spec.id).pids == before }
     }
   }
 
@@ -136,9 +137,9 @@ import Testing
         try await other.execute(
           Command("sh", arguments: ["-c", "sleep 1000; true"]), in: spec.id, streams: [number, number, number])
       }
-      #expect(try await eventually { try await client.statistics(spec.id).pids >= before + 2 })
+      try await until { try await client.statistics(spec.id).pids >= before + 2 }
       other.close()
-      #expect(try await eventually { try await client.statistics(spec.id).pids == before })
+      try await until { try await client.statistics(spec.id).pids == before }
       await #expect(throws: SupervisorError.self) { try await session.value }
     }
   }

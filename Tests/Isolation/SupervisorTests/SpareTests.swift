@@ -1,8 +1,10 @@
+import Async
 import Glibc
 import Isolation
 import IsolationAttempts
 import Linux
 import Supervisor
+import TestKit
 import Testing
 
 /// Children that are cloned before there is a task for them.
@@ -29,11 +31,10 @@ import Testing
   /// The same, as soon as there is one.
   func nextSparePID(_ fixture: Fixture) async throws -> Int32 {
     var pid: Int32?
-    let isThere = try await eventually {
+    try await until {
       pid = try sparePID(fixture)
       return pid != nil
     }
-    #expect(isThere)
     return try #require(pid)
   }
 
@@ -96,10 +97,9 @@ import Testing
       var waiting: Int32?
       var status = firstStatus
       for number in 2...9 where waiting == nil || status.pid != waiting {
-        #expect(
-          try await eventually {
-            try waiting = sparePID(fixture); return waiting != nil
-          })
+        try await until {
+          try waiting = sparePID(fixture); return waiting != nil
+        }
         name = "task\(number)"
         let second = try fixture.task(name, Self.view, change: change)
         status = try await client.start(second)
@@ -143,7 +143,9 @@ import Testing
         waiting = try await nextSparePID(fixture)
         // It is ready when its builder is there.
         let children = "/proc/\(waiting ?? 0)/task/\(waiting ?? 0)/children"
-        _ = try await eventually { (try? Files.readText(children))?.isEmpty != true }
+        _ = await waitUntil(within: .seconds(60 * timeoutFactor), every: .milliseconds(5)) {
+          (try? Files.readText(children))?.isEmpty != true
+        }
       }
       Issue.record("no task was started in a child that had waited")
     }
@@ -159,7 +161,7 @@ import Testing
         let waiting: Int32? = number == 1 ? nil : try await nextSparePID(fixture)
         if let waiting {
           // It is ready when its builder is there.
-          _ = try await eventually {
+          _ = await waitUntil(within: .seconds(60 * timeoutFactor), every: .milliseconds(5)) {
             (try? Files.readText("/proc/\(waiting)/task/\(waiting)/children"))?.isEmpty != true
           }
         }
@@ -195,9 +197,9 @@ import Testing
         let isV2 = cgroups.clonesIntoGroup
         let shares = isV2 ? CgroupUnits.weight(shares: 1024 * number) : 1024 * number
         let expected = "\((64 + number) << 20)\n\(90 + number)\n\(shares)\n"
-        #expect(try await eventually { fixture.log(name) == expected }, "\(fixture.log(name))")
+        try await until(orSay: { fixture.log(name) }) { fixture.log(name) == expected }
         #expect(try isV2 || cgroups.children("\(fixture.name)/task").contains(spec.id))
-        #expect(try await eventually { try sparePID(fixture) != nil })
+        try await until { try sparePID(fixture) != nil }
       }
     }
   }
@@ -208,11 +210,10 @@ import Testing
       _ = try await client.start(spec)
       // Once it has taken its steps: 0-2, its six, /proc, /sys and parts of them. Another one may come in its place.
       var links: [String] = []
-      let isBare = try await eventually {
+      try await until(orSay: { "\(links)" }) {
         links = try sparePID(fixture).flatMap { try? openFiles(of: $0) } ?? []
         return Self.holdsNothingButItsOwn(links)
       }
-      #expect(isBare, "\(links)")
       // The control: the supervisor holds what the child must not.
       let supervisor = try openFiles(of: client.pid)
       #expect(!Self.holdsNothingButItsOwn(supervisor))
@@ -232,19 +233,19 @@ import Testing
       let orphan = try await prepare(first, "first")
       let pid = first.pid
       kill(pid, SIGKILL)
-      #expect(try await eventually { !Files.exists("/proc/\(orphan)/exe") })
+      try await until { !Files.exists("/proc/\(orphan)/exe") }
       let second = try await fixture.launcher.connect()
-      #expect(try await eventually { try spareGroups(fixture).isEmpty && spareDirectories(fixture).isEmpty })
+      try await until { try spareGroups(fixture).isEmpty && spareDirectories(fixture).isEmpty }
       // Upgraded: gone before the new program begins.
       let child = try await prepare(second, "second")
       try await second.upgrade(executable: second.executable)
       let third = try await fixture.launcher.connect()
-      #expect(try await eventually { try !Files.exists("/proc/\(child)/exe") && spareGroups(fixture).isEmpty })
+      try await until { try !Files.exists("/proc/\(child)/exe") && spareGroups(fixture).isEmpty }
       #expect(try spareDirectories(fixture).isEmpty)
       // Told to end.
       let last = try await prepare(third, "third")
       try await third.shutdown()
-      #expect(try await eventually { try !Files.exists("/proc/\(last)/exe") && spareGroups(fixture).isEmpty })
+      try await until { try !Files.exists("/proc/\(last)/exe") && spareGroups(fixture).isEmpty }
       #expect(try spareDirectories(fixture).isEmpty)
       second.close()
       third.close()
@@ -259,7 +260,7 @@ import Testing
         let status = try await client.start(try fixture.task(name, "exec sleep 60"))
         let lines = try Files.readText("/proc/\(status.pid)/status").split(separator: "\n")
         #expect(lines.contains("FDSize:\t64"), "\(lines.filter { $0.hasPrefix("FDSize") })")
-        #expect(try await eventually { try sparePID(fixture) != nil })
+        try await until { try sparePID(fixture) != nil }
       }
     }
   }
@@ -280,7 +281,7 @@ import Testing
         let pid = try await nextSparePID(fixture)
         #expect(pid > 1 && kill(pid, SIGKILL) == 0)
         // Not before its descriptors are closed: a plan could still be given to one that is dying, and would die with it.
-        try #require(try await eventually { Self.hasEnded(pid) })
+        try await until { Self.hasEnded(pid) }
       }
     }
   }
@@ -344,16 +345,16 @@ import Testing
         return (pid, mounts.count { $0.contains(" \(volume) ") })
       }
       #expect(try await output("before") == "nothing\n")
-      #expect(try await eventually { try waiting() != nil })
+      try await until { try waiting() != nil }
       let old = try waiting()?.pid
       try Probe.run("/bin/mount", ["-t", "tmpfs", "tmpfs", volume])
       defer { umount2(volume, Int32(MNT_DETACH)) }
       try Files.replace(volume + "/marker", with: Array("mounted\n".utf8), permissions: 0o644)
       #expect(try await output("mounted") == "mounted\n")
       // The control: one that was cloned since has the mount, and would keep it.
-      #expect(try await eventually { try waiting().map { $0.mounts == 1 && $0.pid != old } ?? false })
+      try await until { try waiting().map { $0.mounts == 1 && $0.pid != old } ?? false }
       try Probe.run("/bin/umount", [volume])
-      #expect(try await eventually { try waiting().map { $0.mounts == 0 } ?? false })
+      try await until { try waiting().map { $0.mounts == 0 } ?? false }
       #expect(try await output("unmounted") == "nothing\n")
     }
   }
@@ -375,7 +376,7 @@ import Testing
         _ = try await client.start(spec)
         _ = try await client.exit(of: spec.id)
         #expect(named.log(name) == "\(name)\n")
-        #expect(try await eventually { try sparePID(named) != nil })
+        try await until { try sparePID(named) != nil }
       }
       client.close()
     } catch {

@@ -2,6 +2,7 @@ import Glibc
 import Isolation
 import Linux
 import Supervisor
+import TestKit
 import Testing
 
 /// What a range of ids of its own changes for a task, each with a control that shows the difference.
@@ -30,7 +31,7 @@ import Testing
       let isMapped = try Self.hostFilesCanBeMapped()
       let told = status.notes.filter { $0.contains("cannot map ids") }
       #expect(told.isEmpty == isMapped && (!isMapped || status.notes == []), "\(status.notes)")
-      #expect(try await eventually { fixture.log("root").hasSuffix("ready\n") }, "\(fixture.log("root", "stderr"))")
+      try await until(orSay: { fixture.log("root", "stderr") }) { fixture.log("root").hasSuffix("ready\n") }
       let lines = fixture.log("root").split(separator: "\n").map { $0.split(separator: " ").joined(separator: " ") }
       #expect(lines[0] == "0 \(Self.range.firstID) 65536" && lines[1] == lines[0])
       // The file that it has made, the host's program, its root.
@@ -183,7 +184,7 @@ import Testing
         $0.command.environment.append("MARK=task")
       }
       _ = try await client.start(spec)
-      #expect(try await eventually { fixture.log("inside", "stderr") == "ready\n" })
+      try await until { fixture.log("inside", "stderr") == "ready\n" }
       let pipe = try Pipe()
       let null = try FileDescriptor.open("/dev/null", [.readWrite])
       let exit = try await client.execute(
@@ -192,7 +193,7 @@ import Testing
       #expect(exit.exitCode == 4 && exit.isKnown)
       let output = String(decoding: try pipe.read.read(upTo: 65536), as: UTF8.self)
       // What the task has printed may still be on its way to the log.
-      #expect(try await eventually { fixture.log("inside") == output }, "\(output)")
+      try await until(orSay: { output }) { fixture.log("inside") == output }
     }
   }
 

@@ -9,7 +9,7 @@ ip link set lo up
 # Process numbers far from those that a task's own pid namespace uses, as on a machine that has been up for a while.
 echo 20000 > /proc/sys/kernel/ns_last_pid
 echo "cgroup controllers: $(cat /sys/fs/cgroup/cgroup.controllers)"
-export SERAI_PATIENCE=5
+export SERAI_TIMEOUT_FACTOR=5
 "${bundle:?}" --testing-library swift-testing --no-parallel ${filter:+--filter "$filter"} ${skip:+--skip "$skip"} < /dev/null
 status=$?
 echo

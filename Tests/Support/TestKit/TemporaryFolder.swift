@@ -17,8 +17,8 @@ public final class TemporaryFolder: Sendable {
     path = try Self.makePath(label, in: parent, permissions: permissions)
   }
 
-  /// A folder with these files.
-  public convenience init(files: some Sequence<(key: String, value: String)>) throws {
+  /// A folder with these files, written in this order.
+  public convenience init(files: KeyValuePairs<String, String>) throws {
     try self.init()
     for (name, text) in files { try write(name, text) }
   }

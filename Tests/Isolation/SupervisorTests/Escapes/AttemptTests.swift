@@ -2,6 +2,7 @@ import Isolation
 import IsolationAttempts
 import Linux
 import Supervisor
+import TestKit
 import Testing
 
 /// Everything that an isolated task must not be able to do, tried from inside real tasks, and from outside, where it must

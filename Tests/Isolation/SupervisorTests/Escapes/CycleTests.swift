@@ -1,7 +1,9 @@
+import Async
 import Glibc
 import Isolation
 import Linux
 import Supervisor
+import TestKit
 import Testing
 
 /// Many starts and stops, with the supervisor killed at moments that nobody chose: nothing may be left.
@@ -92,7 +94,7 @@ import Testing
           try await Task.sleep(for: .microseconds(Int.random(in: 0..<8000, using: &random)))
           kill(victim.pid, SIGKILL)
           await starting
-          #expect(try await eventually { !Files.exists("/proc/\(victim.pid)/exe") })
+          try await until { !Files.exists("/proc/\(victim.pid)/exe") }
           victim.close()
           client = try await fixture.launcher.connect()
           kills += 1
@@ -114,14 +116,13 @@ import Testing
         let points = try HostState(fixture).cgroups
         return Set(points.compactMap { $0.split(separator: "/").last }.filter { $0.hasPrefix(".spare-") }).count
       }
-      let only = try await eventually(seconds: 30) {
+      func held() -> String { (try? "\(HostState(fixture))") ?? "" }
+      try await until("only spare groups are left", orSay: held) {
         try HostState(fixture).cgroups.allSatisfy { $0.contains("/.spare-") } && spares() <= 2
       }
-      let then = try HostState(fixture)
-      #expect(only, "\(then)")
       // The group of one that is being made, or let go of, is there without its descriptors: not for long.
       var (now, waiting, looks) = ([String](), 0, 0)
-      let isSettled = try await eventually(seconds: 30) {
+      let isSettled = try await waitUntil(within: .seconds(30 * timeoutFactor), every: .milliseconds(5)) {
         let seen = (try descriptors(pid), try spares())
         looks = seen == (now, waiting) ? looks + 1 : 0
         (now, waiting) = seen
@@ -129,15 +130,13 @@ import Testing
       }
       #expect(isSettled, "\(now)")
       kill(pid, SIGKILL)
-      #expect(try await eventually { !Files.exists("/proc/\(pid)/exe") })
+      try await until { !Files.exists("/proc/\(pid)/exe") }
       client.close()
       let fresh = try await fixture.launcher.connect()
-      let gone = try await eventually(seconds: 30) {
+      try await until("nothing is left on the host", orSay: held) {
         let state = try HostState(fixture)
         return state.mounts.isEmpty && state.cgroups.isEmpty && state.namespaces.isEmpty && state.processes.isEmpty
       }
-      let end = try HostState(fixture)
-      #expect(gone, "\(end)")
       // Exactly what one without tasks holds, whatever the number of cycles.
       let bare = try descriptors(fresh.pid)
       #expect(
@@ -147,7 +146,7 @@ import Testing
       let left = try FileDescriptor.open(fixture.launcher.runtimeDirectory + "/tasks", [.readOnly, .directory])
         .entries()
       #expect(left.isEmpty)
-      print("isolation: \(Self.cycles) cycles, \(kills) kills of the supervisor: \(end)")
+      print("isolation: \(Self.cycles) cycles, \(kills) kills of the supervisor: \(held())")
       fresh.close()
     }
   }

@@ -3,6 +3,7 @@ import Isolation
 import IsolationAttempts
 import Linux
 import Supervisor
+import TestKit
 import Testing
 
 /// Tasks that take all they can get: what the limits give them, and what a neighbour notices of it.
@@ -113,7 +114,7 @@ import Testing
       func got(_ id: String) -> Int? {
         fixture.log(id).split(separator: " ").dropFirst().first.flatMap { Int($0) }
       }
-      #expect(try await eventually(seconds: 60) { got("first") != nil && got("second") != nil })
+      try await until { got("first") != nil && got("second") != nil }
       let most = Int(try Files.readText("/proc/sys/fs/inotify/max_user_instances").filter(\.isNumber))
       #expect(got("first") == most && got("second") == most)
       let own = inotify_init1(Int32(IN_CLOEXEC))
@@ -136,7 +137,7 @@ import Testing
     request.streams = [theirs.number]
     request.newSession = true
     let pid = try request.start()
-    let isSet = try await eventually { try Files.readText(path) == "\(value)\n" }
+    let isSet = (try? await until("\(path) is set") { try Files.readText(path) == "\(value)\n" }) != nil
     let result: Result<Void, any Error>
     do { result = .success(try await body()) } catch { result = .failure(error) }
     shutdown(ours.number, Int32(SHUT_RDWR))
@@ -154,7 +155,7 @@ import Testing
         let spec = try fixture.spec(id, Command("/local/hog", arguments: [kind]))
         try Files.replace("\(fixture.base)/\(id)/local/hog", with: program, permissions: 0o755)
         _ = try await client.start(spec)
-        #expect(try await eventually { fixture.log(id).hasSuffix("\n") })
+        try await until { fixture.log(id).hasSuffix("\n") }
         #expect(fixture.log(id) == "\(kind) \(result)\n")
       }
     }
@@ -235,13 +236,12 @@ import Testing
       }
       _ = try await client.start(spec)
       var pids: UInt64 = 0
-      let ended = try await eventually(seconds: 120) {
+      try await until("the task ends", within: 120, every: .milliseconds(5)) {
         pids = max(pids, (try? await client.statistics(spec.id).pids) ?? 0)
         return try await client.list().contains { task in
           if task.id == spec.id, case .exited = task.state { true } else { false }
         }
       }
-      #expect(ended)
       let exit = try await client.exit(of: spec.id)
       #expect(pids > 3 && pids <= 64)
       #expect(exit.memoryPeakBytes <= 64 << 20 && exit.memoryPeakBytes > 16 << 20)

@@ -3,6 +3,7 @@ import Isolation
 import IsolationAttempts
 import Linux
 import Supervisor
+import TestKit
 import Testing
 
 /// Links that are swapped while a sandbox is built: by a neighbour that shares the task's directory, as fast as it can.
@@ -127,7 +128,7 @@ import Testing
         $0.namespaces.insert(.network)
       }
       _ = try await client.start(spec)
-      #expect(try await eventually { fixture.log("watched", "stderr") == "ready\n" })
+      try await until { fixture.log("watched", "stderr") == "ready\n" }
       try Files.replace(
         "\(fixture.base)/watched/local/self", with: Array("#!/proc/self/exe\n".utf8), permissions: 0o755)
       let null = try FileDescriptor.open("/dev/null", [.readWrite])

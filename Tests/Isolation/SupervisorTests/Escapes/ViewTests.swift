@@ -3,6 +3,7 @@ import Isolation
 import IsolationAttempts
 import Linux
 import Supervisor
+import TestKit
 import Testing
 
 /// What a task sees of itself, of its neighbours and of the host.
@@ -54,7 +55,7 @@ import Testing
           $0.namespaces.insert(.network)
         }
         _ = try await client.start(spec)
-        try #require(try await eventually { inside(id).count == 7 }, "\(fixture.log(id, "stderr"))")
+        try await until(orSay: { fixture.log(id, "stderr") }) { inside(id).count == 7 }
       }
       let (one, two) = (inside("first"), inside("second"))
       for (index, name) in ["mnt", "pid", "ipc", "uts", "cgroup", "user", "net"].enumerated() {
@@ -179,7 +180,7 @@ import Testing
           if $0.root == nil { $0.command.arguments[3] = stop }
         }
         _ = try await client.start(spec)
-        #expect(try await eventually { fixture.log(id).hasPrefix("ready\n") }, "\(fixture.log(id, "stderr"))")
+        try await until(orSay: { fixture.log(id, "stderr") }) { fixture.log(id).hasPrefix("ready\n") }
         let file = Glibc.open(program, O_RDONLY)
         let locks = flock(file, LOCK_EX | LOCK_NB) == 0
         Glibc.close(file)
@@ -208,9 +209,9 @@ import Testing
         }
         let started = try await client.start(spec)
         #expect(!started.notes.contains { $0.contains("read-only in the task") }, "\(started.notes)")
-        #expect(
-          try await eventually { fixture.log("file-\(number)").hasPrefix("ready\n") },
-          "\(fixture.log("file-\(number)", "stderr"))")
+        try await until(orSay: { fixture.log("file-\(number)", "stderr") }) {
+          fixture.log("file-\(number)").hasPrefix("ready\n")
+        }
         let held = Glibc.open(file, O_RDONLY)
         #expect(flock(held, LOCK_EX | LOCK_NB) == 0, "the task holds the host's lock")
         Glibc.close(held)

@@ -94,7 +94,7 @@ final class ClusterWorkload: Workload {
   }
 
   func crashed(_ host: Host) {
-    // Whoever waits there hears nothing any more, until patience ends.
+    // Whoever waits there hears nothing any more, until the timeout.
     endGossip(on: host)
   }
 

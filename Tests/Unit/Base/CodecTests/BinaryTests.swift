@@ -1,4 +1,5 @@
 import Codec
+import TestKit
 import Testing
 
 /// A newer version of `Inner`.
@@ -117,7 +118,7 @@ struct BinaryTests {
     var value = try Outer.sample()
     value.hidden = "h"
     let bytes = Binary.encode(value)
-    var generator = SplitMix(state: 1)
+    var generator = SeededGenerator(seed: 1)
     for _ in 0..<20_000 {
       var damaged = bytes
       for _ in 0...Int(generator.next() % 3) where !damaged.isEmpty {
@@ -132,17 +133,5 @@ struct BinaryTests {
       let again = Binary.encode(read)
       #expect(try Binary.encode(Binary.decode(Outer.self, from: again)) == again)
     }
-  }
-}
-
-/// Random bits that are the same in every run (splitmix64).
-struct SplitMix: RandomNumberGenerator {
-  var state: UInt64
-  mutating func next() -> UInt64 {
-    state &+= 0x9E37_79B9_7F4A_7C15
-    var z = state
-    z = (z ^ (z >> 30)) &* 0xBF58_476D_1CE4_E5B9
-    z = (z ^ (z >> 27)) &* 0x94D0_49BB_1331_11EB
-    return z ^ (z >> 31)
   }
 }

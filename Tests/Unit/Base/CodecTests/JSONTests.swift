@@ -1,4 +1,5 @@
 import Codec
+import TestKit
 import Testing
 
 struct Inner: Record {
@@ -185,7 +186,7 @@ struct JSONTests {
     let pieces: [[UInt8]] = ["\"", "\\", "{", "}", "[", "]", ",", ":", "-", "e", "\\u", "\\uD800", "null", "1"].map {
       Array($0.utf8)
     }
-    var generator = SplitMix(state: 2)
+    var generator = SeededGenerator(seed: 2)
     var read = 0
     for _ in 0..<20_000 {
       var damaged = text

@@ -1,4 +1,5 @@
 import Codec
+import TestKit
 import Testing
 
 /// Durations as Go's time package reads and prints them.
@@ -99,7 +100,7 @@ struct IdentifierTests {
   }
 
   @Test func orderIsTheOrderOfTheTexts() {
-    var generator = SplitMix(state: 7)
+    var generator = SeededGenerator(seed: 7)
     let identifiers = (0..<200).map { _ in Identifier(using: &generator) }
     #expect(identifiers.sorted().map(\.description) == identifiers.map(\.description).sorted())
   }

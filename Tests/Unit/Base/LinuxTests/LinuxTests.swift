@@ -1,5 +1,6 @@
 import Glibc
 import Linux
+import TestKit
 import Testing
 
 @Suite struct ErrorTests {
@@ -23,12 +24,9 @@ import Testing
 @Suite struct FileTests {
   /// A directory for one test.
   func withDirectory(_ body: (String, borrowing FileDescriptor) throws -> Void) throws {
-    let name = try Randomness.bytes(8).map { String($0, radix: 16) }.joined()
-    let path = "/tmp/serai-linux-test-\(name)"
-    try Files.makeDirectories(path)
-    defer { try? Files.removeTree(path) }
-    let directory = try FileDescriptor.open(path, [.readOnly, .directory])
-    try body(path, directory)
+    let folder = try TemporaryFolder(permissions: 0o755)
+    let directory = try FileDescriptor.open(folder.path, [.readOnly, .directory])
+    try body(folder.path, directory)
   }
 
   @Test func aTreeIsRemovedWithoutFollowingLinks() throws {

@@ -1,5 +1,6 @@
 import Glibc
 import Synchronization
+import TestKit
 import Testing
 
 @testable import Log
@@ -92,29 +93,16 @@ private final class MemorySink: LogSink {
   }
 
   @Test func aFileIsSetAsideWhenFullAndTheOldestIsDeleted() throws {
-    var template = Array("/tmp/serai-log-XXXXXX".utf8CString)
-    let folder = try #require(mkdtemp(&template).map { String(cString: $0) } as String?)
+    let folder = try TemporaryFolder()
     let now = Mutex(1000)
     let sink = try FileSink(
-      path: folder + "/agent.log", rotation: .init(bytes: 20, seconds: 0, maxFiles: 2),
+      path: folder.path + "/agent.log", rotation: .init(bytes: 20, seconds: 0, maxFiles: 2),
       clock: { now.withLock { $0 } })
     for number in 0..<10 {
       now.withLock { $0 += 1 }
       sink.write(line: "line number \(number)")
     }
-    var names: [String] = []
-    let opened = opendir(folder)
-    let stream = try #require(opened)
-    while let entry = readdir(stream) {
-      let name = withUnsafePointer(to: &entry.pointee.d_name) {
-        $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-      }
-      if name.hasPrefix("agent") { names.append(name) }
-    }
-    closedir(stream)
-    #expect(names.sorted() == ["agent-1009.log", "agent-1010.log", "agent.log"])
-    for name in names { unlink("\(folder)/\(name)") }
-    rmdir(folder)
+    #expect(try fileNames(in: folder.path) == ["agent-1009.log", "agent-1010.log", "agent.log"])
   }
 
   @Test func anUnwritablePathIsNamedInTheError() {

@@ -1,11 +1,12 @@
 import Glibc
+import TestKit
 import Testing
 
 @testable import Storage
 
 @Suite struct ClientStoreTests {
   @Test func recordsOutliveTheProcessThatWroteThem() async throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/state.db"
     let store = try ClientStore(owning: try ClientDatabase(opening: path))
     try await store.put(.node, key: "id", [1, 2, 3])
@@ -23,7 +24,7 @@ import Testing
   }
 
   @Test func prefixesSelectExactlyTheKeysThatBeginWithThem() async throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let store = try ClientStore(owning: try ClientDatabase(opening: scratch.path + "/state.db"))
     let keys = ["a", "a/", "a/1", "a/2", "a/\u{10FFFF}", "a0", "b/1", "", "%", "_"]
     try await store.write(keys.map { .put(.taskState, key: $0, Array($0.utf8)) })
@@ -35,7 +36,7 @@ import Testing
   }
 
   @Test func forgettingAnAllocationLeavesItsNeighboursAlone() async throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let store = try ClientStore(owning: try ClientDatabase(opening: scratch.path + "/state.db"))
     for id in ["aaaa", "aaab"] {
       let key = Bucket.taskKey(allocation: id, task: "web")
@@ -50,7 +51,7 @@ import Testing
   }
 
   @Test func concurrentWritersAreAllStored() async throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/state.db"
     let store = try ClientStore(owning: try ClientDatabase(opening: path))
     try await withThrowingTaskGroup(of: Void.self) { group in
@@ -67,7 +68,7 @@ import Testing
   }
 
   @Test func aDamagedRecordIsReportedByName() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/state.db"
     do {
       var database = try ClientDatabase(opening: path)

@@ -1,11 +1,12 @@
 import Glibc
+import TestKit
 import Testing
 
 @testable import Storage
 
 @Suite struct DataDirectoryTests {
   @Test func aSecondOwnerIsRefusedWithTheFirstOnesPid() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/data"
     do {
       let owner = try DataDirectory(owning: path)
@@ -26,7 +27,7 @@ import Testing
 
   /// What an agent was starting when it was killed keeps its lock for a moment.
   @Test func aChildOfTheLastOwnerIsWaitedFor() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     _ = try DataDirectory(owning: scratch.path)
     let lock = open(scratch.path + "/agent.lock", O_RDWR)
     try #require(flock(lock, LOCK_EX | LOCK_NB) == 0)
@@ -37,7 +38,7 @@ import Testing
 
   /// As the README's configuration files have it: nobody has made what is above the directories of three servers.
   @Test func directoriesAboveItAreMade() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     _ = try DataDirectory(owning: scratch.path + "/cluster/data/s1")
     _ = try DataDirectory(owning: scratch.path + "/cluster/data/s2/")
     #expect(try Files.names(in: scratch.path + "/cluster/data") == ["s1", "s2"])
@@ -50,7 +51,7 @@ import Testing
     ("something else\n", "not written by serai"), ("", "not written by serai"),
   ])
   func anotherLayoutIsRefusedAndLeftAlone(marker: String, expected: String) throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     writeFile(scratch.path + "/version", Array(marker.utf8))
     let error = #expect(throws: StorageError.self) { _ = try DataDirectory(owning: scratch.path) }
     #expect(error?.reason == .foreign)
@@ -60,14 +61,14 @@ import Testing
   }
 
   @Test func anotherProgramsDirectoryIsRefused() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     mkdir(scratch.path + "/client", 0o700)
     let error = #expect(throws: StorageError.self) { _ = try DataDirectory(owning: scratch.path) }
     #expect(error?.reason == .foreign)
   }
 
   @Test func aPathThatCantBeADirectoryIsRefused() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     writeFile(scratch.path + "/file", [])
     for path in ["/file", "/file/deep"] {
       let error = #expect(throws: StorageError.self) { _ = try DataDirectory(owning: scratch.path + path) }

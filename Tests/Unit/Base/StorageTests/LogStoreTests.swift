@@ -1,4 +1,5 @@
 import Glibc
+import TestKit
 import Testing
 
 @testable import Storage
@@ -11,7 +12,7 @@ func records(_ range: ClosedRange<UInt64>, term: UInt64 = 1, size: Int = 20) -> 
 
 @Suite struct LogStoreTests {
   @Test func whatWasAppendedIsThereAfterReopening() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/raft.db"
     do {
       var log = try LogStore(opening: path)
@@ -32,7 +33,7 @@ func records(_ range: ClosedRange<UInt64>, term: UInt64 = 1, size: Int = 20) -> 
   }
 
   @Test func readsStopAtTheBudgetsButGiveAtLeastOne() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     var log = try LogStore(opening: scratch.path + "/raft.db")
     try log.append(records(1...10, size: 100))
     #expect(try log.entries(from: 3, maximumCount: 2).map(\.index) == [3, 4])
@@ -41,7 +42,7 @@ func records(_ range: ClosedRange<UInt64>, term: UInt64 = 1, size: Int = 20) -> 
   }
 
   @Test func gapsAndOlderTermsAreRefusedAndChangeNothing() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     var log = try LogStore(opening: scratch.path + "/raft.db")
     try log.append(records(1...3, term: 5))
     for bad in [
@@ -56,7 +57,7 @@ func records(_ range: ClosedRange<UInt64>, term: UInt64 = 1, size: Int = 20) -> 
 
   /// Files that somebody has deleted, whatever else they are, are no log that ended earlier.
   @Test func entriesWhoseFilesAreGoneAreMissed() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/raft.db"
     func deleteEntries() throws {
       for name in try Files.names(in: path + "-entries") { try Files.remove("\(path)-entries/\(name)") }
@@ -75,7 +76,7 @@ func records(_ range: ClosedRange<UInt64>, term: UInt64 = 1, size: Int = 20) -> 
   }
 
   @Test func truncateThenAppendOverwrites() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/raft.db"
     var log = try LogStore(opening: path)
     try log.append(records(1...5, term: 1))
@@ -91,7 +92,7 @@ func records(_ range: ClosedRange<UInt64>, term: UInt64 = 1, size: Int = 20) -> 
   }
 
   @Test func compactionKeepsThePositionOfWhatIsGone() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/raft.db"
     do {
       var log = try LogStore(opening: path)
@@ -119,7 +120,7 @@ func records(_ range: ClosedRange<UInt64>, term: UInt64 = 1, size: Int = 20) -> 
   }
 
   @Test func rollbackRestoresWhatIsInMemory() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     var log = try LogStore(opening: scratch.path + "/raft.db")
     try log.append(records(1...5))
     try log.begin()
@@ -132,7 +133,7 @@ func records(_ range: ClosedRange<UInt64>, term: UInt64 = 1, size: Int = 20) -> 
   }
 
   @Test func anotherProgramsDatabaseAndANewerSchemaAreRefused() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/client.db"
     _ = try ClientDatabase(opening: path)
     let foreign = #expect(throws: StorageError.self) { _ = try LogStore(opening: path) }

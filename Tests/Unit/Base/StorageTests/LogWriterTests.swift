@@ -1,13 +1,14 @@
 import Glibc
 import Linux
 import Synchronization
+import TestKit
 import Testing
 
 @testable import Storage
 
 @Suite struct LogWriterTests {
   @Test func manyConcurrentAppendsAreAcknowledgedInOrder() async throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let writer = try LogWriter(owning: try LogStore(opening: scratch.path + "/raft.db"))
     let acknowledged = Mutex<[UInt64]>([])
     await withCheckedContinuation { (done: CheckedContinuation<Void, Never>) in
@@ -27,7 +28,7 @@ import Testing
   }
 
   @Test func aRefusedAppendFailsAloneWithinItsGroup() async throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let writer = try LogWriter(owning: try LogStore(opening: scratch.path + "/raft.db"))
     let results = Mutex<[String]>([])
     await withCheckedContinuation { (done: CheckedContinuation<Void, Never>) in
@@ -42,7 +43,7 @@ import Testing
   }
 
   @Test func aCallerWhoCanWaitWritesHimself() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     /// Writes an entry and offers to help. Returns whether this thread has written it.
     func isWrittenHere(_ log: LogWriter, _ index: UInt64, mayBlock: Bool = true, taking time: Int64 = 0) -> Bool {
       let writer = Mutex<pthread_t>(0)
@@ -74,7 +75,7 @@ import Testing
 
   /// Entries behind some that are missing could continue what these were to take the place of.
   @Test func whatRestsOnAFailedWriteIsRefused() async throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let writer = try LogWriter(owning: try LogStore(opening: scratch.path + "/raft.db"))
     func write(_ range: ClosedRange<UInt64>, from: UInt64? = nil, epoch: Int) async -> StorageError.Reason? {
       await withCheckedContinuation { continuation in
@@ -96,7 +97,7 @@ import Testing
   }
 
   @Test func truncateCompactAndHardStateGoThroughTheThread() async throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/raft.db"
     let writer = try LogWriter(owning: try LogStore(opening: path))
     try await writer.append(records(1...10, term: 2), hardState: HardState(term: 2, votedFor: "x"))
@@ -118,7 +119,7 @@ import Testing
   /// A child process appends as fast as it can, notes every acknowledged index, and kills itself with SIGKILL from
   /// another thread. Everything it noted must be in the log.
   @Test(arguments: [3, 11, 29, 60]) func acknowledgedEntriesSurviveSIGKILL(milliseconds: Int) async throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let folder = scratch.path
     await #expect(processExitsWith: .signal(SIGKILL)) {
       [folder = folder as String, milliseconds = milliseconds as Int] in
@@ -153,7 +154,7 @@ import Testing
 
   @Test(.enabled(if: isRoot, "mounting a small file system needs root"))
   func aFullDiskIsReportedAndTheLogGoesOnWhenThereIsSpaceAgain() async throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let mountPoint = scratch.path + "/small"
     mkdir(mountPoint, 0o700)
     try #require(mount("tmpfs", mountPoint, "tmpfs", 0, "size=3m") == 0)

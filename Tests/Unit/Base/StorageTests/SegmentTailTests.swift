@@ -1,3 +1,4 @@
+import TestKit
 import Testing
 
 @testable import Storage
@@ -5,12 +6,12 @@ import Testing
 /// What is written past the page cache is what others read.
 @Suite struct SegmentTailTests {
   @Test(arguments: 1...8) func piecesOfAnySizeFollowEachOther(seed: UInt64) throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let file = try SegmentFile(scratch.path + "/file", creating: true)
     let size = 1 << 18
     try file.clear(0..<size)
     try file.sync()
-    var generator = SeededGenerator(state: seed)
+    var generator = SeededGenerator(seed: seed)
     var expected = [UInt8](repeating: 0, count: size)
     // It goes on wherever somebody else has ended.
     var end = Int.random(in: 0..<9_000, using: &generator)

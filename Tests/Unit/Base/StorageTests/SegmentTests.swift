@@ -1,5 +1,6 @@
 import Codec
 import Glibc
+import TestKit
 import Testing
 
 @testable import Storage
@@ -22,7 +23,7 @@ import Testing
   /// The log as it is on disk, opened as a copy.
   private static func reopened(_ folder: String, _ file: [UInt8]) throws -> [LogRecord] {
     let copy = folder + "/copy"
-    Scratch.remove(copy)
+    TemporaryFolder.remove(copy)
     mkdir(copy, 0o700)
     mkdir(copy + "/raft.db-entries", 0o700)
     writeFile(copy + "/raft.db", readFile(folder + "/raft.db"))
@@ -58,11 +59,11 @@ import Testing
     /// and of what is written any sectors. Only headers were synced before their file got its name.
     static func crash(_ folder: String, from old: Disk, seed: UInt64) throws -> String {
       let copy = folder + "/copy"
-      Scratch.remove(copy)
+      TemporaryFolder.remove(copy)
       mkdir(copy, 0o700)
       mkdir(copy + "/raft.db-entries", 0o700)
       for name in ["/raft.db", "/raft.db-wal"] { writeFile(copy + name, readFile(folder + name)) }
-      var generator = SeededGenerator(state: seed)
+      var generator = SeededGenerator(seed: seed)
       for (number, new) in try Disk(folder).files.sorted(by: { $0.value.name < $1.value.name }) {
         var (name, bytes) = new
         if let old = old.files[number], old.bytes.count == bytes.count {
@@ -84,7 +85,7 @@ import Testing
   }
 
   @Test func aWriteThatPowerLossCutOffAnywhereEndsTheLogBeforeIt() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     try Self.threeBatches(scratch.path)
     let whole = readFile(Self.entries(scratch.path)[0])
     let all = records(1...10) + records(11...15, term: 2)
@@ -107,7 +108,7 @@ import Testing
   }
 
   @Test func damageToWhatWasAcknowledgedBeforeIsReportedWhereverItIs() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     try Self.threeBatches(scratch.path)
     let whole = readFile(Self.entries(scratch.path)[0])
     let acknowledged = SegmentFormat.headerBytes..<SegmentFormat.headerBytes + 10 * SegmentFormat.footprint(20)
@@ -132,7 +133,7 @@ import Testing
 
   /// As by a copy that found no room.
   @Test func aFileThatIsCutOffIsReportedWhereverThatIs() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     try Self.threeBatches(scratch.path)
     let whole = readFile(Self.entries(scratch.path)[0])
     for size in stride(from: SegmentFormat.headerBytes, to: whole.count, by: 1_000) {
@@ -144,7 +145,7 @@ import Testing
   }
 
   @Test func theLastFileIsMissedWhenItVanishesAfterTheLogWasClosed() async throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/raft.db"
     let writer = try LogWriter(owning: try LogStore(opening: path, preallocateBytes: 1 << 12))
     for first in stride(from: UInt64(1), to: 60, by: 10) {
@@ -158,7 +159,7 @@ import Testing
   }
 
   @Test func aFileThatIsMissingOrDamagedAmongOthersIsReported() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/raft.db"
     do {
       var log = try LogStore(opening: path, preallocateBytes: 1 << 12)
@@ -183,7 +184,7 @@ import Testing
   }
 
   @Test func whatWasOverruledNeverComesBackBehindWhatTookItsPlace() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/raft.db"
     do {
       var log = try LogStore(opening: path, preallocateBytes: 1 << 16)
@@ -199,7 +200,7 @@ import Testing
 
   /// SQLite knows that entries are being removed; the files are as power loss left them.
   @Test func aRemovalThatWasInterruptedIsFinished() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/raft.db"
     do {
       var log = try LogStore(opening: path, preallocateBytes: 1 << 12)
@@ -229,7 +230,7 @@ import Testing
   }
 
   @Test func aLogOfAnEarlierVersionIsTakenOver() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/raft.db"
     try Self.makeOldLog(path, records(4...900, size: 300), compacted: LogPosition(index: 3, term: 1))
     // Interrupted, what it had copied is in the way of nothing.
@@ -250,7 +251,7 @@ import Testing
   }
 
   @Test func aDamagedLogOfAnEarlierVersionIsLeftAsItIs() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/raft.db"
     try Self.makeOldLog(path, records(1...20), compacted: .zero)
     do {
@@ -291,7 +292,7 @@ import Testing
   }
 
   @Test func compactionRemovesFilesAndWhatIsLeftIsFoundAgain() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/raft.db"
     do {
       var log = try LogStore(opening: path, preallocateBytes: 1 << 12)
@@ -310,7 +311,7 @@ import Testing
   }
 
   @Test func filesThatTheLogHasDoneWithAreUsedAgainAndNothingOldIsFoundInThem() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/raft.db"
     var used: Set<ino_t> = []
     do {
@@ -354,8 +355,8 @@ import Testing
 
   /// Files are small, so that most were another part of the log before.
   @Test(arguments: 1...8) func aCrashAtAnyMomentLosesNothingThatWasAcknowledged(seed: UInt64) throws {
-    let scratch = try Scratch()
-    var generator = SeededGenerator(state: seed)
+    let scratch = try TemporaryFolder()
+    var generator = SeededGenerator(seed: seed)
     var log = try LogStore(opening: scratch.path + "/raft.db", preallocateBytes: 1 << 13)
     var model: [LogRecord] = []
     var term: UInt64 = 1
@@ -391,7 +392,7 @@ import Testing
   }
 
   @Test func aLogWithoutEntriesEndsWithTheTermOfItsSnapshot() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/raft.db"
     do {
       var log = try LogStore(opening: path, preallocateBytes: 1 << 12)
@@ -407,7 +408,7 @@ import Testing
   }
 
   @Test func onlySoManyFilesAreKeptToBeUsedAgain() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let spare = SpareSegment(folder: scratch.path, bytes: 1 << 12)
     // One more than asked for: it was being made when the others came out of the log.
     spare.add(try (0...spare.room).map { _ in try SegmentFile(spare.newPath, creating: true) })
@@ -416,7 +417,7 @@ import Testing
   }
 
   @Test func aBatchLargerThanAFileGetsOneOfItsOwn() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/raft.db"
     do {
       var log = try LogStore(opening: path, preallocateBytes: 1 << 12)
@@ -430,9 +431,9 @@ import Testing
 
   /// Every operation in every order that a generator thinks of, against a plain array.
   @Test(arguments: 1...20) func randomHistoriesEndAsTheModelSays(seed: UInt64) throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let path = scratch.path + "/raft.db"
-    var generator = SeededGenerator(state: seed)
+    var generator = SeededGenerator(seed: seed)
     var model: [LogRecord] = []
     var compacted = LogPosition.zero
     var term: UInt64 = 1

@@ -1,4 +1,5 @@
 import Glibc
+import TestKit
 import Testing
 
 @testable import Storage
@@ -25,7 +26,7 @@ import Testing
   }
 
   @Test func chunksComeBackAndOnlyTheLastTwoAreKept() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let store = try SnapshotStore(folder: scratch.path + "/snapshots")
     let chunks = [Array("one".utf8), [UInt8](repeating: 7, count: 300_000)]
     for index in [UInt64(5), 70, 900] { _ = try Self.write(store, index, chunks) }
@@ -36,7 +37,7 @@ import Testing
   }
 
   @Test func anUnfinishedSnapshotIsNeverSeen() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let store = try SnapshotStore(folder: scratch.path)
     do {
       var writer = try SnapshotWriter(at: LogPosition(index: 1, term: 1), in: store)
@@ -52,7 +53,7 @@ import Testing
   private static let chunks = [3, 70_000, 1, 20_000].map { size in (0..<size).map { UInt8($0 % 251) } }
 
   @Test func aSnapshotIsOneDatabaseThatOnlyItsOwnerReads() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let snapshot = try Self.write(SnapshotStore(folder: scratch.path), 9, Self.chunks)
     let database = try SnapshotDatabase(reading: snapshot.path)
     let first = try database.bytes(from: 0)
@@ -64,7 +65,7 @@ import Testing
 
   /// Servers of two versions send them to each other.
   @Test func thePlainFilesOfAnEarlierVersionGiveTheSameBytesAndGoInTheirTurn() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let (old, new) = (
       try SnapshotStore(folder: scratch.path + "/old"), try SnapshotStore(folder: scratch.path + "/new")
     )
@@ -83,7 +84,7 @@ import Testing
   }
 
   @Test func piecesBecomeASnapshotOnlyWhenAllAreThere() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let (from, to) = (
       try SnapshotStore(folder: scratch.path + "/from"), try SnapshotStore(folder: scratch.path + "/to")
     )
@@ -107,7 +108,7 @@ import Testing
   }
 
   @Test func aDamagedDatabaseNeverGivesOtherChunks() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let chunks = [Array("first chunk".utf8), Array("second".utf8)]
     let snapshot = try Self.write(SnapshotStore(folder: scratch.path), 9, chunks)
     let intact = readFile(snapshot.path)
@@ -127,7 +128,7 @@ import Testing
   }
 
   @Test func damageAnywhereInASavedStateIsFound() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let store = try SnapshotStore(folder: scratch.path)
     let snapshot = try Self.write(store, 9, [Array("first chunk".utf8), Array("second".utf8)], isPlain: true)
     let intact = readFile(snapshot.path)

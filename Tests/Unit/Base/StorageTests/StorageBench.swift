@@ -1,6 +1,7 @@
 import Glibc
 import Linux
 import Synchronization
+import TestKit
 import Testing
 
 @testable import Storage
@@ -23,7 +24,7 @@ private let benchIsOn = getenv("SERAI_BENCH") != nil
   }
 
   @Test func commitLatency() throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     let file = open(scratch.path + "/floor", O_WRONLY | O_CREAT, 0o600)
     defer { close(file) }
     let block = [UInt8](repeating: 1, count: 4096)
@@ -52,7 +53,7 @@ private let benchIsOn = getenv("SERAI_BENCH") != nil
   }
 
   @Test func groupCommit() async throws {
-    let scratch = try Scratch()
+    let scratch = try TemporaryFolder()
     for writers in [1, 16, 256] {
       let writer = try LogWriter(owning: try LogStore(opening: scratch.path + "/group-\(writers).db"))
       let total: UInt64 = writers == 1 ? 2_000 : 100_000

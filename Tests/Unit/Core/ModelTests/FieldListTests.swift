@@ -1,6 +1,7 @@
 import Codec
 import FoundationEssentials
 import Model
+import TestKit
 import Testing
 
 /// Every type of the model keeps the rules for field lists and survives each format.
@@ -93,7 +94,7 @@ struct FieldListTests {
   ]
 
   @Test func theListAboveIsComplete() throws {
-    let sources = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../../../Sources/Core/Model")
+    let sources = URL(filePath: Programs.packageFolder + "/Sources/Core/Model")
     var names: Set<String> = []
     for file in try FileManager.default.subpathsOfDirectory(atPath: sources.path) where file.hasSuffix(".swift") {
       let text = try String(contentsOf: sources.appending(path: file), encoding: .utf8)

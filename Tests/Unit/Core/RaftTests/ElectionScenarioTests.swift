@@ -1,3 +1,4 @@
+import TestKit
 import Testing
 
 @testable import Raft
@@ -102,14 +103,13 @@ import Testing
   /// 5.2: split votes are rare: the first of five to time out is mostly alone for longer than an election takes.
   @Test func theFirstTimeoutIsMostlyWellBeforeTheSecond() {
     let entry = Entry(index: 1, term: 1, kind: Entry.membershipKind, bytes: members([1, 2, 3, 4, 5]).encoded)
-    var state: UInt64 = 1
+    var random = SeededGenerator(seed: 1)
     var conflicts = 0
     for _ in 0..<1_000 {
       let deadlines = (1...5 as ClosedRange<UInt64>).map { number in
-        state = state &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407
-        return RaftCore(
+        RaftCore(
           id: id(number), incarnation: Incarnation(count: 1, bits: number),
-          recovered: .init(hardState: HardState(term: 1), entries: [entry]), now: 5, jitter: state >> 16
+          recovered: .init(hardState: HardState(term: 1), entries: [entry]), now: 5, jitter: random.next() >> 16
         ).nextDeadline
       }.sorted()
       if deadlines[1] - deadlines[0] < 10_000_000 { conflicts += 1 }

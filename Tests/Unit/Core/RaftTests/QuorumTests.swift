@@ -1,11 +1,12 @@
 import Linux
 import Raft
+import TestKit
 import Testing
 
 /// The quorum cases of etcd's raft library, whose answers no one here wrote.
 @Suite struct QuorumTests {
   static let folder =
-    Files.parent(of: #filePath) + "/../../../../.build/peers/usr/share/gocode/src/go.etcd.io/etcd/raft/quorum/testdata"
+    Programs.packageFolder + "/.build/peers/usr/share/gocode/src/go.etcd.io/etcd/raft/quorum/testdata"
 
   @Test(.enabled(if: Files.exists(folder), "reads etcd's files: `make peers` unpacks them"))
   func etcdsCasesAgree() throws {

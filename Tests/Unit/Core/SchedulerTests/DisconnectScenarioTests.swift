@@ -242,13 +242,13 @@ import Testing
   }
 
   @Test func anOriginalThatWasKeptAndFailsIsRescheduledByItsPolicy() throws {
-    var patient = job(reconcile: "keep_original")
+    var delayed = job(reconcile: "keep_original")
     var policy = ReschedulePolicy()
     policy.unlimited = true
     policy.delay = .seconds(30)
     policy.delayFunction = "constant"
-    patient.taskGroups[0].reschedulePolicy = policy
-    var (cluster, original, node) = try silent(patient)
+    delayed.taskGroups[0].reschedulePolicy = policy
+    var (cluster, original, node) = try silent(delayed)
     try cluster.evaluate("a", .nodeUpdate)
     try cluster.settle("a")
     try cluster.setStatus(node, .ready)

@@ -1,23 +1,12 @@
+import TestKit
 import Testing
 
 @testable import State
 
-/// Numbers from a seed (SplitMix64), so that a failing run can be repeated.
-struct SeededGenerator: RandomNumberGenerator {
-  var state: UInt64
-  mutating func next() -> UInt64 {
-    state &+= 0x9E37_79B9_7F4A_7C15
-    var z = state
-    z = (z ^ (z >> 30)) &* 0xBF58_476D_1CE4_E5B9
-    z = (z ^ (z >> 27)) &* 0x94D0_49BB_1331_11EB
-    return z ^ (z >> 31)
-  }
-}
-
 @Suite struct OrderedTableTests {
   /// Built as a whole or grown in sorted batches, then changed at random: the same as a dictionary.
   @Test(arguments: [0, 1, 17, 18, 19, 24, 25, 324, 325, 50_000]) func whatIsBuiltAsAWholeGrowsOn(size: Int) {
-    var generator = SeededGenerator(state: UInt64(size))
+    var generator = SeededGenerator(seed: UInt64(size))
     var table = OrderedTable<Int, Int>(ascending: Array(0..<size).map { $0 * 3 }, value: 7)
     var model = Dictionary(uniqueKeysWithValues: (0..<size).map { ($0 * 3, 7) })
     #expect(table.count == size && table.map(\.key) == model.keys.sorted())
@@ -38,7 +27,7 @@ struct SeededGenerator: RandomNumberGenerator {
 
   /// Random sets, removals and changes beside a dictionary, with phases of growth and of shrinking.
   @Test(arguments: 1...6) func behavesLikeASortedDictionary(seed: Int) {
-    var generator = SeededGenerator(state: UInt64(seed))
+    var generator = SeededGenerator(seed: UInt64(seed))
     var table = OrderedTable<Int, Int>()
     var model: [Int: Int] = [:]
     var copies: [(OrderedTable<Int, Int>, [Int: Int])] = []
@@ -74,7 +63,7 @@ struct SeededGenerator: RandomNumberGenerator {
 
   /// Sets have larger leaves.
   @Test func setsGrowAndShrink() {
-    var generator = SeededGenerator(state: 9)
+    var generator = SeededGenerator(seed: 9)
     var table = OrderedTable<Int, StateReader.Nothing>()
     var model: Set<Int> = []
     for step in 0..<20_000 {

@@ -1,5 +1,6 @@
 import Codec
 import Model
+import TestKit
 import Testing
 
 @testable import State
@@ -13,7 +14,7 @@ struct Workload {
   var evaluations: [Identifier] = []
   var deployments: [Identifier] = []
 
-  init(seed: UInt64) { generator = SeededGenerator(state: seed) }
+  init(seed: UInt64) { generator = SeededGenerator(seed: seed) }
 
   mutating func pick(_ count: Int) -> Int { Int.random(in: 0..<count, using: &generator) }
   mutating func chance(_ percent: Int) -> Bool { pick(100) < percent }
@@ -459,7 +460,7 @@ func expectDerivedDataIsRight(_ state: State, _ comment: Comment) {
   @Test func unknownEntriesAndRubbishAreRefused() {
     #expect(throws: CodecError.self) { try LogEntry.decode(kind: 250, bytes: [UInt8](repeating: 0, count: 8)) }
     #expect(throws: CodecError.self) { try LogEntry.decode(kind: 1, bytes: [1, 2, 3]) }
-    var generator = SeededGenerator(state: 1)
+    var generator = SeededGenerator(seed: 1)
     for kind in UInt8(1)...22 {
       for length in 8..<60 {
         let bytes = (0..<length).map { _ in UInt8.random(in: 0...255, using: &generator) }

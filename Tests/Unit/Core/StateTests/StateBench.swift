@@ -1,6 +1,7 @@
 import Codec
 import Glibc
 import Model
+import TestKit
 import Testing
 
 @testable import State
@@ -53,7 +54,7 @@ private let benchIsOn = getenv("SERAI_BENCH") != nil
       try cluster.apply(.nodeRegistration(payload))
     }
     let before = Self.residentBytes()
-    var generator = SeededGenerator(state: 1)
+    var generator = SeededGenerator(seed: 1)
     var (placing, reporting, planBytes) = (0.0, 0.0, 0)
     for job in 0..<(total / perJob) {
       try cluster.register(makeJob("job-\(job)", count: perJob))

@@ -1,5 +1,6 @@
 import AWS
 import Cloud
+import TestKit
 import Testing
 
 @Suite(.timeLimit(.minutes(10))) struct CloudEntryTests {
@@ -43,14 +44,11 @@ import Testing
 
   @Test(arguments: [#"<a b=">"><c/><!--d--><e>&#xE9;</e></a>"#, #"provider=gce tag_value="a\" b" zone_pattern='a.*'"#])
   func mutationsAreReadOrRefused(text: String) {
-    var (state, accepted) = (UInt64(36), 0)
-    func next(_ bound: Int) -> Int {
-      state = state &* 6_364_136_223_846_793_005 &+ 1
-      return Int(state >> 33) % bound
-    }
+    var (random, accepted) = (SeededGenerator(seed: 36), 0)
     for _ in 0..<1000 {
       var bytes = Array(text.utf8)
-      bytes[next(bytes.count)] = next(2) == 0 ? UInt8(next(256)) : bytes[next(bytes.count)]
+      bytes[random.below(bytes.count)] =
+        random.below(2) == 0 ? UInt8(random.below(256)) : bytes[random.below(bytes.count)]
       let entry = String(decoding: bytes, as: UTF8.self)
       if XMLNode(parsing: bytes) != nil || (try? JoinSource(entry, environment: environment)) != nil { accepted += 1 }
     }

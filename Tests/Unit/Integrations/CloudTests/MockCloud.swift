@@ -4,13 +4,16 @@ import Glibc
 import HTTP
 import Linux
 import Synchronization
+import TestKit
 import Testing
 
 /// A provider's endpoints on loopback, and a folder that stands for the home directory and the DMI data.
 final class MockCloud: Sendable {
-  let folder = "/tmp/serai-cloud-\(UInt64.random(in: 0...UInt64.max))"
+  let folder: String
   private let address = Mutex("")
   private let seen = Mutex<[HTTPRequest]>([])
+
+  private init(in folder: TemporaryFolder) { self.folder = folder.path }
 
   var url: String { address.withLock { $0 } }
   var requests: [HTTPRequest] { seen.withLock { $0 } }
@@ -19,19 +22,13 @@ final class MockCloud: Sendable {
     _ handler: @escaping @Sendable (HTTPRequest, MockCloud) throws -> HTTPResponse,
     _ body: (MockCloud) async throws -> Void
   ) async throws {
-    let mock = MockCloud()
+    let folder = try TemporaryFolder()
+    let mock = MockCloud(in: folder)
     let server = try HTTPServer(configuration: .init(addresses: [.tcp(host: "127.0.0.1", port: 0)])) { request in
       mock.seen.withLock { $0.append(request) }
       return (try? handler(request, mock)) ?? .text("", status: .badRequest)
     }
     for case .tcp(_, let port) in try server.start() { mock.address.withLock { $0 = "http://127.0.0.1:\(port)" } }
-    try #require(mkdir(mock.folder, 0o700) == 0)
-    defer {
-      for entry in (try? FileDescriptor.open(mock.folder, [.readOnly, .directory]).entries()) ?? [] {
-        unlink("\(mock.folder)/\(entry.name)")
-      }
-      rmdir(mock.folder)
-    }
     try await body(mock)
     await server.stop()
   }

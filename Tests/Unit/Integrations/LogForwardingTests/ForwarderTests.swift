@@ -3,6 +3,7 @@ import HTTP
 import Linux
 import Log
 import Synchronization
+import TestKit
 import Testing
 
 @testable import LogForwarding
@@ -14,11 +15,12 @@ private final class Bench: Sendable {
     let answer = Mutex<@Sendable ([String]) -> Int>({ _ in 204 })
   }
 
-  let folder = "/tmp/serai-log-forwarding-\(UInt64.random(in: 0 ... .max))"
+  let folder: String
   private let receiver = Receiver()
   private let server: HTTPServer
 
   init() throws {
+    folder = try TemporaryFolder.makePath(permissions: 0o755)
     server = try HTTPServer(configuration: .init(addresses: [.tcp(host: "127.0.0.1", port: 0)])) { [receiver] request in
       let streams = (try? JSON.decode(JSONValue.self, from: request.body))?["streams"]?.arrayValue ?? []
       let lines = streams.flatMap { $0["values"]?.arrayValue ?? [] }.compactMap { $0.arrayValue?.last?.stringValue }
@@ -76,11 +78,6 @@ extension LogForwarder {
   }
 }
 
-private func until(_ condition: () -> Bool) async throws {
-  // The pause between two looks; the suite's time limit ends the wait.
-  while !condition() { try await Task.sleep(for: .milliseconds(10)) }
-}
-
 @Suite(.timeLimit(.minutes(2))) struct ForwarderTests {
   @Test func aRestartResumesBehindTheLastWholeLine() async throws {
     let bench = try Bench()
@@ -99,12 +96,12 @@ private func until(_ condition: () -> Bool) async throws {
     bench.answer { _ in 503 }
     try bench.append("held\n")
     let forwarder = try bench.start()
-    try await until { !forwarder.figures.isUp }
+    try await until(within: 120) { !forwarder.figures.isUp }
     try bench.append("kept\n", to: 2)
     try Files.remove(bench.path(0))
-    try await until { forwarder.figures.droppedBytes == [.rotated: 195] }
+    try await until(within: 120) { forwarder.figures.droppedBytes == [.rotated: 195] }
     bench.answer { _ in 204 }
-    try await until { bench.lines == ["held", "kept"] && forwarder.figures.isUp }
+    try await until(within: 120) { bench.lines == ["held", "kept"] && forwarder.figures.isUp }
     await forwarder.end()
   }
 
@@ -121,12 +118,12 @@ private func until(_ condition: () -> Bool) async throws {
     bench.answer { _ in 429 }
     try bench.append("held\n")
     let first = try bench.start(["a", "old", "new"], backlog: 20_000)
-    try await until { !first.figures.isUp }
+    try await until(within: 120) { !first.figures.isUp }
     for name in ["old", "new"] {
       try bench.append("last of \(name)", of: name)
       try bench.delete(name, first)
     }
-    try await until { first.figures.droppedBytes == [.backlog: 11] }
+    try await until(within: 120) { first.figures.droppedBytes == [.backlog: 11] }
     await first.end()
     bench.answer { _ in 204 }
     await (try bench.start(isRestored: true)).end()

@@ -1,4 +1,5 @@
 import Codec
+import TestKit
 import Testing
 
 @testable import LogForwarding
@@ -21,18 +22,16 @@ import Testing
   }
 
   @Test func anyBytesAreCoveredOnceHoweverTheyArrive() {
-    var seed: UInt64 = 7
-    func next(_ bound: Int) -> Int {
-      seed = seed &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407
-      return Int(seed >> 33) % bound
-    }
+    var random = SeededGenerator(seed: 7)
     for _ in 0..<500 {
-      let splitter = LineSplitter(maxLineBytes: 1 + next(12))
-      let bytes: [UInt8] = (0..<next(80)).map { _ in [0x0A, 0x0D, 0x80, 0xE2, 0, 0x41, 0x41, 0x41][next(8)] }
+      let splitter = LineSplitter(maxLineBytes: 1 + random.below(12))
+      let bytes: [UInt8] = (0..<random.below(80)).map { _ in
+        [0x0A, 0x0D, 0x80, 0xE2, 0, 0x41, 0x41, 0x41][random.below(8)]
+      }
       let whole = splitter.lines(of: bytes, limit: .max, isComplete: true)
       #expect(whole.reduce(0) { $0 + $1.size } == bytes.count)
       #expect(whole.allSatisfy { $0.text.count <= splitter.maxLineBytes && !$0.text.contains(0x0A) })
-      let first = splitter.lines(of: Array(bytes[..<next(bytes.count + 1)]), limit: .max, isComplete: false)
+      let first = splitter.lines(of: Array(bytes[..<random.below(bytes.count + 1)]), limit: .max, isComplete: false)
       let rest = Array(bytes[first.reduce(0) { $0 + $1.size }...])
       #expect(first + splitter.lines(of: rest, limit: .max, isComplete: true) == whole)
       if let cursors = Cursor.decode(bytes, count: 2) { #expect(Cursor.encode(cursors) == bytes) }

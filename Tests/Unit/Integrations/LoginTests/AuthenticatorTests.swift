@@ -5,6 +5,7 @@ import HTTP
 import JWT
 import Model
 import Synchronization
+import TestKit
 import Testing
 
 @testable import Login
@@ -17,7 +18,7 @@ private func refusal(_ body: () async throws -> Any) async -> String {
   @Test func claimsAreCheckedAndTheCauseIsNamed() async throws {
     try await Provider.with { provider in
       let jwt = try method("JWT") { ($0.discoveryURL, $0.boundAudiences) = (provider.issuer + "/", ["serai"]) }
-      let key = provider.box.state.withLock { $0.key }
+      let key = provider.box.withLock { $0.key }
       let authenticator = Authenticator()
       let cases: [(JSONObject, String)] = [
         ([:], "accepted"), (["exp": .int(seconds - 30)], "accepted"), (["exp": .int(seconds - 100)], "expired"),
@@ -36,7 +37,7 @@ private func refusal(_ body: () async throws -> Any) async -> String {
       let unsigned = base64URL(Array(#"{"alg":"none"}"#.utf8)) + ".e30."
       #expect(
         await refusal { try await authenticator.claims(ofJWT: unsigned, for: jwt, now: now) }.contains("\"none\""))
-      #expect(provider.box.state.withLock { $0.keyFetches } == 1)
+      #expect(provider.box.withLock { $0.keyFetches } == 1)
     }
   }
 
@@ -45,10 +46,10 @@ private func refusal(_ body: () async throws -> Any) async -> String {
       let jwt = try method("JWT") { $0.jwksURL = provider.issuer + "/keys" }
       let authenticator = Authenticator()
       let claims: JSONObject = ["exp": .int(seconds + 60)]
-      let old = try provider.box.state.withLock { try $0.key.sign(claims) }
+      let old = try provider.box.withLock { try $0.key.sign(claims) }
       _ = try await authenticator.claims(ofJWT: old, for: jwt, now: now)
       let key = try newKey(id: "second")
-      provider.box.state.withLock { $0.key = key }
+      provider.box.withLock { $0.key = key }
       _ = try await authenticator.claims(ofJWT: try key.sign(claims), for: jwt, now: now)
       let start = ContinuousClock.now
       await withTaskGroup(of: String.self) { group in
@@ -57,7 +58,7 @@ private func refusal(_ body: () async throws -> Any) async -> String {
         }
         for await answer in group { #expect(answer.contains("no known key")) }
       }
-      #expect(provider.box.state.withLock { $0.keyFetches } <= 4 + (ContinuousClock.now - start).components.seconds)
+      #expect(provider.box.withLock { $0.keyFetches } <= 4 + (ContinuousClock.now - start).components.seconds)
     }
   }
 
@@ -97,7 +98,7 @@ private func refusal(_ body: () async throws -> Any) async -> String {
     let url = try await Authenticator().authorizationURL(for: request, method, now: now)
     let query = try HTTPQuery(parsing: (url.cut(atFirst: "?")?.after ?? "")[...])
     #expect(query["tenant"] == "1" && query["scope"] == "openid email" && !url.contains("secret-nonce"))
-    provider.box.state.withLock { $0.authorization = query }
+    provider.box.withLock { $0.authorization = query }
     (request.state, request.code) = (query["state"] ?? "", "code")
     edit(&request)
     return try await Authenticator().claims(completing: request, method, now: now + delay) { _ in "by the cluster" }
@@ -107,11 +108,11 @@ private func refusal(_ body: () async throws -> Any) async -> String {
     try await Provider.with { provider in
       let claims = try await logIn(provider, try oidc(provider))
       #expect(claims["groups"] == ["ops"] && claims["email"] == "a@example.test")
-      let basic = provider.box.state.withLock { $0.tokenRequests.last?.headers["Authorization"] }
+      let basic = provider.box.withLock { $0.tokenRequests.last?.headers["Authorization"] }
       #expect(basic == "Basic " + Base64.text("client:s%20e%3Ac".utf8))
-      provider.box.state.withLock { $0.refusesBasic = true }
+      provider.box.withLock { $0.refusesBasic = true }
       #expect(try await logIn(provider, try oidc(provider) { $0.disablesUserInfo = true })["groups"] == nil)
-      #expect(try provider.box.state.withLock { try $0.tokenRequests.last?.form["client_secret"] } == "s e:c")
+      #expect(try provider.box.withLock { try $0.tokenRequests.last?.form["client_secret"] } == "s e:c")
     }
   }
 
@@ -135,7 +136,7 @@ private func refusal(_ body: () async throws -> Any) async -> String {
         (["exp": .null], "exp"), (["sub": "mallory"], "another subject"),
       ]
       for (change, cause) in changes {
-        provider.box.state.withLock { $0.idTokenChanges = change }
+        provider.box.withLock { $0.idTokenChanges = change }
         let answer = await refusal { try await logIn(provider, method) }
         #expect(answer.contains(cause) && !answer.hasPrefix("accepted"), "\(answer)")
       }
@@ -154,7 +155,7 @@ private func refusal(_ body: () async throws -> Any) async -> String {
         (assertion.privateKey, assertion.keyAlgorithm) = (key, "ES256")
       }
       _ = try await logIn(provider, try oidc(provider) { $0.clientAssertion = assertion })
-      let request = try #require(provider.box.state.withLock { $0.tokenRequests.last })
+      let request = try #require(provider.box.withLock { $0.tokenRequests.last })
       #expect(try request.form["client_secret"] == nil && request.headers["Authorization"] == nil)
       let text = try #require(try request.form["client_assertion"])
       switch source {

@@ -6,6 +6,7 @@ import JWT
 import Login
 import Model
 import Synchronization
+import TestKit
 
 let now = Timestamp(nanoseconds: 1_800_000_000 * 1_000_000_000)
 let seconds: Int64 = 1_800_000_000
@@ -37,12 +38,7 @@ final class Provider: Sendable {
     var keyFetches = 0
   }
 
-  final class Box: Sendable {
-    let state: Mutex<State>
-    init(_ initial: State) { state = Mutex(initial) }
-  }
-
-  let box: Box
+  let box: Locked<State>
   let issuer: String
   private let server: HTTPServer
 
@@ -56,16 +52,16 @@ final class Provider: Sendable {
   }
 
   private init() throws {
-    let box = Box(State(key: try newKey(id: "first")))
+    let box = Locked(State(key: try newKey(id: "first")))
     self.box = box
     server = try HTTPServer(
       configuration: .init(addresses: [.tcp(host: "127.0.0.1", port: 0)]),
       handler: { request in
-        box.state.withLock { state in (try? Self.answer(request, &state)) ?? .text("", status: .internalServerError) }
+        box.withLock { state in (try? Self.answer(request, &state)) ?? .text("", status: .internalServerError) }
       })
     let issuer = "http://\(try server.start()[0])"
     self.issuer = issuer
-    box.state.withLock { $0.issuer = issuer }
+    box.withLock { $0.issuer = issuer }
   }
 
   private static func answer(_ request: HTTPRequest, _ state: inout State) throws -> HTTPResponse {

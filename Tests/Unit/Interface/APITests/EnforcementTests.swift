@@ -3,6 +3,7 @@ import HTTP
 import Model
 import Server
 import State
+import TestKit
 import Testing
 
 @testable import API
@@ -110,7 +111,7 @@ import Testing
       let response = try await api.open(.get, "/v1/event/stream?namespace=*", as: token.secret)
       // On a machine that stood still for the token's whole life.
       if how == "expired", response.status == .forbidden { return }
-      guard case .stream(let produce) = response.body else { throw TestFailure(description: "\(response.status)") }
+      guard case .stream(let produce) = response.body else { throw Failure("\(response.status)") }
       let (pieces, sink) = AsyncStream<String>.makeStream()
       let streaming = Task {
         defer { sink.finish() }

@@ -6,6 +6,7 @@ import Log
 import Model
 import Server
 import State
+import TestKit
 import Testing
 import Transport
 
@@ -36,8 +37,7 @@ final class TestAPI: Sendable {
   let api: API
 
   init(_ configure: (inout ServerConfiguration) -> Void = { _ in }) async throws {
-    var template = Array("/tmp/serai-api-XXXXXX".utf8CString)
-    path = try #require(mkdtemp(&template).map { String(cString: $0) } as String?)
+    path = try TemporaryFolder.makePath("api")
     try Files.makeDirectories(path + "/snapshots", permissions: 0o700)
     var configuration = ServerConfiguration()
     configuration.logPath = path + "/raft.db"
@@ -94,7 +94,7 @@ struct Answer {
       let collected = Collected()
       try await produce(HTTPBodyWriter(forwardingTo: { await collected.add($0) }))
       bytes = await collected.bytes
-    default: throw TestFailure(description: "an answer of this kind is not expected here")
+    default: throw Failure("an answer of this kind is not expected here")
     }
   }
 
@@ -108,5 +108,3 @@ private actor Collected {
   var bytes: [UInt8] = []
   func add(_ more: [UInt8]) { bytes += more }
 }
-
-struct TestFailure: Error, CustomStringConvertible { let description: String }

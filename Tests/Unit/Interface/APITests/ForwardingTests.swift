@@ -4,6 +4,7 @@ import Log
 import Model
 import Server
 import Synchronization
+import TestKit
 import Testing
 import Transport
 
@@ -137,7 +138,7 @@ import Transport
     let received = Received()
     let reading = Task { try await produce(HTTPBodyWriter(forwardingTo: { received.add($0.count) })) }
     // The rest is made only when the beginning has arrived.
-    while received.count == 0 { try await Task.sleep(for: .milliseconds(1)) }
+    try await until("the request has arrived", within: 600) { received.count > 0 }
     #expect(received.count == 6)
     gate.open()
     try await reading.value

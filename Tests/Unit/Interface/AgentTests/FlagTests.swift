@@ -1,12 +1,15 @@
 import Codec
 import Model
+import TestKit
 import Testing
 
 @testable import Agent
 
 @Suite struct FlagTests {
   @Test func flagsWinOverFilesAndFilesOverTheDefaults() throws {
-    let folder = try Folder(["a.hcl": "name = \"file\"\ndatacenter = \"dc2\"\nports {\n  http = 5000\n}\n"])
+    let folder = try TemporaryFolder(files: [
+      "a.hcl": "name = \"file\"\ndatacenter = \"dc2\"\nports {\n  http = 5000\n}\n"
+    ])
     let (result, _) = try AgentCommand.load(
       [
         "config": [folder.file("a.hcl")], "node": ["flag"], "http-port": ["6000"], "server": ["true"],
@@ -36,7 +39,7 @@ import Testing
 
   @Test func addressesMayBeLookedUp() throws {
     let lookUp = "{{ GetInterfaceIP \\\"lo\\\" }}"
-    let folder = try Folder([
+    let folder = try TemporaryFolder(files: [
       "a.hcl": "bind_addr = \"\(lookUp)\"\nadvertise {\n  http = \"\(lookUp):80\"\n}\n",
       "b.hcl": "bind_addr = \"{{ GetInterfaceIP `absent0` }}\"\n",
       "c.hcl": "bind_addr = \"{{ GetAllInterfaces | include `network` `127.0.0.0/8` | attr `address` }}\"\n",

@@ -1,11 +1,12 @@
 import Codec
+import TestKit
 import Testing
 
 @testable import Agent
 
 @Suite struct MergeTests {
   @Test func laterFilesWinAndListsAreJoined() throws {
-    let folder = try Folder([
+    let folder = try TemporaryFolder(files: [
       "one.hcl":
         "name = \"one\"\ndatacenter = \"dc1\"\nclient {\n  enabled = true\n  servers = [\"a\"]\n  meta {\n    x = \"1\"\n    y = \"1\"\n  }\n}\n",
       "two": "{\"name\": \"two\", \"client\": {\"servers\": [\"b\"], \"meta\": {\"y\": \"2\"}}}",
@@ -19,7 +20,7 @@ import Testing
   }
 
   @Test func aFolderIsItsFilesInTheOrderOfTheirNames() throws {
-    let folder = try Folder([
+    let folder = try TemporaryFolder(files: [
       "20-second.json": "{\"name\": \"second\"}", "10-first.hcl": "name = \"first\"\nregion = \"eu\"\n",
       "notes.txt": "this is no configuration", ".hidden.hcl": "name = \"hidden\"", "99.hcl~": "name = \"backup\"",
     ])

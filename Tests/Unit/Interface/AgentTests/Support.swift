@@ -24,33 +24,3 @@ func refusal(_ text: String) -> String {
     return "\(error)"
   }
 }
-
-/// A directory with files, removed at the end.
-final class Folder: Sendable {
-  let path: String
-
-  init(_ files: KeyValuePairs<String, String>) throws {
-    var template = Array("/tmp/serai-agent-XXXXXX".utf8CString)
-    path = try #require(mkdtemp(&template).map { String(cString: $0) } as String?)
-    for (name, text) in files {
-      let file = open(path + "/" + name, O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
-      #expect(write(file, text, text.utf8.count) == text.utf8.count)
-      close(file)
-    }
-  }
-
-  func file(_ name: String) -> String { path + "/" + name }
-
-  deinit {
-    if let stream = opendir(path) {
-      while let entry = readdir(stream) {
-        let name = withUnsafePointer(to: &entry.pointee.d_name) {
-          $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-        }
-        if name != ".", name != ".." { unlink(path + "/" + name) }
-      }
-      closedir(stream)
-    }
-    rmdir(path)
-  }
-}

@@ -2,17 +2,15 @@ import Codec
 import Glibc
 import Linux
 import Server
+import TestKit
 import Testing
 
 @testable import Agent
 
 @Suite struct VariableKeyTests {
   private func withFolder(_ body: (String) throws -> Void) throws {
-    var template = Array("/tmp/serai-key-XXXXXX".utf8CString)
-    _ = try #require(mkdtemp(&template))
-    let folder = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
-    defer { try? Files.removeTree(folder) }
-    try body(folder)
+    let folder = try TemporaryFolder()
+    try body(folder.path)
   }
 
   @Test func aServersOwnKeysAreKeptForItAlone() throws {

@@ -1,4 +1,5 @@
 import Codec
+import TestKit
 import Testing
 
 @testable import Agent
@@ -89,7 +90,7 @@ import Testing
   }
 
   @Test func validationDoesNotLookAtThisHost() throws {
-    let folder = try Folder([
+    let folder = try TemporaryFolder(files: [
       "agent.hcl": """
       data_dir  = "/d"
       bind_addr = "{{ GetInterfaceIP \\"absent7\\" }}"

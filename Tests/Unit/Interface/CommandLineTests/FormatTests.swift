@@ -1,4 +1,5 @@
 import Glibc
+import TestKit
 import Testing
 
 @testable import CommandLine
@@ -14,17 +15,10 @@ import Testing
 
   /// A folder with these files; the names' folders are made.
   private func withFiles(_ files: [String: String], _ body: (_ folder: String) async throws -> Void) async throws {
-    var template = Array("/tmp/serai-fmt-XXXXXX".utf8CString)
-    try #require(mkdtemp(&template) != nil)
-    let folder = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
-    defer {
-      for name in files.keys { unlink("\(folder)/\(name)") }
-      rmdir("\(folder)/inner")
-      rmdir(folder)
-    }
-    mkdir("\(folder)/inner", 0o755)
-    for (name, text) in files { try LocalFile.create("\(folder)/\(name)", text) }
-    try await body(folder)
+    let folder = try TemporaryFolder()
+    mkdir("\(folder.path)/inner", 0o755)
+    for (name, text) in files { try LocalFile.create("\(folder.path)/\(name)", text) }
+    try await body(folder.path)
   }
 
   @Test func filesGetTheirLayout() async throws {

@@ -1,6 +1,7 @@
 import Codec
 import Glibc
 import HTTP
+import TestKit
 import Testing
 
 @testable import CommandLine
@@ -237,12 +238,9 @@ import Testing
   }
 
   @Test func initWritesAJobThatIsValidAndOverwritesNothing() async throws {
-    var template = Array("/tmp/serai-cli-XXXXXX".utf8CString)
-    try #require(mkdtemp(&template) != nil)
-    let folder = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
-    defer { rmdir(folder) }
+    let folder = try TemporaryFolder()
     for flags in [["-short"], []] {
-      let path = folder + "/example.nomad.hcl"
+      let path = folder.path + "/example.nomad.hcl"
       let made = await runTool(["init"] + flags + [path])
       defer { unlink(path) }
       #expect(made.status == 0 && made.output == "Example job file written to \(path)\n")

@@ -2,6 +2,7 @@ import Codec
 import Glibc
 import HTTP
 import Linux
+import TestKit
 import Testing
 
 @testable import CommandLine
@@ -191,13 +192,11 @@ import Testing
     ]
     let (list, agent) = try await FakeAgent.run(["job", "init", "-list-templates"], answers)
     #expect(list.output == "web\na/b\n" && agent.asked == ["GET /v1/vars?prefix=nomad%2Fjob-templates%2F"])
-    var template = Array("/tmp/serai-cli-XXXXXX".utf8CString)
-    let folder = try #require(mkdtemp(&template).map { String(cString: $0) } as String?)
-    defer { try? Files.removeTree(folder) }
-    let written = try await FakeAgent.run(["job", "init", "-template=web", "\(folder)/w.hcl"], answers).outcome
-    #expect(try written.status == 0 && Files.readText("\(folder)/w.hcl") == "job \"w\" {}\n")
-    let missing = try await FakeAgent.run(["job", "init", "-template=x", "\(folder)/x.hcl"], answers).outcome
-    #expect(missing.status == 1 && missing.errors.contains("-list-templates") && !Files.exists("\(folder)/x.hcl"))
+    let folder = try TemporaryFolder()
+    let written = try await FakeAgent.run(["job", "init", "-template=web", "\(folder.path)/w.hcl"], answers).outcome
+    #expect(try written.status == 0 && Files.readText("\(folder.path)/w.hcl") == "job \"w\" {}\n")
+    let missing = try await FakeAgent.run(["job", "init", "-template=x", "\(folder.path)/x.hcl"], answers).outcome
+    #expect(missing.status == 1 && missing.errors.contains("-list-templates") && !Files.exists("\(folder.path)/x.hcl"))
   }
 
   @Test func anAllocationOfAJobCanBeOfOneGroup() async throws {

@@ -2,6 +2,7 @@ import Codec
 import Glibc
 import Linux
 import Model
+import TestKit
 import Testing
 
 @testable import CommandLine
@@ -92,18 +93,17 @@ import Testing
   }
 
   @Test func completionIsInstalledOnceAndLeavesNothingBehind() async throws {
-    var template = Array("/tmp/serai-cli-XXXXXX".utf8CString)
-    let home = try #require(mkdtemp(&template).map { String(cString: $0) } as String?)
-    defer { try? Files.removeTree(home) }
-    #expect(await runTool(["-autocomplete-install"], environment: ["HOME": home]).status == 1, "no shell has a file")
-    try Files.replace("\(home)/.bashrc", with: Array("alias a=b".utf8))
-    for _ in 1...2 { #expect(await runTool(["-autocomplete-install"], environment: ["HOME": home]).status == 0) }
-    let lines = try Files.readText("\(home)/.bashrc").split(separator: "\n")
+    let home = try TemporaryFolder()
+    #expect(
+      await runTool(["-autocomplete-install"], environment: ["HOME": home.path]).status == 1, "no shell has a file")
+    try Files.replace("\(home.path)/.bashrc", with: Array("alias a=b".utf8))
+    for _ in 1...2 { #expect(await runTool(["-autocomplete-install"], environment: ["HOME": home.path]).status == 0) }
+    let lines = try Files.readText("\(home.path)/.bashrc").split(separator: "\n")
     #expect(lines.count == 2 && lines[0] == "alias a=b" && lines[1].hasSuffix("source <(serai completion bash)"))
     #expect(
-      await runTool(["-autocomplete-uninstall"], environment: ["HOME": home]).output.contains(
+      await runTool(["-autocomplete-uninstall"], environment: ["HOME": home.path]).output.contains(
         ".bashrc: the change applies"))
-    #expect(try Files.readText("\(home)/.bashrc") == "alias a=b\n")
+    #expect(try Files.readText("\(home.path)/.bashrc") == "alias a=b\n")
   }
 
   @Test func commandsOfOtherModulesAreParsedAndListed() {

@@ -2,6 +2,7 @@ import Codec
 import Glibc
 import Linux
 import Model
+import TestKit
 import Testing
 
 @testable import CommandLine
@@ -88,11 +89,9 @@ import Testing
 
   /// A file that is removed at the end.
   private func withFile<T>(_ text: String, _ body: (String) async throws -> T) async throws -> T {
-    var template = Array("/tmp/serai-var-XXXXXX".utf8CString)
-    let folder = try #require(mkdtemp(&template).map { String(cString: $0) } as String?)
-    defer { try? Files.removeTree(folder) }
-    try Files.replace("\(folder)/spec", with: Array(text.utf8), permissions: 0o600)
-    return try await body("\(folder)/spec")
+    let folder = try TemporaryFolder()
+    try Files.replace("\(folder.path)/spec", with: Array(text.utf8), permissions: 0o600)
+    return try await body("\(folder.path)/spec")
   }
 
   private let answers: [String: [FakeAgent.Answer]] = [

@@ -1,6 +1,7 @@
 import BaseEncoding
 import Glibc
 import Linux
+import TestKit
 import Testing
 
 @testable import Artifact
@@ -66,9 +67,9 @@ import Testing
   @Test(.enabled(if: geteuid() == 0 && Landlock.version != nil, "needs root and Landlock"))
   func sshGetsTheKeyInAConfinedProcess() async throws {
     try await Scratch.with([:]) { scratch in
-      let readable = "/var/tmp/serai-readable-\(UInt64.random(in: 0 ... .max))"
+      let outside = try TemporaryFolder(in: "/var/tmp", permissions: 0o755)
+      let readable = outside.file("readable")
       try Files.replace(readable, with: Array("visible".utf8), permissions: 0o644)
-      defer { try? Files.remove(readable) }
       var limits = ArtifactLimits()
       limits.environment = [
         "GIT_SSH_VARIANT": "ssh",

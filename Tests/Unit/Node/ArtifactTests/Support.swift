@@ -1,5 +1,6 @@
 import HTTP
 import Linux
+import TestKit
 import Testing
 
 @testable import Artifact
@@ -10,7 +11,7 @@ struct Scratch {
   let url: String
 
   static func with(_ files: [String: [UInt8]], _ body: (Scratch) async throws -> Void) async throws {
-    let folder = "/tmp/serai-artifact-\(UInt64.random(in: 0 ... .max))"
+    let folder = try TemporaryFolder.makePath("artifact", permissions: 0o777)
     try Files.makeDirectories(folder + "/task/local", permissions: 0o777)
     defer { try? Files.removeTree(folder) }
     let sums = Array((ArtifactFetchTests.hello + "  hello\n").utf8)
@@ -41,7 +42,7 @@ struct Scratch {
   func text(_ path: String) throws -> String { try Files.readText("\(folder)/task/\(path)") }
   func status(_ path: String) throws -> FileStatus { try FileStatus.of("\(folder)/task/\(path)") }
   func entries(_ path: String) throws -> [String] {
-    try FileDescriptor.open("\(folder)/task/\(path)", [.readOnly, .directory]).entries().map(\.name)
+    try fileNames(in: "\(folder)/task/\(path)")
   }
 }
 

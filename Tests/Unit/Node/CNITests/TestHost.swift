@@ -5,6 +5,7 @@ import Glibc
 import Linux
 import Net
 import Netlink
+import TestKit
 import Testing
 
 /// A host for network tests: a namespace of its own, linked to a second one that plays a machine next to it.
@@ -16,7 +17,7 @@ final class TestHost {
   static let requirement: Comment = "makes network namespaces: needs root, iproute2, iptables and conntrack"
   static let referencePlugins: String = "/usr/lib/cni"
   /// `serai-cni`, which is built beside the tests.
-  static let program: String = Files.parent(of: (try? Files.readLink("/proc/self/exe")) ?? "") + "/serai-cni"
+  static var program: String { get throws { try Programs.path("serai-cni") } }
 
   static let address: String = "10.213.0.1"
   static let addressIPv6: String = "fd00:213::1"
@@ -30,14 +31,14 @@ final class TestHost {
   var settings: NetworkSettings
 
   init(_ flavour: Flavour = .nft) throws {
-    folder = "\(processEnvironment()["TMPDIR"] ?? "/tmp")/serai-cni-\(UInt64.random(in: 0...(.max)))"
+    folder = try TemporaryFolder.makePath("cni", in: processEnvironment()["TMPDIR"] ?? "/tmp", permissions: 0o755)
     namespace = try NetworkNamespace.create()
     remote = try NetworkNamespace.create()
     settings = NetworkSettings(stateDirectory: folder + "/state")
     settings.namespaceDirectory = folder + "/netns"
     settings.configDirectory = folder + "/config"
     settings.pluginPath = [folder + "/plugins"]
-    settings.bundledPlugins = Self.program
+    settings.bundledPlugins = try Self.program
     settings.environment = ["PATH": "\(folder)/bin:/usr/sbin:/usr/bin:/bin"]
     for name in ["bin", "config", "plugins"] { try Files.makeDirectories("\(folder)/\(name)") }
     for name in ["iptables", "ip6tables"].flatMap({ [$0, $0 + "-save", $0 + "-restore"] }) {

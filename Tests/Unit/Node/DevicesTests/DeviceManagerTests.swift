@@ -3,6 +3,7 @@ import Glibc
 import Linux
 import Model
 import Synchronization
+import TestKit
 import Testing
 
 @testable import Devices
@@ -52,9 +53,9 @@ import Testing
       await manager.start { changes.withLock { $0 += 1 } }
       let before = changes.withLock { $0 }
       try folder.write("groups.json", #"[\#(group(["d0", "d1"]))]"#)
-      try await eventually { await manager.groups.first?.instances.count == 2 }
+      try await until { await manager.groups.first?.instances.count == 2 }
       // The callback follows the change.
-      try await eventually { changes.withLock { $0 } > before }
+      try await until { changes.withLock { $0 } > before }
       await manager.stop()
     }
   }
@@ -67,10 +68,10 @@ import Testing
       await manager.start {}
       #expect(await manager.groups.first?.instances.first?.healthy == true)
       try folder.write("end", "")
-      try await eventually { await manager.groups.first?.instances.first?.healthy == false }
+      try await until { await manager.groups.first?.instances.first?.healthy == false }
       #expect(await manager.groups.first?.instances.first?.healthDescription.contains("exited with status 3") == true)
       try folder.remove("end")
-      try await eventually { await manager.groups.first?.instances.first?.healthy == true }
+      try await until { await manager.groups.first?.instances.first?.healthy == true }
       #expect(reports.withLock { $0.contains { $0.contains("started again") } })
       await manager.stop()
     }
@@ -139,16 +140,6 @@ import Testing
     return device
   }
 
-  private func eventually(_ condition: () async throws -> Bool) async throws {
-    let deadline = ContinuousClock.now + .seconds(60)
-    var looks = 0
-    while try await !condition() {
-      looks += 1
-      // A machine that is busy with other tests may not come back here for as long: the time alone says nothing.
-      try #require(ContinuousClock.now < deadline || looks < 100, "not within a minute")
-      try await Task.sleep(for: .milliseconds(10))
-    }
-  }
 }
 
 extension NodeDeviceResource {
@@ -162,19 +153,12 @@ struct PluginFolder {
   static func with(_ body: (PluginFolder) async throws -> Void) async throws {
     // As the agent: a plugin may end while it is written to.
     CurrentProcess.ignoreBrokenPipes()
-    var template = Array("/tmp/serai-devices-XXXXXX".utf8CString)
-    try #require(mkdtemp(&template) != nil)
-    let folder = PluginFolder(path: String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self))
+    let temporary = try TemporaryFolder()
+    let folder = PluginFolder(path: temporary.path)
     try Files.makeDirectories(folder.path + "/plugins", permissions: 0o755)
-    let program = try folder.program()
+    let program = try Programs.path("serai-device-test")
     try #require(symlink(program, folder.path + "/plugins/serai-device-test") == 0)
-    do {
-      try await body(folder)
-    } catch {
-      try? Files.removeTree(folder.path)
-      throw error
-    }
-    try Files.removeTree(folder.path)
+    try await body(folder)
   }
 
   func write(_ file: String, _ text: String) throws {
@@ -192,13 +176,4 @@ struct PluginFolder {
     return DeviceManager(files.map { .init(file: $0, config: config ?? own) }, report: report)
   }
 
-  /// The plugin's program, beside the test bundle.
-  private func program() throws -> String {
-    var places = [Files.parent(of: try FileDescriptor.open("/proc/self", [.directory]).readSymbolicLink("exe"))]
-    for argument in CommandLine.arguments where argument.contains("/") {
-      places.append(Files.parent(of: argument.split(separator: "=").last.map(String.init) ?? argument))
-    }
-    let found = places.map { "\($0)/serai-device-test" }.first { Files.exists($0) }
-    return try #require(found, "no serai-device-test beside the tests: \(places.joined(separator: ", "))")
-  }
 }

@@ -1,6 +1,7 @@
 import Client
 import Linux
 import TLS
+import TestKit
 import Testing
 
 @testable import Doctor
@@ -80,8 +81,7 @@ import Testing
   }
 
   @Test func everyLibraryThatAShimLoadsIsChecked() throws {
-    var root = #filePath
-    while !Files.exists(root + "/Package.swift") { root = Files.parent(of: root) }
+    let root = Programs.packageFolder
     var loaded: Set<String> = []
     for shim in names(in: root + "/CShims") where shim != "CNVML" {
       for file in names(in: "\(root)/CShims/\(shim)") where file.hasSuffix(".c") {

@@ -2,6 +2,7 @@ import Glibc
 import HTTP
 import Linux
 import Synchronization
+import TestKit
 import Testing
 
 @testable import Images

@@ -2,6 +2,7 @@ import Glibc
 import HTTP
 import Linux
 import Synchronization
+import TestKit
 import Testing
 
 @testable import Images
@@ -22,7 +23,7 @@ import Testing
       return HTTPResponse(
         body: .stream { writer in
           try await writer.write(content[..<(content.count / 2)])
-          try await until { gate.isOpen.withLock { $0 } }
+          try await until(within: 120) { gate.isOpen.withLock { $0 } }
           try await writer.write(content[(content.count / 2)...])
         })
     }
@@ -41,8 +42,8 @@ import Testing
       }
     }
     let first = (0..<10).map(start)
-    try await until { gate.reports.withLock { $0 } == 10 }
-    try await until { [layer, second].allSatisfy { !setup.registry.downloads(of: $0).isEmpty } }
+    try await until(within: 120) { gate.reports.withLock { $0 } == 10 }
+    try await until(within: 120) { [layer, second].allSatisfy { !setup.registry.downloads(of: $0).isEmpty } }
     let other = start(10)
     // The pull outlives the task that started it.
     first[0].cancel()
@@ -59,7 +60,7 @@ import Testing
     let gate = hold(setup.registry)
     request.timeout = .milliseconds(300)
     await expectFailure(.timedOut, "image_pull_timeout") { try await setup.pull(request) }
-    try await until { try setup.folder.names(in: "store/tmp").isEmpty }
+    try await until(within: 120) { try setup.folder.names(in: "store/tmp").isEmpty }
     #expect(try await setup.store.list() == [] && setup.folder.names(in: "store/layers") == [])
     gate.isOpen.withLock { $0 = true }
     request.timeout = .seconds(100)
@@ -128,7 +129,7 @@ import Testing
     #expect(await setup.store.image(heldBy: "a") == held)
     await setup.store.release(holder: "a")
     #expect(try await setup.store.prune().bytes >= 1 << 20)
-    try await until {
+    try await until(within: 120) {
       try ["layers", "images", "leases", "tmp"].allSatisfy { try setup.folder.names(in: "store/\($0)").isEmpty }
     }
   }
@@ -139,7 +140,7 @@ import Testing
     var images: [Image] = []
     for request in requests { images.append(try await setup.pull(request, holder: request.reference.repository)) }
     let folders = images.map { Files.parent(of: $0.layers[0]) }
-    try await until { folders.allSatisfy { Files.exists($0 + "/synced") } }
+    try await until(within: 120) { folders.allSatisfy { Files.exists($0 + "/synced") } }
     // The host has restarted, before the second layer reached the disk.
     for folder in folders { try Files.replace(folder + "/layer.json", with: Array(#"{"BootID":"earlier"}"#.utf8)) }
     try Files.remove(folders[1] + "/synced")

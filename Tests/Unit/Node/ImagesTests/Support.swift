@@ -3,25 +3,12 @@ import Glibc
 import HTTP
 import Linux
 import Synchronization
+import TestKit
 import Testing
 
 @testable import Images
 
-let isRoot: Bool = geteuid() == 0
 let needsRoot: Comment = "gives files their owners: needs root"
-
-/// A temporary folder that goes with the object.
-final class Folder: Sendable {
-  let path: String = "/var/tmp/serai-images-\(UInt64.random(in: .min ... .max))"
-
-  init() throws { try Files.makeDirectories(path) }
-
-  deinit { try? Files.removeTree(path) }
-
-  func names(in relative: String) throws -> [String] {
-    try FileDescriptor.open("\(path)/\(relative)", .directory).entries().map(\.name).sorted()
-  }
-}
 
 /// A member of a tar archive, which may say anything.
 struct Member {
@@ -138,12 +125,12 @@ let alice: RegistryCredentials = RegistryCredentials(username: "alice", password
 
 /// A registry and a store in a folder.
 struct Setup {
-  let folder: Folder
+  let folder: TemporaryFolder
   let registry: FakeRegistry
   private(set) var store: ImageStore
 
   init() throws {
-    folder = try Folder()
+    folder = try TemporaryFolder("images", in: "/var/tmp", permissions: 0o755)
     registry = try FakeRegistry()
     store = ImageStore(directory: folder.path + "/store", settings: ImageStoreSettings())
   }
@@ -181,9 +168,4 @@ func expectFailure(
       failure.kind == kind && (text.isEmpty || failure.message.contains(text)), "\(failure.kind): \(failure)",
       sourceLocation: sourceLocation)
   }
-}
-
-/// Polls until a condition holds. The suite's time limit ends it otherwise.
-func until(_ condition: () throws -> Bool) async throws {
-  while try !condition() { try await Task.sleep(for: .milliseconds(5)) }
 }

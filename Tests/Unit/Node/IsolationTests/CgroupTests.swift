@@ -1,17 +1,16 @@
 import Glibc
 import Isolation
 import Linux
+import TestKit
 import Testing
 
 /// The file protocol, on trees of plain files that stand for the kernel's: what is written where, and in which order it
 /// may be repeated. What the kernel makes of it is tested as root with the supervisor.
 @Suite struct CgroupTests {
   func withTree(_ controllers: [String], _ body: (String) throws -> Void) throws {
-    let name = try Randomness.bytes(8).map { String($0, radix: 16) }.joined()
-    let base = "/tmp/serai-cgroup-test-\(name)"
-    for controller in controllers { try Files.makeDirectories("\(base)/\(controller)") }
-    defer { try? Files.removeTree(base) }
-    try body(base)
+    let base = try TemporaryFolder(permissions: 0o755)
+    for controller in controllers { try Files.makeDirectories(base.file(controller)) }
+    try body(base.path)
   }
 
   /// Makes the control files that the kernel would make with the group.

@@ -1,6 +1,7 @@
 import Devices
 import Glibc
 import Linux
+import TestKit
 import Testing
 
 @testable import NVIDIA
@@ -74,22 +75,20 @@ import Testing
   }
 
   @Test func onlyTheRunningDriversLibrariesAreStaged() throws {
-    var template: [CChar] = Array("/var/tmp/serai-nvidia-XXXXXX".utf8CString)
-    let folder = String(cString: try #require(mkdtemp(&template)))
-    defer { try? Files.removeTree(folder) }
+    let folder = try TemporaryFolder(in: "/var/tmp")
     for name in [
       "libcuda.so.535.1", "libcuda.so.470.2", "libnvidia-glcore.so.470.2", "libnvidia-egl-gbm.so.1.1.0",
       "libnvidia-nvvm.so.535.1", "libnvidia-container.so.1", "libcudart.so.12", "libc.so.6",
-    ] { try Files.replace("\(folder)/\(name)", with: Array(name.utf8)) }
-    symlink("libcuda.so.470.2", "\(folder)/libcuda.so.1")
-    symlink("nowhere", "\(folder)/libnvidia-ml.so.1")
+    ] { try Files.replace("\(folder.path)/\(name)", with: Array(name.utf8)) }
+    symlink("libcuda.so.470.2", "\(folder.path)/libcuda.so.1")
+    symlink("nowhere", "\(folder.path)/libnvidia-ml.so.1")
     var files = DriverFiles(driverVersion: "535.1")
-    files.addLibraries(in: folder)
+    files.addLibraries(in: folder.path)
     files.addMissingNames()
     // On another file system, so that it cannot be linked.
     files.addProgram("/proc/version")
-    try Files.makeDirectories("\(folder)/data/driver-470.2-0")
-    let mounts: [DeviceMount] = try files.stage(in: "\(folder)/data")
+    try Files.makeDirectories("\(folder.path)/data/driver-470.2-0")
+    let mounts: [DeviceMount] = try files.stage(in: "\(folder.path)/data")
     #expect(
       mounts.map(\.taskPath) == ["/nvidia-driver", "/nvidia-driver/bin/version"] && mounts.allSatisfy(\.readOnly))
     let staged: String = mounts[0].hostPath
@@ -99,7 +98,7 @@ import Testing
         "libnvidia-nvvm.so.535.1",
       ])
     #expect(try Files.readText("\(staged)/lib/libcuda.so.1") == "libcuda.so.535.1")
-    #expect(Files.exists("\(staged)/bin/version") && !Files.exists("\(folder)/data/driver-470.2-0"))
-    #expect(try files.stage(in: "\(folder)/data") == mounts)
+    #expect(Files.exists("\(staged)/bin/version") && !Files.exists("\(folder.path)/data/driver-470.2-0"))
+    #expect(try files.stage(in: "\(folder.path)/data") == mounts)
   }
 }

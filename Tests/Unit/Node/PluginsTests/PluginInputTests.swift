@@ -2,6 +2,7 @@ import Codec
 import GRPC
 import HCL
 import Isolation
+import TestKit
 import Testing
 
 @testable import Plugins
@@ -75,12 +76,11 @@ private let schema = object([
 
   @Test func aDamagedSchemaIsAnErrorOrAnotherSchema() {
     let whole = Protobuf.encode(schema)
-    var seed: UInt64 = 37
+    var random = SeededGenerator(seed: 37)
     var refused = 0
     for _ in 0..<500 {
-      seed = seed &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407
       var bytes = whole
-      bytes[Int(seed >> 40) % bytes.count] = UInt8(truncatingIfNeeded: seed >> 32)
+      bytes[random.below(bytes.count)] = UInt8(random.below(256))
       let config: JSONObject = ["tags": ["a"], "main": ["path": "p"]]
       if (try? SpecDecoder.encode(config, by: Protobuf.decode(Spec.self, from: bytes))) == nil { refused += 1 }
     }

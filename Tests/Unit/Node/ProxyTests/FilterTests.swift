@@ -1,3 +1,4 @@
+import TestKit
 import Testing
 
 @testable import Proxy
@@ -58,16 +59,12 @@ struct ProxyFilterTests {
   }
 
   @Test func mutatedInputGivesTheSameVerdictHoweverItIsCut() throws {
-    var state: UInt64 = 35
-    func random(_ limit: Int) -> Int {
-      state = state &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407
-      return Int(state >> 33) % limit
-    }
+    var random = SeededGenerator(seed: 35)
     for round in 0..<1000 {
       let isHTTP2 = round % 2 == 0
       var bytes = isHTTP2 ? session : request
-      for _ in 0...random(3) { bytes[random(bytes.count)] = UInt8(random(256)) }
-      let results = try [1 + random(9), 1000].map {
+      for _ in 0...random.below(3) { bytes[random.below(bytes.count)] = UInt8(random.below(256)) }
+      let results = try [1 + random.below(9), 1000].map {
         run(isHTTP2 ? try HTTP2Filter(paths: ["/ok"]) : HTTP1Filter(paths: ["/ok"]), bytes, piece: $0)
       }
       #expect(results[0].isRefused == results[1].isRefused)

@@ -3,15 +3,8 @@ import Codec
 import Glibc
 import Linux
 import ProxyConfig
+import TestKit
 import Testing
-
-func waitUntil(_ what: String, sourceLocation: SourceLocation = #_sourceLocation, _ holds: () throws -> Bool) throws {
-  let deadline = ContinuousClock.now + .seconds(60)
-  while try !holds() {
-    try #require(ContinuousClock.now < deadline, "timed out waiting until \(what)", sourceLocation: sourceLocation)
-    usleep(5000)  // The interval of the polling.
-  }
-}
 
 /// A blocking TCP socket on loopback, whose calls time out.
 final class Socket {
@@ -92,7 +85,7 @@ final class RunningProxy {
     (self.configuration, self.folder) = (configuration, folder)
     try Files.makeDirectories(folder + "/secrets", permissions: 0o700)
     try write(JSON.encode(configuration))
-    let program = Files.parent(of: try #require(try Files.readLink("/proc/self/exe"))) + "/serai-proxy"
+    let program = try Programs.path("serai-proxy")
     let log = try FileDescriptor.open(folder + "/log", [.writeOnly, .create], permissions: 0o600)
     var request = SpawnRequest(path: program, arguments: [program, folder + "/secrets/proxy.json"], environment: [])
     request.streams = [nil, log.number, log.number]
@@ -120,19 +113,19 @@ final class RunningProxy {
     try edit(&configuration)
     configuration.metrics = port.address
     try write(JSON.encode(configuration))
-    try waitUntil("the proxy has reloaded") { (try? Socket.connected(to: port.address)) != nil }
+    try blockUntil("the proxy has reloaded") { (try? Socket.connected(to: port.address)) != nil }
   }
 
   func connect() throws -> Socket { try Socket.connected(to: configuration.upstreams[0].address) }
 
   func expectLog(_ part: String, sourceLocation: SourceLocation = #_sourceLocation) throws {
-    try? waitUntil("the log has \(part)", sourceLocation: sourceLocation) { log.contains(part) }
+    try? blockUntil("the log has \(part)", sourceLocation: sourceLocation) { log.contains(part) }
     try #require(log.contains(part), "\(log)", sourceLocation: sourceLocation)
   }
 
   func exitCode() throws -> Int32? {
     var status: Int32 = 0
-    try waitUntil("the proxy has ended") { waitpid(pid, &status, WNOHANG) == pid }
+    try blockUntil("the proxy has ended") { waitpid(pid, &status, WNOHANG) == pid }
     pid = 0
     return WaitStatus(rawValue: status).exitCode
   }
@@ -145,8 +138,7 @@ final class Mesh {
   private var ports: [Socket] = []
 
   init() throws {
-    var template = Array("/tmp/serai-proxy-XXXXXX".utf8CString)
-    folder = String(cString: try #require(mkdtemp(&template).flatMap { strdup($0) }))
+    folder = try TemporaryFolder.makePath("proxy")
   }
 
   static func run(_ body: (Mesh) throws -> Void) throws {

@@ -1,5 +1,6 @@
 import Codec
 import ProxyConfig
+import TestKit
 import Testing
 
 @Suite(.serialized) struct ProxyIdentityTests {
@@ -23,7 +24,7 @@ import Testing
         try mesh.shell("curl -s \(options)//\(callee.inbound.text)/")
       }
       let expected = ["unknown_ca": 1, "expired_certificate": 1, "invalid_certificate": 1, "no_certificate": 3]
-      try? waitUntil("all are counted") { callee.counts("inbound").refusals.values.reduce(0, +) >= 6 }
+      try? blockUntil("all are counted") { callee.counts("inbound").refusals.values.reduce(0, +) >= 6 }
       #expect(callee.counts("inbound").refusals == expected, "\(callee.log)")
       #expect(!program.isReady())
     }

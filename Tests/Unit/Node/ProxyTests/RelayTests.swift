@@ -3,6 +3,7 @@ import Codec
 import Glibc
 import Linux
 import ProxyConfig
+import TestKit
 import Testing
 
 @Suite(.serialized) struct ProxyRelayTests {
@@ -22,7 +23,7 @@ import Testing
         #expect(try first.text() == "answer")
       }
       for counts in [{ callee.counts("inbound") }, { caller.counts("upstream") }] {
-        try waitUntil("both have ended") { counts().connections == 2 && counts().active == 0 }
+        try blockUntil("both have ended") { counts().connections == 2 && counts().active == 0 }
         #expect(counts().receivedBytes == 18 && counts().sentBytes == 18 && counts().retries == 0)
       }
       try caller.change { _ in }
@@ -65,7 +66,7 @@ import Testing
       for _ in 0..<6 {
         let client = try caller.connect()
         client.send("once")
-        try waitUntil("a program is called") { programs.contains { $0.isReady() } }
+        try blockUntil("a program is called") { programs.contains { $0.isReady() } }
         served.append(programs[0].isReady() ? 0 : 1)
         #expect(try programs[served[served.count - 1]].accept().text(4) == "once")
       }

@@ -1,8 +1,9 @@
 import Linux
+import TestKit
 
 /// The manual's files, by their paths from the top of the repository.
 enum Pages {
-  static let root = "/" + #filePath.split(separator: "/").dropLast(5).joined(separator: "/")
+  static let root = Programs.packageFolder
   static let index = "docs/README.md"
 
   /// The pages in a folder and below it.

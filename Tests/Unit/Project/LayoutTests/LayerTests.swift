@@ -1,4 +1,5 @@
-import Glibc
+import Linux
+import TestKit
 import Testing
 
 /// Holds every import line of the sources against the table in Sources/README.md.
@@ -157,9 +158,7 @@ func importedModules(of source: String) -> [String] {
   return modules
 }
 
-func sourcesFolder(_ file: String = #filePath) -> String {
-  file.split(separator: "/", omittingEmptySubsequences: false).dropLast(5).joined(separator: "/") + "/Sources"
-}
+func sourcesFolder() -> String { Programs.packageFolder + "/Sources" }
 
 /// The folder of each module and program, by its name.
 func moduleFolders() -> [String: String] {
@@ -178,33 +177,10 @@ func trimmed(_ text: some StringProtocol) -> String {
   return String(part)
 }
 
-struct UnreadableFile: Error { let path: String }
-
-func contents(of path: String) throws -> String {
-  guard let file = fopen(path, "r") else { throw UnreadableFile(path: path) }
-  defer { fclose(file) }
-  var bytes: [UInt8] = []
-  var buffer = [UInt8](repeating: 0, count: 65536)
-  while true {
-    let count = fread(&buffer, 1, buffer.count, file)
-    if count == 0 { break }
-    bytes += buffer[..<count]
-  }
-  return String(decoding: bytes, as: UTF8.self)
-}
+func contents(of path: String) throws -> String { try Files.readText(path) }
 
 func entries(of folder: String) -> [(name: String, isFolder: Bool)] {
-  guard let stream = opendir(folder) else { return [] }
-  defer { closedir(stream) }
-  var found: [(String, Bool)] = []
-  while let entry = readdir(stream) {
-    let name = withUnsafePointer(to: &entry.pointee.d_name) {
-      $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-    }
-    if name.hasPrefix(".") { continue }
-    found.append((name, Int32(entry.pointee.d_type) == Int32(DT_DIR)))
-  }
-  return found.sorted { $0.0 < $1.0 }
+  ((try? fileNames(in: folder)) ?? []).filter { !$0.hasPrefix(".") }.map { ($0, Files.exists("\(folder)/\($0)/.")) }
 }
 
 func folders(under folder: String) -> [String] { entries(of: folder).filter(\.isFolder).map(\.name) }

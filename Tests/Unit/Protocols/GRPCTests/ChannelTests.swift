@@ -1,6 +1,7 @@
 import GRPC
 import Glibc
 import Linux
+import TestKit
 import Testing
 
 /// The client against grpcio's server.
@@ -37,13 +38,11 @@ import Testing
   /// Runs `body` with a way to start the server, which returns its TLS port. The socket's path is too long for an address.
   private func withFolder(_ body: (_ socket: String, _ start: () async throws -> Int) async throws -> Void) async throws
   {
-    let folder = "/tmp/serai-grpc-\(UInt64.random(in: 0...UInt64.max))" + String(repeating: "x", count: 100)
-    try #require(mkdir(folder, 0o700) == 0)
+    let temporary = try TemporaryFolder(String(repeating: "x", count: 110))
+    let folder = temporary.path
     var servers: [Int32] = []
     defer {
       for pid in servers where kill(pid, SIGKILL) == 0 { waitpid(pid, nil, 0) }
-      for name in ["socket", "key", "crt", "port"] { unlink("\(folder)/\(name)") }
-      rmdir(folder)
     }
     try await body("\(folder)/socket") {
       unlink("\(folder)/port")
@@ -52,7 +51,7 @@ import Testing
         try SpawnRequest(path: python, arguments: [python, "-c", Self.script, folder], environment: ["PATH=/usr/bin"])
           .start())
       var text = [CChar](repeating: 0, count: 16)
-      while readlink("\(folder)/port", &text, 15) < 0 { try await Task.sleep(for: .milliseconds(20)) }
+      try await until("the server has a port", within: 600) { readlink("\(folder)/port", &text, 15) >= 0 }
       return Int(atoi(text))
     }
   }

@@ -1,5 +1,6 @@
 import Glibc
 import Synchronization
+import TestKit
 import Testing
 
 @testable import HTTP
@@ -136,13 +137,13 @@ import Testing
     }) { _, port in
       let client = HTTPClient()
       let task = Task { try await client.request(HTTPClientRequest(url: "http://127.0.0.1:\(port)/")) }
-      try await eventually("the handler runs") { started.load(ordering: .relaxed) == 1 }
+      try await until("the handler runs") { started.load(ordering: .relaxed) == 1 }
       task.cancel()
       let error = await #expect(throws: HTTPClientError.self) { try await task.value }
       #expect(error?.kind == .cancelled)
-      try await eventually("the handler is cancelled") { cancelled.load(ordering: .relaxed) == 1 }
+      try await until("the handler is cancelled") { cancelled.load(ordering: .relaxed) == 1 }
       _ = try await client.request(HTTPClientRequest(url: "http://127.0.0.1:\(port)/stream"))
-      try await eventually("the forgotten stream ends") { cancelled.load(ordering: .relaxed) == 2 }
+      try await until("the forgotten stream ends") { cancelled.load(ordering: .relaxed) == 2 }
     }
   }
 
@@ -156,14 +157,14 @@ import Testing
       #expect(error?.kind == .timedOut && error?.message.contains("/slow") == true)
       #expect(error?.message.contains("secret") == false)
       await server.stop(drain: .zero)
-      let patient = HTTPClientRequest(url: slow.url)
-      let refused = await #expect(throws: HTTPClientError.self) { try await HTTPClient().request(patient) }
+      let withoutTimeout = HTTPClientRequest(url: slow.url)
+      let refused = await #expect(throws: HTTPClientError.self) { try await HTTPClient().request(withoutTimeout) }
       #expect(refused?.kind == .unreachable)
       #expect(refused?.message.contains("connection refused by 127.0.0.1:\(port): nothing listens there") == true)
       var configuration = HTTPClientConfiguration()
       configuration.isForAgent = true
       let agent = await #expect(throws: HTTPClientError.self) {
-        try await HTTPClient(configuration: configuration).request(patient)
+        try await HTTPClient(configuration: configuration).request(withoutTimeout)
       }
       #expect(agent?.message.contains("connection refused by 127.0.0.1:\(port): is the agent running?") == true)
     }
@@ -206,7 +207,8 @@ import Testing
   }
 
   @Test func unixSocketsRedirectsAndCompressionWork() async throws {
-    let path = "/tmp/serai-client-\(getpid())-\(UInt32.random(in: 0...UInt32.max)).sock"
+    let folder = try TemporaryFolder()
+    let path = folder.file("http.sock")
     let server = try HTTPServer(
       configuration: .init(addresses: [.unix(path: path)]),
       handler: { request in

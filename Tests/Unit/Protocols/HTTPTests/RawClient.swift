@@ -163,15 +163,3 @@ func withServer(
   }
   await server.stop(drain: .zero)
 }
-
-/// Polls until the condition holds; fails the test after ten seconds.
-func eventually(_ what: Comment, _ condition: () -> Bool) async throws {
-  let deadline = ContinuousClock.now + .seconds(10)
-  var looks = 0
-  while !condition() {
-    looks += 1
-    // A machine that is busy with other tests may not come back here for as long: the time alone says nothing.
-    try #require(ContinuousClock.now < deadline || looks < 200, what)
-    try await Task.sleep(for: .milliseconds(2))
-  }
-}

@@ -1,5 +1,6 @@
 import Linux
 import TLS
+import TestKit
 import Testing
 
 @testable import HTTP
@@ -13,9 +14,7 @@ import Testing
   }
 
   @Test func aClientCertificateMustBeIssuedForClients() async throws {
-    let folder = "/tmp/serai-https-\(UInt64.random(in: 0 ... .max))"
-    try Files.makeDirectories(folder)
-    defer { try? Files.removeTree(folder) }
+    let folder = try TemporaryFolder()
     let authority = try CertificateAndKey.authority(Self.subject("ca"))
     let own = try authority.issue(Self.subject("server"), isServer: true, isClient: false)
     var configuration = HTTPServerConfiguration(addresses: [.tcp(host: "127.0.0.1", port: 0)])
@@ -25,12 +24,14 @@ import Testing
     let server = try HTTPServer(configuration: configuration) { _ in HTTPResponse(bytes: []) }
     guard case .tcp(_, let port)? = try server.start().first else { throw HTTPClientError(.other, "no port") }
     var tls = HTTPClientConfiguration.TLS()
-    (tls.caFile, tls.certificateFile, tls.keyFile) = (folder + "/ca.pem", folder + "/cert.pem", folder + "/key.pem")
-    try Files.replace(folder + "/ca.pem", with: authority.certificate)
+    (tls.caFile, tls.certificateFile, tls.keyFile) = (
+      folder.path + "/ca.pem", folder.path + "/cert.pem", folder.path + "/key.pem"
+    )
+    try Files.replace(folder.path + "/ca.pem", with: authority.certificate)
     for isClient in [true, false] {
       let shown = try authority.issue(Self.subject("caller"), isServer: !isClient, isClient: isClient)
-      try Files.replace(folder + "/cert.pem", with: shown.certificate)
-      try Files.replace(folder + "/key.pem", with: shown.key)
+      try Files.replace(folder.path + "/cert.pem", with: shown.certificate)
+      try Files.replace(folder.path + "/key.pem", with: shown.key)
       let response = try? await HTTPClient().request(HTTPClientRequest(url: "https://127.0.0.1:\(port)/"), tls: tls)
       #expect((response?.status == .ok) == isClient)
     }

@@ -2,6 +2,7 @@ import CZ
 import Glibc
 import Linux
 import Synchronization
+import TestKit
 import Testing
 
 @testable import HTTP
@@ -170,7 +171,7 @@ import Testing
       let endedEarly = ended.load(ordering: .relaxed)
       #expect(last < 2000 * (64 << 10) && !endedEarly)
       client = nil
-      try await eventually("the producer ends when its client leaves") { ended.load(ordering: .relaxed) }
+      try await until("the producer ends when its client leaves") { ended.load(ordering: .relaxed) }
       let total = written.load(ordering: .relaxed)
       #expect(total < 2000 * (64 << 10))
     }
@@ -209,10 +210,10 @@ import Testing
       }
     ) { server, port in
       for _ in 0..<20 { try RawClient(port: port).send("GET / HTTP/1.1\r\nHost: h\r\n\r\n") }
-      try await eventually("the handlers run") { started.load(ordering: .relaxed) == 20 }
+      try await until("the handlers run") { started.load(ordering: .relaxed) == 20 }
       await gate.open()
-      try await eventually("the handlers end") { ended.load(ordering: .relaxed) == 20 }
-      try await eventually("the connections are gone") { server.connectionCount == 0 }
+      try await until("the handlers end") { ended.load(ordering: .relaxed) == 20 }
+      try await until("the connections are gone") { server.connectionCount == 0 }
     }
   }
 
@@ -229,10 +230,10 @@ import Testing
     ) { server, port in
       var client: RawClient? = try RawClient(port: port)
       client?.send("GET / HTTP/1.1\r\nHost: h\r\n\r\n")
-      try await eventually("the handler runs") { started.load(ordering: .relaxed) == 1 }
+      try await until("the handler runs") { started.load(ordering: .relaxed) == 1 }
       client = nil
-      try await eventually("the handler is cancelled") { cancelled.load(ordering: .relaxed) == 1 }
-      try await eventually("the connection is gone") { server.connectionCount == 0 }
+      try await until("the handler is cancelled") { cancelled.load(ordering: .relaxed) == 1 }
+      try await until("the connection is gone") { server.connectionCount == 0 }
     }
   }
 
@@ -274,7 +275,8 @@ import Testing
   }
 
   @Test func aUnixSocketServesAndGoes() async throws {
-    let path = "/tmp/serai-http-\(getpid())-\(UInt32.random(in: 0...UInt32.max)).sock"
+    let folder = try TemporaryFolder()
+    let path = folder.file("http.sock")
     var configuration = HTTPServerConfiguration(addresses: [.unix(path: path), .tcp(host: "127.0.0.1", port: 0)])
     configuration.maxConnectionsPerClient = 1
     let server = try HTTPServer(configuration: configuration, handler: { .text($0.remoteAddress + "|") })
@@ -349,7 +351,7 @@ import Testing
     ) { _, port in
       let clients = try (0..<1000).map { _ in try RawClient(port: port) }
       for client in clients { client.send("GET / HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n") }
-      try await eventually("all thousand wait") { waiting.load(ordering: .relaxed) == 1000 }
+      try await until("all thousand wait") { waiting.load(ordering: .relaxed) == 1000 }
       // A thread for each request would be a thousand.
       #expect(try threads() - before < 500)
       await gate.open()
@@ -426,7 +428,7 @@ import Testing
       client.send("GET \(path) HTTP/1.1\r\nHost: h\r\n\r\n")
       return client
     }
-    try await eventually("all have begun") { phases.withLock { $0.count == 5 } }
+    try await until("all have begun") { phases.withLock { $0.count == 5 } }
     let start = ContinuousClock.now
     await server.stop(drain: .milliseconds(400))
     // The handlers would take a minute.

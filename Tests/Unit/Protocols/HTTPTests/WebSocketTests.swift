@@ -1,4 +1,5 @@
 import Synchronization
+import TestKit
 import Testing
 
 @testable import HTTP
@@ -89,7 +90,7 @@ import Testing
       #expect(try await socket.receive() == .binary(large))
       try await sent
       await socket.close()
-      try await eventually("the server sees the close") { closed.load(ordering: .relaxed) }
+      try await until("the server sees the close") { closed.load(ordering: .relaxed) }
     }
   }
 
@@ -107,7 +108,7 @@ import Testing
       for round in 1...20 {
         let socket = try await WebSocket.connect(HTTPClientRequest(url: "ws://127.0.0.1:\(port)/"))
         for _ in 0..<20 { try await socket.send(.text("unread")) }
-        try await eventually("the server is through") { served.load(ordering: .relaxed) == round }
+        try await until("the server is through") { served.load(ordering: .relaxed) == round }
         #expect(try await socket.receive() == .text("the end"))
         #expect(try await socket.receive() == nil)
       }

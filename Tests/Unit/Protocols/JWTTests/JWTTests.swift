@@ -2,6 +2,7 @@ import BaseEncoding
 import Codec
 import JWT
 import Linux
+import TestKit
 import Testing
 
 @Suite struct JWTTests {
@@ -9,8 +10,7 @@ import Testing
 
   /// Public keys, and a token for each algorithm that PyJWT signed with their private halves.
   private func fixture() throws -> (bytes: [UInt8], json: JSONValue) {
-    let tests = Files.parent(of: #filePath) + "/../../.."
-    let text = try Files.readText(tests + "/Support/JWT/pyjwt.json")
+    let text = try Files.readText(Programs.packageFolder + "/Tests/Support/JWT/pyjwt.json")
     return (Array(text.utf8), try JSON.decode(JSONValue.self, from: text))
   }
 

@@ -2,6 +2,7 @@ import CNet
 import Glibc
 import Linux
 import Synchronization
+import TestKit
 import Testing
 
 @testable import Transport
@@ -60,7 +61,7 @@ import Testing
     }
     let isInTime = UInt64(Clock.monotonicNanoseconds) < start + 20 * millisecond
     if isInTime {
-      try await eventually("all have rung") { sources.allSatisfy { !$0.rung.isEmpty } }
+      try await until("all have rung") { sources.allSatisfy { !$0.rung.isEmpty } }
       for (source, plan) in zip(sources, plans) {
         #expect(source.rung.count == 1)
         #expect(source.rung.allSatisfy { $0 >= start + plan.1 })

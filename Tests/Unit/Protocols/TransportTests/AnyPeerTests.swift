@@ -1,32 +1,17 @@
 import Glibc
+import TestKit
 import Testing
 
 @testable import Transport
 
 /// Connecting to the first of several peers that answers.
 @Suite(.timeLimit(.minutes(5))) struct AnyPeerTests {
-  /// Listens on a port where the kernel takes connections and nobody says anything: a process that stands still.
-  private func silentPort() throws -> (descriptor: Int32, port: UInt16) {
-    let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
-    var address = sockaddr_in()
-    address.sin_family = sa_family_t(AF_INET)
-    address.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
-    var size = socklen_t(MemoryLayout<sockaddr_in>.size)
-    let isBound = withUnsafeMutablePointer(to: &address) { pointer in
-      pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { address in
-        bind(descriptor, address, size) == 0 && listen(descriptor, 8) == 0
-          && getsockname(descriptor, address, &size) == 0
-      }
-    }
-    try #require(isBound, "errno \(errno)")
-    return (descriptor, UInt16(bigEndian: address.sin_port))
-  }
 
   @Test func silentAndDeadPeersAreNotWaitedFor() async throws {
     let server = try endpoint("third")
     let client = try endpoint("client", role: .client)
-    let silent = try silentPort()
-    defer { close(silent.descriptor) }
+    let silent = try ListeningSocket()
+    defer { silent.close() }
     let alive = "127.0.0.1:\(try server.listen(address: "127.0.0.1", port: 0))"
     let began = ContinuousClock.now
     let (address, connection) = try await client.connect(

@@ -1,5 +1,6 @@
 import Linux
 import Synchronization
+import TestKit
 import Testing
 
 @testable import Transport
@@ -27,7 +28,7 @@ import Testing
           (number, try await connection.call(method: "direct", body: [UInt8(number)], timeout: .seconds(10)))
         }
       }
-      try await eventually("all calls are there") { waiting.withLock { $0.count } == 100 }
+      try await until("all calls are there") { waiting.withLock { $0.count } == 100 }
       let toSend = waiting.withLock { waiting in
         waiting.compactMap { request, reply in
           let isOdd = request.body[0] % 2 == 1
@@ -50,7 +51,7 @@ import Testing
     #expect(answers.allSatisfy { $0.key % 2 == 0 && $0.value == [UInt8($0.key), 7] })
     #expect(
       try await connection.call(method: "other", body: [1], timeout: .seconds(30)) == Array("ordinary ".utf8) + [1])
-    try await eventually("no call is left open") { server.connections.allSatisfy { $0.streamCount == 0 } }
+    try await until("no call is left open") { server.connections.allSatisfy { $0.streamCount == 0 } }
     await client.close()
     await server.close()
   }
@@ -110,7 +111,7 @@ import Testing
     // Each round hands the sockets over and back; the last one ends while the thread is still away.
     for round in 0...20 {
       async let first = call("hold")
-      try await eventually("the thread is held up") { blocked.withLock { $0 } == round + 1 }
+      try await until("the thread is held up") { blocked.withLock { $0 } == round + 1 }
       #expect(try await call("other") == Array("ordinary ".utf8))
       #expect(try await call("hold") == [0], "who serves in the place of another must not be held up, too")
       if round == 20 {
@@ -152,9 +153,9 @@ import Testing
       try await connection.call(method: "slow", body: [], timeout: .milliseconds(50))
     }
     #expect(error?.code == .deadlineExceeded)
-    try await eventually("the call is there") { held.withLock { $0 != nil } }
+    try await until("the call is there") { held.withLock { $0 != nil } }
     let late = try #require(held.withLock { $0 })
-    try await eventually("the call is over here too") { server.connections.allSatisfy { $0.streamCount == 0 } }
+    try await until("the call is over here too") { server.connections.allSatisfy { $0.streamCount == 0 } }
     late.queue(.success([1]))?.sendQueued()
     #expect(try await connection.call(method: "m", body: [2], timeout: .seconds(30)) == Array("ordinary ".utf8) + [2])
     await client.close()
@@ -166,7 +167,7 @@ import Testing
     let mayReceive = Mutex(false)
     let server = try endpoint(streams: { _, stream in
       // Something has come by then.
-      try await eventually("the writer has begun") { mayReceive.withLock { $0 } }
+      try await until("the writer has begun") { mayReceive.withLock { $0 } }
       stream.setReceiver { bytes in
         taken.withLock { $0 += bytes }
         return nil

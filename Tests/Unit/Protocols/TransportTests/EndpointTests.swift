@@ -1,5 +1,7 @@
 import Glibc
+import Linux
 import Synchronization
+import TestKit
 import Testing
 
 @testable import Transport
@@ -14,18 +16,6 @@ func endpoint(
   configuration.limits = limits
   return try RPCEndpoint(
     configuration: configuration, handler: handler, streamHandler: streams, onConnection: onConnection)
-}
-
-/// Polls until the condition holds; fails the test after ten seconds.
-func eventually(_ what: Comment, _ condition: () -> Bool) async throws {
-  let deadline = ContinuousClock.now + .seconds(10)
-  var looks = 0
-  while !condition() {
-    looks += 1
-    // A machine that is busy with other tests may not come back here for as long: the time alone says nothing.
-    try #require(ContinuousClock.now < deadline || looks < 200, what)
-    try await Task.sleep(for: .milliseconds(2))
-  }
 }
 
 @Suite(.timeLimit(.minutes(10))) struct EndpointTests {
@@ -68,7 +58,7 @@ func eventually(_ what: Comment, _ condition: () -> Bool) async throws {
     let server = try endpoint(onConnection: { connection in connected.withLock { $0 = connection } })
     let client = try endpoint("client", role: .client, handler: { request in Array("\(request.method) here".utf8) })
     _ = try await client.connect(to: "127.0.0.1:\(try server.listen(address: "127.0.0.1", port: 0))")
-    try await eventually("the server sees the connection") { connected.withLock { $0 != nil } }
+    try await until("the server sees the connection") { connected.withLock { $0 != nil } }
     let back = try #require(connected.withLock { $0 })
     back.tag = "node-1"
     #expect(back.tag as? String == "node-1")
@@ -93,7 +83,7 @@ func eventually(_ what: Comment, _ condition: () -> Bool) async throws {
       try await connection.call(method: "m", body: [], timeout: .milliseconds(50))
     }
     #expect(error?.code == .deadlineExceeded)
-    try await eventually("the handler is cancelled") { cancelled.withLock { $0 } }
+    try await until("the handler is cancelled") { cancelled.withLock { $0 } }
     await client.close()
     await server.close()
   }
@@ -108,10 +98,10 @@ func eventually(_ what: Comment, _ condition: () -> Bool) async throws {
     let client = try endpoint("client")
     let connection = try await client.connect(to: "127.0.0.1:\(try server.listen(address: "127.0.0.1", port: 0))")
     let call = Task { try await connection.call(method: "m", body: [], timeout: .seconds(50)) }
-    try await eventually("the handler runs") { started.withLock { $0 } }
+    try await until("the handler runs") { started.withLock { $0 } }
     call.cancel()
     await #expect(throws: RPCError.self) { try await call.value }
-    try await eventually("the handler is cancelled") { cancelled.withLock { $0 } }
+    try await until("the handler is cancelled") { cancelled.withLock { $0 } }
     await client.close()
     await server.close()
   }
@@ -133,12 +123,12 @@ func eventually(_ what: Comment, _ condition: () -> Bool) async throws {
     let stream = try await connection.openStream(method: "s")
     #expect(try await stream.read() == [1])
     let call = Task { try await connection.call(method: "m", body: [], timeout: .seconds(50)) }
-    try await eventually("both are under way") { connection.streamCount == 2 }
+    try await until("both are under way") { connection.streamCount == 2 }
     await server.close()
     let failure = await #expect(throws: RPCError.self) { try await call.value }
     #expect(failure?.code == .unavailable)
     await #expect(throws: RPCError.self) { try await stream.read() }
-    try await eventually("onClose runs") { closed.withLock { $0 != nil } }
+    try await until("onClose runs") { closed.withLock { $0 != nil } }
     await #expect(throws: RPCError.self) { try await connection.call(method: "m", body: [], timeout: .seconds(1)) }
     await client.close()
   }
@@ -161,7 +151,7 @@ func eventually(_ what: Comment, _ condition: () -> Bool) async throws {
     let connection = try await client.connect(to: "127.0.0.1:\(try server.listen(address: "127.0.0.1", port: 0))")
     let stream = try await connection.openStream(method: "logs", body: Array("follow".utf8))
     // Unread, the writer gets as far as window and buffer and no further.
-    try await eventually("the writer fills the window") { written.load(ordering: .relaxed) >= 60 << 10 }
+    try await until("the writer fills the window") { written.load(ordering: .relaxed) >= 60 << 10 }
     try await Task.sleep(for: .milliseconds(50))
     #expect(written.load(ordering: .relaxed) <= 80 << 10)
     var received = 0
@@ -189,7 +179,7 @@ func eventually(_ what: Comment, _ condition: () -> Bool) async throws {
     stream.finish()
     #expect(try await stream.read() == Array("bye".utf8))
     #expect(try await stream.read() == nil)
-    try await eventually("nothing is left") { connection.streamCount == 0 }
+    try await until("nothing is left") { connection.streamCount == 0 }
     await client.close()
     await server.close()
   }
@@ -203,7 +193,7 @@ func eventually(_ what: Comment, _ condition: () -> Bool) async throws {
     let refused = await refusal(of: stranger, port)
     #expect(refused?.code == .permissionDenied)
     let client = try endpoint("client", role: .client)
-    try await eventually("the refused connection is gone") { server.connections.isEmpty }
+    try await until("the refused connection is gone") { server.connections.isEmpty }
     let first = try await connectWhenFree(client, port)
     let crowded = await refusal(of: client, port)
     #expect(crowded?.code == .resourceExhausted)
@@ -268,7 +258,7 @@ func eventually(_ what: Comment, _ condition: () -> Bool) async throws {
       #expect(answer.contains(words))
     }
     #expect(try await connection.call(method: "m", body: [1], timeout: .seconds(30)) == [1])
-    try await eventually("only the client is left") { server.connections.count == 1 }
+    try await until("only the client is left") { server.connections.count == 1 }
     await client.close()
     await server.close()
   }
@@ -288,8 +278,8 @@ func eventually(_ what: Comment, _ condition: () -> Bool) async throws {
     _ = await offPool {
       conversation(port, rawPreface(role: 2) + rawFrame(1, stream: 1, openStream), readToEnd: false)
     }
-    try await eventually("the writer fails") { ended.withLock { $0 != nil } }
-    try await eventually("the connection is gone") { server.connections.isEmpty }
+    try await until("the writer fails") { ended.withLock { $0 != nil } }
+    try await until("the connection is gone") { server.connections.isEmpty }
     await server.close()
   }
 
@@ -305,7 +295,7 @@ func eventually(_ what: Comment, _ condition: () -> Bool) async throws {
       #expect(try await connection.call(method: "m", body: [UInt8(index)], timeout: .seconds(10)) == [UInt8(index)])
     }
     for stream in stuck { stream.cancel() }
-    try await eventually("the streams end on both sides") {
+    try await until("the streams end on both sides") {
       connection.streamCount == 0 && server.connections.allSatisfy { $0.streamCount == 0 }
     }
     await client.close()
@@ -313,22 +303,11 @@ func eventually(_ what: Comment, _ condition: () -> Bool) async throws {
   }
 
   @Test func aSilentListenerMeetsTheConnectTimeout() async throws {
-    // Accepts into the backlog and never says a word.
-    let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
-    defer { close(descriptor) }
-    var address = sockaddr_in()
-    address.sin_family = sa_family_t(AF_INET)
-    address.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
-    var length = socklen_t(MemoryLayout<sockaddr_in>.size)
-    withUnsafeMutablePointer(to: &address) { pointer in
-      pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { generic in
-        #expect(bind(descriptor, generic, length) == 0 && listen(descriptor, 5) == 0)
-        #expect(getsockname(descriptor, generic, &length) == 0)
-      }
-    }
+    let silent = try ListeningSocket()
+    defer { silent.close() }
     let client = try endpoint("client")
     let error = await #expect(throws: RPCError.self) {
-      try await client.connect(to: "127.0.0.1:\(UInt16(bigEndian: address.sin_port))", timeout: .milliseconds(100))
+      try await client.connect(to: "127.0.0.1:\(silent.port)", timeout: .milliseconds(100))
     }
     #expect(error?.code == .deadlineExceeded)
     await client.close()
@@ -355,20 +334,7 @@ func eventually(_ what: Comment, _ condition: () -> Bool) async throws {
 
   @Test func closedEndpointsLeaveNoDescriptor() async throws {
     func descriptors() -> Int {
-      guard let directory = opendir("/proc/self/fd") else { return -1 }
-      defer { closedir(directory) }
-      var sockets = 0
-      while let entry = readdir(directory) {
-        let name = withUnsafeBytes(of: entry.pointee.d_name) { raw in
-          String(decoding: raw.prefix { $0 != 0 }, as: UTF8.self)
-        }
-        var buffer = [CChar](repeating: 0, count: 256)
-        let count = readlink("/proc/self/fd/" + name, &buffer, 255)
-        if count > 0, String(decoding: buffer.prefix(count).map { UInt8(bitPattern: $0) }, as: UTF8.self) == marker {
-          sockets += 1
-        }
-      }
-      return sockets
+      (try? fileNames(in: "/proc/self/fd"))?.count { (try? Files.readLink("/proc/self/fd/" + $0)) == marker } ?? -1
     }
     // Only this test's own descriptors are counted, for others run at the same time: those of one connection's inode.
     var marker = ""
@@ -381,6 +347,6 @@ func eventually(_ what: Comment, _ condition: () -> Bool) async throws {
     #expect(descriptors() == 1)
     await client.close()
     await server.close()
-    try await eventually("the socket is closed") { descriptors() == 0 }
+    try await until("the socket is closed") { descriptors() == 0 }
   }
 }

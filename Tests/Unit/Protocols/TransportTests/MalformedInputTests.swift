@@ -1,4 +1,5 @@
 import Glibc
+import TestKit
 import Testing
 
 @testable import Transport
@@ -117,7 +118,7 @@ let openStream: [UInt8] = [1, 0, 0, 0, 0, 0, 1, 0x6D]
   /// Random bytes, and valid conversations with random damage: never a trap, never more memory than the limits allow.
   @Test(arguments: 0..<20)
   func randomDamageEndsInAnErrorOrInNothing(seed: UInt64) throws {
-    var random = SplitMix(state: seed)
+    var random = SeededGenerator(seed: seed)
     // SERAI_FUZZ_SECONDS=600 swift test --filter randomDamage
     let end = ContinuousClock.now + .seconds(getenv("SERAI_FUZZ_SECONDS").flatMap { Int(String(cString: $0)) } ?? 0)
     var runs = 0
@@ -154,18 +155,5 @@ func fuzzCore(_ bytes: [UInt8], step: Int) {
     for case .data(let stream, let bytes) in events { core.consumed(stream, bytes.count) }
     core.produce(into: &output, limit: 1 << 20, events: &events)
     precondition(events.filter { if case .closed = $0 { true } else { false } }.count <= 1)
-  }
-}
-
-/// SplitMix64: small, seedable, the same in every run.
-struct SplitMix: RandomNumberGenerator {
-  var state: UInt64
-
-  mutating func next() -> UInt64 {
-    state &+= 0x9E37_79B9_7F4A_7C15
-    var z = state
-    z = (z ^ (z >> 30)) &* 0xBF58_476D_1CE4_E5B9
-    z = (z ^ (z >> 27)) &* 0x94D0_49BB_1331_11EB
-    return z ^ (z >> 31)
   }
 }

@@ -1,5 +1,6 @@
 import Glibc
 import TLS
+import TestKit
 import Testing
 
 @testable import Transport
@@ -97,7 +98,7 @@ import Testing
     // The other way round: a plain server hears TLS.
     let plainPort = try plain.listen(address: "127.0.0.1", port: 0)
     #expect(await refusal(of: server, plainPort) != nil)
-    try await eventually("nobody is connected") { server.connections.isEmpty && plain.connections.isEmpty }
+    try await until("nobody is connected") { server.connections.isEmpty && plain.connections.isEmpty }
     await plain.close()
     await server.close()
   }
@@ -171,7 +172,7 @@ import Testing
       let sent = bytes
       _ = await offPool { conversation(port, sent, readToEnd: false) }
     }
-    try await eventually("nobody is connected") { server.connections.isEmpty }
+    try await until("nobody is connected") { server.connections.isEmpty }
     await server.close()
   }
 }

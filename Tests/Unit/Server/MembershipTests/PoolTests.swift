@@ -4,6 +4,7 @@ import Linux
 import Log
 import Model
 import Synchronization
+import TestKit
 import Testing
 import Transport
 
@@ -85,16 +86,6 @@ final class Pool {
     try result.get()
   }
 
-  func until(_ what: Comment, _ condition: () throws -> Bool) async throws {
-    let deadline = ContinuousClock.now + .seconds(60)
-    var looks = 0
-    while try !condition() {
-      looks += 1
-      // A machine that is busy with other tests may not come back here for as long: the time alone says nothing.
-      try #require(ContinuousClock.now < deadline || looks < 100, what)
-      try await Task.sleep(for: .milliseconds(10))
-    }
-  }
 }
 
 @Suite(.timeLimit(.minutes(5))) struct PoolTests {
@@ -128,7 +119,7 @@ final class Pool {
         let joined = await other.join(["127.0.0.1:\(one.port)"])
         #expect(joined.reached == 1 && joined.failures.isEmpty)
       }
-      try await pool.until("three see three") {
+      try await until("three see three") {
         [one, two, three].allSatisfy { $0.servers.count { $0.status == .alive } == 3 }
       }
       let seen = try #require(one.servers.first { $0.name == "s3.global" })
@@ -136,11 +127,11 @@ final class Pool {
       #expect(try seen.id == ServerIdentity.loadOrMake(in: "\(pool.folder)/3"))
 
       await three.stop()
-      try await pool.until("the stopped one has failed") {
+      try await until("the stopped one has failed") {
         status("s3.global", at: one) == .failed && status("s3.global", at: two) == .failed
       }
       // It can be seen a moment before it is told.
-      try await pool.until("the first is told") {
+      try await until("the first is told") {
         pool.changes.of(1).contains { if case .failed(let member) = $0 { member.name == "s3.global" } else { false } }
       }
 
@@ -149,12 +140,12 @@ final class Pool {
       #expect(Set(again.previousAddresses) == ["127.0.0.1:\(one.port)", "127.0.0.1:\(two.port)"])
       let back = await again.join(again.previousAddresses)
       #expect(back.reached == 2)
-      try await pool.until("it is back, at another address") {
+      try await until("it is back, at another address") {
         status("s3.global", at: one) == .alive && status("s3.global", at: two) == .alive
       }
 
       await two.leave()
-      try await pool.until("who said goodbye has left") {
+      try await until("who said goodbye has left") {
         status("s2.global", at: one) == .left && status("s2.global", at: again) == .left
       }
       await two.stop()
@@ -170,18 +161,18 @@ final class Pool {
     try await Pool.with { pool in
       let (one, two, three) = (try pool.start(1), try pool.start(2), try pool.start(3))
       for other in [two, three] { _ = await other.join(["127.0.0.1:\(one.port)"]) }
-      try await pool.until("three see three") { [one, two].allSatisfy { $0.servers.count == 3 } }
+      try await until("three see three") { [one, two].allSatisfy { $0.servers.count == 3 } }
       await three.stop()
-      try await pool.until("it has failed") {
+      try await until("it has failed") {
         status("s3.global", at: one) == .failed && status("s3.global", at: two) == .failed
       }
       #expect(!two.forceLeave("nobody", prune: false))
       #expect(two.forceLeave("s3.global", prune: false))
-      try await pool.until("it counts as left") {
+      try await until("it counts as left") {
         status("s3.global", at: one) == .left && status("s3.global", at: two) == .left
       }
       #expect(one.forceLeave("s3.global", prune: true))
-      try await pool.until("it is forgotten") {
+      try await until("it is forgotten") {
         status("s3.global", at: one) == nil && status("s3.global", at: two) == nil
       }
     }
@@ -206,7 +197,7 @@ final class Pool {
     try await Pool.with { pool in
       let (one, two) = (try pool.start(1), try pool.start(2))
       _ = await two.join(["127.0.0.1:\(one.port)"])
-      try await pool.until("both see both") { [one, two].allSatisfy { $0.servers.count == 2 } }
+      try await until("both see both") { [one, two].allSatisfy { $0.servers.count == 2 } }
       let key = [UInt8](repeating: 9, count: 32)
       let installed = await one.keyRing(.install(key))
       #expect(installed.errors.isEmpty && installed.keys[key] == 2)
@@ -234,7 +225,7 @@ final class Pool {
       let three = try pool.start(3) { $0.port = away.port }
       _ = await (try pool.start(4)).join(["127.0.0.1:\(three.port)"])
       await one.keepAsking(result.failures.keys.sorted())
-      try await pool.until("the two pools are one") { two.members.count == 4 && three.members.count == 4 }
+      try await until("the two pools are one") { two.members.count == 4 && three.members.count == 4 }
     }
   }
 

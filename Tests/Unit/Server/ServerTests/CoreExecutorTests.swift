@@ -1,6 +1,7 @@
 import Glibc
 import Linux
 import Synchronization
+import TestKit
 import Testing
 
 @testable import Server
@@ -64,9 +65,9 @@ private final class Turns: Sendable {
       threads.withLock { $0.append((UInt64(pthread_self()), isHelp)) }
       return CoreExecutor.Turn(next: .max)
     }
-    try await eventually("the first turn") { threads.withLock { !$0.isEmpty } }
+    try await until("the first turn") { threads.withLock { !$0.isEmpty } }
     // The executor's thread may still be about to sleep, and does the turn itself then.
-    try await eventually("a turn of this thread") {
+    try await until("a turn of this thread") {
       executor.wake(isHelped: true)
       executor.help()
       let own = UInt64(pthread_self())
@@ -83,7 +84,7 @@ private final class Turns: Sendable {
       turns.withLock { $0.append(isHelp) }
       return CoreExecutor.Turn(next: .max, isBusy: isHelp)
     }
-    try await eventually("the executor's thread goes on where a helper left off") {
+    try await until("the executor's thread goes on where a helper left off") {
       executor.wake(isHelped: true)
       executor.help()
       return turns.withLock { turns in zip(turns, turns.dropFirst()).contains { $0 && !$1 } }
@@ -110,7 +111,7 @@ private final class Turns: Sendable {
         }
       }
     }
-    try await eventually("everything is taken") { tally.taken == 80_000 }
+    try await until("everything is taken") { tally.taken == 80_000 }
     #expect(tally.overlaps == 0)
   }
 }

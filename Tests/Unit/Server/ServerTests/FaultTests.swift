@@ -3,12 +3,11 @@ import Glibc
 import Linux
 import Model
 import State
+import TestKit
 import Testing
 import Transport
 
 @testable import Server
-
-let isRoot = geteuid() == 0
 
 @Suite(.timeLimit(.minutes(10))) struct FaultTests {
   @Test(.enabled(if: isRoot, "mounts a small file system of its own: needs root"))
@@ -38,7 +37,7 @@ let isRoot = geteuid() == 0
     #expect(error.message.contains("ENOSPC") || error.message.contains("full"), "\(error.message)")
     #expect(server.reader.jobs.count == accepted.count + 1, "a refused job has left no trace")
     disk.makeRoom()
-    try await eventually("writes work again") { (try? await server.run(makeJob("after"))) != nil }
+    try await until("writes work again") { (try? await server.run(makeJob("after"))) != nil }
     await server.stop()
     let second = try await TestServer(at: disk.path, clock: server.clock)
     #expect(Set(second.reader.jobs.map { $0.0.id }) == Set(accepted + ["before", "after"]))
@@ -71,7 +70,7 @@ let isRoot = geteuid() == 0
     }
     #expect(accepted.count < 800, "the disk was never full")
     disk.makeRoom()
-    try await eventually("writes work again") { (try? await server.run(makeJob("after"))) != nil }
+    try await until("writes work again") { (try? await server.run(makeJob("after"))) != nil }
     #expect(Set(server.reader.jobs.map { $0.0.id }).isSuperset(of: accepted + ["after"]))
     await server.stop()
     let second = try await TestServer(at: disk.path, clock: server.clock)
@@ -132,7 +131,7 @@ private struct SmallDisk {
   private var filler: String { path + "/filler" }
 
   init() throws {
-    path = try makeTemporaryDirectory()
+    path = try TemporaryFolder.makePath("server")
     try #require(mount("serai-test", path, "tmpfs", 0, "size=32m") == 0, "errno \(errno)")
   }
 

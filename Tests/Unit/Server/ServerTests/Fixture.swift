@@ -6,6 +6,7 @@ import Model
 import Replica
 import State
 import Synchronization
+import TestKit
 import Testing
 import Transport
 
@@ -38,7 +39,7 @@ final class TestServer: Sendable {
   init(
     at path: String? = nil, clock: TestClock = TestClock(), _ configure: (inout ServerConfiguration) -> Void = { _ in }
   ) async throws {
-    let directory = try path ?? makeTemporaryDirectory()
+    let directory = try path ?? TemporaryFolder.makePath("server")
     try Files.makeDirectories(directory + "/snapshots", permissions: 0o700)
     var configuration = ServerConfiguration()
     configuration.logPath = directory + "/raft.db"
@@ -241,22 +242,4 @@ func makeJob(_ id: String, count: Int = 1, cpu: Int = 100, _ change: (inout Job)
   job.taskGroups = [group]
   change(&job)
   return job
-}
-
-func makeTemporaryDirectory() throws -> String {
-  var template = Array("/tmp/serai-server-XXXXXX".utf8CString)
-  guard let made = mkdtemp(&template) else { throw TestFailure(description: "mkdtemp: \(errno)") }
-  return String(cString: made)
-}
-
-struct TestFailure: Error, CustomStringConvertible { let description: String }
-
-/// Polls until the condition holds; throws after twenty seconds.
-func eventually(_ what: String, _ condition: () async throws -> Bool) async throws {
-  let deadline = ContinuousClock.now + .seconds(20)
-  while ContinuousClock.now < deadline {
-    if try await condition() { return }
-    try await Task.sleep(for: .milliseconds(5))
-  }
-  throw TestFailure(description: "not within 20 s: \(what)")
 }

@@ -1,5 +1,6 @@
 import Codec
 import Model
+import TestKit
 import Testing
 
 @testable import Server
@@ -26,7 +27,7 @@ import Testing
     var namespace = Namespace()
     namespace.name = "new"
     await join(member(2, reading: 1), server)
-    try await eventually("it is a member") { server.raftStatus.peers.count == 2 }
+    try await until("it is a member") { server.raftStatus.peers.count == 2 }
     await join(member(2, reading: 0), server)
     let error = await #expect(throws: ServerError.self) { try await server.namespaces.upsertNamespace(namespace) }
     #expect(error?.kind == .unavailable)
@@ -45,7 +46,7 @@ import Testing
     let cluster = try await TestServer()
     let (server, key) = (cluster.server, JobKey("default", "web"))
     await join(member(2, reading: format), server)
-    try await eventually("it is a member") { server.raftStatus.peers.count == 2 }
+    try await until("it is a member") { server.raftStatus.peers.count == 2 }
     var request = JobRegisterRequest()
     request.job = makeJob("web")
     request.submission = JobSubmission()
@@ -73,7 +74,7 @@ import Testing
     let (old, new) = (member(2, reading: 1), member(3, reading: 2))
     await join(old, server)
     await join(new, server)
-    try await eventually("the new server is a member") { server.raftStatus.peers.contains { $0.id == new.id } }
+    try await until("the new server is a member") { server.raftStatus.peers.contains { $0.id == new.id } }
     #expect(!server.raftStatus.peers.contains { $0.id == old.id })
     try await cluster.remove()
   }

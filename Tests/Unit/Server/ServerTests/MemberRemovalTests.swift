@@ -1,6 +1,7 @@
 import Codec
 import Model
 import Raft
+import TestKit
 import Testing
 
 @testable import Server
@@ -25,15 +26,15 @@ import Testing
     func isMember(_ member: ServerMember) -> Bool { server.raftStatus.peers.contains { $0.id == member.id } }
     let gone = Self.server(2, logFormat: logFormat)
     join(gone)
-    try await eventually("a new server is a member") { isMember(gone) }
+    try await until("a new server is a member") { isMember(gone) }
     try await server.operations.removePeer(id: gone.id, address: nil)
     // Autopilot would take the other one in first.
     let next = Self.server(3, logFormat: logFormat)
     join(next)
-    try await eventually("the next server is a member") { isMember(next) }
+    try await until("the next server is a member") { isMember(next) }
     #expect(!isMember(gone))
     join(Self.server(2, life: 2, logFormat: logFormat))
-    try await eventually("the server is a member again after its restart") { isMember(gone) }
+    try await until("the server is a member again after its restart") { isMember(gone) }
     try await cluster.remove()
   }
 }

@@ -3,6 +3,7 @@ import Glibc
 import Log
 import Model
 import Raft
+import TestKit
 import Testing
 import Transport
 
@@ -41,18 +42,8 @@ import Transport
   /// The kernel takes connections to a process that stands still, and nobody answers. A client that leaves such a
   /// server for another one waits for that.
   @Test func aNewConnectionTakesNoLongerThanItsCallerWaits() async throws {
-    let silent = socket(AF_INET, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
-    defer { close(silent) }
-    var address = sockaddr_in()
-    address.sin_family = sa_family_t(AF_INET)
-    address.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
-    var size = socklen_t(MemoryLayout<sockaddr_in>.size)
-    let isBound = withUnsafeMutablePointer(to: &address) { pointer in
-      pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { address in
-        bind(silent, address, size) == 0 && listen(silent, 8) == 0 && getsockname(silent, address, &size) == 0
-      }
-    }
-    try #require(isBound, "errno \(errno)")
+    let silent = try ListeningSocket()
+    defer { silent.close() }
     let endpoint = try RPCEndpoint(
       configuration: RPCConfiguration(ourselves: RPCPeer(role: .server, region: "global", name: "s1.global")),
       handler: { request in throw RPCError(.unimplemented, request.method) })
@@ -60,7 +51,7 @@ import Transport
     let executor = try CoreExecutor()
     defer { executor.close() }
     links.attach(endpoint, inbox: CoreInbox(executor))
-    links.setMembers([ServerID(2): "127.0.0.1:\(UInt16(bigEndian: address.sin_port))"])
+    links.setMembers([ServerID(2): "127.0.0.1:\(silent.port)"])
     let error = await #expect(throws: RPCError.self) {
       _ = try await links.connection(to: ServerID(2), timeout: .milliseconds(50))
     }

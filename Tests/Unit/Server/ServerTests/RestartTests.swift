@@ -3,6 +3,7 @@ import Glibc
 import Linux
 import Model
 import State
+import TestKit
 import Testing
 
 @testable import Server
@@ -47,8 +48,8 @@ import Testing
     }
     let first = try await TestServer(small)
     try await fill(first)
-    try await eventually("a snapshot is on disk") {
-      try names(in: first.path + "/snapshots").contains { !$0.hasSuffix(".tmp") }
+    try await until("a snapshot is on disk") {
+      try fileNames(in: first.path + "/snapshots").contains { !$0.hasSuffix(".tmp") }
     }
     // Entries behind the snapshot.
     try await first.run(makeJob("later"))
@@ -65,9 +66,9 @@ import Testing
     let first = try await TestServer { $0.snapshotThreshold = 5 }
     try await fill(first)
     let folder = first.path + "/snapshots"
-    try await eventually("a snapshot is on disk") { try names(in: folder).contains { !$0.hasSuffix(".tmp") } }
+    try await until("a snapshot is on disk") { try fileNames(in: folder).contains { !$0.hasSuffix(".tmp") } }
     await first.stop()
-    let path = "\(folder)/\(try #require(try names(in: folder).filter { !$0.hasSuffix(".tmp") }.max()))"
+    let path = "\(folder)/\(try #require(try fileNames(in: folder).filter { !$0.hasSuffix(".tmp") }.max()))"
     let other = try await TestServer()
     let database = try Files.read(path, limit: 1 << 20)
     await #expect(throws: ServerError.self) { try await other.server.snapshots.restoreSnapshot(database) }
@@ -90,7 +91,7 @@ import Testing
   }
 
   @Test func aLogThatIsNoneIsRefusedWithItsPath() async throws {
-    let path = try makeTemporaryDirectory()
+    let path = try TemporaryFolder.makePath("server")
     let text = "this is no database at all, but it is long enough to be taken for one\n"
     let file = open(path + "/raft.db", O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
     #expect(write(file, text, text.utf8.count) == text.utf8.count)
@@ -99,17 +100,4 @@ import Testing
     #expect(error?.message.contains("raft.db") == true)
     try Files.removeTree(path)
   }
-}
-
-func names(in path: String) throws -> [String] {
-  guard let stream = opendir(path) else { throw TestFailure(description: "\(path): \(errno)") }
-  defer { closedir(stream) }
-  var names: [String] = []
-  while let entry = readdir(stream) {
-    let name = withUnsafePointer(to: &entry.pointee.d_name) {
-      $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-    }
-    if !name.hasPrefix(".") { names.append(name) }
-  }
-  return names
 }

@@ -4,6 +4,7 @@ import Model
 import Replica
 import State
 import Storage
+import TestKit
 import Testing
 
 @testable import Server
@@ -34,8 +35,8 @@ import Testing
   }
 
   @Test func itsLogAndTheStateThatItGivesAreRead() async throws {
-    let folder = try makeTemporaryDirectory()
-    let running = try await server(in: folder)
+    let folder = try TemporaryFolder()
+    let running = try await server(in: folder.path)
     let node = try await FakeNode(running, "one")
     try await running.run(makeJob("web"))
     try await makeNamespace("early", running)
@@ -44,10 +45,10 @@ import Testing
     await node.close()
     await running.stop()
 
-    let summary = try LogTool.summary(ofServer: folder)
+    let summary = try LogTool.summary(ofServer: folder.path)
     #expect(summary.firstIndex == 1 && summary.count == summary.lastIndex && summary.lastIndex > before)
     var entries: [JSONValue] = []
-    try LogTool.entries(ofServer: folder) { entries.append($0) }
+    try LogTool.entries(ofServer: folder.path) { entries.append($0) }
     #expect(entries.count == Int(summary.count))
     #expect(entries.map { $0["Index"]?.intValue } == (1...Int64(entries.count)).map { $0 })
     let job = entries.first { $0["Type"] == "jobRegistration" }
@@ -55,35 +56,32 @@ import Testing
     let secret = node.secret.description
     #expect(!entries.contains { JSON.text($0).contains(secret) }, "nobody can be that node by what is printed")
 
-    #expect(names(try LogTool.state(ofServer: folder)) == ["default", "early", "late"])
-    #expect(names(try LogTool.state(ofServer: folder, through: Int64(before))) == ["default", "early"])
+    #expect(names(try LogTool.state(ofServer: folder.path)) == ["default", "early", "late"])
+    #expect(names(try LogTool.state(ofServer: folder.path, through: Int64(before))) == ["default", "early"])
     let back = Int64(before) - Int64(summary.lastIndex)
-    #expect(names(try LogTool.state(ofServer: folder, through: back)) == ["default", "early"])
-    try Files.removeTree(folder)
+    #expect(names(try LogTool.state(ofServer: folder.path, through: back)) == ["default", "early"])
   }
 
   @Test func aStateBehindASnapshotIsReadAndOneBeforeItIsNot() async throws {
-    let folder = try makeTemporaryDirectory()
-    let running = try await server(in: folder, snapshots: true)
+    let folder = try TemporaryFolder()
+    let running = try await server(in: folder.path, snapshots: true)
     for number in 0..<20 { try await makeNamespace("n\(number)", running) }
-    try await eventually("the log begins behind a snapshot") { running.server.raftStatus.snapshotIndex > 5 }
+    try await until("the log begins behind a snapshot") { running.server.raftStatus.snapshotIndex > 5 }
     await running.stop()
-    #expect(names(try LogTool.state(ofServer: folder)).count == 21)
-    let error = #expect(throws: ServerError.self) { try LogTool.state(ofServer: folder, through: 2) }
+    #expect(names(try LogTool.state(ofServer: folder.path)).count == 21)
+    let error = #expect(throws: ServerError.self) { try LogTool.state(ofServer: folder.path, through: 2) }
     #expect(error?.message.contains("ask for a later state") == true, "\(String(describing: error))")
-    try Files.removeTree(folder)
   }
 
   /// The only server with a vote may be lost before the new ones have theirs.
   @Test func whoIsLeftWithoutAVoteGetsOne() async throws {
-    let folder = try makeTemporaryDirectory()
-    let running = try await server(in: folder)
+    let folder = try TemporaryFolder()
+    let running = try await server(in: folder.path)
     await running.stop()
-    let outage = try await OutageRecovery(dataDirectory: folder)
+    let outage = try await OutageRecovery(dataDirectory: folder.path)
     let learner = OutageRecovery.Peer(id: outage.id, address: "127.0.0.1:4647", isVoter: false)
     let path = try outage.write([learner])
     #expect(try Files.readText(path).contains("\"non_voter\": false"))
-    try Files.removeTree(folder)
   }
 
   @Test func aServerThatHasStoppedRefusesChanges() async throws {
