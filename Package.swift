@@ -107,8 +107,8 @@ let modules: [Target] = [
   module(
     "Server/Server",
     [
-      "ACL", "Async", "Codec", "Cron", "Digests", "JWT", "Jobspec", "Linux", "Log", "Model", "Raft", "Replica",
-      "Scheduler", "State", "Storage", "TLS", "Telemetry", "Transport",
+      "ACL", "Async", "Codec", "Cron", "Digests", "JWT", "Linux", "Log", "Model", "Raft", "Replica", "Scheduler",
+      "State", "Storage", "TLS", "Telemetry", "Transport",
     ]),
   module(
     "Server/Membership", ["CNet", "Codec", "Gossip", "Linux", "Log", "Model", "Net", "TLS", "Telemetry", "Transport"]),
@@ -132,15 +132,89 @@ let modules: [Target] = [
   module(
     "Node/Plugins", ["Async", "Codec", "Devices", "Drivers", "GRPC", "HCL", "Isolation", "Linux", "Log", "Model"]),
   module("Node/NVIDIA", ["CNVML", "Codec", "Devices", "Linux", "Model", "YAML"]),
+  module("Node/Lifecycle", ["Codec", "Drivers", "Linux", "Model"]),
+  module(
+    "Node/Workload", ["Async", "Codec", "Cron", "Drivers", "Isolation", "Lifecycle", "Linux", "Model", "Supervisor"]),
+  module(
+    "Node/ClientConfig",
+    [
+      "Artifact", "CNI", "CNIPlugins", "Codec", "ConsulAPI", "HTTP", "Images", "Isolation", "Linux", "LogForwarding",
+      "Model", "Supervisor", "VaultAPI",
+    ]),
+  module("Node/TaskAccess", ["Async", "Codec", "Drivers", "HTTP", "Linux", "Model", "Supervisor", "Workload"]),
+  module("Node/Hooks", ["Async", "Codec", "Drivers", "Lifecycle", "Linux", "Log", "Model", "TaskAccess", "Workload"]),
+  module(
+    "Node/ServerConnection",
+    ["Async", "ClientConfig", "Codec", "Linux", "Log", "Model", "Storage", "Transport", "Workload"]),
+  module(
+    "Node/Fingerprint",
+    ["Async", "ClientConfig", "Cloud", "Codec", "Isolation", "Lifecycle", "Linux", "Log", "Model", "Workload"]),
+  module("Node/Sockaddr", ["Codec", "Fingerprint", "RegularExpression", "TemplateEngine"]),
+  module(
+    "Node/Templates",
+    [
+      "Async", "ClientConfig", "Codec", "ConsulAPI", "Drivers", "Hooks", "Isolation", "Lifecycle", "Linux", "Model",
+      "ServerConnection", "Sockaddr", "TaskAccess", "TemplateEngine", "Workload",
+    ]),
+  module(
+    "Node/Secrets",
+    [
+      "Async", "ClientConfig", "Codec", "Drivers", "HTTP", "Hooks", "Lifecycle", "Linux", "Log", "Model",
+      "ServerConnection", "TemplateEngine", "Templates", "Transport", "VaultAPI", "Workload",
+    ]),
+  module(
+    "Node/Services",
+    [
+      "Async", "ClientConfig", "Codec", "ConsulAPI", "DNS", "GRPC", "HTTP", "Hooks", "Lifecycle", "Linux", "Log",
+      "Model", "Net", "Netlink", "Secrets", "ServerConnection", "Storage", "TaskAccess", "Templates", "Transport",
+      "Workload",
+    ]),
+  module(
+    "Node/Mesh",
+    [
+      "Async", "Codec", "ConsulAPI", "Drivers", "HTTP", "Hooks", "Lifecycle", "Linux", "Log", "Model", "Net",
+      "ProxyConfig", "Secrets", "ServerConnection", "Services", "TLS", "Telemetry", "Transport", "Workload",
+    ]),
+  module(
+    "Node/Networking",
+    [
+      "Async", "CNI", "CNIPlugins", "ClientConfig", "Codec", "Drivers", "Fingerprint", "Hooks", "Lifecycle", "Linux",
+      "Log", "Model", "Net", "Netlink", "Services", "Workload",
+    ]),
+  module(
+    "Node/Volumes",
+    [
+      "Async", "CSI", "ClientConfig", "Codec", "Drivers", "Hooks", "Isolation", "Lifecycle", "Linux", "Log", "Model",
+      "ServerConnection", "Storage", "Transport", "Workload",
+    ]),
+  module(
+    "Node/DriverManagement",
+    [
+      "Async", "CNI", "ClientConfig", "Codec", "Devices", "Drivers", "Fingerprint", "Images", "Isolation", "Lifecycle",
+      "Linux", "Log", "Model", "Net", "Netlink", "Plugins", "ProxyConfig", "Supervisor", "Workload",
+    ]),
+  module(
+    "Node/Runner",
+    [
+      "Async", "ClientConfig", "Codec", "Cron", "Devices", "DriverManagement", "Drivers", "Hooks", "Isolation",
+      "Lifecycle", "Linux", "Log", "LogForwarding", "Model", "ServerConnection", "Storage", "TaskAccess", "Telemetry",
+      "Transport", "Workload",
+    ]),
+  module(
+    "Node/Features",
+    [
+      "Artifact", "Async", "ClientConfig", "Codec", "Devices", "DriverManagement", "Drivers", "Hooks", "Isolation",
+      "Lifecycle", "Linux", "Log", "LogForwarding", "Mesh", "Model", "Networking", "Secrets", "ServerConnection",
+      "Services", "Storage", "TaskAccess", "Telemetry", "Templates", "Volumes", "Workload",
+    ]),
   module(
     "Node/Client",
     [
-      "AWS", "Artifact", "Async", "CNI", "CNIPlugins", "CSI", "Cloud", "Codec", "ConsulAPI", "Cron", "DNS", "Devices",
-      "Drivers", "GRPC", "HTTP", "Images", "Isolation", "Linux", "Log", "LogForwarding", "Model", "Net", "Netlink",
-      "Plugins", "ProxyConfig", "RegularExpression", "Storage", "Supervisor", "TLS", "Telemetry", "TemplateEngine",
-      "Transport", "VaultAPI",
+      "Async", "ClientConfig", "Codec", "DriverManagement", "Drivers", "Features", "Fingerprint", "Hooks", "Images",
+      "Lifecycle", "Linux", "Log", "Model", "Runner", "ServerConnection", "Storage", "Supervisor", "TaskAccess",
+      "Telemetry", "Transport", "Workload",
     ]),
-  module("Node/Doctor", ["CNI", "CTimex", "Client", "Codec", "Drivers", "Isolation", "Linux", "TLS"]),
+  module("Node/Doctor", ["CNI", "CTimex", "ClientConfig", "Codec", "Drivers", "Isolation", "Linux", "TLS"]),
 
   module(
     "Integrations/Login",
@@ -158,15 +232,16 @@ let modules: [Target] = [
     "Interface/API",
     [
       "ACL", "Client", "Codec", "ConsulAPI", "Digests", "FilterExpression", "Gossip", "HCL", "HTTP", "Images",
-      "Jobspec", "Linux", "Log", "Login", "Membership", "Model", "Scheduler", "Server", "State", "Telemetry",
-      "Transport",
+      "Jobspec", "Lifecycle", "Linux", "Log", "Login", "Membership", "Model", "Server", "Services", "State",
+      "TaskAccess", "Telemetry", "Transport", "Workload",
     ]),
   module(
     "Interface/Agent",
     [
-      "API", "Artifact", "Autoscaling", "BaseEncoding", "CCommit", "CNet", "Client", "Cloud", "Codec", "ConsulAPI",
-      "Digests", "Doctor", "HCL", "HCLSchema", "HTTP", "Images", "JWT", "Linux", "Log", "LogForwarding", "Membership",
-      "Model", "Net", "Replica", "Server", "Storage", "TLS", "Telemetry", "Transport", "VaultAPI", "WebUI",
+      "API", "Artifact", "Autoscaling", "BaseEncoding", "CCommit", "CNet", "Client", "ClientConfig", "Cloud", "Codec",
+      "ConsulAPI", "Digests", "Doctor", "Fingerprint", "HCL", "HCLSchema", "HTTP", "Images", "JWT", "Linux", "Log",
+      "LogForwarding", "Membership", "Model", "Net", "Replica", "Server", "Sockaddr", "Storage", "TLS", "Telemetry",
+      "Transport", "VaultAPI", "WebUI",
     ]),
   module(
     "Interface/CommandLine",
@@ -276,7 +351,7 @@ let testTargets: [Target] = [
   tests("Languages/CronTests", ["Cron", "TestKit", "TestOracles"]),
   tests("Languages/FilterExpressionTests", ["Codec", "FilterExpression"]),
   tests("Languages/HCLTests", ["HCL"]),
-  tests("Languages/JobspecTests", ["Codec", "HCL", "HCLSchema", "Jobspec", "Model", "TestJobfiles"]),
+  tests("Languages/JobspecTests", ["Codec", "HCL", "Jobspec", "Model", "TestJobfiles"]),
   tests("Languages/TemplateEngineTests", ["TemplateEngine", "TemplateOracleProtocol", "TestKit", "TestOracles"]),
 
   tests("Core/RaftTests", ["Linux", "Raft", "Simulation", "TestKit"]),
@@ -286,51 +361,72 @@ let testTargets: [Target] = [
   tests("Core/AutoscalerTests", ["Autoscaler", "Codec", "Model", "Scheduler", "Simulation", "State", "TestJobfiles"]),
   tests("Core/StateTests", ["Codec", "Model", "State", "TestKit"]),
   tests("Core/ModelTests", ["Codec", "Model", "TestKit"]),
-  tests("Core/SchedulerTests", ["Codec", "Model", "Scheduler", "State", "TestJobfiles", "TestKit", "TestOracles"]),
+  tests("Core/SchedulerTests", ["Codec", "Model", "Scheduler", "State", "TestJobfiles", "TestOracles"]),
 
   tests("Server/MembershipTests", ["Codec", "Gossip", "Linux", "Log", "Membership", "Model", "TestKit", "Transport"]),
   tests(
     "Server/ServerTests",
     [
-      "Codec", "HCL", "JWT", "Jobspec", "Linux", "Log", "Model", "Raft", "Replica", "Server", "State", "Storage", "TLS",
-      "TestJobfiles", "TestKit", "TestOracles", "Transport",
+      "ACL", "Codec", "HCL", "JWT", "Jobspec", "Linux", "Log", "Model", "Raft", "Replica", "Scheduler", "Server",
+      "State", "Storage", "TLS", "TestJobfiles", "TestKit", "Transport",
     ]),
 
   tests("Node/ProxyTests", ["CNet", "Codec", "Linux", "Proxy", "ProxyConfig", "TestKit", "serai-proxy"]),
   tests("Node/IsolationTests", ["Isolation", "Linux", "TestKit"]),
   tests("Node/CNITests", ["CNI", "CNIPlugins", "Codec", "Linux", "Net", "Netlink", "TestKit", "serai-cni"]),
   tests("Node/ArtifactTests", ["Artifact", "BaseEncoding", "Digests", "HTTP", "Linux", "TestKit"]),
-  tests("Node/ImagesTests", ["Artifact", "BaseEncoding", "Codec", "HTTP", "Images", "Linux", "TestKit"]),
+  tests("Node/ImagesTests", ["Codec", "HTTP", "Images", "Linux", "TestKit"]),
   tests("Node/DriversTests", ["Codec", "Drivers", "Images", "Isolation", "Linux", "Model", "Supervisor"]),
   tests(
     "Node/ClientTests",
     [
-      "CNI", "CNIPlugins", "Client", "Codec", "ConsulAPI", "DNS", "Drivers", "Isolation", "Linux", "Log", "Model",
-      "Net", "Netlink", "ProxyConfig", "Storage", "Supervisor", "TemplateEngine", "TestJobfiles", "TestKit",
-      "Transport", "VaultAPI", "serai-supervisor",
+      "Artifact", "Client", "ClientConfig", "Codec", "Features", "Hooks", "Isolation", "Lifecycle", "Linux", "Log",
+      "Model", "Runner", "ServerConnection", "Storage", "Supervisor", "TaskAccess", "TestJobfiles", "TestKit",
+      "Transport", "Workload", "serai-supervisor",
     ]),
-  tests("Node/DoctorTests", ["Client", "Doctor", "Linux", "TLS", "TestKit"]),
+  tests("Node/WorkloadTests", ["Drivers", "Linux", "Supervisor", "TestKit", "Workload"]),
+  tests(
+    "Node/TaskAccessTests",
+    ["ClientConfig", "Codec", "Drivers", "Isolation", "Linux", "Model", "Supervisor", "TaskAccess", "Workload"]),
+  tests("Node/LifecycleTests", ["Codec", "Drivers", "Lifecycle", "Model", "TestJobfiles"]),
+  tests(
+    "Node/NetworkingTests",
+    [
+      "CNI", "CNIPlugins", "ClientConfig", "Codec", "Drivers", "Model", "Net", "Netlink", "Networking", "Services",
+      "TestJobfiles", "Workload",
+    ]),
+  tests(
+    "Node/ServicesTests",
+    [
+      "Codec", "ConsulAPI", "DNS", "Lifecycle", "Linux", "Model", "Net", "Netlink", "ServerConnection", "Services",
+      "TemplateEngine", "Templates", "TestJobfiles", "TestKit", "Workload",
+    ]),
+  tests("Node/ClientConfigTests", ["ClientConfig", "Codec", "Isolation", "Model", "Supervisor"]),
+  tests("Node/RunnerTests", ["Codec", "Linux", "Model", "Runner", "Storage", "TestKit", "Workload"]),
+  tests("Node/TemplatesTests", ["Codec", "Linux", "Model", "TemplateEngine", "Templates", "TestKit", "Workload"]),
+  tests("Node/FingerprintTests", ["ClientConfig", "Fingerprint", "Model", "Workload"]),
+  tests("Node/MeshTests", ["Codec", "ConsulAPI", "Mesh", "Model", "ProxyConfig", "Workload"]),
+  tests("Node/ServerConnectionTests", ["Codec", "Model", "ServerConnection"]),
+  tests("Node/SockaddrTests", ["Sockaddr"]),
+  tests("Node/VolumesTests", ["Drivers", "Linux", "Model", "Volumes", "Workload"]),
+  tests("Node/SecretsTests", ["Codec", "Lifecycle", "Secrets", "TemplateEngine", "Templates", "VaultAPI", "Workload"]),
+  tests("Node/DoctorTests", ["ClientConfig", "Doctor", "Linux", "TLS", "TestKit"]),
   tests("Node/DevicesTests", ["Codec", "Devices", "Linux", "Model", "TestKit", "serai-device-test"]),
   tests("Node/PluginsTests", ["Codec", "GRPC", "HCL", "Isolation", "Plugins", "TestKit"]),
   tests("Node/NVIDIATests", ["Codec", "Devices", "Linux", "Model", "NVIDIA", "TestKit"]),
 
   tests("Integrations/LoginTests", ["BaseEncoding", "Codec", "Digests", "HTTP", "JWT", "Login", "Model", "TestKit"]),
-  tests(
-    "Integrations/LogForwardingTests", ["Codec", "HTTP", "Linux", "Log", "LogForwarding", "Supervisor", "TestKit"]),
+  tests("Integrations/LogForwardingTests", ["Codec", "HTTP", "Linux", "Log", "LogForwarding", "TestKit"]),
   tests(
     "Integrations/CloudTests", ["AWS", "BaseEncoding", "Cloud", "Codec", "Digests", "HTTP", "JWT", "Linux", "TestKit"]),
 
-  tests("Interface/CommandLineTests", ["Codec", "CommandLine", "HTTP", "Model", "TestKit"]),
+  tests("Interface/CommandLineTests", ["Codec", "CommandLine", "HTTP", "Linux", "Model", "TestKit"]),
   tests("Interface/WebUITests", ["Codec", "HTTP", "WebUI"]),
   tests(
-    "Interface/APITests",
-    ["API", "Client", "Codec", "HTTP", "Linux", "Log", "Model", "Server", "State", "TestKit", "Transport"]),
+    "Interface/APITests", ["API", "Codec", "HTTP", "Linux", "Log", "Model", "Server", "State", "TestKit", "Transport"]),
   tests(
     "Interface/AgentTests",
-    [
-      "Agent", "Client", "Codec", "ConsulAPI", "HCL", "HCLSchema", "Linux", "Log", "Model", "Server", "Telemetry",
-      "TestKit",
-    ]),
+    ["Agent", "ClientConfig", "Codec", "ConsulAPI", "HCL", "Linux", "Model", "Server", "Telemetry", "TestKit"]),
 
   tests("Project/LayoutTests", ["Linux", "TestKit"]),
   tests(

@@ -18,3 +18,10 @@ extension StringProtocol {
     return parts.count == 2 ? (String(parts[0]), String(parts[1])) : nil
   }
 }
+
+/// `text` without blanks and tabs at both ends.
+package func trimmed(_ text: some StringProtocol) -> String {
+  let start = text.firstIndex { $0 != " " && $0 != "\t" } ?? text.endIndex
+  guard let end = text.lastIndex(where: { $0 != " " && $0 != "\t" }) else { return "" }
+  return String(text[start...end])
+}

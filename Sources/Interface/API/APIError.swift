@@ -1,9 +1,9 @@
-internal import Client
 internal import Codec
 public import HTTP
 internal import Login
 internal import Server
 internal import Transport
+internal import Workload
 
 /// What a request is answered with when it fails: a status and a text that says what is wrong.
 public struct APIError: Error, Sendable, CustomStringConvertible {

@@ -1,7 +1,7 @@
-internal import Client
 internal import Codec
 internal import HTTP
 internal import Model
+internal import TaskAccess
 
 /// A session's channel over a WebSocket: one JSON object in each text message.
 struct WebSocketExecChannel: ExecChannel {

@@ -1,6 +1,7 @@
 internal import API
 internal import Autoscaling
 internal import Client
+internal import ClientConfig
 internal import Codec
 internal import Glibc
 internal import HTTP

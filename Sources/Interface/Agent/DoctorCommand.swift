@@ -1,4 +1,3 @@
-internal import Client
 internal import Codec
 internal import Doctor
 internal import Glibc

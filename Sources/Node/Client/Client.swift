@@ -1,16 +1,21 @@
+internal import Async
+public import ClientConfig
 internal import Codec
-internal import Devices
+internal import DriverManagement
 internal import Drivers
+internal import Features
+internal import Fingerprint
 public import Images
-internal import Isolation
+internal import Lifecycle
 internal import Linux
 public import Log
 public import Model
-internal import Plugins
+internal import Runner
+internal import ServerConnection
 public import Storage
 internal import Supervisor
-internal import Telemetry
 public import Transport
+public import Workload
 
 /// A node's client agent: makes the node known to the servers and runs the allocations that they place on it.
 ///
@@ -22,33 +27,23 @@ public actor Client {
   private let endpoint: RPCEndpoint
   let store: ClientStore
   let log: Logger
-  let work = BlockingWork()
   let updates = UpdateQueue()
+  let drivers: DriverManager
   /// The node's container images.
-  public nonisolated let images: ImageStore
-  private let link: SupervisorLink
-  let supervisorTasks: SupervisorTasks
-  var drivers: [String: any TaskDriver] = [:]
+  public nonisolated var images: ImageStore { drivers.images }
+  /// Replaces the features' hooks.
+  private let hooks: HookFactory?
+  private let cloud: CloudPlatform = CloudPlatform()
   var identity = NodeIdentity(id: .none, secretID: .none)
   private var metadata: NodeMetadataStore?
   var registeredNode = Node()
   var runners: [Identifier: AllocationRunner] = [:]
+  var features: NodeFeatures?
   var context: RunnerContext?
-  /// Makes the hooks of each allocation and task.
-  private let hookOrder: HookOrder
-  let hostVolumes: DynamicHostVolumes
-  let devices: DeviceManager
-  let plugins: PluginManager
-  let networks: ClientNetworks
-  private let vaults: VaultClusters
   var servers: ServerLink?
-  private var consul: NodeConsul?
-  private let cloud: CloudPlatform = CloudPlatform()
-  private var consulChores: [Task<Void, Never>] = []
   var hostStatistics = HostStatistics()
   var hostMeasurement: HostMeasurement = HostMeasurement()
-  /// Keeps the log sinks' series in the metrics.
-  var logSinkMetrics: MetricCollection?
+
   private var chores: [Task<Void, Never>] = []
   /// Tasks that the supervisor has and no allocation known here explains: tasks of allocations that the servers may
   /// still send. What is left after the first complete list is ended.
@@ -71,32 +66,19 @@ public actor Client {
   ///     same connection.
   ///   - store: the client's database under its state directory.
   public init(configuration: ClientConfiguration, endpoint: RPCEndpoint, store: ClientStore, log: Logger) {
-    self.init(configuration: configuration, endpoint: endpoint, store: store, log: log, hooks: HookOrder())
+    self.init(configuration: configuration, endpoint: endpoint, store: store, log: log, hooks: nil)
   }
 
   /// The same with other hooks.
-  init(configuration: ClientConfiguration, endpoint: RPCEndpoint, store: ClientStore, log: Logger, hooks: HookOrder) {
-    hookOrder = hooks
+  init(configuration: ClientConfiguration, endpoint: RPCEndpoint, store: ClientStore, log: Logger, hooks: HookFactory?)
+  {
+    self.hooks = hooks
     self.configuration = configuration
     reloaded = configuration
     self.endpoint = endpoint
     self.store = store
     self.log = log.named("client")
-    images = ImageStore(
-      directory: configuration.stateDirectory + "/images", settings: DriverSettings.images(configuration))
-    hostVolumes = DynamicHostVolumes(configuration, store: store, log: self.log)
-    devices = NodeDevices.makeManager(configuration, log: log)
-    vaults = VaultClusters(configuration.vaults)
-    networks = ClientNetworks(configuration, log: log.named("client"))
-    let directory =
-      configuration.supervisorDirectory.isEmpty
-      ? configuration.stateDirectory + "/supervisor" : configuration.supervisorDirectory
-    link = SupervisorLink(
-      launcher: SupervisorLauncher(
-        executable: configuration.supervisorPath, runtimeDirectory: directory,
-        cgroup: configuration.supervisorCgroup, logFile: configuration.stateDirectory + "/supervisor.log"))
-    plugins = Self.makePluginManager(configuration, link: link, devices: devices, log: log)
-    supervisorTasks = SupervisorTasks(link: link, log: self.log) { [plugins] in await plugins.endOrphan($0) }
+    drivers = DriverManager(configuration, log: log)
   }
 
   // MARK: - Life
@@ -106,101 +88,85 @@ public actor Client {
   /// - Throws: `.system` when the data directory or the database cannot be used.
   public func start() async throws(ClientError) {
     try await ensureDirectories()
-    networks.beginProbe()
     identity = try await loadIdentity()
     metadata = try await NodeMetadataStore(fixed: configuration.meta, store: store)
-    let configuration = configuration
-    drivers = makeDrivers(await work.run { () throws(Never) in HostIsolation(configuration) })
-    try await hostVolumes.start()
-    await startPlugins()
-    let consul = try await NodeConsul(configuration, node: identity.id, store: store, log: log)
-    self.consul = consul
-    try await cloud.start(configuration, work: work, log: log)
+    let servers: ServerLink = makeServerLink()
+    let changed: @Sendable () async -> Void = { [weak self] in await self?.refreshNode() }
+    let features: NodeFeatures = try await NodeFeatures(
+      configuration, servers: servers, drivers: drivers, store: store, log: log
+    ) { [weak self] in await self?.reportCSIPlugins() ?? true }
+    self.features = features
+    await drivers.start(node: identity.id, changed: changed) { [weak self] allocation, task, message in
+      await self?.runners[allocation]?.reportDriverMessage(message, of: task)
+    }
+    try await cloud.start(configuration, log: log)
     let fingerprint = await fingerprint()
     coreMHz = fingerprint.processor.frequencyMHz
     let node = await makeNode(fingerprint)
     registeredNode = node
-    var context = RunnerContext(
-      configuration: configuration, nodeValues: NodeValues.all(of: node, region: configuration.region),
-      datacenter: node.datacenter, drivers: drivers, store: store, work: work, updates: updates, log: log,
-      hostEnvironment: RunnerContext.hostEnvironment(denied: configuration.options["env.denylist"]),
-      identifiers: try UserIDRanges(configuration.options["userns.pool"]),
-      cores: await SharedCores(
-        below: configuration.supervisorCgroup + "/task", reserved: configuration.reserved.cores, work: work, log: log),
-      devices: devices, networks: networks)
-    let secretID = identity.secretID
-    let servers = ServerLink(
-      endpoint: endpoint, servers: configuration.servers,
-      client: ServerLink.Client(
-        node: { [weak self] in await self?.node ?? Node() }, secretID: secretID,
-        received: { [weak self] message in await self?.received(message) }, updates: updates,
-        hasAllocations: { [weak self] in await self?.runners.isEmpty == false },
-        isReached: { [weak self] reached in await self?.serversAreReached(reached) },
-        introductionToken: { [token = IntroductionToken(configuration), work, log] in await token.read(work, log: log) }
-      ),
-      log: log.named("rpc"))
-    self.servers = servers
-    context.catalog = TemplateCatalog(servers: servers, node: node.id, secretID: secretID)
-    context.builtInCatalog = try startCatalog(servers)
-    context.builtInMesh = context.builtInCatalog?.makeMesh()
-    context.transfer = AllocationDataTransfer(servers: servers, node: node.id, secretID: secretID, work: work)
-    context.vaults = vaults
-    context.credentials = NodeCredentials(servers: servers, node: node.id, secretID: secretID)
-    context.runs = RunReporter(servers: servers, node: node.id, secretID: secretID, log: log)
-    context.hookOrder = hookOrder
-    context.logForwarder = await makeLogForwarder()
-    context.consul = consul.clusters
-    context.hostVolumes = hostVolumes
-    context.csi = try await makeCSIManager(servers: servers)
-    self.context = context
+    var context: RunnerContext = try await RunnerContext(
+      configuration, store: store, servers: servers, updates: updates, drivers: drivers,
+      logForwarder: features.logForwarder,
+      log: log, hooks: hooks ?? { features.hooks($0) })
+    (context.nodeValues, context.drivers) = (NodeValues.all(of: node, region: configuration.region), await drivers.all)
+    (self.servers, self.context) = (servers, context)
     try await restore(context)
-    try await startLogForwarder()
-    await context.csi?.release { [known = Set(runners.keys)] in !known.contains($0) }
+    try await features.start(allocations: Set(runners.keys), changed: changed)
     await noteDevices()
     // What a plugin has said since the node was described has found nobody to tell.
-    if await !plugins.isEmpty { await pluginsChanged() }
+    if await drivers.hasPlugins { await refreshNode() }
     // Until the first answer nobody knows how long the servers have waited.
     serversAreReached(false)
     await servers.start()
     chores = [
-      Task { [weak self] in await self?.keepReconcilingNetworks() },
-      Task { [weak self, vaults, log] in await vaults.watch(log: log) { [weak self] in await self?.lookAgain() } },
-      Task { [weak self] in
-        while let interval = self?.configuration.garbageCollection.interval {
-          do { try await Task.sleep(for: .nanoseconds(interval.count)) } catch { return }
-          await self?.collectByThresholds()
-        }
+      chore(after: .zero) { await $0.reconcileNetworks() },
+      chore(after: .zero) { await $0.collectImages() },
+      chore(after: .nanoseconds(configuration.garbageCollection.interval.count)) {
+        await $0.collectByThresholds()
+        return .nanoseconds($0.configuration.garbageCollection.interval.count)
       },
-      Task { [weak self] in
-        while let interval = await self?.collectImages() {
-          do { try await Task.sleep(for: interval) } catch { return }
-        }
-      },
-      Task { [weak self] in
-        while let interval = self?.fingerprintInterval {
-          do { try await Task.sleep(for: interval) } catch { return }
-          self?.networks.beginProbe()
-          await self?.cloud.refresh()
-          await self?.devices.refresh()
-          await self?.hostVolumes.refresh()
-          await self?.lookAgain()
-          await self?.context?.csi?.releaseUnknownClaims()
-        }
+      chore(after: Self.fingerprintInterval) { client in
+        await features.refresh()
+        await client.cloud.refresh()
+        await client.drivers.refresh()
+        await client.refreshNode()
+        await features.releaseUnknownClaims()
+        return Self.fingerprintInterval
       },
     ]
-    consulChores = consul.start(servers: servers, region: configuration.region) { [weak self] in await self?.lookAgain()
-    }
     log.info(
       "client started", (key: "node_id", value: node.id.description), (key: "name", value: node.name),
       (key: "allocations", value: String(runners.count)))
   }
 
   /// How often the host is looked at for changes: drivers that got well or ill, addresses, memory.
-  private nonisolated var fingerprintInterval: Duration { .seconds(60) }
+  private static let fingerprintInterval: Duration = .seconds(60)
+
+  /// Repeats `step`, which says how long to pause or, with nil, that it is done. The task does not keep the client alive.
+  func chore(after first: Duration, _ step: @escaping @Sendable (isolated Client) async -> Duration?) -> Task<
+    Void, Never
+  > {
+    Task { [weak self] in
+      var pause: Duration? = first
+      while let next = pause, await sleep(for: next), let self { pause = await step(self) }
+    }
+  }
+
+  private func makeServerLink() -> ServerLink {
+    ServerLink(
+      endpoint: endpoint, servers: configuration.servers, identity: identity,
+      client: ServerLink.Client(
+        node: { [weak self] in await self?.node ?? Node() },
+        received: { [weak self] message in await self?.received(message) }, updates: updates,
+        hasAllocations: { [weak self] in await self?.runners.isEmpty == false },
+        isReached: { [weak self] reached in await self?.serversAreReached(reached) },
+        introductionToken: { [token = IntroductionToken(configuration), log] in await token.read(log: log) }),
+      log: log.named("rpc"))
+  }
 
   func fingerprint() async -> NodeFingerprint {
     let configuration = configuration
-    return await work.run { () throws(Never) in NodeFingerprint(configuration: configuration) }
+    return await BlockingPool.node.run { NodeFingerprint(configuration: configuration) }
   }
 
   private func makeNode(_ fingerprint: NodeFingerprint) async -> Node {
@@ -210,25 +176,19 @@ public actor Client {
     node.status = .ready
     fingerprint.apply(to: &node, configuration: reloaded)
     await cloud.describe(&node)
-    await addDrivers(to: &node)
-    node.attributes[WorkloadIdentity.nodeAttribute] = "true"
-    node.attributes.merge(vaults.attributes) { _, new in new }
-    node.nodeResources?.devices = await devices.groups
-    await networks.describe(&node)
-    describeCatalog(&node)
-    node.attributes.merge(consul?.attributes ?? [:]) { _, new in new }
-    await hostVolumes.describe(&node)
-    node.attributes[TaskCSIPluginConfig.nodeAttribute] = "true"
-    node.setCSIPlugins(await context?.csi?.fingerprint)
+    await drivers.describe(&node)
+    await features?.describe(&node)
     node.meta = metadata?.merged ?? configuration.meta
     return node
   }
 
   /// Registers again when something that placements depend on has changed. Free disk space moves all the time and alone
   /// is no reason.
-  func lookAgain() async {
+  func refreshNode() async {
     // Before the node is registered for the first time there is nothing to correct.
     guard context != nil else { return }
+    let current: [String: any TaskDriver] = await drivers.all
+    context?.drivers = current
     await noteDevices()
     let node = await makeNode(await fingerprint())
     guard NodeFingerprint.differ(node, registeredNode) else { return }
@@ -248,76 +208,46 @@ public actor Client {
     reloaded.hostNetworks = hostNetworks
     metadata?.fixed = meta
     context?.configuration = reloaded
-    networks.beginProbe()
-    await self.hostVolumes.refresh()
-    await lookAgain()
+    await features?.refresh()
+    await refreshNode()
   }
 
   /// Who runs with a device that is in trouble hears of it.
   private func noteDevices() async {
-    let groups = await devices.groups
+    let groups = await drivers.deviceGroups
     for runner in runners.values { await runner.devicesChanged(groups) }
   }
 
   /// Ends the client.
   /// - Parameter endingTasks: end all tasks first and delete what they left (a development agent); else they run on.
   public func stop(endingTasks: Bool = false) async {
-    // Tasks that end here are still to be taken out of Consul.
-    defer { for chore in consulChores { chore.cancel() } }
     isStopping = true
     for chore in chores { chore.cancel() }
     silence?.watch.cancel()
     if endingTasks {
-      await releaseCSIVolumes()
+      await features?.releaseCSIVolumes { await self.endUsersOfCSIVolumes() }
       for runner in runners.values { await runner.stop() }
-      context?.initialSync.speak()
+      context?.initialSync.complete()
       // The servers hear of the ends as long as the connection stands.
       await withTaskGroup(of: Void.self) { group in
         for runner in runners.values { group.addTask { await runner.destroy() } }
       }
       runners = [:]
-      await networks.waitForCleanup()
+      await features?.waitForNetworkCleanup()
     }
     for runner in runners.values { await runner.detach() }
-    context?.initialSync.speak()
-    stopCatalog()
-    await devices.stop()
-    await plugins.stop()
-    await stopLogForwarder()
-    await context?.runs?.close()
-    await context?.csi?.stop()
+    context?.initialSync.complete()
+    await drivers.stopPlugins()
+    await context?.runs.close()
+    await features?.stop()
     await servers?.close()
-    if endingTasks, let supervisor = try? await link.connection() {
-      // Nothing runs under it any more; one that cannot be asked has ended already.
-      try? await supervisor.shutdown()
-      await removeCgroups()
-    }
-    await link.close()
-  }
-
-  /// The supervisor leaves its own group a moment after it has answered; groups that stay are empty and in nobody's way.
-  private func removeCgroups() async {
-    let name = configuration.supervisorCgroup
-    let deadline = ContinuousClock.now + .seconds(10)
-    while ContinuousClock.now < deadline {
-      do {
-        let cgroups = try CgroupLayout.ofThisHost().driver
-        for group in ["\(name)/task", "\(name)/supervisor", name] { try cgroups.remove(group) }
-        for hierarchy in try TrackingHierarchy.all() where !CgroupPath.isScope(name) {
-          for group in ["\(name)/supervisor", name] { try Files.removeDirectory("\(hierarchy.mount)/\(group)") }
-        }
-        return
-      } catch {
-        do { try await Task.sleep(for: .milliseconds(5)) } catch { return }
-      }
-    }
-    log.debug("the agent's control groups are still in use, ignoring", (key: "cgroup", value: name))
+    await drivers.close(endingSupervisor: endingTasks)
   }
 
   private func ensureDirectories() async throws(ClientError) {
     let configuration = configuration
     do throws(SystemError) {
-      try await work.run { () throws(SystemError) in
+      try await BlockingPool.node.run { () throws(SystemError) in
         try Files.makeDirectories(configuration.stateDirectory, permissions: 0o700)
         try Files.makeDirectories(configuration.allocationDirectory, permissions: 0o711)
         for path in [configuration.stateDirectory, configuration.allocationDirectory] {
@@ -362,50 +292,4 @@ public actor Client {
     return nodeMetadata
   }
 
-  // MARK: - Drivers
-
-  private func makeDrivers(_ host: HostIsolation) -> [String: any TaskDriver] {
-    let exec = ExecDriver(link: link, settings: DriverSettings.exec(configuration, host))
-    let java = DriverSettings.java(configuration, host)
-    let all: [any TaskDriver] = [
-      exec, JavaDriver(link: link, settings: java.settings, homes: java.homes),
-      QemuDriver(
-        link: link, settings: DriverSettings.qemu(configuration, host),
-        allocationDirectory: configuration.allocationDirectory),
-      RawExecDriver(link: link, settings: DriverSettings.rawExec(configuration)),
-      DriverSettings.connect(configuration, host, link: link),
-    ]
-    let containers: [any TaskDriver] = ContainerOptions.drivers.map { name in
-      var settings: ContainerSettings = DriverSettings.container(name, configuration)
-      settings.userNamespaceProblem = host.userNamespaceProblem
-      settings.node = (configuration.nodeName, identity.id.description)
-      return ContainerDriver(link: link, settings: settings, images: images)
-    }
-    return Dictionary(uniqueKeysWithValues: (all + containers).map { ($0.name, $0) })
-  }
-
-  private func addDrivers(to node: inout Node) async {
-    // The others are there for tasks of theirs that an earlier agent began.
-    for (name, driver) in drivers where configuration.offersDriver(name) {
-      let found = await driver.fingerprint()
-      var info = DriverInfo()
-      info.detected = found.detected
-      info.healthy = found.healthy
-      info.healthDescription = found.description
-      info.attributes = found.attributes
-      info.updateTime = Moment.now.wall
-      node.drivers[name] = info
-      guard found.detected, found.healthy else {
-        if found.detected {
-          log.error("a driver is not healthy", (key: "driver", value: name), (key: "reason", value: found.description))
-        }
-        continue
-      }
-      node.attributes.merge(found.attributes) { _, new in new }
-    }
-    // The supervisor, which runs by now, has made it.
-    let group = configuration.supervisorCgroup + "/task"
-    let limits = await work.run { () throws(Never) in CgroupFeatures.attributes(below: group) }
-    node.attributes.merge(limits) { _, new in new }
-  }
 }

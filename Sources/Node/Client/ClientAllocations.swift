@@ -1,9 +1,12 @@
 internal import Codec
+internal import DriverManagement
+internal import Lifecycle
 internal import Linux
 internal import Log
 internal import Model
-internal import Storage
-internal import Supervisor
+internal import Runner
+internal import ServerConnection
+internal import Workload
 
 // Which allocations this node has: what an earlier agent left, and what the servers say.
 //
@@ -15,7 +18,7 @@ extension Client {
   // MARK: - Restoring
 
   func restore(_ context: RunnerContext) async throws(ClientError) {
-    var found = await supervisorTasks.byAllocation()
+    var found = await drivers.tasks.byAllocation()
     let stored: [(Allocation, AllocationRunner.Stored)]
     do {
       stored = try await StoredAllocations.load(store, jobs: context.jobs)
@@ -40,7 +43,7 @@ extension Client {
       let tasks = found.removeValue(forKey: allocation.id) ?? []
       await runner.forwardLogs(isRestored: true)
       await runner.restore(
-        state, found: supervisorTasks.latest(of: tasks, names: runner.taskOrder),
+        state, found: drivers.tasks.latest(of: tasks, names: runner.taskOrder),
         after: runners[allocation.previousAllocation],
         awaiting: await predecessors(of: allocation, isEnding: state.local.stopAsked))
     }
@@ -65,7 +68,7 @@ extension Client {
       let wanted = Set(message.allocations.map(\.id))
       for id in runners.keys where !wanted.contains(id) { await remove(id) }
       for id in unexplained.keys where !wanted.contains(id) { endOrphans(of: id) }
-      context?.initialSync.speak()
+      context?.initialSync.complete()
     }
     // Those that don't begin may have tasks of which only the supervisor knows, which end now.
     for allocation in added where !allocation.mayBegin { abandon(allocation) }
@@ -82,7 +85,7 @@ extension Client {
       if isStopping { return }
       runners[allocation.id] = runner
       await runner.start(
-        found: supervisorTasks.latest(of: tasks, names: runner.taskOrder),
+        found: drivers.tasks.latest(of: tasks, names: runner.taskOrder),
         after: runners[allocation.previousAllocation], awaiting: awaited)
     } catch {
       log.error(
@@ -137,7 +140,7 @@ extension Client {
   }
 
   private func endOrphans(of id: Identifier) {
-    for ending in supervisorTasks.end(unexplained.removeValue(forKey: id) ?? []) {
+    for ending in drivers.tasks.end(unexplained.removeValue(forKey: id) ?? []) {
       orphanCount += 1
       let number = orphanCount
       endingOrphans[number] = ending
@@ -170,7 +173,5 @@ extension Client {
 }
 
 extension Allocation {
-  /// The servers think that nothing of it runs any more.
-  var isGivenUp: Bool { [.complete, .failed, .lost].contains(clientStatus) }
   fileprivate var mayBegin: Bool { desiredStatus == .run && !isGivenUp }
 }

@@ -1,6 +1,12 @@
+internal import Async
+internal import ClientConfig
 public import Codec
+internal import Fingerprint
 internal import Log
 internal import Model
+internal import Runner
+internal import ServerConnection
+public import Workload
 
 /// Deletes the directories of allocations that have ended.
 extension Client {
@@ -35,7 +41,7 @@ extension Client {
 
   func collectByThresholds() async {
     let directory = configuration.allocationDirectory
-    let storage = await work.run { () throws(Never) in StorageInfo(ofDirectory: directory) }
+    let storage = await BlockingPool.node.run { StorageInfo(ofDirectory: directory) }
     // One that was forgotten here before the servers know its end would be started again.
     let ended = await endedAllocations().filter { updates.isConfirmed($0.id) }
     let victims = GarbageCollection.victims(

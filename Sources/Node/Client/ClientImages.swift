@@ -1,6 +1,8 @@
+internal import ClientConfig
 internal import Codec
 public import Images
 internal import Log
+internal import Runner
 
 /// Removes the images that no task needs.
 extension Client {

@@ -1,6 +1,8 @@
+internal import ClientConfig
 internal import Codec
 internal import Log
 internal import Model
+internal import ServerConnection
 
 extension Client {
   /// How long no server may answer before the drain is given up.

@@ -1,9 +1,17 @@
+internal import Async
+internal import ClientConfig
 public import Codec
-internal import Devices
-internal import Drivers
+internal import DriverManagement
+internal import Fingerprint
+internal import Hooks
+public import Lifecycle
 internal import Linux
 public import Model
+internal import Runner
+internal import ServerConnection
+public import TaskAccess
 public import Transport
+public import Workload
 
 /// What the agent's API asks a client for.
 extension Client {
@@ -74,7 +82,7 @@ extension Client {
     let configuration = configuration
     let coreMHz = coreMHz
     var statistics = hostStatistics
-    let (stats, after) = await work.run { [statistics] () throws(Never) in
+    let (stats, after) = await BlockingPool.node.run { [statistics] in
       var copy = statistics
       let stats = copy.sample(configuration: configuration, coreMHz: coreMHz)
       return (stats, copy)
@@ -82,14 +90,14 @@ extension Client {
     statistics = after
     hostStatistics = statistics
     var all = stats
-    all.deviceStats = await devices.statistics().map(NodeDevices.json)
+    all.deviceStats = await drivers.deviceStatistics
     return all
   }
 
   /// The files of an allocation.
   public func files(ofAllocation id: Identifier) async throws(ClientError) -> AllocationFiles {
     let runner = try runner(id)
-    return AllocationFiles(directory: runner.directory.path, tasks: await runner.taskOrder, work: work)
+    return AllocationFiles(directory: runner.directory.path, tasks: await runner.taskOrder)
   }
 
   /// A task's log.
@@ -108,7 +116,7 @@ extension Client {
     }
     return try await LogReader.open(
       files, task: task, kind: kind, offset: offset, fromEnd: fromEnd, firstFile: firstFile, follows: follow,
-      mayGrow: { await runner.mayStillWrite(task: task) })
+      mayGrow: { await runner.machine.mayStillWrite(task: task) })
   }
 
   /// Restarts an allocation's running tasks, or one; with `all` also those that have ended.
@@ -147,7 +155,7 @@ extension Client {
 
   /// What the checks of an allocation's services have said last, by the check's id.
   public func checks(ofAllocation id: Identifier) async throws(ClientError) -> [String: CheckResult] {
-    let results = try await runner(id).checkResults
+    let results = try await runner(id).results.checks
     return Dictionary(uniqueKeysWithValues: results.map { ($0.id, $0) })
   }
 
@@ -156,11 +164,26 @@ extension Client {
     guard let runner = runners[id] else { throw RPCError(.notFound, "allocation \(id) is not on this node any more") }
     await runner.waitUntilFinished()
     try await AllocationDataSender.send(
-      runner.directory, tasks: await runner.taskOrder, work: work, to: stream)
+      runner.directory, tasks: await runner.taskOrder, to: stream)
   }
 
   func runner(_ id: Identifier) throws(ClientError) -> AllocationRunner {
     guard let runner = runners[id] else { throw ClientError(.notFound, "allocation \(id) is not on this node") }
     return runner
+  }
+}
+
+extension Client {
+  /// Finds a port of a running allocation.
+  /// - Parameters:
+  ///   - port: a label or a number.
+  ///   - task: a task with a network of its own, in an allocation with several.
+  public func portForward(
+    inAllocation id: Identifier, port: String, task: String?
+  ) async throws(ClientError) -> PortForward {
+    if configuration.disablesRemoteExec {
+      throw ClientError(.forbidden, "this node forwards no ports to its tasks (client { disable_remote_exec })")
+    }
+    return try await runner(id).portForward(to: port, task: task)
   }
 }

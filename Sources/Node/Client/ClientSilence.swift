@@ -1,6 +1,8 @@
 internal import Codec
+internal import Lifecycle
 internal import Log
 internal import Model
+internal import Runner
 
 extension Client {
   /// Without servers, allocations that say so (`stop_on_client_after`) are ended after a time: the servers start others
@@ -10,14 +12,7 @@ extension Client {
       silence?.watch.cancel()
       silence = nil
     } else if silence == nil {
-      silence = (
-        .now,
-        Task { [weak self] in
-          while let pause = await self?.endWhatMayNotRunAlone() {
-            do { try await Task.sleep(for: pause) } catch { return }
-          }
-        }
-      )
+      silence = (.now, chore(after: .zero) { await $0.endWhatMayNotRunAlone() })
     }
   }
 

@@ -1,6 +1,7 @@
 internal import Codec
 internal import Model
 internal import Storage
+internal import Workload
 
 /// A node's metadata: what the configuration says, and what was set while the node ran, which stands above it and is
 /// kept in the client's database.

@@ -1,5 +1,5 @@
 internal import CTimex
-internal import Client
+internal import ClientConfig
 internal import Glibc
 internal import Linux
 public import TLS

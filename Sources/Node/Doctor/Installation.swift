@@ -1,4 +1,4 @@
-public import Client
+public import ClientConfig
 internal import Glibc
 internal import Linux
 

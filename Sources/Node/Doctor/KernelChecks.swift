@@ -1,4 +1,4 @@
-internal import Client
+internal import ClientConfig
 internal import Isolation
 internal import Linux
 

@@ -1,5 +1,5 @@
 internal import CNI
-public import Client
+public import ClientConfig
 internal import Codec
 internal import Isolation
 internal import Linux

@@ -1,5 +1,5 @@
 internal import CNI
-internal import Client
+internal import ClientConfig
 internal import Glibc
 internal import Linux
 

@@ -1,4 +1,4 @@
-internal import Client
+internal import ClientConfig
 internal import Codec
 internal import Drivers
 internal import Glibc

@@ -29,6 +29,8 @@ public struct ProxyConfiguration: Record {
 
   /// Its name in the task's secrets directory.
   public static let fileName: String = "proxy.json"
+  /// Where the proxy finds it.
+  public static let path: String = "/secrets/" + fileName
 
   /// Each field once, with the tag of the binary format and the name in JSON.
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {

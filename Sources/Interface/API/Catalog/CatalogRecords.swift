@@ -1,7 +1,7 @@
-internal import Client
 internal import Codec
 internal import ConsulAPI
 internal import Model
+internal import Services
 
 /// An instance as `/v1/catalog/service` lists it: its node's and its own fields side by side.
 struct ConsulCatalogService: Record {

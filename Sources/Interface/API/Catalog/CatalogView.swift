@@ -1,8 +1,8 @@
-internal import Client
 internal import Codec
 internal import ConsulAPI
 internal import HTTP
 internal import Model
+internal import Services
 internal import State
 
 /// What one request to Consul's API sees of the catalog: what its caller may read, narrowed by `dc`, `node-meta` and `tag`.

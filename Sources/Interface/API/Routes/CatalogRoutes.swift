@@ -1,9 +1,9 @@
-internal import Client
 internal import Codec
 internal import ConsulAPI
 internal import HTTP
 internal import Model
 internal import Server
+internal import Services
 internal import State
 
 /// The reading part of Consul's API, answered from Serai's own catalog. `ConsulListener` serves it without `/consul`.

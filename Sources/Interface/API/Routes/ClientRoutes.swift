@@ -1,8 +1,11 @@
 internal import Client
 internal import Codec
 internal import HTTP
+internal import Lifecycle
 internal import Model
 internal import Server
+internal import TaskAccess
+internal import Workload
 
 let clientRoutes: [Route] = [
   Route([.get], "/v1/client/fs/ls/:id", .allocation("id"), .allocation(.readFS)) { request, context in

@@ -1,5 +1,5 @@
 internal import Autoscaling
-internal import Client
+internal import ClientConfig
 internal import Codec
 internal import Glibc
 internal import Linux

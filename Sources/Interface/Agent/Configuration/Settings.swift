@@ -1,7 +1,8 @@
 internal import Artifact
-internal import Client
+internal import ClientConfig
 internal import Codec
 internal import ConsulAPI
+internal import Fingerprint
 internal import Glibc
 internal import Linux
 internal import Membership

@@ -1,4 +1,4 @@
-import Client
+import ClientConfig
 import Codec
 import Testing
 

@@ -12,6 +12,8 @@ import Testing
 import Transport
 
 @testable import Client
+@testable import ClientConfig
+@testable import Runner
 
 let needsRoot: Comment = "starts tasks under a supervisor: needs root"
 
@@ -224,7 +226,7 @@ final class ClientFixture: Sendable {
   }
 
   /// A client on the data directory; what an earlier one left is there.
-  func start(hooks: HookOrder = HookOrder()) async throws -> Client {
+  func start(hooks: HookFactory? = nil) async throws -> Client {
     let endpoint = try RPCEndpoint(
       configuration: RPCConfiguration(ourselves: RPCPeer(role: .client, region: "global", name: name)),
       handler: { request in throw RPCError(.unimplemented, request.method) })
@@ -283,49 +285,4 @@ final class ClientFixture: Sendable {
   func logText(_ allocation: Allocation, _ task: String, _ kind: String = "stdout", _ number: Int = 0) -> String {
     (try? Files.readText("\(base)/alloc/\(allocation.id)/alloc/logs/\(task).\(kind).\(number)")) ?? ""
   }
-}
-
-/// An allocation of a job with one group.
-func makeAllocation(
-  type: JobType = "service", tasks: [JobTask], change: (inout Job, inout Allocation) -> Void = { _, _ in }
-) -> Allocation {
-  var generator = SystemRandomNumberGenerator()
-  var group = TaskGroup()
-  group.name = "group"
-  group.count = 1
-  group.tasks = tasks
-  var job = Job()
-  job.id = "job"
-  job.name = "job"
-  job.type = type
-  job.taskGroups = [group]
-  var allocation = Allocation()
-  allocation.id = Identifier(using: &generator)
-  allocation.namespace = "default"
-  allocation.name = "job.group[0]"
-  allocation.jobID = job.id
-  allocation.taskGroup = group.name
-  change(&job, &allocation)
-  allocation.job = job
-  return allocation
-}
-
-func makeTask(_ name: String = "main", driver: String = "exec", script: String) -> JobTask {
-  var task = JobTask()
-  task.name = name
-  task.driver = driver
-  task.config = ["command": "/bin/sh", "args": ["-c", .string(script)]]
-  // What a test wants to see of a task's end must not be cut off on a busy machine.
-  task.killTimeout = .seconds(30)
-  var resources = Resources()
-  resources.cpu = 100
-  resources.memoryMB = 64
-  task.resources = resources
-  var policy = RestartPolicy()
-  policy.attempts = 0
-  policy.interval = .minutes(10)
-  policy.delay = .milliseconds(20)
-  policy.mode = "fail"
-  task.restartPolicy = policy
-  return task
 }

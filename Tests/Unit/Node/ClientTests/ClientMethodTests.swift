@@ -6,6 +6,7 @@ import Testing
 import Transport
 
 @testable import Client
+@testable import ClientConfig
 
 @Suite(.timeLimit(.minutes(10))) struct ClientMethodTests {
   /// An agent that is both server and client takes connections from anybody.

@@ -3,11 +3,14 @@ import Glibc
 import Linux
 import Model
 import Storage
+import TaskAccess
+import TestJobfiles
 import TestKit
 import Testing
 import Transport
 
 @testable import Client
+@testable import Workload
 
 /// A client with real tasks under a real supervisor, and servers played by the test.
 @Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(10))) struct ClientTests {

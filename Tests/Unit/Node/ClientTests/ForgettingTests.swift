@@ -2,6 +2,9 @@ import Codec
 import Glibc
 import Linux
 import Model
+import Runner
+import ServerConnection
+import TestJobfiles
 import TestKit
 import Testing
 

@@ -2,6 +2,7 @@ import Codec
 import Linux
 import Model
 import Storage
+import TestJobfiles
 import TestKit
 import Testing
 

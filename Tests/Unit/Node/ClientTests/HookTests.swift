@@ -1,10 +1,16 @@
+import Artifact
 import Codec
 import Model
 import Synchronization
+import TestJobfiles
 import TestKit
 import Testing
 
 @testable import Client
+@testable import Features
+@testable import Hooks
+@testable import Lifecycle
+@testable import Runner
 
 /// The calls that the hooks of a test have received.
 private final class Journal: Sendable {
@@ -47,13 +53,13 @@ private final class Shared<Name: Label>: AllocationHook {
 
   init(_ journal: Journal) { self.journal = journal }
 
-  func prerun(in runner: isolated AllocationRunner) async throws(HookFailure) {
+  func prerun(in context: isolated any HookContext) async throws(HookFailure) {
     state.count += 1
     try journal.note("\(Self.name) prerun")
   }
 
-  func restore(in runner: isolated AllocationRunner) async { try? journal.note("\(Self.name) restore \(state.count)") }
-  func postrun(in runner: isolated AllocationRunner) async throws(HookFailure) {
+  func restore(in context: isolated any HookContext) async { try? journal.note("\(Self.name) restore \(state.count)") }
+  func postrun(in context: isolated any HookContext) async throws(HookFailure) {
     try journal.note("\(Self.name) postrun")
   }
 }
@@ -65,24 +71,24 @@ private final class Own<Name: Label>: TaskHook {
 
   init(_ journal: Journal) { self.journal = journal }
 
-  func prerun(_ task: HookTask, in runner: isolated AllocationRunner) async throws(HookFailure) {
+  func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
     state.count += 1
     try journal.note("\(Self.name) prerun")
   }
 
-  func restore(_ task: HookTask, pid: Int, in runner: isolated AllocationRunner) async {
+  func restore(_ task: HookTask, pid: Int, in context: isolated any HookContext) async {
     try? journal.note("\(Self.name) restore \(state.count)")
   }
 
-  func poststart(_ task: HookTask, isRecovered: Bool, in runner: isolated AllocationRunner) {
+  func poststart(_ task: HookTask, isRecovered: Bool, in context: isolated any HookContext) {
     try? journal.note("\(Self.name) poststart")
   }
 
-  func exited(_ task: HookTask, in runner: isolated AllocationRunner) async throws(HookFailure) {
+  func exited(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
     try journal.note("\(Self.name) exited")
   }
 
-  func postrun(_ task: HookTask, in runner: isolated AllocationRunner) async throws(HookFailure) {
+  func postrun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
     try journal.note("\(Self.name) postrun")
   }
 }
@@ -94,12 +100,14 @@ private final class Own<Name: Label>: TaskHook {
   private static let exit: [String] = ["t2 exited", "t1 exited"]
   private static let end: [String] = ["t2 postrun", "t1 postrun", "a2 postrun", "a1 postrun"]
 
-  private func with(_ journal: Journal, _ body: (ClientFixture, HookOrder, Allocation) async throws -> Void)
+  private func with(_ journal: Journal, _ body: (ClientFixture, @escaping HookFactory, Allocation) async throws -> Void)
     async throws
   {
-    let order = HookOrder(
-      allocation: { [Shared<First>(journal), Shared<Second>(journal)] },
-      task: { [DirectoryHook(), Own<First>(journal), Own<Second>(journal)] })
+    let order: HookFactory = { _ in
+      HookOrder(allocation: [Shared<First>(journal), Shared<Second>(journal)]) {
+        [DirectoryHook(), Own<First>(journal), Own<Second>(journal)]
+      }
+    }
     let fixture = try ClientFixture()
     let allocation = makeAllocation(tasks: [makeTask(driver: "raw_exec", script: "exec sleep 86400")])
     fixture.server.put(allocation)
@@ -143,7 +151,7 @@ private final class Own<Name: Label>: TaskHook {
   @Test func artifactsThatAnEarlierReleaseDownloadedAreNotDownloadedAgain() throws {
     var stored = TaskLocalState()
     stored.hasArtifacts = true
-    let hook = ArtifactHook()
+    let hook = ArtifactHook(limits: ArtifactLimits())
     try hook.decodeState(try #require(stored.currentHookStates[hook.name]))
     #expect(hook.state.isDownloaded)
   }

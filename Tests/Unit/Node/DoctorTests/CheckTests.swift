@@ -1,4 +1,4 @@
-import Client
+import ClientConfig
 import Linux
 import TLS
 import TestKit

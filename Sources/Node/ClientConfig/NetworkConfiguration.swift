@@ -1,0 +1,58 @@
+package import CNI
+internal import CNIPlugins
+
+/// The client's options for bridge and CNI networks.
+public struct NetworkConfiguration: Sendable, Equatable {
+  /// `cni_path`: folders with CNI plugins, separated by colons.
+  public var pluginPath: String = "/opt/cni/bin"
+  /// `cni_config_dir`: the folder with the networks for mode `cni/<name>`.
+  public var configDirectory: String = "/opt/cni/config"
+  /// `bridge_network_name`.
+  public var bridgeName: String = "nomad"
+  /// `bridge_network_subnet`.
+  public var subnet: String = "172.26.64.0/20"
+  /// `bridge_network_subnet_ipv6`; empty for no IPv6.
+  public var subnetIPv6: String = ""
+  /// `bridge_network_hairpin_mode`; nil when it is not set, which leaves hairpin on.
+  public var hairpin: Bool?
+  /// `bridge_network_isolate_namespaces`.
+  public var isolatesNamespaces: Bool = false
+  /// `bridge_network_blocked_cidrs`.
+  public var blockedNetworks: [String] = []
+  /// `bind_wildcard_default_host_network`: without a `host_network` block, mapped ports answer on every address.
+  public var mapsEveryAddress: Bool = true
+
+  /// Nomad's defaults.
+  public init() {}
+
+  /// Why the options cannot be used; nil when they can.
+  public var problem: String? {
+    do throws(CNIError) {
+      try bridge.validate()
+      return nil
+    } catch {
+      return error.description
+    }
+  }
+
+  package var bridge: BridgeSettings {
+    var bridge = BridgeSettings()
+    // As on Nomad, an empty text stands for the default.
+    if !bridgeName.isEmpty { bridge.name = bridgeName }
+    if !subnet.isEmpty { bridge.subnet = subnet }
+    bridge.subnetIPv6 = subnetIPv6
+    bridge.hairpin = hairpin ?? true
+    bridge.isolatesTenants = isolatesNamespaces
+    bridge.blockedNetworks = blockedNetworks
+    return bridge
+  }
+
+  /// What a `NetworkManager` is made with.
+  package func settings(stateDirectory: String) -> NetworkSettings {
+    var settings = NetworkSettings(stateDirectory: stateDirectory)
+    settings.bridge = bridge
+    if !pluginPath.isEmpty { settings.pluginPath = pluginPath.split(separator: ":").map(String.init) }
+    if !configDirectory.isEmpty { settings.configDirectory = configDirectory }
+    return settings
+  }
+}

@@ -1,0 +1,46 @@
+internal import ClientConfig
+internal import Codec
+internal import Devices
+internal import Linux
+internal import Log
+internal import Workload
+
+/// `serai-device-nvidia`, which is installed beside `serai` and starts without configuration.
+enum BundledNVIDIAPlugin {
+  private static let program: String = "serai-device-nvidia"
+  /// The names of its `plugin` block: its own, and those that Nomad's plugin has had.
+  static let blockNames: [String] = ["nomad-device-nvidia", "nvidia", "nvidia-gpu", program]
+
+  /// Nil when it is disabled, not installed, or replaced by a program in `plugin_dir`. Blocks.
+  /// - Parameter others: the names of the programs in `plugin_dir`.
+  static func plugin(
+    _ configuration: ClientConfiguration, besides others: [String], log: Logger
+  ) -> DeviceManager.Plugin? {
+    // A program named nomad-device-nvidia is most likely Nomad's own, which speaks another protocol and replaces nothing.
+    if others.contains("nvidia") || others.contains(program) { return nil }
+    let blocks: [JSONObject] = blockNames.compactMap { configuration.plugins[$0] }
+    var config = JSONObject()
+    for (key, value) in blocks.flatMap(\.members) {
+      if let earlier = config[key]?.arrayValue, let more = value.arrayValue {
+        config[key] = .array(earlier + more)
+      } else {
+        config[key] = value
+      }
+    }
+    if config["enabled"] == .bool(false) { return nil }
+    let path: String = Files.parent(of: ((try? Files.readLink("/proc/self/exe")) ?? nil) ?? "/") + "/" + program
+    guard Files.exists(path) else {
+      if !blocks.isEmpty {
+        log.error("no GPU is offered: install \(program) beside serai", (key: "path", value: path))
+      }
+      return nil
+    }
+    var plugin = DeviceManager.Plugin(
+      file: PluginFile(name: program, path: path),
+      arguments: blockNames.flatMap { configuration.pluginArguments[$0] ?? [] }, config: config)
+    // The loader searches for NVML as it would in the agent, LD_LIBRARY_PATH included.
+    plugin.environment = HostVariables.ofAgent(denied: "")
+    plugin.isBundled = true
+    return plugin
+  }
+}

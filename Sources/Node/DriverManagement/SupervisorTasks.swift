@@ -1,0 +1,90 @@
+package import Codec
+internal import Drivers
+internal import Log
+internal import Model
+package import Supervisor
+
+/// What the supervisor has of a task.
+package struct FoundTask: Sendable {
+  package var attempt: Int
+  package var pid: Int
+  package var startedAt: Timestamp
+  package var hasEnded: Bool
+
+  package init(attempt: Int, pid: Int, startedAt: Timestamp, hasEnded: Bool) {
+    (self.attempt, self.pid, self.startedAt, self.hasEnded) = (attempt, pid, startedAt, hasEnded)
+  }
+
+}
+
+/// The tasks that the supervisor has, as an agent finds them that begins: each belongs to an allocation that the
+/// database or the servers know, or is ended.
+package struct SupervisorTasks: Sendable {
+  private let link: SupervisorLink
+  private let log: Logger
+
+  private let endExternal: @Sendable (String) async -> Void
+
+  /// - Parameter endExternal: ends an attempt if a plugin runs it; the supervisor has only the drain of such a one.
+  init(link: SupervisorLink, log: Logger, endExternal: @escaping @Sendable (String) async -> Void = { _ in }) {
+    self.endExternal = endExternal
+    self.link = link
+    self.log = log
+  }
+
+  /// All of them, by allocation; empty when the supervisor cannot be asked (then nothing of an earlier agent can run).
+  package func byAllocation() async -> [Identifier: [TaskStatus]] {
+    do throws(SupervisorError) {
+      let all = try await link.list()
+      return Dictionary(grouping: all) { AttemptID($0.id)?.allocation ?? .none }
+    } catch {
+      log.error("failed to ask the supervisor for its tasks", (key: "error", value: error.message))
+      return [:]
+    }
+  }
+
+  /// The latest attempt of each of an allocation's tasks; older ones are ended and forgotten.
+  /// - Parameter names: the tasks that the allocation's group has.
+  package func latest(of tasks: [TaskStatus], names: [String]) -> [String: FoundTask] {
+    var latest: [String: (attempt: AttemptID, status: TaskStatus)] = [:]
+    var stale: [TaskStatus] = []
+    for status in tasks {
+      guard let attempt = AttemptID(status.id), let name = names.first(where: { attempt.isOf(task: $0) }) else {
+        stale.append(status)
+        continue
+      }
+      if let other = latest[name] {
+        stale.append(other.attempt.attempt < attempt.attempt ? other.status : status)
+        if other.attempt.attempt > attempt.attempt { continue }
+      }
+      latest[name] = (attempt, status)
+    }
+    end(stale)
+    return latest.mapValues { attempt, status in
+      let hasEnded = if case .exited = status.state { true } else { false }
+      return FoundTask(
+        attempt: attempt.attempt, pid: Int(status.pid), startedAt: Timestamp(nanoseconds: status.startedNanoseconds),
+        hasEnded: hasEnded)
+    }
+  }
+
+  /// Ends tasks that nobody wants, and lets the supervisor forget them.
+  /// - Returns: what finishes when they have ended, each for one.
+  @discardableResult package func end(_ tasks: [TaskStatus]) -> [Task<Void, Never>] {
+    tasks.map { task in
+      log.warn("stopping a task that belongs to no known allocation", (key: "task", value: task.id))
+      return Task {
+        await endExternal(task.id)
+        do throws(SupervisorError) {
+          if case .exited = task.state {} else { try await link.connection().kill(task.id) }
+          _ = try await link.wait(for: task.id)
+          try await link.acknowledge(task.id)
+        } catch {
+          log.warn(
+            "stopping a task that belongs to no known allocation", (key: "task", value: task.id),
+            (key: "error", value: error.message))
+        }
+      }
+    }
+  }
+}

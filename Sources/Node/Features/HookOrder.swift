@@ -1,0 +1,62 @@
+package import ClientConfig
+package import Hooks
+internal import Mesh
+internal import Networking
+internal import Secrets
+internal import Services
+internal import Templates
+internal import Volumes
+
+extension NodeFeatures {
+  /// The hooks of one allocation. Each is given what it needs of the node, and the hooks that it calls.
+  package nonisolated func hooks(_ configuration: ClientConfiguration) -> HookOrder {
+    let services: ServicesHook = ServicesHook(probe: probe, consul: consul)
+    let consulServices: ConsulServicesHook = ConsulServicesHook(consul, probe: probe, planner: services) {
+      $1.registrations(of: $0)
+    }
+    let sockets: ConsulSocketsHook = ConsulSocketsHook(consul)
+    let meshSources: MeshSources = MeshSources(consul: consul, services: consulServices, builtIn: mesh)
+    let allocation: [any AllocationHook] = [
+      PortHook(),
+      CSIVolumeHook(csi),
+      NetworkHook(networks, configuration),
+      services,
+      consulServices,
+      sockets,
+      GatewayEntryHook(consul),
+    ]
+    return HookOrder(allocation: allocation) { [self] in
+      let vault: VaultHook = VaultHook(vaults, servers: servers)
+      let consulToken: ConsulTokenHook = ConsulTokenHook(consul, settings: configuration.templates)
+      let artifacts: ArtifactHook = ArtifactHook(limits: configuration.artifacts)
+      let catalogTemplates: CatalogTemplatesHook = CatalogTemplatesHook(catalog, settings: configuration.templates)
+      return [
+        PreconditionHook(),
+        HostVolumeHook(hostVolumes, configured: configuration.hostVolumes, bindablePaths: bindablePaths),
+        CSIPluginHook(csi),
+        SecretsDirectoryHook(onEmptied: artifacts.secretsWereEmptied),
+        DeviceHook(devices),
+        DirectoryHook(),
+        IdentityHook(servers: servers),
+        TaskAPIHook(configuration.taskAPI),
+        vault,
+        SecretValuesHook(vault: vault, catalog: templates.catalog),
+        ConfigHook(),
+        consulToken,
+        ConsulBootstrapHook(meshSources, sockets: sockets, planner: services),
+        PayloadHook(),
+        artifacts,
+        catalogTemplates,
+        NativeServiceSocketHook(mesh),
+        TemplateHook(templates, providers: [vault, consulToken, catalogTemplates]),
+        RootHook(),
+        DriverHook(),
+        TaskNetworkHook(networks, configuration),
+        ResolverHook(networks),
+        BuiltInProxyHook(meshSources),
+        TaskServicesHook(services),
+        JournalHook(),
+      ]
+    }
+  }
+}

@@ -1,0 +1,177 @@
+internal import Async
+package import ClientConfig
+package import Codec
+internal import Devices
+package import DriverManagement
+internal import Linux
+package import Log
+package import LogForwarding
+internal import Mesh
+package import Model
+internal import Networking
+internal import Secrets
+package import ServerConnection
+internal import Services
+package import Storage
+internal import Telemetry
+internal import Templates
+internal import Volumes
+package import Workload
+
+/// What a node has for all of its allocations beside drivers: networks, volumes, secrets, services, the mesh and log sinks.
+package actor NodeFeatures {
+  /// Where a Consul agent answers DNS.
+  private static let usualDNSPort: Int = 8600
+
+  /// Nil without log sinks.
+  package nonisolated let logForwarder: LogForwarder?
+  let servers: ServerLink
+  let devices: DeviceManager
+  let networks: ClientNetworks
+  let hostVolumes: DynamicHostVolumes
+  let bindablePaths: [String]
+  let csi: CSIManager
+  let vaults: VaultClusters
+  let templates: NodeTemplates
+  let probe: ServiceProbe = ServiceProbe()
+  let consul: NodeConsul
+  /// What stands in for Consul; nil on a client that uses a real one.
+  let catalog: BuiltInCatalog?
+  /// Present along with the catalog.
+  let mesh: BuiltInMesh?
+  private let configuration: ClientConfiguration
+  private let log: Logger
+  private var watches: [Task<Void, Never>] = []
+  private var logSinkMetrics: MetricCollection?
+
+  /// Takes over the volumes and claims that an earlier agent left.
+  /// - Parameter reportCSIPlugins: registers the node again, and says whether that has succeeded.
+  package init(
+    _ configuration: ClientConfiguration, servers: ServerLink, drivers: DriverManager, store: ClientStore, log: Logger,
+    reportCSIPlugins: @escaping @Sendable () async -> Bool
+  ) async throws(ClientError) {
+    (self.configuration, self.servers, devices, self.log) = (configuration, servers, drivers.devices, log)
+    networks = ClientNetworks(configuration, log: log)
+    networks.beginProbe()
+    hostVolumes = DynamicHostVolumes(configuration, store: store, log: log)
+    try await hostVolumes.start()
+    bindablePaths = DriverSettings.bindablePaths(configuration)
+    (vaults, templates) = (VaultClusters(configuration.vaults), NodeTemplates(configuration, servers: servers))
+    consul = try await NodeConsul(configuration, servers: servers, store: store, log: log)
+    catalog = configuration.usesConsul ? nil : BuiltInCatalog(servers: servers, region: configuration.region)
+    mesh = catalog.map { BuiltInMesh(servers: servers, catalog: $0) }
+    logForwarder = await BlockingPool.node.run { LogForwarder.make(configuration, log: log) }
+    csi = CSIManager(
+      directory: await BlockingPool.node.run { CSIDirectory(stateDirectory: configuration.stateDirectory) },
+      store: store,
+      servers: servers, log: log.named("csi"), report: reportCSIPlugins)
+    do { try await csi.loadMounts() } catch {
+      throw ClientError(.system, "read the CSI claims of an earlier agent: \(error)")
+    }
+    if let catalog { try serveDNS(from: catalog) }
+  }
+
+  /// Begins the background work, when the allocations of an earlier agent are restored.
+  /// - Parameter changed: called when `describe` may have something new to say.
+  package func start(allocations: Set<Identifier>, changed: @escaping @Sendable () async -> Void)
+    async throws(ClientError)
+  {
+    if let logForwarder {
+      do throws(SystemError) {
+        try await BlockingPool.node.run { () throws(SystemError) in try logForwarder.start() }
+      } catch {
+        throw ClientError(.system, "start forwarding logs: \(error)")
+      }
+      logSinkMetrics = logForwarder.collectMetrics()
+    }
+    await csi.release { !allocations.contains($0) }
+    watches =
+      consul.start(region: configuration.region, changed: changed) + [
+        Task { [vaults, log] in await vaults.watch(log: log, changed: changed) }
+      ]
+  }
+
+  /// Ends the background work and undoes nothing.
+  package func stop() async {
+    networks.dns.stopServing(DNSServer.host)
+    catalog?.stop()
+    mesh?.stop()
+    if let logForwarder { await BlockingPool.node.run { logForwarder.stop(within: 2_000_000_000) } }
+    await csi.stop()
+    for watch in watches { watch.cancel() }
+  }
+
+  /// Looks at the host's networks and volume plugins again.
+  package func refresh() async {
+    networks.beginProbe()
+    await hostVolumes.refresh()
+  }
+
+  package func describe(_ node: inout Node) async {
+    node.attributes[WorkloadIdentity.nodeAttribute] = "true"
+    node.attributes.merge(vaults.attributes) { _, new in new }
+    await networks.describe(&node)
+    // By these, jobs name their node and datacenter to Consul.
+    if catalog != nil {
+      (node.attributes["consul.datacenter"], node.attributes["unique.consul.name"]) = (node.datacenter, node.name)
+    }
+    node.attributes.merge(consul.attributes) { _, new in new }
+    await hostVolumes.describe(&node)
+    node.attributes[TaskCSIPluginConfig.nodeAttribute] = "true"
+    (node.csiControllerPlugins, node.csiNodePlugins) = await csiPlugins
+  }
+
+  /// - Throws: when a port or address that the configuration names cannot be used.
+  private func serveDNS(from catalog: BuiltInCatalog) throws(ClientError) {
+    networks.dns.answer(from: catalog)
+    let port = configuration.dnsPort ?? Self.usualDNSPort
+    guard port != 0 else { return }
+    do throws(SystemError) {
+      try networks.dns.serveHost(address: configuration.dnsAddress, port: port)
+      log.info("answering DNS for the catalog", (key: "address", value: hostPort(configuration.dnsAddress, port)))
+    } catch {
+      guard configuration.dnsPort == nil else {
+        throw ClientError(.system, "answer DNS for the catalog: \(error): change ports.dns or addresses.dns")
+      }
+      // Usually another agent of this host has the port.
+      log.info("only tasks are answered DNS for the catalog: set ports.dns", (key: "reason", value: "\(error)"))
+    }
+  }
+
+  // MARK: - Networks
+
+  /// See `ClientNetworks.reconcile`.
+  package func reconcileNetworks(keeping allocations: Set<String>) async -> [(
+    allocation: String, attachment: String, reason: String
+  )] {
+    await networks.reconcile(keeping: allocations).map { (AttachmentPlanner.allocation(of: $0.key), $0.key, $0.value) }
+  }
+
+  package func waitForNetworkCleanup() async { await networks.waitForCleanup() }
+
+  // MARK: - Volumes
+
+  package var csiPlugins: (controllers: [String: CSIInfo], nodes: [String: CSIInfo]) {
+    get async {
+      let plugins: CSIManager.Fingerprint = await csi.fingerprint
+      return (plugins.controllers, plugins.nodes)
+    }
+  }
+
+  package func answer(_ request: CSIPluginRequest) async -> CSIPluginResponse { await csi.answer(request) }
+
+  package func releaseUnknownClaims() async { await csi.releaseUnknownClaims() }
+
+  /// Has CSI volumes unmounted and detached while their plugins still run.
+  /// - Parameter endUsers: returns when the allocations that use them have ended.
+  package func releaseCSIVolumes(after endUsers: @Sendable () async -> Void) async {
+    guard await csi.hasMounts else { return }
+    await endUsers()
+    await csi.waitForReleases(timeout: .seconds(20))
+  }
+
+  /// - Parameter method: of `HostVolumeRPC`.
+  package func perform(_ method: String, on volume: DynamicHostVolume) async -> HostVolumeOutcome {
+    await hostVolumes.perform(method, on: volume)
+  }
+}

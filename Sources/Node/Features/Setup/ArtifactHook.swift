@@ -1,0 +1,76 @@
+internal import Artifact
+internal import Async
+internal import Codec
+internal import Hooks
+internal import Lifecycle
+internal import Linux
+internal import Model
+internal import Workload
+
+/// Downloads a task's artifacts, once per allocation: a restarted task finds them as it left them.
+final class ArtifactHook: TaskHook {
+
+  static let name: String = ArtifactState.key
+
+  var state: ArtifactState = ArtifactState()
+  private let limits: ArtifactLimits
+
+  init(limits: ArtifactLimits) { self.limits = limits }
+
+  func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
+    if task.spec.artifacts.isEmpty || state.isDownloaded { return }
+    context.report(.downloadingArtifacts(at: Moment.now.wall), of: task.name)
+    for artifact in task.spec.artifacts {
+      try await fetch(artifact, for: task, in: context)
+      try await checkDisk(in: context)
+    }
+    state.isDownloaded = true
+  }
+
+  /// Artifacts that were in the task's /secrets have to be downloaded again.
+  func secretsWereEmptied(_ task: HookTask) {
+    if task.spec.artifacts.contains(where: { ($0.relativeDest ?? "").contains("secrets") }) {
+      state.isDownloaded = false
+    }
+  }
+
+  private func fetch(
+    _ artifact: TaskArtifact, for task: HookTask, in context: isolated any HookContext
+  ) async throws(HookFailure) {
+    let interpolation = context.interpolation(for: task)
+    let source = interpolation(artifact.getterSource ?? "")
+    let destination = interpolation(artifact.relativeDest ?? "local/")
+    guard let place = TaskPath(destination, context.directories(of: task.name)) else {
+      throw HookFailure("artifact \(source): destination \"\(destination)\" leads out of the task's directories")
+    }
+    let account = context.results(of: task.name).owner
+    let owner = place.hostIDs(uid: account.uid, gid: account.gid)
+    let request = ArtifactRequest(
+      source: source, options: artifact.getterOptions.mapValues { interpolation($0) },
+      headers: artifact.getterHeaders.mapValues { interpolation($0) },
+      mode: ArtifactRequest.Mode(rawValue: artifact.getterMode ?? "") ?? .any,
+      isInsecure: artifact.getterInsecure ?? false, directory: place.base, destination: place.relative,
+      owner: ArtifactOwner(uid: owner.uid, gid: owner.gid))
+    var limits = limits
+    if let diskMB = context.plan.group.ephemeralDisk?.sizeMB {
+      limits.downloadBytes = min(limits.downloadBytes, Int64(diskMB) << 20)
+      limits.unpackedBytes = min(limits.unpackedBytes, Int64(diskMB) << 20)
+    }
+    do throws(ArtifactError) {
+      try await ArtifactFetch.run(request, limits: limits)
+    } catch {
+      throw HookFailure(
+        event: .artifactFailure(error.message, at: Moment.now.wall), isTemporary: error.kind != .invalid)
+    }
+  }
+
+  /// The disk watch begins only when the first task has started.
+  private func checkDisk(in context: isolated any HookContext) async throws(HookFailure) {
+    guard let diskMB = context.plan.group.ephemeralDisk?.sizeMB else { return }
+    let path = context.directory.path
+    // If it can't be measured now, the disk watch does it later.
+    let used = await BlockingPool.node.run { (try? DiskUse.bytes(below: path)) ?? 0 }
+    guard used > UInt64(clamping: diskMB) << 20 else { return }
+    throw HookFailure(event: .diskExceeded(used: used, limitMB: diskMB, at: Moment.now.wall), isTemporary: false)
+  }
+}

@@ -1,0 +1,19 @@
+internal import Codec
+internal import Drivers
+internal import Hooks
+internal import Lifecycle
+internal import Model
+internal import Workload
+
+/// Has the driver validate the task's interpolated `config` block.
+final class ConfigHook: TaskHook {
+  static let name: String = "validate"
+
+  func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
+    do throws(DriverError) {
+      try task.driver.validate(context.interpolation(for: task)(task.spec.config))
+    } catch {
+      throw HookFailure(event: .validationFailure(error.message, at: Moment.now.wall), isTemporary: false)
+    }
+  }
+}

@@ -1,0 +1,87 @@
+internal import Codec
+internal import Devices
+internal import DriverManagement
+internal import Drivers
+internal import Hooks
+internal import Lifecycle
+internal import Log
+internal import Model
+internal import Workload
+
+/// Reserves a task's devices with their plugins, and reports those that fail while it runs.
+final class DeviceHook: TaskHook {
+  static let name: String = "devices"
+
+  private let devices: DeviceManager
+  private var reservation: DeviceReservation?
+  /// The problem that was last reported for each device.
+  private var problems: [String: String] = [:]
+
+  /// A job must not override the variables that say which devices the task holds.
+  var variables: [String: String] { reservation?.envs ?? [:] }
+
+  var variableOrigin: VariableOrigin { .devices }
+
+  init(_ devices: DeviceManager) { self.devices = devices }
+
+  /// Reserves for every start, because an upgraded plugin may provide the same device differently.
+  func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
+    let held = context.plan.devices(of: task.name)
+    if held.isEmpty { return }
+    do throws(DeviceError) {
+      reservation = try await devices.reserve(held)
+    } catch {
+      throw .setup(error.message, isTemporary: true)
+    }
+  }
+
+  func poststart(_ task: HookTask, isRecovered: Bool, in context: isolated any HookContext) {
+    // Commands run by `alloc exec` need the variables; they go without if the plugin fails.
+    if isRecovered { Task { try? await self.prerun(task, in: context) } }
+  }
+
+  /// The job's own variables may refer to the devices'.
+  func apply(to input: inout TaskEnvironmentInput) { input.base.merge(variables) { _, device in device } }
+
+  func apply(to start: inout TaskStart, _ task: HookTask, in context: isolated any HookContext) throws(ClientError) {
+    // An external driver is told everything and decides for itself.
+    let isolation = task.driver.capabilities.isExternal ? .image : task.driver.capabilities.isolation
+    try NodeDevices.apply(reservation ?? DeviceReservation(), to: &start, isolation)
+    start.details?.deviceVariables = variables
+  }
+
+  /// Records which devices have failed or recovered. The task keeps running; if it exits, its restarts fail for as long as
+  /// its device is missing.
+  func devicesChanged(_ groups: [NodeDeviceResource], of name: String, in context: isolated any HookContext) {
+    let (before, current) = (problems, Self.problems(of: context.plan.devices(of: name), in: groups))
+    problems = current
+    for (device, problem) in current.sorted(by: { $0.key < $1.key }) where before[device] != problem {
+      context.log.warn(
+        "a device of a running task is unhealthy", (key: "task", value: name), (key: "device", value: device),
+        (key: "problem", value: problem))
+      context.report(.deviceTrouble("Device \(device) \(problem); the task runs on", at: Moment.now.wall), of: name)
+    }
+    for device in before.keys.sorted() where current[device] == nil {
+      context.report(.deviceTrouble("Device \(device) is well again", at: Moment.now.wall), of: name)
+    }
+  }
+
+  /// What is wrong with each of the held devices, by `vendor/type/name[id]`.
+  static func problems(of held: [AllocatedDeviceResource], in groups: [NodeDeviceResource]) -> [String: String] {
+    var problems: [String: String] = [:]
+    for device in held {
+      let group = groups.first { $0.vendor == device.vendor && $0.type == device.type && $0.name == device.name }
+      for id in device.deviceIDs {
+        let name = "\(device.vendor)/\(device.type)/\(device.name)[\(id)]"
+        guard let instance = group?.instances.first(where: { $0.id == id }) else {
+          problems[name] = "is gone from this node"
+          continue
+        }
+        if instance.healthy { continue }
+        let why = instance.healthDescription
+        problems[name] = why.isEmpty ? "is unhealthy" : "is unhealthy: \(why)"
+      }
+    }
+    return problems
+  }
+}

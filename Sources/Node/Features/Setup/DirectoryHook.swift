@@ -1,0 +1,67 @@
+internal import Artifact
+internal import Async
+internal import Drivers
+internal import Hooks
+internal import Isolation
+internal import Linux
+internal import Model
+internal import Workload
+
+/// Creates the allocation's and the task's directories, and repairs their owners and modes. They stay until the allocation
+/// is garbage collected.
+final class DirectoryHook: TaskHook {
+  static let name: String = "task_dir"
+
+  private var owner: ArtifactOwner = ArtifactOwner(uid: 0, gid: 0)
+
+  func apply(to results: inout TaskResults) { results.owner = (owner.uid, owner.gid) }
+
+  func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
+    let interpolation = context.interpolation(for: task)
+    let (directory, name, isIsolated) = (context.directory, task.name, task.isIsolated)
+    let secrets = context.directories(of: name).secretsMount
+    let user = interpolation(task.spec.user)
+    let wanted = user.isEmpty && isIsolated ? "nobody" : user
+    let ownAccount: Account? =
+      task.driver.capabilities.runsImages
+      ? Self.accountOfContainer(user) : Self.accountInTemplates(wanted, of: task, directory.task(name), interpolation)
+    // An isolated task's mount points are created when it starts.
+    let places: [String] =
+      isIsolated
+      ? []
+      : task.spec.volumeMounts.compactMap { $0.destination.map { interpolation($0) } }.filter { !$0.isAbsolutePath }
+    do throws(SystemError) {
+      owner = try await BlockingPool.node.run { () throws(SystemError) in
+        let account = ownAccount ?? HostVariables.account(wanted.isEmpty ? "root" : String(wanted.prefix { $0 != ":" }))
+        let owner = ArtifactOwner(uid: account?.uid ?? 0, gid: account?.gid ?? 0)
+        try directory.ensure()
+        try directory.admit(user: owner.uid, isIsolated: isIsolated)
+        try directory.ensure(task: name, owner: (owner.uid, owner.gid), secretsPath: secrets?.hostPath)
+        if isIsolated { try secrets?.give(to: owner.uid, gid: owner.gid) }
+        for place in places { try directory.ensurePlace(place, inTask: name) }
+        // An agent that is not root keeps the directory.
+        let given = try FileStatus.of(directory.task(name).task)
+        return ArtifactOwner(uid: given.uid, gid: given.gid)
+      }
+    } catch {
+      throw HookFailure("build the task's directory: \(error)", isTemporary: true)
+    }
+  }
+
+  /// The names of a container's users are its image's, which is not there yet: only ids count, and anything else is root.
+  private static func accountOfContainer(_ user: String) -> Account? {
+    let none = Accounts(passwd: "", group: "")
+    return none.account(inImage: user) ?? none.account(inImage: "0")
+  }
+
+  /// The account that the job's own /etc/passwd gives a user, where an inline template spells it out. An isolated task's
+  /// user is looked up in that file, which is rendered only after the task's directories have been given their owner.
+  private static func accountInTemplates(
+    _ user: String, of task: HookTask, _ directories: TaskDirectories, _ interpolation: Interpolation
+  ) -> Account? {
+    guard task.isIsolated else { return nil }
+    let passwd = TaskPath("etc/passwd", directories)
+    let template = task.spec.templates.last { TaskPath(interpolation($0.destPath ?? ""), directories) == passwd }
+    return template?.embeddedTmpl.flatMap { Accounts(passwd: $0, group: "").account(user) }
+  }
+}

@@ -1,0 +1,42 @@
+internal import Async
+internal import Codec
+internal import Drivers
+internal import Hooks
+internal import Linux
+internal import Model
+internal import Workload
+
+/// Finishes the task's files after artifacts and templates are in place: a command among them becomes executable, and an
+/// isolated task's root gets /run, /var/run and /var/tmp.
+final class RootHook: TaskHook {
+  static let name: String = "task_root"
+
+  func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
+    try await makeCommandExecutable(of: task, in: context)
+    guard task.isIsolated, !task.driver.capabilities.runsImages else { return }
+    let (directory, name) = (context.directory, task.name)
+    do throws(SystemError) {
+      try await BlockingPool.node.run { () throws(SystemError) in try directory.completeRoot(of: name) }
+    } catch {
+      throw HookFailure("build the task's root directory: \(error)", isTemporary: true)
+    }
+  }
+
+  /// Searches the task's own directories in the order in which the driver will.
+  private func makeCommandExecutable(of task: HookTask, in context: isolated any HookContext) async throws(HookFailure)
+  {
+    guard case .string(let text)? = task.spec.config["command"] else { return }
+    let command: String = context.interpolation(for: task)(text)
+    if command.isEmpty { return }
+    let directories = context.directories(of: task.name)
+    let candidates: [String] = command.utf8.contains(UInt8(ascii: "/")) ? [command] : ["local/" + command, command]
+    let places: [TaskPath] = candidates.compactMap { TaskPath($0, directories) }
+    do throws(SystemError) {
+      try await BlockingPool.node.run { () throws(SystemError) in
+        for place in places where try place.makeExecutable() { break }
+      }
+    } catch {
+      throw HookFailure("let the task run its command \(command): \(error)", isTemporary: true)
+    }
+  }
+}

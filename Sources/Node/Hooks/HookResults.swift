@@ -1,0 +1,82 @@
+package import Codec
+package import Drivers
+package import Model
+package import Workload
+
+/// What the hooks of an allocation pass on to later hooks and to the runner.
+package struct AllocationResults {
+  /// The group's `network` block, interpolated.
+  package var networkBlock: NetworkResource = NetworkResource()
+  /// Nil on the host's network, in mode `none`, and while it is not set up.
+  package var network: OwnNetwork?
+  /// The latest result of each running check.
+  package var checks: [CheckResult] = []
+
+  package init() {}
+
+}
+
+/// The same of a task's hooks.
+package struct TaskResults {
+  /// Who owns the task's directory.
+  package var owner: (uid: UInt32, gid: UInt32) = (0, 0)
+  /// Nil where the task's secrets are a directory on disk.
+  package var secrets: SecretsMount?
+  /// The previous attempt's, if it could not be attached again; until the task runs.
+  package var replacedSecrets: SecretsMount?
+  /// The values of its `secret` blocks, which no event may show.
+  package var secretValues: [String: String] = [:]
+  package var networkOwner: NetworkOwner = .host
+  /// The task's own network while it is set up.
+  package var network: OwnNetwork?
+
+  package init() {}
+
+}
+
+/// Whose namespace the task is in.
+package enum NetworkOwner: Equatable {
+  case host
+  /// The allocation's with mode `none`, which the supervisor keeps.
+  case isolatedGroup
+  case group
+  /// Its own, with this mode.
+  case task(String)
+
+  package init(_ asked: TaskNetworkRequest.Mode, group: NetworkResource?) {
+    let shared: NetworkOwner = group?.hasOwnNamespace == true ? .group : group?.mode == "none" ? .isolatedGroup : .host
+    switch asked {
+    case .group: self = shared
+    case .groupOrBridge: self = shared == .host ? .task("bridge") : shared
+    case .host: self = .host
+    case .own(let mode): self = .task(mode)
+    }
+  }
+}
+
+extension HookContext {
+  /// A task's directories, with its secrets where they are in memory.
+  package func directories(of name: String) -> TaskDirectories {
+    var directories: TaskDirectories = directory.task(name)
+    directories.secretsMount = results(of: name).secrets
+    return directories
+  }
+
+  /// The namespaces that are set up, by task; the allocation's under the empty name.
+  package var ownNetworks: [String: OwnNetwork] {
+    var networks: [String: OwnNetwork] = [:]
+    networks[""] = results.network
+    for task in plan.group.tasks { networks[task.name] = results(of: task.name).network }
+    return networks
+  }
+
+  /// What `${…}` stands for while a task is set up: its templates have not been rendered yet.
+  package func interpolation(for task: HookTask) -> Interpolation {
+    environment(of: task, templates: false).interpolation
+  }
+
+  /// The task's `config` block, with the variables of its templates.
+  package func config(of task: HookTask) -> JSONObject {
+    environment(of: task, templates: true).interpolation(task.spec.config)
+  }
+}

@@ -1,0 +1,270 @@
+package import Codec
+package import Model
+
+/// The life of an allocation, pure: it holds its tasks' machines, lets them begin in the order of their lifecycle hooks,
+/// ends them together, and says how the allocation does and whether its deployment may count it as healthy.
+///
+/// - prestart tasks begin first; main tasks wait until those without `sidecar` have ended well and those with it run;
+/// - poststart tasks begin when all main tasks run; poststop tasks when all others have ended;
+/// - when the main tasks have ended, sidecars are ended; when the leader ends, or any task fails, all others are.
+package struct AllocationMachine: Sendable {
+  package enum Stage: Sendable, Equatable {
+    case prestart, prestartSidecar, main, poststart, poststartSidecar, poststop
+
+    var isSidecar: Bool { self == .prestartSidecar || self == .poststartSidecar }
+  }
+
+  /// A task and its place in the order.
+  package struct Member: Sendable {
+    package var stage: Stage
+    var isLeader: Bool
+    package var machine: TaskMachine
+  }
+
+  package enum Input: Sendable {
+    /// Everything is ready to let the first tasks begin.
+    case begin
+    case task(String, TaskMachine.Input)
+    /// The servers, or this node, want the allocation ended.
+    case stop
+    /// Restart running tasks; all that ended as well with `all`.
+    case restart(tasks: [String], all: Bool, reason: String)
+    case signal(tasks: [String], String, reason: String)
+    /// The whole allocation cannot run; its tasks fail with this reason.
+    case setUpFailed(String)
+    case timer(Timer)
+    /// A new job version is applied in place: the deployment counts anew.
+    case watchHealth(HealthWatch?)
+    /// Whether all checks pass that the allocation's health depends on.
+    case checks(pass: Bool)
+    /// The group's `max_run_duration` is over: all tasks are stopped, and poststop tasks don't start.
+    case outOfTime(limit: Nanoseconds)
+  }
+
+  package enum Timer: Hashable, Sendable {
+    case task(String, TaskMachine.Timer)
+    case minimumHealthyTime, healthyDeadline
+  }
+
+  package enum Effect: Equatable, Sendable {
+    case task(String, TaskMachine.Effect)
+    case setTimer(Timer, after: Nanoseconds)
+    /// The last task has ended.
+    case finished
+  }
+
+  package var members: [String: Member] = [:]
+  /// Names in the job's order.
+  package private(set) var order: [String] = []
+  package var stopAsked = false
+  package var finished = false
+  package var health: HealthWatch?
+  package var checksPass = true
+  /// It was stopped because of `max_run_duration`.
+  package var ranOutOfTime: Bool = false
+
+  package init() {}
+
+  package mutating func add(_ name: String, stage: Stage, isLeader: Bool, machine: TaskMachine) {
+    order.append(name)
+    members[name] = Member(stage: stage, isLeader: isLeader, machine: machine)
+  }
+
+  /// One step; effects are to be carried out in order.
+  package mutating func handle(_ input: Input, now: Moment, random: UInt64) -> [Effect] {
+    var effects: [Effect] = []
+    switch input {
+    case .begin: isReady = true
+    case .task(let name, let input): tell(name, input, now, random, &effects)
+    case .stop: stopAsked = true
+    case .restart(let tasks, let all, let reason):
+      for name in tasks {
+        guard let machine = members[name]?.machine, all || !machine.isDead, !stopAsked, !ranOutOfTime else { continue }
+        tell(name, .restart(reason: reason), now, random, &effects)
+      }
+    case .signal(let tasks, let signal, let reason):
+      for name in tasks { tell(name, .signal(signal, reason: reason), now, random, &effects) }
+    case .setUpFailed(let problem):
+      for name in order where members[name]?.machine.isDead == false {
+        tell(name, .kill(event: .setupFailure(problem, at: now.wall), fails: true), now, random, &effects)
+      }
+    case .timer(.task(let name, let timer)): tell(name, .timer(timer), now, random, &effects)
+    case .timer(.minimumHealthyTime), .timer(.healthyDeadline): break
+    case .watchHealth(let watch):
+      health = watch
+      if let watch { effects.append(.setTimer(.healthyDeadline, after: max(watch.deadline - now.steady, .zero))) }
+    case .checks(let pass): checksPass = pass
+    case .outOfTime(let limit):
+      ranOutOfTime = true
+      for name in order { end(name, .outOfTime(limit: limit, at: now.wall), now, random, &effects) }
+    }
+    settle(now, random, &effects)
+    watchHealth(now, &effects)
+    if !finished, !order.isEmpty, all({ _ in true }, \.isDead) {
+      finished = true
+      effects.append(.finished)
+    }
+    return effects
+  }
+
+  private mutating func tell(
+    _ name: String, _ input: TaskMachine.Input, _ now: Moment, _ random: UInt64, _ effects: inout [Effect]
+  ) {
+    guard members[name] != nil, let result = members[name]?.machine.handle(input, now: now, random: random) else {
+      return
+    }
+    for effect in result { effects.append(.task(name, effect)) }
+  }
+
+  /// Applies the rules until nothing moves any more: each rule only ends tasks or lets them begin, so it ends.
+  private mutating func settle(_ now: Moment, _ random: UInt64, _ effects: inout [Effect]) {
+    var before = -1
+    while effects.count != before || endingMoved {
+      before = effects.count
+      endingMoved = false
+      endWhatMustEnd(now, random, &effects)
+      beginWhatMayBegin(now, random, &effects)
+    }
+  }
+
+  /// A task may end without an effect (it had not begun): the rules must be looked at again all the same.
+  private var endingMoved = false
+
+  private mutating func end(
+    _ name: String, _ event: TaskEvent?, _ now: Moment, _ random: UInt64, _ effects: inout [Effect]
+  ) {
+    guard let machine = members[name]?.machine, !machine.isDead, !machine.killAsked else { return }
+    // The group waits once, not again for its sidecars when the others have ended.
+    if members.values.contains(where: \.machine.groupHasWaited) { members[name]?.machine.groupHasWaited = true }
+    tell(name, .kill(event: event, fails: false), now, random, &effects)
+    endingMoved = true
+  }
+
+  private mutating func endWhatMustEnd(_ now: Moment, _ random: UInt64, _ effects: inout [Effect]) {
+    let working = order.filter { members[$0]?.stage != .poststop }
+    if let failed = working.first(where: { members[$0]?.machine.hasFailed == true }) {
+      for name in working where name != failed {
+        end(name, .siblingFailed(failed, at: now.wall), now, random, &effects)
+      }
+    }
+    if let leader = order.first(where: { members[$0]?.isLeader == true }), members[leader]?.machine.isDead == true {
+      for name in working where name != leader { end(name, .leaderDead(at: now.wall), now, random, &effects) }
+    }
+    if stopAsked {
+      stopTasks(working, now, random, &effects)
+      // A paused poststop task would keep a stopped allocation, and its resources, for as long as the pause lasts.
+      for name in order where members[name]?.machine.phase == .paused { end(name, nil, now, random, &effects) }
+    }
+    let mains = order.filter { members[$0]?.stage == .main }
+    if !mains.isEmpty, mains.allSatisfy({ members[$0]?.machine.isDead == true }) {
+      for name in working where members[name]?.stage.isSidecar == true {
+        end(name, .mainDead(at: now.wall), now, random, &effects)
+      }
+    }
+  }
+
+  /// The leader goes first, then main tasks and what runs only once, then sidecars, so that a log shipper sees the end.
+  private mutating func stopTasks(_ working: [String], _ now: Moment, _ random: UInt64, _ effects: inout [Effect]) {
+    if let leader = working.first(where: { members[$0]?.isLeader == true }), members[leader]?.machine.isDead == false {
+      end(leader, nil, now, random, &effects)
+      if members[leader]?.machine.isDead == false { return }
+    }
+    let sidecars = working.filter { members[$0]?.stage.isSidecar == true }
+    let others = working.filter { members[$0]?.stage.isSidecar == false }
+    for name in others { end(name, nil, now, random, &effects) }
+    if others.allSatisfy({ members[$0]?.machine.isDead == true }) {
+      for name in sidecars { end(name, nil, now, random, &effects) }
+    }
+  }
+
+  /// Whether what it had to wait for is over.
+  private var isReady = false
+
+  private mutating func beginWhatMayBegin(_ now: Moment, _ random: UInt64, _ effects: inout [Effect]) {
+    guard isReady || stopAsked else { return }
+    for name in order {
+      guard let member = members[name], member.machine.phase == .waiting, mayBegin(member.stage) else { continue }
+      tell(name, .mayStart, now, random, &effects)
+    }
+  }
+
+  private func mayBegin(_ stage: Stage) -> Bool {
+    switch stage {
+    case .prestart, .prestartSidecar: return !stopAsked
+    case .main:
+      return !stopAsked && all({ $0 == .prestart }) { $0.isDead && !$0.hasFailed }
+        && all({ $0 == .prestartSidecar }, \.isRunning)
+    case .poststart, .poststartSidecar:
+      return !stopAsked && all({ $0 == .main }, \.isRunning)
+    case .poststop:
+      return all({ $0 != .poststop }, \.isDead)
+    }
+  }
+
+  private func all(_ stages: (Stage) -> Bool, _ condition: (TaskMachine) -> Bool) -> Bool {
+    members.values.allSatisfy { !stages($0.stage) || condition($0.machine) }
+  }
+
+  /// Whether something can be served: by a task while it runs and is not being stopped; by the group, for which the name
+  /// is empty, while that holds for any of its main tasks.
+  package func serves(_ task: String) -> Bool {
+    if !task.isEmpty { return members[task]?.machine.phase == .running }
+    return !stopAsked && members.values.contains { $0.stage == .main && $0.machine.phase == .running }
+  }
+
+  /// Whether a service of the group is to be found: from when what serves it first runs until that has ended or is to
+  /// end. It stays while tasks start again: templates that name it would change, and start tasks again in their turn.
+  /// - Parameter task: the one that serves it; empty for any main task.
+  package func offers(_ task: String) -> Bool {
+    !stopAsked
+      && members.contains { name, member in
+        (task.isEmpty ? member.stage == .main : name == task) && !member.machine.state.startedAt.isZero
+          && !member.machine.isDead && !member.machine.killAsked && !member.machine.schedule.isPaused
+      }
+  }
+
+  // MARK: - What the servers are told
+
+  /// The allocation's client status and its description.
+  ///
+  /// Law 6: while a task still has processes the allocation counts as running, even when it is known to fail, because
+  /// its ports, memory and cores are taken.
+  package var status: (status: AllocationClientStatus, description: String) {
+    let machines = members.values.map(\.machine)
+    let failed = machines.contains(where: \.hasFailed)
+    if machines.allSatisfy(\.isDead) {
+      if machines.isEmpty { return (.pending, "No tasks have started") }
+      if failed { return (.failed, "Failed tasks") }
+      return (.complete, ranOutOfTime ? "allocation exceeded max_run_duration" : "All tasks have completed")
+    }
+    if failed || machines.contains(where: { $0.isRunning || $0.mayHaveProcess && $0.attempt > 0 && $0.killAsked }) {
+      return (.running, "Tasks are running")
+    }
+    if machines.contains(where: { !$0.state.startedAt.isZero }) { return (.running, "Tasks are running") }
+    return (.pending, "No tasks have started")
+  }
+
+  /// Whether all main tasks have ended: what is left only cleans up after them.
+  package var hasDoneItsWork: Bool { members.values.allSatisfy { $0.stage != .main || $0.machine.isDead } }
+
+  private mutating func watchHealth(_ now: Moment, _ effects: inout [Effect]) {
+    guard var watch = health, watch.verdict == nil, !stopAsked else { return }
+    let watched = order.compactMap { members[$0] }.filter { $0.stage == .main || $0.stage.isSidecar }
+    let finding = watch.look(at: watched.map(\.machine), checksPass: checksPass, now: now)
+    switch finding {
+    case .wait(let again): if let again { effects.append(.setTimer(.minimumHealthyTime, after: again)) }
+    case .healthy: break
+    case .unhealthy(let reason):
+      for name in order where members[name]?.stage != .poststop {
+        members[name]?.machine.emit(.unhealthy(reason, at: now.wall))
+      }
+    }
+    health = watch
+  }
+
+  /// It is to end, or has ended.
+  package var isStopping: Bool { stopAsked || finished }
+
+  /// Whether a task's log may still grow.
+  package func mayStillWrite(task: String) -> Bool { members[task].map { !$0.machine.isDead } ?? false }
+}

@@ -1,0 +1,137 @@
+package import Codec
+package import Drivers
+package import Model
+
+// What the client's database holds of an allocation beside the servers' record, so that the next agent goes on where
+// this one stopped. Users see none of it; what they see is in `TaskState`.
+
+/// The machine's own view of a task.
+package struct TaskLocalState: Record {
+  package var phase = ""
+  package var attempt = 0
+  var restartCount = 0
+  var intervalStart = Timestamp(nanoseconds: 0)
+  var killAsked = false
+  var killFails = false
+  var restartAsked = false
+  /// Only read: earlier releases stored here what is now the artifact hook's state.
+  var hasArtifacts = false
+  var backOffSince = Timestamp(nanoseconds: 0)
+  var backOffDelay = Nanoseconds.zero
+  var isUnhealthy = false
+  var groupHasWaited = false
+  var isPausing: Bool = false
+  /// The driver's handle of the attempt that runs.
+  package var handle: TaskHandle?
+  /// By the hook's name.
+  package var hookStates: [String: Blob] = [:]
+
+  /// The hooks' states, including what an earlier release stored in another form.
+  package var currentHookStates: [String: Blob] {
+    guard hasArtifacts else { return hookStates }
+    var state: ArtifactState = ArtifactState()
+    state.isDownloaded = true
+    return [ArtifactState.key: Blob(Binary.encode(state))]
+  }
+
+  package init() {}
+
+  package init(_ machine: TaskMachine) {
+    phase = machine.phase.rawValue
+    attempt = machine.attempt
+    restartCount = machine.tracker.count
+    intervalStart = machine.tracker.intervalStart
+    killAsked = machine.killAsked
+    killFails = machine.killFails
+    restartAsked = machine.restartAsked
+    backOffSince = machine.backOffSince
+    backOffDelay = machine.backOffDelay
+    isUnhealthy = machine.isUnhealthy
+    groupHasWaited = machine.groupHasWaited
+    isPausing = machine.isPausing
+  }
+
+  package mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Phase", &phase)
+    v.field(2, "Attempt", &attempt)
+    v.field(3, "RestartCount", &restartCount)
+    v.field(4, "IntervalStart", &intervalStart)
+    v.field(5, "KillAsked", &killAsked)
+    v.field(6, "KillFails", &killFails)
+    v.field(7, "RestartAsked", &restartAsked)
+    v.field(8, "HasArtifacts", &hasArtifacts)
+    v.field(9, "BackOffSince", &backOffSince)
+    v.field(10, "BackOffDelay", &backOffDelay)
+    v.field(11, "IsUnhealthy", &isUnhealthy)
+    v.field(12, "GroupHasWaited", &groupHasWaited)
+    v.field(14, "IsPausing", &isPausing)
+    v.field(16, "HookStates", &hookStates)
+    v.field(30, "Handle", &handle)
+  }
+
+  /// Puts a new machine where the stored one was. A phase of a newer version counts as waiting: the supervisor's word
+  /// about the task decides anyway.
+  package func restore(_ machine: inout TaskMachine, state: TaskState) {
+    machine.phase = TaskMachine.Phase(rawValue: phase) ?? .waiting
+    machine.attempt = attempt
+    machine.tracker.count = restartCount
+    machine.tracker.intervalStart = intervalStart
+    machine.killAsked = killAsked
+    machine.killFails = killFails
+    machine.restartAsked = restartAsked
+    machine.backOffSince = backOffSince
+    machine.backOffDelay = backOffDelay
+    machine.isUnhealthy = isUnhealthy
+    machine.groupHasWaited = groupHasWaited
+    machine.isPausing = isPausing
+    machine.state = state
+  }
+}
+
+/// The machine's own view of an allocation.
+package struct AllocationLocalState: Record {
+  package var stopAsked = false
+  package var finished = false
+  /// The deployment that the health is about.
+  package var deploymentID: Identifier = .none
+  package var healthy: Bool?
+  package var healthDecidedAt = Timestamp(nanoseconds: 0)
+  /// On the steady clock.
+  package var healthDeadline = Timestamp(nanoseconds: 0)
+  /// The first of the host ids that the allocation's users are; 0 for none.
+  package var firstUserID = 0
+  /// It was stopped before its tasks had ended by themselves.
+  package var wasBrokenOff = false
+  /// When `max_run_duration` began to count, on the wall clock.
+  package var begunAt: Timestamp = Timestamp(nanoseconds: 0)
+  package var ranOutOfTime: Bool = false
+  /// By the hook's name.
+  package var hookStates: [String: Blob] = [:]
+
+  package init() {}
+
+  package mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "StopAsked", &stopAsked)
+    v.field(2, "Finished", &finished)
+    v.field(3, "DeploymentID", &deploymentID)
+    v.field(4, "Healthy", &healthy)
+    v.field(5, "HealthDecidedAt", &healthDecidedAt)
+    v.field(6, "HealthDeadline", &healthDeadline)
+    v.field(7, "FirstUserID", &firstUserID)
+    v.field(8, "WasBrokenOff", &wasBrokenOff)
+    v.field(9, "BegunAt", &begunAt)
+    v.field(10, "RanOutOfTime", &ranOutOfTime)
+    v.field(11, "HookStates", &hookStates)
+  }
+}
+
+/// The state of the artifact hook.
+package struct ArtifactState: Record {
+  package static let key: String = "artifacts"
+
+  package var isDownloaded: Bool = false
+
+  package init() {}
+
+  package mutating func visit<V: FieldVisitor>(_ v: inout V) { v.field(1, "IsDownloaded", &isDownloaded) }
+}

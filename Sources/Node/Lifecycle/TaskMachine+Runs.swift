@@ -1,0 +1,57 @@
+package import Codec
+internal import Drivers
+package import Model
+
+extension TaskMachine {
+  /// The record, still without logs, of the run that `input` is about to end; nil if it ends none.
+  package func run(endedBy input: Input, now: Timestamp) -> TaskRun? {
+    let isBeingStarted: Bool = (phase == .settingUp || phase == .starting) && !killAsked
+    switch input {
+    case .exited(let exit), .recovered(.exited(let exit), _): return mayHaveProcess ? run(endedBy: exit) : nil
+    case .startFailed(let error) where isBeingStarted: return failedStart(error.message, at: now)
+    case .setUpFailed(let event) where isBeingStarted, .setUpFailedForNow(let event) where isBeingStarted:
+      return failedStart("\(event.type.rawValue): \(event.displayMessage)", at: now)
+    default: return nil
+    }
+  }
+
+  private func run(endedBy exit: TaskOutcome) -> TaskRun {
+    var run = TaskRun()
+    (run.task, run.attempt) = (settings.name, attempt)
+    run.startedAt = phase == .starting ? exit.time : state.startedAt
+    run.finishedAt = exit.time
+    (run.exitCode, run.signal, run.message) = (exit.code, exit.signal, exit.message)
+    (run.peakMemoryBytes, run.memoryLimitBytes) = (exit.usage.peakMemoryBytes, exit.usage.memoryLimitBytes)
+    run.cpuTime = Nanoseconds(Int64(clamping: exit.usage.cpuNanoseconds))
+    let isAtFault: Bool = (killAsked && killFails) || isUnhealthy
+    let wasAsked: Bool = killAsked || restartAsked || isPausing
+    let outcome: RunOutcome =
+      if exit.outOfMemory {
+        exit.usage.wasHostShortOfMemory ? .hostMemory : .memoryLimit
+      } else if isAtFault {
+        .failed
+      } else if wasAsked {
+        .stopped
+      } else {
+        exit.isSuccess ? .succeeded : .failed
+      }
+    run.outcome = outcome.rawValue
+    if run.message.isEmpty, isAtFault || wasAsked { run.message = reasonForKill }
+    return run
+  }
+
+  /// The event of this run that says why it was ended; failing that, its last one.
+  private var reasonForKill: String {
+    let causes: [TaskEventType] = [.restartSignaled, .diskExceeded, .siblingFailed, .leaderDead, .mainTasksDead]
+    let sinceStart = state.events.filter { $0.time >= state.startedAt.nanoseconds }
+    return (sinceStart.last { causes.contains($0.type) } ?? sinceStart.last)?.displayMessage ?? ""
+  }
+
+  private func failedStart(_ message: String, at now: Timestamp) -> TaskRun {
+    var run = TaskRun()
+    (run.task, run.attempt) = (settings.name, phase == .starting ? attempt : attempt + 1)
+    (run.finishedAt, run.exitCode, run.message) = (now, -1, message)
+    run.outcome = RunOutcome.notStarted.rawValue
+    return run
+  }
+}

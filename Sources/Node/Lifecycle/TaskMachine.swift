@@ -1,0 +1,431 @@
+package import Codec
+package import Drivers
+package import Model
+
+/// The life of one task, pure: what happened goes in, what to do comes out.
+///
+///     waiting ─mayStart→ settingUp ─→ starting ─→ running ─exit→ (dead | backingOff ─timer→ settingUp)
+///                                                   │ kill or restart asked
+///                                                   └→ shutdownDelay ─timer→ killing ─timer→ forceKilling ─exit→ …
+///
+/// A task that its schedule or a user pauses is stopped the same way, and is `paused` until it may set up again.
+///
+/// The set-up runs before every start: its steps are idempotent, and a directory that a task broke is mended.
+package struct TaskMachine: Sendable {
+  /// What the job says about the task, with the node's bounds applied.
+  package struct Settings: Sendable, Equatable {
+    package var name = ""
+    package var killTimeout = Nanoseconds.seconds(5)
+    /// Empty for the stop signal of the driver's handle.
+    package var killSignal = "SIGINT"
+    package var shutdownDelay = Nanoseconds.zero
+    /// What the group waits for before its first tasks are signalled, on top of theirs.
+    package var groupShutdownDelay = Nanoseconds.zero
+
+    package init() {}
+
+  }
+
+  package enum Phase: String, Sendable, CaseIterable {
+    case waiting, settingUp, starting, running, backingOff, shutdownDelay, killing, forceKilling, paused, dead
+  }
+
+  package enum Timer: Hashable, Sendable {
+    case restart, shutdownDelay, killTimeout
+  }
+
+  package enum Input: Sendable {
+    /// The order of the group's tasks lets this one begin.
+    case mayStart
+    case setUp
+    /// The set-up cannot be done, or what it prepared cannot be given to the driver: the task has failed.
+    case setUpFailed(TaskEvent)
+    /// The set-up failed and may go well another time: the restart policy decides.
+    case setUpFailedForNow(TaskEvent)
+    /// Something worth an event, which changes nothing.
+    case report(TaskEvent)
+    case started
+    case startFailed(DriverError)
+    case exited(TaskOutcome)
+    case timer(Timer)
+    /// End the task for good. `event` says why, when there is more to say than that the allocation is stopped.
+    case kill(event: TaskEvent?, fails: Bool)
+    /// Stop the task and start it again, outside of the restart policy.
+    case restart(reason: String)
+    case signal(String, reason: String)
+    /// The task's schedule, or a user, pauses it or lets it run.
+    case schedule(ScheduleState)
+    /// A check of its service says that it is ill: it starts again as if it had failed, so the restart policy decides.
+    case unhealthy(reason: String)
+    /// The agent came back and the driver says what became of the task's latest attempt; 0 when it knows of none.
+    case recovered(RecoveredTask, attempt: Int)
+  }
+
+  package enum Effect: Equatable, Sendable {
+    case setUp
+    /// The set-up that is under way is not wanted any more; its end is still told.
+    case cancelSetUp
+    case start(attempt: Int)
+    case signal(String)
+    case killAll
+    case setTimer(Timer, after: Nanoseconds)
+    case cancelTimers
+    /// The attempt's records at the driver are not needed any more.
+    case destroy
+  }
+
+  package var settings: Settings
+  package var phase = Phase.waiting
+  /// Counts starts; 0 before the first.
+  package var attempt = 0
+  package var tracker: RestartTracker
+  /// The task is to end for good; decided before or while it runs.
+  var killAsked = false
+  var killFails = false
+  /// The group's shutdown delay has passed, for this task or for one that was ended before it.
+  var groupHasWaited = false
+  /// After the next exit the task starts again at once.
+  var restartAsked = false
+  /// It is being stopped because of a check of its service.
+  var isUnhealthy = false
+  /// When the wait for the next start began, on the steady clock, and how long it is.
+  var backOffSince = Timestamp(nanoseconds: 0)
+  var backOffDelay = Nanoseconds.zero
+  /// In the phase `shutdownDelay`: the group's delay is running, and the task's own is still to come.
+  var awaitsGroupDelay: Bool = false
+  /// It is being stopped because it was paused; its exit does not count against the restart policy.
+  var isPausing: Bool = false
+  /// What users see.
+  package var state = TaskState()
+
+  /// Nomad keeps as many events per task.
+  static let eventLimit = 10
+
+  package init(settings: Settings, tracker: RestartTracker) {
+    self.settings = settings
+    self.tracker = tracker
+    state.state = .pending
+  }
+
+  /// Whether the task may run now.
+  package var schedule: ScheduleState {
+    get { ScheduleState(rawValue: state.paused) ?? .scheduledRun }
+    set { state.paused = newValue.rawValue }
+  }
+
+  package var isDead: Bool { phase == .dead }
+  package var isRunning: Bool { state.state == .running }
+  package var hasFailed: Bool { state.failed }
+  /// Whether a process of the task may exist.
+  var mayHaveProcess: Bool {
+    switch phase {
+    case .starting, .running, .shutdownDelay, .killing, .forceKilling: true
+    case .waiting, .settingUp, .backingOff, .paused, .dead: false
+    }
+  }
+
+  package mutating func emit(_ event: TaskEvent) {
+    state.events.append(event)
+    if state.events.count > Self.eventLimit { state.events.removeFirst(state.events.count - Self.eventLimit) }
+  }
+
+  /// One step.
+  /// - Parameter random: bits for the jitter of a restart.
+  package mutating func handle(_ input: Input, now: Moment, random: UInt64) -> [Effect] {
+    switch input {
+    case .mayStart: return phase == .waiting ? beginSetUp(now) : []
+    case .setUp: return phase == .settingUp ? beginStart(now) : []
+    case .setUpFailed(let event):
+      guard phase == .settingUp || phase == .starting else { return [] }
+      if killAsked { return die(failed: killFails, now) }
+      emit(event)
+      if !event.endsTaskByItself { emit(.unrecoverable(at: now.wall)) }
+      return die(failed: true, now)
+    case .setUpFailedForNow(let event):
+      guard phase == .settingUp else { return [] }
+      if killAsked { return die(failed: killFails, now) }
+      emit(event)
+      return decide(tracker.startFailed(now: now.steady, jitter: random), now)
+    case .report(let event):
+      if phase != .dead { emit(event) }
+      return []
+    case .started: return started(now)
+    case .startFailed(let error): return startFailed(error, now, random)
+    case .exited(let exit): return exited(exit, now, random)
+    case .timer(let timer): return fired(timer, now)
+    case .kill(let event, let fails): return kill(event, fails, now)
+    case .restart(let reason): return restart(reason, now)
+    case .signal(let name, let reason):
+      guard phase == .running else { return [] }
+      emit(.signaling(name, reason: reason, at: now.wall))
+      return [.signal(name)]
+    case .schedule(let new): return reschedule(new, now)
+    case .unhealthy(let reason):
+      guard phase == .running, !killAsked, !restartAsked else { return [] }
+      isUnhealthy = true
+      emit(.restartSignaled(reason, at: now.wall))
+      return beginKilling(now)
+    case .recovered(let found, let attempt):
+      return recovered(found, attempt: attempt, now, random)
+    }
+  }
+
+  private mutating func reschedule(_ new: ScheduleState, _ now: Moment) -> [Effect] {
+    let wasPaused = schedule.isPaused
+    schedule = new
+    guard new.isPaused != wasPaused, phase != .dead, !killAsked else { return [] }
+    emit(.scheduleChanged(new, at: now.wall))
+    if phase == .running, new.isPaused { return beginPausing(now) }
+    // In every other phase, the next step looks at `schedule`.
+    return phase == .paused ? beginSetUp(now) : []
+  }
+
+  private mutating func beginPausing(_ now: Moment) -> [Effect] {
+    isPausing = true
+    return beginKilling(now)
+  }
+
+  private mutating func pause() -> [Effect] {
+    phase = .paused
+    state.state = .pending
+    return [.cancelTimers]
+  }
+
+  private mutating func beginSetUp(_ now: Moment) -> [Effect] {
+    isPausing = false
+    if killAsked { return die(failed: killFails, now) }
+    if schedule.isPaused { return pause() }
+    phase = .settingUp
+    if attempt == 0 { emit(.settingUp(at: now.wall)) }
+    return [.setUp]
+  }
+
+  private mutating func beginStart(_ now: Moment) -> [Effect] {
+    if killAsked { return die(failed: killFails, now) }
+    if schedule.isPaused { return pause() }
+    phase = .starting
+    tracker.starts(now: now.steady)
+    attempt += 1
+    isUnhealthy = false
+    return [.start(attempt: attempt)]
+  }
+
+  private mutating func started(_ now: Moment) -> [Effect] {
+    guard phase == .starting else { return [] }
+    phase = .running
+    state.state = .running
+    state.startedAt = now.wall
+    emit(.started(at: now.wall))
+    if killAsked { return beginKilling(now) }
+    if restartAsked { return beginKilling(now) }
+    return schedule.isPaused ? beginPausing(now) : []
+  }
+
+  private mutating func startFailed(_ error: DriverError, _ now: Moment, _ random: UInt64) -> [Effect] {
+    guard phase == .starting else { return [] }
+    emit(.driverFailure(error.message, at: now.wall))
+    if killAsked { return [.destroy] + die(failed: killFails, now) }
+    guard error.isRecoverable else {
+      emit(.unrecoverable(at: now.wall))
+      return [.destroy] + die(failed: true, now)
+    }
+    return [.destroy] + decide(tracker.startFailed(now: now.steady, jitter: random), now)
+  }
+
+  private mutating func exited(_ exit: TaskOutcome, _ now: Moment, _ random: UInt64) -> [Effect] {
+    guard mayHaveProcess else { return phase == .dead ? [.destroy] : [] }
+    if phase == .starting {
+      // Ended before the agent heard that it had started: the start happened all the same.
+      state.startedAt = exit.time
+      emit(.started(at: exit.time))
+    }
+    emit(.terminated(exit))
+    let effects: [Effect] = [.cancelTimers, .destroy]
+    if killAsked {
+      emit(.killed(at: now.wall))
+      return effects + die(failed: killFails, now)
+    }
+    if restartAsked {
+      restartAsked = false
+      return effects + goAgain(after: .zero, reason: "", now)
+    }
+    if isPausing {
+      state.state = .pending
+      return effects + beginSetUp(now)
+    }
+    let exitedWell = exit.isSuccess && !isUnhealthy
+    return effects + decide(tracker.taskEnded(exitedWell: exitedWell, now: now.steady, jitter: random), now)
+  }
+
+  private mutating func decide(_ decision: RestartTracker.Decision, _ now: Moment) -> [Effect] {
+    switch decision {
+    case .finished: return die(failed: false, now)
+    case .restart(let delay, let reason): return goAgain(after: delay, reason: reason, now)
+    case .fail(let reason):
+      emit(.notRestarting(reason, at: now.wall))
+      return die(failed: true, now)
+    }
+  }
+
+  private mutating func goAgain(after delay: Nanoseconds, reason: String, _ now: Moment) -> [Effect] {
+    state.restarts += 1
+    state.lastRestart = now.wall
+    state.state = .pending
+    emit(.restarting(after: delay, reason: reason, at: now.wall))
+    phase = .backingOff
+    (backOffSince, backOffDelay) = (now.steady, delay)
+    return goOnWaiting(now)
+  }
+
+  /// What is left of the wait for the next start. An agent that comes back does not cut it short; after a reboot, when the
+  /// steady clock has begun anew, there is none.
+  private mutating func goOnWaiting(_ now: Moment) -> [Effect] {
+    let rest = now.steady < backOffSince ? .zero : backOffDelay - (now.steady - backOffSince)
+    return rest > .zero ? [.setTimer(.restart, after: rest)] : beginSetUp(now)
+  }
+
+  private mutating func die(failed: Bool, _ now: Moment) -> [Effect] {
+    phase = .dead
+    state.state = .dead
+    state.failed = failed
+    state.finishedAt = now.wall
+    return [.cancelTimers]
+  }
+
+  private mutating func fired(_ timer: Timer, _ now: Moment) -> [Effect] {
+    switch (timer, phase) {
+    case (.restart, .backingOff): return beginSetUp(now)
+    case (.shutdownDelay, .shutdownDelay):
+      // After the delay of a restart the next one waits again.
+      groupHasWaited = killAsked
+      return awaitsGroupDelay ? beginOwnDelay(now) : sendKillSignal()
+    case (.killTimeout, .killing):
+      phase = .forceKilling
+      return [.killAll]
+    default: return []
+    }
+  }
+
+  private mutating func kill(_ event: TaskEvent?, _ fails: Bool, _ now: Moment) -> [Effect] {
+    guard phase != .dead, !killAsked else { return [] }
+    killAsked = true
+    killFails = fails
+    if let event { emit(event) }
+    switch phase {
+    case .waiting, .backingOff, .paused:
+      return die(failed: fails, now)
+    case .running: return beginKilling(now)
+    // A download may take long: it is given up. The set-up's end looks at `killAsked`.
+    case .settingUp: return [.cancelSetUp]
+    // The start is under way: its end looks at `killAsked`. A restart's kill is one already.
+    case .starting, .killing, .forceKilling, .dead: return []
+    case .shutdownDelay:
+      if isRestarting, !awaitsGroupDelay { emit(.killing(timeout: settings.killTimeout, at: now.wall)) }
+      return []
+    }
+  }
+
+  private mutating func restart(_ reason: String, _ now: Moment) -> [Effect] {
+    guard !killAsked, !restartAsked else { return [] }
+    switch phase {
+    case .running, .starting:
+      restartAsked = true
+      emit(.restartSignaled(reason, at: now.wall))
+      return phase == .running ? beginKilling(now) : []
+    case .backingOff:
+      emit(.restartSignaled(reason, at: now.wall))
+      return [.cancelTimers] + beginSetUp(now)
+    case .dead:
+      // A user may start a task of a running allocation again that has ended.
+      emit(.restartSignaled(reason, at: now.wall))
+      state.failed = false
+      state.finishedAt = Timestamp(nanoseconds: 0)
+      return goAgain(after: .zero, reason: reason, now)
+    case .waiting, .settingUp, .shutdownDelay, .killing, .forceKilling, .paused: return []
+    }
+  }
+
+  /// It is being stopped for a restart, which has its own event, "Restart Signaled".
+  private var isRestarting: Bool { restartAsked || isUnhealthy }
+  private var groupDelay: Nanoseconds { groupHasWaited ? .zero : settings.groupShutdownDelay }
+
+  /// As in Nomad, the group's delay passes without an event; then come "Killing" and the task's own delay.
+  private mutating func beginKilling(_ now: Moment) -> [Effect] {
+    guard groupDelay > .zero else { return beginOwnDelay(now) }
+    phase = .shutdownDelay
+    awaitsGroupDelay = true
+    return [.setTimer(.shutdownDelay, after: groupDelay)]
+  }
+
+  private mutating func beginOwnDelay(_ now: Moment) -> [Effect] {
+    awaitsGroupDelay = false
+    if killAsked || !isRestarting { emit(.killing(timeout: settings.killTimeout, at: now.wall)) }
+    guard settings.shutdownDelay > .zero else { return sendKillSignal() }
+    phase = .shutdownDelay
+    emit(.waitingForShutdownDelay(settings.shutdownDelay, at: now.wall))
+    return [.setTimer(.shutdownDelay, after: settings.shutdownDelay)]
+  }
+
+  private mutating func sendKillSignal() -> [Effect] {
+    phase = .killing
+    return [.signal(settings.killSignal), .setTimer(.killTimeout, after: settings.killTimeout)]
+  }
+
+  /// Goes on where an earlier agent stopped; `found` is the driver's word about the latest attempt that it knows.
+  private mutating func recovered(
+    _ found: RecoveredTask, attempt: Int, _ now: Moment, _ random: UInt64
+  ) -> [Effect] {
+    if attempt > self.attempt {
+      // The start is newer than what was stored.
+      self.attempt = attempt
+      if phase != .dead { phase = .starting }
+    } else if attempt < self.attempt, phase == .starting, found != .unknown {
+      // Only the attempt before is left: the one that was to begin never did.
+      return [.destroy] + recovered(.unknown, attempt: self.attempt, now, random)
+    }
+    switch found {
+    case .exited(let exit):
+      if mayHaveProcess { return exited(exit, now, random) }
+      // This end was dealt with before the crash; only the attempt's record was not destroyed yet.
+      switch phase {
+      case .backingOff: return [.destroy] + goOnWaiting(now)
+      case .settingUp: return [.destroy, .setUp]
+      default: return [.destroy]
+      }
+    case .running:
+      switch phase {
+      case .dead:
+        // Never adopt what was given up: it must not run on behind everybody's back.
+        return [.killAll]
+      case .starting, .settingUp, .waiting, .backingOff, .paused:
+        // The start is newer than what was stored.
+        phase = .starting
+        return started(now)
+      case .running: return killAsked ? beginKilling(now) : []
+      case .shutdownDelay:
+        return groupDelay > .zero ? beginKilling(now) : [.setTimer(.shutdownDelay, after: settings.shutdownDelay)]
+      case .killing: return [.signal(settings.killSignal), .setTimer(.killTimeout, after: settings.killTimeout)]
+      case .forceKilling: return [.killAll]
+      }
+    case .unknown:
+      switch phase {
+      case .dead, .waiting, .paused: return []
+      case .settingUp where killAsked, .starting where killAsked: return die(failed: killFails, now)
+      case .settingUp: return [.setUp]
+      case .starting:
+        // What the hooks held in memory is gone, so the same attempt is set up again.
+        phase = .settingUp
+        self.attempt = max(self.attempt - 1, 0)
+        return [.setUp]
+      case .backingOff: return goOnWaiting(now)
+      case .running, .shutdownDelay, .killing, .forceKilling:
+        let exit = TaskOutcome(
+          code: 0, message: "The task is gone: this host or its supervisor was restarted while no agent ran",
+          time: now.wall)
+        emit(.terminated(exit))
+        if killAsked { return die(failed: killFails, now) }
+        return goAgain(after: .zero, reason: "Task was lost while the agent was away", now)
+      }
+    }
+  }
+}

@@ -1,0 +1,103 @@
+internal import Drivers
+package import Model
+internal import Net
+internal import Netlink
+internal import Workload
+
+/// Decides a task's host name and what its `/etc/hosts` and `/etc/resolv.conf` hold. Pure.
+package struct ResolverFiles {
+  /// The group's `network` block, interpolated.
+  package var group: NetworkResource = NetworkResource()
+  var request: TaskNetworkRequest = TaskNetworkRequest()
+  /// The namespace that the task joins; nil for the host's network and for a group with mode `none`.
+  var network: OwnNetwork?
+  /// Whether the task shares the host's network namespace.
+  var isOnHost: Bool = true
+  /// The first characters of the allocation's id, the host name of an image that is given none.
+  var shortID: String = ""
+  /// What `host-gateway` stands for in extra hosts.
+  var gateway: String = ""
+  /// Whether a task listens on port 53 of the namespace, which the DNS relay then leaves to it.
+  var servesDNS: Bool = false
+  /// Whether the client answers for the domain `consul`.
+  var answersCatalog: Bool = false
+
+  /// nil leaves the host's.
+  var hostname: String? {
+    if !request.hostname.isEmpty { return request.hostname }
+    if isOnHost { return nil }
+    return !group.hostname.isEmpty ? group.hostname : request.hasImageRoot ? shortID : nil
+  }
+
+  /// The text of `/etc/hosts`; nil when the one in the task's root will do.
+  /// - Parameter host: reads the host's file.
+  func hosts(host: () -> String) throws(ClientError) -> String? {
+    guard request.hasImageRoot || hostname != nil || !request.extraHosts.isEmpty else { return nil }
+    var lines: [String] = []
+    if let hostname {
+      guard NetworkResource.isHostname(hostname) else {
+        throw ClientError(
+          .invalid,
+          "hostname is \(hostname.debugDescription): use at most 64 letters, digits, dots, hyphens and underscores")
+      }
+      let addresses = [network?.status.address ?? "", network?.status.addressIPv6 ?? ""].filter { !$0.isEmpty }
+      lines += (addresses.isEmpty ? ["127.0.1.1"] : addresses).map { "\($0)\t\(hostname)" }
+    }
+    for entry in request.extraHosts { lines.append(try line(ofExtraHost: entry)) }
+    let own = lines.map { $0 + "\n" }.joined()
+    // The task's own lines come first, because the first match wins.
+    if isOnHost || !request.hasImageRoot { return own + host() }
+    return "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n" + own
+  }
+
+  private func line(ofExtraHost entry: String) throws(ClientError) -> String {
+    let parts = entry.split(maxSplits: 1) { $0 == ":" || $0 == "=" }.map(String.init)
+    if parts.count == 2, parts[0].split(separator: " ").allSatisfy({ Self.isName($0) }) {
+      let written = parts[1] == "host-gateway" ? gateway : parts[1].filter { $0 != "[" && $0 != "]" }
+      if let address = IPAddress(written) { return "\(address)\t\(parts[0])" }
+    }
+    throw ClientError(.invalid, "extra_hosts has \(entry.debugDescription): write it as \"name:address\"")
+  }
+
+  private static func isName(_ name: Substring) -> Bool {
+    name.split(separator: ".").allSatisfy { NetworkResource.isHostname(String($0)) }
+  }
+
+  /// What the CNI result, the group and the task say about the resolver; later ones win, list by list.
+  private var overrides: [DNSConfig] {
+    var own = DNSConfig()
+    (own.servers, own.searches, own.options) = (request.dnsServers, request.dnsSearches, request.dnsOptions)
+    return [network?.status.dns, group.dns, own].compactMap { $0 }.filter { $0 != DNSConfig() }
+  }
+
+  /// Whether the task could need a `resolv.conf` of its own, so that the host's has to be read.
+  var dependsOnHostResolver: Bool { request.hasImageRoot || network != nil || !overrides.isEmpty }
+
+  /// Whether the task has a network of its own and no name servers but the host's.
+  private var usesHostServers: Bool {
+    network?.address.isEmpty == false && overrides.allSatisfy { $0.servers.allSatisfy(\.isEmpty) }
+  }
+
+  /// Whether the task is to ask the client about the domain `consul`.
+  var asksCatalog: Bool { usesHostServers && answersCatalog && !servesDNS }
+
+  /// Whether the task is to ask the client: for the catalog, or for a name server of the host that it cannot reach from its
+  /// namespace.
+  func needsRelay(to host: ResolverConfiguration) -> Bool { asksCatalog || usesHostServers && host.hasLoopbackServer }
+
+  /// The text of `/etc/resolv.conf`; nil when the one in the task's root will do.
+  /// - Parameters:
+  ///   - relay: the address in the task's namespace where the client answers.
+  ///   - upstream: the servers behind the host's local resolver.
+  func resolver(host: ResolverConfiguration, relay: String?, upstream: [String]) throws(ClientError) -> String? {
+    let isReplaced = needsRelay(to: host)
+    guard request.hasImageRoot || isReplaced || !overrides.isEmpty else { return nil }
+    for dns in overrides {
+      var network = NetworkResource()
+      network.dns = dns
+      if let problem = network.problemsWithNames(where: { _ in true }).first { throw ClientError(.invalid, problem) }
+    }
+    let base = isReplaced ? host.outsideOfHost(relay: relay, upstream: upstream) : host
+    return overrides.reduce(base) { $0.overridden(by: $1) }.text
+  }
+}

@@ -1,0 +1,57 @@
+internal import Codec
+package import Drivers
+package import Hooks
+internal import Model
+internal import Services
+package import Workload
+
+/// Writes a task's `/etc/hosts` and `/etc/resolv.conf`.
+package final class ResolverHook: TaskHook {
+  package static let name: String = "resolver"
+
+  private let networks: ClientNetworks
+  private var network: TaskNetwork = TaskNetwork()
+
+  package init(_ networks: ClientNetworks) { self.networks = networks }
+
+  package func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
+    let files = try files(of: task, in: context)
+    // Beside the overlay layers, which only root can reach. No layer has a name with "%n" in it.
+    let folder = context.directory.task(task.name).layers + "/%network"
+    do throws(ClientError) {
+      network = try await networks.write(files, into: folder)
+    } catch {
+      throw .setup(error.message)
+    }
+    // A file that the job renders itself wins.
+    guard task.driver.capabilities.isolation == .image, !files.request.hasImageRoot else { return }
+    let rendered = task.spec.templates.map { ($0.destPath ?? "").split(separator: "/").filter { $0 != "." } }
+    if rendered.contains(["etc", "hosts"]) { network.hostsFile = nil }
+    if rendered.contains(["etc", "resolv.conf"]) { network.resolverFile = nil }
+  }
+
+  package func restore(_ task: HookTask, pid: Int, in context: isolated any HookContext) async {
+    guard let files = try? files(of: task, in: context) else { return }
+    await networks.resumeRelay(for: files)
+  }
+
+  package func apply(to start: inout TaskStart, _ task: HookTask, in context: isolated any HookContext)
+    throws(ClientError)
+  {
+    start.network = network
+  }
+
+  private func files(of task: HookTask, in context: isolated any HookContext) throws(HookFailure) -> ResolverFiles {
+    let (shared, own) = (context.results, context.results(of: task.name))
+    var files = ResolverFiles()
+    files.group = shared.networkBlock
+    files.request = try context.networkRequest(of: task)
+    files.network = own.networkOwner == .group ? shared.network : own.network
+    files.isOnHost = own.networkOwner == .host
+    files.shortID = String(context.id.description.prefix(8))
+    if !files.request.extraHosts.isEmpty { files.gateway = networks.gateway }
+    files.servesDNS = context.plan.ports.contains { files.network?.containerPort(of: $0) == 53 }
+    files.answersCatalog = networks.dns.answersCatalog
+    return files
+  }
+}

@@ -1,0 +1,219 @@
+internal import Async
+internal import ClientConfig
+package import Codec
+internal import Drivers
+internal import Hooks
+internal import Isolation
+package import Lifecycle
+internal import Linux
+package import Log
+internal import LogForwarding
+package import Model
+internal import Storage
+package import Workload
+
+/// Runs one allocation: the shell around `AllocationMachine`. It carries out what the machine asks for (directories,
+/// starts, signals, timers), tells the machine what came of it, stores every step and reports it to the servers.
+///
+/// The machine moves on in `handle` alone, which never waits: no step can slip between two others.
+package actor AllocationRunner: HookContext {
+
+  /// What the database has of an allocation.
+  package struct Stored: Sendable {
+    package var local = AllocationLocalState()
+    package var tasks: [String: TaskLocalState] = [:]
+    var states: [String: TaskState] = [:]
+  }
+
+  package nonisolated let id: Identifier
+  /// `job.group[index]`
+  package nonisolated let name: String
+  package nonisolated let directory: AllocationDirectory
+  package let context: RunnerContext
+  package nonisolated let log: Logger
+  package var allocation: Allocation
+  package var plan: AllocationPlan
+  package var machine: AllocationMachine
+  var handles: [String: TaskHandle] = [:]
+  var timers: [AllocationMachine.Timer: Task<Void, Never>] = [:]
+  /// Which of the timers set for a purpose is the valid one.
+  var timerNumbers: [AllocationMachine.Timer: Int] = [:]
+  var timerCount = 0
+  var watchedDeployment: Identifier = .none
+  var lastReport: AllocationClientUpdate?
+  var samples: [String: UsageSample] = [:]
+  var metrics: RunnerMetrics = RunnerMetrics()
+  /// It was stopped before its tasks had ended by themselves.
+  var wasBrokenOff = false
+  /// The first of the host ids that the allocation's users are; 0 before it has any.
+  var firstUserID: UInt32 = 0
+  /// What sets the allocation and its tasks up, and undoes that.
+  var hooks: HookSet
+  var diskWatch: Task<Void, Never>?
+  /// When its tasks were first allowed to begin, on the wall clock; zero before that.
+  var begunAt: Timestamp = .zeroValue
+  /// Waits for the next change of a task's schedule, or for the end of `max_run_duration`.
+  var clockWatch: Task<Void, Never>?
+  /// What its tasks left in the host's IPC namespace is being removed.
+  var removingObjects: Task<Void, Never>?
+  /// Nothing happens here any more: the allocation is deleted, or the agent ends and leaves its tasks to the next one.
+  package var isDestroyed = false
+  /// Wakes those who wait for its end.
+  let finishing: Signal = Signal()
+
+  package init(_ allocation: Allocation, context: RunnerContext) throws(ClientError) {
+    id = allocation.id
+    name = allocation.name
+    self.allocation = allocation
+    self.context = context
+    plan = try AllocationPlan(allocation)
+    machine = plan.machine(maxKillTimeout: context.configuration.maxKillTimeout)
+    hooks = HookSet(context.makeHooks(context.configuration), tasks: machine.order)
+    directory = AllocationDirectory("\(context.configuration.allocationDirectory)/\(allocation.id)")
+    log = context.log.named("alloc_runner", (key: "alloc_id", value: allocation.id.description))
+  }
+
+  /// Returns when the last task has ended and the hooks are undone, or when the agent ends and leaves the tasks to the next one.
+  /// - Returns: whether it has ended.
+  @discardableResult package func waitUntilFinished() async -> Bool {
+    // In a task of its own: a caller that is cancelled must not take the room for free.
+    if !hooks.isUndone && !isDestroyed {
+      _ = await Task { await finishing.wait { hooks.isUndone || isDestroyed } }.value
+    }
+    return hooks.isUndone
+  }
+
+  package var isFinished: Bool { machine.finished }
+  package var isStopping: Bool { machine.isStopping }
+  /// How long it may run while no server is reached; nil for as long as it likes.
+  package var stopOnClientAfter: Nanoseconds? {
+    let asked = plan.group.disconnect?.stopOnClientAfter ?? plan.group.stopAfterClientDisconnect
+    return asked.flatMap { $0 > .zero ? $0 : nil }
+  }
+
+  /// When the last task ended; zero while one has not.
+  package var finishedAt: Timestamp {
+    machine.finished ? machine.members.values.map(\.machine.state.finishedAt).max() ?? .zeroValue : .zeroValue
+  }
+
+  /// Lets go of the tasks, which run on: from now on nothing is decided, stored or reported here.
+  package func detach() {
+    isDestroyed = true
+    for timer in timers.values { timer.cancel() }
+    timers = [:]
+    hooks.detach()
+    diskWatch?.cancel()
+    clockWatch?.cancel()
+    finishing.notify()
+  }
+
+  /// Ends what still runs, then deletes directories and records.
+  package func destroy() async {
+    handle(.stop)
+    // Else the agent ends first: the tasks and what they write are the next one's.
+    guard await waitUntilFinished() else { return }
+    if hooks.hasFailedToUndo { await runPostruns() }
+    defer { keepCounters() }
+    isDestroyed = true
+    diskWatch?.cancel()
+    for timer in timers.values { timer.cancel() }
+    timers = [:]
+    let (directory, forwarder) = (directory, context.logForwarder)
+    do throws(SystemError) {
+      try await BlockingPool.node.run { [id] () throws(SystemError) in
+        forwarder?.release(allocation: id.description)
+        try directory.remove()
+      }
+    } catch {
+      // Its records stay, and its user ids, so the next agent knows of it. A task may have left a mount in it.
+      log.error(
+        "failed to delete the allocation's directory, the next agent tries again", (key: "error", value: "\(error)"))
+      await removingObjects?.value
+      return
+    }
+    do throws(StorageError) {
+      try await context.jobs.forget(id, in: context.store)
+    } catch {
+      log.error("failed to forget the allocation", (key: "error", value: "\(error)"))
+    }
+    await removingObjects?.value
+    context.identifiers.release(id.description)
+  }
+
+  // MARK: - The machine
+
+  package func handle(_ input: AllocationMachine.Input) {
+    guard !isDestroyed else { return }
+    recordRun(endedBy: input)
+    var generator = SystemRandomNumberGenerator()
+    let standings: [TaskStanding] = taskStandings
+    let effects = machine.handle(redacted(input), now: .now, random: generator.next())
+    countChanges(from: standings, by: input)
+    for hook in hooks.all(with: machine.order) { hook.tasksChanged(in: self) }
+    store()
+    report()
+    for effect in effects { perform(effect) }
+    undoEndedAttempts()
+    reportChecks()
+  }
+
+  package func perform(_ effect: AllocationMachine.Effect) {
+    switch effect {
+    case .task(let name, let effect): perform(effect, of: name)
+    case .setTimer(let timer, let delay): setTimer(timer, after: delay)
+    case .finished:
+      for timer in timers.values { timer.cancel() }
+      timers = [:]
+      diskWatch?.cancel()
+      diskWatch = nil
+      clockWatch?.cancel()
+      // Tasks with ipc_mode = "host" may have left some. The next allocation with these ids must not find them.
+      if firstUserID > 0 {
+        let users = firstUserID..<firstUserID + IDRangePool.rangeSize
+
+        removingObjects = Task { await BlockingPool.node.run { SharedObjects.remove(madeBy: users) } }
+      }
+      beginPostrun()
+      log.info("the allocation has ended", (key: "status", value: machine.status.status.rawValue))
+    }
+  }
+
+  package func perform(_ effect: TaskMachine.Effect, of name: String) {
+    switch effect {
+    case .setUp: beginSetUp(of: name)
+    case .cancelSetUp: hooks.tasks[name]?.setUp?.cancel()
+    case .start(let attempt): Task { await startTask(name, attempt: attempt) }
+    case .signal(let signal): Task { await send(signal, to: name) }
+    case .killAll: Task { await killAll(name) }
+    case .setTimer(let timer, let delay): setTimer(.task(name, timer), after: delay)
+    case .cancelTimers:
+      for timer in [TaskMachine.Timer.restart, .shutdownDelay, .killTimeout] {
+        timers.removeValue(forKey: .task(name, timer))?.cancel()
+      }
+    case .destroy:
+      guard let handle = handles.removeValue(forKey: name), let driver = driver(of: name) else { return }
+      Task { await destroy(handle, of: name, driver) }
+    }
+  }
+
+  func setTimer(_ timer: AllocationMachine.Timer, after delay: Nanoseconds) {
+    timers[timer]?.cancel()
+    timerCount += 1
+    let number = timerCount
+    timerNumbers[timer] = number
+    timers[timer] = Task { [weak self] in
+      do { try await Task.sleep(for: .nanoseconds(delay.count)) } catch { return }
+      await self?.fired(timer, number)
+    }
+  }
+
+  /// A timer that was set anew, or cancelled, while it was on its way here says nothing any more.
+  func fired(_ timer: AllocationMachine.Timer, _ number: Int) {
+    guard timerNumbers[timer] == number, timers[timer] != nil else { return }
+    timers[timer] = nil
+    handle(.timer(timer))
+  }
+
+  func task(_ name: String) -> JobTask? { plan.task(name) }
+  func driver(of name: String) -> (any TaskDriver)? { task(name).flatMap { context.drivers[$0.driver] } }
+}

@@ -1,0 +1,18 @@
+/// Something on this node whose room an allocation may have been given: it begins when that has ended.
+package enum Predecessor: Sendable {
+  /// An allocation that ends.
+  case allocation(AllocationRunner)
+  /// A task that no allocation explains, being ended.
+  case orphan(Task<Void, Never>)
+
+  /// Waits until nothing of it runs any more.
+  /// - Returns: false when the agent ends first: what waits is the next agent's.
+  func hasEnded() async -> Bool {
+    switch self {
+    case .allocation(let runner): return await runner.waitUntilFinished()
+    case .orphan(let ending):
+      await ending.value
+      return true
+    }
+  }
+}

@@ -1,0 +1,257 @@
+internal import Async
+internal import Codec
+package import DriverManagement
+internal import Drivers
+internal import Lifecycle
+internal import Linux
+internal import Log
+internal import LogForwarding
+internal import Model
+internal import ServerConnection
+internal import Workload
+
+/// How an allocation begins, or goes on under the next agent.
+extension AllocationRunner {
+  /// Runs a new allocation. `found` is what the supervisor has of it already: an agent that died before it could store
+  /// the allocation may have started tasks.
+  /// - Parameters:
+  ///   - previous: the allocation that this one replaces, when it is on this node: while it is being ended, this one
+  ///     waits, and a sticky ephemeral disk is taken over from it.
+  ///   - awaited: what may hold the room that this one was given: it begins when the last of them has ended.
+  package func start(
+    found: [String: FoundTask] = [:], after previous: AllocationRunner? = nil, awaiting awaited: [Predecessor] = []
+  ) async {
+    let now = Moment.now
+    context.jobs.save(allocation, to: context.store) { [log] result in
+      if case .failure(let error) = result {
+        log.error("failed to store the allocation", (key: "error", value: "\(error)"))
+      }
+    }
+    forwardLogs(isRestored: false)
+    if !found.isEmpty { await restoreHooks(Stored(), found: found) }
+    updateHooks()
+    for name in machine.order { machine.members[name]?.machine.emit(.received(at: now.wall)) }
+    if allocation.desiredStatus != .run { machine.stopAsked = true }
+    adopt(found)
+    guard found.isEmpty, previous != nil || !awaited.isEmpty || bringsData else {
+      watchHealth(now)
+      begin()
+      return
+    }
+    report()
+    Task {
+      guard await wait(for: awaited, takingOverFrom: previous) else { return }
+      watchHealth(.now)
+      begin()
+    }
+  }
+
+  /// - Returns: false when the agent ends before what was waited for.
+  func wait(for awaited: [Predecessor], takingOverFrom previous: AllocationRunner?) async -> Bool {
+    metrics.wait = .blocked
+    defer { metrics.wait = nil }
+    for predecessor in awaited {
+      guard await predecessor.hasEnded() else { return false }
+    }
+    if let previous {
+      return await takeOver(from: previous)
+    } else if bringsData {
+      metrics.wait = .migrating
+      await bringData()
+    }
+    return true
+  }
+
+  /// Whether the data of an allocation on another node comes here first.
+  var bringsData: Bool {
+    let disk = plan.group.ephemeralDisk
+    return disk?.sticky == true && disk?.migrate == true && !allocation.previousAllocation.isNone
+      && allocation.desiredStatus == .run
+  }
+
+  /// Without the data the allocation begins all the same, as one whose node was lost does; users are told.
+  func bringData() async {
+
+    let previous = allocation.previousAllocation
+    do throws(ClientError) {
+      let limit = plan.group.ephemeralDisk?.sizeMB ?? 0
+      let bytes = try await context.transfer.fetch(
+        previous, for: id, into: directory, tasks: machine.order,
+        limit: limit > 0 ? Int64(clamping: limit) << 20 : .max)
+      log.info(
+        "migrated the previous allocation's data", (key: "previous", value: previous.description),
+        (key: "bytes", value: String(bytes)))
+    } catch {
+      log.error(
+        "failed to migrate the previous allocation's data, continuing without it", (key: "error", value: error.message))
+      for name in machine.order {
+        machine.members[name]?.machine.emit(
+          .driverMessage(
+            "The data of allocation \(previous) could not be brought here: \(error.message)", at: Moment.now.wall))
+      }
+    }
+  }
+
+  /// - Returns: false when the agent ends before the allocation whose place this one takes.
+  func takeOver(from previous: AllocationRunner) async -> Bool {
+    let wanted = await previous.allocation.desiredStatus == .run
+    let isOver = await previous.isFinished
+    if wanted && !isOver { return true }
+    guard await previous.waitUntilFinished() else { return false }
+    guard plan.group.ephemeralDisk?.sticky == true, !isDestroyed else { return true }
+    let tasks = machine.order
+    let (old, new) = (previous.directory, directory)
+    do throws(SystemError) {
+      try await BlockingPool.node.run { () throws(SystemError) in try new.takeData(from: old, tasks: tasks) }
+    } catch {
+      log.error(
+        "failed to move the previous allocation's data, continuing without it", (key: "error", value: "\(error)"))
+    }
+    return true
+  }
+
+  /// Goes on with an allocation of an earlier agent. One that had not begun waits for others as when it was new.
+  package func restore(
+    _ stored: Stored, found: [String: FoundTask], after previous: AllocationRunner? = nil,
+    awaiting awaited: [Predecessor] = []
+  ) async {
+    for (name, local) in stored.tasks {
+      guard var member = machine.members[name]?.machine else { continue }
+      local.restore(&member, state: stored.states[name] ?? TaskState())
+      machine.members[name]?.machine = member
+    }
+    machine.stopAsked = stored.local.stopAsked || allocation.desiredStatus != .run
+    machine.finished = stored.local.finished
+    wasBrokenOff = stored.local.wasBrokenOff
+    watchedDeployment = stored.local.deploymentID
+    firstUserID = UInt32(clamping: stored.local.firstUserID)
+    if firstUserID > 0 { context.identifiers.restore(firstUserID, for: id.description) }
+    begunAt = stored.local.begunAt
+    machine.ranOutOfTime = stored.local.ranOutOfTime
+    let found: [String: FoundTask] = await withStoredHandles(found, stored)
+    await restoreHooks(stored, found: found)
+    // The earlier agent may have been killed before it had undone everything.
+    if machine.finished { beginPostrun() }
+    updateHooks()
+    lastReport = nil
+    adopt(found)
+    let hasBegun = !found.isEmpty || stored.states.values.contains { $0.state != .pending }
+    let waitsForOthers = !hasBegun && (previous != nil || !awaited.isEmpty || bringsData)
+    let isGone = found.values.allSatisfy(\.hasEnded) && !machine.finished && !machine.stopAsked && mayRunElsewhere
+    guard isGone || waitsForOthers else { return goOn(stored.local, besides: found) }
+    Task {
+      if isGone { await context.initialSync.wait() }
+      if isDestroyed { return }
+      if waitsForOthers, await !wait(for: awaited, takingOverFrom: previous) { return }
+      goOn(stored.local, besides: found)
+    }
+  }
+
+  /// Adds the drivers' stored handles to what the supervisor has. A task that it does not have counts as found if its
+  /// driver says that it runs.
+  private func withStoredHandles(_ supervised: [String: FoundTask], _ stored: Stored) async -> [String: FoundTask] {
+    var found: [String: FoundTask] = supervised
+    for (name, local) in stored.tasks {
+      guard let handle = local.handle else { continue }
+      if found[name] == nil, (try? await driver(of: name)?.recover(handle)) == .running {
+        found[name] = FoundTask(attempt: local.attempt, pid: handle.pid, startedAt: handle.startedAt, hasEnded: false)
+      }
+      if found[name]?.attempt == AttemptID(handle.id)?.attempt ?? local.attempt { handles[name] = handle }
+    }
+    return found
+  }
+
+  /// Nothing takes the place of a system job's allocation, and the servers may be reached through it.
+  private var mayRunElsewhere: Bool { !plan.job.runsOnEveryNode }
+
+  private func goOn(_ local: AllocationLocalState, besides found: [String: FoundTask]) {
+    restoreHealth(local, .now)
+    // What a user has begun meanwhile is not unknown.
+    for name in machine.order where found[name] == nil && hooks.tasks[name]?.setUp == nil {
+      handle(.task(name, .recovered(.unknown, attempt: 0)))
+    }
+    begin()
+  }
+
+  func restoreHealth(_ local: AllocationLocalState, _ now: Moment) {
+    guard local.deploymentID == allocation.deploymentID else { return }
+    if let healthy = local.healthy {
+      var watch = HealthWatch(minimumHealthyTime: .zero, deadline: now.steady)
+      watch.verdict = healthy
+      watch.decidedAt = local.healthDecidedAt
+      machine.health = watch
+    } else if var watch = plan.healthWatch(now: now) {
+      // The deadline of the same boot holds; one of an earlier boot means nothing on this clock.
+      if local.healthDeadline > now.steady, local.healthDeadline < watch.deadline {
+        watch.deadline = local.healthDeadline
+      }
+      handle(.watchHealth(watch))
+    }
+  }
+
+  func adopt(_ found: [String: FoundTask]) {
+    for (name, task) in found {
+      guard let job = plan.group.tasks.first(where: { $0.name == name }), let driver = context.drivers[job.driver]
+      else {
+        continue
+      }
+      let attemptID = AttemptID(allocation: id, task: name, attempt: task.attempt)
+      // Without a stored handle the earlier agent died right after the start, or was of an older release.
+      let handle: TaskHandle =
+        handles[name]
+        ?? TaskHandle(
+          driver: job.driver, id: attemptID.description, pid: task.pid, startedAt: task.startedAt,
+          memoryBytes: plan.limits(of: job).memoryBytes)
+      handles[name] = handle
+      if machine.members[name]?.machine.phase == .waiting {
+        // It began already: nothing may let it begin again before the supervisor has said what became of it.
+        machine.members[name]?.machine.phase = .starting
+        machine.members[name]?.machine.attempt = task.attempt
+      }
+      Task { await recover(name, handle, driver, attempt: task.attempt) }
+    }
+  }
+
+  func recover(_ name: String, _ handle: TaskHandle, _ driver: any TaskDriver, attempt: Int) async {
+    var delay = Duration.milliseconds(100)
+    while !isDestroyed {
+      do throws(DriverError) {
+        let found = try await driver.recover(handle)
+        if case .running = found {
+          let cores = task(name).map { plan.limits(of: $0).cores } ?? ""
+          await context.cores.recovered(handle.id, cores: cores)
+          watchExit(name, handle, driver)
+          beginDiskWatch()
+        }
+        if found == .unknown, mayRunElsewhere { await context.initialSync.wait() }
+        if isDestroyed { return }
+        self.handle(.task(name, .recovered(found, attempt: attempt)))
+        if case .running = found { taskIsRunning(name, isRecovered: true) }
+        return
+      } catch {
+        log.warn(
+          "failed to ask for a task's state, trying again", (key: "task", value: name),
+          (key: "error", value: error.message))
+        try? await Task.sleep(for: delay)
+        delay = min(delay * 2, .seconds(5))
+      }
+    }
+  }
+
+  /// - Parameter isRestored: an earlier agent ran the allocation.
+  package func forwardLogs(isRestored: Bool) {
+    guard let forwarder = context.logForwarder else { return }
+    var source = LogSource()
+    source.allocation = id.description
+    source.directory = directory.path
+    for task in plan.group.tasks {
+      source.tasks[task.name] = Int64(plan.logs(of: task, directory: directory).maxFileBytes)
+    }
+    source.labels = [
+      "namespace": allocation.namespace, "job": allocation.jobID, "group": allocation.taskGroup,
+      "node": context.nodeValues["node.unique.name"] ?? allocation.nodeName, "node_id": allocation.nodeID.description,
+    ]
+    if let parent = allocation.job?.parentID, !parent.isEmpty { source.labels["parent_job"] = parent }
+    forwarder.add(source, isRestored: isRestored)
+  }
+}

@@ -1,0 +1,36 @@
+internal import Codec
+internal import Lifecycle
+internal import Model
+internal import ServerConnection
+internal import TaskAccess
+internal import Workload
+
+/// Makes the run records of an allocation's tasks.
+extension AllocationRunner {
+  /// Reports the run that `input` ends, if any. Call it before the machine handles the input.
+  func recordRun(endedBy input: AllocationMachine.Input) {
+    guard case .task(let name, let taskInput) = input,
+      var run = machine.members[name]?.machine.run(endedBy: taskInput, now: Moment.now.wall)
+    else { return }
+    run.allocationID = id
+    let files = AllocationFiles(directory: directory.path, tasks: [name])
+    Task.detached { [run, reporter = context.runs] in
+      var run = run
+      if !run.startedAt.isZero {
+        run.stdout = await Self.endOfLog(.stdout, of: name, in: files)
+        run.stderr = await Self.endOfLog(.stderr, of: name, in: files)
+      }
+      await reporter.report(run.truncated)
+    }
+  }
+
+  /// As much as can be read: the task may have removed its logs, and the record is worth keeping without them.
+  private static func endOfLog(_ kind: LogKind, of task: String, in files: AllocationFiles) async -> Blob {
+    var tail = Blob()
+    var reader: LogReader? = try? await LogReader.open(
+      files, task: task, kind: kind, offset: Int64(TaskRun.logBytes), fromEnd: true, follows: false,
+      mayGrow: { false })
+    while let frame = try? await reader?.next() { tail.bytes += frame.data.bytes }
+    return tail
+  }
+}

@@ -1,0 +1,102 @@
+internal import Codec
+internal import Hooks
+internal import Lifecycle
+internal import Log
+package import Model
+internal import ServerConnection
+internal import Storage
+internal import Workload
+
+/// What the database and the servers are told.
+extension AllocationRunner {
+  package func store() {
+    context.store.write(storedState) { [log] result in
+      if case .failure(let error) = result {
+        log.error(
+          "failed to store the allocation's state: an agent restarted now may not know it",
+          (key: "error", value: "\(error)"))
+      }
+    }
+  }
+
+  var storedState: [ClientChange] {
+    var local = AllocationLocalState()
+    local.stopAsked = machine.stopAsked
+    local.finished = machine.finished
+    local.deploymentID = watchedDeployment
+    local.healthy = machine.health?.verdict
+    local.healthDecidedAt = machine.health?.decidedAt ?? .zeroValue
+    local.healthDeadline = machine.health?.deadline ?? .zeroValue
+    local.firstUserID = Int(firstUserID)
+    local.wasBrokenOff = wasBrokenOff
+    local.begunAt = begunAt
+    local.ranOutOfTime = machine.ranOutOfTime
+    local.hookStates = HookSet.states(of: hooks.allocation)
+    var changes: [ClientChange] = [.put(.allocationState, key: id.description, Binary.encode(local))]
+    for (name, member) in machine.members {
+      let key = Bucket.taskKey(allocation: id.description, task: name)
+      var task = TaskLocalState(member.machine)
+      task.hookStates = HookSet.states(of: hooks.of(name))
+      if [.running, .shutdownDelay, .killing, .forceKilling].contains(member.machine.phase) {
+        task.handle = handles[name]
+      }
+      changes.append(.put(.taskLocalState, key: key, Binary.encode(task)))
+      changes.append(.put(.taskState, key: key, Binary.encode(member.machine.state)))
+    }
+    return changes
+  }
+
+  /// What the servers are to know.
+  var currentUpdate: AllocationClientUpdate {
+    var update = AllocationClientUpdate()
+    update.id = id
+    (update.clientStatus, update.clientDescription) = machine.status
+    // Work that was broken off is not done, should the servers still want it: none was reached, or an older state is restored.
+    if wasBrokenOff, update.clientStatus == .complete, allocation.desiredStatus == .run, plan.job.type == .batch {
+      (update.clientStatus, update.clientDescription) = (.lost, "Stopped before its work was done")
+    }
+    update.taskStates = machine.members.mapValues(\.machine.state)
+    update.deploymentID = watchedDeployment
+    for hook in hooks.all(with: machine.order) { hook.apply(to: &update) }
+    if let watch = machine.health, let verdict = watch.verdict {
+      var status = allocation.deploymentStatus ?? AllocDeploymentStatus()
+      status.healthy = verdict
+      status.timestamp = watch.decidedAt
+      update.deploymentStatus = status
+    }
+    return update
+  }
+
+  func report(evenIfSame: Bool = false) {
+    var update = currentUpdate
+    if !evenIfSame, var last = lastReport {
+      last.modifyTime = .zeroValue
+      if last == update { return }
+    }
+    let isNews = isNews(update)
+    update.modifyTime = Moment.now.wall
+    lastReport = update
+    context.updates.put(update, atOnce: isNews)
+  }
+
+  /// Whether it says more than that something has happened on the way: somebody may be waiting for that.
+  private func isNews(_ update: AllocationClientUpdate) -> Bool {
+    guard let last = lastReport else { return update.clientStatus != .pending }
+    return update.clientStatus != last.clientStatus
+      || update.deploymentStatus?.healthy != last.deploymentStatus?.healthy
+      || update.taskStates.mapValues(\.state) != last.taskStates.mapValues(\.state)
+      || update.services != last.services
+  }
+
+  /// The servers' record with this client's newest knowledge in it.
+  package var currentAllocation: Allocation {
+    var current = allocation
+    let update = currentUpdate
+    current.clientStatus = update.clientStatus
+    current.clientDescription = update.clientDescription
+    current.taskStates = update.taskStates
+    if let status = update.networkStatus { current.networkStatus = status }
+    if let status = update.deploymentStatus { current.deploymentStatus = status }
+    return current
+  }
+}

@@ -1,0 +1,134 @@
+internal import ClientConfig
+internal import Codec
+internal import Drivers
+internal import Hooks
+internal import Lifecycle
+internal import Log
+package import Model
+package import TaskAccess
+package import Workload
+
+/// What servers and users ask of an allocation that runs.
+extension AllocationRunner {
+  /// Takes the servers' newer record of the allocation.
+  package func update(_ newer: Allocation) {
+    var newer = newer
+    if newer.job == nil { newer.job = allocation.job }
+    let before = allocation
+    allocation = newer
+    do throws(ClientError) {
+      plan = try AllocationPlan(newer)
+    } catch {
+      log.error(
+        "failed to apply the servers' update, keeping the previous job version", (key: "error", value: error.message))
+    }
+    for task in plan.group.tasks {
+      machine.members[task.name]?.machine.settings = plan.settings(
+        of: task, maxKillTimeout: context.configuration.maxKillTimeout)
+      machine.members[task.name]?.machine.tracker.policy = plan.policy(of: task)
+    }
+    updateHooks()
+    context.jobs.save(newer, to: context.store) { [log] result in
+      if case .failure(let error) = result {
+        log.error("failed to store the allocation", (key: "error", value: "\(error)"))
+      }
+    }
+    if newer.desiredTransition.noShutdownDelay == true {
+      // Later delays are none by the settings; one that is running ends now.
+      for name in machine.order { handle(.timer(.task(name, .shutdownDelay))) }
+    }
+    // Wanted and yet ended, while it runs here: so a saved state has it that was restored after an older one.
+    if newer.desiredStatus != .run || newer.isGivenUp && !machine.finished {
+      stop()
+    } else if newer.deploymentID != before.deploymentID || newer.deploymentID != watchedDeployment {
+      watchHealth(.now)
+    } else {
+      report()
+    }
+    followClock()
+    if disagrees(with: newer) { report(evenIfSame: true) }
+  }
+
+  func watchHealth(_ now: Moment) {
+    watchedDeployment = allocation.deploymentID
+    handle(.watchHealth(plan.healthWatch(now: now)))
+  }
+
+  /// Whether the servers think otherwise about what only this client knows: an update got lost with an earlier agent.
+  func disagrees(with servers: Allocation) -> Bool {
+    let ours = currentUpdate
+    return servers.clientStatus != ours.clientStatus
+      || servers.taskStates.mapValues { [$0.state.rawValue, String($0.restarts)] }
+        != ours.taskStates.mapValues { [$0.state.rawValue, String($0.restarts)] }
+      || (ours.deploymentStatus?.healthy != nil && servers.deploymentStatus?.healthy == nil)
+  }
+
+  package func stop() {
+    if !machine.hasDoneItsWork { wasBrokenOff = true }
+    handle(.stop)
+  }
+
+  /// Restarts running tasks, or one; all that ended too with `all`.
+  package func restart(task: String?, all: Bool) throws(ClientError) {
+    let names = try taskNames(task)
+    if let task, machine.members[task]?.machine.isRunning != true, !all {
+      throw ClientError(.conflict, "task \"\(task)\" of allocation \(id) is not running")
+    }
+    if machine.finished { throw ClientError(.conflict, "allocation \(id) has ended") }
+    handle(.restart(tasks: names, all: all, reason: "User requested task to restart"))
+  }
+
+  package func signal(task: String?, _ signal: String) throws(ClientError) {
+    guard SignalNames.number(signal) != nil else {
+      throw ClientError(
+        .invalid, "invalid signal \"\(signal)\"; known are \(SignalNames.all.map(\.name).joined(separator: ", "))")
+    }
+    let names = try taskNames(task)
+    if names.allSatisfy({ machine.members[$0]?.machine.isRunning != true }) {
+      throw ClientError(
+        .conflict, "\(task.map { "task \"\($0)\"" } ?? "every task") of allocation \(id) is not running")
+    }
+    for driver in names.compactMap({ driver(of: $0) })
+    where driver.capabilities.isExternal && !driver.capabilities.sendsSignals {
+      throw ClientError(.invalid, "driver \"\(driver.name)\" cannot send signals to a task")
+    }
+    handle(.signal(tasks: names, signal, reason: "User requested signal"))
+  }
+
+  func taskNames(_ task: String?) throws(ClientError) -> [String] {
+    guard let task, !task.isEmpty else { return machine.order }
+    guard machine.members[task] != nil else {
+      throw ClientError(
+        .notFound, "allocation \(id) has no task \"\(task)\": it has \(machine.order.joined(separator: ", "))")
+    }
+    return [task]
+  }
+
+  /// A command that is to run in a running task.
+  package func session(_ request: ExecRequest) throws(ClientError) -> ExecSession {
+    guard let name = request.command.first, !name.isEmpty else {
+      throw ClientError(.invalid, "command is not present: name a program to run in the task")
+    }
+    let names = try taskNames(request.task)
+    guard names.count == 1, let task = task(names[0]), let driver = driver(of: names[0]) else {
+      throw ClientError(
+        .invalid, "allocation \(id) has several tasks, name one of them: \(machine.order.joined(separator: ", "))")
+    }
+    guard driver.capabilities.executesCommands else {
+      throw ClientError(.invalid, "driver \"\(task.driver)\" of task \"\(task.name)\" cannot run commands in a task")
+    }
+    guard machine.members[task.name]?.machine.isRunning == true, let handle = handles[task.name] else {
+      throw ClientError(.conflict, "task \"\(task.name)\" of allocation \(id) is not running")
+    }
+    var variables = environment(of: HookTask(spec: task, driver: driver), templates: true).variables
+    // Without it an editor or a pager does not know what it may do; what the task says itself holds.
+    if request.hasTerminal, variables["TERM"] == nil { variables["TERM"] = "xterm" }
+    return ExecSession(
+      driver: driver, handle: handle, request: request, environment: TaskEnvironment.block(variables))
+  }
+}
+
+extension Allocation {
+  /// The servers think that nothing of it runs any more.
+  package var isGivenUp: Bool { [.complete, .failed, .lost].contains(clientStatus) }
+}

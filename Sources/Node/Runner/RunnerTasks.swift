@@ -1,0 +1,200 @@
+internal import ClientConfig
+internal import Codec
+package import Drivers
+package import Hooks
+internal import Isolation
+internal import Lifecycle
+internal import Log
+internal import Model
+internal import Storage
+package import Workload
+
+/// Starts tasks, waits for their ends and ends them, through their drivers.
+extension AllocationRunner {
+  package func environment(of hookTask: HookTask, templates: Bool) -> TaskEnvironment {
+    let (task, driver): (JobTask, any TaskDriver) = (hookTask.spec, hookTask.driver)
+    var input = plan.environmentInput(
+      for: task, region: context.configuration.region, datacenter: context.configuration.datacenter)
+    switch driver.capabilities.isolation {
+    case .image where driver.capabilities.runsImages:
+      // The image supplies PATH and the rest.
+      break
+    case .image:
+      input.base = HostVariables.isolated(
+        host: context.hostEnvironment, inheriting: context.configuration.options["env.inherit"])
+    case .none:
+      let directories = directory.task(task.name)
+      input.allocationDirectory = directories.shared
+      input.taskDirectory = directories.local
+      input.secretsDirectory = directories.secrets
+      input.base = HostVariables.unisolated(host: context.hostEnvironment, account: nil)
+      if !task.user.isEmpty {
+        let user = TaskEnvironment(input, node: context.nodeValues).interpolation(task.user)
+        input.base = HostVariables.unisolated(host: context.hostEnvironment, account: HostVariables.account(user))
+      }
+    }
+    for hook in hooks.all(with: [task.name]) { hook.apply(to: &input) }
+    var environment = TaskEnvironment(input, node: context.nodeValues)
+    for hook in hooks.of(task.name).reversed() where templates || hook.variableOrigin != .templates {
+      if !hook.variables.isEmpty { environment = environment.adding(hook.variables) }
+    }
+    return environment
+  }
+
+  package var groupEnvironment: TaskEnvironment {
+    var input = plan.environmentInput(
+      for: JobTask(), region: context.configuration.region, datacenter: context.configuration.datacenter)
+    input.allocationDirectory = directory.path + "/alloc"
+    for hook in hooks.allocation { hook.apply(to: &input) }
+    return TaskEnvironment(input, node: context.nodeValues)
+  }
+
+  func startTask(_ name: String, attempt: Int) async {
+    guard let task = task(name), let driver = context.drivers[task.driver] else { return }
+    let environment = environment(of: HookTask(spec: task, driver: driver), templates: true)
+    var limits = plan.limits(of: task)
+    limits.coreMHz = context.nodeValues["attr.cpu.frequency"].flatMap { Int($0) } ?? 0
+    var request = TaskStart(
+      allocationID: id, taskName: name, attempt: attempt, config: environment.interpolation(task.config),
+      environment: environment.block, user: environment.interpolation(task.user), resources: limits,
+      directories: directories(of: name), logs: plan.logs(of: task, directory: directory))
+    request.userNamespace = context.identifiers.range(for: id.description)
+    if driver.capabilities.isExternal { request.details = details(of: task) }
+    if !task.secrets.isEmpty
+      || hooks.of(name).contains(where: { $0.variableOrigin != .devices && !$0.variables.isEmpty })
+    {
+      request.secretVariables = Array(environment.variables.keys)
+    }
+    do throws(ClientError) {
+      for hook in hooks.all(with: [name]) {
+        try hook.apply(to: &request, HookTask(spec: task, driver: driver), in: self)
+      }
+    } catch {
+      return handle(.task(name, .setUpFailed(.setupFailure(error.message, at: Moment.now.wall))))
+    }
+    if let first = request.userNamespace?.firstID, first != firstUserID {
+      // In the database before anything of the task belongs to these ids.
+      firstUserID = first
+      store()
+    }
+    let attemptID = AttemptID(allocation: id, task: name, attempt: attempt).description
+    request.resources.cores = await context.cores.enter(attemptID, cores: limits.cores)
+    do throws(DriverError) {
+      let handle = try await driver.start(request)
+      handles[name] = handle
+      await context.cores.started(attemptID)
+      for note in handle.notes {
+        log.info("started with a reservation", (key: "task", value: name), (key: "note", value: note))
+        machine.members[name]?.machine.emit(.driverMessage(note, at: Moment.now.wall))
+      }
+      watchExit(name, handle, driver)
+      beginDiskWatch()
+      self.handle(.task(name, .started))
+      taskIsRunning(name, isRecovered: false)
+    } catch {
+      await context.cores.left(attemptID)
+      log.warn(
+        "failed to start a task", (key: "task", value: name), (key: "error", value: redacted(error.message, of: name)))
+      handle(.task(name, .startFailed(error)))
+    }
+  }
+
+  func watchExit(_ name: String, _ handle: TaskHandle, _ driver: any TaskDriver) {
+    Task { [weak self] in
+      var delay = Duration.milliseconds(100)
+      while true {
+        do throws(DriverError) {
+          let outcome = try await driver.wait(handle)
+          await self?.ended(name, handle, outcome)
+          return
+        } catch {
+          guard let self, await self.isStillOurs(name, handle) else { return }
+          if error.code == .unknownTask {
+            await self.context.cores.left(handle.id)
+            await self.handle(.task(name, .recovered(.unknown, attempt: 0)))
+            return
+          }
+          try? await Task.sleep(for: delay)
+          delay = min(delay * 2, .seconds(5))
+        }
+      }
+    }
+  }
+
+  /// From the first task on; again after one has been found to take too much and others are started.
+  func beginDiskWatch() {
+    guard diskWatch == nil, let limit = plan.group.ephemeralDisk?.sizeMB, limit > 0 else { return }
+    diskWatch = watchDisk(limitMB: limit)
+  }
+
+  /// All tasks end as failed: they share what is taken, and whose it is cannot be told.
+  func diskExceeded(used: UInt64?, limitMB: Int) {
+    diskWatch = nil
+    guard !isDestroyed else { return }
+    log.warn(
+      "more disk is taken than ephemeral_disk allows", (key: "MiB", value: used.map { "\($0 >> 20)" } ?? "unknown"))
+    for name in machine.order where handles[name] != nil {
+      handle(.task(name, .kill(event: .diskExceeded(used: used, limitMB: limitMB, at: Moment.now.wall), fails: true)))
+    }
+  }
+
+  func isStillOurs(_ name: String, _ handle: TaskHandle) -> Bool {
+    !isDestroyed && handles[name]?.id == handle.id
+  }
+
+  func ended(_ name: String, _ handle: TaskHandle, _ outcome: TaskOutcome) {
+    guard isStillOurs(name, handle) else { return }
+    self.handle(.task(name, .exited(outcome)))
+  }
+
+  package func send(_ signal: String, to name: String) async {
+    guard let handle = handles[name], let driver = driver(of: name) else { return }
+    let stopSignal: Int32? = handle.stopSignal > 0 ? Int32(exactly: handle.stopSignal) : SignalNames.number("SIGTERM")
+    guard let number = signal.isEmpty ? stopSignal : SignalNames.number(signal), number != 0 else { return }
+    do throws(DriverError) {
+      if machine.members[name]?.machine.phase == .killing {
+        try await driver.stop(handle, signal: number)
+      } else {
+        try await driver.signal(handle, number)
+      }
+    } catch {
+      // It may have ended meanwhile, which is what a kill signal is for.
+      log.debug("signal a task, ignoring", (key: "task", value: name), (key: "error", value: error.message))
+    }
+  }
+
+  func killAll(_ name: String) async {
+    guard let handle = handles[name], let driver = driver(of: name) else { return }
+    do throws(DriverError) {
+      try await driver.kill(handle)
+    } catch {
+      log.warn("failed to kill a task", (key: "task", value: name), (key: "error", value: error.message))
+    }
+  }
+
+  /// Lets the driver forget an ended attempt, after its end is in the database.
+  package func destroy(_ handle: TaskHandle, of name: String, _ driver: any TaskDriver) async {
+    await context.cores.left(handle.id)
+    do {
+      try await context.store.write(storedState)
+      try await driver.destroy(handle)
+    } catch {
+      // The next agent finds the attempt, sees that it is done with, and does this again.
+      log.debug("forget an ended task, ignoring", (key: "task", value: name), (key: "error", value: "\(error)"))
+    }
+  }
+
+  private func details(of task: JobTask) -> TaskDetails {
+    var details = TaskDetails()
+    details.job = (plan.job.id, plan.job.name ?? "", plan.job.parentID ?? "", plan.job.namespace ?? "")
+    details.group = plan.group.name
+    details.node = (context.nodeValues["node.unique.id"] ?? "", context.nodeValues["node.unique.name"] ?? "")
+    details.ports = plan.ports(visibleTo: task).map {
+      TaskDetails.Port(label: $0.label, hostIP: $0.hostIP, number: $0.hostPort, to: $0.to)
+    }
+    details.address = results.network?.status.address ?? ""
+    details.killTimeout = min(task.killTimeout ?? .seconds(5), context.configuration.maxKillTimeout).count
+    details.namesKillSignal = !task.killSignal.isEmpty
+    return details
+  }
+}

@@ -1,0 +1,40 @@
+internal import Drivers
+internal import Linux
+internal import Workload
+
+/// The secrets of a task that sees the host's file system. Nothing is mounted on the host for a task, so its `secrets` is a
+/// link to `<tmpfs>/serai-tasks-<uid>/<allocation id>/<task>/secrets`. Links beside that directory keep paths such as
+/// `secrets/../local` and `secrets/../../alloc` leading where they would without the link.
+struct LinkedSecrets: Sendable {
+  private static let memory: HostMemory = HostMemory("tasks", permissions: 0o711)
+
+  let directories: TaskDirectories
+
+  private var allocation: String { String(directories.allocation.pathSegments.last ?? "") }
+  private var task: String { String(directories.task.pathSegments.last ?? "") }
+
+  /// Makes sure that the directory in memory is there.
+  /// - Returns: nil if the task already has a directory on disk, as one that an earlier release started has.
+  func ensure() throws(SystemError) -> (secrets: SecretsMount, isNew: Bool)? {
+    if (try? FileStatus.of(directories.secrets, followLink: false))?.kind == .directory { return nil }
+    let rootPath: String = try Self.memory.path(creating: true)
+    let root = try FileDescriptor.open(rootPath, [.readOnly, .directory, .noFollow])
+    let shared = try root.ensureDirectory(allocation)
+    let own = try shared.ensureDirectory(task)
+    try root.setPermissions(0o711)
+    try shared.setPermissions(0o711)
+    try own.setPermissions(0o711)
+    try shared.ensureLink("alloc", to: directories.shared)
+    for name in ["local", "tmp"] { try own.ensureLink(name, to: directories.task + "/" + name) }
+    let isNew: Bool = !own.has("secrets")
+    let secrets = try own.ensureDirectory("secrets", permissions: 0o700)
+    return (SecretsMount(directory: secrets, at: "\(rootPath)/\(allocation)/\(task)/secrets"), isNew)
+  }
+
+  /// Deletes the secrets of all tasks of the allocation.
+  func removeAll() throws(SystemError) {
+    // Most nodes have never had any.
+    guard let root = try? Self.memory.path(creating: false) else { return }
+    try Files.removeTree(root + "/" + allocation)
+  }
+}

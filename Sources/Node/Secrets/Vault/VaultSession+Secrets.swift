@@ -1,0 +1,68 @@
+internal import Codec
+internal import Lifecycle
+internal import Model
+internal import VaultAPI
+
+extension VaultSession {
+  /// The current value of a secret: the previous one if that is still good or can be renewed, and otherwise a new one.
+  /// - Parameter waits: whether to sleep until the previous one is due.
+  func secret(_ request: SecretRequest, after previous: VaultGrant?, waits: Bool) async throws(VaultError) -> VaultGrant
+  {
+    if let previous, waits {
+      await wait(for: previous.lease) { $0.login.generation != previous.generation }
+      // Such a task needed its secrets only to start, and gets another token only when it starts again.
+      while block.allowTokenExpiration == true, state.login.lease.hasExpired, !Task.isCancelled {
+        await wait(for: Lease()) { !$0.login.lease.hasExpired }
+      }
+    }
+    if Task.isCancelled { throw VaultError("nothing needs the secret any more") }
+    let state = state
+    if var known = state.secrets[request.key], !known.lease.hasExpired {
+      known.generation = state.login.generation
+      if !known.lease.isDue { return known }
+      do throws(VaultError) {
+        if let renewed = try await renew(known) { return remember(renewed, for: request) }
+      } catch {
+        // 400 is Vault's answer to a lease that is gone. A 403 is waited out for as long as the lease allows.
+        guard error.status == 400 || error.isPastMaximumTTL || error.isRefusal && known.lease.isNearlyOver else {
+          throw noting(error, state)
+        }
+      }
+    }
+    return remember(try await fetch(request).grant, for: request)
+  }
+
+  /// Asks Vault, whatever is known.
+  func fetch(_ request: SecretRequest) async throws(VaultError) -> (grant: VaultGrant, mount: KVMount?) {
+    let (state, start) = (state, Moment.now)
+    guard !state.token.isEmpty else { throw VaultError("the task has no token yet") }
+    do throws(VaultError) {
+      let (response, mount) = try await client.fetch(request, token: state.token, namespace: namespace)
+      let isStatic = request.operation == .list || request.operation == .read && mount != nil
+      return (VaultGrant(response, isStatic: isStatic, generation: state.login.generation, at: start), mount)
+    } catch {
+      throw noting(error, state)
+    }
+  }
+
+  private func remember(_ grant: VaultGrant, for request: SecretRequest) -> VaultGrant {
+    change { state in
+      state.secrets = state.secrets.filter { !$0.value.lease.hasExpired }
+      // The token may have been replaced while Vault was asked.
+      let isCurrent = !grant.isLeased || grant.generation == state.login.generation
+      state.secrets[request.key] = grant.isGenerated && isCurrent ? grant : nil
+    }
+    return grant
+  }
+
+  /// Has the token replaced at once if Vault says that it is invalid.
+  private func noting(_ error: VaultError, _ asked: State) -> VaultError {
+    if error.isInvalidToken { change { if $0.token == asked.token { $0.isRejected = true } } }
+    return error
+  }
+}
+
+extension Lease {
+  /// Half of the time between renewal and expiry has passed.
+  fileprivate var isNearlyOver: Bool { Moment.now.steady >= renewal + Nanoseconds((expiry - renewal).count / 2) }
+}

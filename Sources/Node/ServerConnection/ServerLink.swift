@@ -1,0 +1,455 @@
+package import Codec
+internal import Linux
+package import Log
+package import Model
+package import Transport
+
+/// This client's way to the servers: one connection at a time, registered, with heartbeats and the stream of
+/// allocations over it; when it breaks, the next server is tried. Tasks do not notice.
+package actor ServerLink {
+  /// What the link needs of the client.
+  package struct Client: Sendable {
+    /// The node as it is to be registered now.
+    package var node: @Sendable () async -> Node
+
+    /// Takes one message of the stream; returns when it is dealt with.
+    package var received: @Sendable (NodeAllocationsMessage) async -> Void
+    package var updates: UpdateQueue
+    /// Whether the node has allocations, which end when it registers at servers that don't know them.
+    var hasAllocations: @Sendable () async -> Bool
+    /// Told when servers were reached, and when they are not any more.
+    var isReached: @Sendable (Bool) async -> Void
+    /// The introduction token, or "".
+    var introductionToken: @Sendable () async -> String = { "" }
+
+    package init(
+      node: @escaping @Sendable () async -> Node, received: @escaping @Sendable (NodeAllocationsMessage) async -> Void,
+      updates: UpdateQueue, hasAllocations: @escaping @Sendable () async -> Bool,
+      isReached: @escaping @Sendable (Bool) async -> Void,
+      introductionToken: @escaping @Sendable () async -> String = { "" }
+    ) {
+      (self.node, self.received, self.updates, self.hasAllocations, self.isReached, self.introductionToken) = (
+        node, received, updates, hasAllocations, isReached, introductionToken
+      )
+    }
+
+  }
+
+  /// Every request carries it.
+  package nonisolated let identity: NodeIdentity
+  private let endpoint: RPCEndpoint
+  private let client: Client
+  private let log: Logger
+  /// This start of the agent, for servers that know another client with the same identity.
+  private let process: Identifier
+  /// The configured ones and those that the servers told of, in the order in which they are tried.
+  private var servers: [String]
+  private var configured: Set<String>
+  /// Servers that were not known when this client chose its own.
+  private var fresh: Set<String> = []
+  /// Servers that did not know this node, since it was registered last.
+  private var strangers: Set<String> = []
+  private var registered: RPCConnection?
+  /// To a server that answered while this client was registered nowhere.
+  private var makeshift: RPCConnection?
+  /// Whether any server has answered since the agent began.
+  package private(set) var hasFoundServer = false
+  /// What the servers granted last and when, by the monotonic clock in nanoseconds.
+  package private(set) var heartbeat: (ttl: Nanoseconds, at: Int64)?
+  /// Whether the servers had ACLs on when they last answered.
+  package private(set) var enforcesACLs: Bool = false
+  /// What the servers said of this node last.
+  package private(set) var standing: (status: NodeStatus, isIneligible: Bool) = (.initializing, false)
+  private var waiters: [UInt64: CheckedContinuation<RPCConnection?, Never>] = [:]
+  private var nextWaiter: UInt64 = 0
+  /// Calls that wait for something to happen.
+  private var blockingCalls = 0
+  private var work: [Task<Void, Never>] = []
+  /// The pause before the next attempt at a connection.
+  private var pause: Task<Void, Never>?
+  private var isClosed = false
+
+  /// How long one call may take.
+  package static let callTimeout = Duration.seconds(10)
+  /// How long a heartbeat and a connection may take: a server that does not answer must be left long before the node
+  /// counts as lost.
+  static let beatTimeout = Duration.seconds(3)
+  /// How long a server may say nothing before the next one is asked, too.
+  static let hedgeDelay = Duration.milliseconds(200)
+  /// Pauses between attempts at a connection grow from the first to the second, then stay.
+  static let retryDelays = (first: Duration.milliseconds(250), longest: Duration.seconds(15))
+
+  package init(endpoint: RPCEndpoint, servers: [String], identity: NodeIdentity, client: Client, log: Logger) {
+    (self.endpoint, self.identity) = (endpoint, identity)
+    let complete = servers.map(ServerLink.withPort)
+    self.servers = complete
+    configured = Set(complete)
+    self.client = client
+    self.log = log
+    var generator = SystemRandomNumberGenerator()
+    process = Identifier(using: &generator)
+  }
+
+  /// An address as the servers themselves tell it: one that is configured without its port would count as two servers.
+  /// What is no address stays as it is, and is complained of when it is tried.
+  static func withPort(_ address: String) -> String {
+    guard let (host, port) = try? Resolver.split(address) else { return address }
+    return hostPort(host, port)
+  }
+
+  package nonisolated var credentials: (node: Identifier, secretID: Identifier) { (identity.id, identity.secretID) }
+
+  package func start() {
+    work = [Task { await keepConnected() }, Task { await sendUpdates() }]
+  }
+
+  /// Ends the connection; nothing is sent any more.
+  package func close() async {
+    isClosed = true
+    client.updates.close()
+    for task in work { task.cancel() }
+    pause?.cancel()
+    for connection in [registered, makeshift] {
+      connection?.close(RPCError(.unavailable, "the client agent is shutting down"))
+    }
+    lost()
+    wakeWaiters(nil)
+  }
+
+  /// The server this client is registered at now, nil while there is none.
+  package var server: String? { registered?.remoteAddress }
+  package var knownServers: [String] { servers }
+
+  /// Knows these servers and no others from now on, and leaves one that is not among them. One of them must answer: a node
+  /// that knows no way to any server would never hear of a better list.
+  package func use(_ addresses: [String]) async throws(RPCError) {
+    var complete: [String] = []
+    for address in addresses {
+      let (host, port) = try Resolver.split(address)
+      complete.append(hostPort(host, port))
+    }
+    let probe: RPCConnection
+    do throws(RPCError) {
+      probe = try await endpoint.connect(
+        toAnyOf: complete, hedgeDelay: Self.hedgeDelay, timeout: Self.beatTimeout
+      ).connection
+    } catch {
+      throw RPCError(.invalid, "none of these servers answers, so nothing was changed: \(error.message)")
+    }
+    probe.close(RPCError(.cancelled, "it was only asked whether it is there"))
+    servers = complete
+    configured = Set(complete)
+    fresh = []
+    log.info("the list of servers was replaced", (key: "servers", value: complete.joined(separator: ",")))
+    if let registered, !complete.contains(registered.remoteAddress) {
+      registered.close(RPCError(.cancelled, "the list of servers was replaced"))
+    }
+  }
+
+  /// Tries servers that were found elsewhere, at once if any is new. They stay until the servers' own list lacks them.
+  package func add(found addresses: [String], in source: String = "Consul") {
+    let new = addresses.filter { !servers.contains($0) }.shuffled()
+    if new.isEmpty { return }
+    log.info("found servers in \(source)", (key: "servers", value: new.joined(separator: ",")))
+    servers = new + servers
+    pause?.cancel()
+  }
+
+  /// A registered connection; waits at most `timeout` for one.
+  package func connection(timeout: Duration) async throws(RPCError) -> RPCConnection {
+    // One that was lost a moment ago may still stand here.
+    if let registered, !registered.isClosed { return registered }
+    if isClosed { throw RPCError(.unavailable, "this agent is shutting down") }
+    let number = nextWaiter
+    nextWaiter += 1
+    let timer = Task { [weak self] in
+      do { try await Task.sleep(for: timeout) } catch { return }
+      await self?.giveUpWaiting(number)
+    }
+    let found: RPCConnection? = await withCheckedContinuation { waiters[number] = $0 }
+    timer.cancel()
+    guard let found else {
+      throw RPCError(.unavailable, "no server is reachable: tried \(servers.joined(separator: ", "))")
+    }
+    return found
+  }
+
+  /// A connection to any server that answers: without a leader this client is registered nowhere, and they still tell what
+  /// they know.
+  package func anyConnection() async throws(RPCError) -> RPCConnection {
+    if let known = usableConnection { return known }
+    let made = try await endpoint.connect(
+      toAnyOf: servers, hedgeDelay: Self.hedgeDelay, timeout: Self.beatTimeout
+    ).connection
+    // Another request may have been quicker.
+    if let known = usableConnection {
+      made.close()
+      return known
+    }
+    makeshift = made
+    return made
+  }
+
+  private var usableConnection: RPCConnection? {
+    if let registered, !registered.isClosed { return registered }
+    if let makeshift, !makeshift.isClosed { return makeshift }
+    return nil
+  }
+
+  private func giveUpWaiting(_ number: UInt64) { waiters.removeValue(forKey: number)?.resume(returning: nil) }
+
+  private func wakeWaiters(_ connection: RPCConnection?) {
+    for waiter in waiters.values { waiter.resume(returning: connection) }
+    waiters = [:]
+  }
+
+  // MARK: - Connection
+
+  private func keepConnected() async {
+    var delay = Self.retryDelays.first
+    while !isClosed {
+      var wasRegistered = false
+      do {
+        try await serveOneConnection {
+          delay = Self.retryDelays.first
+          wasRegistered = true
+        }
+        continue
+      } catch {
+        if isClosed { return }
+        if let error = error as? RPCError, error.code == .cancelled {
+          log.info("going to another server", (key: "reason", value: error.message))
+        } else if let error = error as? RPCError, error.code == .unauthenticated {
+          log.error(
+            "the servers refuse this node: write the output of `serai node intro create` to client/intro_token.jwt in its "
+              + "data directory", (key: "error", value: error.message))
+        } else if let error = error as? RPCError, error.code == .permissionDenied {
+          log.error(
+            "the servers refuse this node: if its data directory was copied from another node, delete it here",
+            (key: "error", value: error.message))
+          delay = Self.retryDelays.longest
+        } else {
+          log.warn("no server is reachable: tasks keep running, retrying", (key: "error", value: "\(error)"))
+        }
+      }
+      lost()
+      await client.isReached(false)
+      // The server that failed is asked last from now on.
+      if !servers.isEmpty { servers.append(servers.removeFirst()) }
+      // Another server is there to take over from one that was lost: at once.
+      if wasRegistered, servers.count > 1 { continue }
+      let jitter = Double.random(in: 0.5..<1)
+      pause = Task { [delay] in try? await Task.sleep(for: delay * jitter) }
+      await pause?.value
+      delay = min(delay * 2, longestDelay)
+    }
+  }
+
+  /// Whoever leads after an outage waits for every node as long as it granted a heartbeat: this one is back in half of that.
+  private var longestDelay: Duration {
+    guard let heartbeat else { return Self.retryDelays.longest }
+    return max(Self.retryDelays.first, min(Self.retryDelays.longest, .nanoseconds(heartbeat.ttl.count / 2)))
+  }
+
+  /// Connects to the first server that answers, registers and serves until something breaks. Returns only from a server that
+  /// does not know this node, when another one is to be asked at once.
+  private func serveOneConnection(onRegistered: () -> Void) async throws {
+    guard !servers.isEmpty else {
+      throw RPCError(.invalid, "no servers are known yet: they come from client.servers, retry_join or Consul")
+    }
+    let (address, connection) = try await connectStrangersLast()
+    hasFoundServer = true
+    // Those before it did not answer: they come last from now on.
+    if let place = servers.firstIndex(of: address) { servers = Array(servers[place...] + servers[..<place]) }
+    defer { connection.close(RPCError(.unavailable, "the client goes to another server")) }
+    let node = await client.node()
+    let hasCluster = await client.hasAllocations() || heartbeat != nil
+    let answer: NodeHeartbeatResponse
+    do {
+      answer = try await register(
+        node, over: connection, onlyIfKnown: hasCluster && servers.count > 1 && !strangers.contains(address))
+    } catch let error as RPCError where error.code == .notFound {
+      strangers.insert(address)
+      log.warn(
+        "a server does not know this node: asking the others first. If it is another cluster's, take it out of client.servers",
+        (key: "server", value: address))
+      return
+    }
+    strangers = []
+    onRegistered()
+    isNow(connection)
+    // A change while the registration was on its way, such as Vault's first answer, had no connection to be told over.
+    if await client.node() != node { await registerAgain() }
+    await client.isReached(true)
+    log.info("registered", (key: "server", value: address), (key: "node_id", value: node.id.description))
+    try await withThrowingTaskGroup(of: Void.self) { group in
+      group.addTask { try await self.beat(node.id, over: connection, every: answer.heartbeatTTL) }
+      group.addTask { try await self.watch(node.id, over: connection) }
+      // The first to fail takes the connection with it.
+      defer { group.cancelAll() }
+      try await group.next()
+    }
+  }
+
+  /// A server that does not know this node may have lost its data and made a cluster of its own, where every task would end. It
+  /// is believed only when no other one answers, or all that do say the same.
+  private func connectStrangersLast() async throws(RPCError) -> (address: String, connection: RPCConnection) {
+    let others = servers.filter { !strangers.contains($0) }
+    if !strangers.isEmpty,
+      let found = try? await endpoint.connect(toAnyOf: others, hedgeDelay: Self.hedgeDelay, timeout: Self.beatTimeout)
+    {
+      return found
+    }
+    return try await endpoint.connect(toAnyOf: servers, hedgeDelay: Self.hedgeDelay, timeout: Self.beatTimeout)
+  }
+
+  private func isNow(_ connection: RPCConnection) {
+    registered = connection
+    makeshift?.close(RPCError(.unavailable, "the client is registered at a server again"))
+    makeshift = nil
+    wakeWaiters(connection)
+  }
+
+  private func lost() { registered = nil }
+
+  private func register(_ node: Node, over connection: RPCConnection, onlyIfKnown: Bool = false) async throws
+    -> NodeHeartbeatResponse
+  {
+    var request = NodeRegisterRequest(node: node, secretID: identity.secretID, process: process)
+    request.onlyIfKnown = onlyIfKnown
+    request.introductionToken = await client.introductionToken()
+    let answer: NodeHeartbeatResponse = try await Self.call(ClientRPC.register, request, over: connection)
+    learn(answer.servers)
+    heard(answer)
+    if answer.checkInterval > .zero {
+      // A server whose process stands still is left for another one within a second.
+      let interval = Duration.nanoseconds(answer.checkInterval.count)
+      connection.setKeepAlive(interval: interval, timeout: max(interval, .milliseconds(400)))
+    }
+    return answer
+  }
+
+  private func heard(_ answer: NodeHeartbeatResponse) {
+    heartbeat = (answer.heartbeatTTL, Clock.monotonicNanoseconds)
+    enforcesACLs = answer.enforcesACLs
+    standing = (answer.status, answer.isIneligible)
+  }
+
+  /// Tells the servers that something about the node has changed; without a connection the next one does.
+  /// - Returns: whether they were told now.
+  @discardableResult package func registerAgain() async -> Bool {
+    guard let registered else { return false }
+    do {
+      _ = try await register(await client.node(), over: registered)
+      return true
+    } catch {
+      log.warn("failed to report a change of this node, ignoring", (key: "error", value: "\(error)"))
+      return false
+    }
+  }
+
+  /// Takes over the list of those that are there now; one that has moved or gone is not asked for ever.
+  private func learn(_ addresses: [String]) {
+    guard !addresses.isEmpty else { return }
+    let new = addresses.filter { !servers.contains($0) }.shuffled()
+    servers = servers.filter { configured.contains($0) || addresses.contains($0) } + new
+    fresh = fresh.union(new).intersection(servers)
+  }
+
+  /// Whether this client is to go to a server that is new to it: with the chance that gives every server the same number of
+  /// clients, and only while nothing is on its way but the stream of allocations and what waits. That server is then the next one.
+  private func movesToFreshServer(from connection: RPCConnection) -> Bool {
+    defer { fresh = [] }
+    guard let chosen = fresh.randomElement(), Int.random(in: 0..<servers.count) < fresh.count,
+      connection.streamCount <= 1 + blockingCalls
+    else { return false }
+    servers.removeAll { $0 == chosen }
+    servers.insert(chosen, at: min(1, servers.count))
+    return true
+  }
+
+  private func beat(_ node: Identifier, over connection: RPCConnection, every ttl: Nanoseconds) async throws {
+    var ttl = ttl
+    while true {
+      // Between a half and two thirds of what the server grants: one lost heartbeat is no lost node, and nodes that
+      // registered together do not beat together.
+      let share = Double.random(in: 0.5..<0.67)
+      try await Task.sleep(for: .seconds(max(ttl.seconds, 1) * share))
+      let request = NodeUpdateStatusRequest(nodeID: node, secretID: identity.secretID)
+      let answer: NodeHeartbeatResponse
+      do {
+        let timeout: Duration = Self.beatTimeout + connection.retransmissionAllowance
+        answer = try await Self.call(ClientRPC.updateStatus, request, over: connection, timeout: timeout)
+      } catch let error as RPCError where error.code == .notFound {
+        log.info("the servers do not know this node any more, registering again")
+        answer = try await register(await client.node(), over: connection)
+      }
+      learn(answer.servers)
+      heard(answer)
+      if movesToFreshServer(from: connection) {
+        throw RPCError(.cancelled, "another server takes its share of the clients")
+      }
+      ttl = answer.heartbeatTTL
+    }
+  }
+
+  private func watch(_ node: Identifier, over connection: RPCConnection) async throws {
+    var request = NodeWatchAllocationsRequest(nodeID: node, secretID: identity.secretID)
+    request.acceptsSharedJobs = true
+    let stream = try await connection.openStream(
+      method: ClientRPC.watchAllocations, body: Binary.encode(request))
+    defer { stream.cancel() }
+    var reader = ClientRPC.FrameReader()
+    var jobs = SharedJobReceiver()
+    while let bytes = try await stream.read() {
+      reader.append(bytes)
+      while let message = try reader.next(NodeAllocationsMessage.self) {
+        await client.received(try jobs.resolve(message))
+      }
+    }
+    throw RPCError(.unavailable, "\(connection.remoteAddress) ended the stream of allocations")
+  }
+
+  // MARK: - Updates
+
+  private func sendUpdates() async {
+    while let updates = await client.updates.take() {
+      var sent = false
+      while !sent, !isClosed {
+        do {
+          let connection = try await connection(timeout: .seconds(3600))
+          let node = await client.node()
+          let request = NodeUpdateAllocationsRequest(nodeID: node.id, secretID: identity.secretID, updates: updates)
+          let _: NodeUpdateAllocationsResponse = try await Self.call(
+            ClientRPC.updateAllocations, request, over: connection)
+          client.updates.confirm(updates)
+          sent = true
+        } catch {
+          if isClosed { return }
+          log.warn("failed to send allocation updates, will retry", (key: "error", value: "\(error)"))
+          client.updates.putBack(updates)
+          do { try await Task.sleep(for: Self.retryDelays.first) } catch { return }
+          break
+        }
+      }
+    }
+  }
+
+  /// A call whose answer may wait for something to happen: it keeps this client from no other server.
+  package func blockingCall<Request: Record, Answer: Record>(
+    _ method: String, _ request: Request, timeout: Duration
+  ) async throws -> Answer {
+    let connection = try await connection(timeout: .seconds(5))
+    blockingCalls += 1
+    defer { blockingCalls -= 1 }
+    return try await Self.call(method, request, over: connection, timeout: timeout)
+  }
+
+  /// One call with records.
+  package static func call<Request: Record, Answer: Record>(
+    _ method: String, _ request: Request, over connection: RPCConnection, timeout: Duration = callTimeout
+  ) async throws -> Answer {
+    let bytes = try await connection.call(method: method, body: Binary.encode(request), timeout: timeout)
+    return try Binary.decode(Answer.self, from: bytes)
+  }
+}

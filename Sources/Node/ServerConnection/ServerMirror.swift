@@ -1,0 +1,113 @@
+internal import Synchronization
+package import Workload
+
+/// A part of the servers' state of which a client keeps a copy.
+package protocol MirroredContents: Sendable {
+  associatedtype Response: Sendable
+
+  /// Empty.
+  init()
+  /// Grows with each change.
+  var index: UInt64 { get }
+  static func index(of response: Response) -> UInt64
+  /// Takes over what has changed.
+  mutating func apply(_ response: Response)
+}
+
+/// Keeps a copy current with a single blocking query, from its first use on.
+package final class ServerMirror<Contents: MirroredContents>: Sendable {
+  package typealias Fetch = @Sendable (_ index: UInt64, _ wait: Duration) async throws(ClientError) -> Contents.Response
+
+  private struct State {
+    var contents: Contents?
+    /// Why the copy may be out of date.
+    var problem: ClientError?
+    var following: Task<Void, Never>?
+    var waiters: [Int: AsyncStream<Void>.Continuation] = [:]
+    var lastWaiter: Int = 0
+  }
+
+  /// How long a server waits for news before it answers all the same.
+  private static var wait: Duration { .seconds(60) }
+  /// Fewer failures in a row are what a change of servers causes.
+  private static var toleratedFailures: Int { 2 }
+
+  private let fetch: Fetch
+  private let pause: Duration
+  private let state: Mutex<State> = Mutex(State())
+
+  /// - Parameter pause: between two queries, so that a burst of changes costs the servers few answers.
+  package init(pause: Duration, fetch: @escaping Fetch) { (self.pause, self.fetch) = (pause, fetch) }
+
+  /// Nil until the servers have answered for the first time.
+  package var contents: Contents? {
+    start()
+    return state.withLock { $0.contents }
+  }
+
+  /// Begins to follow the servers, unless it does so already.
+  package func start() {
+    state.withLock { state in
+      if state.following == nil { state.following = Task { await follow() } }
+    }
+  }
+
+  package func stop() { state.withLock { $0.following }?.cancel() }
+
+  /// The copy as soon as its index is not `index`, or as it is after `wait`.
+  /// - Throws: while the servers cannot be asked.
+  package func contents(after index: UInt64, wait: Duration) async throws(ClientError) -> Contents {
+    start()
+    let (news, continuation) = AsyncStream<Void>.makeStream()
+    let number = state.withLock { state in
+      state.lastWaiter += 1
+      state.waiters[state.lastWaiter] = continuation
+      if state.problem != nil || state.contents.map({ $0.index != index }) == true { continuation.finish() }
+      return state.lastWaiter
+    }
+    let timer = Task {
+      // Cancelled when the news comes first.
+      try? await Task.sleep(for: wait)
+      continuation.finish()
+    }
+    for await _ in news {}
+    timer.cancel()
+    return try state.withLock { state throws(ClientError) in
+      state.waiters[number] = nil
+      if let problem = state.problem { throw problem }
+      guard let contents = state.contents else { throw ClientError(.conflict, "no server has answered yet") }
+      return contents
+    }
+  }
+
+  private func follow() async {
+    var (contents, known, failures) = (Contents(), UInt64(0), 0)
+    while !Task.isCancelled {
+      do throws(ClientError) {
+        let response = try await fetch(known, failures == 0 && known > 0 ? Self.wait : .zero)
+        failures = 0
+        if Contents.index(of: response) < known {
+          // This server is behind, or the cluster is a new one. It answers a first query only when it is current.
+          known = 0
+        } else {
+          contents.apply(response)
+          known = Contents.index(of: response)
+          publish { ($0.contents, $0.problem) = (contents, nil) }
+        }
+      } catch {
+        failures += 1
+        if failures > Self.toleratedFailures { publish { $0.problem = error } }
+      }
+      // Spaces the queries; the jitter keeps clients from asking together.
+      try? await Task.sleep(for: (failures == 0 ? pause : .seconds(1)) * Double.random(in: 0.5...1.5))
+    }
+  }
+
+  private func publish(_ change: (inout State) -> Void) {
+    let waiters = state.withLock { state in
+      change(&state)
+      return state.waiters.values
+    }
+    for waiter in waiters { waiter.finish() }
+  }
+}

@@ -1,0 +1,111 @@
+package import Codec
+package import Model
+internal import Synchronization
+
+/// What the servers have to be told about allocations, the latest word on each. What somebody may be waiting for goes out at
+/// once, with all that waits; mere events wait a moment for company.
+package final class UpdateQueue: Sendable {
+  private struct State {
+    var waiting: [Identifier: AllocationClientUpdate] = [:]
+    /// In order of their first change.
+    var order: [Identifier] = []
+    /// Of which the servers have not confirmed the latest word: it waits or is on its way.
+    var unconfirmed: Set<Identifier> = []
+    /// What waits is to go now.
+    var isDue = false
+    /// It will be, in a moment.
+    var isTimed = false
+    var taker: CheckedContinuation<Void, Never>?
+    var isClosed = false
+
+    /// Whoever is to be woken.
+    mutating func becomeDue() -> CheckedContinuation<Void, Never>? {
+      isDue = true
+      return taker.take()
+    }
+  }
+
+  private let state = Mutex(State())
+  /// How long events wait.
+  private let batchInterval: Duration
+
+  package init(batchInterval: Duration = .milliseconds(50)) { self.batchInterval = batchInterval }
+
+  /// Replaces what waits for the same allocation.
+  package func put(_ update: AllocationClientUpdate, atOnce: Bool = true) {
+    let (taker, isFirst) = state.withLock { state in
+      if state.waiting.updateValue(update, forKey: update.id) == nil { state.order.append(update.id) }
+      state.unconfirmed.insert(update.id)
+      if atOnce { return (state.becomeDue(), false) }
+      if state.isDue || state.isTimed { return (nil, false) }
+      state.isTimed = true
+      return (nil, true)
+    }
+    taker?.resume()
+    guard isFirst else { return }
+    Task { [weak self, batchInterval] in
+      try? await Task.sleep(for: batchInterval)
+      self?.state.withLock { state in
+        state.isTimed = false
+        return state.order.isEmpty ? nil : state.becomeDue()
+      }?.resume()
+    }
+  }
+
+  /// Takes back what could not be sent, unless something newer waits.
+  func putBack(_ updates: [AllocationClientUpdate]) {
+    state.withLock { state in
+      for update in updates where state.waiting[update.id] == nil {
+        state.waiting[update.id] = update
+        state.order.append(update.id)
+      }
+      state.isDue = true
+    }
+  }
+
+  /// The servers have these.
+  func confirm(_ updates: [AllocationClientUpdate]) {
+    state.withLock { state in
+      for update in updates where state.waiting[update.id] == nil { state.unconfirmed.remove(update.id) }
+    }
+  }
+
+  /// Whether the servers know all that this client has to say of an allocation.
+  package func isConfirmed(_ id: Identifier) -> Bool { state.withLock { !$0.unconfirmed.contains(id) } }
+
+  /// Everything that waits, at most `limit` allocations; waits until there is something due. Nil when the queue is closed.
+  /// One taker at a time.
+  package func take(limit: Int = 1000) async -> [AllocationClientUpdate]? {
+    while true {
+      let taken = state.withLock { state -> [AllocationClientUpdate]? in
+        if state.isClosed { return nil }
+        if !state.isDue { return [] }
+        let ids = state.order.prefix(limit)
+        state.order.removeFirst(ids.count)
+        state.isDue = !state.order.isEmpty
+        return ids.compactMap { state.waiting.removeValue(forKey: $0) }
+      }
+      guard let taken else { return nil }
+      if !taken.isEmpty { return taken }
+      await withCheckedContinuation { continuation in
+        let ready = state.withLock { state in
+          if state.isClosed || state.isDue { return true }
+          state.taker = continuation
+          return false
+        }
+        if ready { continuation.resume() }
+      }
+    }
+  }
+
+  /// Ends the taker.
+  package func close() {
+    let taker = state.withLock { state in
+      state.isClosed = true
+      return state.taker.take()
+    }
+    taker?.resume()
+  }
+
+  package var isEmpty: Bool { state.withLock { $0.order.isEmpty } }
+}

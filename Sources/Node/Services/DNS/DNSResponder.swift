@@ -1,0 +1,123 @@
+internal import DNS
+internal import Linux
+internal import ServerConnection
+internal import Synchronization
+
+/// Decides what a DNS query is answered with: from the catalog, by another name server, or with a refusal.
+final class DNSResponder: Sendable {
+  /// A response, or the work that makes it.
+  enum Reply: Sendable {
+    case none
+    case ready([UInt8])
+    /// It blocks, and must run in the host's network namespace.
+    case later(@Sendable () -> [UInt8])
+  }
+
+  /// How long the first query waits for the catalog.
+  private static let catalogWait: Duration = .seconds(3)
+
+  private let catalog: BuiltInCatalog?
+  /// The one that answered last comes first.
+  private let servers: Mutex<[String]>
+
+  /// - Parameters:
+  ///   - catalog: nil passes the domain `consul` on like any other.
+  ///   - servers: where other names are asked for; without any they are refused.
+  init(catalog: BuiltInCatalog?, forwardingTo servers: [String]) {
+    self.catalog = catalog
+    self.servers = Mutex(servers)
+  }
+
+  func forward(to servers: [String]) { self.servers.withLock { $0 = servers } }
+
+  private var forwards: Bool { servers.withLock { !$0.isEmpty } }
+
+  /// Never blocks.
+  func reply(to bytes: [UInt8], isStream: Bool) -> Reply {
+    // Answering a response could start an endless exchange with another server.
+    guard let header = try? DNSMessage(headerOf: bytes), !header.flags.contains(.response) else { return .none }
+    guard let query = try? DNSMessage(parsing: bytes), query.questions.count == 1 else {
+      return .ready(header.response(.formatError).encoded())
+    }
+    guard query.opcode == 0 else { return .ready(query.response(.notImplemented).encoded()) }
+    guard let catalog, let name = CatalogName(query.questions[0].name) else {
+      guard forwards else { return .ready(query.response(.refused).encoded()) }
+      return .later { [self] in exchange(bytes, isStream: isStream) ?? query.response(.serverFailure).encoded() }
+    }
+    guard query.questions[0].recordClass == DNSQuestion.internet else {
+      return .ready(query.response(.refused).encoded())
+    }
+    let mirror = if case .node = name { catalog.nodes } else { catalog.services }
+    let limit = isStream ? DNSMessage.maximumBytes : query.datagramLimit
+    if let response = mirror.contents.map({ response(to: query, for: name, $0) }), alias(in: response) == nil {
+      return .ready(response.encoded(limit: limit))
+    }
+    return .later { [self] in
+      guard let contents = Self.firstContents(of: mirror) else { return query.response(.serverFailure).encoded() }
+      var response = response(to: query, for: name, contents)
+      if let alias = alias(in: response) { response.answers += resolve(alias) }
+      return response.encoded(limit: limit)
+    }
+  }
+
+  private func response(to query: DNSMessage, for name: CatalogName, _ contents: CatalogContents) -> DNSMessage {
+    var random = SystemRandomNumberGenerator()
+    var response = CatalogZone(region: catalog?.region ?? "", contents: contents)
+      .response(to: query, for: name, using: &random)
+    if forwards { response.flags.insert(.recursionAvailable) }
+    return response
+  }
+
+  /// Blocks until the mirror has been filled; nil if that takes too long.
+  private static func firstContents(of mirror: CatalogMirror) -> CatalogContents? {
+    if let contents = mirror.contents { return contents }
+    let done = Semaphore()
+    Task {
+      // What counts is the copy, which is read below.
+      _ = try? await mirror.contents(after: 0, wait: catalogWait)
+      done.signal()
+    }
+    done.wait()
+    return mirror.contents
+  }
+
+  /// The question that is left when a service's address is a host name. Stub resolvers do not ask it themselves.
+  private func alias(in response: DNSMessage) -> DNSQuestion? {
+    guard case .alias(let name) = response.answers.first?.content, let type = response.questions.first?.type,
+      type == .a || type == .aaaa
+    else { return nil }
+    return DNSQuestion(name, type)
+  }
+
+  /// The addresses of a host name, with the aliases that lead to them. Blocks.
+  private func resolve(_ question: DNSQuestion) -> [DNSRecord] {
+    var query = DNSMessage()
+    (query.id, query.flags, query.questions) = (.random(in: 0...UInt16.max), .recursionDesired, [question])
+    if let catalog, let name = CatalogName(question.name) {
+      let mirror = if case .node = name { catalog.nodes } else { catalog.services }
+      // Only one step, because services may name each other.
+      let answers = Self.firstContents(of: mirror).map { response(to: query, for: name, $0).answers }
+      return answers?.filter { $0.type == question.type } ?? []
+    }
+    guard let bytes = exchange(query.encoded(), isStream: false), let response = try? DNSMessage(parsing: bytes),
+      response.id == query.id
+    else { return [] }
+    return response.answers.filter { $0.type == question.type || $0.type == .cname }
+  }
+
+  /// Asks the servers in turn until one answers. Blocks.
+  private func exchange(_ query: [UInt8], isStream: Bool) -> [UInt8]? {
+    let all = servers.withLock { $0 }
+    for server in all {
+      // The asker waits five seconds in all.
+      let seconds = server == all.last ? DNSSocket.timeoutSeconds : 2
+      guard let socket = try? DNSSocket(connectedTo: server, isStream: isStream, timeoutSeconds: seconds),
+        isStream ? socket.writeMessage(query) : socket.send(query),
+        let answer = isStream ? socket.readMessage() : socket.receive()?.bytes
+      else { continue }
+      if server != all.first { forward(to: [server] + all.filter { $0 != server }) }
+      return answer
+    }
+    return nil
+  }
+}

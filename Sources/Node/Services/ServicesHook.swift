@@ -1,0 +1,128 @@
+package import Codec
+package import Hooks
+internal import Lifecycle
+package import Model
+internal import Workload
+
+/// Offers the services of the group and its tasks while those run, and runs their checks.
+package final class ServicesHook: AllocationHook {
+  package static let name: String = "group_services"
+
+  package struct State: Record {
+    package var checks: [CatalogCheck] = []
+
+    package init() {}
+    init(checks: [CatalogCheck]) { self.checks = checks }
+
+    package mutating func visit<V: FieldVisitor>(_ v: inout V) { v.field(1, "Checks", &checks) }
+  }
+
+  /// All that the job declares.
+  package private(set) var services: [PlannedService] = []
+  private var checks: CheckBoard = CheckBoard()
+  /// Those that are registered now.
+  private var offered: [PlannedService] = []
+  /// The loop of each running check, by its id.
+  private var checking: [String: Task<Void, Never>] = [:]
+
+  private let probe: ServiceProbe
+  private let consul: NodeConsul
+
+  package init(probe: ServiceProbe, consul: NodeConsul) { (self.probe, self.consul) = (probe, consul) }
+
+  package var checksPass: Bool { checks.isPassing }
+
+  package var state: State {
+    get { State(checks: checks.bequest) }
+    set { checks.inherited = newValue.checks }
+  }
+
+  /// Whether a real Consul registers the service and runs its checks, so that this hook only plans it.
+  private func isExternal(_ service: PlannedService, in context: isolated any HookContext) -> Bool {
+    service.source.isConsul
+      && consul.cluster(of: service.offered.task, service: service.source, in: context.plan) != nil
+  }
+
+  /// Plans again, because earlier hooks may have provided addresses.
+  package func prerun(in context: isolated any HookContext) async throws(HookFailure) {
+    update(in: context)
+    for service in services {
+      // `TaskServicesHook` judges those that may refer to variables from templates.
+      let waitsForTemplates =
+        context.plan.task(service.offered.task)?.templates.contains { $0.envvars == true } ?? false
+      if let problem = service.problem, !waitsForTemplates { throw .setup(problem) }
+    }
+  }
+
+  package func update(in context: isolated any HookContext) {
+    let plan: AllocationPlan = context.plan
+    let hasServices = !plan.group.services.isEmpty || plan.group.tasks.contains { !$0.services.isEmpty }
+    guard hasServices || !services.isEmpty else { return }
+    var interpolations: [String: Interpolation] = ["": context.groupEnvironment.interpolation]
+    let hasScripts = plan.group.services.contains { $0.checks.contains { $0.type == "script" } }
+    for task in plan.group.tasks where hasScripts || !task.services.isEmpty {
+      interpolations[task.name] = context.hookTask(task.name).map {
+        context.environment(of: $0, templates: true).interpolation
+      }
+    }
+    let planner = ServicePlanner(
+      plan: plan, nodeAddress: context.nodeValues["attr.unique.network.ip-address"] ?? "",
+      interpolations: interpolations, networks: context.ownNetworks)
+    services = planner.services.flatMap { isExternal($0, in: context) ? [$0] : planner.withMeshEndpoint($0) }
+    checks.expect(services.filter { !isExternal($0, in: context) }.flatMap(\.checks))
+    tasksChanged(in: context)
+    // A changed check is pending again, which the machine must know before it next judges the allocation's health.
+    context.checksWerePlanned()
+  }
+
+  package func tasksChanged(in context: isolated any HookContext) {
+    if services.isEmpty && offered.isEmpty { return }
+    let machine = context.machine
+    let valid = services.filter { $0.problem == nil && !isExternal($0, in: context) }
+    offered = valid.filter { $0.offered.task.isEmpty ? machine.offers($0.follows) : machine.serves($0.follows) }
+    let due = valid.filter { machine.serves($0.follows) }.flatMap(\.checks)
+    let (ended, begun) = checks.follow(due, allocation: context.plan.allocation.name, now: .now)
+    for id in ended { checking.removeValue(forKey: id)?.cancel() }
+    for check in begun {
+      checking[check.id] = probe.follow(check, for: HookReference(self, in: context)) {
+        $1.record($0, of: check, in: $2)
+      }
+    }
+  }
+
+  package func apply(to results: inout AllocationResults) { results.checks = checks.results }
+
+  package func apply(to update: inout AllocationClientUpdate) {
+    update.services = offered.map { service in
+      var reported = service.offered
+      reported.catalog?.checks = service.checks.map(checks.catalogCheck)
+      return reported
+    }
+  }
+
+  package func detach() { for check in checking.values { check.cancel() } }
+
+  private func record(_ outcome: CheckBoard.Outcome, of check: PlannedCheck, in context: isolated any HookContext) {
+    let before: CatalogCheck = checks.catalogCheck(check)
+    let restarts: Bool = checks.record(outcome, of: check, now: .now)
+    if check.isConsul, checks.catalogCheck(check) != before { context.hookStateChanged() }
+    context.reportChecks()
+    if restarts { context.restart(for: check, output: outcome.output) }
+  }
+}
+
+/// Plans a task's services again when its set-up has provided all variables and addresses.
+package final class TaskServicesHook: TaskHook {
+  package static let name: String = "task_services"
+
+  private let hook: ServicesHook
+
+  package init(_ services: ServicesHook) { hook = services }
+
+  package func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
+    if task.spec.services.isEmpty { return }
+    hook.update(in: context)
+    let own = hook.services.filter { $0.offered.task == task.name }
+    if let problem = own.compactMap(\.problem).first { throw .setup(problem) }
+  }
+}

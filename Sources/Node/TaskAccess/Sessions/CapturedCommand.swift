@@ -1,0 +1,40 @@
+internal import Async
+internal import Drivers
+internal import Linux
+package import Workload
+
+extension ExecSession {
+  /// So much of what a script prints is kept.
+  private static let longestOutput: Int = 4 << 10
+
+  /// Runs the command without input. The status is nil if it was killed for taking too long.
+  package func capture(timeout: Duration) async throws(ClientError) -> (status: Int?, output: String) {
+    let streams: SessionStreams
+    do throws(SystemError) {
+      streams = try SessionStreams(isTerminal: false, pid: handle.pid)
+    } catch {
+      throw ClientError(.system, "make the script's streams: \(error)")
+    }
+    await streams.closeInput()
+    let (input, output) = (streams.numbers[0], streams.numbers[1])
+    async let printed = Self.beginning(of: streams.output)
+    let ended = await withTimeout(timeout) { await execute(streams: [input, output, output]) }
+    streams.commandEnded()
+    let text = await printed
+    switch ended {
+    case nil: return (nil, text)
+    case .failure(let error): throw ClientError(.system, error.message)
+    case .success(let outcome): return (outcome.code, text)
+    }
+  }
+
+  /// Reads the stream to its end, so that the script never blocks, and keeps the first bytes.
+  private static func beginning(of stream: SessionStream) async -> String {
+    var kept: [UInt8] = []
+    while case let bytes = await stream.read(), !bytes.isEmpty {
+      kept += bytes.prefix(longestOutput - kept.count)
+      await Task.yield()
+    }
+    return String(decoding: kept, as: UTF8.self)
+  }
+}

@@ -1,0 +1,152 @@
+internal import ClientConfig
+internal import Codec
+internal import Lifecycle
+internal import Synchronization
+
+/// The queries that this node's templates depend on. Each is asked once, however many templates have it.
+final class FollowedQueries: Sendable {
+  private struct Entry { weak var followed: FollowedQuery? }
+
+  private let entries: Mutex<(byKey: [String: Entry], sweepAt: Int)> = Mutex(([:], 64))
+
+  /// The query is followed for as long as anybody holds the result.
+  func follow(_ query: any TemplateQuery, settings: TemplateSettings) -> FollowedQuery {
+    entries.withLock { entries in
+      if let followed = entries.byKey[query.key]?.followed { return followed }
+      if entries.byKey.count >= entries.sweepAt {
+        entries.byKey = entries.byKey.filter { $0.value.followed != nil }
+        entries.sweepAt = 2 * entries.byKey.count + 64
+      }
+      let followed = FollowedQuery(query, retry: settings[keyPath: query.retry])
+      entries.byKey[query.key] = Entry(followed: followed)
+      return followed
+    }
+  }
+}
+
+/// Keeps the answer to one query current, and the last good one while its source is away.
+final class FollowedQuery: Sendable {
+  /// The source has not answered since some time.
+  struct Outage: Sendable {
+    var system: String
+    var since: Moment
+    /// Why the last attempt failed.
+    var message: String
+    /// Whether the node's `attempts` are used up.
+    var isExhausted: Bool = false
+  }
+
+  /// What is known now.
+  struct Reading: Sendable {
+    /// Nil before the first one.
+    var answer: (any TemplateAnswer)?
+    /// Counts the changes of the answer's content.
+    var version: UInt64 = 0
+    var outage: Outage?
+  }
+
+  private struct State {
+    var query: any TemplateQuery
+    var reading: Reading = Reading()
+    /// Those who wait for the first answer; nil when that is over.
+    var waiters: [AsyncStream<Never>.Continuation]? = []
+  }
+
+  /// What the background tasks share with the object, which they must not keep alive.
+  private final class Shared: Sendable {
+    let state: Mutex<State>
+
+    init(_ query: any TemplateQuery) { state = Mutex(State(query: query)) }
+
+    func wakeWaiters() {
+      let waiters = state.withLock { $0.waiters.take() }
+      for waiter in waiters ?? [] { waiter.finish() }
+    }
+  }
+
+  private let shared: Shared
+  private let tasks: [Task<Void, Never>]
+
+  /// How long a rendering waits for a first answer before it counts as missing.
+  private static let patience: Duration = .seconds(5)
+  /// The longest `Retry-After` that is obeyed.
+  private static let longestRetryAfter: Duration = .seconds(60)
+
+  init(_ query: any TemplateQuery, retry: TemplateSettings.Retry) {
+    let shared = Shared(query)
+    self.shared = shared
+    tasks = [
+      Task { await Self.follow(shared, retry) },
+      Task {
+        try? await Task.sleep(for: Self.patience)
+        shared.wakeWaiters()
+      },
+    ]
+  }
+
+  deinit { for task in tasks { task.cancel() } }
+
+  /// - Parameter query: the reader's own form of the query, which is asked from now on: the credentials in an earlier
+  ///   reader's may have ended with its task.
+  func reading(by query: any TemplateQuery) -> Reading {
+    shared.state.withLock { state in
+      state.query = query
+      return state.reading
+    }
+  }
+
+  /// Returns when there is an answer, when the source fails or takes too long, or when the task is cancelled.
+  func waitForFirstAnswer() async {
+    let (stream, waiter) = AsyncStream<Never>.makeStream()
+    if shared.state.withLock({ $0.waiters?.append(waiter) }) == nil { return }
+    for await _ in stream {}
+  }
+
+  private static func follow(_ shared: Shared, _ retry: TemplateSettings.Retry) async {
+    var failures: Int = 0
+    var content: [UInt8]?
+    while !Task.isCancelled {
+      let (query, last) = shared.state.withLock { ($0.query, $0.reading) }
+      do throws(TemplateSourceError) {
+        let answer = try await fetch(query, after: last)
+        let newContent = answer.content
+        let reading = Reading(answer: answer, version: last.version + (newContent == content ? 0 : 1))
+        shared.state.withLock { $0.reading = reading }
+        shared.wakeWaiters()
+        (content, failures) = (newContent, 0)
+      } catch {
+        failures += 1
+        let outage = Outage(
+          system: query.system, since: last.outage?.since ?? .now, message: error.message,
+          isExhausted: retry.attempts > 0 && failures > retry.attempts)
+        shared.state.withLock { $0.reading.outage = outage }
+        // One failure may be chance.
+        if last.outage != nil { shared.wakeWaiters() }
+        let asked = min(error.retryAfter ?? .zero, longestRetryAfter)
+        try? await Task.sleep(for: asked + retry.pause(afterFailures: failures) * Double.random(in: 0.5...1))
+      }
+    }
+  }
+
+  private static func fetch<Query: TemplateQuery>(
+    _ query: Query, after last: Reading
+  ) async throws(TemplateSourceError) -> any TemplateAnswer {
+    try await query.fetch(after: last.answer as? Query.Answer, waits: last.outage == nil)
+  }
+}
+
+/// An answer as a rendering used it. It keeps its query followed.
+struct UsedAnswer: Sendable {
+  let query: any TemplateQuery
+  let followed: FollowedQuery
+  /// At the time of the rendering.
+  let reading: FollowedQuery.Reading
+
+  init(_ query: any TemplateQuery, _ followed: FollowedQuery) {
+    self.query = query
+    self.followed = followed
+    reading = followed.reading(by: query)
+  }
+
+  var current: FollowedQuery.Reading { followed.reading(by: query) }
+}

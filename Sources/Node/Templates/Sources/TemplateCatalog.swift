@@ -1,0 +1,129 @@
+internal import ClientConfig
+internal import Codec
+package import Model
+internal import ServerConnection
+internal import TemplateEngine
+internal import Workload
+
+/// Asks the servers what this node's templates want to know of services and variables.
+package actor TemplateCatalog {
+  private let servers: ServerLink
+  /// How many questions wait at a server for news.
+  private var waiting = 0
+
+  /// How long a server waits for news before it answers all the same.
+  private static let wait = Nanoseconds.seconds(30)
+  /// More don't wait, and are asked again every few seconds: each takes one of the calls that the connection allows, and
+  /// heartbeats need it, too.
+  private static let mostWaiting = 1024
+  private static let pollingInterval = Duration.seconds(10)
+
+  init(servers: ServerLink) {
+    self.servers = servers
+
+  }
+
+  /// - Parameters:
+  ///   - reader: whose identity reads variables.
+  ///   - index: of the last answer; 0 for none.
+  ///   - waits: whether to wait for news.
+  package func answer(
+    to query: ServerQuery, for reader: VariableReader?, since index: UInt64, waits: Bool
+  ) async throws(TemplateSourceError) -> ServerAnswer {
+    guard waits else { return try await ask(query, reader, since: index, wait: .zero) }
+    guard waiting < Self.mostWaiting else {
+      // Not all in one moment.
+      try? await Task.sleep(for: Self.pollingInterval * Double.random(in: 0.5...1))
+      return try await ask(query, reader, since: index, wait: .zero)
+    }
+    waiting += 1
+    defer { waiting -= 1 }
+    return try await ask(query, reader, since: index, wait: Self.wait)
+  }
+
+  private func ask(
+    _ query: ServerQuery, _ reader: VariableReader?, since index: UInt64, wait: Nanoseconds
+  ) async throws(TemplateSourceError) -> ServerAnswer {
+    switch query {
+    case .service(let name, let namespace): return try await services(name, namespace, index, wait)
+    case .services(let namespace): return try await services("", namespace, index, wait)
+    case .variable(let path, let namespace):
+      return try await variables(path, namespace, isPrefix: false, reader, index, wait)
+    case .variables(let prefix, let namespace):
+      return try await variables(prefix, namespace, isPrefix: true, reader, index, wait)
+    }
+  }
+
+  private func services(
+    _ name: String, _ namespace: String, _ index: UInt64, _ wait: Nanoseconds
+  ) async throws(TemplateSourceError) -> ServerAnswer {
+    var request = NodeServicesRequest()
+    (request.nodeID, request.secretID) = servers.credentials
+    (request.namespace, request.name) = (namespace, name)
+    (request.index, request.wait) = (index, wait)
+    return .services(try await call(ClientRPC.services, request, wait))
+  }
+
+  private func variables(
+    _ path: String, _ namespace: String, isPrefix: Bool, _ reader: VariableReader?, _ index: UInt64, _ wait: Nanoseconds
+  ) async throws(TemplateSourceError) -> ServerAnswer {
+    var request = NodeVariablesRequest()
+    (request.nodeID, request.secretID) = servers.credentials
+    (request.namespace, request.path, request.isPrefix) = (namespace, path, isPrefix)
+    request.reader = reader
+    (request.index, request.wait) = (index, wait)
+    return .variables(try await call(ClientRPC.variables, request, wait))
+  }
+
+  private func call<Request: Record, Answer: Record>(
+    _ method: String, _ request: Request, _ wait: Nanoseconds
+  ) async throws(TemplateSourceError) -> Answer {
+    do {
+      return try await servers.blockingCall(method, request, timeout: .nanoseconds(wait.count) + ServerLink.callTimeout)
+    } catch {
+      throw TemplateSourceError("\(error)")
+    }
+  }
+}
+
+/// Answers `nomadService`, `nomadVar` and their like.
+struct ServerTemplateSource: TemplateSource {
+  private struct Query: TemplateQuery {
+    let catalog: TemplateCatalog
+    let query: ServerQuery
+    /// Nil for services, which all tasks share.
+    let reader: VariableReader?
+
+    var key: String { "servers/\(query)" + (reader.map { "/\($0)" } ?? "") }
+    var system: String { "the servers" }
+    var retry: KeyPath<TemplateSettings, TemplateSettings.Retry> { \.nomadRetry }
+    var awaited: String { "until this node can read such a variable" }
+
+    func fetch(after previous: ServerAnswer?, waits: Bool) async throws(TemplateSourceError) -> ServerAnswer {
+      try await catalog.answer(to: query, for: reader, since: previous?.index ?? 0, waits: waits && previous != nil)
+    }
+  }
+
+  /// Nil without servers.
+  let catalog: TemplateCatalog?
+  /// The job's.
+  let namespace: String
+  let region: String
+  var reader: VariableReader?
+
+  func query(for dependency: TemplateDependency) throws(ClientError) -> (any TemplateQuery)? {
+    let usage: String
+    switch dependency.function {
+    case "nomadService": usage = "[<count> \"<key>\"] \"[tag.]name[@\(region)]\""
+    case "nomadServices": usage = "[\"@\(region)\"]"
+    case "nomadVar", "nomadVarExists", "nomadVarList", "nomadVarListSafe": usage = "\"path[@namespace[.\(region)]]\""
+    default: return nil
+    }
+    guard let query = ServerQuery(dependency, namespace: namespace, region: region) else {
+      throw ClientError(.invalid, "\(dependency): write \(dependency.function) \(usage)")
+    }
+    guard let catalog else { throw ClientError(.invalid, "there is no server to ask for services or variables") }
+    return Query(
+      catalog: catalog, query: query, reader: dependency.function.description.hasPrefix("nomadVar") ? reader : nil)
+  }
+}

@@ -1,0 +1,28 @@
+internal import Codec
+internal import Isolation
+internal import Lifecycle
+
+/// Decides when a task is told that its templates are stale, and that they are current again: once for each outage of a
+/// system. Pure.
+struct StalenessNotes: Sendable {
+  private var reported: Set<String> = []
+
+  /// Shorter outages, such as the election of a leader, are not worth an event.
+  static let grace: Nanoseconds = .seconds(3)
+
+  /// - Parameter outages: of all that the task's templates read.
+  /// - Returns: the texts of the events to record.
+  mutating func notes(for outages: [FollowedQuery.Outage], now: Moment) -> [String] {
+    let ended = reported.subtracting(outages.map(\.system))
+    reported.subtract(ended)
+    var notes = ended.sorted().map { "Templates that read from \($0) are current again" }
+    for outage in outages.sorted(by: { $0.since.steady < $1.since.steady })
+    where now.steady - outage.since.steady >= Self.grace && reported.insert(outage.system).inserted {
+      let since = Timestamp(nanoseconds: outage.since.wall.nanoseconds / 1_000_000_000 * 1_000_000_000)
+      notes.append(
+        "Templates that read from \(outage.system) are stale since \(since) and keep their last rendering: "
+          + outage.message)
+    }
+    return notes
+  }
+}

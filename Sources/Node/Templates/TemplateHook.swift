@@ -1,0 +1,153 @@
+package import Codec
+package import Hooks
+internal import Lifecycle
+internal import Model
+internal import Synchronization
+internal import TaskAccess
+internal import Workload
+
+/// Renders a task's templates before it starts, keeps them current while it runs, and applies their `change_mode`.
+package final class TemplateHook: TaskHook {
+  package struct State: Record {
+    /// The input digest of each rendered file, by the template's index in the task.
+    var digests: [String: UInt64] = [:]
+
+    package init() {}
+
+    package mutating func visit<V: FieldVisitor>(_ v: inout V) { v.field(1, "Digests", &digests) }
+  }
+
+  package static let name: String = "template"
+
+  package var state: State = State()
+  /// From the templates with `env = true`.
+  package private(set) var variables: [String: String] = [:]
+  /// What the rendering before the start read, until the watch takes it over.
+  private var sources: [Int: TemplateSources] = [:]
+  /// Whether the coming start runs the change scripts with `run_on_first_render`.
+  private var isFirstRender: Bool = false
+  /// Its result keeps what the templates read followed, so that leases are renewed while the task starts again.
+  private var watching: Task<TemplateWatch?, Never>?
+
+  private let node: NodeTemplates
+  private let providers: [any TemplateSourceProvider]
+
+  package var variableOrigin: VariableOrigin { .templates }
+
+  package init(_ node: NodeTemplates, providers: [any TemplateSourceProvider]) {
+    (self.node, self.providers) = (node, providers)
+  }
+
+  package func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
+    if task.spec.templates.isEmpty { return }
+    let machine = context.machine.members[task.name]?.machine
+    let rendersAnew = context.plan.rendersTemplatesOnRestart(task.spec)
+    var earlier: TaskTemplates.Earlier?
+    if (machine?.attempt ?? 0) > 0 {
+      earlier = TaskTemplates.Earlier(
+        digests: rendersAnew ? [:] : state.digests, secrets: context.results(of: task.name).replacedSecrets)
+    }
+    let outcome = try await templates(of: task, in: context).render(after: earlier) { [weak context] event in
+      await context?.report(event, of: task.name)
+    }
+    (variables, sources, state.digests) = (outcome.variables, outcome.sources, outcome.digests)
+    isFirstRender = rendersAnew || machine?.state.startedAt.isZero == true
+  }
+
+  package func restore(_ task: HookTask, pid: Int, in context: isolated any HookContext) async {
+    guard task.spec.templates.contains(where: { $0.envvars == true }) else { return }
+    variables = await templates(of: task, in: context).writtenVariables()
+  }
+
+  package func poststart(_ task: HookTask, isRecovered: Bool, in context: isolated any HookContext) {
+    if task.spec.templates.isEmpty { return }
+    let watch = TemplateWatch(templates(of: task, in: context), sources: sources, digests: state.digests)
+    watching?.cancel()
+    watching = Self.run(watch, after: watching, of: task.name, for: HookReference(self, in: context))
+    sources = [:]
+    let scripts = task.spec.templates.filter { $0.changeMode == "script" && $0.changeScript?.runOnFirstRender == true }
+    guard isFirstRender, !scripts.isEmpty else { return }
+    Task { await context.apply(TemplateChange.merged(scripts), to: task.name) }
+  }
+
+  package func exited(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
+    watching?.cancel()
+    if context.machine.members[task.name]?.machine.isDead == true { detach() }
+  }
+
+  package func postrun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) { detach() }
+
+  package func detach() {
+    watching?.cancel()
+    (watching, sources) = (nil, [:])
+  }
+
+  private func templates(of task: HookTask, in context: isolated any HookContext) -> TaskTemplates {
+    let servers = ServerTemplateSource(
+      catalog: node.catalog, namespace: context.plan.allocation.namespace,
+      region: node.region, reader: context.plan.variableReader(task.name))
+    return TaskTemplates(
+      templates: task.spec.templates, interpolation: context.interpolation(for: task),
+      directories: context.directories(of: task.name),
+      sources: [servers] + providers.flatMap(\.templateSources),
+      queries: node.queries, settings: node.settings)
+  }
+
+  private static func run(
+    _ watch: TemplateWatch, after earlier: Task<TemplateWatch?, Never>?, of name: String,
+    for hook: HookReference<TemplateHook>
+  ) -> Task<TemplateWatch?, Never> {
+    // What a closure captures lives as long as its task, and would keep queries followed that no template needs any more.
+    let handover = Mutex<(watch: TemplateWatch?, earlier: Task<TemplateWatch?, Never>?)>((watch, earlier))
+    return Task {
+      guard var watch = handover.withLock({ $0.watch.take() }) else { return nil }
+      watch.staleness = await handover.withLock { $0.earlier.take() }?.value?.staleness ?? watch.staleness
+      await watch.run { batch in
+        await hook { hook, context in
+          hook.state.digests = batch.digests
+          context.hookStateChanged()
+          await context.apply(batch.changes, to: name)
+        }
+      } failed: { problem in
+        await hook { $1.report(.templateFailure(problem, at: Moment.now.wall), of: name) }
+      }
+      return watch
+    }
+  }
+}
+
+extension HookContext {
+
+  fileprivate func apply(_ changes: [TemplateChange], to name: String) async {
+    for change in changes {
+      switch change {
+      case .restart:
+        handle(.restart(tasks: [name], all: false, reason: "Template with change_mode restart re-rendered"))
+      case .signal(let signal): handle(.signal(tasks: [name], signal, reason: "Template re-rendered"))
+      case .script(let script): await runChangeScript(script, of: name)
+      }
+    }
+  }
+
+  private func runChangeScript(_ script: ChangeScript, of name: String) async {
+    guard let task = hookTask(name), machine.members[name]?.machine.phase == .running else { return }
+    // The arguments are not interpolated: pasting a secret into the text of `sh -c` would make it code.
+    let command = [environment(of: task, templates: true).interpolation(script.command ?? "")] + (script.args ?? [])
+    let problem = await changeScriptProblem(command, timeout: script.timeout ?? .seconds(5), of: name)
+    guard let problem else { return }
+    let event = TaskEvent.templateFailure(
+      "Template script \(command.joined(separator: " ")): \(problem)", at: Moment.now.wall)
+    handle(.task(name, script.failOnError == true ? .kill(event: event, fails: true) : .report(event)))
+  }
+
+  /// Runs the script in the task; nil if it succeeded.
+  private func changeScriptProblem(_ command: [String], timeout: Nanoseconds, of name: String) async -> String? {
+    do {
+      let session = try session(ExecRequest(task: name, command: command, hasTerminal: false))
+      let code = try await session.runUnattended(timeout: .nanoseconds(timeout.count))
+      return code == 0 ? nil : "it exited with status \(code)"
+    } catch {
+      return "\(error)"
+    }
+  }
+}

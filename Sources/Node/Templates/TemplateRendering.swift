@@ -1,0 +1,247 @@
+internal import ClientConfig
+internal import Codec
+internal import Drivers
+internal import Linux
+internal import Model
+internal import Sockaddr
+internal import Synchronization
+internal import TemplateEngine
+internal import Workload
+
+/// Renders one `template` block: text, values of the task's environment, files of the task, and what its sources know.
+struct TemplateRendering: Sendable {
+  let template: Model.Template
+  /// What `env` answers: the task's variables, and the node's values under their full names (`node.class`, `attr.cpu.arch`).
+  let variables: [String: String]
+  /// Replaces `${…}` in the block's paths.
+  let interpolation: Interpolation
+  var directories: TaskDirectories
+  /// What answers `nomadVar`, `key`, `secret` and their like.
+  let sources: [any TemplateSource]
+  let queries: FollowedQueries
+  let settings: TemplateSettings
+
+  /// By the keys of their queries.
+  typealias Answers = [String: UsedAnswer]
+
+  /// Longest source, and longest file that a template reads.
+  private static let longestFile = 16 << 20
+  /// How often it may ask for more after it was told something.
+  private static let mostRounds = 100
+
+  /// What a rendering yields.
+  struct Result: Sendable {
+    var text: [UInt8] = []
+    var sources = TemplateSources()
+    /// A hash of the template's source and of the files and answers that it has read. Unlike the text, it stays the same
+    /// when only the time or random values differ.
+    var inputDigest: UInt64 = 0
+    /// Everything that the sources were asked for.
+    var answers: Answers = [:]
+    /// What it needs and is not there: the text is not what it is to be.
+    var missing: [TemplateDependency] = []
+    /// What is wrong with the template or with what it was made of; there is no text then.
+    var problem: ClientError?
+  }
+
+  /// How the block is called in messages.
+  var name: String { template.destPath ?? "" }
+
+  /// Renders; blocks no thread of Swift's pool. Waits a few seconds for sources that are asked for the first time. What
+  /// they don't have, or have not said by then, is `missing`.
+  /// - Throws: when it could not be tried, or is not waited for any more.
+  /// - Parameter shared: the answers that other templates were just rendered with, so that their files agree.
+  func render(sharing shared: Answers = [:]) async throws(ClientError) -> Result {
+    var known = shared
+    // What it asks for may depend on what it was told.
+    for _ in 0..<Self.mostRounds {
+      let result = try await render(knowing: known)
+      let unasked = result.missing.compactMap(query).filter { known[$0.key] == nil }
+      if unasked.isEmpty { return result }
+      for (query, followed) in unasked.map({ ($0, queries.follow($0, settings: settings)) }) {
+        await followed.waitForFirstAnswer()
+        known[query.key] = UsedAnswer(query, followed)
+      }
+      if Task.isCancelled { throw ClientError(.conflict, "template \"\(name)\" was given up") }
+    }
+    throw ClientError(.invalid, "template \"\(name)\": it asks for something else each time")
+  }
+
+  /// Nil for a call that no source answers.
+  func query(for dependency: TemplateDependency) -> (any TemplateQuery)? { try? sources.query(for: dependency) }
+
+  private func render(knowing answers: Answers) async throws(ClientError) -> Result {
+    let result: Swift.Result<Result, ClientError> = await withCheckedContinuation { continuation in
+      do throws(SystemError) {
+        // The engine's own limit of nesting is for a stack of this size.
+        try DetachedThread.start(stackBytes: 4 << 20) {
+          continuation.resume(returning: .success(renderNow(answers)))
+        }
+      } catch {
+        continuation.resume(returning: .failure(ClientError(.system, "render template \"\(name)\": \(error)")))
+      }
+    }
+    return try result.get()
+  }
+
+  private func renderNow(_ used: Answers) -> Result {
+    var engine = TemplateEngine.Template(ByteString(name))
+    engine.leftDelimiter = ByteString(template.leftDelim ?? "")
+    engine.rightDelimiter = ByteString(template.rightDelim ?? "")
+    engine.missingKey = template.errMissingKey == true ? .error : .zero
+    engine.functions = FunctionSets.consulTemplate.merging(FunctionSets.sprig) { first, _ in first }
+    var result = Result(answers: used)
+    let answers = used.compactMapValues(\.reading.answer)
+    let host = host(answers)
+    do throws(ClientError) {
+      let text = try source(&result.sources.files)
+      host.inputs.add(text)
+      do throws(TemplateError) { try engine.parse(ByteString(bytes: text)) } catch {
+        throw ClientError(.invalid, error.message.description)
+      }
+    } catch {
+      result.problem = error
+      return result
+    }
+    let rendered = engine.renderTracking(host: host)
+    for dependency in rendered.used where dependency.function == "file" {
+      if let path = dependency.arguments.first, let place = TaskPath(path.description, directories) {
+        result.sources.files.append(place)
+      }
+    }
+    result.sources.answers = rendered.used.sorted().compactMap(query).compactMap { used[$0.key] }
+    for answer in result.sources.answers { host.inputs.add(answer.reading.answer?.content ?? []) }
+    result.inputDigest = host.inputs.value
+    result.text = rendered.output.bytes
+    result.missing = rendered.missing.sorted()
+    // Before everything is there, an error may come of what stands in for it.
+    if let error = rendered.error, result.missing.isEmpty {
+      result.problem = ClientError(.invalid, message(of: error, engine, answers))
+    }
+    return result
+  }
+
+  private func host(_ answers: [String: any TemplateAnswer]) -> TaskTemplateHost {
+    TaskTemplateHost(variables: variables, directories: directories, sources: sources, answers: answers)
+  }
+
+  /// What users are told of an error. Its words may quote what a function was given, and so a secret: where the
+  /// template has read a variable or a secret, they are those of the same template with other words in its place.
+  private func message(
+    of error: TemplateError, _ engine: TemplateEngine.Template, _ answers: [String: any TemplateAnswer]
+  ) -> String {
+    let message = error.message.description
+    let redacted = answers.mapValues { answer -> any TemplateAnswer in answer.redacted ?? answer }
+    // Up to here it is the template's own text.
+    guard answers.values.contains(where: { $0.redacted != nil }), let place = message.firstRange(of: ">: ") else {
+      return message
+    }
+    let start = String(message[..<place.upperBound])
+    let other = engine.renderTracking(host: host(redacted)).error?.message.description
+    if let other, other.hasPrefix(start) { return other }
+    let isVariable = answers.values.allSatisfy { $0.redacted == nil || $0 is ServerAnswer }
+    return start + "it can't take what the \(isVariable ? "variable" : "secret") holds, which is not shown"
+  }
+
+  /// - Throws: `.notFound` if the source file can't be read.
+  private func source(_ files: inout [TaskPath]) throws(ClientError) -> [UInt8] {
+    let path = interpolation(template.sourcePath ?? "")
+    if path.isEmpty { return Array((template.embeddedTmpl ?? "").utf8) }
+    guard let place = TaskPath(path, directories) else {
+      throw ClientError(.notFound, "template \"\(name)\": source \"\(path)\" leads out of the task's directories")
+    }
+    files.append(place)
+    do throws(SystemError) {
+      return try place.read(limit: Self.longestFile)
+    } catch {
+      throw ClientError(.notFound, "template \"\(name)\": read its source: \(error)")
+    }
+  }
+
+  /// Where the result goes.
+  func destination() throws(ClientError) -> TaskPath {
+    let path = interpolation(template.destPath ?? "")
+    guard let place = TaskPath(path, directories), !place.relative.isEmpty else {
+      throw ClientError(
+        .invalid, "template destination \"\(path)\" is no file in the task's directories (local/, secrets/, alloc/)")
+    }
+    return place
+  }
+
+  /// The text that the file has now.
+  func written() throws -> [UInt8] { try destination().read(limit: Self.longestFile) }
+
+  /// Whether the file has this text already.
+  func isWritten(_ text: [UInt8]) throws(ClientError) -> Bool { try destination().holds(text) }
+
+  /// Writes the result, unless the file has it.
+  func write(_ text: [UInt8]) throws(ClientError) {
+    let place = try destination()
+    let permissions = UInt32(template.perms ?? "", radix: 8) ?? 0o644
+    let owner = (uid: template.uid ?? -1, gid: template.gid ?? -1)
+    let hasOwner = owner.uid >= 0 || owner.gid >= 0
+    do throws(SystemError) {
+      _ = try place.write(
+        text, permissions: permissions,
+        owner: hasOwner ? (UInt32(clamping: max(owner.uid, 0)), UInt32(clamping: max(owner.gid, 0))) : nil)
+    } catch {
+      throw ClientError(.system, "write template \"\(name)\": \(error)")
+    }
+  }
+}
+
+/// A running hash of what one rendering reads.
+private final class InputDigest: Sendable {
+  private let hasher: Mutex<XXHash64> = Mutex(XXHash64())
+
+  func add(_ bytes: [UInt8]) { hasher.withLock { $0.update(XXHash64.hash(bytes)) } }
+  var value: UInt64 { hasher.withLock { $0.value } }
+}
+
+/// What a task's templates may know: its environment and its files. The same random bytes come twice from nobody.
+private struct TaskTemplateHost: TemplateHost {
+  let variables: [String: String]
+  let directories: TaskDirectories
+  let sources: [any TemplateSource]
+  let answers: [String: any TemplateAnswer]
+  let inputs: InputDigest = InputDigest()
+
+  func environmentVariable(_ name: ByteString) -> ByteString? { variables[name.description].map { ByteString($0) } }
+
+  var now: TemplateTime {
+    let now = Clock.realtimeNanoseconds
+    return TemplateTime(seconds: now / 1_000_000_000, nanoseconds: Int32(now % 1_000_000_000))
+  }
+
+  func randomBytes(_ count: Int) -> [UInt8] { (0..<count).map { _ in UInt8.random(in: .min ... .max) } }
+
+  func value(of dependency: TemplateDependency) throws -> TemplateValue? {
+    switch dependency.function {
+    case "file":
+      let path = dependency.arguments.first?.description ?? ""
+      guard let place = TaskPath(path, directories) else {
+        throw ClientError(.forbidden, "\"\(path)\" leads out of the task's directories")
+      }
+      let bytes = try place.read(limit: 16 << 20)
+      inputs.add(bytes)
+      return .string(ByteString(bytes: bytes))
+    case "sockaddr":
+      let pipeline = dependency.arguments.map(\.description).joined(separator: " ")
+      let text = ByteString(try SockaddrTemplate.evaluate("{{ \(pipeline) }}"))
+      inputs.add(text.bytes)
+      return .string(text)
+    case "nomadVarExists" where dependency.arguments == [""]: return .bool(false)
+    case "nomadVar" where dependency.arguments == [""]: return TemplateValue.nil
+    case "key" where dependency.arguments == [""], "keyOrDefault" where dependency.arguments == [""]: return .string("")
+    case "keyExists" where dependency.arguments == [""]: return .bool(false)
+    case "ls", "safeLs", "tree", "safeTree", "service":
+      if dependency.arguments.first ?? "" == "" { return .list([]) }
+      fallthrough
+    default:
+      guard let query = try sources.query(for: dependency) else {
+        throw ClientError(.invalid, "nothing answers \(dependency) for this task")
+      }
+      return try answers[query.key]?.value(of: dependency)
+    }
+  }
+}

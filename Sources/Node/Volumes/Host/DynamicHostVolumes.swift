@@ -1,0 +1,197 @@
+internal import Async
+package import ClientConfig
+internal import Codec
+internal import Linux
+package import Log
+package import Model
+package import Storage
+internal import Synchronization
+package import Workload
+
+/// The dynamic host volumes of this node and their plugins.
+package actor DynamicHostVolumes {
+  private let settings: HostVolumeSettings
+  private let store: ClientStore
+  private let log: Logger
+  /// A plugin may take a minute, which must not hold up the start of tasks.
+  private let pool: BlockingPool = BlockingPool(named: "host-volume", threads: 8)
+  private var volumes: [Identifier: DynamicHostVolume] = [:]
+  /// The volumes that a plugin is working on.
+  private var busy: Set<Identifier> = []
+  private var pluginVersions: [String: String] = [:]
+  private var pluginProblems: [String: String] = [:]
+  private let available: Mutex<[String: HostVolumeInfo]> = Mutex([:])
+
+  package init(_ configuration: ClientConfiguration, store: ClientStore, log: Logger) {
+    var settings: HostVolumeSettings = configuration.dynamicHostVolumes
+    if settings.directory.isEmpty { settings.directory = configuration.stateDirectory + "/host_volumes" }
+    self.settings = settings
+    self.store = store
+    self.log = log.named("host_volumes")
+  }
+
+  /// The volumes that tasks can mount, by name, together with those of the configuration.
+  nonisolated func offered(beside configured: [String: HostVolumeInfo]) -> [String: HostVolumeInfo] {
+    available.withLock { $0 }.merging(configured) { dynamic, _ in dynamic }
+  }
+
+  /// Reads the volumes that an earlier agent had, and has their plugins restore them.
+  package func start() async throws(ClientError) {
+    do {
+      for record in try await store.records(.hostVolumes) {
+        let volume: DynamicHostVolume = try Binary.decode(DynamicHostVolume.self, from: record.bytes)
+        volumes[volume.id] = volume
+      }
+    } catch {
+      throw ClientError(.system, "read this node's host volumes: \(error)")
+    }
+    await refresh()
+  }
+
+  /// Looks for plugins, and tries again to restore the volumes that are not available.
+  package func refresh() async {
+    await findPlugins()
+    await withTaskGroup(of: Void.self) { group in
+      for volume in volumes.values where !busy.contains(volume.id) && available.withLock({ $0[volume.name] == nil }) {
+        group.addTask { await self.restore(volume) }
+      }
+    }
+  }
+
+  /// Adds the volumes and plugins to a node's fingerprint.
+  package func describe(_ node: inout Node) {
+    node.hostVolumes = offered(beside: node.hostVolumes)
+    for (name, version) in pluginVersions { node.attributes[HostVolumeRPC.attribute(ofPlugin: name)] = version }
+    if settings.areCollectedWithNode { node.attributes[HostVolumeRPC.collectionAttribute] = "true" }
+  }
+
+  /// Carries out one of the methods of `HostVolumeRPC`.
+  package func perform(_ method: String, on volume: DynamicHostVolume) async -> HostVolumeOutcome {
+    var outcome: HostVolumeOutcome = HostVolumeOutcome()
+    guard busy.insert(volume.id).inserted else {
+      outcome.error = "the plugin is still working on volume \"\(volume.name)\": try again later"
+      return outcome
+    }
+    defer { busy.remove(volume.id) }
+    do throws(ClientError) {
+      switch method {
+      case HostVolumeRPC.create: outcome = try await create(volume)
+      case HostVolumeRPC.register: outcome = try await register(volume)
+      default: try await delete(volume)
+      }
+    } catch {
+      let plugin: String = volume.pluginID.isEmpty ? "" : " with plugin \"\(volume.pluginID)\""
+      outcome.error = "\(method) of volume \"\(volume.name)\"\(plugin) failed: \(error.message)"
+    }
+    return outcome
+  }
+
+  private func restore(_ volume: DynamicHostVolume) async {
+    guard volumes[volume.id] == volume else { return }
+    let isRegistered: Bool = volume.state == Self.registered
+    let outcome: HostVolumeOutcome = await perform(
+      isRegistered ? HostVolumeRPC.register : HostVolumeRPC.create, on: volume)
+    if outcome.error.isEmpty { return }
+    log.error(
+      "a host volume is unavailable", (key: "volume_id", value: volume.id.description),
+      (key: "error", value: outcome.error))
+  }
+
+  /// The `state` of a stored volume that no plugin has made, and none restores.
+  private static let registered: String = "registered"
+
+  private func create(_ wanted: DynamicHostVolume) async throws(ClientError) -> HostVolumeOutcome {
+    let plugin: any HostVolumePlugin = try plugin(of: wanted)
+    let outcome: HostVolumeOutcome = try await pool.run { [directory = settings.directory] () throws(ClientError) in
+      do throws(SystemError) { try Files.makeDirectories(directory, permissions: 0o711) } catch {
+        throw ClientError(.system, "\(error)")
+      }
+      return try plugin.create(wanted)
+    }
+    var volume: DynamicHostVolume = wanted
+    (volume.hostPath, volume.capacityBytes) = (outcome.hostPath, outcome.capacityBytes)
+    try await keep(volume)
+    return outcome
+  }
+
+  private func register(_ wanted: DynamicHostVolume) async throws(ClientError) -> HostVolumeOutcome {
+    guard await pool.run({ Files.exists(wanted.hostPath) }) else {
+      throw ClientError(.notFound, "there is no \(wanted.hostPath) on the node: create it first")
+    }
+    var volume: DynamicHostVolume = wanted
+    volume.state = Self.registered
+    try await keep(volume)
+    var outcome: HostVolumeOutcome = HostVolumeOutcome()
+    (outcome.hostPath, outcome.capacityBytes) = (volume.hostPath, volume.capacityBytes)
+    return outcome
+  }
+
+  private func delete(_ wanted: DynamicHostVolume) async throws(ClientError) {
+    // The servers may not have heard where the plugin has put it.
+    let volume: DynamicHostVolume = volumes[wanted.id] ?? wanted
+    if !volume.pluginID.isEmpty {
+      let plugin: any HostVolumePlugin = try plugin(of: volume)
+      try await pool.run { () throws(ClientError) in try plugin.delete(volume) }
+    }
+    try await forget(volume)
+  }
+
+  private func keep(_ volume: DynamicHostVolume) async throws(ClientError) {
+    // The servers give a name out again only when they have dropped its volume by force.
+    for other in volumes.values where other.name == volume.name && other.id != volume.id {
+      log.warn(
+        "a host volume is replaced; its data stays", (key: "name", value: other.name),
+        (key: "path", value: other.hostPath))
+      try await forget(other)
+    }
+    if volumes[volume.id] != volume {
+      try await write(.put(.hostVolumes, key: volume.id.description, Binary.encode(volume)))
+    }
+    volumes[volume.id] = volume
+    var info: HostVolumeInfo = HostVolumeInfo()
+    (info.id, info.path) = (volume.id.description, volume.hostPath)
+    available.withLock { $0[volume.name] = info }
+  }
+
+  private func forget(_ volume: DynamicHostVolume) async throws(ClientError) {
+    try await write(.delete(.hostVolumes, key: volume.id.description))
+    volumes[volume.id] = nil
+    available.withLock { if $0[volume.name]?.id == volume.id.description { $0[volume.name] = nil } }
+  }
+
+  private func write(_ change: ClientChange) async throws(ClientError) {
+    do { try await store.write([change]) } catch { throw ClientError(.system, "store the volume: \(error)") }
+  }
+
+  private func plugin(of volume: DynamicHostVolume) throws(ClientError) -> any HostVolumePlugin {
+    if volume.pluginID == MkdirPlugin.name { return MkdirPlugin(directory: settings.directory) }
+    guard pluginVersions[volume.pluginID] != nil else {
+      let reason: String = pluginProblems[volume.pluginID] ?? "put the program into \(settings.pluginDirectory)"
+      throw ClientError(.notFound, "the node does not have this plugin: \(reason)")
+    }
+    return ExternalHostVolumePlugin(name: volume.pluginID, settings: settings)
+  }
+
+  private func findPlugins() async {
+    let found: [String: Result<String, ClientError>] = await pool.run { [settings] in
+      let entries: [DirectoryEntry] =
+        (try? FileDescriptor.open(settings.pluginDirectory, [.readOnly, .directory]).entries()) ?? []
+      var found: [String: Result<String, ClientError>] = [:]
+      for name in entries.map(\.name) where name != MkdirPlugin.name {
+        guard let file = try? FileStatus.of("\(settings.pluginDirectory)/\(name)"), file.kind == .regular,
+          file.permissions & 0o111 != 0
+        else { continue }
+        found[name] = Result { () throws(ClientError) in
+          try ExternalHostVolumePlugin(name: name, settings: settings).fingerprint()
+        }
+      }
+      return found
+    }
+    pluginVersions = found.compactMapValues { try? $0.get() }
+    pluginVersions[MkdirPlugin.name] = MkdirPlugin.version
+    for case (let name, .failure(let error)) in found
+    where pluginProblems.updateValue(error.message, forKey: name) != error.message {
+      log.warn("a host volume plugin does not work", (key: "plugin", value: name), (key: "error", value: error.message))
+    }
+  }
+}

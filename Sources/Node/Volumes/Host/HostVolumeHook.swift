@@ -1,0 +1,47 @@
+package import Drivers
+package import Hooks
+package import Model
+package import Workload
+
+/// Gives a task the host volumes that it mounts.
+package final class HostVolumeHook: TaskHook {
+  package static let name: String = "volumes"
+
+  private let dynamic: DynamicHostVolumes
+  private let configured: [String: HostVolumeInfo]
+  /// The host's directories that jobs may bind.
+  private let bindablePaths: [String]
+
+  package init(_ dynamic: DynamicHostVolumes, configured: [String: HostVolumeInfo], bindablePaths: [String]) {
+    (self.dynamic, self.configured, self.bindablePaths) = (dynamic, configured, bindablePaths)
+  }
+
+  package func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
+    do throws(ClientError) {
+      _ = try volumes(of: task, templates: false, in: context)
+    } catch {
+      throw .setup(error.message)
+    }
+  }
+
+  package func apply(to start: inout TaskStart, _ task: HookTask, in context: isolated any HookContext)
+    throws(ClientError)
+  {
+    start.volumes += try volumes(of: task, templates: true, in: context)
+  }
+
+  private func volumes(
+    of task: HookTask, templates: Bool, in context: isolated any HookContext
+  ) throws(ClientError) -> [TaskVolume] {
+    if task.spec.volumeMounts.isEmpty { return [] }
+
+    let environment = context.environment(of: task, templates: templates)
+    // Without a root of its own, a task's relative destinations are in its directory.
+    let folder = task.isIsolated ? "" : context.directory.task(task.name).task
+    return try TaskVolumes(
+      task: task.spec, group: context.plan.group, index: context.plan.index,
+      offered: dynamic.offered(beside: configured),
+      writable: bindablePaths
+    ).resolve(environment.interpolation, relativeTo: folder)
+  }
+}

@@ -1,0 +1,125 @@
+internal import ClientConfig
+internal import Codec
+internal import Linux
+internal import Model
+internal import Workload
+
+/// Makes and deletes host volumes. Both calls block, and may be repeated.
+protocol HostVolumePlugin: Sendable {
+  func create(_ volume: DynamicHostVolume) throws(ClientError) -> HostVolumeOutcome
+  func delete(_ volume: DynamicHostVolume) throws(ClientError)
+}
+
+/// The built-in plugin: a directory named for the volume's id.
+struct MkdirPlugin: HostVolumePlugin {
+  static let name: String = "mkdir"
+  static let version: String = "0.0.1"
+  let directory: String
+
+  func create(_ volume: DynamicHostVolume) throws(ClientError) -> HostVolumeOutcome {
+    if let unknown = volume.parameters.keys.sorted().first(where: { !["mode", "uid", "gid"].contains($0) }) {
+      throw ClientError(.invalid, "unknown mkdir parameter \"\(unknown)\": it takes mode, uid and gid")
+    }
+    let mode: UInt32 = try number("mode", of: volume, radix: 8, limit: 0o7777) ?? 0o700
+    let uid: UInt32? = try number("uid", of: volume, radix: 10, limit: .max - 1)
+    let gid: UInt32? = try number("gid", of: volume, radix: 10, limit: .max - 1)
+    var outcome: HostVolumeOutcome = HostVolumeOutcome()
+    outcome.hostPath = "\(directory)/\(volume.id)"
+    // A task may have changed the owner or the mode since.
+    if Files.exists(outcome.hostPath) { return outcome }
+    do throws(SystemError) {
+      let unfinished: String = outcome.hostPath + ".new"
+      try Files.makeDirectories(unfinished, permissions: 0o700)
+      let folder: FileDescriptor = try FileDescriptor.open(unfinished, [.readOnly, .directory, .noFollow])
+      try folder.setOwner(uid: uid ?? .max, gid: gid ?? .max)
+      try folder.setPermissions(mode)
+      try Files.rename(unfinished, to: outcome.hostPath)
+    } catch {
+      throw ClientError(.system, "\(error)")
+    }
+    return outcome
+  }
+
+  func delete(_ volume: DynamicHostVolume) throws(ClientError) {
+    do { try Files.removeTree("\(directory)/\(volume.id)") } catch { throw ClientError(.system, "\(error)") }
+  }
+
+  private func number(_ key: String, of volume: DynamicHostVolume, radix: Int, limit: UInt32) throws(ClientError)
+    -> UInt32?
+  {
+    guard let text = volume.parameters[key] else { return nil }
+    guard let value = UInt32(text, radix: radix), value <= limit else {
+      throw ClientError(
+        .invalid, "mkdir parameter \(key) is \"\(text)\": write a number up to \(String(limit, radix: radix))")
+    }
+    return value
+  }
+}
+
+/// A program in `host_volume_plugin_dir`. It gets the operation as its argument and the rest as `DHV_*` variables, and prints JSON.
+struct ExternalHostVolumePlugin: HostVolumePlugin {
+  let name: String
+  let settings: HostVolumeSettings
+
+  /// The version that the program reports.
+  func fingerprint() throws(ClientError) -> String {
+    guard let version = try run("fingerprint", [:], timeout: .seconds(5))?["version"]?.stringValue, !version.isEmpty
+    else {
+      throw ClientError(.invalid, "fingerprint did not print JSON such as {\"version\": \"1.0.0\"}")
+    }
+    return version
+  }
+
+  func create(_ volume: DynamicHostVolume) throws(ClientError) -> HostVolumeOutcome {
+    var variables: [String: String] = variables(of: volume)
+    variables["CAPACITY_MIN_BYTES"] = String(volume.requestedCapacityMinBytes)
+    variables["CAPACITY_MAX_BYTES"] = String(volume.requestedCapacityMaxBytes)
+    let answer: JSONValue? = try run("create", variables, timeout: .seconds(60))
+    var outcome: HostVolumeOutcome = HostVolumeOutcome()
+    outcome.hostPath = answer?["path"]?.stringValue ?? ""
+    outcome.capacityBytes = max(0, answer?["bytes"]?.intValue ?? 0)
+    guard outcome.hostPath.isAbsolutePath, !outcome.hostPath.utf8.contains(0), Files.exists(outcome.hostPath) else {
+      throw ClientError(
+        .invalid, "create did not print JSON such as {\"path\": \"/a/b\", \"bytes\": 0} with a path that exists")
+    }
+    return outcome
+  }
+
+  func delete(_ volume: DynamicHostVolume) throws(ClientError) {
+    var variables: [String: String] = variables(of: volume)
+    variables["CREATED_PATH"] = volume.hostPath
+    _ = try run("delete", variables, timeout: .seconds(60))
+  }
+
+  private func variables(of volume: DynamicHostVolume) -> [String: String] {
+    [
+      "VOLUMES_DIR": settings.directory, "PLUGIN_DIR": settings.pluginDirectory, "NAMESPACE": volume.namespace,
+      "VOLUME_NAME": volume.name, "VOLUME_ID": volume.id.description, "NODE_ID": volume.nodeID.description,
+      "NODE_POOL": volume.nodePool, "PARAMETERS": String(decoding: JSON.encode(volume.parameters), as: UTF8.self),
+    ]
+  }
+
+  private func run(_ operation: String, _ variables: [String: String], timeout: Duration) throws(ClientError)
+    -> JSONValue?
+  {
+    let path: String = "\(settings.pluginDirectory)/\(name)"
+    let environment: [String] =
+      ["PATH=\(HostVariables.defaultPath)", "DHV_OPERATION=\(operation)"]
+      + variables.map { "DHV_\($0.key)=\($0.value)" }
+    let result: ProgramResult
+    do {
+      result = try SpawnRequest(path: path, arguments: [path, operation], environment: environment).run(
+        timeout: timeout)
+    } catch {
+      throw ClientError(.system, "\(error)")
+    }
+    let answer: JSONValue? = try? JSON.decode(JSONValue.self, from: result.output)
+    guard result.status.exitCode == 0 else {
+      let end: String = result.status.exitCode.map { "exit status \($0)" } ?? "signal \(result.status.signal ?? 0)"
+      let reason: String = answer?["error"]?.stringValue ?? String(decoding: result.errors, as: UTF8.self)
+      throw ClientError(
+        .system, "\(end): \(reason.split(whereSeparator: \.isNewline).suffix(5).joined(separator: "; "))")
+    }
+    return answer
+  }
+}

@@ -1,0 +1,194 @@
+internal import Linux
+package import Model
+
+/// What the environment of a task is made from: plain values, so that the rules can be tested without a job.
+package struct TaskEnvironmentInput: Sendable {
+  /// A port of the allocation.
+  package struct Port: Sendable, Equatable {
+    package var label: String
+    /// The address of the host that the port is on.
+    package var hostIP: String
+    package var hostPort: Int
+    /// The port inside the allocation's own network; 0 when it is the host's port.
+    package var to: Int
+    /// The allocation's own address; "" when the allocation is on the host's network.
+    package var allocationIP: String
+    /// The interface that has that address.
+    var allocationInterface: String = ""
+
+    /// The port that the task listens on.
+    package var containerPort: Int { to > 0 ? to : hostPort }
+
+    package init(label: String, hostIP: String, hostPort: Int, to: Int = 0, allocationIP: String = "") {
+      self.label = label
+      self.hostIP = hostIP
+      self.hostPort = hostPort
+      self.to = to
+      self.allocationIP = allocationIP
+    }
+  }
+
+  package var allocationID = ""
+  var allocationName = ""
+  var allocationIndex = 0
+  package var taskName = ""
+  var groupName = ""
+  package var jobID = ""
+  var jobName = ""
+  var jobParentID = ""
+  package var datacenter = ""
+  package var region = ""
+  package var namespace = ""
+  package var cpuMHz = 0
+  /// The cores reserved for the task, in cpuset list notation; "" for none.
+  var cpuCores = ""
+  package var memoryMB = 0
+  /// 0 when the task has no higher limit than `memoryMB`.
+  package var memoryMaxMB = 0
+  var parentCgroup = ""
+  /// Directories as the task sees them.
+  package var allocationDirectory = "/alloc"
+  package var taskDirectory = "/local"
+  package var secretsDirectory = "/secrets"
+  package var ports: [Port] = []
+  /// Those of all the group's sidecars.
+  package var upstreams: [ConsulUpstream] = []
+  /// The job's, group's and task's meta, the more specific winning.
+  package var meta: [String: String] = [:]
+  /// The task's `env` block, not yet interpolated.
+  package var user: [String: String] = [:]
+  /// What the task has before anything of Nomad's: `PATH` of an isolated task, the host's environment of a raw one.
+  package var base: [String: String] = [:]
+  /// The values of the `secret` blocks, by `secret.<name>.<key>`.
+  package var secrets: [String: String] = [:]
+
+  /// An input without values.
+  init() {}
+}
+
+/// The variables a task is started with.
+package struct TaskEnvironment: Sendable {
+  /// By name.
+  package var variables: [String: String]
+  /// Replaces `${…}` in the task's configuration with these variables and the node's values.
+  package var interpolation: Interpolation
+
+  /// Builds the `NOMAD_*` variables (names and meanings: Nomad's "runtime environment" documentation), then the task's
+  /// own, interpolated with the node's values and with those variables.
+  /// - Parameter node: values by full name, as `NodeValues` makes them.
+  package init(_ input: TaskEnvironmentInput, node nodeValues: [String: String]) {
+    var own: [String: String] = [:]
+    for (name, value) in Self.fixed(input) { own[name] = value }
+    for port in input.ports { Self.add(port, to: &own) }
+    // Whoever dispatches a job chooses its meta, so meta can't name the job's `env` or the host's variables.
+    let runtime = nodeValues.merging(own) { _, variable in variable }
+    let withMeta = runtime.merging(Self.meta(input.meta, runtime)) { _, meta in meta }
+    own.merge(Self.meta(input.meta, withMeta)) { _, meta in meta }
+    if !input.upstreams.isEmpty {
+      let text = Interpolation(values: nodeValues.merging(own) { _, variable in variable })
+      for upstream in input.upstreams { Self.add(upstream, text, to: &own) }
+    }
+    var all = input.base.merging(own) { _, variable in variable }
+    // Nor can meta name a secret.
+    let node = nodeValues.merging(input.secrets) { _, secret in secret }
+    let first = Interpolation(values: node.merging(all) { _, variable in variable })
+    // A name such as `my-var` is passed as written, and also as `my_var`, which a shell can read.
+    let named = input.user.sorted { $0.key < $1.key }.map { (name: first($0.key), value: first($0.value)) }
+    for (name, value) in named where !name.isEmpty { all[Self.cleaned(name)] = value }
+    for (name, value) in named where JobTask.isVariableName(name) { all[name] = value }
+    variables = all
+    interpolation = Interpolation(values: node.merging(all) { _, variable in variable })
+  }
+
+  /// The same with more variables, which stand above those of the same name.
+  package func adding(_ more: [String: String]) -> TaskEnvironment {
+    var result = self
+    result.variables.merge(more) { _, new in new }
+    result.interpolation.values.merge(more) { _, new in new }
+    return result
+  }
+
+  /// `NAME=value`, sorted by name: the form that execve(2) takes.
+  package var block: [String] { Self.block(variables) }
+
+  package static func block(_ variables: [String: String]) -> [String] {
+    variables.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
+  }
+
+  /// The `NOMAD_META_*` variables: each key as it is written, and in upper case unless another key is written so.
+  private static func meta(_ meta: [String: String], _ values: [String: String]) -> [String: String] {
+    let interpolation = Interpolation(values: values)
+    let pairs = meta.sorted { $0.key < $1.key }.map { (key: $0.key, value: interpolation($0.value)) }
+    var variables: [String: String] = [:]
+    for (key, value) in pairs { variables["NOMAD_META_" + cleaned(key.uppercased())] = value }
+    for (key, value) in pairs { variables["NOMAD_META_" + cleaned(key)] = value }
+    return variables
+  }
+
+  private static func fixed(_ input: TaskEnvironmentInput) -> [(String, String)] {
+    var fixed: [(String, String)] = [
+      ("NOMAD_ALLOC_DIR", input.allocationDirectory),
+      ("NOMAD_TASK_DIR", input.taskDirectory),
+      ("NOMAD_SECRETS_DIR", input.secretsDirectory),
+      ("NOMAD_UNIX_ADDR", "unix://\(input.secretsDirectory)/api.sock"),
+      ("NOMAD_ALLOC_ID", input.allocationID),
+      ("NOMAD_SHORT_ALLOC_ID", String(input.allocationID.prefix(8))),
+      ("NOMAD_ALLOC_NAME", input.allocationName),
+      ("NOMAD_ALLOC_INDEX", String(input.allocationIndex)),
+      ("NOMAD_TASK_NAME", input.taskName),
+      ("NOMAD_GROUP_NAME", input.groupName),
+      ("NOMAD_JOB_ID", input.jobID),
+      ("NOMAD_JOB_NAME", input.jobName),
+      ("NOMAD_DC", input.datacenter),
+      ("NOMAD_REGION", input.region),
+      ("NOMAD_NAMESPACE", input.namespace),
+    ]
+    let optional = [
+      ("NOMAD_JOB_PARENT_ID", input.jobParentID),
+      ("NOMAD_PARENT_CGROUP", input.parentCgroup),
+      ("NOMAD_CPU_CORES", input.cpuCores),
+      ("NOMAD_CPU_LIMIT", input.cpuMHz > 0 ? String(input.cpuMHz) : ""),
+      ("NOMAD_MEMORY_LIMIT", input.memoryMB > 0 ? String(input.memoryMB) : ""),
+      ("NOMAD_MEMORY_MAX_LIMIT", input.memoryMaxMB > 0 ? String(input.memoryMaxMB) : ""),
+    ]
+    fixed += optional.filter { !$0.1.isEmpty }
+    return fixed
+  }
+
+  private static func add(_ port: TaskEnvironmentInput.Port, to all: inout [String: String]) {
+    let label = cleaned(port.label)
+    let inside = port.containerPort
+    let insideIP = port.allocationIP.isEmpty ? port.hostIP : port.allocationIP
+    all["NOMAD_IP_" + label] = port.hostIP
+    all["NOMAD_PORT_" + label] = String(inside)
+    all["NOMAD_ADDR_" + label] = hostPort(port.hostIP, port.hostPort)
+    all["NOMAD_HOST_IP_" + label] = port.hostIP
+    all["NOMAD_HOST_PORT_" + label] = String(port.hostPort)
+    all["NOMAD_HOST_ADDR_" + label] = hostPort(port.hostIP, port.hostPort)
+    all["NOMAD_ALLOC_IP_" + label] = insideIP
+    all["NOMAD_ALLOC_PORT_" + label] = String(inside)
+    all["NOMAD_ALLOC_ADDR_" + label] = hostPort(insideIP, inside)
+    if !port.allocationInterface.isEmpty { all["NOMAD_ALLOC_INTERFACE_" + label] = port.allocationInterface }
+  }
+
+  /// Under the service's name as it is written, which templates can read, and under one that a shell can.
+  private static func add(_ upstream: ConsulUpstream, _ text: Interpolation, to all: inout [String: String]) {
+    guard upstream.localBindSocketPath.isEmpty else { return }
+    let (service, bound) = (text(upstream.destinationName), text(upstream.localBindAddress))
+    let address = ["", "0.0.0.0", "::"].contains(bound) ? "127.0.0.1" : bound
+    for name in [service, cleaned(service)] where JobTask.isVariableName(name) {
+      all["NOMAD_UPSTREAM_IP_" + name] = address
+      all["NOMAD_UPSTREAM_PORT_" + name] = String(upstream.localBindPort)
+      all["NOMAD_UPSTREAM_ADDR_" + name] = hostPort(address, upstream.localBindPort)
+    }
+  }
+
+  /// `name` as the name of an environment variable.
+  package static func cleaned(_ name: String) -> String { JobTask.variableName(name) }
+
+  /// The index in an allocation's name, 3 of `job.group[3]`; 0 for a name without one.
+  package static func index(ofAllocationNamed name: String) -> Int {
+    guard name.last == "]", let open = name.lastIndex(of: "[") else { return 0 }
+    return Int(name[name.index(after: open)...].dropLast()) ?? 0
+  }
+}

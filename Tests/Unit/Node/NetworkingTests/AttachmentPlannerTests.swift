@@ -1,0 +1,95 @@
+import CNI
+import CNIPlugins
+import Codec
+import Drivers
+import Model
+import Net
+import Netlink
+import TestJobfiles
+import Testing
+
+@testable import ClientConfig
+@testable import Networking
+@testable import Services
+@testable import Workload
+
+/// What CNI is asked for, and what services make of the answer.
+@Suite struct AttachmentPlannerTests {
+  private func planner(
+    jobID: String = "job", services: [Service] = [], _ change: (inout ClientConfiguration) -> Void = { _ in }
+  ) throws -> AttachmentPlanner {
+    var task = makeTask(script: "")
+    task.services = services
+    let allocation = makeAllocation(tasks: [task]) { job, allocation in
+      job.id = jobID
+      var held = AllocatedResources()
+      held.shared.ports = [("http", 20_001, 80), ("admin", 20_002, 0)].map { label, value, to in
+        var port = Model.PortMapping()
+        (port.label, port.value, port.to, port.hostIP) = (label, value, to, "10.1.1.1")
+        return port
+      }
+      allocation.allocatedResources = held
+    }
+    var configuration = ClientConfiguration(stateDirectory: "/state", allocationDirectory: "/alloc")
+    change(&configuration)
+    return AttachmentPlanner(plan: try AllocationPlan(allocation), configuration: configuration)
+  }
+
+  private func groupRequest(_ planner: AttachmentPlanner) throws -> AttachmentRequest {
+    var network = NetworkResource()
+    network.mode = "bridge"
+    return try planner.request(for: network)
+  }
+
+  private func tcpPorts(_ request: AttachmentRequest) -> [String] {
+    request.ports.filter { $0.transport == .tcp }.map {
+      "\($0.hostAddress?.description ?? "*"):\($0.hostPort)>\($0.containerPort)"
+    }
+  }
+
+  @Test func portsAreMappedOnEveryAddressUnlessTheClientHasHostNetworks() throws {
+    #expect(tcpPorts(try groupRequest(planner())) == ["*:20001>80", "*:20002>20002"])
+    var network = HostNetworkInfo()
+    network.cidr = "10.2.0.0/16"
+    let named = try groupRequest(planner { $0.hostNetworks = [network] })
+    #expect(tcpPorts(named).prefix(2) == ["10.1.1.1:20001>80", "127.0.0.1:20001>80"])
+    network.cidr = "127.0.0.0/8"
+    let loopback = try groupRequest(planner { $0.hostNetworks = [network] })
+    #expect(tcpPorts(loopback) == ["10.1.1.1:20001>80", "10.1.1.1:20002>20002"])
+  }
+
+  @Test func aJobNameThatCNIArgumentsCannotCarryIsLeftOut() throws {
+    #expect(try groupRequest(planner()).arguments["NOMAD_JOB_ID"] == "job")
+    #expect(try groupRequest(planner(jobID: "a;IP=10.0.0.1")).arguments["NOMAD_JOB_ID"] == nil)
+  }
+
+  @Test func aTaskGetsOnlyThePortsThatItNames() throws {
+    let planner = try planner()
+    let task = planner.plan.group.tasks[0]
+    var asked = TaskNetworkRequest()
+    asked.portMap = ["admin": 9000]
+    let request = try planner.request(for: task, mode: "bridge", asked)
+    #expect(tcpPorts(request) == ["*:20002>9000"])
+    #expect(AttachmentPlanner.allocation(of: request.id) == planner.plan.allocation.id.description)
+    for wrong in [["admin": 70_000], ["unknown": 80]] {
+      asked.portMap = wrong
+      #expect(throws: ClientError.self) { try planner.request(for: task, mode: "bridge", asked) }
+    }
+  }
+
+  @Test func addressModeDriverMeansTheTasksOwnNetwork() throws {
+    let services = ["driver", "auto", "alloc_ipv6"].map { mode in
+      var service = Service()
+      (service.name, service.portLabel, service.addressMode) = ("web", "http", mode)
+      return service
+    }
+    var own = OwnNetwork(portMap: ["http": 8080])
+    own.status.address = "172.26.64.9"
+    let planned = ServicePlanner(
+      plan: try planner(services: services).plan, nodeAddress: "10.0.0.1", interpolations: [:], networks: ["main": own]
+    ).services
+    #expect(
+      planned.prefix(2).map { "\($0.offered.address):\($0.offered.port)" } == ["172.26.64.9:8080", "10.1.1.1:20001"])
+    #expect(planned.last?.problem?.contains("bridge_network_subnet_ipv6") == true)
+  }
+}

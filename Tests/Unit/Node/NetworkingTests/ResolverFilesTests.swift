@@ -1,0 +1,86 @@
+import Drivers
+import Model
+import Testing
+
+@testable import Networking
+@testable import Workload
+
+@Suite struct ResolverFilesTests {
+  private let stub: ResolverConfiguration = ResolverConfiguration(
+    parsing:
+      "# stub\nnameserver 127.0.0.53 # local\noptions edns0\noptions trust-ad\ndomain old.test\nsearch a.test b.test\n")
+
+  private var onBridge: ResolverFiles {
+    var network = OwnNetwork()
+    network.status.address = "172.26.64.2"
+    return ResolverFiles(network: network, isOnHost: false, shortID: "0123abcd", gateway: "172.26.64.1")
+  }
+
+  @Test func aTaskKeepsTheHostsFilesWhenTheyWork() throws {
+    let host = ResolverConfiguration(parsing: "nameserver 10.0.0.53\n")
+    #expect(try onBridge.resolver(host: host, relay: nil, upstream: []) == nil)
+    #expect(try onBridge.hosts { "" } == nil)
+    #expect(try ResolverFiles().resolver(host: stub, relay: nil, upstream: []) == nil)
+  }
+
+  @Test func aLoopbackServerIsReplacedByTheRelayAndItsUpstreamServers() throws {
+    let upstream = ["127.0.0.1", "fe80::1%eth0", "10.0.0.1", "10.0.0.2", "10.0.0.3"]
+    #expect(onBridge.needsRelay(to: stub))
+    #expect(
+      try onBridge.resolver(host: stub, relay: "127.0.0.11", upstream: upstream) == """
+        nameserver 127.0.0.11
+        nameserver 10.0.0.1
+        nameserver 10.0.0.2
+        search a.test b.test
+        options edns0 trust-ad
+
+        """)
+    #expect(onBridge.needsRelay(to: ResolverConfiguration()))
+  }
+
+  @Test func theClientComesFirstWhereItAnswersForTheCatalog() throws {
+    var files = onBridge
+    files.answersCatalog = true
+    let host = ResolverConfiguration(parsing: "nameserver 10.0.0.53\noptions rotate edns0\n")
+    let text = try files.resolver(host: host, relay: "127.0.0.11", upstream: [])
+    #expect(text == "nameserver 127.0.0.11\nnameserver 10.0.0.53\noptions edns0\n")
+    files.servesDNS = true
+    #expect(!files.needsRelay(to: host))
+    #expect(!ResolverFiles(answersCatalog: true).needsRelay(to: host), "a task on the host's network")
+  }
+
+  @Test func theTaskWinsOverTheGroupAndTheGroupOverCNI() throws {
+    var (files, plugin, group) = (onBridge, DNSConfig(), DNSConfig())
+    (plugin.servers, plugin.searches, plugin.options) = (["10.1.0.1"], ["cni.test"], ["rotate"])
+    (group.searches, group.options) = (["group.test"], ["ndots:1"])
+    (files.network!.status.dns, files.group.dns, files.request.dnsOptions) = (plugin, group, ["ndots:2"])
+    #expect(!files.needsRelay(to: stub))
+    let text = try files.resolver(host: stub, relay: nil, upstream: [])
+    #expect(text == "nameserver 10.1.0.1\nsearch group.test\noptions ndots:2\n")
+    files.request.dnsSearches = ["a\nnameserver 10.9.9.9"]
+    #expect(throws: ClientError.self) { try files.resolver(host: stub, relay: nil, upstream: []) }
+  }
+
+  @Test func anImageGetsAHostNameAndItsExtraHosts() throws {
+    var files = onBridge
+    files.request.hasImageRoot = true
+    files.request.extraHosts = ["db:fd00::1", "node:host-gateway"]
+    let lines = try files.hosts { "10.0.0.9 of-the-host\n" }?.split(separator: "\n").dropFirst(2)
+    #expect(lines == ["172.26.64.2\t0123abcd", "fd00::1\tdb", "172.26.64.1\tnode"])
+  }
+
+  @Test(arguments: ["db", ":10.0.0.1", "db:nowhere", "a\nb:10.0.0.1", ""])
+  func aBadExtraHostIsRefused(_ entry: String) {
+    var files = onBridge
+    files.request.extraHosts = [entry]
+    #expect(throws: ClientError.self) { try files.hosts { "" } }
+  }
+
+  @Test func namesThatAFileOrCNIArgumentsCannotHoldAreFound() {
+    var (network, cni) = (NetworkResource(), CNIConfig())
+    cni.args = ["a=b": "c", "d": "e;f", "g": "h=i", "j": "${meta.k};"]
+    (network.hostname, network.cni) = ("two words", cni)
+    #expect(network.problemsWithNames.count == 3)
+    #expect(network.problemsWithNames { _ in true }.count == 4)
+  }
+}

@@ -1,0 +1,58 @@
+import Codec
+import TemplateEngine
+import Testing
+import VaultAPI
+
+@testable import Lifecycle
+@testable import Secrets
+@testable import Templates
+@testable import Workload
+
+@Suite struct VaultGrantTests {
+  private let now = Moment(wall: Timestamp(nanoseconds: 1_000_000_000_000), steady: Timestamp(nanoseconds: 1))
+
+  private func grant(_ json: JSONObject, isStatic: Bool = false) -> VaultGrant {
+    var response = VaultResponse()
+    response.json = json
+    return VaultGrant(response, isStatic: isStatic, generation: 1, at: now)
+  }
+
+  private func due(_ grant: VaultGrant?) -> Double { grant.map { ($0.lease.renewal - now.steady).seconds } ?? -1 }
+
+  @Test func eachKindOfSecretIsDueBeforeItExpires() {
+    #expect((50...60).contains(due(grant(["lease_id": "a", "lease_duration": 100, "renewable": true]))))
+    #expect((80...90).contains(due(grant(["lease_id": "a", "lease_duration": 100]))))
+    #expect((50...60).contains(due(grant(["auth": ["client_token": "t", "lease_duration": 100, "renewable": true]]))))
+    #expect((80...90).contains(due(grant(["data": ["certificate": "c", "expiration": 1100]]))))
+    #expect(due(grant(["data": ["last_vault_rotation": "x", "ttl": 9]])) == 10)
+    #expect((48...54).contains(due(grant(["lease_duration": 2_764_800], isStatic: true))))
+    #expect((240...270).contains(due(grant(["data": ["ciphertext": "c"]]))))
+    #expect(!grant(["auth": ["client_token": "root", "lease_duration": 0]]).lease.expires)
+  }
+
+  @Test func aLeaseNearItsMaximumIsReplaced() {
+    let lease = grant(["lease_id": "a", "lease_duration": 90, "renewable": true])
+    #expect((20...24).contains(due(lease.renewed(for: .seconds(40), at: now))))
+    #expect(lease.renewed(for: .seconds(40), at: now)?.content == lease.content)
+    #expect(lease.renewed(for: .seconds(30), at: now) == nil)
+  }
+
+  @Test(arguments: [Int64.min, -1, 0, .max]) func noNumberOfVaultsTrapsOrMakesItSpin(number: Int64) {
+    let value = JSONValue.int(number)
+    for data: JSONValue in [
+      ["certificate": "c", "expiration": value], ["last_vault_rotation": "x", "ttl": value], [:],
+    ] {
+      #expect(due(grant(["data": data, "lease_duration": value])) >= 0.8)
+    }
+  }
+
+  @Test func argumentsOfAWriteStayOutOfMessages() throws {
+    let write = TemplateDependency("secret", ["transit/encrypt/k", "plaintext=hunter2=", ""])
+    #expect(try VaultTemplateSource.request(write).operation == .write(["plaintext": "hunter2="]))
+    #expect(!write.withoutSecrets.description.contains("hunter2"))
+    let error = #expect(throws: ClientError.self) {
+      try VaultTemplateSource.request(TemplateDependency("secret", ["a", "hunter2"]))
+    }
+    #expect(error?.message == "secret \"a\": argument 2 is not \"name=value\"")
+  }
+}

@@ -1,0 +1,89 @@
+import Glibc
+import Linux
+import Supervisor
+import TestKit
+import Testing
+
+@testable import Workload
+
+/// What tasks do to their own directories, and what the client makes of it.
+@Suite struct AllocationDirectoryTests {
+  private func withDirectory(_ body: (AllocationDirectory) throws -> Void) throws {
+    let folder = try TemporaryFolder()
+    let directory = AllocationDirectory(folder.path + "/allocation")
+    try directory.ensure()
+    try directory.ensure(task: "t", owner: (geteuid(), getegid()))
+    try body(directory)
+  }
+
+  @Test func otherUsersOfTheHostCannotGetInUnlessATaskIsOne() throws {
+    try withDirectory { directory in
+      #expect(try FileStatus.of(directory.path).permissions == 0o700)
+      try directory.admit(user: 1, isIsolated: false)
+      try directory.ensure()
+      #expect(try FileStatus.of(directory.path).permissions == 0o711)
+    }
+  }
+
+  @Test(.enabled(if: geteuid() == 0, "needs root"), arguments: [true, false])
+  func aHostUserWithAnIsolatedTasksIDStaysOut(isIsolatedFirst: Bool) throws {
+    try withDirectory { directory in
+      try #require(chmod(Files.parent(of: directory.path), 0o755) == 0)
+      func reachesTheTask(_ uid: UInt32) throws -> Bool {
+        let command = [
+          "setpriv", "--reuid=\(uid)", "--regid=\(uid)", "--clear-groups", "test", "-d", directory.path + "/t",
+        ]
+        var status: Int32 = -1
+        waitpid(try SpawnRequest(path: "/usr/bin/setpriv", arguments: command, environment: []).start(), &status, 0)
+        return status == 0
+      }
+      let tasks: [(UInt32, Bool)] = [(65534, true), (2, true), (2, false), (1, false)]
+      for (user, isIsolated) in isIsolatedFirst ? tasks : tasks.reversed() {
+        try directory.admit(user: user, isIsolated: isIsolated)
+      }
+      #expect(try [65534, 1, 2, 3].map(reachesTheTask) == [false, true, true, true])
+    }
+  }
+
+  @Test(.enabled(if: geteuid() == 0, "needs root")) func aFileOfATasksRootIsNeverTakenForALog() throws {
+    try withDirectory { directory in
+      try Files.replace(directory.path + "/alloc/logs/sibling.stdout.0", with: Array("forged\n".utf8))
+      try directory.ensure()
+      let logs = try FileDescriptor.open(directory.path + "/alloc/logs", [.readOnly, .directory])
+      #expect(try LogFiles.sizes(in: logs, prefix: "sibling") == [:])
+    }
+  }
+
+  /// A link or pipe in the place of a shared directory is the task's own affair: its siblings start all the same.
+  @Test func whatTasksPutInThePlaceOfADirectoryIsLeftAlone() throws {
+    try withDirectory { directory in
+      for place in ["alloc/data", "alloc/tmp", "t/local"] { try Files.removeTree("\(directory.path)/\(place)") }
+      let shared = try FileDescriptor.open(directory.path + "/alloc", [.directory])
+      try shared.makeSymbolicLink("data", to: "/etc")
+      try shared.makeFIFO("tmp")
+      try FileDescriptor.open(directory.path + "/t", [.directory]).makeSymbolicLink("local", to: "/etc")
+      let before = try FileStatus.of("/etc")
+      try directory.ensure()
+      try directory.ensure(task: "t", owner: (geteuid(), getegid()))
+      #expect(try shared.readSymbolicLink("data") == "/etc" && shared.status(of: "tmp").kind == .fifo)
+      #expect(try FileStatus.of("/etc").permissions == before.permissions)
+    }
+  }
+
+  /// Neither names that are no text nor depth hide anything.
+  @Test func theDiskThatATreeTakesIsCountedWhateverItsNames() throws {
+    try withDirectory { directory in
+      let before = try #require(try DiskUse.bytes(below: directory.path))
+      var place = try FileDescriptor.open(directory.path + "/t/local", [.directory])
+      for level in 0..<100 {
+        let name = ExactPath(bytes: [0xFF, 0x80 + UInt8(level)])
+        try place.open(beneath: name, [.writeOnly, .create]).writeAll([UInt8](repeating: 1, count: 20_000))
+        place = try place.ensureDirectory(ExactPath("d\(level)"))
+      }
+      let after = try #require(try DiskUse.bytes(below: directory.path))
+      #expect(after - before >= 100 * (20_000 + DiskUse.leastBytes))
+      for _ in 0..<5000 { place = try place.ensureDirectory("d") }
+      #expect(try DiskUse.bytes(below: directory.path) == nil)
+    }
+  }
+}
