@@ -34,10 +34,10 @@ func program(_ name: String, _ dependencies: [String], path: String? = nil, link
 }
 
 /// - Parameter folder: below Tests/Unit, unless `path` says where else.
-func tests(_ folder: String, _ dependencies: [String], path: String? = nil) -> Target {
+func tests(_ folder: String, _ dependencies: [String], path: String? = nil, exclude: [String] = []) -> Target {
   .testTarget(
     name: name(of: folder), dependencies: dependencies.map { .init(stringLiteral: $0) },
-    path: path ?? "Tests/Unit/\(folder)", swiftSettings: strict)
+    path: path ?? "Tests/Unit/\(folder)", exclude: exclude, swiftSettings: strict)
 }
 
 func library(_ name: String, _ package: String) -> Target {
@@ -430,7 +430,12 @@ let testTargets: [Target] = [
 
   tests("Project/LayoutTests", ["Linux", "TestKit"]),
   tests(
-    "Project/DocumentationTests", ["API", "Agent", "CommandLine", "HCLSchema", "HTTP", "Jobspec", "Linux", "TestKit"]),
+    "Project/DocumentationTests",
+    [
+      "API", "Agent", "Codec", "CommandLine", "Drivers", "HCL", "HCLSchema", "HTTP", "Jobspec", "Linux", "Model",
+      "TestKit", "VaultAPI",
+    ],
+    exclude: ["Data"]),
 
   tests(
     "IntegrationTests",

@@ -9,14 +9,11 @@ import Testing
 
   /// The anchors that a page's headings get.
   private static func anchors(in text: String) -> [String] {
-    text.split(separator: "\n").filter { $0.hasPrefix("#") }.map { heading in
-      heading.drop { $0 == "#" || $0 == " " }.lowercased().replacing(" ", with: "-")
-        .filter { $0.isLetter || $0.isNumber || $0 == "-" || $0 == "_" }
-    }
+    text.split(separator: "\n").filter { $0.hasPrefix("#") }.map(Pages.anchor)
   }
 
   @Test func everyLinkLeadsToAFileAndAHeading() throws {
-    for page in try Pages.written() {
+    for page in try ["README.md"] + Pages.all() {
       for link in Self.links(in: try Pages.text(page)) {
         let parts = link.split(separator: "#", omittingEmptySubsequences: false).map(String.init)
         let target = parts[0].isEmpty ? page : "\(Files.parent(of: page))/\(parts[0])"

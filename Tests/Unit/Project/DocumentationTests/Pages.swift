@@ -16,10 +16,21 @@ enum Pages {
     }
   }
 
-  /// The pages that are not generated.
+  /// The pages whose sentences do not come from the programs.
   static func written() throws -> [String] {
-    try ["README.md"] + all().filter { !$0.hasPrefix("docs/reference/") || $0 == "docs/reference/limits.md" }
+    try ["README.md"] + all().filter { !["docs/reference/api.md", "docs/reference/cli.md"].contains($0) }
   }
 
   static func text(_ page: String) throws -> String { try Files.readText("\(root)/\(page)") }
+
+  /// A file in `Data`, beside this one.
+  static func data(_ name: String) throws -> String {
+    try Files.readText("\(Files.parent(of: #filePath))/Data/\(name).txt")
+  }
+
+  /// The anchor that a heading gets.
+  static func anchor(of heading: some StringProtocol) -> String {
+    heading.drop { $0 == "#" || $0 == " " }.lowercased().replacing(" ", with: "-")
+      .filter { $0.isLetter || $0.isNumber || $0 == "-" || $0 == "_" }
+  }
 }
