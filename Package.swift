@@ -115,8 +115,8 @@ let modules: [Target] = [
   module(
     "Server/Autoscaling",
     [
-      "AWS", "Autoscaler", "BaseEncoding", "Codec", "HCLSchema", "HTTP", "Linux", "Log", "Model", "Server", "State",
-      "Telemetry", "Transport",
+      "AWS", "Async", "Autoscaler", "BaseEncoding", "Codec", "HCLSchema", "HTTP", "Linux", "Log", "Model", "Server",
+      "State", "Telemetry", "Transport",
     ]),
 
   module("Node/Isolation", ["CCap", "CSeccomp", "Codec", "Linux"]),
@@ -367,8 +367,8 @@ let testTargets: [Target] = [
   tests(
     "Server/ServerTests",
     [
-      "ACL", "Codec", "HCL", "JWT", "Jobspec", "Linux", "Log", "Model", "Raft", "Replica", "Scheduler", "Server",
-      "State", "Storage", "TLS", "TestJobfiles", "TestKit", "Transport",
+      "ACL", "Async", "Codec", "HCL", "JWT", "Jobspec", "Linux", "Log", "Model", "Raft", "Replica", "Scheduler",
+      "Server", "State", "Storage", "TLS", "TestJobfiles", "TestKit", "Transport",
     ]),
 
   tests("Node/ProxyTests", ["CNet", "Codec", "Linux", "Proxy", "ProxyConfig", "TestKit", "serai-proxy"]),

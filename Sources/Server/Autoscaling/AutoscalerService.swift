@@ -1,3 +1,4 @@
+internal import Async
 internal import Autoscaler
 internal import Codec
 internal import Linux
@@ -16,7 +17,7 @@ public actor AutoscalerService: AttachedAutoscaler {
   private let logger: Logger
   private var filePolicies: [Policy]
   /// The core of the term in which this server leads.
-  private var leadership: (term: UInt64, core: Autoscaler)?
+  private var core: Autoscaler?
   private var evaluations: [String: Task<Void, Never>] = [:]
   private var loop: Task<Void, Never>?
   private var metrics: MetricCollection?
@@ -52,10 +53,7 @@ public actor AutoscalerService: AttachedAutoscaler {
   }
 
   private func begin() {
-    loop = Task {
-      // Time is an input of the core, which decides at each tick what is due. Cancellation ends the loop.
-      repeat { tick() } while (try? await Task.sleep(for: Self.tickInterval)) != nil
-    }
+    loop = Task { await server.whileLeading { await self.lead() } }
     metrics = Metrics.collect { [weak self] readings in
       for status in await self?.statuses ?? [] {
         var labels: MetricLabels = ["policy": status.name]
@@ -78,7 +76,7 @@ public actor AutoscalerService: AttachedAutoscaler {
   public func reload() async {
     do {
       filePolicies = try await offCooperativePool { [setup] in try setup.readPolicies() }
-      leadership?.core.filePolicies = filePolicies
+      core?.filePolicies = filePolicies
       logger.info("policy files reloaded", ("policies", "\(filePolicies.count)"))
     } catch {
       logger.error("failed to reload the policy files; the earlier policies stay", ("error", "\(error)"))
@@ -86,7 +84,7 @@ public actor AutoscalerService: AttachedAutoscaler {
   }
 
   /// Where every policy stands.
-  public var statuses: [AutoscalerPolicyStatus] { leadership?.core.statuses(situation) ?? [] }
+  public var statuses: [AutoscalerPolicyStatus] { core?.statuses(situation) ?? [] }
 
   /// Why policies of this job will not be followed.
   public nonisolated func warnings(about job: Job) -> [String] { Policy.warnings(about: job, setup.settings) }
@@ -97,19 +95,21 @@ public actor AutoscalerService: AttachedAutoscaler {
       servers: Set(server.poolMembers.map(\.name) + [server.configuration.name]))
   }
 
-  private func tick() {
-    let raft: RaftStatus = server.raftStatus
-    if !raft.isLeading || leadership?.term != raft.term { resign() }
-    guard raft.isLeading, loop != nil else { return }
-    if leadership == nil { leadership = (raft.term, Autoscaler(setup.settings, filePolicies: filePolicies)) }
-    for (policy, command) in leadership?.core.tick(situation) ?? [] {
-      evaluations[policy] = Task { await evaluate(policy, beginningWith: command) }
+  /// Time is an input of the core, which decides at each tick what is due.
+  private func lead() async {
+    core = Autoscaler(setup.settings, filePolicies: filePolicies)
+    while !Task.isCancelled {
+      for (policy, command) in core?.tick(situation) ?? [] {
+        evaluations[policy] = Task { await evaluate(policy, beginningWith: command) }
+      }
+      await sleep(for: Self.tickInterval)
     }
+    resign()
   }
 
   private func resign() {
     for task in evaluations.values { task.cancel() }
-    (evaluations, leadership) = ([:], nil)
+    (evaluations, core) = ([:], nil)
   }
 
   private func evaluate(_ policy: String, beginningWith first: Command) async {
@@ -118,7 +118,7 @@ public actor AutoscalerService: AttachedAutoscaler {
     while let command = next, !Task.isCancelled {
       let outcome: CommandResult = await performer.perform(command, for: policy)
       if Task.isCancelled { return }
-      next = leadership?.core.resume(policy, with: outcome, situation)
+      next = core?.resume(policy, with: outcome, situation)
       log(command, outcome, of: policy)
     }
     if !Task.isCancelled { evaluations[policy] = nil }

@@ -4,7 +4,6 @@ public import Log
 public import Model
 internal import Raft
 internal import Replica
-internal import Scheduler
 internal import State
 internal import Storage
 internal import Synchronization
@@ -105,7 +104,7 @@ public final class Server: Subsystem {
     allocations = AllocationEndpoints(base: base)
     nodes = NodeEndpoints(base: base)
     operations = OperatorEndpoints(base: base)
-    joining = Joining(base: base)
+    joining = Joining(base: base, keyring: keyring)
     jobs = JobEndpoints(base: base, admission: admission)
     rollouts = Rollouts(base: base, regions: regions)
     deployments = DeploymentEndpoints(base: base, rollouts: rollouts)
@@ -129,25 +128,15 @@ public final class Server: Subsystem {
   /// However long that takes: a disk that fails says so (`problem`), and one that is only slow, or a machine that is busy with
   /// the tasks of this very agent, is no reason to leave them alone.
   private func waitWhileAlone() async throws(ServerError) {
-    let timeout = Duration.seconds(30)
-    var nextWarning = ContinuousClock.now + timeout
-    // The first standing is that of the first turn.
-    while !Task.isCancelled {
-      let raftStatus = raftStatus
-      if raftStatus.term > 0 || !raftStatus.peers.isEmpty || !raftStatus.id.isNone {
-        guard raftStatus.isAlone, raftStatus.problem.isEmpty else { return }
-        if raftStatus.isLeading {
-          logger.info("server is leading", ("term", "\(raftStatus.term)"), ("index", "\(reader.index)"))
-          return
-        }
-      }
-      if ContinuousClock.now > nextWarning {
-        logger.warn("the server has not finished writing its log: check its disk and the load on this host")
-        nextWarning += timeout
-      }
-      do { try await Task.sleep(for: .milliseconds(1)) } catch { break }
+    // The status has no id before the first turn.
+    while await !waitForStatus(
+      for: .seconds(30), until: { !$0.id.isNone && ($0.isLeading || !$0.isAlone || !$0.problem.isEmpty) })
+    {
+      if Task.isCancelled { throw ServerError(.unavailable, "the server's start was cancelled") }
+      logger.warn("the server has not finished writing its log: check its disk and the load on this host")
     }
-    throw ServerError(.unavailable, "the server's start was cancelled")
+    guard raftStatus.isAlone, raftStatus.problem.isEmpty else { return }
+    logger.info("server is leading", ("term", "\(raftStatus.term)"), ("index", "\(reader.index)"))
   }
 
   /// Hands the server its way to the others. Until then it neither sends nor asks.
@@ -164,26 +153,14 @@ public final class Server: Subsystem {
     } else if raftStatus.isBlank {
       logger.info("no cluster yet: waiting to be joined to one (the first servers need bootstrap_expect)")
     }
-    let task = Task { [weak self] in
-      while let self, !Task.isCancelled {
-        if raftStatus.isBlank, raftStatus.problem.isEmpty {
-          await joining.bootstrapIfComplete()
-        } else if raftStatus.isLeading {
-          await joining.askCandidates()
-          await keyring.spreadVariableKeys()
-          await identities.maintainSigningKeys()
-          await mesh.maintainMeshAuthorities()
-        }
-        // Gossip tells of news, and the first look may come a moment later.
-        let pause: Duration = self.links.pool.isEmpty ? .seconds(1) : .milliseconds(250)
-        do { try await Task.sleep(for: pause) } catch { return }
-      }
-    }
-    work.withLock { $0.append(task) }
-    work.withLock { $0.append(Task { [weak self] in await self?.csi.keepAttachingCSIVolumes() }) }
-    work.withLock { $0.append(Task { [weak self] in await self?.rollouts.keepRollingOut() }) }
-    if authoritativeRegion != configuration.region {
-      work.withLock { $0.append(Task { [weak self] in await self?.replication.keepReplicating() }) }
+    var duties: [@Sendable () async -> Void] = [
+      joining.keepAdmittingServers, identities.maintainSigningKeys, mesh.keepMeshAuthorities,
+      csi.keepAttachingCSIVolumes, rollouts.keepRollingOut,
+    ]
+    if authoritativeRegion != configuration.region { duties.append(replication.keepReplicating) }
+    work.withLock { work in
+      work += duties.map { duty in Task { await whileLeading(duty) } }
+      work.append(Task { await joining.keepBootstrapping() })
     }
   }
 

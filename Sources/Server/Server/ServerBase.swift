@@ -42,6 +42,17 @@ extension Subsystem {
   /// What this server knows of its cluster now.
   public var raftStatus: RaftStatus { core.raftStatus.current }
 
+  /// Runs `work` once in each term in which this server leads, and cancels it when that ends. Returns when the task is cancelled.
+  public func whileLeading(_ work: @escaping @Sendable () async -> Void) async {
+    await core.raftStatus.whileLeading(work)
+  }
+
+  /// Waits until the term, the leader, the members or the problem are as `condition` wants. False if they are not in time.
+  @discardableResult
+  func waitForStatus(for limit: Duration? = nil, until condition: (RaftStatus) -> Bool) async -> Bool {
+    await core.raftStatus.changes.wait(for: limit) { condition(raftStatus) }
+  }
+
   /// The other servers that gossip knows, also failed ones and those that left, by name.
   public var poolMembers: [ServerMember] { links.pool }
 
@@ -79,13 +90,14 @@ extension Subsystem {
       let generation = watches.generation
       let current = reader
       if isNews(current) || ContinuousClock.now >= end || Task.isCancelled { return current }
-      await withTaskGroup(of: Void.self) { group in
-        group.addTask { await watches.wait(for: keys, since: generation) }
-        // Cancelled when the change came first.
-        group.addTask { try? await Task.sleep(until: end, clock: .continuous) }
-        await group.next()
-        group.cancelAll()
-      }
+      await withTimeout(end - .now) { await watches.wait(for: keys, since: generation) }
+    }
+  }
+
+  /// Waits until `table` is not as in `state` any more.
+  func waitForChange(of table: Table, since state: StateReader, for limit: Nanoseconds = .hours(1)) async {
+    _ = await reader(watching: [.table(table)], deadline: now + limit) {
+      $0.index(of: table) != state.index(of: table) || $0.restoredAt != state.restoredAt
     }
   }
 }

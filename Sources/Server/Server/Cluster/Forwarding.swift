@@ -1,3 +1,4 @@
+internal import Async
 public import Codec
 internal import Linux
 internal import Model
@@ -22,20 +23,25 @@ extension Subsystem {
   /// - Throws: `.notLeader` when there is none for a while; nothing has been asked then.
   public func leaderPlace(until deadline: ContinuousClock.Instant) async throws(ServerError) -> Place {
     while true {
+      let mark: Signal.Mark = core.raftStatus.changes.mark
       let raftStatus = raftStatus
       if raftStatus.isLeading || raftStatus.isTakingOver { return .here }
       if raftStatus.wasTakenOut { break }
       if let leader = raftStatus.leader, leader != id {
         // A leader that can't be reached is about to be replaced.
         if let connection = try? await links.connection(to: ServerID(leader)) { return .there(connection) }
+        guard await pause(until: deadline) else { break }
+      } else {
+        guard await core.raftStatus.changes.wait(after: mark, for: deadline - .now) else { break }
       }
-      guard ContinuousClock.now < deadline, await pause() else { break }
     }
     throw ServerError(.notLeader, raftStatus.withoutLeader)
   }
 
-  /// A moment in which a leader may be elected; false when the task is cancelled.
-  func pause() async -> Bool { (try? await Task.sleep(for: .milliseconds(10))) != nil }
+  /// The pause before a refused request is tried again; false when the time is over or the task is cancelled.
+  func pause(until deadline: ContinuousClock.Instant) async -> Bool {
+    ContinuousClock.now < deadline ? await sleep(for: .milliseconds(10)) : false
+  }
 
   /// Makes sure that what this server is about to be read is the newest there is.
   /// - Parameter isConsistent: asks a majority; else a leader that has its lease answers alone.
@@ -48,7 +54,7 @@ extension Subsystem {
       do throws(ServerError) {
         return try await core.confirmRead(isConsistent ? .linearizable : .lease)
       } catch {
-        guard error.kind == .notLeader, !raftStatus.wasTakenOut, ContinuousClock.now < deadline, await pause() else {
+        guard error.kind == .notLeader, !raftStatus.wasTakenOut, await pause(until: deadline) else {
           throw error
         }
       }
@@ -66,8 +72,7 @@ extension Subsystem {
   /// Waits until this server's state has an index that the leader answered with, so that who has written reads what it
   /// wrote, whichever server it asks. Gives up after a second: the write is made all the same.
   public func catchUp(to index: UInt64) async {
-    let deadline = ContinuousClock.now + .seconds(1)
-    while reader.index < index, ContinuousClock.now < deadline, await pause() {}
+    await core.committed.changes.wait(for: .seconds(1)) { reader.index >= index }
   }
 
   /// Runs a request on the leader: `local` if this server leads, otherwise `remote` with a connection to the leader. It is retried
@@ -88,7 +93,7 @@ extension Subsystem {
         case .there(let connection): return try await remote(connection)
         }
       } catch {
-        guard Self.mayRetry(after: error, isIdempotent: isIdempotent), ContinuousClock.now < deadline, await pause()
+        guard Self.mayRetry(after: error, isIdempotent: isIdempotent), await pause(until: deadline)
         else { throw error }
       }
     }

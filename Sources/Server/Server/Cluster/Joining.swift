@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Linux
 internal import Log
@@ -74,6 +75,7 @@ final class UnresponsiveServers: Sendable {
 public struct Joining: Subsystem {
   /// What the parts of a server share.
   public let base: ServerBase
+  let keyring: Keyring
   let bootstrapReservation: BootstrapReservation = BootstrapReservation()
   let foreign: LogOnce = LogOnce()
   let disagreeing: LogOnce = LogOnce()
@@ -81,9 +83,28 @@ public struct Joining: Subsystem {
 
   private static let callTimeout = Duration.seconds(2)
 
+  /// Other servers are asked until they answer, which nothing announces.
+  private var probeInterval: Duration { links.pool.isEmpty ? .seconds(1) : .milliseconds(250) }
+
+  /// Tries to make a cluster for as long as this server has none.
+  func keepBootstrapping() async {
+    while await waitForStatus(until: { $0.isBlank && $0.problem.isEmpty }) {
+      await bootstrapIfComplete()
+      guard await sleep(for: probeInterval) else { return }
+    }
+  }
+
+  /// The leader's work: asks new servers whether they may become members, and gives members the keys.
+  func keepAdmittingServers() async {
+    repeat {
+      await askCandidates()
+      await keyring.spreadVariableKeys()
+    } while await sleep(for: probeInterval)
+  }
+
   /// As leader: a server with a part in another cluster has entries that this one doesn't know, and must not become a
   /// member: one of the two logs would be lost.
-  func askCandidates() async {
+  private func askCandidates() async {
     let members = Set(raftStatus.peers.map(\.serverID))
     for candidate in links.unknownCandidates {
       guard let answer = await probeCandidate(candidate) else { continue }
@@ -130,7 +151,7 @@ public struct Joining: Subsystem {
       silent.ends(server.id)
       return answer
     } catch {
-      if silent.goesOn(server.id) {
+      if !Task.isCancelled, silent.goesOn(server.id) {
         logger.warn(
           "a server in the gossip pool does not answer and cannot join until it does: check that its RPC "
             + "port is reachable at this address and that both have the same `tls` settings",
@@ -148,7 +169,7 @@ public struct Joining: Subsystem {
 
   /// When as many servers as `bootstrap_expect` says have found each other and none has a cluster, the one with the lowest
   /// identity makes it, once all others have promised to be in that one and no other.
-  func bootstrapIfComplete() async {
+  private func bootstrapIfComplete() async {
     let expect = configuration.bootstrapExpect
     guard expect > 1 else { return }
     await logMismatchedBootstrapExpect(than: expect)

@@ -1,3 +1,4 @@
+internal import Async
 public import Codec
 internal import Raft
 internal import Replica
@@ -93,6 +94,13 @@ public struct RaftStatus: Sendable {
       + "start those that `serai server members` shows as failed, and check the logs of the others"
   }
 
+  fileprivate func hasSameRoles(as other: RaftStatus) -> Bool {
+    (id, term, leader, isLeading, isTakingOver)
+      == (other.id, other.term, other.leader, other.isLeading, other.isTakingOver)
+      && (isAlone, isBlank, wasTakenOut, problem) == (other.isAlone, other.isBlank, other.wasTakenOut, other.problem)
+      && peers.elementsEqual(other.peers) { $0.id == $1.id && $0.isVoter == $1.isVoter }
+  }
+
   init() {}
 }
 
@@ -100,6 +108,8 @@ public struct RaftStatus: Sendable {
 final class RaftStatusCache: Sendable {
   private let raftStatus = Mutex(RaftStatus())
   private let leads = Atomic(false)
+  /// Tells of a change of the term, the leader, the members or the problem; not of new entries.
+  let changes: Signal = Signal()
 
   var current: RaftStatus { raftStatus.withLock { $0 } }
 
@@ -107,13 +117,29 @@ final class RaftStatusCache: Sendable {
   var isLeading: Bool { leads.load(ordering: .relaxed) }
 
   func publish(_ new: RaftStatus) {
-    raftStatus.withLock { raftStatus in
-      let contact = raftStatus.contact
+    let hasChanged: Bool = raftStatus.withLock { raftStatus in
+      let (contact, hasChanged) = (raftStatus.contact, !new.hasSameRoles(as: raftStatus))
       raftStatus = new
       // Who has led knew the newest until its majority was lost, however long ago it followed somebody.
       raftStatus.contact = max(new.contact, contact)
+      return hasChanged
     }
     leads.store(new.isLeading, ordering: .relaxed)
+    if hasChanged { changes.notify() }
+  }
+
+  /// Runs `work` once in each term in which this server leads, and cancels it when that ends. The next run begins only after the
+  /// last one has returned. Returns when the task is cancelled.
+  func whileLeading(_ work: @escaping @Sendable () async -> Void) async {
+    while await changes.wait(until: { current.isLeading }), !Task.isCancelled {
+      let status: RaftStatus = current
+      guard status.isLeading else { continue }
+      await withDiscardingTaskGroup { group in
+        group.addTask(operation: work)
+        await changes.wait(until: { !current.isLeading || current.term != status.term })
+        group.cancelAll()
+      }
+    }
   }
 }
 

@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import State
 internal import Synchronization
@@ -5,6 +6,8 @@ internal import Synchronization
 /// The state that is durable, shared with everyone who reads.
 final class CommittedState: Sendable {
   private let current: Mutex<Shared<StateReader>>
+  /// Tells of every new state.
+  let changes: Signal = Signal()
 
   init(_ reader: StateReader) { current = Mutex(Shared(reader)) }
 
@@ -12,7 +15,8 @@ final class CommittedState: Sendable {
 
   /// - Returns: the one before.
   func publish(_ reader: Shared<StateReader>) -> Shared<StateReader> {
-    current.withLock { current in
+    defer { changes.notify() }
+    return current.withLock { current in
       defer { current = reader }
       return current
     }

@@ -1,4 +1,5 @@
 internal import ACL
+internal import Async
 internal import Codec
 internal import Log
 internal import Model
@@ -30,10 +31,12 @@ public final class Replication: Subsystem {
   private let acl: ACLEndpoints
   private let replication: Mutex<ReplicationStatus> = Mutex(ReplicationStatus())
   private let replicationToken: Mutex<String>
+  private let copied: Signal = Signal()
 
   init(base: ServerBase, regions: Regions, acl: ACLEndpoints) {
     (self.base, self.regions, self.acl) = (base, regions, acl)
     replicationToken = Mutex(base.configuration.acl.replicationToken)
+    if authoritativeRegion != configuration.region { publish(ReplicationStatus()) }
   }
 
   /// How long the authoritative region holds a request while nothing changes. A server there that is cut off from its leader
@@ -61,39 +64,37 @@ public final class Replication: Subsystem {
   }
 
   func waitAsLeaderForCopy(of index: UInt64) async {
-    let deadline: ContinuousClock.Instant = .now + Self.copyTimeout
-    while let status = replicationStatus, status.index < index, ContinuousClock.now < deadline, await pause() {}
+    await copied.wait(for: Self.copyTimeout) { (replicationStatus?.index ?? .max) >= index }
   }
 
+  /// The leader's work.
   func keepReplicating() async {
     let logger: Logger = logger.named("replication", ("authoritative_region", authoritativeRegion))
-    let failing: GaugeMetric = Metrics.gauge("federation.replication.failing")
     var index: UInt64 = 0
     while !Task.isCancelled {
-      failing.set(replicationStatus?.problem.isEmpty == false ? 1 : 0)
-      guard raftStatus.isLeading else {
-        replication.withLock { $0 = ReplicationStatus() }
-        index = 0
-        // Nothing announces a won election.
-        try? await Task.sleep(for: .milliseconds(250))
-        continue
-      }
       let before: ReplicationStatus = replication.withLock { $0 }
       do {
         index = try await replicate(after: index)
         if before.index == 0 || !before.problem.isEmpty { logger.info("replicating from the authoritative region") }
       } catch {
-        if Task.isCancelled { return }
+        if Task.isCancelled { break }
         let problem: String = (error as? RPCError)?.message ?? "\(error)"
         if before.problem != problem {
           logger.warn("failed to replicate; this region goes on with what it has", ("error", problem))
         }
-        replication.withLock { $0.problem = problem }
+        publish(ReplicationStatus(index: before.index, problem: problem))
         index = 0
         // Keeps a region that fails at once from being asked in a tight loop.
-        try? await Task.sleep(for: .milliseconds(500))
+        await sleep(for: .milliseconds(500))
       }
     }
+    publish(ReplicationStatus())
+  }
+
+  private func publish(_ status: ReplicationStatus) {
+    replication.withLock { $0 = status }
+    Metrics.gauge("federation.replication.failing").set(status.problem.isEmpty ? 0 : 1)
+    copied.notify()
   }
 
   /// One round: asks what differs, and writes that.
@@ -109,7 +110,7 @@ public final class Replication: Subsystem {
     let state: StateReader = reader
     let change = ReplicaContents(state, includingACLs: request.includesACLs).change(after: answer, in: state)
     if let change { _ = try await core.propose(.replication(change)) }
-    replication.withLock { $0 = ReplicationStatus(index: answer.isPartial ? $0.index : answer.index) }
+    publish(ReplicationStatus(index: answer.isPartial ? replication.withLock { $0.index } : answer.index))
     return change == nil ? max(answer.index, 1) : 0
   }
 

@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Log
 internal import Model
@@ -48,13 +49,11 @@ struct Rollouts: Subsystem {
       let active: [Deployment] = state.deployments.compactMap {
         $0.value.value.isMultiregion && $0.value.value.isActive ? $0.value.value : nil
       }
-      if raftStatus.isLeading, !active.isEmpty { await advance(active, in: state) }
-      // Other regions are polled. The pause also bounds how often a busy region's deployments are searched.
-      try? await Task.sleep(for: Self.rolloutInterval)
-      guard active.isEmpty else { continue }
-      _ = await reader(watching: [.table(.deployments)], deadline: now + .hours(1)) {
-        $0.index(of: .deployments) != state.index(of: .deployments)
-      }
+      if !active.isEmpty { await advance(active, in: state) }
+      // Other regions tell of no change, so they are asked while a rollout lasts. The pause also bounds how often a busy region's
+      // deployments are searched.
+      await sleep(for: Self.rolloutInterval)
+      if active.isEmpty { await waitForChange(of: .deployments, since: state) }
     }
   }
 
@@ -77,13 +76,16 @@ struct Rollouts: Subsystem {
       }
       return await group.reduce(into: [:]) { $0[$1.0] = $1.1 }
     }
-    for (deployment, id, multiregion) in rollouts {
+    // A cancelled question is no sign that a region is unreachable.
+    for (deployment, id, multiregion) in rollouts where !Task.isCancelled {
       let step = RolloutStep(
         in: configuration.region, status: deployment.status, of: multiregion,
         progress: reports.mapValues { $0.progress(of: id) })
       if step == .wait(nil) || step == .wait(deployment.statusDescription) { continue }
-      // If the deployment has changed meanwhile or the entry is lost, the next look decides again.
-      _ = try? await take(step, in: deployment.id, being: deployment.status)
+      do throws(ServerError) { _ = try await take(step, in: deployment.id, being: deployment.status) } catch {
+        logger.debug(
+          "failed to advance a rollout, retrying", ("deployment", "\(deployment.id)"), ("error", error.message))
+      }
     }
   }
 

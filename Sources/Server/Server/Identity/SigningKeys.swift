@@ -1,3 +1,4 @@
+internal import Async
 public import Codec
 public import JWT
 internal import Log
@@ -81,10 +82,13 @@ extension IdentityEndpoints {
 
   /// The leader's periodic work. The first key is generated ahead, so that no task waits for it, and stored only when it is used.
   func maintainSigningKeys() async {
-    guard await signingKeyCache.takeChoresTurn() else { return }
-    if reader.signingKeys.isEmpty { return await signingKeyCache.prepare(configuration.identity.algorithm) }
-    do throws(ServerError) { try await removeSigningKeys() } catch {
-      logger.debug("failed to remove unused signing keys, retrying later", ("error", error.message))
+    var pause: Duration = .seconds(1)
+    while await sleep(for: pause) {
+      pause = .seconds(60)
+      if reader.signingKeys.isEmpty { await signingKeyCache.prepare(configuration.identity.algorithm) }
+      do throws(ServerError) { try await removeSigningKeys() } catch {
+        logger.debug("failed to remove unused signing keys, retrying later", ("error", error.message))
+      }
     }
   }
 

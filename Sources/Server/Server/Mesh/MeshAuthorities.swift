@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Log
 internal import Model
@@ -61,8 +62,16 @@ extension MeshEndpoints {
     return authority
   }
 
-  /// The leader's periodic work in a cluster that uses the mesh: follows the key ring, and drops the authorities whose last
-  /// certificates have expired.
+  /// The leader's work. Authorities age with the wall clock, which may be set; a cluster without one is left alone.
+  func keepMeshAuthorities() async {
+    repeat {
+      let state: StateReader = reader
+      if state.meshAuthoritiesByAge.isEmpty { await waitForChange(of: .meshAuthorities, since: state) }
+      if !Task.isCancelled { await maintainMeshAuthorities() }
+    } while await sleep(for: .seconds(1))
+  }
+
+  /// Follows the key ring, and drops the authorities whose last certificates have expired.
   func maintainMeshAuthorities() async {
     let authorities = reader.meshAuthoritiesByAge
     if authorities.isEmpty { return }

@@ -1,3 +1,4 @@
+internal import Async
 public import Codec
 internal import Log
 public import Model
@@ -29,14 +30,11 @@ public struct OperatorEndpoints: Subsystem {
     try await retried(since: began, until: deadline) { core throws(ServerError) in
       try core.removeMember(member, since: began)
     }
-    while raftStatus.peers.contains(where: { $0.serverID == member }) {
-      guard ContinuousClock.now < deadline, await pause() else {
-        throw ServerError(
-          .uncertain,
-          "no majority confirmed the change within \(Self.requestTimeout): check `serai operator raft "
-            + "list-peers` before you retry"
-        )
-      }
+    guard await waitForStatus(for: deadline - .now, until: { !$0.peers.contains { $0.serverID == member } }) else {
+      throw ServerError(
+        .uncertain,
+        "no majority confirmed the change within \(Self.requestTimeout): check `serai operator raft list-peers` before "
+          + "you retry")
     }
   }
 
@@ -51,7 +49,7 @@ public struct OperatorEndpoints: Subsystem {
       } catch {
         // The others answer within a few heartbeats, and another change, such as a new server's vote, is soon through.
         let mayPass = raftStatus.isChanging || core.monotonicNow - began < ServerCore.electionWaitTimeout / 2
-        guard error.kind == .conflict, mayPass, ContinuousClock.now < deadline, await pause() else { throw error }
+        guard error.kind == .conflict, mayPass, await pause(until: deadline) else { throw error }
       }
     }
   }
@@ -78,7 +76,7 @@ public struct OperatorEndpoints: Subsystem {
       if let leader = raftStatus.leader, leader != self.id { return leader }
       // It may have lost its office since it was looked at: then somebody is just taking over.
       if raftStatus.leader == self.id, await !core.isHandingOver, self.raftStatus.leader == self.id { break }
-      guard ContinuousClock.now < deadline, await pause() else { break }
+      guard await pause(until: deadline) else { break }
     }
     let peer = raftStatus.peers.first { $0.serverID == chosen }.map { name(of: $0.id) } ?? "\(chosen)"
     throw ServerError(
@@ -97,7 +95,7 @@ public struct OperatorEndpoints: Subsystem {
       // The others hear of it with its heartbeats; until then they ask here, and have to be told that it is another one.
       let heartbeats = 4 * configuration.raftLimits.heartbeatInterval
       // Cancelled or not, what is left to do is to stop.
-      try? await Task.sleep(for: .nanoseconds(Int64(clamping: heartbeats)))
+      await sleep(for: .nanoseconds(Int64(clamping: heartbeats)))
     } catch {
       logger.warn("failed to transfer leadership, stopping anyway", ("error", error.message))
     }

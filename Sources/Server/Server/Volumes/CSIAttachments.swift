@@ -16,17 +16,16 @@ extension CSIEndpoints {
       while !Task.isCancelled {
         let state: StateReader = reader
         let waiting = Set(state.csiClaims.lazy.filter { $0.value.value.controllerOperation != nil }.map(\.key.volume))
-        for volume in waiting where raftStatus.isLeading && busy.keys.withLock({ $0.insert(volume).inserted }) {
+        for volume in waiting where busy.keys.withLock({ $0.insert(volume).inserted }) {
           group.addTask {
-            await self.attachAndDetach(volume)
-            busy.keys.withLock { _ = $0.remove(volume) }
+            // Looking and leaving under one lock, so that a claim that comes in between finds a task or gets a new one.
+            repeat {
+              await attachAndDetach(volume)
+            } while !Task.isCancelled
+              && busy.keys.withLock({ !reader.waitingClaims(on: volume).isEmpty || $0.remove(volume) == nil })
           }
         }
-        // While claims wait, this server may become the leader, or a task may have ended just before they came.
-        let pause: Nanoseconds = waiting.isEmpty ? .hours(1) : .milliseconds(250)
-        _ = await reader(watching: [.table(.csiClaims)], deadline: now + pause) {
-          $0.index(of: .csiClaims) != state.index(of: .csiClaims)
-        }
+        await waitForChange(of: .csiClaims, since: state)
       }
     }
   }
@@ -36,29 +35,31 @@ extension CSIEndpoints {
       let allocation: Identifier
       let state: CSIClaimState
     }
-    var retries: [Step: (attempts: Int, due: ContinuousClock.Instant)] = [:]
-    while raftStatus.isLeading, !Task.isCancelled {
-      let state: StateReader = reader
-      let waiting: [CSIClaim] = state.csiClaims(on: volume).filter { $0.controllerOperation != nil }
-      if waiting.isEmpty { return }
-      let now: ContinuousClock.Instant = .now
-      let isDue: (CSIClaim) -> Bool = { retries[Step(allocation: $0.allocationID, state: $0.state)]?.due ?? now <= now }
-      guard let claim = waiting.first(where: isDue) else {
-        try? await Task.sleep(for: .milliseconds(100))
+    var retries: [Step: (backoff: Backoff, due: ContinuousClock.Instant)] = [:]
+    while !Task.isCancelled {
+      let (state, now) = (reader, ContinuousClock.now)
+      let waiting: [(claim: CSIClaim, step: Step)] = state.waitingClaims(on: volume).map {
+        ($0, Step(allocation: $0.allocationID, state: $0.state))
+      }
+      guard let next = waiting.map({ retries[$0.step]?.due ?? now }).min() else { return }
+      guard let (claim, step) = waiting.first(where: { retries[$0.step]?.due ?? now <= now }) else {
+        await waitForChange(of: .csiClaims, since: state, for: Nanoseconds(Int64((next - now) / .nanoseconds(1))))
         continue
       }
-      let step = Step(allocation: claim.allocationID, state: claim.state)
-      let attempts: Int = (retries[step]?.attempts ?? 0) + 1
       let response: CSIPluginResponse = await callController(for: claim, in: state)
-      retries[step] = (attempts, .now + Backoff(limit: .seconds(16)).pause(after: attempts - 1))
-      guard let change = claim.change(after: response, attempts: attempts) else { continue }
+      if Task.isCancelled { return }
+      var backoff: Backoff = retries[step]?.backoff ?? Backoff(limit: .seconds(16), jitter: false)
+      let due: ContinuousClock.Instant = .now + backoff.next()
+      retries[step] = (backoff, due)
+      guard let change = claim.change(after: response, attempts: backoff.attempts) else { continue }
       if change.event == .failed {
         logger.warn(
           "a CSI controller call failed", ("volume", volume.id), ("alloc_id", "\(claim.allocationID)"),
           ("error", change.claim.problem))
       }
-      // If this is lost, the call is made again.
-      _ = try? await core.propose(.csiClaimChange(change))
+      do throws(ServerError) { _ = try await core.propose(.csiClaimChange(change)) } catch {
+        logger.debug("failed to record a CSI call, repeating it", ("volume", volume.id), ("error", error.message))
+      }
     }
   }
 
@@ -88,6 +89,12 @@ extension CSIEndpoints {
     if !own.mountFlags.isEmpty { options.mountFlags = own.mountFlags }
     volume.mountOptions = options
     return volume
+  }
+}
+
+extension StateReader {
+  fileprivate func waitingClaims(on volume: CSIVolumeKey) -> [CSIClaim] {
+    csiClaims(on: volume).filter { $0.controllerOperation != nil }
   }
 }
 
