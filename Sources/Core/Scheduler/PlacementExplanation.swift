@@ -32,7 +32,10 @@ public struct PlacementExplanation {
   private var csiVolumes: CSIFeasibility?
 
   /// What keeps a job's groups from being placed; nil if there is no such job. Groups that are fully placed are left out.
-  public static func explain(_ key: JobKey, state: StateReader, columns: NodeColumns) -> JobWhyResponse? {
+  /// - Parameter shouldStop: asked before each node. Once it is true the result is incomplete, and must not be used.
+  public static func explain(
+    _ key: JobKey, state: StateReader, columns: NodeColumns, shouldStop: () -> Bool = { false }
+  ) -> JobWhyResponse? {
     guard let stored = state.job(key) else { return nil }
     let job = stored.spec.value
     var response = JobWhyResponse()
@@ -41,13 +44,13 @@ public struct PlacementExplanation {
     response.index = state.index
     if stored.isStopped { return response }
     let allocations = state.allocations(ofJob: key).map(\.value)
-    for group in job.taskGroups {
+    for group in job.taskGroups where !shouldStop() {
       let live = allocations.filter { allocation in
         guard allocation.groupName == group.name, !allocation.isServerTerminal else { return false }
         return !allocation.isClientTerminal || (allocation.clientStatus == .complete && job.type != .service)
       }
       var explanation = PlacementExplanation(job, group, state, columns)
-      if let found = explanation.explain(live, of: allocations, queued: stored.queued[group.name] ?? 0) {
+      if let found = explanation.explain(live, of: allocations, queued: stored.queued[group.name] ?? 0, shouldStop) {
         response.groups.append(found)
       }
     }
@@ -75,7 +78,7 @@ public struct PlacementExplanation {
   }
 
   private mutating func explain(
-    _ live: [StoredAllocation], of all: [StoredAllocation], queued: Int
+    _ live: [StoredAllocation], of all: [StoredAllocation], queued: Int, _ shouldStop: () -> Bool
   ) -> JobWhyGroup? {
     let isOnEveryNode = job.type == .system || job.type == .sysbatch
     var group = JobWhyGroup()
@@ -101,6 +104,7 @@ public struct PlacementExplanation {
     let occupants = occupied(live, all)
     var nodesOfSet: [[Int]: [Int]] = [:]
     for slot in 0..<columns.count {
+      if shouldStop() { return nil }
       guard columns.flags[slot].contains(.present), let node = columns.nodes[slot]?.value else { continue }
       group.nodes += 1
       if taken.contains(node.id) { continue }
@@ -109,6 +113,7 @@ public struct PlacementExplanation {
     let sets = nodesOfSet.keys.sorted { $0.count == $1.count ? $0.lexicographicallyPrecedes($1) : $0.count < $1.count }
     var minimal: [[Int]] = []
     for candidate in sets where !minimal.contains(where: { Set($0).isSubset(of: candidate) }) {
+      if shouldStop() { return nil }
       minimal.append(candidate)
     }
     group.relaxations = minimal.map { relaxation($0, nodesOfSet) }

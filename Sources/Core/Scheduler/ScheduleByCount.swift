@@ -101,7 +101,7 @@ extension SchedulingRun {
     _ requests: [PlacementRequest], of spec: Shared<Job>, groupIndex: Int, isOtherVersion: Bool, isDeployed: Bool,
     random: inout RandomBits
   ) {
-    if requests.isEmpty { return }
+    if requests.isEmpty || shouldStop() { return }
     let group = spec.value.taskGroups[groupIndex]
     var requirement = GroupRequirement(job: spec.value, group: group)
     requirement.stickyClaims = state.hostVolumeClaims(of: key).filter { $0.taskGroupName == group.name }
@@ -118,6 +118,7 @@ extension SchedulingRun {
     var hasFailed = false
     var identifiers = PlacementIdentifiers(count: requests.count)
     for request in requests {
+      if shouldStop() { return }
       let incumbent = incumbent(of: request)
       // What has failed once fails again, but for who may take the place that its predecessor leaves.
       // With volumes that have the allocations' numbers in their names, every number has nodes of its own.

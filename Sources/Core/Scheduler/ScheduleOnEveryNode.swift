@@ -17,6 +17,7 @@ extension SchedulingRun {
       (annotations.desiredTGUpdates[group.name], queued[group.name]) = (DesiredUpdates(), 0)
       let count: Int = min(max(group.count ?? 1, 0), job.value.type == .system ? 1 : .max)
       for nameIndex in 0..<count {
+        if shouldStop() { break }
         var pass = NodePass(job: job.value, group: group, groupIndex: index, deployment: known, run: self)
         if nameIndex > 0, pass.requirement.distinctHosts != nil { break }
         pass.nameIndex = nameIndex
@@ -144,6 +145,7 @@ private struct NodePass {
     let ids = columns.ids
     let order = selection.slots(columns).sorted { ids[Int($0)] < ids[Int($1)] }
     for slot32 in order where !occupied.contains(Int(slot32)) {
+      if plan.shouldStop() { break }
       let slot = Int(slot32)
       let last = isForAll ? nil : before[slot]?.value.job.value
       if !isForAll, last == nil { continue }

@@ -33,12 +33,15 @@ public enum Scheduler {
   ///   - columns: the nodes and what is used of them, plans under way included.
   ///   - now: the leader's clock.
   ///   - random: names new things, chooses dynamic ports and decides between equal nodes.
+  ///   - shouldStop: asked before each placement. Once it is true the result is incomplete, and must not be used.
   public static func schedule(
-    _ evaluation: Evaluation, state: StateReader, columns: NodeColumns, now: Timestamp, random: inout RandomBits
+    _ evaluation: Evaluation, state: StateReader, columns: NodeColumns, now: Timestamp, random: inout RandomBits,
+    shouldStop: @escaping () -> Bool = { false }
   ) -> SchedulingResult {
     let key = JobKey(evaluation.namespace, evaluation.jobID)
     let job = state.job(key)?.spec
     var run = SchedulingRun(evaluation: evaluation, key: key, job: job, state: state, columns: columns, now: now)
+    run.shouldStop = shouldStop
     guard job?.value.multiregion != nil, let deployment = state.currentDeployment(ofJob: key) else {
       return run.schedule(random: &random)
     }
@@ -48,10 +51,12 @@ public enum Scheduler {
 
   /// What registering a job would do, without doing it: the same decision on a copy of the state in which the job is
   /// registered. Copies of the state cost nothing.
-  /// - Parameter job: canonical, as it would be registered.
+  /// - Parameters:
+  ///   - job: canonical, as it would be registered.
+  ///   - shouldStop: as for `schedule`.
   /// - Throws: why the job would be refused.
   public static func plan(
-    _ job: Job, on state: State, now: Timestamp, random: inout RandomBits
+    _ job: Job, on state: State, now: Timestamp, random: inout RandomBits, shouldStop: @escaping () -> Bool = { false }
   ) throws(StateError) -> SchedulingResult {
     var copy = state
     var registration = JobRegistration()
@@ -77,7 +82,8 @@ public enum Scheduler {
     evaluation.triggeredBy = .jobRegister
     evaluation.annotatePlan = true
     evaluation.jobModifyIndex = copy.reader.index
-    var result = schedule(evaluation, state: copy.reader, columns: copy.columns, now: now, random: &random)
+    var result = schedule(
+      evaluation, state: copy.reader, columns: copy.columns, now: now, random: &random, shouldStop: shouldStop)
     if !result.plan.evaluations.isEmpty { result.plan.evaluations[0].planAnnotations = result.annotations }
     return result
   }

@@ -12,6 +12,8 @@ struct SchedulingRun {
   var latestDeployment: Deployment?
   let state: StateReader
   let now: Timestamp
+  /// Whether nobody waits for the result any more.
+  var shouldStop: () -> Bool = { false }
   var use: NodeUse
   var plan = PlanResult()
   var annotations = PlanAnnotations()

@@ -32,7 +32,7 @@ public actor AutoscalerService: AttachedAutoscaler {
     -> AutoscalerService?
   {
     guard configuration.enabled else { return nil }
-    let (setup, policies) = try await offCooperativePool {
+    let (setup, policies) = try await BlockingPool.shared.run {
       let setup: Setup = try Setup(configuration, environment: try environment())
       return (setup, try setup.readPolicies())
     }
@@ -75,7 +75,7 @@ public actor AutoscalerService: AttachedAutoscaler {
   /// Reads the policy files again. If one is wrong, all stay as they were.
   public func reload() async {
     do {
-      filePolicies = try await offCooperativePool { [setup] in try setup.readPolicies() }
+      filePolicies = try await BlockingPool.shared.run { [setup] in try setup.readPolicies() }
       core?.filePolicies = filePolicies
       logger.info("policy files reloaded", ("policies", "\(filePolicies.count)"))
     } catch {

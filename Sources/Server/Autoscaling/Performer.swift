@@ -63,9 +63,10 @@ struct Performer: Sendable {
     case .allocated(let query): return query.reading(in: server.reader)
     case .usage(let query): return await usage(query)
     case .scheduler(let query):
-      let (state, now) = (await server.jobs.schedulingState, server.now)
       do {
-        return try await offCooperativePool { query.reading(in: state, policy: policy, count: count, at: now) }
+        return try await server.dryRuns.run { state, _ in
+          query.reading(in: state, policy: policy, count: count, at: server.now)
+        }
       } catch {
         return .failed("failed to run the scheduler: \(error)")
       }

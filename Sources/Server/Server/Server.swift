@@ -13,10 +13,12 @@ public import Transport
 public final class Server: Subsystem {
   /// What the parts of a server share.
   public let base: ServerBase
-  /// Registers, plans, launches, scales and stops jobs.
+  /// Registers, launches, scales and stops jobs.
   public let jobs: JobEndpoints
   /// Checks jobs.
   public let admission: JobAdmission
+  /// Plans jobs and explains their placement.
+  public let dryRuns: DryRuns
   /// Stops allocations and removes their services.
   public let allocations: AllocationEndpoints
   /// Steers deployments.
@@ -106,6 +108,7 @@ public final class Server: Subsystem {
     operations = OperatorEndpoints(base: base)
     joining = Joining(base: base, keyring: keyring)
     jobs = JobEndpoints(base: base, admission: admission)
+    dryRuns = DryRuns(base: base, admission: admission)
     rollouts = Rollouts(base: base, regions: regions)
     deployments = DeploymentEndpoints(base: base, rollouts: rollouts)
     namespaces = NamespaceEndpoints(base: base, regions: regions)

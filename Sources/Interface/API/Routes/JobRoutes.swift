@@ -58,14 +58,14 @@ let jobRoutes: [Route] = [
   },
   Route([.get], "/v1/job/:id*/versions", .server, .namespace(.readJob), jobVersions),
   Route([.get], "/v1/job/:id*/why", .server, .namespace(.readJob)) { request, context in
-    let answer = try await context.theServer().jobs.explainPlacement(of: request.jobKey)
+    let answer = try await context.theServer().dryRuns.explainPlacement(of: request.jobKey)
     return try request.json(answer, headers: request.indexHeaders(answer.index))
   },
   Route(put, "/v1/job/:id*/plan", .server, .plan) { request, context in
     var body = try request.requiredBody(JobPlanRequest.self)
     try sameJob(request, body.job)
     if let job = body.job { body.job = request.placed(job, body.namespace) }
-    return try request.json(try await context.theServer().jobs.plan(body, namespace: request.namespace))
+    return try request.json(try await context.theServer().dryRuns.plan(body, namespace: request.namespace))
   }.inRegionOfJob(JobPlanRequest.self),
   Route(put, "/v1/job/:id*/evaluate", .server, .namespace(.submitJob, .evaluateJob)) { request, context in
     let body = try request.body(JobEvaluateRequest.self)

@@ -1,3 +1,4 @@
+internal import Async
 internal import Autoscaler
 internal import Codec
 internal import Linux
@@ -59,7 +60,7 @@ struct ProviderProgram: PoolProvider {
     var request: JSONObject = fields
     request["config"] = .object(options)
     let input: [UInt8] = JSON.encode(JSONValue.object(request)) + [UInt8(ascii: "\n")]
-    let result: ProgramResult = try await offCooperativePool {
+    let result: ProgramResult = try await BlockingPool.shared.run {
       try SpawnRequest(path: path, arguments: [path] + arguments + [operation], environment: environment)
         .run(input: input, timeout: .nanoseconds(timeout.count))
     }

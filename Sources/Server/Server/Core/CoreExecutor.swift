@@ -14,6 +14,9 @@ internal import Synchronization
 /// To wake a thread takes longer than most turns. So the threads that read the network and write the log, and those who
 /// propose something, do a short turn themselves when nobody else does one: `help`.
 final class CoreExecutor: SerialExecutor, Sendable {
+  /// The stack of every thread that runs the scheduler.
+  static let stackBytes: Int = 8 << 20
+
   /// What a turn left behind.
   struct Turn {
     /// When the next one is due although nothing is queued, in `Clock.monotonicNanoseconds`; nil for as it was.
@@ -67,7 +70,7 @@ final class CoreExecutor: SerialExecutor, Sendable {
 
   /// Starts the thread.
   init() throws(SystemError) {
-    try DetachedThread.start(named: "server-core", stackBytes: 8 << 20) { [self] in run() }
+    try DetachedThread.start(named: "server-core", stackBytes: Self.stackBytes) { [self] in run() }
   }
 
   func enqueue(_ job: consuming ExecutorJob) {

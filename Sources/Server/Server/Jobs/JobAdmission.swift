@@ -5,7 +5,8 @@ internal import Scheduler
 internal import State
 internal import Synchronization
 
-/// What a job goes through before it is validated, planned or registered: defaults, additions and checks.
+/// What a job goes through to be validated, planned or registered: `examined` completes it and checks it by itself, `reconcile`
+/// checks it against the version that it replaces.
 public final class JobAdmission: Subsystem {
   /// What the parts of a server share.
   public let base: ServerBase
@@ -19,25 +20,18 @@ public final class JobAdmission: Subsystem {
     set { attachedAutoscaler.withLock { $0 = newValue } }
   }
 
-  /// Checks a job without registering it.
+  /// Says what registering a job would be refused for.
   public func validate(_ request: JobValidateRequest, namespace: String) -> JobValidateResponse {
     var response = JobValidateResponse()
-    guard var job = request.job?.regional(configuration.region) else {
-      response.error = "the request has no job: send {\"Job\": {…}}"
-      response.validationErrors = [response.error]
-      return response
+    do throws(ServerError) {
+      var (job, problems) = try examined(request.job, namespace: namespace)
+      (response.driverConfigValidated, response.validationErrors) = (true, problems)
+      response.warnings = warnings(about: job)
+      if problems.isEmpty { try reconcile(&job, with: reader.job(job.key)) }
+    } catch {
+      response.validationErrors = [error.message]
     }
-    if job.namespace?.isEmpty ?? true { job.namespace = namespace }
-    if job.priority == nil || job.priority == 0 { job.priority = configuration.jobDefaultPriority }
-    job.canonicalize()
-    job.addMeshTasks()
-    job.addConsulRequirements(configuration.consulIdentities)
-    job.fillRegistrationDefaults()
-    job.addIdentityRequirements(configuration.identity)
-    response.driverConfigValidated = true
-    response.validationErrors = problems(of: job)
     response.error = response.validationErrors.joined(separator: "\n")
-    response.warnings = warnings(about: job)
     return response
   }
 
@@ -57,7 +51,7 @@ public final class JobAdmission: Subsystem {
     throws(ServerError) -> Identifier?
   {
     var job: Job = try admitted(request, namespace: namespace, asManagement: asManagement).job
-    let (key, state) = (JobKey(job.namespace ?? "default", job.id), reader)
+    let (key, state) = (job.key, reader)
     try reconcile(&job, of: request, with: state.job(key))
     guard state.job(key)?.isUnchanged(by: job) == true, let deployment = state.currentDeployment(ofJob: key),
       deployment.isActive || deployment.status == .successful
@@ -69,14 +63,15 @@ public final class JobAdmission: Subsystem {
   func admitted(_ request: JobRegisterRequest, namespace: String, asManagement: Bool) throws(ServerError)
     -> (job: Job, warnings: String)
   {
-    guard let given = request.job else { throw ServerError(.invalid, "the request has no job: send {\"Job\": {…}}") }
     try requireRegistration(asManagement: asManagement)
     try requireEvaluationPriority(request.evalPriority)
-    return try admitted(given, namespace: namespace)
+    return try admitted(request.job, namespace: namespace)
   }
 
   /// Checks a job against the one that it replaces, and takes over from that what the request asks to keep.
-  func reconcile(_ job: inout Job, of request: JobRegisterRequest, with stored: StoredJob?) throws(ServerError) {
+  func reconcile(_ job: inout Job, of request: JobRegisterRequest = JobRegisterRequest(), with stored: StoredJob?)
+    throws(ServerError)
+  {
     if request.enforceIndex { try enforce(request.jobModifyIndex, on: stored) }
     guard let current = stored?.spec.value else { return }
     try checkTransition(from: current, to: job)
@@ -112,7 +107,18 @@ public final class JobAdmission: Subsystem {
   }
 
   /// The job with its defaults, when nothing is wrong with it.
-  func admitted(_ given: Job, namespace: String) throws(ServerError) -> (job: Job, warnings: String) {
+  func admitted(_ given: Job?, namespace: String) throws(ServerError) -> (job: Job, warnings: String) {
+    let (job, errors) = try examined(given, namespace: namespace)
+    guard errors.isEmpty else {
+      throw ServerError(
+        .invalid, "\(errors.count) error(s) in the job:\n" + errors.map { "* \($0)" }.joined(separator: "\n"))
+    }
+    return (job, warnings(about: job))
+  }
+
+  /// The job with its defaults and what servers add to it, and everything that is wrong with it.
+  private func examined(_ given: Job?, namespace: String) throws(ServerError) -> (job: Job, problems: [String]) {
+    guard let given else { throw ServerError(.invalid, "the request has no job: send {\"Job\": {…}}") }
     var job = given.regional(configuration.region)
     if job.namespace?.isEmpty ?? true { job.namespace = namespace }
     // "global" is what a job says that names none; the region of this server is what tasks and constraints see.
@@ -127,11 +133,7 @@ public final class JobAdmission: Subsystem {
     // What only servers set.
     if given.dispatched { errors.append("job: only servers may set Dispatched: remove it") }
     if given.payload != nil { errors.append("job: it has a payload: dispatch it with that payload instead") }
-    guard errors.isEmpty else {
-      throw ServerError(
-        .invalid, "\(errors.count) error(s) in the job:\n" + errors.map { "* \($0)" }.joined(separator: "\n"))
-    }
-    return (job, warnings(about: job))
+    return (job, errors)
   }
 
   /// What is allowed and yet probably not meant, one sentence a line.
@@ -166,7 +168,7 @@ public final class JobAdmission: Subsystem {
   }
 
   /// Everything that keeps a canonical job from being registered here.
-  func problems(of job: Job) -> [String] {
+  private func problems(of job: Job) -> [String] {
     var errors = job.validate().map(\.description) + ConstraintCheck.problems(of: job)
     if let priority = job.priority, priority > configuration.jobMaxPriority, JobLimits.priorities.contains(priority) {
       errors.append(
@@ -229,6 +231,10 @@ public final class JobAdmission: Subsystem {
 
 }
 
+extension Job {
+  var key: JobKey { JobKey(namespace ?? "default", id) }
+}
+
 /// What a server's requests need of the autoscaler.
 public protocol AttachedAutoscaler: Sendable {
   /// Where every policy stands; none unless this server leads.
@@ -238,7 +244,7 @@ public protocol AttachedAutoscaler: Sendable {
 }
 
 /// Refuses a version that is another kind of thing than the one before: what runs could not be compared with it.
-func checkTransition(from current: Job, to job: Job) throws(ServerError) {
+private func checkTransition(from current: Job, to job: Job) throws(ServerError) {
   let remedy = "stop the job with -purge first, or give the new one another id"
   func refuse(_ what: String) -> ServerError { ServerError(.invalid, "\(what): \(remedy)") }
   let (old, new) = (current.type ?? .service, job.type ?? .service)

@@ -1,7 +1,6 @@
 public import Codec
 public import Model
 internal import Replica
-internal import Scheduler
 public import State
 
 /// Requests about jobs.
@@ -30,8 +29,7 @@ public struct JobEndpoints: Subsystem {
       registration.job.submitTime = now.nanoseconds
       registration.submission = submission.kept
       if keptVersions != State.keptJobVersions { registration.keptVersions = keptVersions }
-      let key = JobKey(job.namespace ?? "default", job.id)
-      try self.admission.reconcile(&registration.job, of: request, with: state.job(key))
+      try self.admission.reconcile(&registration.job, of: request, with: state.job(job.key))
       if let deployment { (registration.rolloutID, registration.deploymentID) = (rollout, deployment) }
       if request.enforceIndex { registration.expectedIndex = request.jobModifyIndex }
       if needsEvaluation {
@@ -44,8 +42,7 @@ public struct JobEndpoints: Subsystem {
     var response = JobRegisterResponse()
     response.evalID = needsEvaluation ? evaluation.id : .none
     response.evalCreateIndex = needsEvaluation ? applied.index : 0
-    response.jobModifyIndex =
-      applied.job(JobKey(job.namespace ?? "default", job.id))?.spec.value.jobModifyIndex ?? applied.index
+    response.jobModifyIndex = applied.job(job.key)?.spec.value.jobModifyIndex ?? applied.index
     response.warnings = [warnings, submission.warning].filter { !$0.isEmpty }.joined(separator: "\n")
     response.index = applied.index
     response.knownLeader = true
@@ -61,34 +58,6 @@ public struct JobEndpoints: Subsystem {
     let limit = configuration.jobMaxSourceBytes
     guard size > limit else { return (submission, "") }
     return (nil, "the job's source of \(size) bytes is not stored: the limit is \(limit) (job_max_source_size)")
-  }
-
-  /// What registering the job would do.
-  public func plan(_ request: JobPlanRequest, namespace: String) async throws(ServerError) -> JobPlanResponse {
-    guard let given = request.job else { throw ServerError(.invalid, "the request has no job: send {\"Job\": {…}}") }
-    let (job, warnings) = try admission.admitted(given, namespace: namespace)
-    if let current = reader.job(JobKey(job.namespace ?? "default", job.id)) {
-      try checkTransition(from: current.spec.value, to: job)
-    }
-    let outcome: DryRun = try await dryRun(job, on: core.currentState, now: now)
-    var response = request.diff ? outcome.responseWithDiff : outcome.response
-    response.warnings = warnings
-    if job.isPeriodic, !job.isParameterized, let periodic = job.periodic,
-      let schedule = PeriodicLaunches(timeZone: configuration.duties.timeZone).schedule(periodic)
-    {
-      response.nextPeriodicLaunch = PeriodicLaunches.next(schedule, after: now) ?? .zeroValue
-    }
-    return response
-  }
-
-  /// What keeps a job's groups from being placed: for each that isn't fully placed the smallest sets of requirements whose
-  /// relaxation would place it.
-  public func explainPlacement(of key: JobKey) async throws(ServerError) -> JobWhyResponse {
-    let state: State = await core.currentState
-    guard let response = PlacementExplanation.explain(key, state: state.reader, columns: state.columns) else {
-      throw ServerError(.notFound, "job \"\(key.id)\" not found")
-    }
-    return response
   }
 
   /// Stops a job; with `purge` it is forgotten.
@@ -241,7 +210,4 @@ public struct JobEndpoints: Subsystem {
     response.jobModifyIndex = applied.index
     return response
   }
-
-  /// A copy of the state that the scheduler works on.
-  public var schedulingState: State { get async { await core.currentState } }
 }

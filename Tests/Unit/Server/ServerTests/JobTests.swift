@@ -210,7 +210,7 @@ import Testing
     var request = JobPlanRequest()
     request.job = makeJob("web", count: 2)
     request.diff = true
-    let response = try await server.server.jobs.plan(request, namespace: "default")
+    let response = try await server.server.dryRuns.plan(request, namespace: "default")
     #expect(response.annotations?.desiredTGUpdates["web"]?.place == 2)
     #expect(response.diff?.type == .added)
     #expect(server.reader.index == before)

@@ -1,5 +1,4 @@
 import Async
-import Synchronization
 import TestKit
 import Testing
 
@@ -14,7 +13,7 @@ import Testing
 
   @Test func workRunsOnceInEachTermOfLeadership() async throws {
     let cache = RaftStatusCache()
-    let events = Mutex<[String]>([])
+    let events = Locked<[String]>([])
     let task = Task {
       await cache.whileLeading {
         let term = cache.current.term

@@ -65,7 +65,7 @@ import Transport
       try await node.beat()
       try await server.run(job("system", .system, cores: false))
       try await server.run(job("batch", .batch, cores: true))
-      _ = try await server.server.jobs.explainPlacement(of: JobKey("default", "batch"))
+      _ = try await server.server.dryRuns.explainPlacement(of: JobKey("default", "batch"))
       try await server.pass(.seconds(10))
       try await node.beat()
     }

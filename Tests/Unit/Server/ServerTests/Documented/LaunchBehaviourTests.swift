@@ -53,9 +53,9 @@ import Testing
       #expect(error?.kind == .invalid && error?.message.contains(refusal) == true, "\(error?.message ?? "")")
       #expect(error?.message.contains("-purge") == true, "it says what to do")
       #expect(server.job("a")?.versions.count == 1)
-      await #expect(throws: ServerError.self) { try await server.server.jobs.plan(plan, namespace: "default") }
+      await #expect(throws: ServerError.self) { try await server.server.dryRuns.plan(plan, namespace: "default") }
     } else {
-      _ = try await server.server.jobs.plan(plan, namespace: "default")
+      _ = try await server.server.dryRuns.plan(plan, namespace: "default")
       try await server.register(row.new)
       #expect(server.job("a")?.spec.value.periodic?.specs == plan.job?.periodic?.specs)
     }

@@ -1,0 +1,85 @@
+public import Async
+internal import Codec
+public import Model
+internal import Replica
+internal import Scheduler
+public import State
+
+/// Runs the scheduler on copies of the state, for answers that change nothing.
+public struct DryRuns: Subsystem {
+  /// So many run at once; the others wait.
+  static let threads: Int = 2
+
+  /// What the parts of a server share.
+  public let base: ServerBase
+  let admission: JobAdmission
+  let pool: BlockingPool = BlockingPool(named: "dry-run", threads: threads, stackBytes: CoreExecutor.stackBytes)
+
+  /// Runs `body` on a copy of the state with all proposals applied, off the core's thread and the cooperative pool.
+  /// - Throws: `.invalid` if the task is cancelled. `body` is then not begun, or is told and its result dropped.
+  public func run<Value: Sendable>(
+    _ body: @escaping @Sendable (State, Cancellation) throws(ServerError) -> Value
+  ) async throws(ServerError) -> Value {
+    let state: State = await core.currentState
+    return try await pool.runCancellable { cancellation throws(ServerError) in
+      if !cancellation.isCancelled {
+        let value: Value = try body(state, cancellation)
+        if !cancellation.isCancelled { return value }
+      }
+      throw ServerError(.invalid, "the request was cancelled")
+    }
+  }
+
+  /// What registering the job would do.
+  public func plan(_ request: JobPlanRequest, namespace: String) async throws(ServerError) -> JobPlanResponse {
+    var (job, warnings) = try admission.admitted(request.job, namespace: namespace)
+    try admission.reconcile(&job, with: reader.job(job.key))
+    // The state keeps a job that is not stopped without this field, and the diff must not see a change there.
+    if job.stop == false { job.stop = nil }
+    var response: JobPlanResponse = try await run { [job, now] state, cancellation throws(ServerError) in
+      try dryRun(job, on: state, now: now, withDiff: request.diff) { cancellation.isCancelled }
+    }
+    response.warnings = warnings
+    if job.isPeriodic, !job.isParameterized, let periodic = job.periodic,
+      let schedule = PeriodicLaunches(timeZone: configuration.duties.timeZone).schedule(periodic)
+    {
+      response.nextPeriodicLaunch = PeriodicLaunches.next(schedule, after: now) ?? .zeroValue
+    }
+    return response
+  }
+
+  /// What keeps a job's groups from being placed: for each that isn't fully placed the smallest sets of requirements whose
+  /// relaxation would place it.
+  public func explainPlacement(of key: JobKey) async throws(ServerError) -> JobWhyResponse {
+    let response: JobWhyResponse? = try await run { state, cancellation in
+      PlacementExplanation.explain(key, state: state.reader, columns: state.columns) { cancellation.isCancelled }
+    }
+    guard let response else { throw ServerError(.notFound, "job \"\(key.id)\" not found") }
+    return response
+  }
+}
+
+private func dryRun(
+  _ job: Job, on state: State, now: Timestamp, withDiff: Bool, shouldStop: @escaping () -> Bool
+) throws(ServerError) -> JobPlanResponse {
+  let current: StoredJob? = state.reader.job(job.key)
+  var random = RandomBits(seed: UInt64(bitPattern: now.nanoseconds))
+  var response = JobPlanResponse()
+  response.jobModifyIndex = current?.spec.value.jobModifyIndex ?? 0
+  response.index = state.reader.index
+  if !job.launchesChildren {
+    do throws(StateError) {
+      let result = try Scheduler.plan(job, on: state, now: now, random: &random, shouldStop: shouldStop)
+      response.annotations = result.annotations
+      response.failedTGAllocs = result.evaluation.failedTGAllocs
+      response.createdEvals = Array(result.plan.evaluations.dropFirst())
+    } catch {
+      throw ServerError(error)
+    }
+  }
+  guard withDiff, !shouldStop() else { return response }
+  // A stopped job that is to run is compared with nothing, like a new one.
+  response.diff = JobDiff(from: current.flatMap { $0.isStopped && job.stop != true ? nil : $0.spec.value }, to: job)
+  if let annotations = response.annotations { response.diff?.annotate(with: annotations) }
+  return response
+}

@@ -1,0 +1,41 @@
+import Codec
+import Model
+import Testing
+
+@testable import Server
+
+@Suite(.timeLimit(.minutes(10))) struct AdmissionTests {
+  /// Changes to a job that is registered, by what the refusal says.
+  private static let mistakes: [String: @Sendable (inout Job) -> Void] = [
+    "only servers may set Dispatched": { $0.dispatched = true },
+    "it has a payload": { $0.payload = Blob([1]) },
+    "can't change the type": { $0.type = .batch },
+    "namespace \"missing\" does not exist": { $0.namespace = "missing" },
+    "region \"far\" is not known": { $0.region = "far" },
+    "job_max_count": { $0.taskGroups[0].count = 50_001 },
+  ]
+
+  @Test(arguments: mistakes.keys.sorted())
+  func validationPlanAndRegistrationRefuseAlike(says: String) async throws {
+    let cluster = try await TestServer()
+    try await cluster.run(makeJob("a"))
+    var (validation, plan, registration) = (JobValidateRequest(), JobPlanRequest(), JobRegisterRequest())
+    validation.job = makeJob("a")
+    #expect(cluster.server.admission.validate(validation, namespace: "default").validationErrors == [])
+
+    let job = makeJob("a", try #require(Self.mistakes[says]))
+    (validation.job, plan.job, registration.job) = (job, job, job)
+    let validated = cluster.server.admission.validate(validation, namespace: "default")
+    let planned = await #expect(throws: ServerError.self) {
+      try await cluster.server.dryRuns.plan(plan, namespace: "default")
+    }
+    let registered = await #expect(throws: ServerError.self) {
+      try await cluster.server.jobs.register(registration, namespace: "default")
+    }
+    #expect(validated.validationErrors == [validated.error] && validated.driverConfigValidated)
+    #expect(validated.error.contains(says))
+    #expect(registered?.message.contains(validated.error) == true)
+    #expect(planned?.message == registered?.message)
+    try await cluster.remove()
+  }
+}
