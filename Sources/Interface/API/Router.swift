@@ -59,7 +59,7 @@ struct Route: Sendable {
   /// Whether the route has work for a fraction of a millisecond at most, however large the state is: one record is read or
   /// changed. See `HTTPHandling.inline`.
   var runsInline = false
-  let metrics: RouteMetrics = RouteMetrics()
+  var metrics: RouteMetrics = RouteMetrics()
   let handle: @Sendable (APIRequest, APIContext) async throws -> HTTPResponse
 
   init(
@@ -76,6 +76,13 @@ struct Route: Sendable {
     self.place = place
     self.right = right
     self.handle = handle
+  }
+
+  /// The same route, under the names that Nomad has for the timer and the rate of its RPC, and for a client's timer.
+  func measured(_ timer: String?, _ rate: String, onClient clientTimer: String? = nil) -> Route {
+    var route = self
+    route.metrics = RouteMetrics(timer: timer, rate: rate, clientTimer: clientTimer)
+    return route
   }
 
   /// The same route, which acts on `?filter=`.

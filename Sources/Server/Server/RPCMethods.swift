@@ -31,18 +31,26 @@ struct RPCMethod: Sendable {
   let caller: Caller
   let handler: Handler
   var fastPath: FastPath?
+  /// Without names, a call counts only in `nomad.rpc.request`.
+  var metrics: RequestMetrics = RequestMetrics(timer: nil, rate: nil, isQuery: false)
 
   /// Every method, by name.
   static let all: [String: RPCMethod] = [
-    ClientRPC.register: call(by: .joiningNode) { try await $0.nodeRPC.answerRegistration($1, isForwarded: $2) },
+    ClientRPC.register: call(by: .joiningNode) { try await $0.nodeRPC.answerRegistration($1, isForwarded: $2) }
+      .measured("client.register", "node.write"),
     ClientRPC.updateStatus: call(by: .node) { try await $0.nodeRPC.answerHeartbeat($1, isForwarded: $2) }
+      .measured("client.update_status", "node.write")
       .withFastPath { $0.nodeRPC.take($1, $2, $0.nodeRPC.directHeartbeat) },
     ClientRPC.updateAllocations: onLeader { try await $0.nodeRPC.updateAllocations($1) }
+      .measured("client.update_alloc", "node.write")
       .withFastPath { $0.nodeRPC.take($1, $2, $0.nodeRPC.directAllocationUpdates) },
-    ClientRPC.emitEvents: onLeader { try await $0.nodeRPC.emitEvents($1) },
+    ClientRPC.emitEvents: onLeader { try await $0.nodeRPC.emitEvents($1) }
+      .measured("client.emit_events", "node.write"),
     ClientRPC.recordRuns: onLeader { try await $0.nodeRPC.recordRuns($1) },
-    ClientRPC.drain: onLeader { (server, request: NodeDrainRequest) in try await server.nodes.drain(request) },
-    ClientRPC.services: local(by: .node) { try await $0.nodeRPC.services($1) },
+    ClientRPC.drain: onLeader { (server, request: NodeDrainRequest) in try await server.nodes.drain(request) }
+      .measured("client.update_drain", "node.write"),
+    ClientRPC.services: local(by: .node) { try await $0.nodeRPC.services($1) }
+      .measured("service_registration.get_service", "service_registration.read"),
     ClientRPC.catalogServices: local(by: .node) { (server, request) in
       try await server.nodeQueries.catalogServices(request)
     },
@@ -51,18 +59,21 @@ struct RPCMethod: Sendable {
     ClientRPC.catalogKeys: local(by: .node) { (server, request) in try await server.nodeQueries.catalogKeys(request) },
     ClientRPC.variables: local(by: .node) { (server, request: NodeVariablesRequest) in
       try await server.nodeQueries.variables(request)
-    },
+    }.measured("variables.read", "variables.read"),
     ClientRPC.resolveCaller: local(by: .node) { await $0.acl.resolveCaller($1) },
     ClientRPC.signIdentity: onLeader { (server, request: NodeSignIdentityRequest) in
       try await server.identities.signIdentity(request)
-    },
+    }.measured("alloc.sign_identities", "alloc.write"),
     ClientRPC.joinMesh: onLeader { (server, _: NodeMeshRequest) in try await server.mesh.joinMesh() },
     ClientRPC.watchMesh: local(by: .node) { (server, request) in await server.mesh.watchMesh(request) },
     ClientRPC.signMeshCertificate: onLeader { (server, request) in try await server.mesh.signMeshCertificate(request) },
-    CSIRPC.claim: onLeader { try await $0.csi.claimCSIVolume($1) },
-    CSIRPC.release: onLeader { try await $0.csi.releaseCSIVolume($1) },
+    CSIRPC.claim: onLeader { try await $0.csi.claimCSIVolume($1) }
+      .measured("volume.claim", "csi_volume.write"),
+    CSIRPC.release: onLeader { try await $0.csi.releaseCSIVolume($1) }
+      .measured("volume.unpublish", "csi_volume.write"),
     CSIRPC.endedClaims: onLeader { try $0.csi.endedCSIClaims($1) },
-    ClientRPC.watchAllocations: stream(by: .node) { try await $0.nodeRPC.serveAllocationWatch($1, $2) },
+    ClientRPC.watchAllocations: stream(by: .node) { try await $0.nodeRPC.serveAllocationWatch($1, $2) }
+      .measured("client.get_client_allocs", "node.list"),
     ClientRPC.allocationData: stream(by: .node) { try await $0.nodeRPC.serveAllocationData($1, $2) },
 
     ServerRPC.forward: call(by: .server) { server, request, _ in try await server.answerForwarded(request) },
@@ -131,7 +142,13 @@ struct RPCMethod: Sendable {
   }
 
   private func withFastPath(_ fastPath: @escaping FastPath) -> RPCMethod {
-    RPCMethod(caller: caller, handler: handler, fastPath: fastPath)
+    RPCMethod(caller: caller, handler: handler, fastPath: fastPath, metrics: metrics)
+  }
+
+  /// The same method, under the names that Nomad has for its timer and its rate.
+  private func measured(_ timer: String, _ rate: String) -> RPCMethod {
+    let metrics: RequestMetrics = RequestMetrics(timer: timer, rate: rate, isQuery: !rate.hasSuffix(".write"))
+    return RPCMethod(caller: caller, handler: handler, fastPath: fastPath, metrics: metrics)
   }
 }
 
@@ -141,7 +158,7 @@ extension Server {
     guard let method = RPCMethod.all[request.method], case .call(let answer) = method.handler else { return nil }
     var hasFailed: Bool = true
     let began: Int64 = Metrics.now
-    defer { RequestMetrics.of(method: request.method).record(since: began, hasFailed: hasFailed, by: self) }
+    defer { method.metrics.record(since: began, hasFailed: hasFailed, by: self) }
     try await authorize(request, as: method.caller)
     let response: [UInt8] = try await answer(self, request, false)
     hasFailed = false
@@ -203,6 +220,9 @@ extension Server {
 }
 
 extension RPCRequest {
+  /// Those of its method's row, for handlers that record by themselves: streams and fast paths.
+  var metrics: RequestMetrics? { RPCMethod.all[method]?.metrics }
+
   func decoded<Body: Record>() throws(RPCError) -> Body {
     do throws(CodecError) { return try Binary.decode(Body.self, from: body) } catch {
       throw RPCError(.invalid, "\(method): \(error)")

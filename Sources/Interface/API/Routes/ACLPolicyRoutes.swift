@@ -15,7 +15,7 @@ let aclPolicyRoutes: [Route] = [
       .filter { $0.name.hasPrefix(prefix) && (rights.isManagement || rights.policyNames.contains($0.name)) }
       .map(ACLPolicyListStub.init)
     return try request.page(try request.selected(stubs) { $0 }, index: index) { $0.name }
-  }.filtered(),
+  }.measured("acl.list_policies", "acl.list").filtered(),
   Route([.get], "/v1/acl/policy/self", .server, .anyToken) { request, context in
     let (state, index) = try await request.read(context, tables: .aclPolicies, .aclRoles)
     let stubs = request.caller.rights.policyNames.compactMap(state.aclPolicy).map { ACLPolicyListStub($0.value) }
@@ -32,17 +32,17 @@ let aclPolicyRoutes: [Route] = [
     var answer: JSONObject = try JSON.decode(JSONObject.self, from: JSON.encode(policy))
     answer["RulesJSON"] = (try? Policy(parsing: policy.rules))?.json ?? .null
     return try request.json(answer, headers: request.indexHeaders(index))
-  },
+  }.measured("acl.get_policy", "acl.read"),
   Route([.put, .post], "/v1/acl/policy/:name", .server, .management) { request, context in
     let policy = try request.requiredBody(ACLPolicy.self)
     guard policy.name == request.parameter("name") else {
       throw APIError.badRequest("ACL policy name does not match request path")
     }
     return request.empty(index: try await context.theServer().acl.setPolicy(policy))
-  }.replicated(),
+  }.measured("acl.upsert_policies", "acl.write").replicated(),
   Route([.delete], "/v1/acl/policy/:name", .server, .management) { request, context in
     request.empty(index: try await context.theServer().acl.deletePolicy(request.parameter("name")))
-  }.replicated(),
+  }.measured("acl.delete_policies", "acl.write").replicated(),
 ]
 
 extension Right {

@@ -13,14 +13,16 @@ let aclRoleRoutes: [Route] = [
       request.maySee(role: $0.id)
     }
     return try request.page(try request.selected(roles) { $0 }, index: index) { $0.id.description }
-  }.filtered(),
-  Route([.get], "/v1/acl/role/name/:name", .server, .ownRole, readRole),
-  Route([.get], "/v1/acl/role/:id", .server, .ownRole, readRole),
-  Route([.put, .post], "/v1/acl/role", .server, .management, writeRole).replicated(),
-  Route([.put, .post], "/v1/acl/role/:id", .server, .management, writeRole).replicated(),
+  }.measured("acl.list_roles", "acl.list").filtered(),
+  Route([.get], "/v1/acl/role/name/:name", .server, .ownRole, readRole).measured("acl.get_role_name", "acl.read"),
+  Route([.get], "/v1/acl/role/:id", .server, .ownRole, readRole).measured("acl.get_role_id", "acl.read"),
+  Route([.put, .post], "/v1/acl/role", .server, .management, writeRole).measured("acl.upsert_roles", "acl.write")
+    .replicated(),
+  Route([.put, .post], "/v1/acl/role/:id", .server, .management, writeRole).measured("acl.upsert_roles", "acl.write")
+    .replicated(),
   Route([.delete], "/v1/acl/role/:id", .server, .management) { request, context in
     request.empty(index: try await context.theServer().acl.deleteRole(try request.identifier("id", "ACL role")))
-  }.replicated(),
+  }.measured("acl.delete_roles", "acl.write").replicated(),
 ]
 
 private func readRole(_ request: APIRequest, _ context: APIContext) async throws -> HTTPResponse {

@@ -12,7 +12,7 @@ let aclTokenRoutes: [Route] = [
       throw APIError.badRequest("invalid acl token: BootstrapSecret must be a UUID")
     }
     return try request.answer(try await context.theServer().acl.bootstrapACLs(secret: secret))
-  }.replicated(),
+  }.measured("acl.bootstrap", "acl.write").replicated(),
   Route([.get], "/v1/acl/tokens", .server, .management) { request, context in
     let (state, index) = try await request.read(context, tables: .aclTokens)
     let isGlobalOnly: Bool = try request.flag("global")
@@ -23,12 +23,12 @@ let aclTokenRoutes: [Route] = [
     return try request.chronologicalPage(try request.selected(stubs) { $0 }, index: index) {
       ($0.createIndex, $0.accessorID)
     }
-  }.filtered(),
+  }.measured("acl.list_tokens", "acl.list").filtered(),
   Route([.put, .post], "/v1/acl/token", .server, .management) { request, context in
     let (given, server) = (try request.requiredBody(ACLToken.self), try context.theServer())
     return try request.answer(
       given.accessorID.isNone ? try await server.acl.createToken(given) : try await server.acl.updateToken(given))
-  }.replicated(when: APIRequest.isAboutGlobalToken),
+  }.measured("acl.upsert_tokens", "acl.write").replicated(when: APIRequest.isAboutGlobalToken),
   Route([.put, .post], "/v1/acl/token/onetime", .server, .anyToken) { request, context in
     guard let token = request.caller.token else {
       throw APIError.badRequest("a one-time token stands for an ACL token, not for a workload identity")
@@ -48,20 +48,20 @@ let aclTokenRoutes: [Route] = [
     }
     guard let token = state.aclTokens[id]?.value else { return request.missing("ACL token not found", index: index) }
     return try request.json(state.withCurrentRoles(token), headers: request.indexHeaders(index))
-  },
+  }.measured("acl.get_token", "acl.read"),
   Route([.put, .post], "/v1/acl/token/:id", .server, .management) { request, context in
     let given = try request.requiredBody(ACLToken.self)
     guard Identifier(request.parameter("id")) == given.accessorID else {
       throw APIError.badRequest("ACL token accessor does not match request path")
     }
     return try request.answer(try await context.theServer().acl.updateToken(given))
-  }.replicated(when: APIRequest.isAboutGlobalToken),
+  }.measured("acl.upsert_tokens", "acl.write").replicated(when: APIRequest.isAboutGlobalToken),
   Route([.delete], "/v1/acl/token/:id", .server, .management) { request, context in
     guard let id = Identifier(request.parameter("id")) else {
       throw APIError.badRequest("Cannot delete nonexistent tokens: an accessor is a UUID")
     }
     return request.empty(index: try await context.theServer().acl.deleteToken(id))
-  }.replicated(when: APIRequest.isAboutGlobalToken),
+  }.measured("acl.delete_tokens", "acl.write").replicated(when: APIRequest.isAboutGlobalToken),
 ]
 
 /// Answers while ACLs are off, too: clients ask for their own token to find out whether they need one.
@@ -80,7 +80,7 @@ let ownTokenRoute = Route([.get], "/v1/acl/token/self", .server, .anyone()) { re
   token["AccessorID"] = .string(accessor)
   token["Hash"] = .null
   return try request.json(token, headers: request.indexHeaders(1))
-}
+}.measured("acl.whoami", "acl.read")
 
 /// The bodies that carry nothing but a secret. They are read as text, so that no error repeats one.
 private struct SecretRequest: Record {

@@ -88,8 +88,10 @@ let agentRoutes: [Route] = [
     return try request.json(try await HostReport.make(context))
   },
   Route([.get], "/v1/status/leader", .anyServer, .public) { request, context in try request.json(context.agent.leader) }
+    .measured(nil, "status.read")
     .inline(),
   Route([.get], "/v1/status/peers", .anyServer, .public) { request, context in try request.json(context.agent.peers) }
+    .measured(nil, "status.list")
     .inline(),
   Route([.get], "/v1/regions", .anyServer, .public) { request, context in
     // Also those that are cut off.

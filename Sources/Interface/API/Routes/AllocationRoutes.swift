@@ -17,7 +17,7 @@ let allocationRoutes: [Route] = [
     return try request.chronologicalPage(
       selected, index: index, age: { ($0.createIndex, $0.id) },
       show: { AllocationListStub(of: $0, withResources: withResources, withStates: withStates) })
-  }.filtered(),
+  }.measured("alloc.list", "alloc.list").filtered(),
   Route([.get], "/v1/allocation/:id", .server, .allocation(.readJob)) { request, context in
     let id = try request.identifier("id", "alloc")
     let (state, index) = try await request.read(context, watching: [.allocation(id)]) {
@@ -26,12 +26,12 @@ let allocationRoutes: [Route] = [
     guard let allocation = state.allocation(id)?.value else { return request.missing("alloc not found", index: index) }
     return try request.json(
       allocation.allocation(includingJob: true).withOldResources(), headers: request.indexHeaders(index))
-  },
+  }.measured("alloc.get_alloc", "alloc.read"),
   Route([.put, .post], "/v1/allocation/:id/stop", .server, .allocation(.allocLifecycle)) { request, context in
     let response = try await context.theServer().allocations.stopAllocation(
       try request.identifier("id", "alloc"), noShutdownDelay: try request.flag("no_shutdown_delay"))
     return try request.json(response, headers: request.indexHeaders(response.index))
-  }.inline(),
+  }.measured("alloc.stop", "alloc.write").inline(),
   Route([.get], "/v1/allocation/:id/services", .server, .allocation(.readJob)) { request, context in
     let id = try request.identifier("id", "alloc")
     let (state, index) = try await request.read(context, watching: [.allocation(id)]) {
@@ -39,7 +39,7 @@ let allocationRoutes: [Route] = [
     }
     guard let allocation = state.allocation(id)?.value else { throw APIError.notFound("alloc not found") }
     return try request.json(state.registrations(of: allocation), headers: request.indexHeaders(index))
-  },
+  }.measured("alloc.get_service_registrations", "alloc.list"),
 ]
 
 let evaluationRoutes: [Route] = [
@@ -56,7 +56,7 @@ let evaluationRoutes: [Route] = [
           && (status.isEmpty || $0.status.rawValue == status)
       })
     return try request.chronologicalPage(found, index: index) { ($0.createIndex, $0.id) }
-  }.filtered(),
+  }.measured("eval.list", "eval.list").filtered(),
   Route([.delete], "/v1/evaluations", .server, .management) { request, context in
     let body = try request.requiredBody(EvaluationDeletion.self)
     let state = try context.theServer().reader
@@ -72,14 +72,14 @@ let evaluationRoutes: [Route] = [
     var answer = JSONObject()
     answer["Count"] = .int(Int64(ids.count))
     return try request.json(answer, headers: request.indexHeaders(index))
-  },
+  }.measured("eval.delete", "eval.write"),
   Route([.get], "/v1/evaluations/count", .server, .listing(.readJob)) { request, context in
     let state = try context.theServer().reader
     var answer = JSONObject()
     let included = state.evaluations.map { $0.1.value }.filter { request.includes($0.namespace) }
     answer["Count"] = .int(Int64(try request.selected(included) { $0 }.count))
     return try request.json(answer, headers: request.indexHeaders(state.index(of: .evaluations)))
-  }.filtered(),
+  }.measured("eval.count", "eval.list").filtered(),
   Route([.get], "/v1/evaluation/:id", .server, .evaluation(.readJob)) { request, context in
     let id = try request.identifier("id", "eval")
     let (state, index) = try await request.read(context, watching: [.evaluation(id)]) {
@@ -88,7 +88,7 @@ let evaluationRoutes: [Route] = [
     guard var evaluation = state.evaluation(id)?.value else { return request.missing("eval not found", index: index) }
     if try request.flag("related") { evaluation.relatedEvals = state.related(to: evaluation) }
     return try request.json(evaluation, headers: request.indexHeaders(index))
-  },
+  }.measured("eval.get_eval", "eval.read"),
   Route([.get], "/v1/evaluation/:id/allocations", .server, .evaluation(.readJob)) { request, context in
     let id = try request.identifier("id", "eval")
     let (state, index) = try await request.read(context, watching: [.evaluationAllocations(id)]) {
@@ -96,7 +96,7 @@ let evaluationRoutes: [Route] = [
     }
     let stubs = request.readable(state.allocations(ofEvaluation: id)).map { AllocationListStub(of: $0.value) }
     return try request.json(stubs, headers: request.indexHeaders(index))
-  },
+  }.measured("eval.allocations", "eval.list"),
 ]
 
 extension StateReader {
@@ -133,7 +133,7 @@ let deploymentRoutes: [Route] = [
     }
     let found = try request.matching(state.deployments, state).map(\.value).filter { request.includes($0.namespace) }
     return try request.chronologicalPage(try request.selected(found) { $0 }, index: index) { ($0.createIndex, $0.id) }
-  }.filtered(),
+  }.measured("deployment.list", "deployment.list").filtered(),
   Route([.get], "/v1/deployment/allocations/:id", .server, .deployment(.readJob)) { request, context in
     let id = try request.identifier("id", "deployment")
     let (state, index) = try await request.read(context, watching: [.deploymentAllocations(id)]) {
@@ -141,12 +141,12 @@ let deploymentRoutes: [Route] = [
     }
     let stubs = request.readable(state.allocations(ofDeployment: id)).map { AllocationListStub(of: $0.value) }
     return try request.json(stubs, headers: request.indexHeaders(index))
-  },
+  }.measured("deployment.allocations", "deployment.list"),
   Route([.put, .post], "/v1/deployment/fail/:id", .server, .deployment(.submitJob, .failDeployment)) {
     request, context in
     let response = try await context.theServer().deployments.failDeployment(try request.identifier("id", "deployment"))
     return try request.json(response, headers: request.indexHeaders(response.index))
-  }.inline(),
+  }.measured("deployment.fail", "deployment.write").inline(),
   Route([.put, .post], "/v1/deployment/pause/:id", .server, .deployment(.submitJob, .pauseDeployment)) {
     request, context in
     let body = try request.requiredBody(DeploymentPauseRequest.self)
@@ -154,20 +154,20 @@ let deploymentRoutes: [Route] = [
       try request.identifier("id", "deployment"), body.pause ? .paused : .running,
       body.pause ? "Deployment is paused" : "Deployment is running")
     return try request.json(response, headers: request.indexHeaders(response.index))
-  }.inline(),
+  }.measured("deployment.pause", "deployment.write").inline(),
   Route([.put, .post], "/v1/deployment/unblock/:id", .server, .deployment(.submitJob, .unblockDeployment)) {
     request, context in
     let response = try await context.theServer().deployments.unblockDeployment(
       try request.identifier("id", "deployment"))
     return try request.json(response, headers: request.indexHeaders(response.index))
-  },
+  }.measured("deployment.unblock", "deployment.write"),
   Route([.put, .post], "/v1/deployment/promote/:id", .server, .deployment(.submitJob, .promoteDeployment)) {
     request, context in
     let body = try request.requiredBody(DeploymentPromoteRequest.self)
     let response = try await context.theServer().deployments.promoteDeployment(
       body, try request.identifier("id", "deployment"))
     return try request.json(response, headers: request.indexHeaders(response.index))
-  }.inline(),
+  }.measured("deployment.promote", "deployment.write").inline(),
   Route(
     [.put, .post], "/v1/deployment/allocation-health/:id", .server, .deployment(.submitJob, .setAllocHealthDeployment)
   ) { request, context in
@@ -175,7 +175,7 @@ let deploymentRoutes: [Route] = [
     let response = try await context.theServer().deployments.setAllocationHealth(
       body, try request.identifier("id", "deployment"))
     return try request.json(response, headers: request.indexHeaders(response.index))
-  }.inline(),
+  }.measured("deployment.set_alloc_health", "deployment.write").inline(),
   Route([.get], "/v1/deployment/:id", .server, .deployment(.readJob)) { request, context in
     let id = try request.identifier("id", "deployment")
     let (state, index) = try await request.read(context, watching: [.deployment(id)]) {
@@ -185,7 +185,7 @@ let deploymentRoutes: [Route] = [
       return request.missing("deployment not found", index: index)
     }
     return try request.json(deployment, headers: request.indexHeaders(index))
-  }.inline(),
+  }.measured("deployment.get_deployment", "deployment.read").inline(),
 ]
 
 extension APIRequest {

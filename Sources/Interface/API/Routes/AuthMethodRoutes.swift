@@ -12,9 +12,13 @@ let authMethodRoutes: [Route] = [
     let (state, index) = try await request.read(context, table: .authMethods)
     let methods: [AuthMethodListStub] = state.authMethods.map { AuthMethodListStub($0.value.value) }
     return try request.page(methods, index: index, key: \.name)
-  },
-  Route([.put, .post], "/v1/acl/auth-method", .server, .management, upsertAuthMethod).replicated(),
-  Route([.put, .post], "/v1/acl/auth-method/:name", .server, .management, upsertAuthMethod).replicated(),
+  }.measured("acl.list_auth_methods", "acl.list"),
+  Route([.put, .post], "/v1/acl/auth-method", .server, .management, upsertAuthMethod).measured(
+    "acl.upsert_auth_methods", "acl.write"
+  ).replicated(),
+  Route([.put, .post], "/v1/acl/auth-method/:name", .server, .management, upsertAuthMethod).measured(
+    "acl.upsert_auth_methods", "acl.write"
+  ).replicated(),
   Route([.get], "/v1/acl/auth-method/:name", .server, .management) { request, context in
     let (state, index) = try await request.read(context, table: .authMethods)
     guard let method = state.authMethod(request.parameter("name")) else {
@@ -25,15 +29,19 @@ let authMethodRoutes: [Route] = [
   Route([.delete], "/v1/acl/auth-method/:name", .server, .management) { request, context in
     HTTPResponse(
       headers: request.indexHeaders(try await context.theServer().acl.deleteAuthMethod(request.parameter("name"))))
-  }.replicated(),
+  }.measured("acl.delete_auth_methods_by_name", "acl.write").replicated(),
 
   Route([.get], "/v1/acl/binding-rules", .server, .management) { request, context in
     let (state, index) = try await request.read(context, table: .bindingRules)
     let rules: [BindingRuleListStub] = state.bindingRules.map { BindingRuleListStub($0.value.value) }
     return try request.page(rules, index: index, key: \.id.description)
-  },
-  Route([.put, .post], "/v1/acl/binding-rule", .server, .management, upsertBindingRule).replicated(),
-  Route([.put, .post], "/v1/acl/binding-rule/:id", .server, .management, upsertBindingRule).replicated(),
+  }.measured("acl.list_binding_rules", "acl.list"),
+  Route([.put, .post], "/v1/acl/binding-rule", .server, .management, upsertBindingRule).measured(
+    "acl.upsert_binding_rules", "acl.write"
+  ).replicated(),
+  Route([.put, .post], "/v1/acl/binding-rule/:id", .server, .management, upsertBindingRule).measured(
+    "acl.upsert_binding_rules", "acl.write"
+  ).replicated(),
   Route([.get], "/v1/acl/binding-rule/:id", .server, .management) { request, context in
     let (state, index) = try await request.read(context, table: .bindingRules)
     guard let rule = Identifier(request.parameter("id")).flatMap({ state.bindingRules[$0] }) else {
@@ -44,7 +52,7 @@ let authMethodRoutes: [Route] = [
   Route([.delete], "/v1/acl/binding-rule/:id", .server, .management) { request, context in
     let id: Identifier = try request.identifier("id", "ACL binding rule")
     return HTTPResponse(headers: request.indexHeaders(try await context.theServer().acl.deleteBindingRule(id)))
-  }.replicated(),
+  }.measured("acl.delete_binding_rules", "acl.write").replicated(),
 ].map { $0.onlyWithACLs() }
 
 @Sendable private func upsertAuthMethod(_ request: APIRequest, _ context: APIContext) async throws -> HTTPResponse {

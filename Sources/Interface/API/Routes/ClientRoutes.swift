@@ -11,16 +11,16 @@ let clientRoutes: [Route] = [
   Route([.get], "/v1/client/fs/ls/:id", .allocation("id"), .allocation(.readFS)) { request, context in
     let files = try await context.theClient().files(ofAllocation: try request.identifier("id", "alloc"))
     return try request.json(try await files.list(request.filePath))
-  },
+  }.measured("file_system.list", "file_system.list", onClient: "file_system.list"),
   Route([.get], "/v1/client/fs/stat/:id", .allocation("id"), .allocation(.readFS)) { request, context in
     let files = try await context.theClient().files(ofAllocation: try request.identifier("id", "alloc"))
     return try request.json(try await files.status(request.filePath))
-  },
+  }.measured("file_system.stat", "file_system.read", onClient: "file_system.stat"),
   Route([.get], "/v1/client/fs/cat/:id", .allocation("id"), .allocation(.readFS)) { request, context in
     let files = try await context.theClient().files(ofAllocation: try request.identifier("id", "alloc"))
     let follower = try await files.stream(request.filePath, offset: 0, fromEnd: false, follow: false)
     return plainStream(.file(follower))
-  },
+  }.measured("file_system.stream", "file_system.read", onClient: "file_system.stream"),
   Route([.get], "/v1/client/fs/readat/:id", .allocation("id"), .allocation(.readFS)) { request, context in
     guard let offset = try request.fileOffset() else { throw APIError.badRequest("the query's offset is missing") }
     let limit = Int(clamping: min(try request.integer("limit") ?? 0, 64 << 20))
@@ -37,7 +37,7 @@ let clientRoutes: [Route] = [
       bytes += piece
     }
     return HTTPResponse(headers: plainHeaders, bytes: bytes)
-  },
+  }.measured("file_system.stream", "file_system.read", onClient: "file_system.stream"),
   Route([.get], "/v1/client/fs/stream/:id", .allocation("id"), .allocation(.readFS)) { request, context in
     let files = try await context.theClient().files(ofAllocation: try request.identifier("id", "alloc"))
     let follow = request.query["follow"] == nil ? true : try request.flag("follow")
@@ -49,7 +49,7 @@ let clientRoutes: [Route] = [
       // Clients take 404 here for an allocation that is not there.
       throw APIError.badRequest(error.message)
     }
-  },
+  }.measured("file_system.stream", "file_system.read", onClient: "file_system.stream"),
   Route([.get], "/v1/client/fs/logs/:id", .allocation("id"), .allocation(.readLogs, .readFS)) { request, context in
     let task = request.query["task"] ?? ""
     guard !task.isEmpty else { throw APIError.badRequest("must provide task name: the query's task is missing") }
@@ -63,12 +63,12 @@ let clientRoutes: [Route] = [
       offset: try request.fileOffset() ?? 0, fromEnd: try request.fromEnd(), firstFile: file,
       follow: try request.flag("follow"))
     return try request.frames(.log(reader))
-  },
+  }.measured("file_system.logs", "file_system.read", onClient: "file_system.logs"),
   Route([.get], "/v1/client/allocation/:id/stats", .allocation("id"), .allocation(.readJob)) { request, context in
     let usage = try await context.theClient().usage(
       ofAllocation: try request.identifier("id", "alloc"), task: request.query["task"])
     return try request.json(usage)
-  },
+  }.measured("client_allocations.stats", "client_allocations.read", onClient: "allocations.stats"),
   Route([.get], "/v1/client/allocation/:id/checks", .allocation("id"), .allocation(.readJob), allocationChecks),
   Route([.get], "/v1/allocation/:id/checks", .allocation("id"), .allocation(.readJob), allocationChecks),
   Route([.put, .post], "/v1/client/allocation/:id/restart", .allocation("id"), .allocation(.allocLifecycle)) {
@@ -81,7 +81,7 @@ let clientRoutes: [Route] = [
       allocation: try request.identifier("id", "alloc"), task: body.taskName.isEmpty ? nil : body.taskName,
       all: body.allTasks)
     return try request.json(JSONObject())
-  },
+  }.measured("client_allocations.restart", "client_allocations.write", onClient: "allocations.restart"),
   Route([.put, .post], "/v1/client/allocation/:id/signal", .allocation("id"), .allocation(.allocLifecycle)) {
     request, context in
     let body = try request.body(SignalRequest.self)
@@ -89,7 +89,7 @@ let clientRoutes: [Route] = [
       allocation: try request.identifier("id", "alloc"), task: body.task.isEmpty ? nil : body.task,
       signal: body.signal.isEmpty ? "SIGKILL" : body.signal)
     return try request.json(JSONObject())
-  },
+  }.measured("client_allocations.signal", "client_allocations.write", onClient: "allocations.signal"),
   Route([.get], "/v1/client/allocation/:id/pause", .allocation("id"), .allocation(.readJob)) { request, context in
     let state = try await context.theClient().scheduleState(
       ofAllocation: try request.identifier("id", "alloc"), task: request.query["task"])
@@ -109,17 +109,18 @@ let clientRoutes: [Route] = [
     try await runSession(
       request, context, inAllocation: try request.identifier("id", "alloc"), task: request.query["task"] ?? "",
       command: try request.execCommand())
-  }.withHandshake(),
+  }.measured("alloc.exec", "client_allocations.write", onClient: "allocations.exec").withHandshake(),
   Route([.get], "/v1/client/allocation/:id/port-forward", .allocation("id"), .exec(parameter: "id"), forwardPort),
   Route([.get, .put, .post], "/v1/client/allocation/:id/gc", .allocation("id"), .allocation(.submitJob, .gcAllocation))
   { request, context in
     try await context.theClient().collectGarbage(allocation: try request.identifier("id", "alloc"))
     return HTTPResponse()
-  },
+  }.measured("client_allocations.garbage_collect", "client_allocations.write", onClient: "allocations.garbage_collect"),
   Route([.get, .put, .post], "/v1/client/gc", .node, .cluster(.nodeWrite)) { _, context in
     await (try context.theClient()).collectGarbage()
     return HTTPResponse()
-  },
+  }.measured(
+    "client_allocations.garbage_collect_all", "client_allocations.write", onClient: "allocations.garbage_collect_all"),
   Route([.get], "/v1/client/metadata", .node, .cluster(.nodeRead)) { request, context in
     try request.json(await (try context.theClient()).nodeMetadata)
   },
@@ -129,7 +130,7 @@ let clientRoutes: [Route] = [
   },
   Route([.get], "/v1/client/stats", .node, .cluster(.nodeRead)) { request, context in
     try request.json(await (try context.theClient()).hostStats())
-  },
+  }.measured("client.stats", "client_stats.read", onClient: "client_stats.stats"),
 ]
 
 /// Runs a command in a task over a WebSocket, as the rest of the query asks.

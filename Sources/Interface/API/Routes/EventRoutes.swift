@@ -23,7 +23,7 @@ let eventRoutes: [Route] = [
           return encoded.message(of: entry) { filter.includes($0) && EventRights.allows($0, rights) }
         }
       })
-  }
+  }.measured(nil, "event.read")
 ]
 
 /// What a follower asked for: topics with keys, in a namespace.

@@ -12,10 +12,10 @@ let hostVolumeRoutes: [Route] = [
     // Nomad answers with a new volume as it was first stored, and its clients then wait for it to become ready.
     if specification.id.isNone { (volume.state, volume.modifyIndex) = (DynamicHostVolume.pending, volume.createIndex) }
     return try request.answer(volume)
-  },
+  }.measured("host_volume.create", "host_volume.write"),
   Route([.put, .post], "/v1/volume/host/register", .server, .hostVolume(.hostVolumeRegister)) { request, context in
     try request.answer(try await context.theServer().hostVolumes.registerHostVolume(try request.hostVolume()))
-  },
+  }.measured("host_volume.register", "host_volume.write"),
   Route([.get], "/v1/volume/host/:id", .server, .namespace(.hostVolumeRead)) { request, context in
     let (state, index) = try await request.readHostVolumes(context, also: [.allocations])
     guard let stored = Identifier(request.parameter("id")).flatMap({ state.hostVolumes[$0]?.value }),
@@ -24,12 +24,12 @@ let hostVolumeRoutes: [Route] = [
     var volume: DynamicHostVolume = state.shown(stored)
     volume.allocations = request.readable(state.allocations(using: stored)).map { AllocationListStub(of: $0.value) }
     return try request.json(volume, headers: request.indexHeaders(index))
-  },
+  }.measured("host_volume.get", "host_volume.read"),
   Route([.delete], "/v1/volume/host/:id", .server, .namespace(.hostVolumeDelete)) { request, context in
     let index: UInt64 = try await context.theServer().hostVolumes.deleteHostVolume(
       try request.identifier("id", "volume"), namespace: request.singleNamespace, force: try request.flag("force"))
     return try request.answer(index: index)
-  },
+  }.measured("host_volume.delete", "host_volume.write"),
   Route([.get], "/v1/volumes/claims", .server, .listing(.hostVolumeRead)) { request, context in
     let (state, index) = try await request.read(context, watching: [.table(.hostVolumeClaims)]) {
       $0.index(of: .hostVolumeClaims)

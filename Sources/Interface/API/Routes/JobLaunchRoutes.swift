@@ -12,7 +12,7 @@ let jobLaunchRoutes: [Route] = [
       request.jobKey, body, idempotencyToken: request.query["idempotency_token"] ?? "",
       asManagement: request.caller.hasManagementToken)
     return try request.json(response, headers: request.indexHeaders(response.index))
-  }.inline(),
+  }.measured("job.dispatch", "job.write").inline(),
   Route([.put, .post], "/v1/job/:id*/dispatch/payload", .server, .namespace(.dispatchJob)) { request, context in
     // For senders that know nothing of this interface, such as webhooks: whatever the body is, the job gets it.
     var dispatch = JobDispatchRequest()
@@ -21,10 +21,10 @@ let jobLaunchRoutes: [Route] = [
       request.jobKey, dispatch, idempotencyToken: request.query["idempotency_token"] ?? "",
       asManagement: request.caller.hasManagementToken)
     return try request.json(response, headers: request.indexHeaders(response.index))
-  }.inline(),
+  }.measured("job.dispatch", "job.write").inline(),
   Route([.put, .post], "/v1/job/:id*/periodic/force", .server, .namespace(.dispatchJob, .submitJob, .forcePeriodicJob))
   { request, context in
     let response = try await context.theServer().jobs.forcePeriodic(request.jobKey)
     return try request.json(response, headers: request.indexHeaders(response.index))
-  }.inline(),
+  }.measured("periodic.force", "periodic.write").inline(),
 ]

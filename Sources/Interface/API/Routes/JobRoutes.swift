@@ -10,16 +10,19 @@ internal import State
 private let put: [HTTPMethod] = [.put, .post]
 
 let jobRoutes: [Route] = [
-  Route([.get], "/v1/jobs", .server, .listing(.listJobs), listJobs).filtered(),
-  Route(put, "/v1/jobs", .server, .registration, registerJob).inRegionOfJob(JobRegisterRequest.self),
+  Route([.get], "/v1/jobs", .server, .listing(.listJobs), listJobs).measured("job.list", "job.list").filtered(),
+  Route(put, "/v1/jobs", .server, .registration, registerJob).measured("job.register", "job.write").inRegionOfJob(
+    JobRegisterRequest.self),
   Route(put, "/v1/jobs/parse", .agent, .namespace(.parseJob, .submitJob), parseJob),
   Route(put, "/v1/validate/job", .server, .validation) { request, context in
     var body = try request.requiredBody(JobValidateRequest.self)
     guard let job = body.job else { throw APIError.badRequest("Job must be specified: send {\"Job\": {…}}") }
     body.job = request.placed(job, body.namespace)
     return try request.json(try context.theServer().admission.validate(body, namespace: request.namespace))
-  }.reading().inRegionOfJob(JobValidateRequest.self),
-  Route([.get], "/v1/job/:id*/allocations", .server, .namespace(.readJob), jobAllocations).filtered(),
+  }.measured("job.validate", "job.read").reading().inRegionOfJob(JobValidateRequest.self),
+  Route([.get], "/v1/job/:id*/allocations", .server, .namespace(.readJob), jobAllocations).measured(
+    "job.allocations", "job.list"
+  ).filtered(),
   Route([.get], "/v1/job/:id*/evaluations", .server, .namespace(.readJob)) { request, context in
     let key = request.jobKey
     let (state, index) = try await request.read(context, watching: [.jobEvaluations(key), .table(.evaluations)]) {
@@ -28,7 +31,7 @@ let jobRoutes: [Route] = [
     let evaluations = state.evaluations(ofJob: key).map(\.value).sorted { $0.createIndex > $1.createIndex }
     return try request.json(
       try request.selected(evaluations) { $0 }, headers: request.indexHeaders(index))
-  }.filtered(),
+  }.measured("job.evaluations", "job.list").filtered(),
   Route([.get], "/v1/job/:id*/deployments", .server, .namespace(.readJob)) { request, context in
     let key = request.jobKey
     let (state, index) = try await request.read(context, watching: [.jobDeployments(key)]) {
@@ -37,7 +40,7 @@ let jobRoutes: [Route] = [
     let deployments = state.deployments(ofJob: key).map(\.value).sorted { $0.createIndex > $1.createIndex }
     return try request.json(
       try request.selected(deployments) { $0 }, headers: request.indexHeaders(index))
-  }.filtered(),
+  }.measured("job.deployments", "job.list").filtered(),
   Route([.get], "/v1/job/:id*/deployment", .server, .namespace(.readJob)) { request, context in
     let key = request.jobKey
     let (state, index) = try await request.read(context, watching: [.jobDeployments(key)]) {
@@ -45,7 +48,7 @@ let jobRoutes: [Route] = [
     }
     let latest = state.latestDeployment(ofJob: key)?.value
     return try request.json(latest, headers: request.indexHeaders(index))
-  },
+  }.measured("job.latest_deployment", "job.read"),
   Route([.get], "/v1/job/:id*/summary", .server, .namespace(.readJob)) { request, context in
     let key = request.jobKey
     let (state, index) = try await request.read(
@@ -55,8 +58,9 @@ let jobRoutes: [Route] = [
     }
     guard let summary = state.summary(ofJob: key) else { return request.missing("job not found", index: index) }
     return try request.json(summary, headers: request.indexHeaders(index))
-  },
-  Route([.get], "/v1/job/:id*/versions", .server, .namespace(.readJob), jobVersions),
+  }.measured("job_summary.get_job_summary", "job.read"),
+  Route([.get], "/v1/job/:id*/versions", .server, .namespace(.readJob), jobVersions).measured(
+    "job.get_job_versions", "job.read"),
   Route([.get], "/v1/job/:id*/why", .server, .namespace(.readJob)) { request, context in
     let answer = try await context.theServer().dryRuns.explainPlacement(of: request.jobKey)
     return try request.json(answer, headers: request.indexHeaders(answer.index))
@@ -66,24 +70,24 @@ let jobRoutes: [Route] = [
     try sameJob(request, body.job)
     if let job = body.job { body.job = request.placed(job, body.namespace) }
     return try request.json(try await context.theServer().dryRuns.plan(body, namespace: request.namespace))
-  }.inRegionOfJob(JobPlanRequest.self),
+  }.measured("job.plan", "job.write").inRegionOfJob(JobPlanRequest.self),
   Route(put, "/v1/job/:id*/evaluate", .server, .namespace(.submitJob, .evaluateJob)) { request, context in
     let body = try request.body(JobEvaluateRequest.self)
     if !body.jobID.isEmpty, body.jobID != request.parameter("id") { throw APIError.badRequest("Job ID does not match") }
     return try request.answer(try await context.theServer().jobs.evaluate(request.jobKey, body.evalOptions))
-  }.inline(),
+  }.measured("job.evaluate", "job.write").inline(),
   Route(put, "/v1/job/:id*/revert", .server, .revert) { request, context in
     let body = try request.requiredBody(JobRevertRequest.self)
     try requireJobID(request, body.jobID)
     return try await request.register(
       try context.theServer().jobs.registration(reverting: request.jobKey, body), context)
-  },
+  }.measured("job.revert", "job.write"),
   Route(put, "/v1/job/:id*/stable", .server, .namespace(.submitJob, .stableJob)) { request, context in
     let body = try request.requiredBody(JobStabilityRequest.self)
     try requireJobID(request, body.jobID)
     let response = try await context.theServer().jobs.setStability(request.jobKey, body)
     return try request.json(response, headers: request.indexHeaders(response.index))
-  }.inline(),
+  }.measured("job.stable", "job.write").inline(),
   Route([.get], "/v1/job/:id*/submission", .server, .namespace(.readJob)) { request, context in
     let key = request.jobKey
     let (state, index) = try await request.read(context, watching: [.job(key)]) {
@@ -99,13 +103,13 @@ let jobRoutes: [Route] = [
     submission.version = number
     submission.jobIndex = version.spec.value.jobModifyIndex ?? 0
     return try request.json(submission, headers: request.indexHeaders(index))
-  },
+  }.measured("job.get_job_submission", "job.read"),
   Route([.get], "/v1/job/:id*/services", .server, .namespace(.readJob)) { request, context in
     let (state, index) = try await request.read(context, watching: [.table(.services)]) { $0.index(of: .services) }
     guard state.job(request.jobKey) != nil else { throw APIError.notFound("job not found") }
     let registrations = state.allocations(ofJob: request.jobKey).flatMap { state.registrations(of: $0.value) }
     return try request.json(registrations, headers: request.indexHeaders(index))
-  },
+  }.measured("job.get_service_registrations", "job.read"),
   Route(put, "/v1/job/:id*/versions/:tag/tag", .server, .namespace(.submitJob, .tagJobVersion)) { request, context in
     let body = try request.body(JobTagRequest.self)
     var tag = JobVersionTag()
@@ -121,7 +125,7 @@ let jobRoutes: [Route] = [
     answer["KnownLeader"] = true
     answer["NextToken"] = ""
     return try request.json(answer, headers: request.indexHeaders(index))
-  },
+  }.measured("job.tag_version", "job.write"),
   Route([.delete], "/v1/job/:id*/versions/:tag/tag", .server, .namespace(.submitJob, .tagJobVersion)) {
     request, context in
     let index = try await context.theServer().jobs.removeTag(request.jobKey, request.parameter("tag"))
@@ -130,7 +134,7 @@ let jobRoutes: [Route] = [
     response.index = index
     response.knownLeader = true
     return try request.answer(response)
-  },
+  }.measured("job.tag_version", "job.write"),
   Route([.get], "/v1/job/:id*", .server, .namespace(.readJob)) { request, context in
     let key = request.jobKey
     let (state, index) = try await request.read(context, watching: [.job(key)]) {
@@ -138,12 +142,12 @@ let jobRoutes: [Route] = [
     }
     guard let job = state.job(key) else { return request.missing("job not found", index: index) }
     return try request.json(job.job, headers: request.indexHeaders(index))
-  },
+  }.measured("job.get_job", "job.read"),
   Route(put, "/v1/job/:id*", .server, .registration) { request, context in
     let body = try request.registration()
     try sameJob(request, body.job)
     return try await request.register(body, context)
-  }.inRegionOfJob(JobRegisterRequest.self),
+  }.measured("job.register", "job.write").inRegionOfJob(JobRegisterRequest.self),
   Route([.delete], "/v1/job/:id*", .server, .deregistration) { request, context in
     let (purge, priority) = (try request.flag("purge"), Int(try request.integer("eval_priority") ?? 0))
     let noShutdownDelay = try request.flag("no_shutdown_delay")
@@ -161,7 +165,7 @@ let jobRoutes: [Route] = [
       response.knownLeader = true
       return try request.answer(response)
     }
-  },
+  }.measured("job.deregister", "job.write"),
 ]
 
 extension APIRequest {

@@ -17,7 +17,7 @@ let jobStatusRoutes: [Route] = [
     }
     let statuses = jobs.map { JobStatusEntry($0, state) }.sorted { PagePosition($0.token) < PagePosition($1.token) }
     return try request.page(statuses, index: index, precedes: { PagePosition($0) < PagePosition($1) }) { $0.token }
-  }.filtered().reading()
+  }.measured("jobs.statuses", "job.list").filtered().reading()
 ]
 
 /// The optional body, which names the jobs to report.

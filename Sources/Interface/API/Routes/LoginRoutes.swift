@@ -16,7 +16,7 @@ let loginRoutes: [Route] = [
     let claims: JSONObject = try await context.authenticator.claims(
       ofJWT: body.loginToken, for: method, now: server.now)
     return try await issueToken(for: claims, method, request, context)
-  }.onlyWithACLs().replicated(when: APIRequest.isGlobalLogin),
+  }.measured("acl.login", "acl.write").onlyWithACLs().replicated(when: APIRequest.isGlobalLogin),
   Route([.put, .post], "/v1/acl/oidc/auth-url", .leader, .public) { request, context in
     let body: OIDCRequest = try request.requiredBody(OIDCRequest.self)
     let server: Server = try context.theServer()

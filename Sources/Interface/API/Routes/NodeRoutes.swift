@@ -14,7 +14,7 @@ let nodeRoutes: [Route] = [
     let stub = try request.nodeStub()
     let stubs = try request.selected(try request.matching(state.nodes, state), by: { $0.value }).map { stub($0.value) }
     return try request.page(stubs, index: index) { $0.id.description }
-  }.filtered(),
+  }.measured("client.list", "node.list").filtered(),
   Route([.get], "/v1/node/pools", .server, .anyone()) { request, context in
     let (state, index) = try await request.read(context, watching: [.table(.nodePools)]) { $0.index(of: .nodePools) }
     let prefix = request.query["prefix"] ?? ""
@@ -22,7 +22,7 @@ let nodeRoutes: [Route] = [
       $0.name.hasPrefix(prefix) && request.allows(.nodePoolRead, on: $0.name)
     }
     return try request.page(try request.selected(pools) { $0 }, index: index) { $0.name }
-  }.filtered(),
+  }.measured("node_pool.list", "node_pool.list").filtered(),
   Route([.get], "/v1/node/pool/:name/nodes", .server, .nodesOfPool) { request, context in
     let name = request.parameter("name")
     let (state, index) = try await request.read(context, watching: [.table(.nodes)]) { $0.index(of: .nodes) }
@@ -30,7 +30,7 @@ let nodeRoutes: [Route] = [
     let nodes = state.nodes.map { $0.1.value }.filter { name == "all" || $0.nodePool == name }
     let stubs = try request.selected(nodes) { $0 }.map(try request.nodeStub())
     return try request.page(stubs, index: index) { $0.id.description }
-  }.filtered(),
+  }.measured("node_pool.list_nodes", "node_pool.list").filtered(),
   Route([.get], "/v1/node/pool/:name/jobs", .server, .nodePool(.nodePoolRead)) { request, context in
     let name = request.parameter("name")
     let (state, index) = try await request.read(context, watching: [.table(.jobs)]) { $0.index(of: .jobs) }
@@ -38,7 +38,7 @@ let nodeRoutes: [Route] = [
     return try request.jobPage(state, index: index, withMeta: false) {
       $0.spec.value.nodePool == name && request.allows(.listJobs, on: $0.key.namespace)
     }
-  }.filtered(),
+  }.measured("node_pool.list_jobs", "node_pool.list").filtered(),
   Route([.get], "/v1/node/pool/:name", .server, .nodePool(.nodePoolRead)) { request, context in
     let name = request.parameter("name")
     let (state, index) = try await request.read(context, watching: [.nodePool(name)]) {
@@ -46,11 +46,11 @@ let nodeRoutes: [Route] = [
     }
     guard let pool = state.nodePool(name)?.value else { return request.missing("node pool not found", index: index) }
     return try request.json(pool, headers: request.indexHeaders(index))
-  }.inline(),
+  }.measured("node_pool.get_node_pool", "node_pool.read").inline(),
   Route([.put, .post], "/v1/node/pools", .server, .nodePoolInBody) { request, context in
     let pool = try request.requiredBody(NodePool.self)
     return request.empty(index: try await context.theServer().namespaces.upsertNodePool(pool))
-  }.inline().replicated(),
+  }.measured("node_pool.upsert_node_pools", "node_pool.write").inline().replicated(),
   Route([.put, .post], "/v1/node/pool/:name", .server, .nodePool(.nodePoolWrite)) { request, context in
     var pool = try request.requiredBody(NodePool.self)
     if pool.name.isEmpty { pool.name = request.parameter("name") }
@@ -58,10 +58,10 @@ let nodeRoutes: [Route] = [
       throw APIError.badRequest("Node pool name does not match request path")
     }
     return request.empty(index: try await context.theServer().namespaces.upsertNodePool(pool))
-  }.inline().replicated(),
+  }.measured("node_pool.upsert_node_pools", "node_pool.write").inline().replicated(),
   Route([.delete], "/v1/node/pool/:name", .server, .nodePool(.nodePoolDelete)) { request, context in
     request.empty(index: try await context.theServer().namespaces.deleteNodePool(request.parameter("name")))
-  }.inline().replicated(),
+  }.measured("node_pool.delete_node_pools", "node_pool.write").inline().replicated(),
   Route([.get], "/v1/node/:id/allocations", .server, .cluster(.nodeRead)) { request, context in
     let id = try request.identifier("id", "node")
     let (state, index) = try await request.read(context, watching: [.nodeAllocations(id)]) {
@@ -75,11 +75,11 @@ let nodeRoutes: [Route] = [
       allocations = allocations.map { $0.withOwnGroupOnly() }
     }
     return try request.json(allocations, headers: request.indexHeaders(index))
-  },
+  }.measured("client.get_allocs", "node.list"),
   Route([.put, .post], "/v1/node/:id/evaluate", .server, .cluster(.nodeWrite)) { request, context in
     let result = try await context.theServer().nodes.evaluateNode(try request.identifier("id", "node"))
     return try request.nodeUpdate(result.evaluations, result.index)
-  },
+  }.measured("client.evaluate", "node.write"),
   Route([.put, .post], "/v1/node/:id/eligibility", .server, .cluster(.nodeWrite)) { request, context in
     let body = try request.requiredBody(NodeUpdateEligibilityRequest.self)
     guard let eligibility = NodeEligibility(rawValue: body.eligibility) else {
@@ -88,18 +88,18 @@ let nodeRoutes: [Route] = [
     }
     let index = try await context.theServer().nodes.setEligibility(try request.identifier("id", "node"), eligibility)
     return try request.nodeUpdate([], index)
-  }.inline(),
+  }.measured("client.update_eligibility", "node.write").inline(),
   Route([.put, .post], "/v1/node/:id/drain", .server, .cluster(.nodeWrite)) { request, context in
     var body = try request.body(NodeUpdateDrainRequest.self)
     // The form that clients of old send: with a flag and without a body.
     if request.query["enable"] != nil { body.drainSpec = try request.flag("enable") ? DrainSpec() : nil }
     let result = try await context.theServer().nodes.drain(try request.identifier("id", "node"), body)
     return try request.nodeUpdate(result.evaluations, result.index)
-  }.inline(),
+  }.measured("client.update_drain", "node.write").inline(),
   Route([.put, .post], "/v1/node/:id/purge", .server, .cluster(.nodeWrite)) { request, context in
     let result = try await context.theServer().nodes.purgeNode(try request.identifier("id", "node"))
     return try request.nodeUpdate(result.evaluations, result.index)
-  },
+  }.measured("client.deregister", "node.write"),
   Route([.get], "/v1/node/:id", .server, .cluster(.nodeRead)) { request, context in
     let id = try request.identifier("id", "node")
     let (state, index) = try await request.read(context, watching: [.node(id)]) {
@@ -107,7 +107,7 @@ let nodeRoutes: [Route] = [
     }
     guard let node = state.node(id)?.value else { return request.missing("node not found", index: index) }
     return try request.json(node, headers: request.indexHeaders(index))
-  },
+  }.measured("client.get_node", "node.read"),
 ]
 
 extension Right {
@@ -158,15 +158,15 @@ let namespaceRoutes: [Route] = [
       $0.name.hasPrefix(prefix) && request.caller.rights.knows(.namespace, $0.name)
     }
     return try request.page(try request.selected(found) { $0 }, index: index) { $0.name }
-  }.filtered(),
+  }.measured("namespace.list_namespace", "namespace.list").filtered(),
   Route([.put, .post], "/v1/namespaces", .server, .management) { request, context in
     let namespace = try request.requiredBody(Namespace.self)
     return request.empty(index: try await context.theServer().namespaces.upsertNamespace(namespace))
-  }.inline().replicated(),
+  }.measured("namespace.upsert_namespaces", "namespace.write").inline().replicated(),
   Route([.put, .post], "/v1/namespace", .server, .management) { request, context in
     let namespace = try request.requiredBody(Namespace.self)
     return request.empty(index: try await context.theServer().namespaces.upsertNamespace(namespace))
-  }.inline().replicated(),
+  }.measured("namespace.upsert_namespaces", "namespace.write").inline().replicated(),
   Route([.get], "/v1/namespace/:name", .server, .knownNamespace) { request, context in
     let name = request.parameter("name")
     let (state, index) = try await request.read(context, watching: [.namespace(name)]) {
@@ -176,7 +176,7 @@ let namespaceRoutes: [Route] = [
       return request.missing("Namespace not found", index: index)
     }
     return try request.json(namespace, headers: request.indexHeaders(index))
-  }.inline(),
+  }.measured("namespace.get_namespace", "namespace.read").inline(),
   Route([.put, .post], "/v1/namespace/:name", .server, .management) { request, context in
     var namespace = try request.requiredBody(Namespace.self)
     if namespace.name.isEmpty { namespace.name = request.parameter("name") }
@@ -184,10 +184,10 @@ let namespaceRoutes: [Route] = [
       throw APIError.badRequest("Namespace name does not match request path")
     }
     return request.empty(index: try await context.theServer().namespaces.upsertNamespace(namespace))
-  }.inline().replicated(),
+  }.measured("namespace.upsert_namespaces", "namespace.write").inline().replicated(),
   Route([.delete], "/v1/namespace/:name", .server, .management) { request, context in
     request.empty(index: try await context.theServer().namespaces.deleteNamespace(request.parameter("name")))
-  }.inline().replicated(),
+  }.measured("namespace.delete_namespaces", "namespace.write").inline().replicated(),
 ]
 
 extension APIRequest {

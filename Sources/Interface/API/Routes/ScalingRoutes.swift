@@ -11,8 +11,9 @@ let scalingRoutes: [Route] = [
     let response = try await context.theServer().jobs.scale(
       request.jobKey, body, namespace: request.namespace, asManagement: request.caller.hasManagementToken)
     return try request.answer(response)
-  }.inline(),
-  Route([.get], "/v1/job/:id*/scale", .server, .namespace(.readJobScaling, .readJob), jobScale),
+  }.measured("job.scale", "job.write").inline(),
+  Route([.get], "/v1/job/:id*/scale", .server, .namespace(.readJobScaling, .readJob), jobScale).measured(
+    "job.scale_status", "job.read"),
   Route([.get], "/v1/scaling/policies", .server, .listing(.listScalingPolicies, mayBeEmpty: true)) { request, context in
     let (state, index) = try await request.read(context, watching: [.table(.jobs)]) { $0.index(of: .jobs) }
     let job = request.query["job"] ?? ""
@@ -31,7 +32,7 @@ let scalingRoutes: [Route] = [
       return stub
     }.sorted { $0.id < $1.id }
     return try request.page(stubs, index: index) { $0.id }
-  },
+  }.measured("scaling.list_policies", "scaling.list"),
   Route([.get], "/v1/scaling/status", .leader, .anyone(seeing: .readScalingPolicy, .operatorRead)) { request, context in
     guard let autoscaler = try context.theServer().admission.autoscaler else {
       throw APIError(
@@ -49,7 +50,7 @@ let scalingRoutes: [Route] = [
       throw APIError.notFound("policy not found")
     }
     return try request.json(policy, headers: request.indexHeaders(index))
-  },
+  }.measured("scaling.get_policy", "scaling.read"),
 ]
 
 extension Right {

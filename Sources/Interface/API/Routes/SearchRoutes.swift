@@ -9,11 +9,11 @@ let searchRoutes: [Route] = [
   Route([.put, .post], "/v1/search", .server, .anyone()) { request, context in
     let body = try request.requiredBody(SearchRequest.self)
     return try search(request, body, context)
-  }.reading(),
+  }.measured("search.prefix_search", "search.list").reading(),
   Route([.put, .post], "/v1/search/fuzzy", .server, .anyone()) { request, context in
     let body = try request.requiredBody(FuzzySearchRequest.self)
     return try fuzzySearch(request, body, context)
-  }.reading(),
+  }.measured("search.fuzzy_search", "search.list").reading(),
 ]
 
 private let csiContexts: [String] = ["plugins", "volumes"]

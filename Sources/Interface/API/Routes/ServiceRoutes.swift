@@ -8,7 +8,7 @@ let serviceRoutes: [Route] = [
   Route([.get], "/v1/services", .server, .listing(.readServices, mayBeEmpty: true)) { request, context in
     let (state, index) = try await request.read(context, watching: [.table(.services)]) { $0.index(of: .services) }
     return try request.page(try request.serviceLists(state), index: index) { $0.namespace }
-  }.filtered(),
+  }.measured("service_registration.list", "service_registration.list").filtered(),
   Route([.get], "/v1/service/:name", .server, .listing(.readServices)) { request, context in
     let key = ServiceKey(request.namespace, request.parameter("name"))
     let isEveryNamespace = request.namespace == "*"
@@ -26,14 +26,14 @@ let serviceRoutes: [Route] = [
       return try request.json(selected.chosen(choice.count, by: choice.key), headers: request.indexHeaders(index))
     }
     return try request.page(selected, index: index) { "\($0.allocID).\($0.id)" }
-  }.filtered(),
+  }.measured("service_registration.get_service", "service_registration.read").filtered(),
   Route([.delete], "/v1/service/:name/:id", .server, .namespace(.submitJob, .deleteServiceRegistration)) {
     request, context in
     let namespace = request.namespace == "*" ? "default" : request.namespace
     let index = try await context.theServer().allocations.deleteService(
       ServiceKey(namespace, request.parameter("name")), id: request.parameter("id"))
     return request.empty(index: index)
-  },
+  }.measured("service_registration.delete_id", "service_registration.write"),
 ]
 
 extension APIRequest {

@@ -13,7 +13,7 @@ let variableRoutes: [Route] = [
         && request.allows(.variableList, on: $0.namespace, path: $0.path)
     }
     return try request.page(try request.selected(found) { $0 }, index: index) { "\($0.namespace).\($0.path)" }
-  }.filtered(),
+  }.measured("variables.list", "variables.list").filtered(),
   Route([.get], "/v1/var/:path*", .server, .variable(.variableRead)) { request, context in
     let key = request.variableKey
     let (state, index) = try await request.read(context, watching: [.variable(key)]) {
@@ -23,7 +23,7 @@ let variableRoutes: [Route] = [
       return request.missing("variable not found", index: index)
     }
     return try request.json(variable, headers: request.indexHeaders(index))
-  }.inline(),
+  }.measured("variables.read", "variables.read").inline(),
   Route([.put, .post], "/v1/var/:path*", .server, .variableWrite) { request, context in
     let body = try request.requiredBody(Variable.self)
     let key = request.variableKey(of: body)
@@ -40,7 +40,7 @@ let variableRoutes: [Route] = [
       let shown: Variable = operation == .none ? variable : request.readable(variable)
       return try request.json(shown, headers: request.indexHeaders(variable.modifyIndex))
     }
-  }.inline(),
+  }.measured("variables.apply.set", "variables.write").inline(),
   Route([.delete], "/v1/var/:path*", .server, .variable(.variableDestroy)) { request, context in
     try await answer(request) {
       let index = try await context.theServer().variables.deleteVariable(
@@ -49,7 +49,7 @@ let variableRoutes: [Route] = [
       response.status = .noContent
       return response
     }
-  }.inline(),
+  }.measured("variables.apply.delete", "variables.write").inline(),
 ]
 
 extension Right {

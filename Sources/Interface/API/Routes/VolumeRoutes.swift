@@ -15,22 +15,22 @@ private let csiVolumeRoutes: [Route] = [
     case "host": return try await request.listing(by: [.hostVolumeRead]).hostVolumeList(context)
     case let other: throw APIError.badRequest("the query's type is csi or host, not \"\(other)\"")
     }
-  }.filtered(),
+  }.measured("volume.list", "csi_volume.list").filtered(),
   Route([.put, .post], "/v1/volume/csi/:id*/create", .server, writingVolumes) { request, context in
     try await putCSIVolumes(request, context, isCreation: true)
-  },
+  }.measured("volume.create", "csi_volume.write"),
   Route([.delete], "/v1/volume/csi/:id*/delete", .server, withPlugins(.csiWriteVolume)) { request, context in
     let server: Server = try context.theServer()
     return request.empty(
       index: try await server.csi.deleteCSIVolume(request.csiVolumeKey, secrets: request.csiSecrets()))
-  },
+  }.measured("volume.delete", "csi_volume.write"),
   Route([.delete], "/v1/volume/csi/:id*/detach", .server, withPlugins(.csiMountVolume, .csiWriteVolume)) {
     request, context in
     guard let node = Identifier(request.query["node"] ?? "") else {
       throw APIError.badRequest("the query's node must be the full id of a node")
     }
     return request.empty(index: try await context.theServer().csi.detachCSIVolume(request.csiVolumeKey, from: node))
-  },
+  }.measured("volume.unpublish", "csi_volume.write"),
   Route([.get], "/v1/volume/csi/:id*", .server, .namespace(.csiReadVolume, .csiMountVolume, .readJob)) {
     request, context in
     let key: CSIVolumeKey = request.csiVolumeKey
@@ -38,15 +38,15 @@ private let csiVolumeRoutes: [Route] = [
     guard let stored = state.csiVolumes[key]?.value else { return request.missing("volume not found", index: index) }
     let volume = state.view(of: stored, plugin: state.csiPluginViews[stored.volume.pluginID], withAllocations: true)
     return try request.json(volume, headers: request.indexHeaders(index))
-  },
+  }.measured("volume.get", "csi_volume.read"),
   Route([.put, .post], "/v1/volume/csi/:id*", .server, writingVolumes) { request, context in
     try await putCSIVolumes(request, context, isCreation: false)
-  },
+  }.measured("volume.register", "csi_volume.write"),
   Route([.delete], "/v1/volume/csi/:id*", .server, .namespace(.csiWriteVolume)) { request, context in
     let server: Server = try context.theServer()
     return request.empty(
       index: try await server.csi.deregisterCSIVolume(request.csiVolumeKey, isForced: try request.flag("force")))
-  },
+  }.measured("volume.deregister", "csi_volume.write"),
 ]
 
 /// What only the storage provider knows.
@@ -99,7 +99,7 @@ private let csiPluginRoutes: [Route] = [
       (found[place].controllers, found[place].nodes, found[place].allocations) = ([:], [:], [])
     }
     return try request.page(try request.selected(found) { $0 }, index: index, key: \.id)
-  }.filtered(),
+  }.measured("plugin.list", "csi_plugin.list").filtered(),
   Route([.get], "/v1/plugin/csi/:id*", .server, .cluster(.pluginRead)) { request, context in
     let (state, index) = try await request.read(context, watching: pluginKeys, index: indexOfPlugins)
     guard var plugin = state.shownCSIPlugins[request.parameter("id")] else {
@@ -107,7 +107,7 @@ private let csiPluginRoutes: [Route] = [
     }
     plugin.allocations.removeAll { !request.allows(.readJob, on: $0.namespace) }
     return try request.json(plugin, headers: request.indexHeaders(index))
-  },
+  }.measured("plugin.get", "csi_plugin.read"),
 ]
 
 /// A plugin's health is read from nodes, and its expected counts from the summaries of its jobs.

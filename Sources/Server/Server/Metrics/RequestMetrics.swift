@@ -83,28 +83,7 @@ public final class RequestMetrics: Sendable {
 
   // MARK: calls of clients
 
-  static let heartbeat: RequestMetrics = write("client.update_status", "node")
-  static let allocationUpdate: RequestMetrics = write("client.update_alloc", "node")
-  static let allocationWatch = RequestMetrics(timer: "client.get_client_allocs", rate: "node.list", isQuery: true)
   static let tokenLookup: TimerMetric = Metrics.timer("nomad.acl.resolve_token")
-  private static let other = RequestMetrics(timer: nil, rate: nil, isQuery: false)
-
-  private static let byMethod: [String: RequestMetrics] = [
-    ClientRPC.updateStatus: heartbeat, ClientRPC.updateAllocations: allocationUpdate,
-    ClientRPC.register: write("client.register", "node"), ClientRPC.emitEvents: write("client.emit_events", "node"),
-    ClientRPC.drain: write("client.update_drain", "node"),
-    ClientRPC.signIdentity: write("alloc.sign_identities", "alloc"),
-    CSIRPC.claim: write("volume.claim", "csi_volume"), CSIRPC.release: write("volume.unpublish", "csi_volume"),
-    ClientRPC.variables: RequestMetrics(timer: "variables.read", rate: "variables.read", isQuery: true),
-    ClientRPC.services: RequestMetrics(
-      timer: "service_registration.get_service", rate: "service_registration.read", isQuery: true),
-  ]
-
-  private static func write(_ timer: String, _ service: String) -> RequestMetrics {
-    RequestMetrics(timer: timer, rate: service + ".write", isQuery: false)
-  }
-
-  static func of(method: String) -> RequestMetrics { byMethod[method] ?? other }
 
   /// Records a call of a client that `server` has answered.
   func record(since began: Int64, hasFailed: Bool = false, by server: some Subsystem) {

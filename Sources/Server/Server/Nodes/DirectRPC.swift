@@ -31,7 +31,7 @@ extension NodeRPC {
         clients.remember(request.connection, for: beat.nodeID)
         let answer = response(timeToLive, index: reader.index, status: beat.status, of: beat.nodeID)
         core.answer(reply, .success(Binary.encode(answer)))
-        RequestMetrics.heartbeat.record(since: began, by: self)
+        request.metrics?.record(since: began, by: self)
       } catch {
         if error.code == .noLeader { reply.hand(request) } else { core.answer(reply, .failure(error)) }
       }
@@ -44,7 +44,7 @@ extension NodeRPC {
     { [self, began = Metrics.now] core in
       core.take(.allocations(updates)) { core, result in
         core.answer(reply, request, result) { applied in
-          RequestMetrics.allocationUpdate.record(since: began, by: self)
+          request.metrics?.record(since: began, by: self)
           var response = NodeUpdateAllocationsResponse()
           response.index = applied.index
           return Binary.encode(response)

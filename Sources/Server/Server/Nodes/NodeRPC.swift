@@ -59,7 +59,7 @@ struct NodeRPC: Subsystem {
     clients.remember(request.connection, for: watch.nodeID)
     let (reader, token, deltas) = await core.openFeed(watch.nodeID)
     do {
-      try await feed(stream, watch, reader, deltas)
+      try await feed(stream, watch, reader, deltas, request.metrics)
     } catch {
       await core.closeFeed(watch.nodeID, token: token)
       throw error
@@ -69,7 +69,7 @@ struct NodeRPC: Subsystem {
 
   private func feed(
     _ stream: RPCStream, _ watch: NodeWatchAllocationsRequest, _ reader: StateReader,
-    _ deltas: AsyncStream<NodeFeeds.Delta>
+    _ deltas: AsyncStream<NodeFeeds.Delta>, _ metrics: RequestMetrics?
   ) async throws {
     var sender = SharedJobSender(isAccepted: watch.acceptsSharedJobs)
     var began: Int64 = Metrics.now
@@ -77,14 +77,14 @@ struct NodeRPC: Subsystem {
     first.index = reader.index
     first.isComplete = true
     try await stream.write(ClientRPC.frame(first))
-    RequestMetrics.allocationWatch.record(since: began, by: self)
+    metrics?.record(since: began, by: self)
     for await delta in deltas {
       began = Metrics.now
       var message = sender.message(for: delta.changed)
       message.index = delta.index
       message.removed = delta.removed
       try await stream.write(ClientRPC.frame(message))
-      RequestMetrics.allocationWatch.record(since: began, by: self)
+      metrics?.record(since: began, by: self)
     }
   }
 
