@@ -138,8 +138,8 @@ let modules: [Target] = [
   module(
     "Node/ClientConfig",
     [
-      "Artifact", "CNI", "CNIPlugins", "Codec", "ConsulAPI", "HTTP", "Images", "Isolation", "Linux", "LogForwarding",
-      "Model", "Supervisor", "VaultAPI",
+      "Artifact", "Async", "CNI", "CNIPlugins", "Codec", "ConsulAPI", "HTTP", "Images", "Isolation", "Linux",
+      "LogForwarding", "Model", "Supervisor", "VaultAPI",
     ]),
   module("Node/TaskAccess", ["Async", "Codec", "Drivers", "HTTP", "Linux", "Model", "Supervisor", "Workload"]),
   module("Node/Hooks", ["Async", "Codec", "Drivers", "Lifecycle", "Linux", "Log", "Model", "TaskAccess", "Workload"]),
@@ -148,8 +148,8 @@ let modules: [Target] = [
     ["Async", "ClientConfig", "Codec", "Linux", "Log", "Model", "Storage", "Transport", "Workload"]),
   module(
     "Node/Fingerprint",
-    ["Async", "ClientConfig", "Cloud", "Codec", "Isolation", "Lifecycle", "Linux", "Log", "Model", "Workload"]),
-  module("Node/Sockaddr", ["Codec", "Fingerprint", "RegularExpression", "TemplateEngine"]),
+    ["Async", "ClientConfig", "Cloud", "Codec", "Isolation", "Lifecycle", "Linux", "Log", "Model", "Net", "Workload"]),
+  module("Node/Sockaddr", ["Codec", "Fingerprint", "Net", "RegularExpression", "TemplateEngine"]),
   module(
     "Node/Templates",
     [
@@ -178,8 +178,8 @@ let modules: [Target] = [
   module(
     "Node/Networking",
     [
-      "Async", "CNI", "CNIPlugins", "ClientConfig", "Codec", "Drivers", "Fingerprint", "Hooks", "Lifecycle", "Linux",
-      "Log", "Model", "Net", "Netlink", "Services", "Workload",
+      "Async", "CNI", "CNIPlugins", "ClientConfig", "Codec", "Drivers", "Hooks", "Lifecycle", "Linux", "Log", "Model",
+      "Net", "Services", "Workload",
     ]),
   module(
     "Node/Volumes",
@@ -191,7 +191,7 @@ let modules: [Target] = [
     "Node/DriverManagement",
     [
       "Async", "CNI", "ClientConfig", "Codec", "Devices", "Drivers", "Fingerprint", "Images", "Isolation", "Lifecycle",
-      "Linux", "Log", "Model", "Net", "Netlink", "Plugins", "ProxyConfig", "Supervisor", "Workload",
+      "Linux", "Log", "Model", "Net", "Plugins", "ProxyConfig", "Supervisor", "Workload",
     ]),
   module(
     "Node/Runner",
@@ -204,15 +204,15 @@ let modules: [Target] = [
     "Node/Features",
     [
       "Artifact", "Async", "ClientConfig", "Codec", "Devices", "DriverManagement", "Drivers", "Hooks", "Isolation",
-      "Lifecycle", "Linux", "Log", "LogForwarding", "Mesh", "Model", "Networking", "Secrets", "ServerConnection",
+      "Lifecycle", "Linux", "Log", "LogForwarding", "Mesh", "Model", "Net", "Networking", "Secrets", "ServerConnection",
       "Services", "Storage", "TaskAccess", "Telemetry", "Templates", "Volumes", "Workload",
     ]),
   module(
     "Node/Client",
     [
-      "Async", "ClientConfig", "Codec", "DriverManagement", "Drivers", "Features", "Fingerprint", "Hooks", "Images",
-      "Lifecycle", "Linux", "Log", "Model", "Runner", "ServerConnection", "Storage", "Supervisor", "TaskAccess",
-      "Telemetry", "Transport", "Workload",
+      "Async", "ClientConfig", "Codec", "DriverManagement", "Features", "Fingerprint", "Images", "Lifecycle", "Linux",
+      "Log", "Model", "Runner", "ServerConnection", "Storage", "Supervisor", "TaskAccess", "Telemetry", "Transport",
+      "Workload",
     ]),
   module("Node/Doctor", ["CNI", "CTimex", "ClientConfig", "Codec", "Drivers", "Isolation", "Linux", "TLS"]),
 

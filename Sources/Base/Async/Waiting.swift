@@ -34,3 +34,9 @@ public func withTimeout<Value: Sendable>(
     return try await group.next() ?? nil
   }
 }
+
+/// Sleeps for half of `duration` or more, so that many callers of one service don't act in step. False if cancelled.
+@discardableResult
+public func sleep(about duration: Duration) async -> Bool {
+  await sleep(for: duration / 1024 * Int.random(in: 512...1024))
+}

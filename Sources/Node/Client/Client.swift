@@ -2,7 +2,6 @@ internal import Async
 public import ClientConfig
 internal import Codec
 internal import DriverManagement
-internal import Drivers
 internal import Features
 internal import Fingerprint
 public import Images
@@ -187,7 +186,7 @@ public actor Client {
   func refreshNode() async {
     // Before the node is registered for the first time there is nothing to correct.
     guard context != nil else { return }
-    let current: [String: any TaskDriver] = await drivers.all
+    let current: DriverManager.Table = await drivers.all
     context?.drivers = current
     await noteDevices()
     let node = await makeNode(await fingerprint())

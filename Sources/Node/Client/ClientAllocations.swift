@@ -1,7 +1,6 @@
 internal import Codec
 internal import DriverManagement
 internal import Lifecycle
-internal import Linux
 internal import Log
 internal import Model
 internal import Runner

@@ -3,7 +3,6 @@ internal import ClientConfig
 public import Codec
 internal import Fingerprint
 internal import Log
-internal import Model
 internal import Runner
 internal import ServerConnection
 public import Workload

@@ -1,5 +1,5 @@
+internal import Async
 internal import ClientConfig
-internal import Codec
 internal import Log
 internal import Model
 internal import ServerConnection
@@ -31,7 +31,7 @@ extension Client {
         log.warn("failed to ask the servers to drain this node, trying again", (key: "error", value: "\(error)"))
       }
       // Servers answer at once how far it is, and don't say by themselves when it is done.
-      do { try await Task.sleep(for: Self.drainPause) } catch { return }
+      guard await sleep(for: Self.drainPause) else { return }
     }
     log.error("failed to drain this node: its remaining tasks keep running")
   }

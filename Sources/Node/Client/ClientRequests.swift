@@ -3,7 +3,6 @@ internal import ClientConfig
 public import Codec
 internal import DriverManagement
 internal import Fingerprint
-internal import Hooks
 public import Lifecycle
 internal import Linux
 public import Model
@@ -155,7 +154,7 @@ extension Client {
 
   /// What the checks of an allocation's services have said last, by the check's id.
   public func checks(ofAllocation id: Identifier) async throws(ClientError) -> [String: CheckResult] {
-    let results = try await runner(id).results.checks
+    let results = try await runner(id).checkResults
     return Dictionary(uniqueKeysWithValues: results.map { ($0.id, $0) })
   }
 

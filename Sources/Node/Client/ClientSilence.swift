@@ -1,7 +1,6 @@
 internal import Codec
 internal import Lifecycle
 internal import Log
-internal import Model
 internal import Runner
 
 extension Client {

@@ -1,5 +1,3 @@
-internal import Codec
-internal import Model
 internal import Storage
 internal import Workload
 

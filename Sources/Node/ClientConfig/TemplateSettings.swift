@@ -1,3 +1,4 @@
+package import Async
 public import Codec
 package import Model
 
@@ -15,12 +16,12 @@ public struct TemplateSettings: Record {
     /// Every field at its default.
     public init() {}
 
-    /// The pause after so many failures in a row, before jitter.
-    package func pause(afterFailures failures: Int) -> Duration {
+    /// The pauses after failures in a row.
+    package var pauses: Backoff {
       let hour: Duration = .seconds(3600)
       let first: Duration = min(max(.nanoseconds(backoff.count), .milliseconds(10)), hour)
       let longest: Duration = maxBackoff.count > 0 ? min(.nanoseconds(maxBackoff.count), hour) : hour
-      return max(first, min(first * (1 << min(max(failures - 1, 0), 20)), longest))
+      return Backoff(first: first, limit: max(first, longest))
     }
 
     /// Each field once, with its name in JSON.

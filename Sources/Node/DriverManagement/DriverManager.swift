@@ -16,11 +16,13 @@ internal import Workload
 
 /// The drivers of a node, built in and external, with what they stand on: the supervisor, images and device plugins.
 package actor DriverManager {
+  package typealias Table = [String: any TaskDriver]
+
   package nonisolated let images: ImageStore
   package nonisolated let devices: DeviceManager
   package nonisolated let tasks: SupervisorTasks
   /// By name. An external driver takes the place of a built-in one of its name.
-  package private(set) var all: [String: any TaskDriver] = [:]
+  package private(set) var all: Table = [:]
   private let configuration: ClientConfiguration
   private let link: SupervisorLink
   private let plugins: PluginManager
@@ -113,7 +115,7 @@ package actor DriverManager {
 
   private func addExternalDrivers() async { for driver in await plugins.drivers { all[driver.name] = driver } }
 
-  private func makeDrivers(_ host: HostIsolation, node: Identifier) -> [String: any TaskDriver] {
+  private func makeDrivers(_ host: HostIsolation, node: Identifier) -> Table {
     let exec = ExecDriver(link: link, settings: DriverSettings.exec(configuration, host))
     let java = DriverSettings.java(configuration, host)
     let all: [any TaskDriver] = [

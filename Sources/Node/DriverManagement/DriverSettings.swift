@@ -6,7 +6,6 @@ package import Images
 internal import Isolation
 internal import Linux
 internal import Net
-internal import Netlink
 internal import ProxyConfig
 
 /// Gives each driver its `plugin` block and what the client's configuration and host add to it. A mistake in a block makes

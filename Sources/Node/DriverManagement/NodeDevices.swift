@@ -3,7 +3,6 @@ package import Codec
 package import Devices
 package import Drivers
 internal import Isolation
-internal import Linux
 internal import Log
 package import Model
 internal import Plugins

@@ -1,7 +1,6 @@
 package import Codec
 internal import Drivers
 internal import Log
-internal import Model
 package import Supervisor
 
 /// What the supervisor has of a task.

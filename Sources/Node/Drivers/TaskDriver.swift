@@ -219,7 +219,7 @@ public struct TaskVolume: Equatable, Sendable {
   /// Whose ids its files have on disk.
   public var ids: IDs
   /// The beginning of `source` that no task can change; nil: all of it.
-  public var firmPath: String?
+  public var trustedPrefix: String?
   /// Whether device nodes in it can be opened.
   public var allowsDevices: Bool = false
 
@@ -247,7 +247,7 @@ public struct TaskVolume: Equatable, Sendable {
     var mount = Mount.bind(
       source, at: target, readOnly: isReadOnly, hasTaskIDs: hasTaskIDs && propagation == .private && ids == .task)
     mount.propagation = propagation
-    mount.firmPath = firmPath
+    mount.trustedPrefix = trustedPrefix
     mount.allowsDevices = allowsDevices
     return mount
   }

@@ -26,7 +26,7 @@ package actor CloudPlatform {
         log.warn("failed to read the cloud's metadata, will retry", (key: "error", value: problem))
         let pause: Duration = .nanoseconds(max(settings.retryInterval.count, 100_000_000))
         // The configured pause between attempts. Cancellation ends them.
-        guard retries != 0, (try? await Task.sleep(for: pause)) != nil else { break }
+        guard retries != 0, await sleep(for: pause) else { break }
         retries = max(retries - 1, -1)
       }
     }

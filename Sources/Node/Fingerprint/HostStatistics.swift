@@ -2,6 +2,7 @@ package import ClientConfig
 internal import Codec
 internal import Glibc
 internal import Lifecycle
+internal import Linux
 package import Model
 
 /// What the whole host uses, from /proc and statvfs(3). Holds the counters of the last look, so that the next one gives
@@ -69,11 +70,8 @@ package struct HostStatistics: Sendable {
   private static func fileSystems() -> [HostDiskStats] {
     var seen: Set<String> = []
     var disks: [HostDiskStats] = []
-    for line in (HostFiles.text("/proc/self/mounts") ?? "").split(separator: "\n") {
-      let columns = line.split(separator: " ")
-      guard columns.count > 2, columns[0].hasPrefix("/dev/"), seen.insert(String(columns[0])).inserted,
-        let storage = StorageInfo(ofDirectory: CgroupMounts.unescaped(columns[1]))
-      else { continue }
+    for mount in HostFiles.mounts where mount.source.hasPrefix("/dev/") && seen.insert(mount.source).inserted {
+      guard let storage = StorageInfo(ofDirectory: mount.target) else { continue }
       disks.append(disk(storage))
     }
     return disks

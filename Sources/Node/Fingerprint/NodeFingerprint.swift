@@ -3,6 +3,7 @@ internal import Codec
 internal import Glibc
 internal import Linux
 package import Model
+internal import Net
 internal import Workload
 
 /// What this host is, as constraints see it. Everything is read once, then `apply` makes a `Node` of it.
@@ -33,7 +34,7 @@ package struct NodeFingerprint: Sendable {
     operatingSystem = OperatingSystem(
       osRelease: HostFiles.text("/etc/os-release") ?? HostFiles.text("/usr/lib/os-release") ?? "",
       debianVersion: HostFiles.line("/etc/debian_version"))
-    cgroups = CgroupMounts(mountInfo: HostFiles.text("/proc/self/mountinfo") ?? "")
+    cgroups = CgroupMounts(HostFiles.mounts)
     storage = StorageInfo(ofDirectory: configuration.allocationDirectory)
     kernelVersion = HostFiles.line("/proc/sys/kernel/osrelease")
     machine = HostFiles.line("/proc/sys/kernel/arch")
@@ -235,7 +236,8 @@ package struct NodeFingerprint: Sendable {
     var names: [(String, String)] = address == main ? [("default", configuration.reserved.ports)] : []
     for network in configuration.hostNetworks {
       let sameInterface = network.interface.isEmpty || network.interface == address.interface
-      let sameNetwork = network.cidr.isEmpty || AddressRange(network.cidr)?.contains(address.address) == true
+      let sameNetwork =
+        network.cidr.isEmpty || IPAddress(address.address).map { IPNetwork(network.cidr)?.contains($0) == true } == true
       let usable = !address.isLinkLocal && (!network.interface.isEmpty || !network.cidr.isEmpty)
       if sameInterface && sameNetwork && usable { names.append((network.name, network.reservedPorts)) }
     }
@@ -264,33 +266,4 @@ package struct NodeFingerprint: Sendable {
 extension HostFiles {
   /// The first line of a file, "" when it cannot be read.
   static func line(_ path: String) -> String { trimmed(text(path)?.split(separator: "\n").first ?? "") }
-}
-
-/// An address with a prefix length, such as 10.0.0.0/8.
-package struct AddressRange {
-  private let bytes: [UInt8]
-  private let prefixLength: Int
-
-  /// Nil for text that is not such a range.
-  package init?(_ text: String) {
-    let parts = text.split(separator: "/", maxSplits: 1)
-    guard parts.count == 2, let length = Int(parts[1]), let bytes = Self.bytes(of: String(parts[0])),
-      (0...bytes.count * 8).contains(length)
-    else { return nil }
-    self.bytes = bytes
-    prefixLength = length
-  }
-
-  /// Whether an address of the same family lies in the range.
-  package func contains(_ address: String) -> Bool {
-    guard let other = Self.bytes(of: address), other.count == bytes.count else { return false }
-    for bit in 0..<prefixLength where (other[bit / 8] ^ bytes[bit / 8]) & (0x80 >> UInt8(bit % 8)) != 0 { return false }
-    return true
-  }
-
-  private static func bytes(of text: String) -> [UInt8]? {
-    var bytes = [UInt8](repeating: 0, count: 16)
-    if inet_pton(AF_INET, text, &bytes) == 1 { return Array(bytes.prefix(4)) }
-    return inet_pton(AF_INET6, text, &bytes) == 1 ? bytes : nil
-  }
 }

@@ -265,7 +265,7 @@ public struct Mount: Sendable, Equatable {
   public var hasTaskIDs = false
   /// The beginning of a bound path that nobody but the host's operator can change: below it a symbolic link is an error,
   /// because a task may have put it there. nil: that is the whole path.
-  public var firmPath: String?
+  public var trustedPrefix: String?
   /// Which later mounts below a bound directory are seen on the other side: those of the host by the task (`slave`), or
   /// also those of the task by the host (`shared`). Both need host ids and a directory whose mount is shared.
   public var propagation = MountPropagation.private

@@ -59,7 +59,7 @@ package final class BuiltInProxyHook: TaskHook {
         return flush(context)
       }
       // The configuration is complete only when all its queries have answered, so it is polled.
-      guard (try? await Task.sleep(for: pause)) != nil else { throw .setup("the set-up was cancelled") }
+      guard await sleep(for: pause) else { throw .setup("the set-up was cancelled") }
       pause = min(pause + Self.pollingInterval, .milliseconds(250))
     }
   }
@@ -232,7 +232,7 @@ package final class BuiltInProxyHook: TaskHook {
     for proxy in context.plan.group.tasks where proxy.isBuiltInProxy && proxy.meshRole == .sidecar {
       while context.machine.serves(proxy.name), .now < deadline, await report(of: proxy.name, context) == nil {
         // The proxy reports in a file, which has to be polled.
-        guard (try? await Task.sleep(for: pollingInterval)) != nil else { return }
+        guard await sleep(for: pollingInterval) else { return }
       }
     }
   }

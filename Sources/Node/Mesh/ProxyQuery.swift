@@ -34,13 +34,13 @@ struct ProxyQuery: Sendable {
         await deliver(.success(change))
         backoff.reset()
         // Bounds the rate of queries. After a cancellation the loop ends.
-        try? await Task.sleep(for: Self.spacing)
+        await sleep(for: Self.spacing)
       } catch {
         if Task.isCancelled { return }
         await deliver(.failure(error))
         // The source may come back with lower indexes.
         query.index = 0
-        _ = await backoff.wait()
+        await backoff.wait()
       }
     }
   }

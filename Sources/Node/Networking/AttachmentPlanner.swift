@@ -3,11 +3,9 @@ internal import CNIPlugins
 package import ClientConfig
 package import Codec
 internal import Drivers
-internal import Fingerprint
 internal import Linux
 internal import Model
 internal import Net
-internal import Netlink
 package import Workload
 
 /// Turns a `network` block, or a task's request for a network of its own, into what CNI is asked for. Pure.
@@ -109,7 +107,7 @@ package struct AttachmentPlanner {
     guard !isWildcard, let address = IPAddress(port.hostIP) else { return [nil] }
     // With a host network on loopback, the scheduler gives the ports of 127.0.0.1 to others.
     let isLoopbackTaken = configuration.hostNetworks.contains {
-      $0.interface == "lo" || AddressRange($0.cidr)?.contains("127.0.0.1") == true
+      $0.interface == "lo" || IPNetwork($0.cidr)?.contains(IPAddress(.ipv4, value: 0x7F00_0001)) == true
     }
     let isDefault = !(plan.group.networks + plan.group.taskNetworks.map(\.network)).contains { network in
       (network.reservedPorts + network.dynamicPorts).contains {

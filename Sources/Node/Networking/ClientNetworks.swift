@@ -8,7 +8,6 @@ internal import Linux
 package import Log
 package import Model
 internal import Net
-internal import Netlink
 package import Services
 internal import Synchronization
 package import Workload
@@ -187,7 +186,7 @@ package final class ClientNetworks: Sendable {
 
   /// Begins to look at what the host supports. `describe` waits for it, but only a few seconds if plugins hang.
   package func beginProbe() {
-    let deadline = Task<Void, Never> { try? await Task.sleep(for: .seconds(5)) }
+    let deadline = Task<Void, Never> { await sleep(for: .seconds(5)) }
     state.withLock { $0.probing = deadline }
     Task {
       await updateSupport()

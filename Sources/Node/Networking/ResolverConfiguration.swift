@@ -1,6 +1,5 @@
 internal import Model
 internal import Net
-internal import Netlink
 
 /// The contents of a `resolv.conf` (resolv.conf(5)). Pure.
 struct ResolverConfiguration: Sendable, Equatable {

@@ -1,7 +1,6 @@
 internal import Drivers
 package import Model
 internal import Net
-internal import Netlink
 internal import Workload
 
 /// Decides a task's host name and what its `/etc/hosts` and `/etc/resolv.conf` hold. Pure.

@@ -1,6 +1,5 @@
 internal import CNI
 package import ClientConfig
-internal import Codec
 package import Drivers
 package import Hooks
 internal import Lifecycle

@@ -202,7 +202,7 @@ package actor AllocationRunner: HookContext {
     let number = timerCount
     timerNumbers[timer] = number
     timers[timer] = Task { [weak self] in
-      do { try await Task.sleep(for: .nanoseconds(delay.count)) } catch { return }
+      guard await sleep(for: .nanoseconds(delay.count)) else { return }
       await self?.fired(timer, number)
     }
   }

@@ -1,10 +1,8 @@
 internal import Async
 internal import ClientConfig
-internal import Codec
 internal import Drivers
 internal import Lifecycle
 internal import Linux
-internal import Model
 internal import Workload
 
 // Kernels limit the disk that a directory takes only where file systems have project quotas, which many have not: so the
@@ -24,9 +22,7 @@ extension AllocationRunner {
     Task { [weak self, path = directory.path] in
       let limit = UInt64(clamping: limitMB) << 20
       var pause = Duration.seconds(2)
-      while !Task.isCancelled {
-        try? await Task.sleep(for: pause)
-        if Task.isCancelled { return }
+      while await sleep(for: pause) {
         let unlinked = await self?.unlinkedFiles
         let containers: [String] = await self?.containerLayers ?? []
         let (used, took) = await BlockingPool.node.run { () -> (UInt64?, Int64) in

@@ -153,12 +153,21 @@ extension AllocationRunner {
     var found: [String: FoundTask] = supervised
     for (name, local) in stored.tasks {
       guard let handle = local.handle else { continue }
-      if found[name] == nil, (try? await driver(of: name)?.recover(handle)) == .running {
+      if found[name] == nil, await isRunning(handle, of: name) {
         found[name] = FoundTask(attempt: local.attempt, pid: handle.pid, startedAt: handle.startedAt, hasEnded: false)
       }
       if found[name]?.attempt == AttemptID(handle.id)?.attempt ?? local.attempt { handles[name] = handle }
     }
     return found
+  }
+
+  private func isRunning(_ handle: TaskHandle, of name: String) async -> Bool {
+    do throws(DriverError) { return try await driver(of: name)?.recover(handle) == .running } catch {
+      log.warn(
+        "failed to ask for a task's state, taking it for ended", (key: "task", value: name),
+        (key: "error", value: error.message))
+      return false
+    }
   }
 
   /// Nothing takes the place of a system job's allocation, and the servers may be reached through it.
@@ -213,7 +222,7 @@ extension AllocationRunner {
   }
 
   func recover(_ name: String, _ handle: TaskHandle, _ driver: any TaskDriver, attempt: Int) async {
-    var delay = Duration.milliseconds(100)
+    var backoff: Backoff = Backoff(first: .milliseconds(100), limit: .seconds(5))
     while !isDestroyed {
       do throws(DriverError) {
         let found = try await driver.recover(handle)
@@ -232,8 +241,7 @@ extension AllocationRunner {
         log.warn(
           "failed to ask for a task's state, trying again", (key: "task", value: name),
           (key: "error", value: error.message))
-        try? await Task.sleep(for: delay)
-        delay = min(delay * 2, .seconds(5))
+        await backoff.wait()
       }
     }
   }

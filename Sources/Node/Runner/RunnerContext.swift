@@ -1,5 +1,4 @@
 package import ClientConfig
-internal import Codec
 internal import Devices
 package import DriverManagement
 package import Drivers
@@ -7,7 +6,6 @@ internal import Glibc
 package import Hooks
 package import Log
 package import LogForwarding
-internal import Model
 package import ServerConnection
 package import Storage
 package import Workload

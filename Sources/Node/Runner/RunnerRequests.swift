@@ -1,5 +1,4 @@
 internal import ClientConfig
-internal import Codec
 internal import Drivers
 internal import Hooks
 internal import Lifecycle

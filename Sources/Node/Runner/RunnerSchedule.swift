@@ -1,8 +1,8 @@
+internal import Async
 internal import Codec
 internal import Cron
 internal import Hooks
 package import Lifecycle
-internal import Linux
 internal import Model
 package import Workload
 
@@ -45,7 +45,7 @@ extension AllocationRunner {
     }
     guard let wait = waits.min() else { return }
     clockWatch = Task { [weak self] in
-      do { try await Task.sleep(for: .nanoseconds(min(wait, Self.longestClockWait).count)) } catch { return }
+      guard await sleep(for: .nanoseconds(min(wait, Self.longestClockWait).count)) else { return }
       await self?.followClock()
     }
   }

@@ -1,3 +1,4 @@
+internal import Async
 internal import ClientConfig
 internal import Codec
 package import Drivers
@@ -101,7 +102,7 @@ extension AllocationRunner {
 
   func watchExit(_ name: String, _ handle: TaskHandle, _ driver: any TaskDriver) {
     Task { [weak self] in
-      var delay = Duration.milliseconds(100)
+      var backoff: Backoff = Backoff(first: .milliseconds(100), limit: .seconds(5))
       while true {
         do throws(DriverError) {
           let outcome = try await driver.wait(handle)
@@ -114,8 +115,7 @@ extension AllocationRunner {
             await self.handle(.task(name, .recovered(.unknown, attempt: 0)))
             return
           }
-          try? await Task.sleep(for: delay)
-          delay = min(delay * 2, .seconds(5))
+          await backoff.wait()
         }
       }
     }

@@ -2,6 +2,7 @@ internal import Codec
 internal import Devices
 internal import DriverManagement
 internal import Drivers
+internal import Hooks
 internal import Lifecycle
 internal import Log
 package import Model
@@ -39,6 +40,9 @@ extension AllocationRunner {
     result.resourceUsage = sum.total
     return result
   }
+
+  /// The latest result of each running check.
+  package var checkResults: [CheckResult] { results.checks }
 
   package var taskOrder: [String] { machine.order }
 

@@ -24,11 +24,7 @@ struct Lease: Record {
   var hasExpired: Bool { expires && Moment.now.steady >= expiry }
   var isDue: Bool { expires && Moment.now.steady >= renewal }
 
-  /// Returns when it is due; false if the task was cancelled.
-  func waitUntilDue() async -> Bool {
-    let left = max((renewal - Moment.now.steady).count, 0)
-    return (try? await Task.sleep(for: .nanoseconds(left))) != nil
-  }
+  var untilDue: Duration { .nanoseconds(max((renewal - Moment.now.steady).count, 0)) }
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Expiry", &expiry)

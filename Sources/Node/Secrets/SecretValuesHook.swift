@@ -50,7 +50,7 @@ package final class SecretValuesHook: TaskHook {
             context.note(type, "Waiting for secret \"\(secret.name)\": \(error.message)", of: task.name)
           }
           hasReported = true
-          _ = await backoff.wait(atLeast: error.retryAfter)
+          await backoff.wait(atLeast: error.retryAfter)
         }
       }
     }

@@ -37,7 +37,11 @@ package final class SecretsDirectoryHook: TaskHook {
 
   package func restore(_ task: HookTask, pid: Int, in context: isolated any HookContext) async {
     // A task of an earlier release has a directory instead.
-    if task.mountsSecrets { mount = try? SecretsMount(ofRunning: pid) } else { _ = try? await link(task, context) }
+    if task.mountsSecrets { return mount = try? SecretsMount(ofRunning: pid) }
+    do throws(SystemError) { _ = try await link(task, context) } catch {
+      context.log.warn(
+        "failed to find the task's secrets", (key: "task", value: task.name), (key: "error", value: "\(error)"))
+    }
   }
 
   package func poststart(_ task: HookTask, isRecovered: Bool, in context: isolated any HookContext) { replaced = nil }

@@ -3,7 +3,6 @@ internal import Drivers
 package import HTTP
 package import Hooks
 internal import Log
-internal import Model
 internal import Workload
 
 /// Serves the agent's HTTP API to a task on the Unix socket `secrets/api.sock`.

@@ -1,5 +1,4 @@
 package import Codec
-internal import Model
 package import Storage
 
 /// What a node is known by; made once per data directory.

@@ -1,4 +1,4 @@
-internal import Codec
+internal import Async
 package import Log
 package import Model
 
@@ -36,28 +36,23 @@ package actor RunReporter {
   /// Gives what waits one more second, then stops.
   package func close() async {
     isClosed = true
-    let deadline = ContinuousClock.now + .seconds(1)
     // Awaiting the sender could take as long as the servers are away.
-    while sender != nil, ContinuousClock.now < deadline {
-      do { try await Task.sleep(for: .milliseconds(10)) } catch { break }
-    }
+    _ = await waitUntil(within: .seconds(1), every: .milliseconds(10)) { sender == nil }
     sender?.cancel()
   }
 
   private func sendAll() async {
     defer { sender = nil }
     var batch: [TaskRun] = []
-    var pause: Duration = Self.batchInterval
+    var backoff: Backoff = Backoff(first: .milliseconds(200), limit: .seconds(10))
     while !batch.isEmpty || !waiting.isEmpty {
       if batch.isEmpty { batch = takeBatch() }
       if await send(batch) {
         batch = []
-        pause = Self.batchInterval
-      } else {
-        pause = min(pause * 4, .seconds(10))
+        backoff.reset()
       }
       // The pause collects records into one write, and grows after failures.
-      do { try await Task.sleep(for: pause) } catch { return }
+      guard await sleep(for: batch.isEmpty ? Self.batchInterval : backoff.next()) else { return }
     }
   }
 

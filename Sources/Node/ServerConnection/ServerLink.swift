@@ -1,3 +1,4 @@
+internal import Async
 package import Codec
 internal import Linux
 package import Log
@@ -60,8 +61,8 @@ package actor ServerLink {
   package private(set) var enforcesACLs: Bool = false
   /// What the servers said of this node last.
   package private(set) var standing: (status: NodeStatus, isIneligible: Bool) = (.initializing, false)
-  private var waiters: [UInt64: CheckedContinuation<RPCConnection?, Never>] = [:]
-  private var nextWaiter: UInt64 = 0
+  /// Wakes those who wait for a registered connection.
+  private let registration: Signal = Signal()
   /// Calls that wait for something to happen.
   private var blockingCalls = 0
   private var work: [Task<Void, Never>] = []
@@ -113,7 +114,7 @@ package actor ServerLink {
       connection?.close(RPCError(.unavailable, "the client agent is shutting down"))
     }
     lost()
-    wakeWaiters(nil)
+    registration.notify()
   }
 
   /// The server this client is registered at now, nil while there is none.
@@ -158,20 +159,10 @@ package actor ServerLink {
   /// A registered connection; waits at most `timeout` for one.
   package func connection(timeout: Duration) async throws(RPCError) -> RPCConnection {
     // One that was lost a moment ago may still stand here.
+    await registration.wait(for: timeout) { registered?.isClosed == false || isClosed }
     if let registered, !registered.isClosed { return registered }
     if isClosed { throw RPCError(.unavailable, "this agent is shutting down") }
-    let number = nextWaiter
-    nextWaiter += 1
-    let timer = Task { [weak self] in
-      do { try await Task.sleep(for: timeout) } catch { return }
-      await self?.giveUpWaiting(number)
-    }
-    let found: RPCConnection? = await withCheckedContinuation { waiters[number] = $0 }
-    timer.cancel()
-    guard let found else {
-      throw RPCError(.unavailable, "no server is reachable: tried \(servers.joined(separator: ", "))")
-    }
-    return found
+    throw RPCError(.unavailable, "no server is reachable: tried \(servers.joined(separator: ", "))")
   }
 
   /// A connection to any server that answers: without a leader this client is registered nowhere, and they still tell what
@@ -196,22 +187,15 @@ package actor ServerLink {
     return nil
   }
 
-  private func giveUpWaiting(_ number: UInt64) { waiters.removeValue(forKey: number)?.resume(returning: nil) }
-
-  private func wakeWaiters(_ connection: RPCConnection?) {
-    for waiter in waiters.values { waiter.resume(returning: connection) }
-    waiters = [:]
-  }
-
   // MARK: - Connection
 
   private func keepConnected() async {
-    var delay = Self.retryDelays.first
+    var failures: Int = 0
     while !isClosed {
-      var wasRegistered = false
+      var (wasRegistered, isRefused): (Bool, Bool) = (false, false)
       do {
         try await serveOneConnection {
-          delay = Self.retryDelays.first
+          failures = 0
           wasRegistered = true
         }
         continue
@@ -227,7 +211,7 @@ package actor ServerLink {
           log.error(
             "the servers refuse this node: if its data directory was copied from another node, delete it here",
             (key: "error", value: error.message))
-          delay = Self.retryDelays.longest
+          isRefused = true
         } else {
           log.warn("no server is reachable: tasks keep running, retrying", (key: "error", value: "\(error)"))
         }
@@ -238,10 +222,11 @@ package actor ServerLink {
       if !servers.isEmpty { servers.append(servers.removeFirst()) }
       // Another server is there to take over from one that was lost: at once.
       if wasRegistered, servers.count > 1 { continue }
-      let jitter = Double.random(in: 0.5..<1)
-      pause = Task { [delay] in try? await Task.sleep(for: delay * jitter) }
+      let backoff: Backoff = Backoff(first: Self.retryDelays.first, limit: longestDelay)
+      let delay: Duration = isRefused ? Self.retryDelays.longest : backoff.pause(after: failures)
+      pause = Task { await sleep(about: delay) }
       await pause?.value
-      delay = min(delay * 2, longestDelay)
+      failures += 1
     }
   }
 
@@ -307,7 +292,7 @@ package actor ServerLink {
     registered = connection
     makeshift?.close(RPCError(.unavailable, "the client is registered at a server again"))
     makeshift = nil
-    wakeWaiters(connection)
+    registration.notify()
   }
 
   private func lost() { registered = nil }
@@ -428,7 +413,7 @@ package actor ServerLink {
           if isClosed { return }
           log.warn("failed to send allocation updates, will retry", (key: "error", value: "\(error)"))
           client.updates.putBack(updates)
-          do { try await Task.sleep(for: Self.retryDelays.first) } catch { return }
+          guard await sleep(for: Self.retryDelays.first) else { return }
           break
         }
       }

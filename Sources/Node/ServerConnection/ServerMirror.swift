@@ -1,3 +1,4 @@
+internal import Async
 internal import Synchronization
 package import Workload
 
@@ -23,8 +24,6 @@ package final class ServerMirror<Contents: MirroredContents>: Sendable {
     /// Why the copy may be out of date.
     var problem: ClientError?
     var following: Task<Void, Never>?
-    var waiters: [Int: AsyncStream<Void>.Continuation] = [:]
-    var lastWaiter: Int = 0
   }
 
   /// How long a server waits for news before it answers all the same.
@@ -34,6 +33,7 @@ package final class ServerMirror<Contents: MirroredContents>: Sendable {
 
   private let fetch: Fetch
   private let pause: Duration
+  private let changes: Signal = Signal()
   private let state: Mutex<State> = Mutex(State())
 
   /// - Parameter pause: between two queries, so that a burst of changes costs the servers few answers.
@@ -58,22 +58,11 @@ package final class ServerMirror<Contents: MirroredContents>: Sendable {
   /// - Throws: while the servers cannot be asked.
   package func contents(after index: UInt64, wait: Duration) async throws(ClientError) -> Contents {
     start()
-    let (news, continuation) = AsyncStream<Void>.makeStream()
-    let number = state.withLock { state in
-      state.lastWaiter += 1
-      state.waiters[state.lastWaiter] = continuation
-      if state.problem != nil || state.contents.map({ $0.index != index }) == true { continuation.finish() }
-      return state.lastWaiter
-    }
-    let timer = Task {
-      // Cancelled when the news comes first.
-      try? await Task.sleep(for: wait)
-      continuation.finish()
-    }
-    for await _ in news {}
-    timer.cancel()
+    let mark: Signal.Mark = changes.mark
+    let hasNews: Bool = state.withLock { $0.problem != nil || $0.contents.map { $0.index != index } == true }
+    if !hasNews { await changes.wait(after: mark, for: wait) }
     return try state.withLock { state throws(ClientError) in
-      state.waiters[number] = nil
+
       if let problem = state.problem { throw problem }
       guard let contents = state.contents else { throw ClientError(.conflict, "no server has answered yet") }
       return contents
@@ -99,15 +88,12 @@ package final class ServerMirror<Contents: MirroredContents>: Sendable {
         if failures > Self.toleratedFailures { publish { $0.problem = error } }
       }
       // Spaces the queries; the jitter keeps clients from asking together.
-      try? await Task.sleep(for: (failures == 0 ? pause : .seconds(1)) * Double.random(in: 0.5...1.5))
+      await sleep(for: (failures == 0 ? pause : .seconds(1)) * Double.random(in: 0.5...1.5))
     }
   }
 
   private func publish(_ change: (inout State) -> Void) {
-    let waiters = state.withLock { state in
-      change(&state)
-      return state.waiters.values
-    }
-    for waiter in waiters { waiter.finish() }
+    state.withLock { change(&$0) }
+    changes.notify()
   }
 }

@@ -1,3 +1,4 @@
+internal import Async
 package import Codec
 package import Model
 internal import Synchronization
@@ -15,17 +16,13 @@ package final class UpdateQueue: Sendable {
     var isDue = false
     /// It will be, in a moment.
     var isTimed = false
-    var taker: CheckedContinuation<Void, Never>?
+
     var isClosed = false
 
-    /// Whoever is to be woken.
-    mutating func becomeDue() -> CheckedContinuation<Void, Never>? {
-      isDue = true
-      return taker.take()
-    }
   }
 
   private let state = Mutex(State())
+  private let becomingDue: Signal = Signal()
   /// How long events wait.
   private let batchInterval: Duration
 
@@ -33,22 +30,20 @@ package final class UpdateQueue: Sendable {
 
   /// Replaces what waits for the same allocation.
   package func put(_ update: AllocationClientUpdate, atOnce: Bool = true) {
-    let (taker, isFirst) = state.withLock { state in
+    let startsTimer: Bool = state.withLock { state in
       if state.waiting.updateValue(update, forKey: update.id) == nil { state.order.append(update.id) }
       state.unconfirmed.insert(update.id)
-      if atOnce { return (state.becomeDue(), false) }
-      if state.isDue || state.isTimed { return (nil, false) }
+      if atOnce { state.isDue = true }
+      if state.isDue || state.isTimed { return false }
       state.isTimed = true
-      return (nil, true)
+      return true
     }
-    taker?.resume()
-    guard isFirst else { return }
+    if atOnce { becomingDue.notify() }
+    guard startsTimer else { return }
     Task { [weak self, batchInterval] in
-      try? await Task.sleep(for: batchInterval)
-      self?.state.withLock { state in
-        state.isTimed = false
-        return state.order.isEmpty ? nil : state.becomeDue()
-      }?.resume()
+      await sleep(for: batchInterval)
+      self?.state.withLock { ($0.isTimed, $0.isDue) = (false, !$0.order.isEmpty) }
+      self?.becomingDue.notify()
     }
   }
 
@@ -87,24 +82,14 @@ package final class UpdateQueue: Sendable {
       }
       guard let taken else { return nil }
       if !taken.isEmpty { return taken }
-      await withCheckedContinuation { continuation in
-        let ready = state.withLock { state in
-          if state.isClosed || state.isDue { return true }
-          state.taker = continuation
-          return false
-        }
-        if ready { continuation.resume() }
-      }
+      guard await becomingDue.wait(until: { state.withLock { $0.isClosed || $0.isDue } }) else { return nil }
     }
   }
 
   /// Ends the taker.
   package func close() {
-    let taker = state.withLock { state in
-      state.isClosed = true
-      return state.taker.take()
-    }
-    taker?.resume()
+    state.withLock { $0.isClosed = true }
+    becomingDue.notify()
   }
 
   package var isEmpty: Bool { state.withLock { $0.order.isEmpty } }

@@ -1,6 +1,7 @@
 internal import Codec
+internal import Net
 internal import RegularExpression
-package import TemplateEngine
+internal import TemplateEngine
 
 /// The steps of an address template's pipeline.
 extension [HostAddress] {
@@ -28,7 +29,9 @@ extension [HostAddress] {
     case "flag", "flags": return [try flags(words)]
     case "network":
       for word in words {
-        guard let network = IPPrefix(word) else { throw FunctionFailure("\"\(word)\" is not a network") }
+        guard let network = IPNetwork(addressOrCIDR: word) else {
+          throw FunctionFailure("\"\(word)\" is not a network")
+        }
         found.append { network.contains($0.prefix) }
       }
       return found
@@ -43,7 +46,7 @@ extension [HostAddress] {
     case "size":
       for word in words {
         guard let length = Int(word) else { throw FunctionFailure("\"\(word)\" is not a prefix length") }
-        found.append { $0.prefix.length == length }
+        found.append { $0.prefix.prefixLength == length }
       }
       return found
     case "type":
@@ -86,7 +89,7 @@ extension [HostAddress] {
   ///
   /// `address` and `size` do not order an IPv4 address against an IPv6 one, which the standard library's sort does not allow.
   /// Each address moves forward for as long as it precedes its neighbour.
-  package func sorted(keys: String) throws(FunctionFailure) -> [HostAddress] {
+  func sorted(keys: String) throws(FunctionFailure) -> [HostAddress] {
     var orders: [(HostAddress, HostAddress) -> Bool] = []
     for key in keys.lowercased().split(separator: ",").map({ trimmed($0) }) {
       let precedes = try Self.order(String(key.drop { $0 == "+" || $0 == "-" }))
@@ -103,10 +106,10 @@ extension [HostAddress] {
   }
 
   private static func order(_ key: String) throws(FunctionFailure) -> (HostAddress, HostAddress) -> Bool {
-    func family(_ address: HostAddress) -> Int { address.prefix.width }
+    func family(_ address: HostAddress) -> Int { address.prefix.family.bitCount }
     switch key {
-    case "address": return { family($0) == family($1) && $0.prefix.value < $1.prefix.value }
-    case "size": return { family($0) == family($1) && $0.prefix.length < $1.prefix.length }
+    case "address": return { family($0) == family($1) && $0.prefix.address.value < $1.prefix.address.value }
+    case "size": return { family($0) == family($1) && $0.prefix.prefixLength < $1.prefix.prefixLength }
     case "type": return { family($0) < family($1) }
     case "name": return { $0.interface < $1.interface }
     case "default": return { $0.isDefault && !$1.isDefault }
@@ -139,20 +142,20 @@ extension [HostAddress] {
     let offset = UInt128(truncatingIfNeeded: number)
     var result = self
     for index in indices {
-      var prefix = self[index].prefix
+      let prefix: IPNetwork = self[index].prefix
+      var (address, length): (IPAddress, Int) = (prefix.address, prefix.prefixLength)
       switch operation.lowercased() {
-      case "address": prefix.value = (prefix.value &+ offset) & prefix.allBits
+      case "address": address = address.advanced(by: offset)
       // Negative numbers count from the network's end; both directions wrap around within it.
-      case "network": prefix.value = prefix.first | (offset & prefix.hostMask)
+      case "network": address = prefix.first.advanced(by: offset & prefix.hostMask)
       case "mask":
-        guard (0...Int64(prefix.width)).contains(number) else {
-          throw FunctionFailure("the mask for \(prefix.address) must be from 0 to \(prefix.width) bits")
+        guard (0...Int64(prefix.family.bitCount)).contains(number) else {
+          throw FunctionFailure("the mask for \(address) must be from 0 to \(prefix.family.bitCount) bits")
         }
-        prefix.value &= ~(prefix.allBits >> number)
-        prefix.length = Swift.min(prefix.length, Int(number))
+        (address, length) = (IPNetwork(address, prefixLength: Int(number)).first, Swift.min(length, Int(number)))
       default: throw FunctionFailure("\"\(operation)\" is not an operation; use address, network or mask")
       }
-      result[index].prefix = prefix
+      result[index].prefix = IPNetwork(address, prefixLength: length)
     }
     return result
   }

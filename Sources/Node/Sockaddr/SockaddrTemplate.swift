@@ -1,3 +1,4 @@
+internal import Net
 internal import TemplateEngine
 
 /// A template that selects addresses of this host, in the notation of go-sockaddr:
@@ -20,8 +21,7 @@ package enum SockaddrTemplate {
     try evaluate(text, among: HostAddress.ofThisHost(), allowsLoopback: allowsLoopback)
   }
 
-  package static func evaluate(_ text: String, among all: [HostAddress], allowsLoopback: Bool) throws(Failure) -> String
-  {
+  static func evaluate(_ text: String, among all: [HostAddress], allowsLoopback: Bool) throws(Failure) -> String {
     let template = try parsed(text, all, allowsLoopback)
     do throws(TemplateError) { return try template.render(value(all), limits: limits).description } catch {
       throw Failure(description: error.message.description)
@@ -117,7 +117,7 @@ package enum SockaddrTemplate {
   }
 
   private static func joined(_ list: some Sequence<HostAddress>) -> TemplateValue {
-    .text(list.map(\.prefix.address).joined(separator: " "))
+    .text(list.map(\.prefix.address.description).joined(separator: " "))
   }
 
   private static func value(_ list: [HostAddress]) -> TemplateValue {

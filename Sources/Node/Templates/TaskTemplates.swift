@@ -134,7 +134,7 @@ struct TaskTemplates: Sendable {
         await report(.templateWaiting(rendering.name, for: missing, reason + cause, at: Moment.now.wall))
       }
       reported = subject
-      do { try await Task.sleep(for: Self.pause) } catch {
+      guard await sleep(for: Self.pause) else {
         throw ClientError(.conflict, "template \"\(rendering.name)\" was given up")
       }
     }

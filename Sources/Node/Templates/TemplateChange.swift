@@ -1,4 +1,3 @@
-internal import Codec
 internal import Model
 
 /// What is done to a task after its templates have changed (`change_mode`).

@@ -1,3 +1,4 @@
+internal import Async
 internal import ClientConfig
 internal import Codec
 internal import Drivers
@@ -49,13 +50,13 @@ struct TemplateRendering: Sendable {
 
   /// Renders; blocks no thread of Swift's pool. Waits a few seconds for sources that are asked for the first time. What
   /// they don't have, or have not said by then, is `missing`.
-  /// - Throws: when it could not be tried, or is not waited for any more.
+  /// - Throws: when it is not waited for any more.
   /// - Parameter shared: the answers that other templates were just rendered with, so that their files agree.
   func render(sharing shared: Answers = [:]) async throws(ClientError) -> Result {
     var known = shared
     // What it asks for may depend on what it was told.
     for _ in 0..<Self.mostRounds {
-      let result = try await render(knowing: known)
+      let result = await render(knowing: known)
       let unasked = result.missing.compactMap(query).filter { known[$0.key] == nil }
       if unasked.isEmpty { return result }
       for (query, followed) in unasked.map({ ($0, queries.follow($0, settings: settings)) }) {
@@ -70,19 +71,10 @@ struct TemplateRendering: Sendable {
   /// Nil for a call that no source answers.
   func query(for dependency: TemplateDependency) -> (any TemplateQuery)? { try? sources.query(for: dependency) }
 
-  private func render(knowing answers: Answers) async throws(ClientError) -> Result {
-    let result: Swift.Result<Result, ClientError> = await withCheckedContinuation { continuation in
-      do throws(SystemError) {
-        // The engine's own limit of nesting is for a stack of this size.
-        try DetachedThread.start(stackBytes: 4 << 20) {
-          continuation.resume(returning: .success(renderNow(answers)))
-        }
-      } catch {
-        continuation.resume(returning: .failure(ClientError(.system, "render template \"\(name)\": \(error)")))
-      }
-    }
-    return try result.get()
-  }
+  /// The engine's own limit of nesting is for a stack of this size.
+  private static let pool: BlockingPool = BlockingPool(named: "template", threads: 16, stackBytes: 4 << 20)
+
+  private func render(knowing answers: Answers) async -> Result { await Self.pool.run { renderNow(answers) } }
 
   private func renderNow(_ used: Answers) -> Result {
     var engine = TemplateEngine.Template(ByteString(name))

@@ -77,7 +77,7 @@ struct TemplateWatch: Sendable {
     for (index, source) in sources { await remember(source, of: index) }
     while isNeeded {
       let nextLook = ContinuousClock.now + Self.interval
-      do { try await Task.sleep(until: min(writeAt ?? nextLook, nextLook), clock: .continuous) } catch { return }
+      guard await sleep(for: ContinuousClock.now.duration(to: min(writeAt ?? nextLook, nextLook))) else { return }
       let outages = watched.flatMap { held[$0] ?? [] }.compactMap(\.current.outage)
       for note in staleness.notes(for: outages, now: .now) { await failed(note) }
       let before = digests

@@ -42,7 +42,7 @@ struct TaskVolumes {
       var taken = TaskVolume(
         source: volume.path, target: place, isReadOnly: readsOnly || mount.readOnly == true,
         propagation: Self.propagation(mount.propagationMode ?? ""))
-      taken.firmPath = firmPath(of: volume.path)
+      taken.trustedPrefix = trustedPrefix(of: volume.path)
       result.append(taken)
     }
     return result
@@ -65,7 +65,7 @@ struct TaskVolumes {
 
   /// A volume may lie in another one, or in a directory that jobs may bind: whoever writes there can put a link in its
   /// place, and the next task would get what that leads to.
-  private func firmPath(of path: String) -> String? {
+  private func trustedPrefix(of path: String) -> String? {
     let parts = path.pathSegments
     return (offered.values.filter { !$0.readOnly }.map(\.path) + writable).map { $0.pathSegments }
       .filter { $0.count < parts.count && parts.starts(with: $0) }.min { $0.count < $1.count }

@@ -27,8 +27,8 @@ extension ContainerHost {
       name = try CurrentProcess.hostname()
       for (mount, isCreated) in sources {
         guard case .bind(let path) = mount.source else { continue }
-        if isCreated { try Self.create(path, below: mount.firmPath, settings) }
-        if mount.firmPath == nil { try examine(path, isRecursive: true, beside: task.directories.allocation) }
+        if isCreated { try Self.create(path, below: mount.trustedPrefix, settings) }
+        if mount.trustedPrefix == nil { try examine(path, isRecursive: true, beside: task.directories.allocation) }
       }
       for volume in task.volumes where volume.ids == .task {
         try examine(volume.source, isRecursive: false, beside: task.directories.allocation)

@@ -187,7 +187,7 @@ extension ContainerMount {
           throw DriverError(.configuration, "cannot mount \"\(text)\": it holds the writable layers of the tasks")
         }
         // Tasks can plant links there.
-        mount.firmPath = directories.allocation.normalizedPath
+        mount.trustedPrefix = directories.allocation.normalizedPath
       } else {
         try requireVolumes("the host path \"\(text)\"")
         mount.propagation = propagation

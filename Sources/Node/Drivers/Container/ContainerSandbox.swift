@@ -146,7 +146,7 @@ struct ContainerSandbox {
     let directories: TaskDirectories = task.directories
     func own(_ path: String, at target: String, readOnly: Bool = false) -> Mount {
       var mount = Mount.bind(path, at: target, readOnly: readOnly, hasTaskIDs: true)
-      mount.firmPath = directories.allocation
+      mount.trustedPrefix = directories.allocation
       return mount
     }
     // They come first whatever their depth, because other mounts are taken from /secrets.

@@ -191,7 +191,7 @@ private struct MountConfig {
       guard Self.check(source, &decoder, settings) else { return }
       mount = .bind(source, at: place, readOnly: isReadOnly)
       // Jobs that may write there must not lead others out of it.
-      mount?.firmPath = "/"
+      mount?.trustedPrefix = "/"
     case "tmpfs":
       if !source.isEmpty { decoder.refuse("a tmpfs has no source") }
       var nested = decoder.nested(options ?? JSONObject())

@@ -22,7 +22,7 @@ struct HostImages {
     }
     if let image {
       var mount: Mount = .bind(image.file, at: image.file, hasTaskIDs: hasTaskIDs)
-      mount.firmPath = Self.normalized(image.directory)
+      mount.trustedPrefix = Self.normalized(image.directory)
       mounts.append(mount)
     }
     sandbox.mounts += mounts

@@ -1,9 +1,7 @@
 internal import Artifact
 internal import Async
-internal import Codec
 internal import Hooks
 internal import Lifecycle
-internal import Linux
 internal import Model
 internal import Workload
 

@@ -1,4 +1,3 @@
-internal import Codec
 internal import Devices
 internal import DriverManagement
 internal import Drivers
@@ -36,8 +35,14 @@ final class DeviceHook: TaskHook {
   }
 
   func poststart(_ task: HookTask, isRecovered: Bool, in context: isolated any HookContext) {
-    // Commands run by `alloc exec` need the variables; they go without if the plugin fails.
-    if isRecovered { Task { try? await self.prerun(task, in: context) } }
+    guard isRecovered else { return }
+    Task {
+      do throws(HookFailure) { try await self.prerun(task, in: context) } catch {
+        context.log.warn(
+          "commands in this task will lack its devices' variables", (key: "task", value: task.name),
+          (key: "error", value: error.event.displayMessage))
+      }
+    }
   }
 
   /// The job's own variables may refer to the devices'.

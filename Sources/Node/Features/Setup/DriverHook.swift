@@ -1,4 +1,3 @@
-internal import Codec
 internal import Drivers
 internal import Hooks
 internal import Lifecycle

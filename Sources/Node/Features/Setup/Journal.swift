@@ -1,6 +1,7 @@
 internal import Glibc
 internal import Linux
 internal import LogForwarding
+internal import Net
 
 /// Sends lines to systemd's journal through its native protocol: one datagram of fields for each entry.
 struct Journal: Sendable {
@@ -8,16 +9,12 @@ struct Journal: Sendable {
   /// A longer line becomes several entries, as with Docker.
   private static let longestLine: Int = 16 << 10
 
-  private let socket: OpenFile
+  private var socket: OpenFile?
   /// The encoded fields that every entry has.
   private let header: [UInt8]
   private var line: [UInt8] = []
 
-  init(fields: [String: String]) throws(SystemError) {
-    let type: UInt32 = SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue | SOCK_NONBLOCK.rawValue
-    let number: Int32 = Glibc.socket(AF_UNIX, Int32(type), 0)
-    guard number >= 0 else { throw SystemError("socket", Self.socketPath, Errno(rawValue: errno)) }
-    socket = OpenFile(FileDescriptor(adopting: number))
+  init(fields: [String: String]) {
     header = fields.sorted { $0.key < $1.key }.flatMap { JournalFormat.field($0.key, $0.value.utf8) }
   }
 
@@ -38,22 +35,21 @@ struct Journal: Sendable {
   private mutating func sendLine() async throws {
     let entry: [UInt8] = header + JournalFormat.field("MESSAGE", line)
     line.removeAll(keepingCapacity: true)
-    // An unconnected datagram socket cannot be polled for room at the receiver.
+
     while let failure = send(entry), failure != .messageTooLong {
       try await Task.sleep(for: .milliseconds(failure == .wouldBlock ? 5 : 1000))
     }
   }
 
-  private func send(_ entry: [UInt8]) -> Errno? {
-    var address: sockaddr_un = sockaddr_un()
-    address.sun_family = sa_family_t(AF_UNIX)
-    withUnsafeMutableBytes(of: &address.sun_path) { $0.copyBytes(from: Self.socketPath.utf8) }
-    return withUnsafePointer(to: &address) { pointer in
-      pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { target in
-        let size: socklen_t = socklen_t(MemoryLayout<sockaddr_un>.size)
-        let sent: Int = sendto(socket.descriptor.number, entry, entry.count, 0, target, size)
-        return sent < 0 ? Errno(rawValue: errno) : nil
-      }
+  /// Dials anew after a failure, because a journal that has restarted has another socket.
+  private mutating func send(_ entry: [UInt8]) -> Errno? {
+    do throws(SystemError) {
+      if socket == nil { socket = OpenFile(try SocketAddress(path: Self.socketPath).startDial(.datagram)) }
+      _ = try socket?.descriptor.write(entry, from: 0)
+      return nil
+    } catch {
+      if error.errno != .wouldBlock { socket = nil }
+      return error.errno
     }
   }
 }

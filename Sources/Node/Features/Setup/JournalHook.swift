@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Drivers
 internal import Hooks
@@ -32,7 +33,7 @@ final class JournalHook: TaskHook {
     let ending: [Task<Void, Never>] = Array(copies.values)
     if ending.isEmpty { return }
     Task {
-      try? await Task.sleep(for: .seconds(60))
+      await sleep(for: .seconds(60))
       for copy in ending { copy.cancel() }
     }
   }
@@ -53,7 +54,7 @@ final class JournalHook: TaskHook {
     for kind in LogKind.allCases where copies[kind] == nil {
       fields["PRIORITY"] = kind == .stdout ? "6" : "3"
       do {
-        let journal: Journal = try Journal(fields: fields)
+        let journal: Journal = Journal(fields: fields)
         let reader: LogReader = try await LogReader.open(
           files, task: name, kind: kind, offset: 0, fromEnd: true, follows: true,
           mayGrow: { await context.machine.mayStillWrite(task: name) })

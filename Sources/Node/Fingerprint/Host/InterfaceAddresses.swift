@@ -1,4 +1,5 @@
 internal import Glibc
+internal import Net
 
 /// An address of one of the host's network interfaces.
 package struct InterfaceAddress: Equatable, Sendable {
@@ -52,42 +53,23 @@ package struct InterfaceAddress: Equatable, Sendable {
     while let entry = next?.pointee {
       next = entry.ifa_next
       guard includingDown || entry.ifa_flags & UInt32(IFF_UP) != 0, let socketAddress = entry.ifa_addr else { continue }
-      let name = String(cString: entry.ifa_name)
-      switch Int32(socketAddress.pointee.sa_family) {
-      case AF_INET:
-        let address = ipv4(socketAddress)
-        let mask = entry.ifa_netmask.map(ipv4) ?? UInt32.max
-        found.append(
-          InterfaceAddress(
-            interface: name, family: .ipv4, address: RouteTable.dotted(address), prefixLength: mask.nonzeroBitCount,
-            flags: entry.ifa_flags))
-      case AF_INET6:
-        guard let text = ipv6Text(socketAddress) else { continue }
-        found.append(
-          InterfaceAddress(
-            interface: name, family: .ipv6, address: text,
-            prefixLength: entry.ifa_netmask.map(ipv6PrefixLength) ?? 128, flags: entry.ifa_flags))
-      default: continue
-      }
+      guard let address = ip(socketAddress) else { continue }
+      found.append(
+        InterfaceAddress(
+          interface: String(cString: entry.ifa_name), family: address.isIPv6 ? .ipv6 : .ipv4,
+          address: address.description,
+          prefixLength: entry.ifa_netmask.flatMap(ip)?.value.nonzeroBitCount ?? address.family.bitCount,
+          flags: entry.ifa_flags))
     }
     return found
   }
 
-  private static func ipv4(_ pointer: UnsafeMutablePointer<sockaddr>) -> UInt32 {
-    pointer.withMemoryRebound(to: sockaddr_in.self, capacity: 1) { UInt32(bigEndian: $0.pointee.sin_addr.s_addr) }
-  }
-
-  private static func ipv6Text(_ pointer: UnsafeMutablePointer<sockaddr>) -> String? {
-    pointer.withMemoryRebound(to: sockaddr_in6.self, capacity: 1) { pointer in
-      var text = [CChar](repeating: 0, count: Int(INET6_ADDRSTRLEN))
-      guard inet_ntop(AF_INET6, &pointer.pointee.sin6_addr, &text, socklen_t(text.count)) != nil else { return nil }
-      return String(decoding: text.prefix { $0 != 0 }.map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)
-    }
-  }
-
-  private static func ipv6PrefixLength(_ pointer: UnsafeMutablePointer<sockaddr>) -> Int {
-    pointer.withMemoryRebound(to: sockaddr_in6.self, capacity: 1) { pointer in
-      withUnsafeBytes(of: pointer.pointee.sin6_addr) { bytes in bytes.reduce(0) { $0 + $1.nonzeroBitCount } }
-    }
+  /// Nil for another family than IPv4 and IPv6.
+  private static func ip(_ pointer: UnsafeMutablePointer<sockaddr>) -> IPAddress? {
+    let family: Int32 = Int32(pointer.pointee.sa_family)
+    guard family == AF_INET || family == AF_INET6 else { return nil }
+    // Where `sin_addr` and `sin6_addr` lie.
+    let place: Range<Int> = family == AF_INET ? 4..<8 : 8..<24
+    return IPAddress(bytes: Array(UnsafeRawBufferPointer(start: pointer, count: place.upperBound)[place]))
   }
 }

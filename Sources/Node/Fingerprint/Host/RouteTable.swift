@@ -1,3 +1,5 @@
+internal import Net
+
 /// Finds the interface that leads to the outside, from /proc/net/route and /proc/net/ipv6_route.
 package enum RouteTable {
   /// A default route.
@@ -21,7 +23,8 @@ package enum RouteTable {
       else { continue }
       if let best, best.metric <= metric { continue }
       best = Default(
-        interface: String(columns[0]), gateway: gateway == 0 ? "" : dotted(gateway.byteSwapped), metric: metric)
+        interface: String(columns[0]),
+        gateway: gateway == 0 ? "" : IPAddress(.ipv4, value: UInt128(gateway.byteSwapped)).description, metric: metric)
     }
     return best
   }
@@ -29,8 +32,4 @@ package enum RouteTable {
   /// `RTF_UP` of linux/route.h.
   private static let upFlag = 1
 
-  /// An IPv4 address in the usual notation; the highest byte comes first.
-  static func dotted(_ address: UInt32) -> String {
-    "\(address >> 24).\(address >> 16 & 255).\(address >> 8 & 255).\(address & 255)"
-  }
 }

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import Linux
 
 /// The file system that holds a directory.
 package struct StorageInfo: Equatable, Sendable {
@@ -19,7 +20,7 @@ package struct StorageInfo: Equatable, Sendable {
     inodesTotal == 0 ? 0 : Double(inodesTotal - inodesFree) / Double(inodesTotal) * 100
   }
 
-  /// Reads statvfs(3) and /proc/self/mountinfo for `directory`; nil when it does not exist.
+  /// Nil when `directory` does not exist.
   package init?(ofDirectory directory: String) {
     var status = statvfs()
     guard statvfs(directory, &status) == 0 else { return nil }
@@ -29,9 +30,9 @@ package struct StorageInfo: Equatable, Sendable {
     usedBytes = (Int(status.f_blocks) - Int(status.f_bfree)) * block
     inodesTotal = Int(status.f_files)
     inodesFree = Int(status.f_ffree)
-    let mount = Self.mount(of: Self.resolved(directory), mountInfo: HostFiles.text("/proc/self/mountinfo") ?? "")
+    let mount = Self.mount(of: Self.resolved(directory), among: HostFiles.mounts)
     volume = mount?.source ?? ""
-    mountPoint = mount?.point ?? ""
+    mountPoint = mount?.target ?? ""
   }
 
   private static func resolved(_ path: String) -> String {
@@ -41,16 +42,8 @@ package struct StorageInfo: Equatable, Sendable {
   }
 
   /// The mount that holds `path`: of those whose mount point contains it the longest, of equal ones the last mounted.
-  package static func mount(of path: String, mountInfo: String) -> (point: String, source: String)? {
-    var best: (point: String, source: String)?
-    for line in mountInfo.split(separator: "\n") {
-      let columns = line.split(separator: " ")
-      guard columns.count > 4, let dash = columns.firstIndex(of: "-"), dash + 2 < columns.count else { continue }
-      let point = CgroupMounts.unescaped(columns[4])
-      let isAbove = path == point || point == "/" || path.hasPrefix(point + "/")
-      guard isAbove, point.utf8.count >= (best?.point.utf8.count ?? 0) else { continue }
-      best = (point, CgroupMounts.unescaped(columns[dash + 2]))
-    }
-    return best
+  static func mount(of path: String, among mounts: [Proc.MountInfo]) -> Proc.MountInfo? {
+    mounts.reversed().filter { path == $0.target || $0.target == "/" || path.hasPrefix($0.target + "/") }
+      .max { $0.target.utf8.count < $1.target.utf8.count }
   }
 }

@@ -393,17 +393,17 @@ extension Child {
   }
 
   private static func open(_ source: String, of mount: Mount) throws(SystemError) -> FileDescriptor {
-    guard let firm = mount.firmPath?.pathSegments else { return try FileDescriptor.open(source, [.path]) }
-    let rest = source.pathSegments.dropFirst(firm.count).joined(separator: "/")
+    guard let trusted = mount.trustedPrefix?.pathSegments else { return try FileDescriptor.open(source, [.path]) }
+    let rest = source.pathSegments.dropFirst(trusted.count).joined(separator: "/")
     do throws(SystemError) {
-      return try FileDescriptor.open("/" + firm.joined(separator: "/"), [.path, .directory]).open(
+      return try FileDescriptor.open("/" + trusted.joined(separator: "/"), [.path, .directory]).open(
         beneath: rest.isEmpty ? "." : rest, [.path], resolve: [.beneath, .noSymlinks, .noMagicLinks])
     } catch {
       guard error.errno == .tooManyLinks else { throw error }
       throw SystemError(
         "bind", source, error.errno,
         advice:
-          "there is a symbolic link in it, which a task may have made: below /\(firm.joined(separator: "/")) none is followed"
+          "there is a symbolic link in it, which a task may have made: below /\(trusted.joined(separator: "/")) none is followed"
       )
     }
   }

@@ -1,4 +1,3 @@
-internal import Codec
 internal import Model
 internal import ProxyConfig
 internal import ServerConnection

@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Lifecycle
 internal import Model
@@ -40,7 +41,7 @@ actor MeshLeaves {
       if leaf.index != index || .now >= deadline || Task.isCancelled { return leaf }
       // While the servers are away the query fails at once, and the certificate is good all the same.
       if (try? await mesh.trust.contents(after: trust?.version ?? 0, wait: left)) == nil {
-        try? await Task.sleep(for: min(left, .seconds(1)))
+        await sleep(for: min(left, .seconds(1)))
       }
     }
     return try await renew(service)

@@ -1,3 +1,4 @@
+internal import Async
 internal import ConsulAPI
 internal import ProxyConfig
 internal import Services
@@ -65,7 +66,7 @@ struct ConsulMeshSource: MeshSource {
       }
       answer.value.allowsByDefault = allows ?? false
       if allows != nil { break }
-      try? await Task.sleep(for: .milliseconds(25))
+      await sleep(for: .milliseconds(25))
     }
     return answer
   }

@@ -1,5 +1,4 @@
 internal import Async
-internal import Codec
 internal import ConsulAPI
 package import Hooks
 internal import Lifecycle

@@ -1,6 +1,7 @@
 internal import ConsulAPI
 internal import Glibc
 internal import Linux
+internal import Net
 internal import Synchronization
 
 /// Passes the connections of a Unix socket on to an address of the agent's network, byte for byte. Tasks open few of them, so
@@ -18,18 +19,19 @@ final class SocketForwarder: Sendable {
   private let open: Mutex<[Int32: [OpenFile]]?> = Mutex([:])
 
   private static let mostConnections: Int = 64
-  private static let streamType: Int32 = Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue)
+  private static let connectTimeout: Duration = .seconds(120)
 
   /// Listens until `stop`. Tasks own the directory, so no link in it is followed.
   init(_ name: String, in directory: borrowing FileDescriptor, to target: Target) throws(SystemError) {
     // An earlier agent may have left one. If anything else stays in the way, binding says so.
     try? directory.remove(name)
-    let number: Int32 = try Self.unixSocket("/proc/self/fd/\(directory.number)/\(name)", bind)
-    (listener, self.target) = (OpenFile(FileDescriptor(adopting: number)), target)
+    listener = OpenFile(try SocketAddress(path: "/proc/self/fd/\(directory.number)/\(name)").listen(backlog: 64))
+    self.target = target
+    try listener.descriptor.setNonBlocking(false)
     let file: FileDescriptor = try directory.open(beneath: name, [.path, .noFollow])
     guard try file.status().kind == .socket else { throw SystemError("bind", name, .fileExists) }
-    guard chmod("/proc/self/fd/\(file.number)", 0o666) == 0, listen(number, 64) == 0 else {
-      throw SystemError("listen", name, Errno(rawValue: errno))
+    guard chmod("/proc/self/fd/\(file.number)", 0o666) == 0 else {
+      throw SystemError("chmod", name, Errno(rawValue: errno))
     }
     try DetachedThread.start(named: "consul-socket") { self.acceptAll() }
   }
@@ -98,38 +100,18 @@ final class SocketForwarder: Sendable {
   }
 
   private func connectToTarget() -> OpenFile? {
-    switch target {
-    case .unix(let path): return (try? Self.unixSocket(path, connect)).map { OpenFile(FileDescriptor(adopting: $0)) }
-    case .tcp(let address):
-      var (hints, list): (addrinfo, UnsafeMutablePointer<addrinfo>?) = (addrinfo(), nil)
-      hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
-      guard getaddrinfo(address.address, String(address.port), &hints, &list) == 0, let list else { return nil }
-      defer { freeaddrinfo(list) }
-      for entry in sequence(first: list, next: { $0.pointee.ai_next }) {
-        let number: Int32 = socket(entry.pointee.ai_family, Self.streamType, 0)
-        if number < 0 { continue }
-        let file = OpenFile(FileDescriptor(adopting: number))
-        if connect(number, entry.pointee.ai_addr, entry.pointee.ai_addrlen) == 0 { return file }
+    let addresses: [SocketAddress]? =
+      switch target {
+      case .unix(let path): try? [SocketAddress(path: path)]
+      case .tcp(let address): try? SocketAddress.resolve(address.address, port: UInt16(clamping: address.port))
       }
-      return nil
+    for address in addresses ?? [] {
+      guard let socket = try? OpenFile(address.dial(timeout: Self.connectTimeout)) else { continue }
+      if (try? socket.descriptor.setNonBlocking(false)) != nil { return socket }
     }
+    return nil
   }
 
-  /// - Parameter attach: `bind` or `connect`.
-  private static func unixSocket(
-    _ path: String, _ attach: (Int32, UnsafePointer<sockaddr>?, socklen_t) -> Int32
-  ) throws(SystemError) -> Int32 {
-    let number: Int32 = socket(AF_UNIX, streamType, 0)
-    guard number >= 0 else { throw SystemError("socket", path, Errno(rawValue: errno)) }
-    let descriptor = FileDescriptor(adopting: number)
-    let address: [UInt8] = withUnsafeBytes(of: sa_family_t(AF_UNIX)) { Array($0) } + path.utf8 + [0]
-    let code: Int32 = address.withUnsafeBytes {
-      attach(number, $0.baseAddress?.assumingMemoryBound(to: sockaddr.self), socklen_t(clamping: $0.count)) == 0
-        ? 0 : errno
-    }
-    guard code == 0 else { throw SystemError("use the socket", path, Errno(rawValue: code)) }
-    return descriptor.release()
-  }
 }
 
 extension SocketForwarder.Target {
@@ -138,8 +120,8 @@ extension SocketForwarder.Target {
     if text.hasPrefix("unix://") {
       self = .unix(String(text.dropFirst("unix://".count)))
     } else {
-      let authority: Substring = text.split(separator: "/").dropFirst(text.contains("://") ? 1 : 0).first ?? ""
-      self = .tcp(ConsulAddress(parsing: String(authority), defaultPort: defaultPort))
+
+      self = .tcp(ConsulAddress(parsing: URLParts(text).hostAndPort, defaultPort: defaultPort))
     }
   }
 }

@@ -137,7 +137,7 @@ package final class IdentityHook: TaskHook {
 
   private func keepRenewing(_ identity: WorkloadIdentity, _ task: HookTask, _ context: isolated any HookContext) async {
     var backoff = Backoff(limit: .seconds(30))
-    while await (tokens.all[identity.name]?.lease ?? Lease()).waitUntilDue() {
+    while await sleep(for: tokens.all[identity.name]?.lease.untilDue ?? .zero) {
       let failure = "Failed to renew identity \"\(identity.name)\", retrying"
       do {
         try await deliver(try await sign(identity, task, context, waiting: failure), identity, task, context)

@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import HTTP
 package import Log
@@ -54,6 +55,6 @@ package final class VaultClusters: Sendable {
         }
         wasAvailable = false
       }
-    } while (try? await Task.sleep(for: .seconds(wasAvailable == true ? 60 : 5) * Double.random(in: 0.8...1.2))) != nil
+    } while await sleep(for: .seconds(wasAvailable == true ? 60 : 5) * Double.random(in: 0.8...1.2))
   }
 }

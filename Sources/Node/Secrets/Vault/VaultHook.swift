@@ -124,7 +124,7 @@ package final class VaultHook: TaskHook, TemplateSourceProvider {
           reason: "Vault: new Vault token acquired")
       }
       // Bounds the rate, whatever Vault says of the new token.
-      try? await Task.sleep(for: .milliseconds(250))
+      await sleep(for: .milliseconds(250))
     }
   }
 
@@ -145,7 +145,7 @@ package final class VaultHook: TaskHook, TemplateSourceProvider {
             .vault, "Failed to renew the Vault token, retrying while the task keeps running: \(error)", of: task.name)
         }
         hasFailed = true
-        _ = await backoff.wait(atLeast: error.retryAfter)
+        await backoff.wait(atLeast: error.retryAfter)
       }
     }
     return false

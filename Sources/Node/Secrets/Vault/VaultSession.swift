@@ -32,8 +32,6 @@ final class VaultSession: Sendable {
 
   private struct Shared {
     var state: State
-    var waiters: [Int: AsyncStream<Void>.Continuation] = [:]
-    var lastWaiter: Int = 0
     var hasEnded: Bool = false
   }
 
@@ -48,6 +46,7 @@ final class VaultSession: Sendable {
   private let memory: MemoryStore
   private let key: MemoryStore.Key
   private let shared: Mutex<Shared>
+  private let changes: Signal = Signal()
 
   /// Goes on with what an earlier agent has left.
   /// - Parameter jobNamespace: the job's `vault_namespace`.
@@ -70,25 +69,13 @@ final class VaultSession: Sendable {
       body(&shared.state)
       guard shared.state != before, !shared.hasEnded else { return }
       memory.save(shared.state, as: key)
-      for waiter in shared.waiters.values { waiter.yield() }
     }
+    changes.notify()
   }
 
   /// Returns when the lease is due, when the condition holds, or when the task is cancelled.
   func wait(for lease: Lease, orUntil condition: (State) -> Bool) async {
-    let (changes, waiter) = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
-    let number = shared.withLock { shared in
-      shared.lastWaiter += 1
-      shared.waiters[shared.lastWaiter] = waiter
-      return shared.lastWaiter
-    }
-    let timer = Task { if lease.expires, await lease.waitUntilDue() { waiter.finish() } }
-    defer {
-      timer.cancel()
-      shared.withLock { $0.waiters[number] = nil }
-    }
-    waiter.yield()
-    for await _ in changes where condition(state) { return }
+    await changes.wait(for: lease.expires ? lease.untilDue : nil) { condition(state) }
   }
 
   // MARK: - The token

@@ -1,4 +1,3 @@
-internal import Codec
 package import Model
 package import ServerConnection
 

@@ -1,4 +1,3 @@
-internal import Codec
 internal import ConsulAPI
 internal import Model
 internal import ServerConnection

@@ -1,3 +1,4 @@
+internal import Async
 package import ConsulAPI
 internal import Log
 internal import Model
@@ -49,7 +50,7 @@ package final class ConsulCluster: Sendable {
     guard waiting.add(1, ordering: .relaxed).newValue <= urgency.mostWaiting else {
       waiting.subtract(1, ordering: .relaxed)
       // Consul limits the connections of one address, so a query beyond that limit polls instead of blocking.
-      try? await Task.sleep(for: urgency.pollingInterval * Double.random(in: 0.5...1))
+      await sleep(about: urgency.pollingInterval)
       return try await query(0)
     }
     defer { waiting.subtract(1, ordering: .relaxed) }

@@ -164,7 +164,7 @@ package final class ConsulServicesHook: AllocationHook {
         logins[key]?.token = token
         tasksChanged(in: context)
         // A token that merely lacks rights is not doubted every second.
-        if token == denied { try? await Task.sleep(for: .seconds(5)) }
+        if token == denied { await sleep(for: .seconds(5)) }
         logins[key]?.work = nil
         return
       } catch {

@@ -1,5 +1,4 @@
 package import ClientConfig
-internal import Codec
 internal import ConsulAPI
 package import Hooks
 internal import Model

@@ -1,3 +1,4 @@
+internal import Async
 package import ClientConfig
 internal import Codec
 internal import ConsulAPI
@@ -81,7 +82,7 @@ package final class NodeConsul: Sendable {
         Task {
           repeat {
             if await refresh(name, warns: false) { await changed() }
-          } while await rest(known.withLock { $0[name] == nil } ? Self.firstInterval : Self.fingerprintInterval)
+          } while await sleep(about: known.withLock { $0[name] == nil } ? Self.firstInterval : Self.fingerprintInterval)
         })
     }
     if let client = clusters[Consul.defaultCluster]?.client, client.configuration.clientJoins, let searchDelay {
@@ -101,8 +102,11 @@ package final class NodeConsul: Sendable {
     }
     let all = known.withLock { known in known.updateValue(attributes ?? [:], forKey: name) == attributes ? nil : known }
     guard let all else { return false }
-    // Without the record the next agent has no attributes until Consul answers.
-    try? await store.write([.put(.node, key: Self.storeKey, JSON.encode(all))])
+    do throws(StorageError) { try await store.write([.put(.node, key: Self.storeKey, JSON.encode(all))]) } catch {
+      log.warn(
+        "failed to store Consul's attributes: the next agent has none until Consul answers",
+        (key: "error", value: "\(error)"))
+    }
     return true
   }
 
@@ -126,11 +130,7 @@ package final class NodeConsul: Sendable {
         }
         lastProblem = error.description
       }
-    } while await rest(Self.firstInterval)
+    } while await sleep(about: Self.firstInterval)
   }
 
-  /// False when the task is cancelled.
-  private func rest(_ interval: Duration) async -> Bool {
-    (try? await Task.sleep(for: interval * Double.random(in: 0.5...1))) != nil
-  }
 }

@@ -1,5 +1,6 @@
 internal import Glibc
 internal import Linux
+internal import Net
 
 /// A UDP or TCP socket for DNS. One that listens never blocks; the others give up after a timeout.
 final class DNSSocket: Sendable {
@@ -16,41 +17,23 @@ final class DNSSocket: Sendable {
     }
   }
 
-  private convenience init(
-    _ address: String, port: Int, isStream: Bool, timeoutSeconds: Int = DNSSocket.timeoutSeconds, _ operation: String,
-    _ call: (Int32, UnsafePointer<sockaddr>, socklen_t) -> Int32
-  ) throws(SystemError) {
-    var hints = addrinfo()
-    hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV
-    hints.ai_socktype = Int32((isStream ? SOCK_STREAM : SOCK_DGRAM).rawValue)
-    var list: UnsafeMutablePointer<addrinfo>?
-    guard getaddrinfo(address, String(port), &hints, &list) == 0, let entry = list?.pointee else {
-      throw SystemError(operation, address, .invalidArgument, advice: "it is no IP address")
+  private static func address(_ host: String, port: Int) throws(SystemError) -> SocketAddress {
+    guard let address = try? SocketAddress.resolve(host, port: UInt16(clamping: port), numericOnly: true).first else {
+      throw SystemError("use", host, .invalidArgument, advice: "it is no IP address")
     }
-    defer { freeaddrinfo(list) }
-    let number = socket(entry.ai_family, entry.ai_socktype | Int32(SOCK_CLOEXEC.rawValue), 0)
-    guard number >= 0 else { throw SystemError("socket", address, Errno(rawValue: errno)) }
-    self.init(adopting: number, timeoutSeconds: timeoutSeconds)
-    guard call(number, entry.ai_addr, entry.ai_addrlen) == 0 else {
-      throw SystemError(operation, hostPort(address, port), Errno(rawValue: errno))
-    }
+    return address
   }
 
-  convenience init(connectedTo address: String, isStream: Bool, timeoutSeconds: Int) throws(SystemError) {
-    try self.init(address, port: 53, isStream: isStream, timeoutSeconds: timeoutSeconds, "connect") {
-      connect($0, $1, $2)
-    }
+  convenience init(connectedTo host: String, isStream: Bool, timeoutSeconds: Int) throws(SystemError) {
+    let socket: FileDescriptor = try Self.address(host, port: 53).dial(
+      isStream ? .stream : .datagram, timeout: .seconds(timeoutSeconds))
+    try socket.setNonBlocking(false)
+    self.init(adopting: socket.release(), timeoutSeconds: timeoutSeconds)
   }
 
-  convenience init(listeningOn address: String, port: Int, isStream: Bool) throws(SystemError) {
-    try self.init(address, port: port, isStream: isStream, "bind") { number, address, size in
-      // Connections of the previous agent may still be in TIME_WAIT.
-      var on: Int32 = 1
-      if isStream { setsockopt(number, SOL_SOCKET, SO_REUSEADDR, &on, socklen_t(MemoryLayout<Int32>.size)) }
-      let result = bind(number, address, size)
-      return result == 0 && isStream ? listen(number, 64) : result
-    }
-    try descriptor.setNonBlocking(true)
+  convenience init(listeningOn host: String, port: Int, isStream: Bool) throws(SystemError) {
+    let address: SocketAddress = try Self.address(host, port: port)
+    self.init(adopting: isStream ? try address.listen(backlog: 64).release() : try address.bind(.datagram).release())
   }
 
   /// The next connection; nil when none waits.

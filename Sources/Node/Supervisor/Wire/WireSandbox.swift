@@ -223,7 +223,7 @@ extension Mount: WireValue {
     w.field(5, attributes.rawValue)
     w.field(6, recursive)
     w.field(7, hasTaskIDs)
-    if let firmPath { w.field(11, firmPath) }
+    if let trustedPrefix { w.field(11, trustedPrefix) }
     w.field(9, UInt64(propagation.rawValue))
     if allowsDevices { w.field(21, true) }
     if isFilledFromImage { w.field(22, true) }
@@ -243,7 +243,7 @@ extension Mount: WireValue {
     recursive = try r.bool(6)
     hasTaskIDs = try r.bool(7)
     // 8 is a flag in records of tasks that an older supervisor has started.
-    firmPath = try r.optionalString(11)
+    trustedPrefix = try r.optionalString(11)
     guard let propagation = UInt8(exactly: try r.number(9)).flatMap({ MountPropagation(rawValue: $0) }) else {
       throw WireError(problem: "unknown mount propagation")
     }

@@ -1,3 +1,4 @@
+internal import Async
 internal import Linux
 
 /// Waits between two looks at a file or directory that somebody follows: until it changes where the kernel tells, else for a
@@ -25,14 +26,8 @@ struct GrowthWatch: Sendable {
       if changes == nil { try await Task.sleep(for: Self.pause) }
       return
     }
-    await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
-      let wait: @Sendable () -> Void = {
-        changes.wait(milliseconds: 200)
-        continuation.resume()
-      }
-      // Without a thread to be had the caller looks again at once, no more often than the interval says.
-      do { try DetachedThread.start(stackBytes: 64 << 10, wait) } catch { continuation.resume() }
-    }
+    // Without a thread to be had the caller looks again at once, no more often than the interval says.
+    try? await DetachedThread.run(named: "file-watch", stackBytes: 64 << 10) { changes.wait(milliseconds: 200) }
     lastChange = .now
     try Task.checkCancellation()
   }

@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 package import Drivers
 internal import Linux
@@ -93,10 +94,7 @@ public struct ExecSession: Sendable {
   package func runUnattended(timeout: Duration) async throws -> Int {
     let null = try FileDescriptor.open("/dev/null", [.readWrite])
     let running = Task { try await execute(streams: [null.number, null.number, null.number]).get() }
-    let timer = Task {
-      try await Task.sleep(for: timeout)
-      running.cancel()
-    }
+    let timer = Task { if await sleep(for: timeout) { running.cancel() } }
     defer { timer.cancel() }
     return try await running.value.code
   }

@@ -1,4 +1,4 @@
-internal import Codec
+internal import Async
 public import HTTP
 internal import Linux
 internal import Model
@@ -48,18 +48,8 @@ public struct PortForward: Sendable, Equatable {
 
   /// Opens a connection, which the caller must close.
   public func connect() async throws(ClientError) -> HTTPUpgradedSocket {
-    let result: Result<HTTPUpgradedSocket, SystemError> = await withCheckedContinuation { continuation in
-      do throws(SystemError) {
-        // The thread ends afterwards, so nothing else ever runs in the allocation's namespace.
-        try DetachedThread.start(named: "port-forward") {
-          continuation.resume(returning: Result { () throws(SystemError) in try connectOnThisThread() })
-        }
-      } catch {
-        continuation.resume(returning: .failure(error))
-      }
-    }
-    do throws(SystemError) { return try result.get() } catch {
-      if error.errno == .connectionRefused {
+    do { return try await DetachedThread.run(named: "port-forward", connectOnThisThread) } catch {
+      if (error as? SystemError)?.errno == .connectionRefused {
         throw ClientError(.conflict, "nothing in the allocation listens on port \(port)")
       }
       throw ClientError(.system, "\(error)")

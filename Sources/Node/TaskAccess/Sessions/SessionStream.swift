@@ -1,3 +1,4 @@
+internal import Async
 internal import Linux
 internal import Synchronization
 
@@ -87,21 +88,15 @@ final class SessionStream: Sendable {
     try? Terminal.resize(descriptor, rows: UInt16(clamping: rows), columns: UInt16(clamping: columns))
   }
 
-  private func wait(reading: Bool) async {
-    await withCheckedContinuation { continuation in
-      do throws(SystemError) {
-        try DetachedThread.start(stackBytes: 64 << 10) { [self] in
-          // A queue that cannot be waited on is looked at again at once: the next read says what is wrong.
-          _ =
-            reading
-            ? try? self.reading.wait(timeoutMilliseconds: nil) : try? writing.wait(timeoutMilliseconds: nil)
-          continuation.resume()
-        }
-      } catch {
-        // No thread to be had: the session ends rather than hang.
-        stop()
-        continuation.resume()
+  private func wait(reading isReading: Bool) async {
+    do {
+      try await DetachedThread.run(named: "session", stackBytes: 64 << 10) { [self] in
+        // A queue that cannot be waited on is looked at again at once: the next read says what is wrong.
+        _ = isReading ? try? reading.wait(timeoutMilliseconds: nil) : try? writing.wait(timeoutMilliseconds: nil)
       }
+    } catch {
+      // No thread to be had: the session ends rather than hang.
+      stop()
     }
   }
 }

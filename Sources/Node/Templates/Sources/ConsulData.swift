@@ -1,3 +1,4 @@
+internal import Async
 package import ClientConfig
 internal import Codec
 package import ConsulAPI
@@ -36,12 +37,12 @@ package struct ConsulTemplateSource: TemplateSource {
     func fetch(after previous: ConsulAnswer?, waits: Bool) async throws(TemplateSourceError) -> ConsulAnswer {
       guard waits, let previous else { return try await data.read(query, after: 0, wait: .zero) }
       // Without an index there is no blocking query.
-      try? await Task.sleep(for: previous.index == 0 ? Self.pollingInterval * Double.random(in: 0.5...1) : Self.spacing)
+      if previous.index == 0 { await sleep(about: Self.pollingInterval) } else { await sleep(for: Self.spacing) }
       let start = ContinuousClock.now
       // The next query goes on from this answer's index even if that is less: waiting for the old one could take for ever.
       let answer = try await data.read(query, after: previous.index, wait: wait)
       if answer.content == previous.content {
-        try? await Task.sleep(until: start + Self.idleSpacing, clock: .continuous)
+        await sleep(for: Self.idleSpacing - start.duration(to: .now))
       }
       return answer
     }

@@ -1,3 +1,4 @@
+internal import Async
 internal import ClientConfig
 internal import Codec
 internal import Lifecycle
@@ -48,19 +49,20 @@ final class FollowedQuery: Sendable {
   private struct State {
     var query: any TemplateQuery
     var reading: Reading = Reading()
-    /// Those who wait for the first answer; nil when that is over.
-    var waiters: [AsyncStream<Never>.Continuation]? = []
+    /// Whether renderings still wait for the first answer.
+    var isAwaited: Bool = true
   }
 
   /// What the background tasks share with the object, which they must not keep alive.
   private final class Shared: Sendable {
     let state: Mutex<State>
+    let firstAnswer: Signal = Signal()
 
     init(_ query: any TemplateQuery) { state = Mutex(State(query: query)) }
 
     func wakeWaiters() {
-      let waiters = state.withLock { $0.waiters.take() }
-      for waiter in waiters ?? [] { waiter.finish() }
+      state.withLock { $0.isAwaited = false }
+      firstAnswer.notify()
     }
   }
 
@@ -68,7 +70,7 @@ final class FollowedQuery: Sendable {
   private let tasks: [Task<Void, Never>]
 
   /// How long a rendering waits for a first answer before it counts as missing.
-  private static let patience: Duration = .seconds(5)
+  private static let firstAnswerTimeout: Duration = .seconds(5)
   /// The longest `Retry-After` that is obeyed.
   private static let longestRetryAfter: Duration = .seconds(60)
 
@@ -78,7 +80,7 @@ final class FollowedQuery: Sendable {
     tasks = [
       Task { await Self.follow(shared, retry) },
       Task {
-        try? await Task.sleep(for: Self.patience)
+        await sleep(for: Self.firstAnswerTimeout)
         shared.wakeWaiters()
       },
     ]
@@ -97,13 +99,11 @@ final class FollowedQuery: Sendable {
 
   /// Returns when there is an answer, when the source fails or takes too long, or when the task is cancelled.
   func waitForFirstAnswer() async {
-    let (stream, waiter) = AsyncStream<Never>.makeStream()
-    if shared.state.withLock({ $0.waiters?.append(waiter) }) == nil { return }
-    for await _ in stream {}
+    await shared.firstAnswer.wait { shared.state.withLock { !$0.isAwaited } }
   }
 
   private static func follow(_ shared: Shared, _ retry: TemplateSettings.Retry) async {
-    var failures: Int = 0
+    var backoff: Backoff = retry.pauses
     var content: [UInt8]?
     while !Task.isCancelled {
       let (query, last) = shared.state.withLock { ($0.query, $0.reading) }
@@ -113,17 +113,17 @@ final class FollowedQuery: Sendable {
         let reading = Reading(answer: answer, version: last.version + (newContent == content ? 0 : 1))
         shared.state.withLock { $0.reading = reading }
         shared.wakeWaiters()
-        (content, failures) = (newContent, 0)
+        content = newContent
+        backoff.reset()
       } catch {
-        failures += 1
+
         let outage = Outage(
           system: query.system, since: last.outage?.since ?? .now, message: error.message,
-          isExhausted: retry.attempts > 0 && failures > retry.attempts)
+          isExhausted: retry.attempts > 0 && backoff.attempts >= retry.attempts)
         shared.state.withLock { $0.reading.outage = outage }
         // One failure may be chance.
         if last.outage != nil { shared.wakeWaiters() }
-        let asked = min(error.retryAfter ?? .zero, longestRetryAfter)
-        try? await Task.sleep(for: asked + retry.pause(afterFailures: failures) * Double.random(in: 0.5...1))
+        await backoff.wait(atLeast: min(error.retryAfter ?? .zero, longestRetryAfter))
       }
     }
   }

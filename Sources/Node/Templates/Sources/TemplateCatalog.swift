@@ -1,3 +1,4 @@
+internal import Async
 internal import ClientConfig
 internal import Codec
 package import Model
@@ -33,7 +34,7 @@ package actor TemplateCatalog {
     guard waits else { return try await ask(query, reader, since: index, wait: .zero) }
     guard waiting < Self.mostWaiting else {
       // Not all in one moment.
-      try? await Task.sleep(for: Self.pollingInterval * Double.random(in: 0.5...1))
+      await sleep(about: Self.pollingInterval)
       return try await ask(query, reader, since: index, wait: .zero)
     }
     waiting += 1

@@ -1,6 +1,5 @@
 internal import Codec
 internal import Linux
-internal import Model
 
 /// Where plugins have their sockets and mount volumes: `<state directory>/csi`. Its calls block.
 ///
@@ -38,13 +37,9 @@ package struct CSIDirectory: Sendable {
     return String(decoding: bytes, as: UTF8.self)
   }
 
-  private func mounts() throws(SystemError) -> [Proc.MountInfo] {
-    Proc.mounts(in: try Files.readText("/proc/self/mountinfo"))
-  }
-
   /// The type of the file system that is mounted at `path`; nil if none is. It does not touch that file system, whose
   /// server may be gone.
-  func fileSystem(at path: String) throws(SystemError) -> String? { try mounts().last { $0.target == path }?.type }
+  func fileSystem(at path: String) throws(SystemError) -> String? { try Proc.mounts().last { $0.target == path }?.type }
 
   /// The host's own node in /dev of the block device at `path`; nil if that is something else.
   func device(at path: String) throws(SystemError) -> String? {
@@ -58,7 +53,7 @@ package struct CSIDirectory: Sendable {
 
   /// Makes `volumes` a shared mount, so that what a plugin mounts there in its own namespace appears on the host.
   func share() throws(SystemError) {
-    let parts: [Proc.MountInfo] = try mounts()
+    let parts: [Proc.MountInfo] = try Proc.mounts()
     if !parts.contains(where: { $0.target == volumes }) {
       let copy = try DetachedMount.clone(path: volumes, recursive: true)
       // As a peer of the mount below it, it would show every volume twice.
@@ -70,7 +65,7 @@ package struct CSIDirectory: Sendable {
 
   /// Undoes `share`, unless something is mounted below.
   func unshare() throws(SystemError) {
-    let all: [Proc.MountInfo] = try mounts()
+    let all: [Proc.MountInfo] = try Proc.mounts()
     guard all.contains(where: { $0.target == volumes }), !all.contains(where: { $0.target.hasPrefix(volumes + "/") })
     else { return }
     try MountTree.detach(volumes)

@@ -1,7 +1,6 @@
 internal import Async
 internal import CSI
 internal import Codec
-internal import Linux
 package import Log
 package import Model
 package import ServerConnection
@@ -82,7 +81,7 @@ package actor CSIManager {
       while fingerprint != reported, !Task.isCancelled {
         let current: Fingerprint = fingerprint
         // A report fails while no server is reached, and is then repeated every second.
-        if await report() { reported = current } else { try? await Task.sleep(for: .seconds(1)) }
+        if await report() { reported = current } else { await sleep(for: .seconds(1)) }
       }
       reporting = nil
     }

@@ -38,7 +38,7 @@ struct PublishedCSIVolume: Sendable {
   /// On the host.
   let path: String
   /// The beginning of `path` that the plugin cannot turn into a link; nil for a plugin that sees the whole host anyway.
-  let firmPath: String?
+  let trustedPrefix: String?
   /// Nil if the plugin has put something there without mounting it.
   let fileSystem: String?
   /// Of a block device, its node in the host's /dev.

@@ -46,12 +46,11 @@ extension CSIManager {
 
   /// Waits until every claim is released and its volume detached, or the time is over.
   package func waitForReleases(timeout: Duration) async {
-    let deadline: ContinuousClock.Instant = .now + timeout
     // The controller detaches on the servers' side, and they can only be asked.
-    while .now < deadline, (try? await Task.sleep(for: .milliseconds(50))) != nil {
-      guard mounts.isEmpty else { continue }
+    _ = await waitUntil(within: timeout, every: .milliseconds(50)) {
+      guard mounts.isEmpty else { return false }
       let ended: CSIEndedClaims? = try? await ask(CSIRPC.endedClaims, about: CSIClaim())
-      if ended?.claims.isEmpty != false { return }
+      return ended?.claims.isEmpty != false
     }
   }
 
@@ -61,7 +60,10 @@ extension CSIManager {
       let ended: CSIEndedClaims = try? await ask(CSIRPC.endedClaims, about: CSIClaim())
     else { return }
     for claim in ended.claims where claim.state != .detaching && mounts[CSIMountRecord(claim: claim).key] == nil {
-      let _: CSIClaimResponse? = try? await ask(CSIRPC.release, about: claim)
+      do throws(CSIFailure) { let _: CSIClaimResponse = try await ask(CSIRPC.release, about: claim) } catch {
+        warn(
+          "failed to release the CSI claim of an unknown allocation, will retry", CSIMountRecord(claim: claim), error)
+      }
     }
   }
 
@@ -150,7 +152,7 @@ extension CSIManager {
     let device: String? = try await onDisk { [directory] () throws(SystemError) in
       record.claim.capability.isBlockDevice ? try directory.device(at: path) : nil
     }
-    return PublishedCSIVolume(path: path, firmPath: isOnHost ? nil : base, fileSystem: fileSystem, device: device)
+    return PublishedCSIVolume(path: path, trustedPrefix: isOnHost ? nil : base, fileSystem: fileSystem, device: device)
   }
 
   /// Grows the file system of a claim that is published.
@@ -184,11 +186,16 @@ extension CSIManager {
         await pause(mount, attempts: attempts)
       }
     }
-    // If either fails, the next agent repeats it.
-    try? await store.delete(Self.bucket, key: mount.record.key)
+    do throws(StorageError) { try await store.delete(Self.bucket, key: mount.record.key) } catch {
+      warn(
+        "failed to forget a released CSI claim, the next agent tries again", mount.record,
+        CSIFailure(.unknown, "\(error)"))
+    }
     mounts[mount.record.key] = nil
     for other in mounts.values where other.record.volumeKey == mount.record.volumeKey { other.pause?.cancel() }
-    try? await unshareIfUnused()
+    do throws(SystemError) { try await unshareIfUnused() } catch {
+      log.warn("failed to unmount the CSI directory, the next agent tries again", (key: "error", value: "\(error)"))
+    }
   }
 
   private func unmountOnNode(_ record: CSIMountRecord) async throws(CSIFailure) {

@@ -81,15 +81,15 @@ extension CSIManager {
     plugin.probing?.cancel()
     plugin.probing = Task {
       let deadline: ContinuousClock.Instant = .now + .nanoseconds(plugin.config.healthTimeout.count)
-      var pause: Duration = .milliseconds(20)
+      var backoff: Backoff = Backoff(first: .milliseconds(20), limit: .milliseconds(500), jitter: false)
       while !Task.isCancelled {
         let problem: String? = await probe(plugin, tell: tell)
         if let problem, plugin.info == nil, .now >= deadline, !Task.isCancelled {
           return await tell(.timedOut(problem))
         }
         // CSI has no notifications, so health is probed.
-        try? await Task.sleep(for: problem == nil ? Self.probeInterval : pause)
-        pause = min(pause * 2, .milliseconds(500))
+        let pause: Duration = backoff.next()
+        await sleep(for: problem == nil ? Self.probeInterval : pause)
       }
     }
   }

@@ -1,9 +1,7 @@
-internal import Codec
 package import Drivers
 package import Hooks
 internal import Isolation
 internal import Lifecycle
-internal import Linux
 internal import Model
 package import Workload
 
@@ -74,7 +72,7 @@ package final class CSIVolumeHook: AllocationHook {
         target: try TaskVolumes.target(of: mount, in: task.spec, interpolation, relativeTo: folder),
         isReadOnly: request.readOnly || mount.readOnly == true,
         propagation: TaskVolumes.propagation(mount.propagationMode ?? ""))
-      volume.firmPath = source.firmPath
+      volume.trustedPrefix = source.trustedPrefix
       if request.attachmentMode == "block-device" {
         volume.allowsDevices = true
         start.hostIDsReason = start.hostIDsReason ?? "volume \"\(name)\" is a block device"

@@ -40,7 +40,7 @@ package struct TaskEnvironmentInput: Sendable {
   package var region = ""
   package var namespace = ""
   package var cpuMHz = 0
-  /// The cores reserved for the task, in cpuset list notation; "" for none.
+  /// Cores that no other task may use, written like `0-2,7`; empty for a task that shares.
   var cpuCores = ""
   package var memoryMB = 0
   /// 0 when the task has no higher limit than `memoryMB`.

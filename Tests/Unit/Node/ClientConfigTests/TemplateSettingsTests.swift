@@ -8,9 +8,9 @@ import Testing
   @Test func pausesDoubleUpToTheLongest() {
     var retry = TemplateSettings.Retry()
     (retry.backoff, retry.maxBackoff) = (.seconds(1), .seconds(5))
-    #expect([1, 2, 3, 4, .max].map(retry.pause) == [1, 2, 4, 5, 5].map { Duration.seconds($0) })
+    #expect([0, 1, 2, 3, .max].map(retry.pauses.pause) == [1, 2, 4, 5, 5].map { Duration.seconds($0) })
     (retry.backoff, retry.maxBackoff) = (Nanoseconds(.max), .zero)
-    #expect(retry.pause(afterFailures: 100) == .seconds(3600))
+    #expect(retry.pauses.pause(after: 99) == .seconds(3600))
   }
 
   @Test func aTemplatesWaitComesBeforeTheNodesAndStaysWithinItsBounds() {

@@ -98,7 +98,7 @@ import Testing
 
   @Test func volumesAreRelativeAbsoluteOrNamed() throws {
     let relative: Mount = try mount(at: "/c", ["volumes": ["local/../local/c:/c/:ro,z"]])
-    #expect(relative.source == .bind("/data/alloc/x/web/local/c") && relative.firmPath == "/data/alloc/x")
+    #expect(relative.source == .bind("/data/alloc/x/web/local/c") && relative.trustedPrefix == "/data/alloc/x")
     #expect(relative.attributes == [.readOnly] && relative.hasTaskIDs)
     #expect(try mount(at: "/h", ["volumes": ["/srv:/h"]]).source == .bind("/srv"))
     let named: Mount = try mount(at: "/n", ["volumes": ["db:/n"], "volume_driver": "local"])

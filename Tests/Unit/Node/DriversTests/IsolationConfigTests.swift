@@ -63,7 +63,7 @@ import Testing
         ]
       ], settings)
     var bind = Mount.bind("/srv/data/x", at: "/x", readOnly: true)
-    bind.firmPath = "/"
+    bind.trustedPrefix = "/"
     #expect(made.mounts.contains(bind))
     #expect(made.mounts.contains(.temporary(at: "/scratch", sizeBytes: 4096, permissions: 0o1777)))
     for path in ["/srv/database", "/srv/data/../../etc", "/etc", "relative", "/srv"] {

@@ -68,7 +68,7 @@ import Testing
 
   @Test func cgroupLayouts() {
     let unified = "29 22 0:26 / /sys/fs/cgroup rw,nosuid - cgroup2 cgroup2 rw\n"
-    let v2 = CgroupMounts(mountInfo: unified)
+    let v2 = CgroupMounts(Proc.mounts(in: unified))
     #expect(v2.layout == .unified && v2.mountPoint == "/sys/fs/cgroup")
     let hybrid = """
       30 22 0:27 / /sys/fs/cgroup rw - tmpfs tmpfs rw
@@ -76,10 +76,10 @@ import Testing
       32 30 0:29 / /sys/fs/cgroup/systemd rw - cgroup cgroup rw,name=systemd
       33 30 0:30 / /sys/fs/cgroup/memory rw - cgroup cgroup rw,memory
       """
-    let mixed = CgroupMounts(mountInfo: hybrid)
+    let mixed = CgroupMounts(Proc.mounts(in: hybrid))
     #expect(mixed.layout == .legacy && mixed.mountPoint == "/sys/fs/cgroup")
-    #expect(CgroupMounts(mountInfo: "").layout == .none)
-    #expect(CgroupMounts.unescaped("/a\\040b\\134") == "/a b\\")
+    #expect(CgroupMounts(Proc.mounts(in: "")).layout == .none)
+    #expect(CgroupMounts(Proc.mounts(in: "29 22 0:26 / /a\\040b\\134 rw - cgroup2 cgroup2 rw")).mountPoint == "/a b\\")
   }
 
   @Test func defaultRouteOfLowestMetric() throws {
@@ -100,8 +100,8 @@ import Testing
       40 22 0:40 / /var/lib rw - xfs /dev/sdb1 rw
       41 22 0:41 / /var/li rw - xfs /dev/sdc1 rw
       """
-    #expect(StorageInfo.mount(of: "/var/lib/serai", mountInfo: text)?.source == "/dev/sdb1")
-    #expect(StorageInfo.mount(of: "/var/library", mountInfo: text)?.source == "/dev/vda")
+    #expect(StorageInfo.mount(of: "/var/lib/serai", among: Proc.mounts(in: text))?.source == "/dev/sdb1")
+    #expect(StorageInfo.mount(of: "/var/library", among: Proc.mounts(in: text))?.source == "/dev/vda")
   }
 
   @Test func processorTimes() throws {
@@ -115,14 +115,6 @@ import Testing
     #expect(CoreList.cores("0-2,7, 9") == [0, 1, 2, 7, 9])
     #expect(CoreList.cores("x,3-1") == [])
     #expect(CoreList.text([7, 0, 2, 1]) == "0-2,7")
-  }
-
-  @Test func addressRanges() throws {
-    let range = try #require(AddressRange("10.1.0.0/15"))
-    #expect(range.contains("10.0.255.1") && range.contains("10.1.2.3") && !range.contains("10.2.0.0"))
-    #expect(!range.contains("::1"))
-    #expect(try #require(AddressRange("2001:db8::/32")).contains("2001:db8:1::5"))
-    #expect(AddressRange("10.0.0.0") == nil && AddressRange("10.0.0.0/33") == nil)
   }
 
   @Test func thisHostHasTheAttributesThatConstraintsUse() throws {

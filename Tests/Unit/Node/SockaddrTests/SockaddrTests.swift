@@ -11,7 +11,7 @@ import Testing
     ]
     let all = try interfaces.map { name, text in
       HostAddress(
-        prefix: try #require(IPPrefix(text)), interface: name,
+        prefix: try #require(IPNetwork(addressOrCIDR: text)), interface: name,
         flags: name == "off0" ? [] : name == "lo" ? ["up", "loopback"] : ["up", "broadcast"], isDefault: name == "eth0")
     }
     return try SockaddrTemplate.evaluate("{{ \(pipeline) }}", among: all, allowsLoopback: allowsLoopback)

@@ -50,14 +50,14 @@ import Testing
     inner = TaskVolumes(
       task: inner.task, group: inner.group, index: 0,
       offered: inner.offered.merging(["whole": whole]) { first, _ in first })
-    #expect(try inner.resolve(plain, relativeTo: "")[0].firmPath == "/host")
+    #expect(try inner.resolve(plain, relativeTo: "")[0].trustedPrefix == "/host")
     whole.readOnly = true
     inner = TaskVolumes(
       task: inner.task, group: inner.group, index: 0,
       offered: inner.offered.merging(["whole": whole]) { _, second in second })
-    #expect(try inner.resolve(plain, relativeTo: "")[0].firmPath == nil)
+    #expect(try inner.resolve(plain, relativeTo: "")[0].trustedPrefix == nil)
     inner.writable = ["/host/data/deeper", "/hos", "/host/"]
-    #expect(try inner.resolve(plain, relativeTo: "")[0].firmPath == "/host")
+    #expect(try inner.resolve(plain, relativeTo: "")[0].trustedPrefix == "/host")
   }
 
   /// `read_only` of the volume or of the mount, or an access mode that only reads.
