@@ -1,7 +1,9 @@
 internal import Async
+internal import Codec
 internal import Drivers
 internal import Hooks
 internal import Linux
+internal import Model
 internal import Workload
 
 /// Finishes the task's files after artifacts and templates are in place: a command among them becomes executable, and an

@@ -1,3 +1,4 @@
+import Async
 import Codec
 import Model
 import Testing
