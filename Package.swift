@@ -75,16 +75,19 @@ let modules: [Target] = [
   module("Base/BaseEncoding"),
   module("Base/Digests", ["CCrypt", "CGnuTLS"]),
   module("Base/Codec", ["BaseEncoding"]),
-  module("Base/Storage", ["CSQLite", "Codec", "Linux"]),
+  module("Base/Storage", ["Async", "CSQLite", "Codec", "Linux"]),
 
   module("Protocols/DNS"),
   module("Protocols/TLS", ["CGnuTLS"]),
   module("Protocols/JWT", ["BaseEncoding", "CGnuTLS", "Codec"]),
   module("Protocols/Transport", ["Async", "CNet", "Codec", "Linux", "Net", "TLS"]),
-  module("Protocols/GRPC", ["CNet", "CNghttp2", "Linux", "TLS"]),
+  module("Protocols/GRPC", ["CNet", "CNghttp2", "Linux", "Net", "TLS"]),
   module(
     "Protocols/HTTP",
-    ["BaseEncoding", "CCurl", "CGnuTLS", "CMicrohttpd", "CNet", "CZ", "Codec", "Digests", "Linux", "TLS"]),
+    [
+      "Async", "BaseEncoding", "CCurl", "CGnuTLS", "CMicrohttpd", "CNet", "CZ", "Codec", "Digests", "Linux", "Net",
+      "TLS",
+    ]),
 
   module("Languages/YAML", ["CYAML"]),
   module("Languages/Cron"),
@@ -97,7 +100,7 @@ let modules: [Target] = [
 
   module("Core/Raft"),
   module("Core/Model", ["Codec", "Cron"]),
-  module("Core/Gossip"),
+  module("Core/Gossip", ["Net"]),
   module("Core/ACL", ["Codec", "HCL", "HCLSchema", "Model"]),
   module("Core/State", ["Codec", "Model"]),
   module("Core/Scheduler", ["Codec", "Model", "RegularExpression", "State"]),
@@ -111,7 +114,8 @@ let modules: [Target] = [
       "State", "Storage", "TLS", "Telemetry", "Transport",
     ]),
   module(
-    "Server/Membership", ["CNet", "Codec", "Gossip", "Linux", "Log", "Model", "Net", "TLS", "Telemetry", "Transport"]),
+    "Server/Membership",
+    ["Async", "CNet", "Codec", "Gossip", "Linux", "Log", "Model", "Net", "TLS", "Telemetry", "Transport"]),
   module(
     "Server/Autoscaling",
     [
@@ -122,13 +126,13 @@ let modules: [Target] = [
   module("Node/Isolation", ["CCap", "CSeccomp", "Codec", "Linux"]),
   module("Node/Netlink", ["CNetlink", "Linux", "Net"]),
   module("Node/CNI", ["CNIPlugins", "Codec", "Linux", "Net", "Netlink"]),
-  module("Node/ProxyConfig", ["Codec"]),
+  module("Node/ProxyConfig", ["Codec", "Linux"]),
   module("Node/Supervisor", ["Async", "Isolation", "Linux"]),
   module("Node/Artifact", ["AWS", "Async", "BaseEncoding", "CArchive", "CZ", "Digests", "HTTP", "Linux"]),
   module("Node/Images", ["Artifact", "Async", "BaseEncoding", "CArchive", "Codec", "Digests", "HTTP", "Linux"]),
   module("Node/Drivers", ["Async", "Codec", "Images", "Isolation", "Linux", "Model", "Supervisor"]),
   module("Node/Devices", ["Async", "Codec", "Linux", "Model"]),
-  module("Node/Proxy", ["CGnuTLS", "CNet", "CNghttp2", "Codec", "Linux", "Log", "ProxyConfig"]),
+  module("Node/Proxy", ["Async", "CGnuTLS", "CNet", "CNghttp2", "Codec", "Linux", "Log", "Net", "ProxyConfig"]),
   module(
     "Node/Plugins", ["Async", "Codec", "Devices", "Drivers", "GRPC", "HCL", "Isolation", "Linux", "Log", "Model"]),
   module("Node/NVIDIA", ["CNVML", "Codec", "Devices", "Linux", "Model", "YAML"]),
@@ -224,7 +228,8 @@ let modules: [Target] = [
   module("Integrations/ConsulAPI", ["Async", "BaseEncoding", "Codec", "HTTP", "Linux", "Log", "Telemetry"]),
   module("Integrations/VaultAPI", ["Async", "Codec", "HTTP"]),
   module(
-    "Integrations/LogForwarding", ["CNet", "Codec", "HTTP", "Linux", "Log", "Net", "Supervisor", "TLS", "Transport"]),
+    "Integrations/LogForwarding",
+    ["Async", "CNet", "Codec", "HTTP", "Linux", "Log", "Net", "Supervisor", "TLS", "Transport"]),
   module("Integrations/CSI", ["GRPC", "Model"]),
 
   module("Interface/WebUI", ["CWebUI", "Codec", "HTTP", "Linux"], exclude: ["app"]),
@@ -238,10 +243,10 @@ let modules: [Target] = [
   module(
     "Interface/Agent",
     [
-      "API", "Artifact", "Autoscaling", "BaseEncoding", "CCommit", "CNet", "Client", "ClientConfig", "Cloud", "Codec",
-      "ConsulAPI", "Digests", "Doctor", "Fingerprint", "HCL", "HCLSchema", "HTTP", "Images", "JWT", "Linux", "Log",
-      "LogForwarding", "Membership", "Model", "Net", "Replica", "Server", "Sockaddr", "Storage", "TLS", "Telemetry",
-      "Transport", "VaultAPI", "WebUI",
+      "API", "Artifact", "Async", "Autoscaling", "BaseEncoding", "CCommit", "CNet", "Client", "ClientConfig", "Cloud",
+      "Codec", "ConsulAPI", "Digests", "Doctor", "Fingerprint", "HCL", "HCLSchema", "HTTP", "Images", "JWT", "Linux",
+      "Log", "LogForwarding", "Membership", "Model", "Net", "Replica", "Server", "Sockaddr", "Storage", "TLS",
+      "Telemetry", "Transport", "VaultAPI", "WebUI",
     ]),
   module(
     "Interface/CommandLine",
@@ -342,8 +347,8 @@ let testTargets: [Target] = [
   tests("Protocols/GRPCTests", ["GRPC", "Linux", "TestKit"]),
   tests("Protocols/TLSTests", ["TLS"]),
   tests("Protocols/JWTTests", ["BaseEncoding", "Codec", "JWT", "Linux", "TestKit"]),
-  tests("Protocols/HTTPTests", ["CNet", "CZ", "HTTP", "Linux", "TLS", "TestKit"]),
-  tests("Protocols/TransportTests", ["CNet", "Linux", "TLS", "TestKit", "Transport"]),
+  tests("Protocols/HTTPTests", ["CNet", "CZ", "HTTP", "Linux", "Net", "TLS", "TestKit"]),
+  tests("Protocols/TransportTests", ["CNet", "Linux", "Net", "TLS", "TestKit", "Transport"]),
   tests("Protocols/DNSTests", ["DNS"]),
 
   tests("Languages/YAMLTests", ["YAML"]),
@@ -371,7 +376,7 @@ let testTargets: [Target] = [
       "Server", "State", "Storage", "TLS", "TestJobfiles", "TestKit", "Transport",
     ]),
 
-  tests("Node/ProxyTests", ["CNet", "Codec", "Linux", "Proxy", "ProxyConfig", "TestKit", "serai-proxy"]),
+  tests("Node/ProxyTests", ["CNet", "Codec", "Linux", "Net", "Proxy", "ProxyConfig", "TestKit", "serai-proxy"]),
   tests("Node/IsolationTests", ["Isolation", "Linux", "TestKit"]),
   tests("Node/CNITests", ["CNI", "CNIPlugins", "Codec", "Linux", "Net", "Netlink", "TestKit", "serai-cni"]),
   tests("Node/ArtifactTests", ["Artifact", "BaseEncoding", "Digests", "HTTP", "Linux", "TestKit"]),

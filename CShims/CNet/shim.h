@@ -1,4 +1,4 @@
-// What HTTP and Transport need beside the module Linux, whose event queue allocates at each wait and which knows no TCP:
+// What Net and the event loops need beside the module Linux, whose event queue allocates at each wait and which knows no TCP:
 // epoll, eventfd and accept4 are hidden from Swift's Glibc module, sockaddr casts need a union. Every function returns its result or -errno; none keeps state.
 #pragma once
 #include <arpa/inet.h>
@@ -18,8 +18,6 @@
 
 // Declared by glibc only under _GNU_SOURCE, which Swift's importer does not set.
 extern int accept4(int, struct sockaddr *, socklen_t *, int);
-extern const char *strerrorname_np(int);
-
 extern int pthread_setname_np(pthread_t, const char *);
 
 static const uint32_t SERAI_NET_EPOLLIN = EPOLLIN;
@@ -35,9 +33,6 @@ struct serai_net_ready {
   uint64_t token;
   uint32_t events;
 };
-
-/// "EADDRINUSE" for EADDRINUSE; "errno N" is left to the caller: NULL for an unknown number.
-static inline const char *_Nullable serai_net_errno_name(int number) { return strerrorname_np(number); }
 
 static inline int serai_net_epoll_create(void) {
   int fd = epoll_create1(EPOLL_CLOEXEC);
@@ -90,36 +85,6 @@ struct serai_net_address {
     struct sockaddr_storage storage;
   } bytes;
 };
-
-/// Fills in a numeric IPv4 or IPv6 address (no name lookup, no brackets, a scope is refused). -EINVAL if it is neither.
-static inline int serai_net_address_parse(struct serai_net_address *_Nonnull address, const char *_Nonnull text, uint16_t port) {
-  memset(address, 0, sizeof *address);
-  if (inet_pton(AF_INET, text, &address->bytes.ipv4.sin_addr) == 1) {
-    address->bytes.ipv4.sin_family = AF_INET;
-    address->bytes.ipv4.sin_port = htons(port);
-    address->length = sizeof address->bytes.ipv4;
-    return 0;
-  }
-  if (inet_pton(AF_INET6, text, &address->bytes.ipv6.sin6_addr) == 1) {
-    address->bytes.ipv6.sin6_family = AF_INET6;
-    address->bytes.ipv6.sin6_port = htons(port);
-    address->length = sizeof address->bytes.ipv6;
-    return 0;
-  }
-  return -EINVAL;
-}
-
-/// Fills in the address of a Unix socket; -ENAMETOOLONG beyond 107 bytes.
-static inline int serai_net_address_local(struct serai_net_address *_Nonnull address, const char *_Nonnull path) {
-  memset(address, 0, sizeof *address);
-  size_t length = strlen(path);
-  if (length == 0) return -EINVAL;
-  if (length >= sizeof address->bytes.local.sun_path) return -ENAMETOOLONG;
-  address->bytes.local.sun_family = AF_UNIX;
-  memcpy(address->bytes.local.sun_path, path, length + 1);
-  address->length = sizeof address->bytes.local;
-  return 0;
-}
 
 /// Fills in an address of AF_INET from 4 bytes, or of AF_INET6 from 16.
 static inline void serai_net_address_ip(struct serai_net_address *_Nonnull address, int family, const void *_Nonnull bytes,
@@ -186,19 +151,6 @@ static inline uint16_t serai_net_address_port(const struct serai_net_address *_N
   return 0;
 }
 
-/// Writes the numeric host, or "" for a Unix socket, to text (at least INET6_ADDRSTRLEN, 46 bytes). An IPv4 address
-/// mapped into IPv6 is written as IPv4.
-static inline void serai_net_address_host(const struct serai_net_address *_Nonnull address, char *_Nonnull text, socklen_t size) {
-  text[0] = 0;
-  if (address->bytes.any.sa_family == AF_INET) {
-    inet_ntop(AF_INET, &address->bytes.ipv4.sin_addr, text, size);
-  } else if (address->bytes.any.sa_family == AF_INET6) {
-    const struct in6_addr *six = &address->bytes.ipv6.sin6_addr;
-    if (IN6_IS_ADDR_V4MAPPED(six)) inet_ntop(AF_INET, six->s6_addr + 12, text, size);
-    else inet_ntop(AF_INET6, six, text, size);
-  }
-}
-
 /// A non-blocking, close-on-exec stream socket of the family.
 static inline int serai_net_socket(int family) {
   int fd = socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -258,12 +210,6 @@ static inline int serai_net_socket_name(int fd, struct serai_net_address *_Nonnu
   memset(address, 0, sizeof *address);
   address->length = sizeof address->bytes;
   return getsockname(fd, &address->bytes.any, &address->length) < 0 ? -errno : 0;
-}
-
-static inline int serai_net_peer_name(int fd, struct serai_net_address *_Nonnull address) {
-  memset(address, 0, sizeof *address);
-  address->length = sizeof address->bytes;
-  return getpeername(fd, &address->bytes.any, &address->length) < 0 ? -errno : 0;
 }
 
 /// SO_ERROR of a socket whose connect(2) was in progress: 0 or -errno.

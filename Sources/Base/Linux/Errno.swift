@@ -39,8 +39,6 @@ public struct Errno: RawRepresentable, Hashable, Sendable, CustomStringConvertib
   public static let notExecutable = Errno(rawValue: 8)
   /// EBADF.
   public static let badDescriptor = Errno(rawValue: 9)
-  /// ECHILD.
-  public static let noChild = Errno(rawValue: 10)
   /// EAGAIN, the same as EWOULDBLOCK.
   public static let wouldBlock = Errno(rawValue: 11)
   /// ENOMEM.
@@ -67,8 +65,6 @@ public struct Errno: RawRepresentable, Hashable, Sendable, CustomStringConvertib
   public static let tooManyOpenFiles = Errno(rawValue: 24)
   /// ENOSPC.
   public static let noSpace = Errno(rawValue: 28)
-  /// EROFS.
-  public static let readOnlyFileSystem = Errno(rawValue: 30)
   /// EPIPE.
   public static let brokenPipe = Errno(rawValue: 32)
   /// ENAMETOOLONG.

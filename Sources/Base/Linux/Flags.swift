@@ -77,8 +77,6 @@ public struct MountAttributes: OptionSet, Sendable, Hashable {
   public static let noDevices = MountAttributes(rawValue: 4)
   /// MOUNT_ATTR_NOEXEC.
   public static let noExecute = MountAttributes(rawValue: 8)
-  /// MOUNT_ATTR_NOATIME.
-  public static let noAccessTime = MountAttributes(rawValue: 16)
 }
 
 /// Namespaces of a process, as clone(2), unshare(2) and setns(2) name them.

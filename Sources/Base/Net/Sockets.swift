@@ -29,9 +29,9 @@ extension SocketAddress {
   public func dial(_ kind: SocketKind = .stream, timeout: Duration, while keepWaiting: () -> Bool = { true })
     throws(SystemError) -> FileDescriptor
   {
-    let started: ContinuousClock.Instant = .now
+    let started: Int64 = Clock.monotonicNanoseconds
     func millisecondsLeft(atMost limit: Int32) throws(SystemError) -> Int32 {
-      let left: Duration = timeout - started.duration(to: .now)
+      let left: Duration = timeout - .nanoseconds(Clock.monotonicNanoseconds - started)
       guard left > .zero else { throw SystemError("connect", description, .timedOut) }
       guard keepWaiting() else { throw SystemError("connect", description, .interrupted) }
       return min(limit, Int32(clamping: left.nanoseconds / 1_000_000 + 1))
@@ -78,6 +78,19 @@ extension SocketAddress {
   private func makeSocket(_ kind: SocketKind) throws(SystemError) -> FileDescriptor {
     let number: Int32 = kind == .stream ? serai_net_socket(family) : serai_net_datagram_socket(family)
     return FileDescriptor(adopting: try check(number, "socket", description))
+  }
+}
+
+extension SystemError {
+  /// A failed call of this module as the words before an address in a message: "connecting to", "bind", "listen on".
+  public var socketAction: String {
+    switch operation {
+    case "socket": "socket for"
+    case "connect": "connecting to"
+    case "listen": "listen on"
+    case "getsockname": "getsockname of"
+    default: operation
+    }
   }
 }
 

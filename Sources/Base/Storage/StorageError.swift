@@ -1,5 +1,6 @@
 import CSQLite
 import Glibc
+internal import Linux
 
 /// Why something could not be stored or read, on which file, and what to do about it.
 public struct StorageError: Error, Hashable, Sendable, CustomStringConvertible {
@@ -71,7 +72,7 @@ public struct StorageError: Error, Hashable, Sendable, CustomStringConvertible {
     if [SQLITE_IOERR, SQLITE_CANTOPEN].contains(code & 0xff), case let number = sqlite3_system_errno(handle),
       number != 0
     {
-      detail += ", \(errnoName(number))"
+      detail += ", \(Errno(rawValue: number).name)"
     }
     let (reason, advice) = meaning(ofSQLite: code)
     return StorageError(reason, operation, path, code: sqliteName(code), detail: detail, advice: advice(path))
@@ -86,7 +87,8 @@ public struct StorageError: Error, Hashable, Sendable, CustomStringConvertible {
       case EMFILE, ENFILE: (.inaccessible, "raise the limit on open files (RLIMIT_NOFILE, fs.file-max)")
       default: (.inputOutput, Advice.inputOutput(path))
       }
-    return StorageError(reason, operation, path, code: errnoName(number), detail: errnoText(number), advice: advice)
+    return StorageError(
+      reason, operation, path, code: Errno(rawValue: number).name, detail: Errno(rawValue: number).text, advice: advice)
   }
 
   static func corrupt(_ operation: String, _ path: String, _ detail: String) -> StorageError {
@@ -143,31 +145,4 @@ private func sqliteName(_ code: Int32) -> String {
   let primary = Int(code & 0xff)
   let name = names.indices.contains(primary) ? names[primary] : "SQLITE_\(primary)"
   return code > 0xff ? "\(name)/\(code >> 8)" : name
-}
-
-private func errnoName(_ number: Int32) -> String {
-  switch number {
-  case ENOSPC: "ENOSPC"
-  case EDQUOT: "EDQUOT"
-  case EACCES: "EACCES"
-  case EPERM: "EPERM"
-  case EROFS: "EROFS"
-  case ENOENT: "ENOENT"
-  case ENOTDIR: "ENOTDIR"
-  case EISDIR: "EISDIR"
-  case ELOOP: "ELOOP"
-  case EEXIST: "EEXIST"
-  case EIO: "EIO"
-  case EMFILE: "EMFILE"
-  case ENFILE: "ENFILE"
-  case EINVAL: "EINVAL"
-  case ENAMETOOLONG: "ENAMETOOLONG"
-  case EWOULDBLOCK: "EWOULDBLOCK"
-  default: "errno \(number)"
-  }
-}
-
-/// glibc's strerror keeps its text per thread (since 2.32).
-private func errnoText(_ number: Int32) -> String {
-  strerror(number).map { String(cString: $0) } ?? ""
 }

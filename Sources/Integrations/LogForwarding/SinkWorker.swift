@@ -1,3 +1,4 @@
+internal import Async
 internal import Linux
 internal import Log
 
@@ -92,7 +93,7 @@ final class SinkWorker {
 
   /// Returns false when the agent ends first.
   private func deliver(_ batch: [LineGroup]) -> Bool {
-    var pause: Int64 = Self.interval
+    var backoff: Backoff = Backoff(first: .nanoseconds(Self.interval), limit: .seconds(5))
     var progress: Int = 0
     while true {
       do throws(SinkError) {
@@ -113,8 +114,7 @@ final class SinkWorker {
           return true
         case .temporary:
           noteFailure(error)
-          guard link.deadline == nil, wait(nanoseconds: Int64.random(in: pause / 2...pause)) else { return false }
-          pause = min(pause * 2, 5 * Self.second)
+          guard link.deadline == nil, wait(nanoseconds: Int64(backoff.next().nanoseconds)) else { return false }
         }
       }
     }

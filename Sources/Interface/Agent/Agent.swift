@@ -1,4 +1,5 @@
 internal import API
+internal import Async
 internal import Autoscaling
 internal import Client
 internal import ClientConfig
@@ -140,9 +141,8 @@ final class Agent: Sendable {
   /// idle agent has mapped by then.
   private func giveBackMemoryLater() {
     Task.detached {
-      do { try await Task.sleep(for: .seconds(10)) } catch { return }
-      // On a thread of its own: trimming the heap may take a millisecond for each 10 MB.
-      do { try DetachedThread.start { ProcessMemory.giveBack() } } catch {}
+      // Trimming the heap may take a millisecond for each 10 MB.
+      if await sleep(for: .seconds(10)) { BlockingPool.shared.submit { ProcessMemory.giveBack() } }
     }
   }
 
@@ -241,7 +241,7 @@ final class Agent: Sendable {
     let task = Task { [onFailure] in
       for _ in 0..<join.retryMax {
         // The time of an attempt. Cancelled when the agent stops.
-        do { try await Task.sleep(for: Self.pause(join.retryInterval)) } catch { return }
+        guard await sleep(for: Self.pause(join.retryInterval)) else { return }
         if await client.hasFoundServer { return }
       }
       onFailure.action?("retry_join reached no server in \(join.retryMax) attempts (retry_max)")

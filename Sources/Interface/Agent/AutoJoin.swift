@@ -1,3 +1,4 @@
+internal import Async
 internal import Client
 internal import Cloud
 internal import Codec
@@ -112,5 +113,5 @@ struct AutoJoin: Sendable {
   }
 
   /// False when the agent stops.
-  private func pause() async -> Bool { (try? await Task.sleep(for: .nanoseconds(interval.count))) != nil }
+  private func pause() async -> Bool { await sleep(for: .nanoseconds(interval.count)) }
 }

@@ -1,3 +1,4 @@
+internal import Async
 internal import Linux
 internal import Log
 internal import Synchronization
@@ -46,7 +47,7 @@ final class CertificateWatch: Sendable {
   func run() async {
     while true {
       // No event announces that a certificate is about to expire.
-      do { try await Task.sleep(for: .seconds(60)) } catch { return }
+      guard await sleep(for: .seconds(60)) else { return }
       check()
     }
   }

@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import ConsulAPI
 internal import Log
@@ -70,7 +71,7 @@ final class ConsulPresence: Sendable {
         last = error.description
       }
       // The jitter keeps agents that start together from asking together.
-    } while (try? await Task.sleep(for: .seconds(Double.random(in: 1...3)))) != nil
+    } while await sleep(for: .seconds(Double.random(in: 1...3)))
   }
 }
 

@@ -1,6 +1,8 @@
 internal import Codec
 internal import Glibc
 internal import HTTP
+internal import Linux
+internal import Net
 
 /// What `-dev-connect` adds to `-dev`.
 enum DevelopmentMesh {
@@ -17,6 +19,6 @@ enum DevelopmentMesh {
   }
 
   private static var isConsulListening: Bool {
-    (try? HTTPUpgradedSocket.connect(host: "127.0.0.1", port: consulPort, timeoutMilliseconds: 1000)) != nil
+    (try? SocketAddress(host: "127.0.0.1", port: consulPort)?.dial(timeout: .seconds(1)).close()) != nil
   }
 }

@@ -1,6 +1,8 @@
+internal import Async
 internal import Glibc
 internal import Linux
 internal import Log
+internal import Net
 
 /// Tells systemd of the agent's state (sd_notify(3)). Does nothing unless the agent's unit has `Type=notify`.
 struct ServiceManager: Sendable {
@@ -37,7 +39,7 @@ struct ServiceManager: Sendable {
       await probe()
       notify("WATCHDOG=1")
       // systemd expects the message again within its interval.
-      do { try await Task.sleep(for: watchdogInterval) } catch { return }
+      guard await sleep(for: watchdogInterval) else { return }
     }
   }
 
@@ -46,31 +48,24 @@ struct ServiceManager: Sendable {
     while address != nil {
       notify("EXTEND_TIMEOUT_USEC=60000000")
       // Well within the minute that each message adds.
-      do { try await Task.sleep(for: .seconds(10)) } catch { return }
+      guard await sleep(for: .seconds(10)) else { return }
     }
   }
 
   private func notify(_ message: String) {
-    guard let address, let failure = Self.send(Array(message.utf8), to: address) else { return }
-    logger.warn("failed to notify the service manager", ("socket", address), ("error", "\(failure)"))
+    guard let address else { return }
+    do throws(SystemError) { try Self.send(Array(message.utf8), to: address) } catch {
+      logger.warn("failed to notify the service manager", ("socket", address), ("error", "\(error.errno)"))
+    }
   }
 
-  private static func send(_ message: [UInt8], to name: String) -> Errno? {
-    let path: [UInt8] = name.hasPrefix("@") ? [0] + name.utf8.dropFirst() : Array(name.utf8)
-    // A sockaddr_un as bytes, because Swift may attribute that type's members to a C module that this one does not import.
-    guard path.count < 108 else { return .nameTooLong }
-    let address: [UInt8] = withUnsafeBytes(of: sa_family_t(AF_UNIX)) { Array($0) } + path
-    let number: Int32 = socket(AF_UNIX, Int32(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
-    guard number >= 0 else { return Errno(rawValue: errno) }
-    defer { close(number) }
+  private static func send(_ message: [UInt8], to name: String) throws(SystemError) {
+    let isAbstract: Bool = name.hasPrefix("@")
+    let address: SocketAddress = try SocketAddress(
+      path: String(name.dropFirst(isAbstract ? 1 : 0)), isAbstract: isAbstract)
+    let socket: FileDescriptor = try address.startDial(.datagram)
     // A lost READY is a failed start, so a full queue is waited for, briefly.
-    var timeout: timeval = timeval(tv_sec: 1, tv_usec: 0)
-    setsockopt(number, SOL_SOCKET, SO_SNDTIMEO, &timeout, socklen_t(MemoryLayout<timeval>.size))
-    // The length is part of an abstract name.
-    return address.withUnsafeBytes { bytes in
-      let target: UnsafePointer<sockaddr>? = bytes.baseAddress?.assumingMemoryBound(to: sockaddr.self)
-      return sendto(number, message, message.count, 0, target, socklen_t(bytes.count)) < 0
-        ? Errno(rawValue: errno) : nil
-    }
+    _ = try poll(socket, .writable, timeoutMilliseconds: 1000)
+    try socket.writeAll(message)
   }
 }

@@ -110,9 +110,9 @@ final class SignalLoop: Sendable {
     }
     manager.stopping()
     // A drain has a deadline of its own, which may be far beyond systemd's.
-    let patience: Task<Void, Never>? = leaving ? Task { [manager] in await manager.extendStopTimeout() } : nil
+    let timeoutExtender: Task<Void, Never>? = leaving ? Task { [manager] in await manager.extendStopTimeout() } : nil
     await agent.stop(leaving: leaving)
-    patience?.cancel()
+    timeoutExtender?.cancel()
     exit(with: status)
   }
 

@@ -1,6 +1,7 @@
 // What a proxy learns from Consul or from the servers.
 
 public import Codec
+internal import Linux
 
 /// Who vouches for the services of a mesh.
 public struct MeshRoots: Record {
@@ -50,7 +51,7 @@ public struct MeshAddress: Record, Hashable {
   public init(_ host: String, _ port: Int) { (self.host, self.port) = (host, port) }
 
   /// `host:port`, with an IPv6 address in brackets.
-  public var text: String { host.utf8.contains(UInt8(ascii: ":")) ? "[\(host)]:\(port)" : "\(host):\(port)" }
+  public var text: String { hostPort(host, port) }
 
   /// Each field once, with the tag of the binary format and the name in JSON.
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {

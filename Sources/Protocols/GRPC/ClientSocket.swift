@@ -1,5 +1,6 @@
 internal import CNet
 internal import Linux
+internal import Net
 internal import TLS
 
 /// A non-blocking connection to a server, with TLS if asked for. It belongs to one thread.
@@ -76,34 +77,25 @@ final class ClientSocket {
   }
 
   private static func connect(_ target: GRPCChannel.Target) throws(GRPCStatus) -> FileDescriptor {
-    var address: serai_net_address = serai_net_address()
     switch target {
     case .tcp(let host, let port):
-      guard let port = UInt16(exactly: port), serai_net_address_parse(&address, host, port) == 0 else {
+      guard let address = UInt16(exactly: port).flatMap({ SocketAddress(host: host, port: $0) }) else {
         throw target.unavailable("this is not an IP address and a port")
       }
-      return try connect(target, at: &address)
+      do { return try address.startDial { _ = serai_net_no_delay($0) } } catch {
+        throw target.unavailable("\(error.errno)")
+      }
     case .unix(let path):
-      // An address holds 107 bytes, fewer than many paths in a data directory have.
-      let file: FileDescriptor
-      do { file = try FileDescriptor.open(path, [.path]) } catch { throw target.unavailable("\(error.errno)") }
-      _ = serai_net_address_local(&address, "/proc/self/fd/\(file.number)")
-      let socket: FileDescriptor = try connect(target, at: &address)
-      _ = consume file
-      return socket
+      do throws(SystemError) {
+        // An address holds 107 bytes, fewer than many paths in a data directory have.
+        let file: FileDescriptor = try FileDescriptor.open(path, [.path])
+        let socket: FileDescriptor = try SocketAddress(socketFile: file).startDial()
+        _ = consume file
+        return socket
+      } catch {
+        throw target.unavailable("\(error.errno)")
+      }
     }
-  }
-
-  private static func connect(
-    _ target: GRPCChannel.Target, at address: inout serai_net_address
-  ) throws(GRPCStatus) -> FileDescriptor {
-    let number: Int32 = serai_net_socket(serai_net_address_family(&address))
-    guard number >= 0 else { throw target.unavailable(result: Int(number)) }
-    let socket: FileDescriptor = FileDescriptor(adopting: number)
-    if case .tcp = target { _ = serai_net_no_delay(number) }
-    let result: Int32 = serai_net_connect(number, &address)
-    guard result == 0 || result == -EINPROGRESS else { throw target.unavailable(result: Int(result)) }
-    return socket
   }
 }
 

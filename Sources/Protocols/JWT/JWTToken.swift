@@ -18,9 +18,6 @@ public struct JWTToken: Sendable {
   /// The header's `kid`.
   public var keyID: String? { header["kid"]?.stringValue }
 
-  /// Whether a credential is meant as a JWT: it has three parts with dots between them.
-  public static func hasShape(_ text: String) -> Bool { text.utf8.count { $0 == UInt8(ascii: ".") } == 2 }
-
   /// Parses a token.
   public init(parsing text: String) throws(JWTError) {
     guard text.utf8.count <= Self.maximumBytes else { throw .malformed("it is longer than \(Self.maximumBytes) bytes") }

@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Glibc
 public import Gossip
@@ -151,7 +152,7 @@ public final class Membership: Sendable {
     var missing = addresses
     for _ in 0..<retention / pause {
       // Nobody tells when one of them can be reached; the sleep fails only when the task is cancelled.
-      guard !missing.isEmpty, (try? await Task.sleep(for: .nanoseconds(pause))) != nil else { return }
+      guard !missing.isEmpty, await sleep(for: .nanoseconds(pause)) else { return }
       let known = Set(members.map(\.address.description))
       missing = await join(missing.filter { !known.contains($0) }).failures.keys.sorted()
     }

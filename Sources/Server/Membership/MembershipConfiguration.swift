@@ -1,5 +1,6 @@
 public import Codec
 public import Gossip
+internal import Net
 
 /// What a server's gossip is told when it starts.
 public struct MembershipConfiguration: Sendable {
@@ -50,11 +51,10 @@ public struct MembershipConfiguration: Sendable {
 
   /// What the others are told of this server; names as other servers of this kind and their tools know them.
   var tags: [String: String] {
-    let colon = rpcAddress.lastIndex(of: ":") ?? rpcAddress.endIndex
+    let rpc: (host: String, port: String?) = HostPort.split(rpcAddress) ?? (rpcAddress, nil)
     var tags = [
       "role": "nomad", "region": region, "dc": datacenter, "id": id.description, "build": version, "vsn": "1",
-      "raft_vsn": "3", "rpc_addr": String(rpcAddress[..<colon].filter { $0 != "[" && $0 != "]" }),
-      "port": colon == rpcAddress.endIndex ? "" : String(rpcAddress[rpcAddress.index(after: colon)...]),
+      "raft_vsn": "3", "rpc_addr": rpc.host, "port": rpc.port ?? "",
       "expect": "\(expect)", "mvn": "1", "life": "\(life)", "log_format": "\(logFormat)",
     ]
     // A server that elects itself says so, as tools expect it.

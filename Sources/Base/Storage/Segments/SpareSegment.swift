@@ -1,3 +1,4 @@
+internal import Async
 import Glibc
 import Linux
 import Synchronization
@@ -20,6 +21,8 @@ final class SpareSegment: Sendable {
 
   private let folder: String
   private let bytes: Int
+  /// The log may wait for the file, so its making must not queue behind other work.
+  private let pool: BlockingPool = BlockingPool(named: "serai-log-spare", threads: 1)
   private let state = Mutex(State())
   /// Signalled whenever the thread has done what it was started for.
   private let made = Semaphore()
@@ -45,19 +48,15 @@ final class SpareSegment: Sendable {
       return true
     }
     guard begins else { return }
-    do throws(SystemError) {
-      try DetachedThread.start(named: "serai-log-spare") { [self] in
-        // What fails here is tried again, and told, by whoever needs the file.
-        let file = try? make(bytes)
-        state.withLock { state in
-          state.isMaking = false
-          // Taken last, so that which files are used again does not depend on how long this took.
-          if let file { state.ready.insert(file, at: 0) }
-        }
-        made.signal()
+    pool.submit { [self] in
+      // What fails here is tried again, and told, by whoever needs the file.
+      let file = try? make(bytes)
+      state.withLock { state in
+        state.isMaking = false
+        // Taken last, so that which files are used again does not depend on how long this took.
+        if let file { state.ready.insert(file, at: 0) }
       }
-    } catch {
-      state.withLock { $0.isMaking = false }
+      made.signal()
     }
   }
 

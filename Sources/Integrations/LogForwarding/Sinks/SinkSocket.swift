@@ -1,3 +1,4 @@
+internal import Async
 internal import CNet
 internal import Glibc
 internal import Linux
@@ -18,21 +19,16 @@ final class SinkSocket {
     }
   }
 
-  private static let connectTimeout: Int64 = 10_000_000_000
-
   private let descriptor: FileDescriptor
   private let name: String
 
   /// Tries each address of the peer.
   static func connect(to peer: Peer, isStream: Bool, while keepWaiting: () -> Bool) throws(SinkError) -> SinkSocket {
-    var addresses: [serai_net_address] = []
-    switch peer {
-    case .unix(let path):
-      var address = serai_net_address()
-      if serai_net_address_local(&address, path) == 0 { addresses = [address] }
-    case .network(let host, let port):
-      addresses = try blocking(while: keepWaiting) { try await Resolver.addresses(host, port) }.map(\.native)
-    }
+    let addresses: [SocketAddress] =
+      switch peer {
+      case .unix(let path): (try? [SocketAddress(path: path)]) ?? []
+      case .network(let host, let port): try blocking(while: keepWaiting) { try await Resolver.addresses(host, port) }
+      }
     var failure = SinkError(message: "\(peer.name) has no address")
     for address in addresses where failure.kind != .interrupted {
       do throws(SinkError) { return try SinkSocket(address, peer.name, isStream, keepWaiting) } catch {
@@ -42,23 +38,17 @@ final class SinkSocket {
     throw failure
   }
 
-  private init(_ address: serai_net_address, _ name: String, _ isStream: Bool, _ keepWaiting: () -> Bool)
+  private init(_ address: SocketAddress, _ name: String, _ isStream: Bool, _ keepWaiting: () -> Bool)
     throws(SinkError)
   {
-    var address: serai_net_address = address
-    let family: Int32 = serai_net_address_family(&address)
-    let number: Int32 = isStream ? serai_net_socket(family) : serai_net_datagram_socket(family)
-    guard number >= 0 else { throw Self.failure("socket", name, number) }
-    descriptor = FileDescriptor(adopting: number)
     self.name = name
-    var result: Int32 = serai_net_connect(number, &address)
-    if result == -EINPROGRESS {
-      let isDone: Bool = try wait(for: .writable, nanoseconds: Self.connectTimeout, while: keepWaiting)
-      result = isDone ? serai_net_connect_result(number) : -ETIMEDOUT
+    do {
+      descriptor = try address.dial(isStream ? .stream : .datagram, timeout: .seconds(10), while: keepWaiting)
+    } catch {
+      throw error.errno == .interrupted ? .interrupted : Self.failure(error.operation, name, -error.errno.rawValue)
     }
-    guard result == 0 else { throw Self.failure("connect", name, result) }
     // A host that acknowledges nothing is given up. Without the option that takes the kernel a quarter of an hour.
-    if isStream { _ = serai_net_user_timeout(number, 120_000) }
+    if isStream { _ = serai_net_user_timeout(descriptor.number, 120_000) }
   }
 
   /// Sends all bytes, as one datagram on such a socket. Waits for as long as the peer is busy.
@@ -91,21 +81,22 @@ final class SinkSocket {
 
   /// Throws what the kernel has learnt since the last call: a reset, or that nothing listens on a UDP port.
   func check() throws(SinkError) {
-    let result: Int32 = serai_net_connect_result(descriptor.number)
-    if result != 0 { throw Self.failure("send to", name, result) }
+    if let failure = pendingError(ofSocket: descriptor.number) {
+      throw Self.failure("send to", name, -failure.rawValue)
+    }
   }
 
   /// Returns when the peer's host has acknowledged all that was sent on a stream.
   func waitUntilAcknowledged(while keepWaiting: () -> Bool) throws(SinkError) {
-    var pause: Int64 = 250_000
+    var backoff: Backoff = Backoff(first: .microseconds(250), limit: .milliseconds(50), jitter: false)
     while true {
       try check()
       var unacknowledged: Int32 = 0
       guard ioctl(descriptor.number, UInt(TIOCOUTQ), &unacknowledged) == 0, unacknowledged > 0 else { return }
-      guard pause < 10_000_000 || keepWaiting() else { throw .interrupted }
+      let pause: Duration = backoff.next()
+      guard pause < .milliseconds(10) || keepWaiting() else { throw .interrupted }
       // No event says that the peer has acknowledged everything, so the queue is polled.
-      Clock.sleep(nanoseconds: pause)
-      pause = min(pause * 2, 50_000_000)
+      Clock.sleep(nanoseconds: Int64(pause.nanoseconds))
     }
   }
 

@@ -1,4 +1,4 @@
-internal import Transport
+internal import Net
 
 /// Where a syslog daemon listens.
 public enum SyslogAddress: Sendable, Equatable {
@@ -13,21 +13,19 @@ public enum SyslogAddress: Sendable, Equatable {
 
   /// Reads `unix:///path`, or `udp://`, `tcp://` or `tls://` with a host and an optional port.
   public init?(parsing text: String) {
-    let parts: [Substring] = text.split(separator: ":", maxSplits: 1)
-    guard parts.count == 2, parts[1].hasPrefix("//") else { return nil }
-    let rest: String = String(parts[1].dropFirst(2))
-    if parts[0] == "unix" {
-      guard rest.hasPrefix("/"), rest.utf8.count < 108 else { return nil }
-      self = .unix(path: rest)
+    let url: URLParts = URLParts(text)
+    if url.scheme == "unix" {
+      guard url.authority.isEmpty, !url.path.isEmpty, url.tail.utf8.count < 108 else { return nil }
+      self = .unix(path: url.tail)
       return
     }
-    guard !rest.contains(where: { "/@?# ".contains($0) }),
-      let (host, port) = try? Resolver.split(rest, defaultPort: parts[0] == "tls" ? 6514 : 514)
+    guard url.userInfo == nil, url.tail.isEmpty, !url.hostAndPort.utf8.contains(UInt8(ascii: " ")),
+      let place = HostPort(url.hostAndPort, defaultPort: url.scheme == "tls" ? 6514 : 514)
     else { return nil }
-    switch parts[0] {
-    case "udp": self = .udp(host: host, port: port)
-    case "tcp": self = .tcp(host: host, port: port)
-    case "tls": self = .tls(host: host, port: port)
+    switch url.scheme {
+    case "udp": self = .udp(host: place.host, port: place.port)
+    case "tcp": self = .tcp(host: place.host, port: place.port)
+    case "tls": self = .tls(host: place.host, port: place.port)
     default: return nil
     }
   }

@@ -5,6 +5,7 @@ internal import HTTP
 internal import Linux
 internal import Log
 internal import LogForwarding
+internal import Net
 
 /// `client { log_sink "<name>" }`: a receiver of all tasks' output.
 struct LogSinkSection: Record {
@@ -97,11 +98,11 @@ struct LogSinkSection: Record {
 
   /// An address without a path gets Loki's own.
   private var pushURL: String? {
-    guard let scheme = ["http://", "https://"].first(where: address.hasPrefix) else { return nil }
-    let rest: Substring = address.dropFirst(scheme.count)
-    let authority: Substring = rest.prefix { $0 != "/" }
-    guard SyslogAddress(parsing: "tcp://\(authority)") != nil, rest.utf8.allSatisfy({ $0 > 0x20 }) else { return nil }
-    return rest.count > authority.count + 1 ? address : "\(scheme)\(authority)/loki/api/v1/push"
+    let url: URLParts = URLParts(address)
+    guard url.isHTTP, url.userInfo == nil, HostPort(url.hostAndPort, defaultPort: 80) != nil,
+      !url.path.isEmpty || url.tail.isEmpty, address.utf8.allSatisfy({ $0 > 0x20 })
+    else { return nil }
+    return url.tail.count > 1 ? address : url.origin + "/loki/api/v1/push"
   }
 
   private var requestHeaders: HTTPHeaders {

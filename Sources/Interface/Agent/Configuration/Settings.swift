@@ -57,17 +57,17 @@ struct Settings {
   /// What `advertise` says, which may leave the port out, or where the agent listens.
   private func advertised(_ given: String, listeningOn host: String, _ port: UInt16) -> String {
     // Checked by `ConfigurationCheck` before.
-    guard !given.isEmpty, let told = try? Resolver.split(given, defaultPort: port) else {
+    guard !given.isEmpty, let told = HostPort(given, defaultPort: port) else {
       return hostPort(reachable(host), port)
     }
-    return hostPort(told.host, told.port)
+    return told.description
   }
 
   var serfHost: String { configuration.addresses.serf.isEmpty ? configuration.bindAddr : configuration.addresses.serf }
 
   /// Gossip is sent to numeric addresses only, so an advertised DNS name is looked up.
   func gossipAddress(of host: String) async throws(RPCError) -> String {
-    if SocketAddress(host: host, port: 1) != nil { return host }
+    if IPAddress(host) != nil { return host }
     let found: [String] = try await Resolver.addresses(host, 1).map(\.host)
     // Debian's /etc/hosts gives the host's own name a loopback address, at which no other machine finds it.
     let remote: [String] = found.filter { !$0.hasPrefix("127.") && $0 != "::1" }

@@ -1,5 +1,7 @@
+internal import Async
 internal import CNet
 internal import Glibc
+internal import Linux
 internal import Log
 internal import Net
 internal import Telemetry
@@ -26,10 +28,10 @@ struct StatsdTarget: Sendable {
     let complete: String = address.hasPrefix(":") && !address.hasPrefix("::") ? "127.0.0.1" + address : address
     if dialect != .statsd, address.hasPrefix("unix:///") {
       place = .unixSocket(String(decoding: address.utf8.dropFirst("unix://".count), as: UTF8.self))
-    } else if let (host, port) = try? Resolver.split(complete, defaultPort: 8125),
-      !host.utf8.contains(where: { $0 <= 0x20 || $0 == UInt8(ascii: "/") })
+    } else if let given = HostPort(complete, defaultPort: 8125),
+      !given.host.utf8.contains(where: { $0 <= 0x20 || $0 == UInt8(ascii: "/") })
     {
-      place = .network(host: host, port: port)
+      place = .network(host: given.host, port: given.port)
     } else {
       throw ConfigurationError("\(option): \"\(address)\" is not an address such as 127.0.0.1:8125")
     }
@@ -76,7 +78,7 @@ struct StatsdSink {
       }
       var encoder = StatsdEncoder()
       // One push per collection interval, until the task is cancelled.
-      while (try? await Task.sleep(for: .nanoseconds(interval))) != nil {
+      while await sleep(for: .nanoseconds(interval)) {
         let updates: [StatsdEncoder.Update] = encoder.updates(from: await read())
         for (target, queue) in zip(targets, queues) {
           guard case .dropped(let lost) = queue.yield(updates) else { continue }
@@ -95,7 +97,7 @@ struct StatsdSink {
         try await Self.write(packet, to: socket, since: began, limit: max(interval, 1_000_000_000))
         left.removeFirst()
         // Datagrams have no flow control: the receiver needs time to empty its buffer.
-        if !target.isStream, left.count % Self.burst == 0 { try? await Task.sleep(for: .milliseconds(1)) }
+        if !target.isStream, left.count % Self.burst == 0 { await sleep(for: .milliseconds(1)) }
       }
     } catch {
       socket = nil
@@ -109,31 +111,26 @@ struct StatsdSink {
 
   private mutating func open() async throws(Failure) -> Socket {
     if let socket, target.isStream || Metrics.now - openedAt < Self.lifetime { return socket }
-    var address: serai_net_address = try await address()
-    let family: Int32 = serai_net_address_family(&address)
-    let descriptor: Int32 = target.isStream ? serai_net_socket(family) : serai_net_datagram_socket(family)
-    guard descriptor >= 0 else { throw Failure(reason: "socket: \(errnoName(-descriptor))") }
-    let opened = Socket(owning: descriptor)
-    let result: Int32 = serai_net_connect(descriptor, &address)
-    guard result == 0 || result == -EINPROGRESS else { throw Failure(reason: "connect: \(errnoName(-result))") }
+    let address: SocketAddress = try await address()
+    let opened: Socket
+    do throws(SystemError) { opened = Socket(try address.startDial(target.isStream ? .stream : .datagram)) } catch {
+      throw Failure(reason: "\(error.operation): \(error.errno.name)")
+    }
     (socket, openedAt) = (opened, Metrics.now)
     return opened
   }
 
   /// After each failure the name's next address: `localhost` often has one on which nothing listens.
-  private func address() async throws(Failure) -> serai_net_address {
+  private func address() async throws(Failure) -> SocketAddress {
     switch target.place {
     case .unixSocket(let path):
-      var address = serai_net_address()
-      guard serai_net_address_local(&address, path) == 0 else { throw Failure(reason: "the socket's path is too long") }
-      return address
+      do { return try SocketAddress(path: path) } catch { throw Failure(reason: "the socket's path is too long") }
     case .network(let host, let port):
       let found: [SocketAddress]
       do throws(RPCError) { found = try await Resolver.addresses(host, port) } catch {
         throw Failure(reason: error.message)
       }
-      guard !found.isEmpty else { throw Failure(reason: "\(host) has no address") }
-      return found[attempts % found.count].native
+      return found[attempts % found.count]
     }
   }
 
@@ -149,9 +146,9 @@ struct StatsdSink {
         rest = rest.dropFirst(sent)
         continue
       }
-      guard sent == -Int(EAGAIN) else { throw Failure(reason: "send: \(errnoName(Int32(-sent)))") }
+      guard sent == -Int(EAGAIN) else { throw Failure(reason: "send: \(Errno(rawValue: Int32(-sent)).name)") }
       // The socket is not on the reactor, so a full buffer is polled. Cancellation counts as a failure.
-      guard Metrics.now - began < limit, (try? await Task.sleep(for: .milliseconds(5))) != nil else {
+      guard Metrics.now - began < limit, await sleep(for: .milliseconds(5)) else {
         throw Failure(reason: "the receiver is too slow, or does not answer")
       }
     }

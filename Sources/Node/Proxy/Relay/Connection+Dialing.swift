@@ -1,3 +1,4 @@
+internal import Async
 internal import Linux
 internal import ProxyConfig
 
@@ -12,15 +13,13 @@ struct Dial {
   var isVerified: Bool = false
   /// Whether an instance of this round may do better in the next: it was unreachable, and did not refuse.
   var hasHope: Bool = false
-  var pauseNanoseconds: Int64 = 20_000_000
+  var backoff: Backoff = Backoff(first: .milliseconds(20), limit: .milliseconds(320), jitter: false)
   /// Why the last attempt failed.
   var problem: String = "it has no healthy instance"
 }
 
 /// Tries instances until one takes the connection. No byte of the caller is passed on before that.
 extension Connection {
-  private static let longestPause: Int64 = 320_000_000
-
   func beginDialing() {
     phase = .dialing
     dial.deadline = proxy.loop.time(in: route?.connectNanoseconds ?? 0)
@@ -124,11 +123,12 @@ extension Connection {
         note("\(error.errno)", isRefusal: false)
       }
     }
+    let retry: Int64 = now + Int64(dial.backoff.next().nanoseconds)
     // Only the caller's side waits for an instance: the callee's says at once that another should be tried.
-    guard route.direction == .upstream, dial.hasHope || dial.tried.isEmpty, now + dial.pauseNanoseconds < dial.deadline
+    guard route.direction == .upstream, dial.hasHope || dial.tried.isEmpty, retry < dial.deadline
     else { return giveUp() }
-    proxy.loop.setDeadline(now + dial.pauseNanoseconds, for: self)
-    (dial.tried, dial.hasHope, dial.pauseNanoseconds) = ([], false, min(dial.pauseNanoseconds * 2, Self.longestPause))
+    proxy.loop.setDeadline(retry, for: self)
+    (dial.tried, dial.hasHope) = ([], false)
   }
 
   private func giveUp() {

@@ -1,5 +1,5 @@
-internal import CNet
 internal import Linux
+internal import Net
 internal import ProxyConfig
 
 /// A caller's connection (`front`) and the one that the proxy makes for it (`back`).
@@ -17,7 +17,7 @@ final class Connection: DeadlineHandler {
 
   unowned let proxy: ProxyServer
   let front: Stream
-  let peer: serai_net_address
+  let peer: SocketAddress
   var back: Stream?
   var phase: Phase = .greeting
   var dial: Dial = Dial()
@@ -32,7 +32,7 @@ final class Connection: DeadlineHandler {
 
   private static let partingNanoseconds: Int64 = 2_000_000_000
 
-  init(_ front: Stream, from peer: serai_net_address, _ proxy: ProxyServer) {
+  init(_ front: Stream, from peer: SocketAddress, _ proxy: ProxyServer) {
     (self.front, self.peer, self.proxy) = (front, peer, proxy)
     front.connection = self
   }

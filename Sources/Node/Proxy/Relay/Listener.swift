@@ -1,6 +1,7 @@
 internal import CNet
 internal import Glibc
 internal import Linux
+internal import Net
 internal import ProxyConfig
 
 /// Where the proxy listens.
@@ -19,7 +20,7 @@ enum ListenAddress: Hashable, CustomStringConvertible {
 /// A listening socket. It stays open while the configuration changes around it.
 final class Listener: EventHandler, DeadlineHandler {
   /// Takes over an accepted socket.
-  var accepted: (Int32, serai_net_address) -> Void = { _, _ in }
+  var accepted: (Int32, SocketAddress) -> Void = { _, _ in }
   /// Is told when the process has no descriptor left.
   var exhausted: (Errno) -> Void = { _ in }
   private let socket: FileDescriptor
@@ -30,29 +31,32 @@ final class Listener: EventHandler, DeadlineHandler {
   private static let pauseNanoseconds: Int64 = 100_000_000
 
   init(_ place: ListenAddress, _ loop: EventLoop) throws(SystemError) {
-    func check(_ code: Int32, _ operation: String) throws(SystemError) {
-      if code < 0 { throw SystemError(operation, place.description, Errno(rawValue: -code)) }
-    }
-    var address = serai_net_address()
+    let socket: FileDescriptor
     switch place {
-    case .tcp(let given): address = try serai_net_address(given)
-    case .unix(let path, _):
-      try check(serai_net_address_local(&address, path), "bind")
-      // An earlier run has left it. If it cannot be removed, binding says so.
-      if (try? FileStatus.of(path, followLink: false))?.kind == .socket { _ = unlink(path) }
+    case .tcp(let address): socket = try SocketAddress(address).listen(backlog: 4096, prepare: Stream.tune)
+    case .unix(let path, let mode): socket = try Self.listen(at: path, mode: mode_t(mode & 0o777))
     }
-    let number: Int32 = serai_net_socket(serai_net_address_family(&address))
-    try check(number, "socket")
-    let socket = FileDescriptor(adopting: number)
-    try check(serai_net_set_option(number, SOL_SOCKET, SO_REUSEADDR, 1), "setsockopt")
-    if serai_net_address_family(&address) == AF_INET6 { try check(serai_net_accept_ipv4_too(number), "setsockopt") }
-    Stream.tune(number)
-    try check(serai_net_bind(number, &address), "bind")
-    if case .unix(let path, let mode) = place { try check(chmod(path, mode_t(mode & 0o777)) < 0 ? -errno : 0, "chmod") }
-    try check(serai_net_listen(number, 4096), "listen")
+    let number: Int32 = socket.number
     self.socket = socket
     self.loop = loop
-    try check(loop.watch(number, reading: true, writing: false, self) ? 0 : -ENOSPC, "epoll_ctl")
+    guard loop.watch(number, reading: true, writing: false, self) else {
+      throw SystemError("epoll_ctl", place.description, .noSpace)
+    }
+  }
+
+  private static func listen(at path: String, mode: mode_t) throws(SystemError) -> FileDescriptor {
+    func check(_ result: Int32) throws(SystemError) {
+      if result < 0 { throw SystemError("chmod", path, Errno(rawValue: errno)) }
+    }
+    let address: SocketAddress = try SocketAddress(path: path)
+    // An earlier run has left it. If it cannot be removed, binding says so.
+    if (try? FileStatus.of(path, followLink: false))?.kind == .socket { _ = unlink(path) }
+    // The file is made with the socket's mode less the umask, so it never has a wider one than it should.
+    let socket: FileDescriptor = try address.listen(backlog: 4096) { number throws(SystemError) in
+      try check(fchmod(number, mode))
+    }
+    try check(chmod(path, mode))
+    return socket
   }
 
   func handle(isReadable: Bool, isWritable: Bool) {
@@ -72,7 +76,7 @@ final class Listener: EventHandler, DeadlineHandler {
     var peer = serai_net_address()
     let number: Int32 = serai_net_accept(socket.number, &peer)
     if number >= 0 {
-      accepted(number, peer)
+      accepted(number, SocketAddress(peer))
     } else if [EMFILE, ENFILE, ENOMEM, ENOBUFS].contains(-number) {
       exhausted(Errno(rawValue: -number))
       loop.watch(socket.number, reading: false, writing: false, self)

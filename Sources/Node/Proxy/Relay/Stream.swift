@@ -1,6 +1,7 @@
 internal import CNet
 internal import Glibc
 internal import Linux
+internal import Net
 internal import ProxyConfig
 
 /// One of a connection's two sockets, with or without TLS. Its directions end separately.
@@ -42,14 +43,8 @@ final class Stream: EventHandler {
   static func connect(to target: MeshAddress, _ loop: EventLoop, _ context: SessionContext) throws(SystemError)
     -> Stream
   {
-    var address = try serai_net_address(target)
-    let number: Int32 = serai_net_socket(serai_net_address_family(&address))
-    guard number >= 0 else { throw SystemError("socket", "", Errno(rawValue: -number)) }
-    let stream = Stream(adopting: number, isConnecting: true, loop, context)
-    tune(number)
-    let code: Int32 = serai_net_connect(number, &address)
-    guard code == 0 || code == -EINPROGRESS else { throw SystemError("connect", "", Errno(rawValue: -code)) }
-    return stream
+    let socket: FileDescriptor = try SocketAddress(target).startDial(prepare: tune)
+    return Stream(adopting: socket.release(), isConnecting: true, loop, context)
   }
 
   /// Small writes go out at once, and a peer that has vanished is noticed. Accepted sockets inherit this.
@@ -67,8 +62,7 @@ final class Stream: EventHandler {
     guard let connection else { return }
     if isConnecting {
       isConnecting = false
-      let code: Int32 = serai_net_connect_result(number)
-      connection.backConnected(code == 0 ? nil : Errno(rawValue: -code))
+      connection.backConnected(pendingError(ofSocket: number))
     } else {
       if isWritable { sendBacklog() }
       if isReadable { connection.read(from: self) }
@@ -183,20 +177,14 @@ final class Stream: EventHandler {
   private func abandonOutput() { (backlog, taken, isShut) = ([], 0, true) }
 }
 
-extension serai_net_address {
+extension SocketAddress {
   init(_ address: MeshAddress) throws(SystemError) {
-    self.init()
-    guard let port = UInt16(exactly: address.port), serai_net_address_parse(&self, address.host, port) == 0 else {
+    guard let port = UInt16(exactly: address.port), let parsed = SocketAddress(host: address.host, port: port) else {
       throw SystemError("parse", address.text, .invalidArgument, advice: "it must be an IP address and a port")
     }
+    self = parsed
   }
 
   /// For the log.
-  var text: String {
-    var copy: serai_net_address = self
-    var host = [CChar](repeating: 0, count: 64)
-    serai_net_address_host(&copy, &host, 64)
-    let name = String(decoding: host.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
-    return name.isEmpty ? "local" : hostPort(name, serai_net_address_port(&copy))
-  }
+  var text: String { ip == nil ? "local" : description }
 }

@@ -1,6 +1,7 @@
 internal import CCurl
 internal import Glibc
 internal import Linux
+internal import Net
 
 /// One libcurl transfer, set up from a request. Owns the C handle and what it points to.
 ///
@@ -60,12 +61,15 @@ struct CurlHandle: ~Copyable {
     throws(HTTPClientError)
   {
     var url = request.url
-    if let name = configuration.tls.serverName, url.hasPrefix("https://"), let target = target(of: url) {
+    let parts: URLParts = URLParts(url, anySlashes: true)
+    let place: (host: String, port: String?)? = HostPort.split(parts.hostAndPort)
+    if let name = configuration.tls.serverName, url.hasPrefix("https://"), let place, !place.host.isEmpty {
       // libcurl takes the name for SNI and verification from the URL: so the URL gets the name, the connection the host.
-      url = "https://\(name):\(target.port)" + pathAndQuery(of: url)
-      connectTo = serai_curl_slist_append(nil, "\(name):\(target.port):\(target.host):\(target.port)")
+      let port: String = place.port.flatMap { $0.isEmpty ? nil : $0 } ?? "443"
+      url = "https://\(name):\(port)" + parts.tail
+      connectTo = serai_curl_slist_append(nil, "\(name):\(port):\(hostPort(place.host, port))")
       set(CURLOPT_CONNECT_TO, connectTo)
-      if let user = target.userInfo { try set(CURLOPT_USERPWD, user) }
+      if let user = parts.userInfo { try set(CURLOPT_USERPWD, user) }
     }
     try set(CURLOPT_URL, url)
     guard serai_curl_allow_only_http(pointer) == CURLE_OK else {
@@ -85,7 +89,7 @@ struct CurlHandle: ~Copyable {
     if request.acceptsCompression { try set(CURLOPT_ACCEPT_ENCODING, "gzip") }
     if let path = configuration.unixSocketPath { try set(CURLOPT_UNIX_SOCKET_PATH, path) }
     // A proxy of the environment must not get what is meant for this host.
-    if !configuration.usesProxy || configuration.unixSocketPath != nil || isLoopback(authority(of: request.url)) {
+    if !configuration.usesProxy || configuration.unixSocketPath != nil || isLoopback(parts.hostAndPort) {
       try set(CURLOPT_NOPROXY, "*")
     }
     if !configuration.keepsConnections {
@@ -112,10 +116,8 @@ struct CurlHandle: ~Copyable {
         .other, "a session token cannot be signed by this host's libcurl: install 7.86 or later, or use a permanent key"
       )
     }
-    let authority = authority(of: url)
-    if !authority.hasSuffix("]"), let colon = authority.lastIndex(of: ":") {
-      headers["Host"] = String(authority[..<colon])
-    }
+    let authority: String = authority(of: url)
+    if let port = HostPort.split(authority)?.port { headers["Host"] = String(authority.dropLast(port.count + 1)) }
   }
 
   private func setUp(_ tls: HTTPClientConfiguration.TLS) throws(HTTPClientError) {
@@ -198,21 +200,4 @@ func isLoopback(_ authority: String) -> Bool {
   let host = String(authority.prefix { $0 != ":" })
   if equalsIgnoringASCIICase(host, "localhost") { return true }
   return host.hasPrefix("127.") && host.allSatisfy { $0 == "." || ("0"..."9").contains($0) }
-}
-
-private func target(of url: String) -> (host: String, port: String, userInfo: String?)? {
-  let authority = authority(of: url)
-  let rest = url.dropFirst("https://".count).prefix { $0 != "/" && $0 != "?" && $0 != "#" }
-  let user = rest.lastIndex(of: "@").map { String(rest[..<$0]) }
-  if authority.hasPrefix("["), let end = authority.firstIndex(of: "]") {
-    let port = authority[authority.index(after: end)...].drop { $0 == ":" }
-    return (String(authority[...end]), port.isEmpty ? "443" : String(port), user)
-  }
-  let parts = authority.split(separator: ":")
-  guard let host = parts.first else { return nil }
-  return (String(host), parts.count > 1 ? String(parts[1]) : "443", user)
-}
-
-private func pathAndQuery(of url: String) -> Substring {
-  url.dropFirst("https://".count).drop { $0 != "/" && $0 != "?" && $0 != "#" }
 }

@@ -1,5 +1,7 @@
 internal import CCurl
 internal import Glibc
+internal import Linux
+internal import Net
 
 /// Why a request got no response, or not all of it.
 public struct HTTPClientError: Error, Sendable, CustomStringConvertible {
@@ -141,25 +143,17 @@ public struct HTTPClientError: Error, Sendable, CustomStringConvertible {
     case EACCES, EPERM:
       "not permitted to connect to \(server): the socket's file mode or a firewall forbids it"
     case 0: "no connection to \(server): is the address right?"
-    default: "no connection to \(server) (\(errnoName(number))): is the host up, and does the network reach it?"
+    default:
+      "no connection to \(server) (\(Errno(rawValue: number).name)): is the host up, and does the network reach it?"
     }
   }
 }
 
 /// The host and port of a URL, for messages and for the choice of a proxy.
-func authority(of url: String) -> String {
-  guard let start = url.utf8.firstIndex(of: UInt8(ascii: "/")) else { return url }
-  let rest = url[start...].drop { $0 == "/" }
-  let all = rest.prefix { $0 != "/" && $0 != "?" && $0 != "#" }
-  return String(all.split(separator: "@").last ?? all)
-}
+func authority(of url: String) -> String { URLParts(url, anySlashes: true).hostAndPort }
 
 /// The URL without `user:password@`: secrets don't belong in error messages.
 func withoutUserInfo(_ url: String) -> String {
-  let host = authority(of: url)
-  guard let start = url.firstIndex(of: "/") else { return url }
-  let slashes = url[start...].prefix { $0 == "/" }
-  let rest = url[slashes.endIndex...]
-  let end = rest.firstIndex { $0 == "/" || $0 == "?" || $0 == "#" } ?? rest.endIndex
-  return url[..<slashes.endIndex] + host + rest[end...]
+  let parts: URLParts = URLParts(url, anySlashes: true)
+  return parts.origin + parts.tail
 }

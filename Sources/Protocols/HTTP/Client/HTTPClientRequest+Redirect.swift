@@ -1,3 +1,5 @@
+internal import Net
+
 extension HTTPClientRequest {
   /// The request that follows a 301, 302 or 303 (RFC 9110 §15.4); nil for any other response.
   public func redirected(by status: HTTPStatus, _ responseHeaders: HTTPHeaders) -> HTTPClientRequest? {
@@ -8,7 +10,8 @@ extension HTTPClientRequest {
     next.url = resolved(location)
     next.method = method == .head ? .head : .get
     next.body = nil
-    if authority(of: next.url) != authority(of: url) {
+    let target: URLParts = URLParts(next.url, anySlashes: true)
+    if target.scheme == nil || target.hostAndPort != authority(of: url) {
       for name in ["Authorization", "Cookie", "Host"] { next.headers[name] = nil }
       next.signature = nil
     }
@@ -18,12 +21,10 @@ extension HTTPClientRequest {
   /// A reference as an absolute URL. libcurl removes the dot segments.
   private func resolved(_ reference: String) -> String {
     if reference.prefix(while: { !"/?#".contains($0) }).contains(":") { return reference }
-    let scheme = url.prefix { $0 != ":" }
-    if reference.hasPrefix("//") { return "\(scheme):\(reference)" }
-    let origin = "\(scheme)://\(authority(of: url))"
-    if reference.hasPrefix("/") { return origin + reference }
-    let path = withoutUserInfo(url).dropFirst(origin.count).prefix { $0 != "?" && $0 != "#" }
-    if reference.hasPrefix("?") { return origin + path + reference }
-    return origin + (path.lastIndex(of: "/").map { String(path[...$0]) } ?? "/") + reference
+    let base: URLParts = URLParts(url, anySlashes: true)
+    if reference.hasPrefix("//") { return "\(base.scheme ?? "http"):\(reference)" }
+    if reference.hasPrefix("/") { return base.origin + reference }
+    if reference.hasPrefix("?") { return base.origin + base.path + reference }
+    return base.origin + (base.path.lastIndex(of: "/").map { String(base.path[...$0]) } ?? "/") + reference
   }
 }

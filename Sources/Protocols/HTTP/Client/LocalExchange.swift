@@ -1,6 +1,7 @@
 internal import CNet
 internal import Glibc
 internal import Linux
+internal import Net
 
 /// One request to a server on this host, over plain HTTP: what nearly every command is, and all that libcurl and the
 /// libraries it brings would be loaded for. No name to look up, no proxy, no TLS, no redirection is left to follow.
@@ -14,7 +15,7 @@ struct LocalExchange: ~Copyable {
   /// Whether a request is one of these; if not, it is libcurl's.
   static func canDo(_ request: HTTPClientRequest, _ configuration: HTTPClientConfiguration) -> Bool {
     guard request.url.hasPrefix("http://"), request.maxRedirects == 0, !request.acceptsCompression,
-      request.signature == nil, !authorityPart(of: request.url).contains("@")
+      request.signature == nil, URLParts(request.url).userInfo == nil
     else { return false }
     // What libcurl would refuse or change in a URL is left to it.
     guard request.url.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F && $0 != UInt8(ascii: "#") }) else { return false }
@@ -30,69 +31,49 @@ struct LocalExchange: ~Copyable {
     head: (HTTPClientResponseHead) throws(HTTPClientError) -> Void,
     chunk: ([UInt8]) throws(HTTPClientError) -> Void
   ) throws(HTTPClientError) -> HTTPClientResponseHead {
-    var address = serai_net_address()
-    let result =
-      configuration.unixSocketPath.map { serai_net_address_local(&address, $0) }
-      ?? Self.address(of: request.url).map { serai_net_address_parse(&address, $0.host, $0.port) } ?? -EINVAL
-    let descriptor = result < 0 ? result : serai_net_socket(serai_net_address_family(&address))
-    guard descriptor >= 0 else { throw HTTPClientError(connecting: request, configuration, errno: -descriptor) }
-    var exchange = LocalExchange(request, configuration, FileDescriptor(adopting: descriptor))
-    try exchange.connect(to: &address)
+    var exchange = try LocalExchange(request, configuration)
     try exchange.send(try requestHead(request, configuration) + (request.body ?? []))
     return try exchange.receive(head, chunk)
   }
 
-  private init(
-    _ request: HTTPClientRequest, _ configuration: HTTPClientConfiguration, _ socket: consuming FileDescriptor
-  ) {
+  private init(_ request: HTTPClientRequest, _ configuration: HTTPClientConfiguration) throws(HTTPClientError) {
     self.request = request
     self.configuration = configuration
-    self.socket = socket
     deadline = request.timeout.map { UInt64(Clock.monotonicNanoseconds) &+ $0.nanoseconds }
+    socket = try Self.connect(request, configuration)
   }
 
-  private func connect(to address: inout serai_net_address) throws(HTTPClientError) {
-    var outcome = serai_net_connect(socket.number, &address)
-    if outcome == -EINPROGRESS {
-      let limit = UInt64(Clock.monotonicNanoseconds) &+ configuration.connectTimeout.nanoseconds
-      try wait(.writable, until: min(limit, deadline ?? .max))
-      outcome = serai_net_connect_result(socket.number)
+  private static func connect(_ request: HTTPClientRequest, _ configuration: HTTPClientConfiguration)
+    throws(HTTPClientError) -> FileDescriptor
+  {
+    let timeout: Duration = min(configuration.connectTimeout, request.timeout ?? configuration.connectTimeout)
+    do throws(SystemError) {
+      if let path = configuration.unixSocketPath { return try SocketAddress(path: path).dial(timeout: timeout) }
+      guard let address = address(of: request.url) else { throw SystemError("connect", "", .invalidArgument) }
+      let socket: FileDescriptor = try address.dial(timeout: timeout)
+      _ = serai_net_no_delay(socket.number)
+      return socket
+    } catch {
+      if error.errno == .timedOut { throw HTTPClientError(tooSlow: request, configuration) }
+      throw HTTPClientError(connecting: request, configuration, errno: error.errno.rawValue)
     }
-    guard outcome == 0 else { throw HTTPClientError(connecting: request, configuration, errno: -outcome) }
-    if configuration.unixSocketPath == nil { _ = serai_net_no_delay(socket.number) }
   }
 
   // MARK: The URL
 
-  private static func authorityPart(of url: String) -> Substring {
-    url.dropFirst("http://".count).prefix { $0 != "/" && $0 != "?" }
-  }
-
-  /// The numeric loopback address and port of a URL; nil for any other host.
-  private static func address(of url: String) -> (host: String, port: UInt16)? {
-    let authority = String(authorityPart(of: url))
-    guard isLoopback(authority) else { return nil }
-    var host = authority.prefix { $0 != ":" }
-    var rest = authority.dropFirst(host.count)
-    if authority.hasPrefix("[::1]") {
-      host = "::1"
-      rest = authority.dropFirst("[::1]".count)
-    }
-    // A name of /etc/hosts may mean something else than it says: libcurl looks it up.
-    guard host.first != "l", host.first != "L" else { return nil }
-    guard !rest.isEmpty else { return (String(host), 80) }
-    guard rest.first == ":", let port = UInt16(rest.dropFirst()) else { return nil }
-    return (String(host), port)
+  /// The numeric loopback address and port of a URL; nil for any other host. Even `localhost` is left to libcurl, for
+  /// /etc/hosts may give it another meaning.
+  private static func address(of url: String) -> SocketAddress? {
+    let authority: String = URLParts(url).hostAndPort
+    guard isLoopback(authority), let place = HostPort(authority, defaultPort: 80) else { return nil }
+    return SocketAddress(host: place.host, port: place.port)
   }
 
   private static func requestHead(_ request: HTTPClientRequest, _ configuration: HTTPClientConfiguration)
     throws(HTTPClientError) -> [UInt8]
   {
-    let rest = request.url.dropFirst("http://".count).drop { $0 != "/" && $0 != "?" }
-    let target = rest.hasPrefix("/") ? String(rest) : "/" + rest
-    var lines = [
-      "\(request.method) \(target) HTTP/1.1", "Host: \(authorityPart(of: request.url))", "Connection: close",
-    ]
+    let url: URLParts = URLParts(request.url)
+    var lines = ["\(request.method) \(url.requestTarget) HTTP/1.1", "Host: \(url.hostAndPort)", "Connection: close"]
     if request.headers["User-Agent"] == nil { lines.append("User-Agent: \(configuration.userAgent)") }
     if request.headers["Accept"] == nil { lines.append("Accept: */*") }
     if let body = request.body { lines.append("Content-Length: \(body.count)") }
@@ -117,7 +98,7 @@ struct LocalExchange: ~Copyable {
       case 1...:
         // A server that has answered before the body's end closes its side: the answer counts.
         if sent == -Int(EPIPE) || sent == -Int(ECONNRESET) { return }
-        throw broken(errnoName(Int32(-sent)))
+        throw broken(Errno(rawValue: Int32(-sent)).name)
       default: rest = rest.dropFirst(sent)
       }
     }
@@ -137,7 +118,7 @@ struct LocalExchange: ~Copyable {
         try wait(.readable, until: deadline)
         continue
       case Int(EINTR): continue
-      case 1...: throw broken(errnoName(Int32(-count)))
+      case 1...: throw broken(Errno(rawValue: Int32(-count)).name)
       default: break
       }
       let part: ResponseBodyReader.Part

@@ -23,8 +23,6 @@ public struct HTTPStatus: RawRepresentable, Hashable, Sendable, CustomStringConv
   public static let movedPermanently = HTTPStatus(301)
   /// Ask again elsewhere, with the same method.
   public static let temporaryRedirect = HTTPStatus(307)
-  /// The client's copy is still right.
-  public static let notModified = HTTPStatus(304)
   /// The request makes no sense as it is.
   public static let badRequest = HTTPStatus(400)
   /// The client has to say who it is.

@@ -1,6 +1,7 @@
 internal import CNet
 internal import Glibc
 internal import Linux
+internal import Net
 internal import Synchronization
 
 /// All open connections, and the one thread that accepts them and watches them for what the library does not: a peer that
@@ -213,7 +214,7 @@ final class ConnectionTable: Sendable {
   }
 
   private func meet(_ descriptor: Int32, _ address: inout serai_net_address, peer: String?, _ adopt: Adopt) {
-    let host = peer ?? hostText(&address)
+    let host = peer ?? SocketAddress(address).host
     let deadline = UInt64(Clock.monotonicNanoseconds) &+ headerTimeout
     let connection = state.withLock { state -> ServerConnection? in
       let count = state.perClient[host, default: 0] + 1
@@ -301,13 +302,5 @@ extension ConnectionTable.State {
     guard connections.removeValue(forKey: connection.id) != nil else { return }
     let left = perClient[connection.remoteAddress, default: 1] - 1
     perClient[connection.remoteAddress] = left > 0 ? left : nil
-  }
-}
-
-private func hostText(_ address: inout serai_net_address) -> String {
-  withUnsafeTemporaryAllocation(of: CChar.self, capacity: 64) { text in
-    guard let base = text.baseAddress else { return "" }
-    serai_net_address_host(&address, base, 64)
-    return String(cString: base)
   }
 }

@@ -1,14 +1,15 @@
+internal import Async
 internal import Synchronization
 
 /// The exchanges whose handlers run or whose responses are on their way; what a stopping server waits for.
 final class ExchangeTable: Sendable {
   private struct State {
     var active: [ObjectIdentifier: HandlerTask] = [:]
-    var waiters: [CheckedContinuation<Void, Never>] = []
     var stopping = false
   }
 
   private let state = Mutex(State())
+  private let emptied: Signal = Signal()
 
   /// False if the server is stopping: the exchange must not start its handler, or suspend its connection, any more.
   func began(_ exchange: HandlerTask) -> Bool {
@@ -23,38 +24,18 @@ final class ExchangeTable: Sendable {
   func stop() { state.withLock { $0.stopping = true } }
 
   func ended(_ exchange: HandlerTask) {
-    let waiters = state.withLock { state -> [CheckedContinuation<Void, Never>] in
+    let wasLast: Bool = state.withLock { state in
       state.active[ObjectIdentifier(exchange)] = nil
-      guard state.active.isEmpty else { return [] }
-      defer { state.waiters = [] }
-      return state.waiters
+      return state.active.isEmpty
     }
-    for waiter in waiters { waiter.resume() }
+    if wasLast { emptied.notify() }
   }
 
   var all: [HandlerTask] { state.withLock { Array($0.active.values) } }
 
   /// Waits until none is active, but no longer than `limit`. True if none is.
   func drained(within limit: Duration) async -> Bool {
-    if state.withLock({ $0.active.isEmpty }) { return true }
-    let timer = Task {
-      // Cancelled when the exchanges end first: then there is nobody left to wake.
-      try? await Task.sleep(for: limit)
-      let waiters = state.withLock { state in
-        defer { state.waiters = [] }
-        return state.waiters
-      }
-      for waiter in waiters { waiter.resume() }
-    }
-    await withCheckedContinuation { continuation in
-      let now = state.withLock { state in
-        if state.active.isEmpty { return true }
-        state.waiters.append(continuation)
-        return false
-      }
-      if now { continuation.resume() }
-    }
-    timer.cancel()
-    return state.withLock { $0.active.isEmpty }
+    // In a task of its own, so that a caller that is cancelled still gives the exchanges their time.
+    await Task { await emptied.wait(for: limit) { state.withLock { $0.active.isEmpty } } }.value
   }
 }

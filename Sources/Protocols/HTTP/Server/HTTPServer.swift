@@ -1,3 +1,4 @@
+internal import Async
 internal import CMicrohttpd
 internal import CNet
 internal import Glibc
@@ -163,7 +164,7 @@ final class ServerCore: Sendable {
     }
     upgrades.stop()
     let connections = connections
-    await onThread {
+    await BlockingPool.shared.run {
       // First the thread that could hand another connection over.
       connections.stop()
       serai_mhd_stop(daemon.pointer)
@@ -209,22 +210,6 @@ final class ServerCore: Sendable {
     return security.priorities.withCString { priorities in
       settings.priorities = priorities
       return serai_mhd_start(&settings)
-    }
-  }
-}
-
-/// Runs blocking work on a thread made for it.
-private func onThread(_ work: @escaping @Sendable () -> Void) async {
-  await withCheckedContinuation { continuation in
-    do throws(SystemError) {
-      try DetachedThread.start(named: "http-stop") {
-        work()
-        continuation.resume()
-      }
-    } catch {
-      // No thread to be had: late is worse than blocking one thread of the pool.
-      work()
-      continuation.resume()
     }
   }
 }

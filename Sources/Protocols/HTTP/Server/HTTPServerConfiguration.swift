@@ -86,7 +86,7 @@ public struct HTTPServerError: Error, Sendable, CustomStringConvertible {
 
   /// `bind 127.0.0.1:4646 failed: EADDRINUSE; …`.
   public var description: String {
-    let reason = errno == 0 ? "failed" : "failed: \(errnoName(errno))"
+    let reason = errno == 0 ? "failed" : "failed: \(Errno(rawValue: errno).name)"
     return "\(operation) \(object) \(reason); \(advice)"
   }
 }

@@ -1,5 +1,6 @@
-internal import CNet
 internal import Glibc
+internal import Linux
+internal import Net
 
 /// Opens listening sockets with errors that say what to do.
 enum ListenSocket {
@@ -7,30 +8,19 @@ enum ListenSocket {
   static func open(_ address: HTTPListenAddress) throws(HTTPServerError) -> (
     descriptor: Int32, bound: HTTPListenAddress
   ) {
-    var native = serai_net_address()
-    switch address {
-    case .tcp(let host, let port):
-      guard serai_net_address_parse(&native, host, port) == 0 else {
-        throw HTTPServerError(
-          operation: "listen on", object: address.description, errno: EINVAL,
-          advice: "give a numeric IPv4 or IPv6 address, such as 127.0.0.1 or ::")
+    let place: SocketAddress = try socketAddress(of: address)
+    if case .unix(let path, _) = address { try removeStaleSocket(path, place, address) }
+    do throws(SystemError) {
+      let socket: FileDescriptor = try place.listen { number throws(SystemError) in
+        // bind(2) gives the file the mode of the socket's inode, less the umask: so it never exists with a wider one.
+        guard case .unix(_, let mode) = address, fchmod(number, mode) != 0 else { return }
+        throw SystemError("fchmod of", "", Errno(rawValue: errno))
       }
-    case .unix(let path, _):
-      let result = serai_net_address_local(&native, path)
-      guard result == 0 else {
-        throw HTTPServerError(
-          operation: "listen on", object: address.description, errno: -result,
-          advice: "the path of a Unix socket has 1 to 107 bytes: choose a shorter one")
-      }
-      try removeStaleSocket(path, native, address)
-    }
-    let descriptor = serai_net_socket(serai_net_address_family(&native))
-    guard descriptor >= 0 else { throw failure("socket for", address, -descriptor) }
-    do throws(HTTPServerError) {
-      return (descriptor, try bindAndListen(descriptor, &native, address))
+      guard case .tcp(let host, _) = address else { return (socket.release(), address) }
+      let port: UInt16 = try SocketAddress(boundTo: socket.number).port
+      return (socket.release(), .tcp(host: host, port: port))
     } catch {
-      close(descriptor)
-      throw error
+      throw failure(error.socketAction, address, error.errno.rawValue)
     }
   }
 
@@ -40,33 +30,25 @@ enum ListenSocket {
     if case .unix(let path, _) = socket.bound { unlink(path) }
   }
 
-  private static func bindAndListen(
-    _ descriptor: Int32, _ native: inout serai_net_address, _ address: HTTPListenAddress
-  ) throws(HTTPServerError) -> HTTPListenAddress {
-    // Failing to set either only makes a restart slower or the wildcard narrower, which bind reports where it matters.
-    _ = serai_net_set_option(descriptor, SOL_SOCKET, SO_REUSEADDR, 1)
-    if serai_net_address_family(&native) == AF_INET6 { _ = serai_net_accept_ipv4_too(descriptor) }
-    var result: Int32
-    if case .unix(_, let mode) = address {
-      // bind(2) gives the file the mode of the socket's inode, less the umask: so it never exists with a wider one.
-      guard fchmod(descriptor, mode) == 0 else { throw failure("fchmod of", address, errno) }
-      result = serai_net_bind(descriptor, &native)
-    } else {
-      result = serai_net_bind(descriptor, &native)
+  private static func socketAddress(of address: HTTPListenAddress) throws(HTTPServerError) -> SocketAddress {
+    switch address {
+    case .tcp(let host, let port):
+      if let place = SocketAddress(host: host, port: port) { return place }
+      throw HTTPServerError(
+        operation: "listen on", object: address.description, errno: EINVAL,
+        advice: "give a numeric IPv4 or IPv6 address, such as 127.0.0.1 or ::")
+    case .unix(let path, _):
+      do { return try SocketAddress(path: path) } catch {
+        throw HTTPServerError(
+          operation: "listen on", object: address.description, errno: error.errno.rawValue,
+          advice: "the path of a Unix socket has 1 to 107 bytes: choose a shorter one")
+      }
     }
-    guard result == 0 else { throw failure("bind", address, -result) }
-    result = serai_net_listen(descriptor, 1024)
-    guard result == 0 else { throw failure("listen on", address, -result) }
-    guard case .tcp(let host, _) = address else { return address }
-    var bound = serai_net_address()
-    result = serai_net_socket_name(descriptor, &bound)
-    guard result == 0 else { throw failure("getsockname of", address, -result) }
-    return .tcp(host: host, port: serai_net_address_port(&bound))
   }
 
   /// A socket file whose server is gone refuses connections; bind would fail on it for ever.
   private static func removeStaleSocket(
-    _ path: String, _ native: serai_net_address, _ address: HTTPListenAddress
+    _ path: String, _ place: SocketAddress, _ address: HTTPListenAddress
   ) throws(HTTPServerError) {
     var status = stat()
     guard lstat(path, &status) == 0 else { return }
@@ -75,12 +57,11 @@ enum ListenSocket {
         operation: "listen on", object: address.description, errno: EEXIST,
         advice: "a file that is no socket is in the way: remove it or choose another path")
     }
-    var native = native
-    let probe = serai_net_socket(AF_UNIX)
-    guard probe >= 0 else { throw failure("socket for", address, -probe) }
-    defer { close(probe) }
-    guard serai_net_connect(probe, &native) == -ECONNREFUSED else { throw failure("bind", address, EADDRINUSE) }
-    unlink(path)
+    do throws(SystemError) { _ = try place.startDial() } catch {
+      if error.operation == "socket" { throw failure(error.socketAction, address, error.errno.rawValue) }
+      if error.errno == .connectionRefused { return _ = unlink(path) }
+    }
+    throw failure("bind", address, EADDRINUSE)
   }
 
   private static func failure(_ operation: String, _ address: HTTPListenAddress, _ number: Int32) -> HTTPServerError {
@@ -96,10 +77,4 @@ enum ListenSocket {
       }
     return HTTPServerError(operation: operation, object: address.description, errno: number, advice: advice)
   }
-}
-
-/// The symbolic name of an errno value: "EADDRINUSE".
-func errnoName(_ number: Int32) -> String {
-  guard let name = serai_net_errno_name(number) else { return "errno \(number)" }
-  return String(cString: name)
 }

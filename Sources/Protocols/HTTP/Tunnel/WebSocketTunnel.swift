@@ -1,3 +1,5 @@
+internal import Async
+
 /// Carries one TCP connection over a WebSocket; both ends run the same code.
 ///
 /// Binary messages hold the connection's bytes; an empty one only keeps proxies from timing out. The text message `eof`
@@ -70,7 +72,7 @@ public struct WebSocketTunnel: Sendable {
   /// Also notices that the other end has gone while delivery is stalled. A ping would not do: its answer would stall one
   /// direction behind the other.
   private func keepAlive() async -> Outcome {
-    while (try? await Task.sleep(for: Self.keepAliveInterval)) != nil {
+    while await sleep(for: Self.keepAliveInterval) {
       do { try await webSocket.send(.binary([])) } catch { break }
     }
     return .over

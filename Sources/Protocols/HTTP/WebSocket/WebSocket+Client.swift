@@ -1,7 +1,9 @@
+internal import Async
 internal import BaseEncoding
 internal import CCurl
 internal import Glibc
 internal import Linux
+internal import Net
 
 extension WebSocket {
   /// Opens a WebSocket to a server: libcurl connects (proxy, TLS, Unix socket and all), the rest is ours.
@@ -19,7 +21,9 @@ extension WebSocket {
       request.url = "http" + request.url.dropFirst(2)
     }
     let key = Base64.text((0..<16).map { _ in UInt8.random(in: .min ... .max) })
-    let connection = try await connectedHandle(request, configuration)
+    let connection: CurlConnection = try await BlockingPool.shared.run { [request] () throws(HTTPClientError) in
+      try CurlConnection(request, configuration)
+    }
     guard let loop = SocketLoop.shared else {
       throw HTTPClientError(
         .other,
@@ -39,32 +43,12 @@ extension WebSocket {
     }
   }
 
-  /// libcurl's connecting blocks: it has a thread for as long as that takes.
-  private static func connectedHandle(
-    _ request: HTTPClientRequest, _ configuration: HTTPClientConfiguration
-  ) async throws(HTTPClientError) -> CurlConnection {
-    let result = await withCheckedContinuation {
-      (continuation: CheckedContinuation<Result<CurlConnection, HTTPClientError>, Never>) in
-      do throws(SystemError) {
-        try DetachedThread.start(named: "ws-connect", stackBytes: 0) {
-          continuation.resume(
-            returning: Result { () throws(HTTPClientError) in try CurlConnection(request, configuration) })
-        }
-      } catch {
-        continuation.resume(
-          returning: .failure(HTTPClientError(.other, "no thread left to connect on: raise the limits (ulimit -u)")))
-      }
-    }
-    return try result.get()
-  }
-
   private static func handshake(_ request: HTTPClientRequest, _ key: String, _ configuration: HTTPClientConfiguration)
     -> [UInt8]
   {
-    let rest = request.url.drop { $0 != ":" }.dropFirst(3).drop { $0 != "/" && $0 != "?" }
-    let target = rest.hasPrefix("/") ? String(rest) : "/" + rest
+    let url: URLParts = URLParts(request.url, anySlashes: true)
     var lines = [
-      "GET \(target) HTTP/1.1", "Host: \(authority(of: request.url))", "Connection: Upgrade", "Upgrade: websocket",
+      "GET \(url.requestTarget) HTTP/1.1", "Host: \(url.hostAndPort)", "Connection: Upgrade", "Upgrade: websocket",
     ]
     lines += ["Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: \(key)"]
     if request.headers["User-Agent"] == nil { lines.append("User-Agent: \(configuration.userAgent)") }

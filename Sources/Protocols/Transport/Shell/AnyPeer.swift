@@ -1,3 +1,5 @@
+internal import Async
+
 extension RPCEndpoint {
   /// Connects to whichever of several peers answers first, in their order: the next one is asked when one has refused, and
   /// also when it has said nothing for a while. A host that is down says nothing, and three of them in a row would cost three
@@ -32,7 +34,7 @@ extension RPCEndpoint {
         }
         group.addTask {
           // Cancelled when nobody is waited for any more.
-          try? await Task.sleep(for: hedgeDelay)
+          await sleep(for: hedgeDelay)
           return .silent(number)
         }
       }

@@ -1,6 +1,7 @@
 internal import CNet
 internal import Glibc
 internal import Linux
+internal import Net
 internal import Synchronization
 
 /// The socket: readiness, bytes and time, on the reactor's thread.
@@ -92,9 +93,8 @@ extension RPCConnection: Pollable {
     // epoll says this with everything that comes; most often nothing waits for it.
     guard connecting || blocked else { return true }
     if connecting {
-      let result = serai_net_connect_result(socket.descriptor)
-      guard result == 0 else {
-        lost(.system("connecting to", remoteAddress, -result))
+      if let failure = pendingError(ofSocket: socket.descriptor) {
+        lost(.system("connecting to", remoteAddress, failure.rawValue))
         return false
       }
       state.withLock { $0.connecting = false }

@@ -1,4 +1,4 @@
-internal import CNet
+internal import Async
 internal import Glibc
 internal import Linux
 internal import Net
@@ -196,36 +196,24 @@ final class EndpointCore: Sendable {
       throw RPCError(
         .invalid, "\"\(host)\" is not a numeric IPv4 or IPv6 address to listen on, such as 127.0.0.1 or ::")
     }
-    var native = address.native
-    let descriptor = serai_net_socket(serai_net_address_family(&native))
-    guard descriptor >= 0 else { throw .system("socket for", address.description, -descriptor) }
-    let socket = Socket(owning: descriptor)
-    // A restart must not wait for the old connections' TIME_WAIT; where it fails, bind says so.
-    _ = serai_net_set_option(descriptor, SOL_SOCKET, SO_REUSEADDR, 1)
-    if serai_net_address_family(&native) == AF_INET6 { _ = serai_net_accept_ipv4_too(descriptor) }
-    var result = serai_net_bind(descriptor, &native)
-    guard result == 0 else { throw .system("bind", address.description, -result) }
-    result = serai_net_listen(descriptor, 1024)
-    guard result == 0 else { throw .system("listen on", address.description, -result) }
-    var bound = serai_net_address()
-    result = serai_net_socket_name(descriptor, &bound)
-    guard result == 0 else { throw .system("getsockname of", address.description, -result) }
+    let socket: Socket
+    let bound: SocketAddress
+    do throws(SystemError) {
+      socket = Socket(try address.listen())
+      bound = try SocketAddress(boundTo: socket.descriptor)
+    } catch {
+      throw .system(error.socketAction, address.description, error.errno.rawValue)
+    }
     let listener = try Listener(socket, on: reactor) { [self] in accepted($0, $1) }
     state.withLock { $0.listeners.append(listener) }
-    return SocketAddress(bound).port
+    return bound.port
   }
 
   func connect(_ address: SocketAddress, _ region: String?, _ timeout: Duration) async throws(RPCError) -> RPCConnection
   {
-    let deadline = ContinuousClock.now + timeout
-    var native = address.native
-    let descriptor = serai_net_socket(serai_net_address_family(&native))
-    guard descriptor >= 0 else { throw .system("socket for", address.description, -descriptor) }
-    let socket = Socket(owning: descriptor)
-    socket.tune(configuration.limits)
-    let result = serai_net_connect(descriptor, &native)
-    guard result == 0 || result == -EINPROGRESS else {
-      throw .system("connecting to", address.description, -result)
+    let socket: Socket
+    do throws(SystemError) { socket = Socket(try address.startDial(prepare: configuration.limits.tune)) } catch {
+      throw .system(error.socketAction, address.description, error.errno.rawValue)
     }
     let connection = try RPCConnection(
       endpoint: self, socket: socket, address: address, side: .initiator, region: region)
@@ -233,8 +221,7 @@ final class EndpointCore: Sendable {
     try connection.register()
     let timer = Task {
       // Cancelled as soon as the handshake is complete.
-      try? await Task.sleep(until: deadline)
-      guard !Task.isCancelled else { return }
+      guard await sleep(for: timeout), !Task.isCancelled else { return }
       connection.close(
         RPCError(.deadlineExceeded, "connecting to \(address.description) took longer than \(timeout): is the host up?")
       )
@@ -249,7 +236,7 @@ final class EndpointCore: Sendable {
   func accepted(_ socket: Socket, _ address: SocketAddress) {
     let host = address.host
     let limit = configuration.limits.maxConnectionsPerPeer
-    socket.tune(configuration.limits)
+    configuration.limits.tune(socket.descriptor)
     // It fails only without memory; the peer sees the connection closed.
     guard
       let connection = try? RPCConnection(
@@ -308,19 +295,7 @@ final class EndpointCore: Sendable {
     for connection in connections {
       connection.close(RPCError(.unavailable, "the agent at the other end is shutting down"))
     }
-    let reactor = reactor
-    await withCheckedContinuation { continuation in
-      do throws(SystemError) {
-        try DetachedThread.start(named: "rpc-stop") {
-          reactor.stop()
-          continuation.resume()
-        }
-      } catch {
-        // No thread to be had: late is worse than blocking one thread of the pool for a moment.
-        reactor.stop()
-        continuation.resume()
-      }
-    }
+    await BlockingPool.shared.run { [reactor] in reactor.stop() }
     // What still waited for its peer's last word, or for the reactor to see its end, ends here.
     for source in reactor.clear() { source.abandon() }
   }

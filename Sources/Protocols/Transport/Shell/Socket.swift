@@ -1,6 +1,6 @@
 internal import CNet
 internal import Glibc
-internal import Linux
+package import Linux
 internal import Net
 
 /// A stream socket that closes itself when its last user lets go: a thread that is just sending keeps it open, so that
@@ -10,16 +10,20 @@ package final class Socket: Sendable {
 
   package init(owning descriptor: Int32) { self.descriptor = descriptor }
 
+  package convenience init(_ socket: consuming FileDescriptor) { self.init(owning: socket.release()) }
+
   deinit { close(descriptor) }
 
   /// Sends the end of the stream; the peer may still send.
   package func finish() { shutdown(descriptor, Int32(SHUT_WR)) }
+}
 
+extension RPCLimits {
   /// Small frames go out at once, and a peer that is gone is noticed while data is on its way.
-  func tune(_ limits: RPCLimits) {
+  func tune(_ descriptor: Int32) {
     // Neither is needed for correctness; a kernel that refuses them is slower, no more.
     _ = serai_net_no_delay(descriptor)
-    let timeout = limits.pingInterval + limits.pingTimeout
+    let timeout = pingInterval + pingTimeout
     _ = serai_net_user_timeout(descriptor, Int32(clamping: timeout.nanoseconds / 1_000_000))
   }
 }
@@ -38,12 +42,6 @@ package enum OwnAddress {
   }
 }
 
-/// The symbolic name of an errno value: "ECONNREFUSED".
-package func errnoName(_ number: Int32) -> String {
-  guard let name = serai_net_errno_name(number) else { return "errno \(number)" }
-  return String(cString: name)
-}
-
 extension RPCError {
   /// A failed system call on an address, with what to do about it.
   static func system(_ operation: String, _ object: String, _ number: Int32) -> RPCError {
@@ -58,6 +56,6 @@ extension RPCError {
       case EMFILE, ENFILE: "no file descriptors left: raise the limit on open files (ulimit -n)"
       default: "see the manual page of the call"
       }
-    return RPCError(.unavailable, "\(operation) \(object) failed: \(errnoName(number)); \(advice)")
+    return RPCError(.unavailable, "\(operation) \(object) failed: \(Errno(rawValue: number).name); \(advice)")
   }
 }

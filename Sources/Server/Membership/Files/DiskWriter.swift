@@ -1,3 +1,4 @@
+internal import Async
 internal import Linux
 internal import Log
 internal import Synchronization
@@ -5,60 +6,30 @@ internal import Synchronization
 /// Writes small files on a thread of its own, so that a slow disk never makes this server look dead to the others. Of
 /// several contents of one file only the newest is written.
 final class DiskWriter: Sendable {
-  private struct State {
-    var pending: [(path: String, bytes: [UInt8])] = []
-    var runs = false
-    var waiters: [CheckedContinuation<Void, Never>] = []
-  }
-
-  private let state = Mutex(State())
+  private let pool: BlockingPool = BlockingPool(named: "gossip-disk", threads: 1)
+  private let pending: Mutex<[(path: String, bytes: [UInt8])]> = Mutex([])
   private let logger: Logger
 
   init(logger: Logger) { self.logger = logger }
 
   func write(_ path: String, _ bytes: [UInt8]) {
-    let start = state.withLock { state in
-      state.pending.removeAll { $0.path == path }
-      state.pending.append((path, bytes))
-      defer { state.runs = true }
-      return !state.runs
+    let isAdded: Bool = pending.withLock { pending in
+      let count: Int = pending.count
+      pending = pending.filter { $0.path != path } + [(path, bytes)]
+      return pending.count > count
     }
-    guard start else { return }
+    if isAdded { pool.submit { [self] in writeOldest() } }
+  }
+
+  /// Waits until everything given so far is on disk.
+  func flush() async { await pool.run {} }
+
+  private func writeOldest() {
+    let (path, bytes): (String, [UInt8]) = pending.withLock { $0.removeFirst() }
     do throws(SystemError) {
-      try DetachedThread.start(named: "gossip-disk") { [self] in run() }
+      try Files.replace(path, with: bytes, permissions: 0o600, durable: true)
     } catch {
-      logger.error("failed to start a writer thread: the file is unchanged", ("path", path), ("error", "\(error)"))
-      state.withLock { $0.runs = false }
-    }
-  }
-
-  /// Waits until everything is on disk.
-  func flush() async {
-    await withCheckedContinuation { continuation in
-      let idle = state.withLock { state in
-        if state.runs { state.waiters.append(continuation) }
-        return !state.runs
-      }
-      if idle { continuation.resume() }
-    }
-  }
-
-  private func run() {
-    while true {
-      let (next, waiters) = state.withLock {
-        state -> ((path: String, bytes: [UInt8])?, [CheckedContinuation<Void, Never>]) in
-        if !state.pending.isEmpty { return (state.pending.removeFirst(), []) }
-        state.runs = false
-        defer { state.waiters = [] }
-        return (nil, state.waiters)
-      }
-      for waiter in waiters { waiter.resume() }
-      guard let next else { return }
-      do throws(SystemError) {
-        try Files.replace(next.path, with: next.bytes, permissions: 0o600, durable: true)
-      } catch {
-        logger.error("failed to write a gossip state file", ("path", next.path), ("error", "\(error)"))
-      }
+      logger.error("failed to write a gossip state file", ("path", path), ("error", "\(error)"))
     }
   }
 }

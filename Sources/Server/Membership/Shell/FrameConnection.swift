@@ -1,6 +1,7 @@
 internal import CNet
 internal import Glibc
 internal import Linux
+internal import Net
 internal import Synchronization
 internal import Transport
 
@@ -90,10 +91,9 @@ final class FrameConnection: Pollable {
   func ready(_ events: UInt32, _ buffer: inout [UInt8]) -> Bool {
     guard let socket = state.withLock({ $0.socket }) else { return false }
     if state.withLock({ $0.connecting }) {
-      let result = serai_net_connect_result(socket.descriptor)
       guard events & (SERAI_NET_EPOLLOUT | SERAI_NET_EPOLLERR | SERAI_NET_EPOLLHUP) != 0 else { return false }
-      guard result == 0 else {
-        fail("connecting to \(address) failed: \(errnoName(-result))")
+      if let failure = pendingError(ofSocket: socket.descriptor) {
+        fail("connecting to \(address) failed: \(failure.name)")
         return false
       }
       state.withLock { $0.connecting = false }
@@ -111,7 +111,7 @@ final class FrameConnection: Pollable {
           count == 0
             ? "\(address) closed the connection: check that it is a gossip port with the same `encrypt` key "
               + "and version"
-            : "receiving from \(address) failed: \(errnoName(Int32(-count)))")
+            : "receiving from \(address) failed: \(Errno(rawValue: Int32(-count)).name)")
         return false
       }
       guard received(buffer[..<count]) else { return false }
@@ -164,7 +164,7 @@ final class FrameConnection: Pollable {
       }
       if result == -Int(EINTR) { continue }
       if result == -Int(EAGAIN) { return }
-      guard result >= 0 else { return fail("sending to \(address) failed: \(errnoName(Int32(-result)))") }
+      guard result >= 0 else { return fail("sending to \(address) failed: \(Errno(rawValue: Int32(-result)).name)") }
       state.withLock { $0.sent += result }
     }
     // The peer reads the answer, closes, and then so do we.

@@ -202,16 +202,12 @@ final class GossipDriver: Pollable {
     guard let address = SocketAddress(host: target.host, port: target.port) else {
       return failed(exchange, "\(target) is not a numeric address")
     }
-    var native = address.native
-    let descriptor = serai_net_socket(serai_net_address_family(&native))
-    guard descriptor >= 0 else { return failed(exchange, "socket failed: \(errnoName(-descriptor))") }
-    let socket = Socket(owning: descriptor)
-    let result = serai_net_connect(descriptor, &native)
-    guard result == 0 || result == -EINPROGRESS else {
-      return failed(exchange, "connecting to \(target) failed: \(errnoName(-result))")
+    let socket: Socket
+    do throws(SystemError) { socket = Socket(try address.startDial()) } catch {
+      return failed(exchange, "\(error.socketAction) \(target) failed: \(error.errno.name)")
     }
     let connection = FrameConnection(
-      socket, .asking(exchange: exchange), address: target.description, connecting: result != 0, driver: self)
+      socket, .asking(exchange: exchange), address: target.description, connecting: true, driver: self)
     state.withLock { $0.connections[ObjectIdentifier(connection)] = connection }
     connection.send(frame)
     if !connection.register() { connection.abandon() }

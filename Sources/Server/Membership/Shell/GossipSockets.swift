@@ -1,5 +1,6 @@
 internal import CNet
 internal import Glibc
+internal import Linux
 internal import Net
 internal import Transport
 
@@ -15,11 +16,9 @@ struct GossipSockets: Sendable {
     while true {
       tries -= 1
       do throws(MembershipError) {
-        let listener = try Self.bound(host, port, stream: true)
-        let chosen = try Self.port(of: listener)
-        packets = try Self.bound(host, chosen, stream: false)
-        self.listener = listener
-        self.port = chosen
+        let (listener, chosen): (Socket, UInt16) = try Self.bound(host, port, .stream)
+        packets = try Self.bound(host, chosen, .datagram).socket
+        (self.listener, self.port) = (listener, chosen)
         return
       } catch {
         // The port that TCP got may be taken for UDP.
@@ -28,45 +27,30 @@ struct GossipSockets: Sendable {
     }
   }
 
-  private static func bound(_ host: String, _ port: UInt16, stream: Bool) throws(MembershipError) -> Socket {
+  private static func bound(_ host: String, _ port: UInt16, _ kind: SocketKind) throws(MembershipError) -> (
+    socket: Socket, port: UInt16
+  ) {
     guard let address = SocketAddress(host: host, port: port) else {
       throw MembershipError(
         "\"\(host)\" is not a numeric IPv4 or IPv6 address for gossip to listen on (addresses.serf)")
     }
-    var native = address.native
-    let family = serai_net_address_family(&native)
-    let descriptor = stream ? serai_net_socket(family) : serai_net_datagram_socket(family)
-    guard descriptor >= 0 else { throw failure("socket for", address, -descriptor) }
-    let socket = Socket(owning: descriptor)
-    if stream { _ = serai_net_set_option(descriptor, SOL_SOCKET, SO_REUSEADDR, 1) }
-    if family == AF_INET6 { _ = serai_net_accept_ipv4_too(descriptor) }
-    if !stream {
+    do throws(SystemError) {
+      let socket: Socket = try kind == .stream ? Socket(address.listen(backlog: 128)) : Socket(address.bind(kind))
       // Bursts of news wait here while the thread is at something else; a smaller buffer only loses more of them.
-      _ = serai_net_set_option(descriptor, SOL_SOCKET, SO_RCVBUF, 2 << 20)
+      if kind == .datagram { _ = serai_net_set_option(socket.descriptor, SOL_SOCKET, SO_RCVBUF, 2 << 20) }
+      return (socket, try SocketAddress(boundTo: socket.descriptor).port)
+    } catch {
+      throw failure(error, at: address)
     }
-    var result = serai_net_bind(descriptor, &native)
-    guard result == 0 else { throw failure("bind", address, -result) }
-    if stream {
-      result = serai_net_listen(descriptor, 128)
-      guard result == 0 else { throw failure("listen on", address, -result) }
-    }
-    return socket
   }
 
-  private static func port(of socket: Socket) throws(MembershipError) -> UInt16 {
-    var native = serai_net_address()
-    let result = serai_net_socket_name(socket.descriptor, &native)
-    guard result == 0 else { throw MembershipError("getsockname of the gossip socket failed: \(errnoName(-result))") }
-    return SocketAddress(native).port
-  }
-
-  private static func failure(_ operation: String, _ address: SocketAddress, _ number: Int32) -> MembershipError {
+  private static func failure(_ error: SystemError, at address: SocketAddress) -> MembershipError {
     let advice =
-      switch number {
+      switch error.errno.rawValue {
       case EADDRINUSE: "another process is using the port: stop it, or configure another port (ports.serf)"
       case EADDRNOTAVAIL: "no interface of this host has that address: configure one that `ip address` shows"
       default: "see the manual page of the call"
       }
-    return MembershipError("\(operation) \(address.description) for gossip failed: \(errnoName(number)); \(advice)")
+    return MembershipError("\(error.socketAction) \(address) for gossip failed: \(error.errno.name); \(advice)")
   }
 }

@@ -2,6 +2,7 @@ import CNet
 import Codec
 import Glibc
 import Linux
+import Net
 import ProxyConfig
 import TestKit
 import Testing
@@ -21,8 +22,7 @@ final class Socket {
   /// Holds a port, which refuses connections unless it listens. A proxy can listen on it as well.
   static func bound(listening: Bool = true) throws -> Socket {
     let socket = Socket()
-    var address = serai_net_address()
-    serai_net_address_parse(&address, "127.0.0.1", 0)
+    var address = try #require(SocketAddress(host: "127.0.0.1", port: 0)).native
     try #require(serai_net_set_option(socket.number, SOL_SOCKET, SO_REUSEADDR, 1) == 0)
     try #require(serai_net_bind(socket.number, &address) == 0)
     if listening { try socket.listen() }
@@ -31,8 +31,7 @@ final class Socket {
 
   static func connected(to target: MeshAddress) throws -> Socket {
     let socket = Socket()
-    var address = serai_net_address()
-    serai_net_address_parse(&address, target.host, UInt16(target.port))
+    var address = try #require(SocketAddress(host: target.host, port: UInt16(target.port))).native
     let code = serai_net_connect(socket.number, &address)
     if code != 0 { throw SystemError("connect", target.text, Errno(rawValue: -code)) }
     return socket

@@ -2,6 +2,7 @@ import CNet
 import Codec
 import Glibc
 import Linux
+import Net
 import ProxyConfig
 import TestKit
 import Testing
@@ -178,8 +179,7 @@ import Testing
 
       #expect(try FileStatus.of(mesh.folder + "/api.sock").permissions == 0o660)
       let client = Socket(socket(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0))
-      var address = serai_net_address()
-      serai_net_address_local(&address, mesh.folder + "/api.sock")
+      var address = try SocketAddress(path: mesh.folder + "/api.sock").native
       try #require(serai_net_connect(client.number, &address) == 0)
       client.send("unix")
       #expect(try program.accept().text(4) == "unix")

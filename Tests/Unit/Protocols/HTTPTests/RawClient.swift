@@ -1,6 +1,7 @@
 import CNet
 import Glibc
 import Linux
+import Net
 import Testing
 
 @testable import HTTP
@@ -10,8 +11,7 @@ final class RawClient: Sendable {
   let descriptor: Int32
 
   init(port: UInt16) throws {
-    var address = serai_net_address()
-    try #require(serai_net_address_parse(&address, "127.0.0.1", port) == 0)
+    var address = try #require(SocketAddress(host: "127.0.0.1", port: port)).native
     descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
     let result = serai_net_connect(descriptor, &address)
     guard result == 0 else {
@@ -21,8 +21,7 @@ final class RawClient: Sendable {
   }
 
   init(path: String) throws {
-    var address = serai_net_address()
-    try #require(serai_net_address_local(&address, path) == 0)
+    var address = try SocketAddress(path: path).native
     descriptor = socket(AF_UNIX, Int32(SOCK_STREAM.rawValue), 0)
     try #require(serai_net_connect(descriptor, &address) == 0)
   }

@@ -1,6 +1,7 @@
 import CNet
 import Glibc
 import Linux
+import Net
 
 @testable import Transport
 
@@ -17,8 +18,7 @@ func offPool<Value: Sendable>(_ work: @escaping @Sendable () -> Value) async -> 
 
 /// Connects, sends bytes, reads until the end (or a first piece) and closes. Blocks, at most ten seconds a read.
 func conversation(_ port: UInt16, _ bytes: [UInt8], readToEnd: Bool = true) -> [UInt8] {
-  var address = serai_net_address()
-  guard serai_net_address_parse(&address, "127.0.0.1", port) == 0 else { return [] }
+  guard var address = SocketAddress(host: "127.0.0.1", port: port)?.native else { return [] }
   let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
   defer { close(descriptor) }
   var timeout = timeval(tv_sec: 10, tv_usec: 0)
