@@ -30,7 +30,10 @@ final class BridgeFirewall: Sendable {
     self.cleanup = cleanup
   }
 
-  private var rules: BridgeRules { BridgeRules(names: names, blocked: (try? settings.parsed().blocked) ?? []) }
+  /// An invalid setting refuses new attachments. It must not open the blocked networks to those that exist.
+  private var rules: BridgeRules {
+    BridgeRules(names: names, blocked: settings.blockedNetworks.compactMap { IPNetwork($0)?.subnet })
+  }
 
   /// Adds the rules of a new attachment, normally with one process for each address family.
   func add(_ record: AttachmentRecord) throws {
