@@ -6,7 +6,7 @@ public struct LogLine: Sendable {
   public var milliseconds: Int
   /// How grave it is.
   public var level: LogLevel
-  /// Dotted name of what speaks, "client.alloc_runner" for example.
+  /// Dotted name of the component that logs, "client.alloc_runner" for example.
   public var module: String
   /// What happened, in words, without the facts that `fields` carry.
   public var message: String

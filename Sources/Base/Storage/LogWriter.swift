@@ -61,13 +61,13 @@ public final class LogWriter: Sendable {
   /// `LogStore.write`: one change of the log, all of it or nothing.
   /// - Parameter epoch: what is written in one epoch rests on what was written in it before: after one that failed, all others
   ///   of its epoch are refused with `.conflict` and nothing of them is on disk.
-  /// - Parameter isHelped: the caller calls `help` soon, and nobody needs to be woken for it.
+  /// - Parameter runsInline: the caller calls `runInline` soon, and nobody needs to be woken for it.
   public func write(
-    truncateFrom: UInt64?, _ records: [LogRecord], _ hardState: HardState?, epoch: Int = 0, isHelped: Bool = false,
+    truncateFrom: UInt64?, _ records: [LogRecord], _ hardState: HardState?, epoch: Int = 0, runsInline: Bool = false,
     completion: @escaping @Sendable (Result<Void, StorageError>) -> Void
   ) {
     thread.write(
-      isHelped: isHelped,
+      runsInline: runsInline,
       { [self] store throws(StorageError) in
         guard failedEpoch.withLock({ $0 }) != epoch else {
           throw StorageError(
@@ -88,13 +88,13 @@ public final class LogWriter: Sendable {
       })
   }
 
-  /// Whether `help` would do a write that is queued now.
-  public var takesHelp: Bool { thread.takesHelp }
+  /// Whether `runInline` would do a write that is queued now.
+  public var canRunInline: Bool { thread.canRunInline }
 
   /// Does on the calling thread what is queued, with its completions, unless somebody else does or the disk is slow: to wake
   /// the storage thread takes a good part of the time that a fast disk needs.
   /// - Parameter block: runs what may take long, or returns false where nothing may.
-  public func help(_ block: (() -> Void) -> Bool) { thread.help(block) }
+  public func runInline(_ block: (() -> Void) -> Bool) { thread.runInline(block) }
 
   /// `LogStore.save(_:named:)`.
   public func save(

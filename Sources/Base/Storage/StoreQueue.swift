@@ -6,8 +6,8 @@ internal import Synchronization
 /// To wake a thread takes a good part of the time that a fast disk needs. So beside the thread that is there for it, a caller
 /// who can wait may do what he has just put here.
 final class StoreQueue<Store: TransactionalStore & ~Copyable>: Sendable {
-  /// Where the last work took longer than this, nobody helps.
-  private static var helpNanoseconds: Int64 { 2_000_000 }
+  /// Where the last work took longer than this, none runs inline.
+  private static var inlineNanoseconds: Int64 { 2_000_000 }
 
   private struct Waiting {
     var jobs: [StoreJob<Store>] = []
@@ -27,8 +27,8 @@ final class StoreQueue<Store: TransactionalStore & ~Copyable>: Sendable {
     }
 
     /// Whether a caller may do what is here: only writes, and quickly done as it seems.
-    var isForHelpers: Bool {
-      !isServed && !isCalled && lastWork < StoreQueue.helpNanoseconds
+    var canRunInline: Bool {
+      !isServed && !isCalled && lastWork < StoreQueue.inlineNanoseconds
         && jobs.allSatisfy { if case .write = $0 { true } else { false } }
     }
   }
@@ -40,26 +40,26 @@ final class StoreQueue<Store: TransactionalStore & ~Copyable>: Sendable {
 
   init(_ store: consuming Store) { service = Mutex(StoreService(store)) }
 
-  /// - Parameter isHelped: the caller calls `help` soon, and nobody needs to be woken for it.
+  /// - Parameter runsInline: the caller calls `runInline` soon, and nobody needs to be woken for it.
   /// - Returns: false when the queue is closed; the job is then not in it.
-  func put(_ job: StoreJob<Store>, isHelped: Bool) -> Bool {
+  func put(_ job: StoreJob<Store>, runsInline: Bool) -> Bool {
     let (isTaken, calls) = waiting.withLock { waiting in
       guard !waiting.isClosed else { return (false, false) }
       waiting.jobs.append(job)
-      return (true, !isHelped && waiting.callsThread())
+      return (true, !runsInline && waiting.callsThread())
     }
     if calls { wakeUp.signal() }
     return isTaken
   }
 
-  /// Whether `help` would do a write that is put here now.
-  var takesHelp: Bool { waiting.withLock { $0.isForHelpers } }
+  /// Whether `runInline` would do a write that is put here now.
+  var canRunInline: Bool { waiting.withLock { $0.canRunInline } }
 
   /// Does what is here on the calling thread if nobody else does it, it is only writes, and those are quick; else sees to it
   /// that the thread does.
   /// - Parameter block: runs what may take long, or returns false where nothing may.
-  func help(_ block: (() -> Void) -> Bool) {
-    if waiting.withLock({ !$0.jobs.isEmpty && $0.isForHelpers }) { _ = block { _ = work(isHelp: true) } }
+  func runInline(_ block: (() -> Void) -> Bool) {
+    if waiting.withLock({ !$0.jobs.isEmpty && $0.canRunInline }) { _ = block { _ = work(isInline: true) } }
     if waiting.withLock({ $0.callsThread() }) { wakeUp.signal() }
   }
 
@@ -84,10 +84,10 @@ final class StoreQueue<Store: TransactionalStore & ~Copyable>: Sendable {
   private enum Work { case none, done, stopped }
 
   /// Does everything that is here, unless somebody else is at work.
-  private func work(isHelp: Bool = false) -> Work {
+  private func work(isInline: Bool = false) -> Work {
     let jobs = waiting.withLock { waiting in
       // Something else may have come since the helper looked.
-      if isHelp, !waiting.isForHelpers { return [StoreJob<Store>]() }
+      if isInline, !waiting.canRunInline { return [StoreJob<Store>]() }
       waiting.isCalled = false
       if waiting.isServed { return [] }
       waiting.isServed = !waiting.jobs.isEmpty

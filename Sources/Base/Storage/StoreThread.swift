@@ -24,26 +24,26 @@ final class StoreThread<Store: TransactionalStore & ~Copyable>: Sendable {
   }
 
   /// Lets the thread finish what is queued and close the store.
-  deinit { _ = queue.put(.stop {}, isHelped: false) }
+  deinit { _ = queue.put(.stop {}, runsInline: false) }
 
-  private func submit(_ job: StoreJob<Store>, isHelped: Bool = false) {
-    guard !queue.put(job, isHelped: isHelped) else { return }
+  private func submit(_ job: StoreJob<Store>, runsInline: Bool = false) {
+    guard !queue.put(job, runsInline: runsInline) else { return }
     switch job {
     case .write(_, let refused), .read(_, let refused): refused(.closed(path))
     case .stop(let done): done()
     }
   }
 
-  /// `StoreQueue.takesHelp`.
-  var takesHelp: Bool { queue.takesHelp }
+  /// `StoreQueue.canRunInline`.
+  var canRunInline: Bool { queue.canRunInline }
 
-  /// `StoreQueue.help`.
-  func help(_ block: (() -> Void) -> Bool) { queue.help(block) }
+  /// `StoreQueue.runInline`.
+  func runInline(_ block: (() -> Void) -> Bool) { queue.runInline(block) }
 
   /// Queues a change. `completion` runs on the thread that made it, which waits for it: hand the result on, don't work there.
-  /// - Parameter isHelped: the caller calls `help` soon.
+  /// - Parameter runsInline: the caller calls `runInline` soon.
   func write<Value: Sendable>(
-    isHelped: Bool = false, _ body: @escaping @Sendable (inout Store) throws(StorageError) -> Value,
+    runsInline: Bool = false, _ body: @escaping @Sendable (inout Store) throws(StorageError) -> Value,
     completion: @escaping @Sendable (Result<Value, StorageError>) -> Void
   ) {
     submit(
@@ -51,7 +51,7 @@ final class StoreThread<Store: TransactionalStore & ~Copyable>: Sendable {
         { store throws(StorageError) in
           let value = try body(&store)
           return { error in completion(error.map { .failure($0) } ?? .success(value)) }
-        }, refused: { completion(.failure($0)) }), isHelped: isHelped)
+        }, refused: { completion(.failure($0)) }), runsInline: runsInline)
   }
 
   /// Queues a read; as `write`.

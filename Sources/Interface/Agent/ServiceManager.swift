@@ -12,8 +12,8 @@ struct ServiceManager: Sendable {
   let watchdogInterval: Duration?
   private let logger: Logger
 
-  /// Takes systemd's variables out of the environment, so that no child speaks for the agent. Call it while the process has
-  /// one thread.
+  /// Takes systemd's variables out of the environment, so that no child notifies in the agent's name. Call it while the
+  /// process has one thread.
   init(logger: Logger) {
     func take(_ name: String) -> String? {
       defer { unsetenv(name) }

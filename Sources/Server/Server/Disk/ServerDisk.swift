@@ -239,7 +239,7 @@ final class ServerDisk: Sendable {
     let messages = write.messages
     log.write(
       truncateFrom: write.truncateFrom, write.entries.map(LogRecord.init), write.hardState.map(Storage.HardState.init),
-      epoch: epoch, isHelped: isHelped
+      epoch: epoch, runsInline: isHelped
     ) { result in
       if case .failure(let error) = result { return completion(error) }
       if !messages.isEmpty { send(messages) }
@@ -247,11 +247,11 @@ final class ServerDisk: Sendable {
     }
   }
 
-  /// `LogWriter.takesHelp`.
-  var takesHelp: Bool { log.takesHelp }
+  /// `LogWriter.canRunInline`.
+  var takesHelp: Bool { log.canRunInline }
 
-  /// `LogWriter.help`.
-  func help(_ block: (() -> Void) -> Bool) { log.help(block) }
+  /// `LogWriter.runInline`.
+  func help(_ block: (() -> Void) -> Bool) { log.runInline(block) }
 
   private static let roomName = "room.tmp"
 

@@ -44,18 +44,18 @@ import Testing
 
   @Test func aCallerWhoCanWaitWritesHimself() throws {
     let scratch = try TemporaryFolder()
-    /// Writes an entry and offers to help. Returns whether this thread has written it.
+    /// Writes an entry and offers to run the write inline. Returns whether this thread has written it.
     func isWrittenHere(_ log: LogWriter, _ index: UInt64, mayBlock: Bool = true, taking time: Int64 = 0) -> Bool {
       let writer = Mutex<pthread_t>(0)
       let isWritten = Semaphore()
-      log.write(truncateFrom: nil, records(index...index), nil, isHelped: true) { result in
+      log.write(truncateFrom: nil, records(index...index), nil, runsInline: true) { result in
         if case .failure(let error) = result { Issue.record(error) }
         let end = Clock.monotonicNanoseconds + time
         while Clock.monotonicNanoseconds < end {}
         writer.withLock { $0 = pthread_self() }
         isWritten.signal()
       }
-      log.help { body in
+      log.runInline { body in
         if mayBlock { body() }
         return mayBlock
       }
