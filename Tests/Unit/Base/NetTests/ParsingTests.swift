@@ -12,7 +12,7 @@ import Testing
 
   @Test func bytesAreInNetworkOrder() {
     #expect(IPAddress("10.1.2.3")?.bytes == [10, 1, 2, 3])
-    #expect(IPAddress("100::2")?.value == 1 << 120 | 2)
+    #expect(IPAddress("100::2")?.value == 0x0100_0000_0000_0000_0000_0000_0000_0002 as UInt128)
     #expect(IPAddress("::ffff:10.1.2.3")?.unmapped == IPAddress("10.1.2.3"))
     #expect(IPAddress("1::ffff:10.1.2.3")?.unmapped.isIPv6 == true)
   }

@@ -206,6 +206,12 @@ import Testing
     #expect(try server.answers(neighbour.namespace, at: web.address, 80))
     #expect(try agent.reconcile(live: ["web", "neighbour"]) == ReconcileReport())
 
+    let subnet = host.settings.bridge.subnet
+    host.settings.bridge.subnet = "mistyped"
+    #expect(try host.agent().reconcile(live: ["web", "neighbour"]).restored == [])
+    #expect(try outside.isUnreachable(from: web.namespace, at: TestHost.remoteAddress, 80))
+
+    host.settings.bridge.subnet = subnet
     host.settings.bridge.blockedNetworks = []
     #expect(try host.agent().reconcile(live: ["web", "neighbour"]).restored.count == 1)
     #expect(try outside.answers(web.namespace, at: TestHost.remoteAddress, 80))

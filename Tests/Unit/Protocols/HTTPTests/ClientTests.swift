@@ -268,6 +268,20 @@ import Testing
   }
 
   @Test(arguments: [
+    ("/b", "http://a:1/b", true), ("b", "http://a:1/x/b", true), ("?q", "http://a:1/x/y?q", true),
+    ("http://a:1/b", "http://a:1/b", true), ("//b/a:1", "http://b/a:1", false), ("http://a:2", "http://a:2", false),
+    ("http://a:1@b/", "http://a:1@b/", false), ("http:///b", "http:///b", false), ("b:2/a:1", "b:2/a:1", false),
+    ("a:1/b", "a:1/b", false),
+  ])
+  func aRedirectKeepsCredentialsOnlyForTheSameHost(location: String, url: String, keeps: Bool) throws {
+    var (request, headers) = (HTTPClientRequest(url: "http://a:1/x/y?z"), HTTPHeaders())
+    (request.headers["Authorization"], headers["Location"]) = ("secret", location)
+    let next = try #require(request.redirected(by: HTTPStatus(302), headers))
+    #expect(next.url == url)
+    #expect((next.headers["Authorization"] != nil) == keeps)
+  }
+
+  @Test(arguments: [
     ("127.0.0.1:4646", true), ("localhost", true), ("LocalHost:1", true), ("[::1]:80", true),
     ("127.evil.example", false),
     ("10.0.0.1", false), ("[::2]:80", false), ("localhost.example", false),
