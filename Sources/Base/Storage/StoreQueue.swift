@@ -86,7 +86,7 @@ final class StoreQueue<Store: TransactionalStore & ~Copyable>: Sendable {
   /// Does everything that is here, unless somebody else is at work.
   private func work(isInline: Bool = false) -> Work {
     let jobs = waiting.withLock { waiting in
-      // Something else may have come since the helper looked.
+      // Something else may have come since the caller looked.
       if isInline, !waiting.canRunInline { return [StoreJob<Store>]() }
       waiting.isCalled = false
       if waiting.isServed { return [] }
