@@ -10,9 +10,13 @@ enum YAMLValue {
     do throws(YAMLError) {
       document = try YAMLDocument.read(text, limits: YAMLLimits(nesting: 200))
     } catch {
-      throw FunctionFailure("yaml: line \(error.line): \(error.problem)")
+      throw failure(error.problem, line: error.line)
     }
     return try document.map(value) ?? .nil
+  }
+
+  private static func failure(_ problem: String, line: Int) -> FunctionFailure {
+    FunctionFailure("the YAML is invalid in line \(line): \(problem)")
   }
 
   private static func value(_ node: YAMLNode) throws -> TemplateValue {
@@ -31,7 +35,7 @@ enum YAMLValue {
       if key.isMergeKey {
         for source in sources(node) {
           guard case .mapping(let more) = source.content else {
-            throw FunctionFailure("yaml: line \(node.line): map merge requires map or sequence of maps as the value")
+            throw failure("only maps can be merged with <<", line: node.line)
           }
           merged.merge(try mapping(more)) { first, _ in first }
         }
@@ -39,7 +43,7 @@ enum YAMLValue {
       }
       // Templates look keys up by their text, so it stays as written.
       guard case .scalar(let name, _) = key.content else {
-        throw FunctionFailure("yaml: line \(key.line): a key must be a scalar")
+        throw failure("a key must be a scalar", line: key.line)
       }
       own[ByteString(name)] = try value(node)
     }
@@ -62,11 +66,10 @@ enum YAMLValue {
       do throws(IllegalDigit) {
         return .string(ByteString(bytes: try Base64.decode(text)))
       } catch {
-        throw FunctionFailure("yaml: line \(node.line): !!binary value contains invalid base64 data")
+        throw failure("text with the tag !!binary must be base 64", line: node.line)
       }
     case ("int", _), ("float", _), ("bool", _), ("null", _):
-      throw FunctionFailure(
-        "yaml: line \(node.line): cannot decode `\(plain.description)` as a !!\(node.standardTag ?? "")")
+      throw failure("\(Quoting.quoted(plain)) does not fit its tag !!\(node.standardTag ?? "")", line: node.line)
     default: return .string(plain)
     }
   }

@@ -157,7 +157,6 @@ enum Runes {
   }
 
   /// An upper-case letter.
-  static func isUpper(_ rune: UInt32) -> Bool { category(rune) == .uppercaseLetter }
 
   /// A lower-case letter.
   static func isLower(_ rune: UInt32) -> Bool { category(rune) == .lowercaseLetter }

@@ -234,16 +234,4 @@ struct TableHost: TemplateHost {
       #expect("\(error)".contains(expected), "\(error)")
     }
   }
-
-  @Test func deniedFunctionsFail() throws {
-    var template = Template("t")
-    template.functions = FunctionSets.denying(["env"], in: Self.functions)
-    try template.parse(#"{{env "HOME"}}"#)
-    #expect(
-      throws: TemplateError.execution(
-        #"template "t", line 1, column 3: in <env "HOME">: function is disabled"#)
-    ) {
-      try template.render(.nil)
-    }
-  }
 }

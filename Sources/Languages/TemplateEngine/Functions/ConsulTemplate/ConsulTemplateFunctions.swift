@@ -18,15 +18,4 @@ extension FunctionSets {
     addPatterns(&table)
     return table.functions
   }()
-
-  /// Replaces functions by ones that fail with "function is disabled", as an operator's deny list wants.
-  public static func denying(
-    _ names: some Sequence<ByteString>, in functions: [ByteString: TemplateFunction]
-  ) -> [ByteString: TemplateFunction] {
-    var functions = functions
-    for name in names {
-      functions[name] = TemplateFunction([], variadic: .any) { _ in throw FunctionFailure("function is disabled") }
-    }
-    return functions
-  }
 }

@@ -27,7 +27,7 @@ extension FunctionSets {
     // These take values that are not strings.
     table.add("nomadService", [], variadic: .any) { call in
       guard call.arguments.count == 1 || call.arguments.count == 3 else {
-        throw FunctionFailure("expected arguments <service> or <count> <key> <service>")
+        throw FunctionFailure("expected a service, or a count, a key and a service")
       }
       let arguments = try call.arguments.map { ByteString(bytes: try call.textValue($0)) }
       return try call.rendering.resolve(TemplateDependency("nomadService", arguments)) ?? .list([])

@@ -59,7 +59,7 @@ extension FunctionSets {
     }
     table.add("dig", [], variadic: .any) { call in
       let count = call.arguments.count
-      guard count >= 3 else { throw FunctionFailure("dig needs at least three arguments") }
+      guard count >= 3 else { throw FunctionFailure("expected one or more keys, a default and a map") }
       var current = call.value(count - 1)
       for index in 0..<(count - 2) {
         guard case .map(let map) = current, map.elementType == .any else {
