@@ -85,8 +85,15 @@ public actor PluginManager {
   private func storedRecords() -> [(name: String, record: PluginRecord)] {
     let entries = (try? FileDescriptor.open(settings.stateDirectory, [.readOnly, .directory]).entries()) ?? []
     return entries.map(\.name).sorted().filter { $0.hasSuffix(".record") }.compactMap { file in
-      let record = try? Protobuf.decode(PluginRecord.self, from: Files.read("\(settings.stateDirectory)/\(file)"))
-      return record.map { (String(file.dropLast(".record".count)), $0) }
+      do {
+        let bytes: [UInt8] = try Files.read("\(settings.stateDirectory)/\(file)")
+        return (String(file.dropLast(".record".count)), try Protobuf.decode(PluginRecord.self, from: bytes))
+      } catch {
+        log.warn(
+          "failed to read a plugin's record: its earlier process may still run", (key: "file", value: file),
+          (key: "error", value: "\(error)"))
+        return nil
+      }
     }
   }
 
@@ -111,7 +118,7 @@ public actor PluginManager {
       throw PluginError("\(other.key) is the driver \"\(info.name)\" already: remove one of the two from plugin_dir")
     }
     let driver = ExternalDriver(
-      name: info.name, record: record, settings: settings, link: link, onChange: onChange, onEvent: onEvent)
+      name: info.name, record: record, settings: settings, link: link, log: log, onChange: onChange, onEvent: onEvent)
     externalDrivers[program] = driver
     return driver
   }

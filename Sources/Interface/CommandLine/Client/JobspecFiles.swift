@@ -7,7 +7,8 @@ struct JobspecFiles: FileAccess {
   let homeDirectory: String?
 
   init(environment: [String: String]) {
-    workingDirectory = (try? currentDirectory()) ?? "/"
+    // A directory that has no path any more, as when it was removed, must not be taken for another one.
+    workingDirectory = (try? currentDirectory()) ?? "/proc/self/cwd"
     homeDirectory = environment["HOME"].flatMap { $0.hasPrefix("/") ? $0 : nil }
   }
 

@@ -54,7 +54,7 @@ struct IsolatedTasks: Sendable {
       sandbox.deniedGroupIDs = settings.deniedGroupIDs
       try refuseRightsOfRoot(to: task, config)
     }
-    sandbox.deniedUserIDs += idsOfDeniedUsers()
+    sandbox.deniedUserIDs += try idsOfDeniedUsers()
     if writesLogs && sandbox.userNamespace == nil {
       // The job's own /etc/passwd may give its user any id.
       if !sandbox.deniedUserIDs.contains(0...0) { sandbox.deniedUserIDs.append(0...0) }
@@ -136,12 +136,16 @@ struct IsolatedTasks: Sendable {
   }
 
   /// The ids of the users on the denylist: a job may name a user by its id, too.
-  private func idsOfDeniedUsers() -> [ClosedRange<UInt32>] {
+  private func idsOfDeniedUsers() throws(DriverError) -> [ClosedRange<UInt32>] {
     var ids: [ClosedRange<UInt32>] = settings.deniedUsers.contains("root") ? [0...0] : []
     let others = settings.deniedUsers.filter { $0 != "root" && $0 != "Administrator" }
     if others.isEmpty { return ids }
-    // Without the file there are no such users.
-    let accounts = Accounts(passwd: (try? Files.read("/etc/passwd")) ?? [], group: [])
+    let accounts: Accounts
+    do throws(SystemError) { accounts = Accounts(passwd: try Files.read("/etc/passwd"), group: []) } catch {
+      // Without the file there are no such users. Any other failure would let a task have a denied id.
+      if error.errno == .noSuchFile { return ids }
+      throw DriverError(.system, "look up the users of user.denylist: \(error)")
+    }
     ids += others.compactMap { accounts.account($0) }.map { $0.uid...$0.uid }
     return ids
   }

@@ -4,6 +4,7 @@ internal import Drivers
 internal import GRPC
 internal import Isolation
 internal import Linux
+internal import Log
 internal import Model
 internal import Synchronization
 
@@ -29,6 +30,7 @@ actor ExternalDriver: TaskDriver, PluginRole {
   private nonisolated let description: Mutex<(capabilities: Capabilities, schema: Spec?)>
   private let settings: PluginSettings
   private let drains: OutputDrains
+  private let log: Logger
   private let onChange: @Sendable () async -> Void
   private let onEvent: PluginManager.EventHandler
   private var connection: PluginConnection?
@@ -39,10 +41,10 @@ actor ExternalDriver: TaskDriver, PluginRole {
   private var tasks: [String: Known] = [:]
 
   init(
-    name: String, record: PluginRecord, settings: PluginSettings, link: SupervisorLink,
+    name: String, record: PluginRecord, settings: PluginSettings, link: SupervisorLink, log: Logger,
     onChange: @escaping @Sendable () async -> Void, onEvent: @escaping PluginManager.EventHandler
   ) {
-    (self.name, self.settings, self.onChange, self.onEvent) = (name, settings, onChange, onEvent)
+    (self.name, self.settings, self.log, self.onChange, self.onEvent) = (name, settings, log, onChange, onEvent)
     description = Mutex((record.capabilities ?? Capabilities(), record.taskSchema))
     drains = OutputDrains(driver: name, link: link, program: settings.supervisorPath)
   }
@@ -132,7 +134,7 @@ actor ExternalDriver: TaskDriver, PluginRole {
     } catch {
       // A plugin that has failed midway may have started something.
       if error is GRPCStatus, let id = tasks[handle.id]?.record.id {
-        _ = try? await connection.call(.driver, "DestroyTask", DestroyRequest(id: id, force: true))
+        await destroyTask(id, at: connection)
       }
       await forget(handle)
       throw error as? DriverError ?? failure("StartTask", error)
@@ -146,8 +148,8 @@ actor ExternalDriver: TaskDriver, PluginRole {
       let (cores, speed): (Int, Int) = await BlockingPool.shared.run { [settings] in settings.processor() }
       hostMHz = cores * speed
     }
-    var request: TaskConfig = await BlockingPool.shared.run { [hostMHz] in
-      TaskConfig(task, own, drain: handle.pid, hostMHz: hostMHz ?? 0)
+    var request: TaskConfig = try await BlockingPool.shared.run { [hostMHz] in
+      try TaskConfig(task, own, drain: handle.pid, hostMHz: hostMHz ?? 0)
     }
     request.config = config
     var record = TaskRecord(
@@ -192,7 +194,7 @@ actor ExternalDriver: TaskDriver, PluginRole {
     let connection: PluginConnection = try await currentConnection(within: limit)
     if tasks[handle.id]?.attachment?.connection !== connection {
       let stop: StopRequest? = tasks[handle.id]?.stop
-      tasks[handle.id]?.attachment = (connection, Task { await Self.introduce(record, to: connection, stop: stop) })
+      tasks[handle.id]?.attachment = (connection, Task { await introduce(record, to: connection, stop: stop) })
     }
     guard case .failure(let status) = await tasks[handle.id]?.attachment?.result.value else {
       return (connection, record.id)
@@ -201,7 +203,7 @@ actor ExternalDriver: TaskDriver, PluginRole {
     throw DriverError(status.isOutage ? .system : .unknownTask, failure("RecoverTask", status).message)
   }
 
-  private static func introduce(
+  private func introduce(
     _ record: TaskRecord, to connection: PluginConnection, stop: StopRequest?
   ) async -> Result<Void, GRPCStatus> {
     do throws(GRPCStatus) {
@@ -282,17 +284,17 @@ actor ExternalDriver: TaskDriver, PluginRole {
     tasks[handle.id]?.stop = request
     let (connection, _) = try await attach(handle)
     // A process that has only now been told of the task has got the request with it.
-    if attached === connection { Task { await Self.send(request, to: connection) } }
+    if attached === connection { Task { await self.send(request, to: connection) } }
   }
 
-  private static func send(_ request: StopRequest, to connection: PluginConnection) async {
+  private func send(_ request: StopRequest, to connection: PluginConnection) async {
     do {
       let timeout: Duration = .seconds(request.timeout?.seconds ?? 0) + PluginConnection.answerTime
       _ = try await connection.call(.driver, "StopTask", request, timeout: timeout)
     } catch {
       // A refused request to stop is followed by one to kill, and this is the last resort after that.
       guard request.signal == "SIGKILL", !error.isOutage else { return }
-      _ = try? await connection.call(.driver, "DestroyTask", DestroyRequest(id: request.id, force: true))
+      await destroyTask(request.id, at: connection)
     }
   }
 
@@ -340,7 +342,7 @@ actor ExternalDriver: TaskDriver, PluginRole {
     do throws(DriverError) {
       let (connection, id) = try await attach(handle, within: PluginConnection.answerTime)
       // The task has ended; a plugin that cannot let go of it must not hold up the next attempt.
-      _ = try? await connection.call(.driver, "DestroyTask", DestroyRequest(id: id, force: true))
+      await destroyTask(id, at: connection)
     } catch {
       if error.code != .unknownTask { throw error }
     }
@@ -349,13 +351,24 @@ actor ExternalDriver: TaskDriver, PluginRole {
 
   func endOrphan(_ attempt: String) async {
     let handle = TaskHandle(driver: name, id: attempt, pid: 0, startedAt: Timestamp(nanoseconds: 0))
-    if record(of: handle) != nil { try? await destroy(handle) }
+    guard record(of: handle) != nil else { return }
+    do { try await destroy(handle) } catch { warn("failed to end a task that no allocation has", attempt, error) }
+  }
+
+  private func destroyTask(_ id: String, at connection: PluginConnection) async {
+    do { _ = try await connection.call(.driver, "DestroyTask", DestroyRequest(id: id, force: true)) } catch {
+      warn("a driver failed to destroy a task, of which something may be left", id, error)
+    }
+  }
+
+  private func warn(_ message: String, _ task: String, _ error: any Error) {
+    log.warn(message, (key: "driver", value: name), (key: "task", value: task), (key: "error", value: "\(error)"))
   }
 
   private func forget(_ handle: TaskHandle) async {
     await drains.remove(handle)
     tasks.removeValue(forKey: handle.id)?.measuring?.cancel()
-    try? Files.remove(recordPath(handle.id))
+    do { try Files.remove(recordPath(handle.id)) } catch { warn("failed to remove a task's record", handle.id, error) }
   }
 }
 

@@ -32,7 +32,7 @@ extension TaskConfig {
 
   /// What the plugin is told about a task, less its `config` block. Blocks.
   /// - Parameter drain: the process that has the attempt's control group and, in mode `none`, its network namespace.
-  init(_ task: TaskStart, _ capabilities: Capabilities, drain: Int, hostMHz: Int) {
+  init(_ task: TaskStart, _ capabilities: Capabilities, drain: Int, hostMHz: Int) throws {
     self.init()
     let details: TaskDetails = task.details ?? TaskDetails()
     let attempt: String = String(task.attempt, radix: 16)
@@ -70,7 +70,7 @@ extension TaskConfig {
       let host: HostEntry? = task.network.hostname.map { HostEntry(name: $0, address: details.address) }
       network = NetworkIsolation(mode: 1, path: path, host: host)
     }
-    dns = task.network.resolverFile.flatMap { try? Files.readText($0) }.map { ResolverSettings(text: $0) }
+    dns = try task.network.resolverFile.map { ResolverSettings(text: try Files.readText($0)) }
   }
 }
 

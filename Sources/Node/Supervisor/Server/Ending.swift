@@ -149,7 +149,9 @@ extension SupervisorServer {
       wake(inMilliseconds: 10)
     } else if let events = task.memoryEvents {
       task.outOfMemorySince = nil
-      try? queue.modify(events.descriptor.number, [.readable, .oneShot], token: task.memoryToken)
+      logFailure(of: "task \(task.id): watch its memory again") {
+        try queue.modify(events.descriptor.number, [.readable, .oneShot], token: task.memoryToken)
+      }
     }
   }
 
@@ -184,7 +186,8 @@ extension SupervisorServer {
       let directory = runtime.task(id)
       guard let record = directory.readRecord(), record.spec.id == id, record.pid > 0 else {
         // A crash before the first record: the child, if there was one, has not got its go and ends.
-        try? directory.remove()
+        log("task \(id): it has no readable record, and is not adopted")
+        directory.discard()
         continue
       }
       let task = SupervisedTask(record: record, directory: directory, phase: .starting)
@@ -217,7 +220,7 @@ extension SupervisorServer {
       guard try Proc.startTime(pid: pid) == task.record.startTime else {
         throw SystemError("adopt", task.id, .noSuchProcess)
       }
-      try? task.openLogs()
+      logFailure(of: "task \(task.id): open its output again") { try task.openLogs() }
       task.process = OpenProcess(handle)
       task.phase = .running
       try watchProcess(of: task)

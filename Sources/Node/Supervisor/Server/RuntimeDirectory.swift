@@ -107,6 +107,8 @@ struct TaskDirectory {
   func readExit() -> TaskExit? { (try? Files.read(path + "/exit")).flatMap { try? TaskExit(decoding: $0) } }
 
   func remove() throws(SystemError) { try Files.removeTree(path) }
+  /// Removes the directory of what has not become a task. The next supervisor tries again.
+  func discard() { logFailure(of: "remove \(path)", remove) }
 }
 
 /// What the next supervisor needs to know of a task.

@@ -159,7 +159,7 @@ extension SupervisorServer {
         spare.token = try watch(spare.socket.socket.descriptor.number, .readable, .spare(spare))
       }
     } catch {
-      try? directory.remove()
+      directory.discard()
       removeLater(cgroup)
       throw error
     }
@@ -197,7 +197,7 @@ extension SupervisorServer {
     if (try? haveMountsChanged()) != false { replaceSpares() }
     let hostname = try? CurrentProcess.hostname()
     for spare in spares where spare.hostname != hostname { discard(spare) }
-    for spare in spares where !spare.isReady { hear(spare) }
+    for spare in spares where !spare.isReady { readReport(of: spare) }
     // Somebody may have ended one whose socket has not been looked at since.
     for spare in spares {
       let events = try? poll(spare.process.handle.descriptor, .readable, timeoutMilliseconds: 0)
@@ -236,7 +236,7 @@ extension SupervisorServer {
   }
 
   /// It has said something: that it is ready, or why it cannot be had; or it has ended.
-  func hear(_ spare: Spare) {
+  func readReport(of spare: Spare) {
     do {
       guard let message = try Self.nextReport(on: spare.socket.socket) else { return }
       if message.bytes == [Report.readyKind] {
@@ -247,7 +247,7 @@ extension SupervisorServer {
         log("prepare a child for the next task: \(report), ignoring")
       }
     } catch {
-      log("hear of a child that waits: \(error), ignoring")
+      log("read the report of a prepared child: \(error), ignoring")
     }
     discard(spare)
   }
@@ -260,7 +260,7 @@ extension SupervisorServer {
     try? spare.process.handle.signal(9)
     _ = try? poll(spare.process.handle.descriptor, .readable, timeoutMilliseconds: 1000)
     _ = try? spare.process.handle.reap()
-    try? spare.directory.remove()
+    spare.directory.discard()
     if let prefix = spare.preparation.layersPrefix { staging.remove(prefix) }
     removeLater(spare.cgroup)
   }

@@ -28,6 +28,8 @@ final class Staging {
 
   private func removeAll(in directory: String, where isMeant: (String) -> Bool) {
     let entries = (try? FileDescriptor.open(directory, [.readOnly, .directory, .noFollow]).entries()) ?? []
-    for entry in entries where isMeant(entry.name) { try? Files.removeTree("\(directory)/\(entry.name)") }
+    for entry in entries where isMeant(entry.name) {
+      logFailure(of: "remove staged layers") { try Files.removeTree("\(directory)/\(entry.name)") }
+    }
   }
 }

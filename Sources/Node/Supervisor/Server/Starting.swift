@@ -91,7 +91,7 @@ extension SupervisorServer {
     tasks[task.id] = nil
     forget(task)
     removeLater(task.record.cgroup)
-    try? task.directory.remove()
+    task.directory.discard()
     throw SupervisorError(.system, "start task \(task.id): \(error)")
   }
 
@@ -202,7 +202,7 @@ extension SupervisorServer {
       log("task \(spec.id): hand it to a prepared child: \(error), starting it without one")
       if let task = tasks.removeValue(forKey: spec.id) { forget(task) }
       discard(spare)
-      try? directory.remove()
+      directory.discard()
       return nil
     }
   }
@@ -354,7 +354,9 @@ extension SupervisorServer {
     task.record.isRunning = true
     nameGroup(of: task)
     // Only what is nice to know changed since the record was written: an adopter looks at the process anyway.
-    if !task.record.notes.isEmpty { try? task.directory.write(task.record) }
+    if !task.record.notes.isEmpty {
+      logFailure(of: "task \(task.id): record its notes") { try task.directory.write(task.record) }
+    }
     if let starter = task.starter, let client = clients[starter.client] {
       send(.task(task.status), to: client, number: starter.request)
     }

@@ -228,3 +228,8 @@ func log(_ message: String) {
   // Nobody can be told that nobody can be told.
   try? stderr.writeAll(Array(line.utf8))
 }
+
+/// Runs a step whose failure does not stop the work, but which an operator should learn of.
+func logFailure(of step: @autoclosure () -> String, _ body: () throws -> Void) {
+  do { try body() } catch { log("\(step()): \(error)") }
+}

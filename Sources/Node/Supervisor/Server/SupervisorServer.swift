@@ -155,7 +155,7 @@ final class SupervisorServer {
     case .process(let task): processEnded(task)
     case .log(_, let stream): pump(stream, token: event.token)
     case .memory(let task): endIfKilledForMemory(task)
-    case .spare(let spare): hear(spare)
+    case .spare(let spare): readReport(of: spare)
     case .mounts: if areSparesOutdated { replaceSpares() }
     case .sessionReport(let session): readReports(of: session)
     case .sessionProcess(let session): processEnded(session)

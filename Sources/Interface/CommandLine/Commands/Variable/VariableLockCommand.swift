@@ -72,6 +72,12 @@ private struct VariableLockHolder {
       namespace: invocation.namespace(or: variable.namespace))
   }
 
+  private func release(_ variable: Variable) {
+    do { _ = try change(variable, "lock-release") } catch {
+      invocation.terminal.printError("Failed to release the lock, which will expire instead: \(error)")
+    }
+  }
+
   /// - Returns: the command's exit status, as shells tell it.
   func run(_ command: [String], usesShell: Bool, holding variable: Variable) throws -> Int32 {
     var holding = variable
@@ -81,7 +87,7 @@ private struct VariableLockHolder {
     do {
       child = try start(command, usesShell: usesShell)
     } catch {
-      _ = try? change(holding, "lock-release")
+      release(holding)
       throw error
     }
     let ttl = Nanoseconds(parsing: variable.lock?.ttl ?? "") ?? .seconds(15)
@@ -96,11 +102,7 @@ private struct VariableLockHolder {
         if let lost {
           throw CommandFailure("The lock on \"\(variable.path)\" was lost, the command was ended: \(lost)")
         }
-        do {
-          _ = try change(holding, "lock-release")
-        } catch {
-          invocation.terminal.printError("Failed to release the lock, which will expire instead: \(error)")
-        }
+        release(holding)
         return status.exitCode ?? 128 + (status.signal ?? 0)
       }
       let now = Clock.monotonicNanoseconds
