@@ -93,7 +93,7 @@ let modules: [Target] = [
   module("Languages/Cron"),
   module("Languages/RegularExpression"),
   module("Languages/HCL", ["BaseEncoding", "Digests", "RegularExpression", "YAML"]),
-  module("Languages/TemplateEngine", ["BaseEncoding", "Codec", "Digests", "RegularExpression", "TLS", "YAML"]),
+  module("Languages/TemplateEngine", ["BaseEncoding", "Codec", "Digests", "Net", "RegularExpression", "TLS", "YAML"]),
   module("Languages/FilterExpression", ["Codec", "RegularExpression"]),
   module("Languages/HCLSchema", ["Codec", "HCL"]),
   module("Languages/Jobspec", ["Codec", "HCL", "HCLSchema", "Model"]),
@@ -129,8 +129,8 @@ let modules: [Target] = [
   module("Node/ProxyConfig", ["Codec", "Linux"]),
   module("Node/Supervisor", ["Async", "Isolation", "Linux"]),
   module("Node/Artifact", ["AWS", "Async", "BaseEncoding", "CArchive", "CZ", "Digests", "HTTP", "Linux"]),
-  module("Node/Images", ["Artifact", "Async", "BaseEncoding", "CArchive", "Codec", "Digests", "HTTP", "Linux"]),
-  module("Node/Drivers", ["Async", "Codec", "Images", "Isolation", "Linux", "Model", "Supervisor"]),
+  module("Node/Images", ["Artifact", "Async", "BaseEncoding", "CArchive", "Codec", "Digests", "HTTP", "Linux", "Net"]),
+  module("Node/Drivers", ["Async", "Codec", "Images", "Isolation", "Linux", "Model", "Net", "Supervisor"]),
   module("Node/Devices", ["Async", "Codec", "Linux", "Model"]),
   module("Node/Proxy", ["Async", "CGnuTLS", "CNet", "CNghttp2", "Codec", "Linux", "Log", "Net", "ProxyConfig"]),
   module(
@@ -223,10 +223,10 @@ let modules: [Target] = [
   module(
     "Integrations/Login",
     ["Async", "BaseEncoding", "Codec", "Digests", "FilterExpression", "HTTP", "JWT", "Linux", "Model"]),
-  module("Integrations/AWS", ["Async", "Codec", "HTTP", "Linux"]),
-  module("Integrations/Cloud", ["AWS", "Async", "Codec", "HTTP", "JWT", "Linux", "RegularExpression"]),
-  module("Integrations/ConsulAPI", ["Async", "BaseEncoding", "Codec", "HTTP", "Linux", "Log", "Telemetry"]),
-  module("Integrations/VaultAPI", ["Async", "Codec", "HTTP"]),
+  module("Integrations/AWS", ["Async", "Codec", "HTTP", "Linux", "Net"]),
+  module("Integrations/Cloud", ["AWS", "Async", "Codec", "HTTP", "JWT", "Linux", "Net", "RegularExpression"]),
+  module("Integrations/ConsulAPI", ["Async", "BaseEncoding", "Codec", "HTTP", "Linux", "Log", "Net", "Telemetry"]),
+  module("Integrations/VaultAPI", ["Async", "Codec", "HTTP", "Net"]),
   module(
     "Integrations/LogForwarding",
     ["Async", "CNet", "Codec", "HTTP", "Linux", "Log", "Net", "Supervisor", "TLS", "Transport"]),
@@ -252,7 +252,7 @@ let modules: [Target] = [
     "Interface/CommandLine",
     [
       "Async", "CCommit", "Codec", "ConsulAPI", "HCL", "HCLSchema", "HTTP", "Images", "Jobspec", "Linux", "Model",
-      "Server", "TLS", "TemplateEngine", "VaultAPI",
+      "Net", "Server", "TLS", "TemplateEngine", "VaultAPI",
     ]),
 
   module("CNIPlugins", ["Codec", "Linux", "Net", "Netlink"], path: "cni-plugins/Plugins"),

@@ -1,3 +1,5 @@
+internal import Net
+
 /// How to reach AWS. What is nil is looked up as the AWS SDKs do.
 public struct AWSConfiguration: Sendable {
   /// By default from `AWS_REGION`, `AWS_DEFAULT_REGION`, the profile or the instance metadata.
@@ -26,7 +28,7 @@ public struct AWSConfiguration: Sendable {
         ? (isChina ? "api.amazonwebservices.com.cn" : "api.aws") : (isChina ? "amazonaws.com.cn" : "amazonaws.com")
       return "https://\(service.name).\(region).\(domain)/"
     }
-    return (given.contains("://") ? "" : "https://") + given + (given.hasSuffix("/") ? "" : "/")
+    return (URLParts(given).scheme == nil ? "https://" : "") + given + (given.hasSuffix("/") ? "" : "/")
   }
 }
 

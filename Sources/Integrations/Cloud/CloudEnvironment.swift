@@ -2,6 +2,7 @@ public import AWS
 internal import Codec
 internal import Glibc
 internal import Linux
+internal import Net
 
 /// What this machine and the agent's variables say about the cloud and its metadata services.
 public struct CloudEnvironment: Sendable {
@@ -33,11 +34,12 @@ public struct CloudEnvironment: Sendable {
   func metadataEndpoint(of cloud: CloudVendor) -> String? {
     if cloud == .aws { return InstanceMetadata.endpoint(AWSConfiguration(environment: variables), vendor: vendor) }
     let given: String? = cloud == .gce ? self["GCE_METADATA_HOST"] ?? self["GCE_ENV_URL"] : self["AZURE_ENV_URL"]
-    return given.map { Self.origin(of: $0.contains("://") ? $0 : "http://" + $0) }
+    return given.map { Self.origin(of: URLParts($0).scheme == nil ? "http://" + $0 : $0) }
       ?? (vendor == cloud ? Self.metadataAddress : nil)
   }
 
-  /// The scheme, host and port of a URL.
+  /// All of a URL before its path. It decides who gets a token, so unlike `URLParts.origin` it keeps user information and
+  /// whatever else another parser might take for the host.
   static func origin(of url: String) -> String {
     url.split(separator: "/", omittingEmptySubsequences: false).prefix(3).joined(separator: "/").lowercased()
   }

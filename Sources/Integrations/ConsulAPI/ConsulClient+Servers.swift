@@ -1,4 +1,6 @@
 internal import Codec
+internal import Linux
+internal import Net
 
 extension ConsulClient {
   /// The key in the metadata of a server's services that names its region.
@@ -31,16 +33,11 @@ extension ConsulAddress {
   }
 
   /// `host:port`, with brackets around an IPv6 address.
-  public var authority: String { address.contains(":") ? "[\(address)]:\(port)" : "\(address):\(port)" }
+  public var authority: String { hostPort(address, port) }
 
   /// Reads `host`, `host:port`, `[host]:port` or a bare IPv6 address.
   public init(parsing text: String, defaultPort: Int) {
-    guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[colon...].dropFirst()),
-      case let host = text[..<colon], !host.contains(":") || host.hasPrefix("[") && host.hasSuffix("]")
-    else {
-      self.init(text.filter { $0 != "[" && $0 != "]" }, defaultPort)
-      return
-    }
-    self.init(String(host.filter { $0 != "[" && $0 != "]" }), Int(port))
+    let parsed: HostPort? = HostPort(text, defaultPort: UInt16(clamping: defaultPort))
+    self.init(parsed?.host ?? text, parsed.map { Int($0.port) } ?? defaultPort)
   }
 }

@@ -2,6 +2,7 @@ internal import Async
 internal import BaseEncoding
 public import Codec
 public import HTTP
+internal import Net
 internal import Synchronization
 
 /// Why Consul gave no usable answer.
@@ -69,7 +70,7 @@ public final class ConsulClient: Sendable {
   /// Sends nothing yet.
   public init(_ configuration: ConsulConfiguration) throws(ConsulError) {
     self.configuration = configuration
-    let scheme = configuration.usesTLS && !configuration.address.contains("://") ? "https://" : ""
+    let scheme = configuration.usesTLS && URLParts(configuration.address).scheme == nil ? "https://" : ""
     guard let address = try? HTTPAddress(parsing: scheme + configuration.address) else {
       throw ConsulError("\"\(configuration.address)\" is no address of Consul: write host:port, a URL or unix:///path")
     }

@@ -1,5 +1,6 @@
 public import Codec
 internal import HTTP
+internal import Net
 
 /// How one Vault cluster is reached: an agent's `vault` block, or the environment of `serai setup vault`.
 public struct VaultConfiguration: Record {
@@ -49,7 +50,7 @@ public struct VaultConfiguration: Record {
 
   /// The URL that paths are appended to, and the settings of the HTTP client.
   func connection() throws(VaultError) -> (base: String, settings: HTTPClientConfiguration) {
-    guard address.contains("://"), let parsed = try? HTTPAddress(parsing: address) else {
+    guard URLParts(address).scheme != nil, let parsed = try? HTTPAddress(parsing: address) else {
       throw VaultError("\"\(address)\" is no address of Vault: write a URL such as https://vault.example.com:8200")
     }
     func given(_ text: String) -> String? { text.isEmpty ? nil : text }

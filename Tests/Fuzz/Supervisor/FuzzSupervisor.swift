@@ -79,7 +79,7 @@ private func fuzzProc(_ text: String) {
 }
 
 private func fuzzCgroups(_ text: String) {
-  _ = CgroupLayout.find(mountinfo: text) { _ in text }
+  _ = CgroupLayout.find(in: Proc.mounts(in: text)) { _ in text }
   _ = CgroupFile.table(in: text)
   _ = CgroupFile.sum(text, key: "rbytes")
   _ = CgroupFile.pressure(text)

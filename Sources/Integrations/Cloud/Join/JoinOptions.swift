@@ -1,4 +1,5 @@
 internal import Codec
+internal import Net
 
 /// The `key=value` pairs of a `provider=` entry. Messages name keys only, since values may be secrets.
 struct JoinOptions {
@@ -37,8 +38,9 @@ struct JoinOptions {
   /// Removes a URL, and returns it without a slash at its end.
   mutating func takeURL(_ key: String, or fallback: String? = nil) throws(CloudError) -> String? {
     guard var url = take(key) ?? fallback else { return nil }
-    if !url.contains("://") { url = "https://" + url }
-    guard url.hasPrefix("https://") || url.hasPrefix("http://") else { throw CloudError("\(key) must be an HTTP URL") }
+    let parts: URLParts = URLParts(url)
+    if parts.scheme == nil, !parts.tail.contains(":/") { url = "https://" + url }
+    guard URLParts(url).isHTTP else { throw CloudError("\(key) must be an HTTP URL") }
     while url.hasSuffix("/") { url.removeLast() }
     return url
   }

@@ -1,4 +1,5 @@
 internal import Linux
+internal import Net
 
 /// Something that lists servers.
 protocol ServerFinder: Sendable {
@@ -48,9 +49,8 @@ public struct JoinSource: Sendable {
   /// The servers that the source lists now, as `host:port`.
   public func addresses(defaultPort: UInt16) async throws(CloudError) -> [String] {
     let found: [String] = try await finder.find().map { address in
-      let colons: Int = address.utf8.count { $0 == UInt8(ascii: ":") }
-      if colons == 1 || address.contains("]:") { return address }
-      return hostPort(address.filter { $0 != "[" && $0 != "]" }, port ?? defaultPort)
+      guard let (host, given) = HostPort.split(address), given == nil else { return address }
+      return hostPort(host, port ?? defaultPort)
     }
     return Set(found).sorted()
   }

@@ -1,5 +1,6 @@
 internal import Codec
 internal import HTTP
+internal import Net
 
 /// The agent's HTTP API on the calling thread: one request at a time, no thread of its own.
 struct APIClient: Sendable {
@@ -211,18 +212,19 @@ struct APIClient: Sendable {
     items += query.map { HTTPQuery.Item(name: $0.key, value: $0.value) }.sorted { $0.name < $1.name }
     if let region = settings.region { items.append(.init(name: "region", value: region)) }
     if let namespace = namespace ?? settings.namespace { items.append(.init(name: "namespace", value: namespace)) }
-    var base = try HTTPAddress(parsing: settings.address).base
-    if let auth = settings.httpAuth, let place = base.range(of: "://") {
+    var base: URLParts = URLParts(try HTTPAddress(parsing: settings.address).base)
+    if let auth = settings.httpAuth {
       let parts = auth.split(atASCII: ":", maxSplits: 1, omittingEmptySubsequences: false).map {
         String($0).pathEncoded
       }
-      base.insert(contentsOf: parts.joined(separator: ":") + "@", at: place.upperBound)
+      base.userInfo = parts.joined(separator: ":")
     }
     var headers: HTTPHeaders = [:]
     if let token = settings.token { headers["X-Nomad-Token"] = token }
     if body != nil { headers["Content-Type"] = "application/json" }
     let suffix = items.isEmpty ? "" : "?" + HTTPQuery(items).encoded
-    return HTTPClientRequest(method: method, url: base + path + suffix, headers: headers, body: body, timeout: timeout)
+    return HTTPClientRequest(
+      method: method, url: base.description + path + suffix, headers: headers, body: body, timeout: timeout)
   }
 
   private func configuration() throws(HTTPClientError) -> HTTPClientConfiguration {

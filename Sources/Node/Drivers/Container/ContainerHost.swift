@@ -66,8 +66,7 @@ extension ContainerHost {
     if try status.mountID != FileStatus.of(allocation).mountID, UserNamespace.problem(below: path) != nil {
       hostIDsReason = "the file system of \(path) cannot map ids"
     } else if isRecursive, status.kind == .directory, let real = try Files.readLink("/proc/self/fd/\(source.number)") {
-      let mounts = Proc.mounts(in: try Files.readText("/proc/self/mountinfo", limit: 64 << 20))
-      if mounts.contains(where: { $0.target.path(below: real)?.isEmpty == false }) {
+      if try Proc.mounts().contains(where: { $0.target.path(below: real)?.isEmpty == false }) {
         hostIDsReason = "\(path) has mounts below it"
       }
     }

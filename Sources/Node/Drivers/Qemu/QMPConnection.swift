@@ -1,6 +1,7 @@
 internal import Codec
 internal import Glibc
 internal import Linux
+internal import Net
 
 /// A connection in the QEMU Machine Protocol: one JSON object in each line. Blocks.
 ///
@@ -29,21 +30,7 @@ struct QMPConnection: ~Copyable {
   private init(in directory: String) throws(SystemError) {
     let file = try FileDescriptor.open(directory, [.path, .directory, .noFollow]).open(
       beneath: Self.socketName, [.path])
-    let type: UInt32 = SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue | SOCK_NONBLOCK.rawValue
-    let number: Int32 = Glibc.socket(AF_UNIX, Int32(type), 0)
-    guard number >= 0 else { throw SystemError("socket", Self.socketName, Errno(rawValue: errno)) }
-    let socket = FileDescriptor(adopting: number)
-    var address: sockaddr_un = sockaddr_un()
-    address.sun_family = sa_family_t(AF_UNIX)
-    // By descriptor, which also fits an address whatever the directory's length.
-    let path: String = "/proc/self/fd/\(file.number)"
-    withUnsafeMutableBytes(of: &address.sun_path) { $0.copyBytes(from: path.utf8) }
-    let result: Int32 = withUnsafePointer(to: &address) { pointer in
-      pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-        connect(number, $0, socklen_t(MemoryLayout<sockaddr_un>.size))
-      }
-    }
-    guard result == 0 else { throw SystemError("connect", Self.socketName, Errno(rawValue: errno)) }
+    let socket: FileDescriptor = try SocketAddress(socketFile: file).startDial()
     try file.close()
     self.socket = socket
   }

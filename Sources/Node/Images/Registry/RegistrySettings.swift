@@ -1,3 +1,5 @@
+internal import Net
+
 /// How a node reaches and trusts registries.
 public struct RegistrySettings: Sendable, Equatable {
   /// By registry, the URLs that are tried before it: `[scheme://]host[:port][/prefix]`.
@@ -15,7 +17,7 @@ public struct RegistrySettings: Sendable, Equatable {
   /// Checks the hosts and URLs.
   public func validate() throws(ImageError) {
     for entry in insecure where RegistryHost(parsing: entry) == nil {
-      guard RegistryHost(parsing: "localhost")?.isIn(entry) != nil else {
+      guard IPNetwork(entry) != nil else {
         throw ImageError(
           .invalid, "insecure registry \"\(entry)\": write a host, host:port or a network like 10.0.0.0/8")
       }
@@ -40,7 +42,9 @@ public struct RegistrySettings: Sendable, Equatable {
 
   func isInsecure(_ host: RegistryHost) -> Bool {
     insecure.contains { entry in
-      guard let listed = RegistryHost(parsing: entry) else { return host.isIn(entry) == true }
+      guard let listed = RegistryHost(parsing: entry) else {
+        return host.address.flatMap { IPNetwork(entry)?.contains($0) } == true
+      }
       return listed.name == host.name && (listed.port == nil || listed.port == host.port)
     }
   }
@@ -52,9 +56,9 @@ public struct RegistrySettings: Sendable, Equatable {
   }
 
   private func endpoint(_ url: String, repository: String, isMirror: Bool) throws(ImageError) -> RegistryEndpoint {
-    let scheme = ["https", "http"].first { url.after($0 + "://") != nil }
-    var path = (scheme.flatMap { url.after($0 + "://") } ?? url).byteSplit("/")
-    guard let host = RegistryHost(parsing: path.removeFirst()),
+    let parts: URLParts = URLParts(url)
+    let (scheme, path): (String?, [String]) = (parts.scheme, parts.tail.byteSplit("/"))
+    guard scheme == nil || parts.isHTTP, let host = RegistryHost(parsing: parts.authority),
       path.joined().utf8.allSatisfy({ $0.isLetterOrDigit || "._-".utf8.contains($0) })
     else { throw ImageError(.invalid, "mirror \"\(url)\": write https://host[:port][/prefix]") }
     let usual = host.isLoopback ? ["http", "https"] : isInsecure(host) ? ["https", "http"] : ["https"]

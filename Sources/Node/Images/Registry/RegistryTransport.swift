@@ -1,4 +1,5 @@
 internal import HTTP
+internal import Net
 
 /// Sends the requests of one pull and follows their redirects, within the rules on TLS and credentials.
 struct RegistryTransport: Sendable {
@@ -48,13 +49,13 @@ struct RegistryTransport: Sendable {
     let host: RegistryHost
 
     init(of url: String) throws(ImageError) {
-      let rest = url.after("https://") ?? url.after("http://") ?? ""
-      let authority = String(decoding: rest.utf8.prefix { !"/?#".utf8.contains($0) }, as: UTF8.self)
-      guard let host = RegistryHost(parsing: authority), url.utf8.allSatisfy({ $0 > 0x20 }) else {
+      let parts: URLParts = URLParts(url)
+      // No host has an "@", so a URL with user information is refused.
+      guard parts.isHTTP, let host = RegistryHost(parsing: parts.authority), url.utf8.allSatisfy({ $0 > 0x20 }) else {
         throw ImageError(.refused, "the registry refers to \"\(printable(url, limit: 80))\", which is not an HTTP URL")
       }
       self.host = host
-      isSecure = url.after("https://") != nil
+      isSecure = parts.scheme == "https"
     }
   }
 }

@@ -14,12 +14,11 @@ public enum CgroupLayout: Sendable, Equatable {
   /// The controllers this project uses.
   static let controllers = ["cpu", "cpuacct", "cpuset", "memory", "devices", "freezer", "blkio", "pids", "hugetlb"]
 
-  /// Finds the layout in the text of /proc/self/mountinfo. `unifiedControllers` gives the cgroup.controllers file of a
+  /// Finds the layout among the mounts of a host. `unifiedControllers` gives the cgroup.controllers file of a
   /// cgroup2 mount: without cpu, memory and pids in it the hierarchy is only the side of a hybrid layout.
   ///
   /// - Returns: nil when no cgroups are mounted.
-  public static func find(mountinfo: String, unifiedControllers: (String) -> String) -> CgroupLayout? {
-    let mounts = Proc.mounts(in: mountinfo)
+  public static func find(in mounts: [Proc.MountInfo], unifiedControllers: (String) -> String) -> CgroupLayout? {
     if let unified = mounts.first(where: { $0.type == "cgroup2" }) {
       let available = Set(unifiedControllers(unified.target).split(whereSeparator: \.isWhitespace).map(String.init))
       if available.isSuperset(of: ["cpu", "memory", "pids"]) { return .v2(unified.target) }
@@ -35,11 +34,10 @@ public enum CgroupLayout: Sendable, Equatable {
 
   /// The layout of this host.
   public static func ofThisHost() throws(SystemError) -> CgroupLayout {
-    let mountinfo = try Files.readText("/proc/self/mountinfo")
-    let found = find(mountinfo: mountinfo) { (try? Files.readText($0 + "/cgroup.controllers")) ?? "" }
+    let found = find(in: try Proc.mounts()) { (try? Files.readText($0 + "/cgroup.controllers")) ?? "" }
     guard let found else {
       throw SystemError(
-        "find cgroups", "/proc/self/mountinfo", .noSuchFile,
+        "find cgroups", "in the mount table", .noSuchFile,
         advice: "mount cgroup2 on /sys/fs/cgroup; under `ip netns exec`, which hides it, use `nsenter --net=…` instead")
     }
     return found

@@ -8,10 +8,9 @@ public struct TrackingHierarchy: Sendable, Equatable {
   /// The group of the process that was asked about, without a leading slash.
   public let group: String
 
-  /// Reads the texts of /proc/self/mountinfo and /proc/<pid>/cgroup.
-  public static func all(mountinfo: String, groups: String) -> [TrackingHierarchy] {
-    let mounts: [Proc.MountInfo] = Proc.mounts(in: mountinfo)
-    return groups.split(separator: "\n").compactMap { line in
+  /// - Parameter groups: the text of /proc/<pid>/cgroup.
+  public static func all(in mounts: [Proc.MountInfo], groups: String) -> [TrackingHierarchy] {
+    groups.split(separator: "\n").compactMap { line in
       let fields = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
       guard fields.count == 3 else { return nil }
       let mount: Proc.MountInfo? = mounts.first { mount in
@@ -24,7 +23,7 @@ public struct TrackingHierarchy: Sendable, Equatable {
 
   /// Those of this host, with the groups of a process: a number, or `self`.
   public static func all(ofProcess process: String = "self") throws(SystemError) -> [TrackingHierarchy] {
-    all(mountinfo: try Files.readText("/proc/self/mountinfo"), groups: try Files.readText("/proc/\(process)/cgroup"))
+    all(in: try Proc.mounts(), groups: try Files.readText("/proc/\(process)/cgroup"))
   }
 
   /// Whether the process is in the group at `path`, or below it.

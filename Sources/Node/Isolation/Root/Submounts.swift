@@ -14,7 +14,7 @@ extension Child {
   static func hostMountPoints() throws(SystemError) -> [[UInt8]] {
     var types: [[UInt8]: String] = [:]
     // Of several mounts on one path the last is visible.
-    for mount in Proc.mounts(in: try Files.readText("/proc/self/mountinfo", limit: 256 << 20)) {
+    for mount in try Proc.mounts() {
       types[Array(mount.target.utf8)] = mount.type
     }
     return types.filter { !hiddenFileSystems.contains($0.value) }.keys.sorted { $0.lexicographicallyPrecedes($1) }

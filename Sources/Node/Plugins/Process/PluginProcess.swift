@@ -33,7 +33,7 @@ struct PluginProcess: ProtoMessage {
 
   /// Moves it into a control group, in every hierarchy that has one of that path. Blocks.
   func join(cgroup: String) throws(SystemError) {
-    for mount in Proc.mounts(in: try Files.readText("/proc/self/mountinfo")) where mount.type.hasPrefix("cgroup") {
+    for mount in try Proc.mounts() where mount.type.hasPrefix("cgroup") {
       let file: String = "\(mount.target)/\(cgroup)/cgroup.procs"
       if Files.exists(file) { try Files.writeControl(file, "\(pid)") }
     }

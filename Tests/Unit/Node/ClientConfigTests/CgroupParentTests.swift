@@ -1,4 +1,5 @@
 import Isolation
+import Linux
 import Testing
 
 @testable import ClientConfig
@@ -31,11 +32,12 @@ import Testing
 
   @Test func theHybridLayoutHasTwoTrackingHierarchies() {
     let found = TrackingHierarchy.all(
-      mountinfo: """
-        3 1 0:3 / /sys/fs/cgroup/pids rw - cgroup cgroup rw,pids
-        4 1 0:4 / /sys/fs/cgroup/systemd rw - cgroup cgroup rw,xattr,name=systemd
-        5 1 0:5 / /sys/fs/cgroup/unified rw - cgroup2 cgroup2 rw
-        """, groups: "2:pids:/a\n1:name=systemd:/system.slice/serai.service\n0::/\n")
+      in: Proc.mounts(
+        in: """
+          3 1 0:3 / /sys/fs/cgroup/pids rw - cgroup cgroup rw,pids
+          4 1 0:4 / /sys/fs/cgroup/systemd rw - cgroup cgroup rw,xattr,name=systemd
+          5 1 0:5 / /sys/fs/cgroup/unified rw - cgroup2 cgroup2 rw
+          """), groups: "2:pids:/a\n1:name=systemd:/system.slice/serai.service\n0::/\n")
     #expect(
       found.map { "\($0.mount) \($0.group)" } == [
         "/sys/fs/cgroup/systemd system.slice/serai.service", "/sys/fs/cgroup/unified ",

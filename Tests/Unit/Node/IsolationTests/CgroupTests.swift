@@ -32,11 +32,12 @@ import Testing
     let v1 = CgroupLayout.v1([
       "cpu": "/sys/fs/cgroup/cpu,cpuacct", "cpuacct": "/sys/fs/cgroup/cpu,cpuacct", "memory": "/sys/fs/cgroup/memory",
     ])
-    #expect(CgroupLayout.find(mountinfo: hybrid) { _ in "hugetlb\n" } == v1)
+    #expect(CgroupLayout.find(in: Proc.mounts(in: hybrid)) { _ in "hugetlb\n" } == v1)
     let unified = "2 1 0:2 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n"
     #expect(
-      CgroupLayout.find(mountinfo: unified) { _ in "cpuset cpu io memory hugetlb pids\n" } == .v2("/sys/fs/cgroup"))
-    #expect(CgroupLayout.find(mountinfo: "") { _ in "" } == nil)
+      CgroupLayout.find(in: Proc.mounts(in: unified)) { _ in "cpuset cpu io memory hugetlb pids\n" }
+        == .v2("/sys/fs/cgroup"))
+    #expect(CgroupLayout.find(in: Proc.mounts(in: "")) { _ in "" } == nil)
   }
 
   @Test func weightsFollowTheAgreedFormula() {

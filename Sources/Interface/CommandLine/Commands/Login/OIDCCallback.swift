@@ -1,6 +1,7 @@
 internal import Codec
 internal import HTTP
 internal import Linux
+internal import Net
 internal import Synchronization
 
 /// The local web server to which a provider sends the browser back.
@@ -41,11 +42,9 @@ final class OIDCCallback: Sendable {
 
   /// Listens on `host:port`; port 0 takes a free one.
   init(address: String) throws {
-    guard let colon = address.lastIndex(of: ":"), let port = UInt16(address[colon...].dropFirst()),
-      colon != address.startIndex
+    guard let (host, digits) = HostPort.split(address), let port = UInt16(digits ?? ""), !host.isEmpty
     else { throw UsageError("-oidc-callback-addr must be <host>:<port>, such as localhost:4649, not \"\(address)\"") }
-    let host = String(address[..<colon])
-    let numeric: String = host == "localhost" ? "127.0.0.1" : host.filter { $0 != "[" && $0 != "]" }
+    let numeric: String = host == "localhost" ? "127.0.0.1" : host
     let mailbox = Mailbox()
     self.mailbox = mailbox
     do {
@@ -55,7 +54,7 @@ final class OIDCCallback: Sendable {
           await mailbox.respond(to: $0)
         })
       guard case .tcp(_, let bound)? = try server.start().first else { throw CommandFailure("no port was bound") }
-      redirectURI = "http://\(host):\(bound)\(Self.path)"
+      redirectURI = "http://\(hostPort(host, bound))\(Self.path)"
     } catch {
       throw CommandFailure(
         "failed to wait for the browser at \(address) (\(error)): choose another -oidc-callback-addr")

@@ -1,5 +1,5 @@
-internal import Glibc
 internal import Linux
+internal import Net
 
 /// The machines of a new cluster and the text of their configurations. Pure.
 struct ClusterPlan {
@@ -11,9 +11,9 @@ struct ClusterPlan {
     var isClient: Bool = false
 
     /// Nil for a DNS name.
-    var numericAddress: [UInt8]? { addressBytes(address) }
+    var numericAddress: IPAddress? { IPAddress(address) }
     var isLoopback: Bool {
-      address == "localhost" || address == "::1" || numericAddress?.count == 4 && address.hasPrefix("127.")
+      address == "localhost" || numericAddress?.isLoopback == true
     }
     var role: String { isServer ? "server" : "client" }
   }
@@ -46,7 +46,7 @@ struct ClusterPlan {
     let parts: [String] = entry.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
     let address: String = parts[parts.count - 1]
     let isAddress: Bool =
-      addressBytes(address).map { $0.contains { $0 != 0 } }
+      IPAddress(address).map { !$0.isUnspecified }
       ?? (Self.isName(address) && !address.allSatisfy { $0.isNumber || $0 == "." })
     guard isAddress else {
       throw UsageError("\"\(entry)\" is not [NAME=]ADDRESS, with the machine's IP address or DNS name and no port")
@@ -81,7 +81,7 @@ struct ClusterPlan {
   func configuration(of host: Host, directory: String, dataDirectory: String, gossipKey: String) -> String {
     func list(port: Int) -> String { servers.map { "\"\(hostPort($0.address, port))\"" }.joined(separator: ", ") }
     // A machine behind NAT does not have the address that the others know it by.
-    let bind: String = host.isLoopback ? host.address : host.numericAddress?.count == 16 ? "::" : "0.0.0.0"
+    let bind: String = host.isLoopback ? host.address : host.numericAddress?.isIPv6 == true ? "::" : "0.0.0.0"
     var blocks: [String] = [
       """
       name       = "\(host.name)"
@@ -135,11 +135,4 @@ struct ClusterPlan {
     let escapes: [(String, String)] = [("\\", "\\\\"), ("\"", "\\\""), ("\n", "\\n"), ("${", "$${"), ("%{", "%%{")]
     return "\"" + escapes.reduce(text) { $0.replacing($1.0, with: $1.1) } + "\""
   }
-}
-
-/// The 4 or 16 bytes of a numeric IP address; nil for other text.
-func addressBytes(_ text: String) -> [UInt8]? {
-  var bytes: [UInt8] = [UInt8](repeating: 0, count: 16)
-  if inet_pton(AF_INET, text, &bytes) == 1 { return Array(bytes.prefix(4)) }
-  return inet_pton(AF_INET6, text, &bytes) == 1 ? bytes : nil
 }

@@ -1,5 +1,6 @@
 internal import Codec
 internal import Linux
+internal import Net
 internal import TLS
 
 let setupCluster = Command(
@@ -62,7 +63,7 @@ private struct ClusterSetup {
       var subject = CertificateSubject(commonName: name, days: days, now: now)
       (subject.dnsNames, subject.addresses) = ([name, "localhost"], [[127, 0, 0, 1]])
       if let host, !["localhost", "127.0.0.1"].contains(host.address) {
-        if let bytes = host.numericAddress {
+        if let bytes = host.numericAddress?.bytes {
           subject.addresses.append(bytes)
         } else {
           subject.dnsNames.append(host.address)

@@ -1,5 +1,6 @@
 internal import Codec
 internal import Linux
+internal import Net
 internal import TLS
 
 let tlsCACreate = Command(
@@ -155,7 +156,7 @@ private func write(
 }
 
 private func address(_ text: String) throws(UsageError) -> [UInt8] {
-  if let bytes = addressBytes(text) { return bytes }
+  if let bytes = IPAddress(text)?.bytes { return bytes }
   throw UsageError("flag -additional-ipaddress is a numeric address, not \"\(text)\"")
 }
 

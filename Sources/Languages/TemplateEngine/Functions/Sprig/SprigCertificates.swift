@@ -1,4 +1,4 @@
-internal import Glibc
+internal import Net
 internal import TLS
 
 // Private keys and X.509 certificates. The random bits of keys and serial numbers come from GnuTLS, not from the host.
@@ -74,9 +74,7 @@ extension FunctionSets {
   }
 
   private static func address(_ text: String) throws -> [UInt8] {
-    let isVersion6 = text.utf8.contains(UInt8(ascii: ":"))
-    var bytes = [UInt8](repeating: 0, count: isVersion6 ? 16 : 4)
-    guard !text.utf8.contains(0), inet_pton(isVersion6 ? AF_INET6 : AF_INET, text, &bytes) == 1 else {
+    guard let bytes = IPAddress(text)?.bytes else {
       throw FunctionFailure(Quoting.quoted(ByteString(text)) + " is not an IP address")
     }
     return bytes
