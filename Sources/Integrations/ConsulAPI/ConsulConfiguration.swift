@@ -109,7 +109,7 @@ public struct ConsulConfiguration: Record {
   }
 
   /// Whether `address` is one of HTTPS.
-  public var speaksTLS: Bool { address.hasPrefix("https://") || usesTLS && !address.hasPrefix("http://") }
+  public var isHTTPS: Bool { address.hasPrefix("https://") || usesTLS && !address.hasPrefix("http://") }
 
   /// What keeps the block from working, each beginning with the option's name.
   public var problems: [String] {

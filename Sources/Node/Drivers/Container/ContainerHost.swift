@@ -41,8 +41,9 @@ extension ContainerHost {
     }
   }
 
-  private static func create(_ path: String, below firm: String?, _ settings: ContainerSettings) throws(SystemError) {
-    guard let firm, let relative = path.path(below: firm) else {
+  private static func create(_ path: String, below trusted: String?, _ settings: ContainerSettings) throws(SystemError)
+  {
+    guard let trusted, let relative = path.path(below: trusted) else {
       if Files.exists(path) { return }
       if ["docker.sock", "podman.sock"].contains(where: path.hasSuffix) {
         throw SystemError("mount", path, .noSuchFile, advice: "this node runs containers without a daemon to talk to")
@@ -53,7 +54,7 @@ extension ContainerHost {
       }
       return try Files.makeDirectories(path)
     }
-    var place = try FileDescriptor.open(firm, [.readOnly, .directory])
+    var place = try FileDescriptor.open(trusted, [.readOnly, .directory])
     if (try? place.open(beneath: relative, [.path, .noFollow])) != nil { return }
     for part in relative.pathSegments { place = try place.ensureDirectory(String(part)) }
   }

@@ -70,13 +70,13 @@ package final class ConsulBootstrapHook: TaskHook {
     var all: [String: String] = ["CONSUL_HTTP_ADDR": cluster.address]
     if context.plan.group.networks.first?.hasOwnNamespace == true {
       all["CONSUL_HTTP_ADDR"] = "unix://" + Self.socket("http", of: cluster, task)
-      if cluster.speaksTLS { all["CONSUL_TLS_SERVER_NAME"] = "localhost" }
+      if cluster.isHTTPS { all["CONSUL_TLS_SERVER_NAME"] = "localhost" }
     }
     if !cluster.tlsServerName.isEmpty { all["CONSUL_TLS_SERVER_NAME"] = cluster.tlsServerName }
     if !token.isEmpty { all["CONSUL_HTTP_TOKEN"] = token }
     let secrets: String = task.isIsolated ? "/secrets" : context.directory.task(task.name).secrets
     for file in Self.sharedFiles(of: cluster) { all[file.variable] = secrets + "/" + file.name }
-    if cluster.sharesTLS, cluster.speaksTLS {
+    if cluster.sharesTLS, cluster.isHTTPS {
       (all["CONSUL_HTTP_SSL"], all["CONSUL_HTTP_SSL_VERIFY"]) = ("true", String(cluster.verifiesTLS))
     }
     if service.meshRole?.isProxy == true {

@@ -49,7 +49,7 @@ package final class ConsulSocketsHook: AllocationHook {
     guard let role = task.meshRole, !task.isBuiltInProxy, let service = context.plan.group.meshService(of: task),
       let cluster = consul.cluster(of: "", service: service, in: context.plan)?.client.configuration
     else { return }
-    let http = SocketForwarder.Target(cluster.address, defaultPort: cluster.speaksTLS ? 443 : 80)
+    let http = SocketForwarder.Target(cluster.address, defaultPort: cluster.isHTTPS ? 443 : 80)
     var targets: [String: SocketForwarder.Target] = [:]
     if context.plan.group.networks.first?.hasOwnNamespace == true { targets["http"] = http }
     if role.isProxy {
