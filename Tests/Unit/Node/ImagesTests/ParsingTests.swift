@@ -74,6 +74,23 @@ import Testing
       ])
   }
 
+  @Test(arguments: [
+    "", "a:", "a:0", "a:+1", "a:65536", "a:1:2", "::1", "[::1", "[::1]x", "[::1]:", "[1.2.3.4]", "[a]", "a]", "u@a",
+    "u:p@a", "a?b", "a#b", "a b", "\u{212A}",
+  ])
+  func malformedHostsAreRefusedAlsoInMirrors(_ host: String) {
+    #expect(RegistryHost(parsing: host) == nil)
+    var settings = RegistrySettings()
+    settings.mirrors = ["docker.io": ["https://\(host)/x"]]
+    #expect(throws: ImageError.self) { try settings.validate() }
+  }
+
+  @Test func hostsKeepTheirBracketsAndPorts() {
+    let hosts = ["A.invalid:443", "[::1]", "[FD00::1]:5000", "127.0.0.2"].map { RegistryHost(parsing: $0) }
+    #expect(hosts.map { $0?.description } == ["a.invalid:443", "[::1]", "[fd00::1]:5000", "127.0.0.2"])
+    #expect(hosts.map { $0?.isLoopback } == [false, true, false, true])
+  }
+
   @Test func anIndexYieldsTheBasicVariantOfThisPlatform() throws {
     func entry(_ size: Int64, _ system: String, _ architecture: String, _ variant: String = "") -> JSONValue {
       let platform: JSONValue = [
