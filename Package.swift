@@ -406,7 +406,7 @@ let testTargets: [Target] = [
       "Codec", "ConsulAPI", "DNS", "Lifecycle", "Linux", "Model", "Net", "Netlink", "ServerConnection", "Services",
       "TemplateEngine", "Templates", "TestJobfiles", "TestKit", "Workload",
     ]),
-  tests("Node/ClientConfigTests", ["Async", "ClientConfig", "Codec", "Isolation", "Model", "Supervisor"]),
+  tests("Node/ClientConfigTests", ["Async", "ClientConfig", "Codec", "Isolation", "Linux", "Model", "Supervisor"]),
   tests("Node/RunnerTests", ["Codec", "Linux", "Model", "Runner", "Storage", "TestKit", "Workload"]),
   tests("Node/TemplatesTests", ["Codec", "Linux", "Model", "TemplateEngine", "Templates", "TestKit", "Workload"]),
   tests("Node/FingerprintTests", ["ClientConfig", "Fingerprint", "Linux", "Model", "Workload"]),
