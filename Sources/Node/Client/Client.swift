@@ -245,8 +245,8 @@ public actor Client {
 
   private func ensureDirectories() async throws(ClientError) {
     let configuration = configuration
-    do throws(SystemError) {
-      try await BlockingPool.node.run { () throws(SystemError) in
+    try await ClientError.wrapping("prepare the client's directories") {
+      try await BlockingPool.node.run {
         try Files.makeDirectories(configuration.stateDirectory, permissions: 0o700)
         try Files.makeDirectories(configuration.allocationDirectory, permissions: 0o711)
         for path in [configuration.stateDirectory, configuration.allocationDirectory] {
@@ -255,17 +255,11 @@ public actor Client {
         }
         try CgroupParent.remember(configuration.supervisorCgroup, in: configuration.stateDirectory)
       }
-    } catch {
-      throw ClientError(.system, "prepare the client's directories: \(error)")
     }
   }
 
   private func loadIdentity() async throws(ClientError) -> NodeIdentity {
-    do {
-      return try await NodeIdentity.loadOrMake(store)
-    } catch {
-      throw ClientError(.system, "read this node's identity: \(error)")
-    }
+    try await ClientError.wrapping("read this node's identity") { try await NodeIdentity.loadOrMake(store) }
   }
 
   // MARK: - Metadata

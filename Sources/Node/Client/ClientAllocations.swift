@@ -18,11 +18,10 @@ extension Client {
 
   func restore(_ context: RunnerContext) async throws(ClientError) {
     var found = await drivers.tasks.byAllocation()
-    let stored: [(Allocation, AllocationRunner.Stored)]
-    do {
-      stored = try await StoredAllocations.load(store, jobs: context.jobs)
-    } catch {
-      throw ClientError(.system, "read the allocations of an earlier agent: \(error)")
+    let stored: [(Allocation, AllocationRunner.Stored)] = try await ClientError.wrapping(
+      "read the allocations of an earlier agent"
+    ) {
+      try await StoredAllocations.load(store, jobs: context.jobs)
     }
     for (allocation, state) in stored {
       do throws(ClientError) {

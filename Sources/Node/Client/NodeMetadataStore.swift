@@ -15,14 +15,12 @@ struct NodeMetadataStore: Sendable {
   init(fixed: [String: String], store: ClientStore) async throws(ClientError) {
     self.fixed = fixed
     self.store = store
-    do throws(StorageError) {
+    try await ClientError.wrapping("read this node's metadata") {
       for record in try await store.records(.nodeMetadata) {
         // An empty record stands for a key that was taken away, one with a leading byte for a value.
         dynamic[record.key] =
           record.bytes.isEmpty ? .some(nil) : String(decoding: record.bytes.dropFirst(), as: UTF8.self)
       }
-    } catch {
-      throw ClientError(.system, "read this node's metadata: \(error)")
     }
   }
 
@@ -44,13 +42,11 @@ struct NodeMetadataStore: Sendable {
         throw ClientError(.invalid, "the value of \"\(key)\" has more than 64 KiB")
       }
     }
-    do throws(StorageError) {
+    try await ClientError.wrapping("keep this node's metadata") {
       try await store.write(
         changes.map { key, value in
           .put(.nodeMetadata, key: key, value.map { [1] + Array($0.utf8) } ?? [])
         })
-    } catch {
-      throw ClientError(.system, "keep this node's metadata: \(error)")
     }
   }
 

@@ -65,9 +65,7 @@ package actor NodeFeatures {
       directory: await BlockingPool.node.run { CSIDirectory(stateDirectory: configuration.stateDirectory) },
       store: store,
       servers: servers, log: log.named("csi"), report: reportCSIPlugins)
-    do { try await csi.loadMounts() } catch {
-      throw ClientError(.system, "read the CSI claims of an earlier agent: \(error)")
-    }
+    try await ClientError.wrapping("read the CSI claims of an earlier agent") { try await csi.loadMounts() }
     if let catalog { try serveDNS(from: catalog) }
   }
 
@@ -77,10 +75,8 @@ package actor NodeFeatures {
     async throws(ClientError)
   {
     if let logForwarder {
-      do throws(SystemError) {
-        try await BlockingPool.node.run { () throws(SystemError) in try logForwarder.start() }
-      } catch {
-        throw ClientError(.system, "start forwarding logs: \(error)")
+      try await ClientError.wrapping("start forwarding logs") {
+        try await BlockingPool.node.run { try logForwarder.start() }
       }
       logSinkMetrics = logForwarder.collectMetrics()
     }

@@ -19,12 +19,8 @@ extension HookContext {
     }
     // The entry script of a container may change to any of its users.
     let permissions: UInt32 = task.driver.capabilities.runsImages ? 0o644 : 0o600
-    do throws(SystemError) {
-      try await BlockingPool.node.run { () throws(SystemError) in
-        _ = try place.write(Array(token.utf8), permissions: permissions, owner: nil)
-      }
-    } catch {
-      throw HookFailure("write a token to \(path): \(error)", isTemporary: true)
+    try await blocking("write a token to \(path)") {
+      _ = try place.write(Array(token.utf8), permissions: permissions, owner: nil)
     }
   }
 
@@ -44,5 +40,15 @@ extension HookContext {
     report(
       TaskEvent(type, time: Moment.now.wall.nanoseconds, message: text, details: ["message": text]),
       of: name)
+  }
+
+  /// Runs file work off the cooperative pool. What the host refuses now, a later attempt may get.
+  /// - Parameter action: what has failed then, such as "build the task's directory".
+  package func blocking<Value: Sendable>(_ action: String, _ body: @escaping @Sendable () throws -> Value)
+    async throws(HookFailure) -> Value
+  {
+    do { return try await BlockingPool.node.run(body) } catch {
+      throw HookFailure("\(action): \(error)", isTemporary: true)
+    }
   }
 }

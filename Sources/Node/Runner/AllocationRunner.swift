@@ -17,7 +17,6 @@ package import Workload
 ///
 /// The machine moves on in `handle` alone, which never waits: no step can slip between two others.
 package actor AllocationRunner: HookContext {
-
   /// What the database has of an allocation.
   package struct Stored: Sendable {
     package var local = AllocationLocalState()

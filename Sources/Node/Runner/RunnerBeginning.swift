@@ -71,7 +71,6 @@ extension AllocationRunner {
 
   /// Without the data the allocation begins all the same, as one whose node was lost does; users are told.
   func bringData() async {
-
     let previous = allocation.previousAllocation
     do throws(ClientError) {
       let limit = plan.group.ephemeralDisk?.sizeMB ?? 0

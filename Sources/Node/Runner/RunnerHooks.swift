@@ -8,7 +8,6 @@ internal import Model
 
 /// Runs the hooks: in order, one at a time for each task, and in reverse to undo them.
 extension AllocationRunner {
-
   package func hookTask(_ name: String) -> HookTask? {
     task(name).flatMap { task in context.drivers[task.driver].map { HookTask(spec: task, driver: $0) } }
   }

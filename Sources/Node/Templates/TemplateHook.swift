@@ -117,7 +117,6 @@ package final class TemplateHook: TaskHook {
 }
 
 extension HookContext {
-
   fileprivate func apply(_ changes: [TemplateChange], to name: String) async {
     for change in changes {
       switch change {

@@ -172,12 +172,10 @@ struct TemplateRendering: Sendable {
     let permissions = UInt32(template.perms ?? "", radix: 8) ?? 0o644
     let owner = (uid: template.uid ?? -1, gid: template.gid ?? -1)
     let hasOwner = owner.uid >= 0 || owner.gid >= 0
-    do throws(SystemError) {
-      _ = try place.write(
+    _ = try ClientError.wrapping("write template \"\(name)\"") {
+      try place.write(
         text, permissions: permissions,
         owner: hasOwner ? (UInt32(clamping: max(owner.uid, 0)), UInt32(clamping: max(owner.gid, 0))) : nil)
-    } catch {
-      throw ClientError(.system, "write template \"\(name)\": \(error)")
     }
   }
 }

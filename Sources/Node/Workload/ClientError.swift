@@ -29,4 +29,19 @@ public struct ClientError: Error, Equatable, Sendable, CustomStringConvertible {
 
   /// The message.
   public var description: String { message }
+
+  /// Runs `body`, and makes a `.system` error of what it throws.
+  /// - Parameter action: what has failed then, such as "read this node's identity".
+  package static func wrapping<Value>(_ action: @autoclosure () -> String, _ body: () throws -> Value)
+    throws(ClientError) -> Value
+  {
+    do { return try body() } catch { throw ClientError(.system, "\(action()): \(error)") }
+  }
+
+  /// The same for asynchronous work.
+  package static func wrapping<Value>(
+    _ action: @autoclosure () -> String, isolation: isolated (any Actor)? = #isolation, _ body: () async throws -> Value
+  ) async throws(ClientError) -> Value {
+    do { return try await body() } catch { throw ClientError(.system, "\(action()): \(error)") }
+  }
 }

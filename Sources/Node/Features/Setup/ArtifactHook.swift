@@ -7,7 +7,6 @@ internal import Workload
 
 /// Downloads a task's artifacts, once per allocation: a restarted task finds them as it left them.
 final class ArtifactHook: TaskHook {
-
   static let name: String = ArtifactState.key
 
   var state: ArtifactState = ArtifactState()

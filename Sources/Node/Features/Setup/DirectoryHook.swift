@@ -30,21 +30,17 @@ final class DirectoryHook: TaskHook {
       isIsolated
       ? []
       : task.spec.volumeMounts.compactMap { $0.destination.map { interpolation($0) } }.filter { !$0.isAbsolutePath }
-    do throws(SystemError) {
-      owner = try await BlockingPool.node.run { () throws(SystemError) in
-        let account = ownAccount ?? HostVariables.account(wanted.isEmpty ? "root" : String(wanted.prefix { $0 != ":" }))
-        let owner = ArtifactOwner(uid: account?.uid ?? 0, gid: account?.gid ?? 0)
-        try directory.ensure()
-        try directory.admit(user: owner.uid, isIsolated: isIsolated)
-        try directory.ensure(task: name, owner: (owner.uid, owner.gid), secretsPath: secrets?.hostPath)
-        if isIsolated { try secrets?.give(to: owner.uid, gid: owner.gid) }
-        for place in places { try directory.ensurePlace(place, inTask: name) }
-        // An agent that is not root keeps the directory.
-        let given = try FileStatus.of(directory.task(name).task)
-        return ArtifactOwner(uid: given.uid, gid: given.gid)
-      }
-    } catch {
-      throw HookFailure("build the task's directory: \(error)", isTemporary: true)
+    owner = try await context.blocking("build the task's directory") {
+      let account = ownAccount ?? HostVariables.account(wanted.isEmpty ? "root" : String(wanted.prefix { $0 != ":" }))
+      let owner = ArtifactOwner(uid: account?.uid ?? 0, gid: account?.gid ?? 0)
+      try directory.ensure()
+      try directory.admit(user: owner.uid, isIsolated: isIsolated)
+      try directory.ensure(task: name, owner: (owner.uid, owner.gid), secretsPath: secrets?.hostPath)
+      if isIsolated { try secrets?.give(to: owner.uid, gid: owner.gid) }
+      for place in places { try directory.ensurePlace(place, inTask: name) }
+      // An agent that is not root keeps the directory.
+      let given = try FileStatus.of(directory.task(name).task)
+      return ArtifactOwner(uid: given.uid, gid: given.gid)
     }
   }
 

@@ -18,12 +18,8 @@ final class PayloadHook: TaskHook {
     else {
       throw HookFailure("dispatch_payload: \"\(file)\" leads out of the task's local directory")
     }
-    do throws(SystemError) {
-      try await BlockingPool.node.run { () throws(SystemError) in
-        _ = try place.write(payload, permissions: 0o644, owner: nil)
-      }
-    } catch {
-      throw HookFailure("write the payload of the dispatch to local/\(file): \(error)", isTemporary: true)
+    try await context.blocking("write the payload of the dispatch to local/\(file)") {
+      _ = try place.write(payload, permissions: 0o644, owner: nil)
     }
   }
 }

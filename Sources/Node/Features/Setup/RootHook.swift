@@ -15,11 +15,7 @@ final class RootHook: TaskHook {
     try await makeCommandExecutable(of: task, in: context)
     guard task.isIsolated, !task.driver.capabilities.runsImages else { return }
     let (directory, name) = (context.directory, task.name)
-    do throws(SystemError) {
-      try await BlockingPool.node.run { () throws(SystemError) in try directory.completeRoot(of: name) }
-    } catch {
-      throw HookFailure("build the task's root directory: \(error)", isTemporary: true)
-    }
+    try await context.blocking("build the task's root directory") { try directory.completeRoot(of: name) }
   }
 
   /// Searches the task's own directories in the order in which the driver will.
@@ -31,12 +27,8 @@ final class RootHook: TaskHook {
     let directories = context.directories(of: task.name)
     let candidates: [String] = command.utf8.contains(UInt8(ascii: "/")) ? [command] : ["local/" + command, command]
     let places: [TaskPath] = candidates.compactMap { TaskPath($0, directories) }
-    do throws(SystemError) {
-      try await BlockingPool.node.run { () throws(SystemError) in
-        for place in places where try place.makeExecutable() { break }
-      }
-    } catch {
-      throw HookFailure("let the task run its command \(command): \(error)", isTemporary: true)
+    try await context.blocking("let the task run its command \(command)") {
+      for place in places where try place.makeExecutable() { break }
     }
   }
 }

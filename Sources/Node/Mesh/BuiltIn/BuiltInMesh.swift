@@ -39,10 +39,8 @@ package final class BuiltInMesh: Sendable {
     (request.nodeID, request.secretID) = servers.credentials
     request.allocationID = allocation
     (request.service, request.publicKey) = (service, String(decoding: publicKey, as: UTF8.self))
-    do {
-      return try await servers.blockingCall(ClientRPC.signMeshCertificate, request, timeout: ServerLink.callTimeout)
-    } catch {
-      throw ClientError(.system, "get a certificate for service \"\(service)\": \(error)")
+    return try await ClientError.wrapping("get a certificate for service \"\(service)\"") {
+      try await servers.blockingCall(ClientRPC.signMeshCertificate, request, timeout: ServerLink.callTimeout)
     }
   }
 

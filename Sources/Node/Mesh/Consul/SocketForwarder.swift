@@ -120,7 +120,6 @@ extension SocketForwarder.Target {
     if text.hasPrefix("unix://") {
       self = .unix(String(text.dropFirst("unix://".count)))
     } else {
-
       self = .tcp(ConsulAddress(parsing: URLParts(text).hostAndPort, defaultPort: defaultPort))
     }
   }

@@ -15,7 +15,6 @@ package struct AllocationIdentities: Sendable {
   /// One attempt.
   /// - Throws: `.system` if a later attempt may succeed, and `.forbidden` if the servers refuse.
   package func signOnce(_ selector: IdentitySelector) async throws(ClientError) -> SignedIdentity {
-
     var request = NodeSignIdentityRequest()
     (request.nodeID, request.secretID) = servers.credentials
     (request.allocationID, request.selector) = (allocation, selector)

@@ -5,7 +5,6 @@ internal import Workload
 
 /// What stands in for Consul on a client without one: the servers' catalog, and the variables under `consul/kv`.
 package final class BuiltInCatalog: Sendable {
-
   package let services: CatalogMirror
   package let nodes: CatalogMirror
   package let region: String
@@ -46,10 +45,8 @@ extension ServerLink {
     var request = question
     (request.nodeID, request.secretID) = credentials
     (request.index, request.wait) = (index, .seconds(wait.components.seconds))
-    do {
-      return try await blockingCall(method, request, timeout: wait + ServerLink.callTimeout)
-    } catch {
-      throw ClientError(.system, "read the catalog: \(error)")
+    return try await ClientError.wrapping("read the catalog") {
+      try await blockingCall(method, request, timeout: wait + ServerLink.callTimeout)
     }
   }
 }

@@ -9,11 +9,8 @@ extension ExecSession {
 
   /// Runs the command without input. The status is nil if it was killed for taking too long.
   package func capture(timeout: Duration) async throws(ClientError) -> (status: Int?, output: String) {
-    let streams: SessionStreams
-    do throws(SystemError) {
-      streams = try SessionStreams(isTerminal: false, pid: handle.pid)
-    } catch {
-      throw ClientError(.system, "make the script's streams: \(error)")
+    let streams: SessionStreams = try ClientError.wrapping("make the script's streams") {
+      try SessionStreams(isTerminal: false, pid: handle.pid)
     }
     await streams.closeInput()
     let (input, output) = (streams.numbers[0], streams.numbers[1])

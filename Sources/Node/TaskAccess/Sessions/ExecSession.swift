@@ -47,11 +47,8 @@ public struct ExecSession: Sendable {
   /// is killed. A command that cannot be found or executed ends as a shell would say it, with status 127 or 126.
   /// - Throws: `.system` when there is no session to be had.
   public func run(over channel: any ExecChannel) async throws(ClientError) {
-    let streams: SessionStreams
-    do throws(SystemError) {
-      streams = try SessionStreams(isTerminal: request.hasTerminal, pid: handle.pid)
-    } catch {
-      throw ClientError(.system, "make the session's streams: \(error)")
+    let streams: SessionStreams = try ClientError.wrapping("make the session's streams") {
+      try SessionStreams(isTerminal: request.hasTerminal, pid: handle.pid)
     }
     let running = Task { await execute(streams: streams.numbers) }
     let feeding = Task {

@@ -116,7 +116,6 @@ final class FollowedQuery: Sendable {
         content = newContent
         backoff.reset()
       } catch {
-
         let outage = Outage(
           system: query.system, since: last.outage?.since ?? .now, message: error.message,
           isExhausted: retry.attempts > 0 && backoff.attempts >= retry.attempts)

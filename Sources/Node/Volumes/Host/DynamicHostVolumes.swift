@@ -160,7 +160,7 @@ package actor DynamicHostVolumes {
   }
 
   private func write(_ change: ClientChange) async throws(ClientError) {
-    do { try await store.write([change]) } catch { throw ClientError(.system, "store the volume: \(error)") }
+    try await ClientError.wrapping("store the volume") { try await store.write([change]) }
   }
 
   private func plugin(of volume: DynamicHostVolume) throws(ClientError) -> any HostVolumePlugin {

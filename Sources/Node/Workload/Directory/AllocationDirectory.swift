@@ -143,7 +143,7 @@ extension FileDescriptor {
 
 extension FileDescriptor {
   /// Makes sure that a symbolic link is there, in the place of any other link or file.
-  borrowing package func ensureLink(_ name: String, to target: String) throws(SystemError) {
+  package borrowing func ensureLink(_ name: String, to target: String) throws(SystemError) {
     if (try? readSymbolicLink(name)) == target { return }
     // If anything stays in the way, the next line says so.
     try? remove(name)
