@@ -236,7 +236,7 @@ let modules: [Target] = [
   module(
     "Interface/API",
     [
-      "ACL", "Client", "Codec", "ConsulAPI", "Digests", "FilterExpression", "Gossip", "HCL", "HTTP", "Images",
+      "ACL", "Async", "Client", "Codec", "ConsulAPI", "Digests", "FilterExpression", "Gossip", "HCL", "HTTP", "Images",
       "Jobspec", "Lifecycle", "Linux", "Log", "Login", "Membership", "Model", "Server", "Services", "State",
       "TaskAccess", "Telemetry", "Transport", "Workload",
     ]),

@@ -4,7 +4,7 @@
 ///
 /// So a cluster that was made anew counts its terms from the next billion. Terms of an older billion are outvoted by those
 /// of a newer one like any older term; the other way round, a server learns from the answers of a newer cluster that its own
-/// was given up. It then neither votes nor stands until that cluster, which decides who its members are, speaks to it first.
+/// was given up. It then neither votes nor stands until that cluster, which decides who its members are, contacts it first.
 enum History {
   private static let terms: UInt64 = 1_000_000_000
 

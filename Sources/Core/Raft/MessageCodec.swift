@@ -1,7 +1,7 @@
 /// Messages of the consensus as bytes, for the connections between servers.
 ///
 /// Numbers are eight little-endian bytes, byte strings have their length before them. The first byte is the format's
-/// version: a server that gets another one drops the message, and the cluster goes on as long as a majority speaks one.
+/// version: a server that gets another one drops the message, and the cluster goes on as long as a majority uses one.
 public enum MessageCodec {
   private static let version: UInt8 = 1
 

@@ -2,7 +2,7 @@ public import Codec
 internal import Model
 public import State
 
-/// What clients say about their allocations, as an entry of the log: one for all who speak at the same time.
+/// What clients say about their allocations, as an entry of the log: one for all who report at the same time.
 public struct AllocationUpdateBatch {
   private var payload = AllocationClientUpdates()
   /// Jobs that need an evaluation.
@@ -16,7 +16,7 @@ public struct AllocationUpdateBatch {
 
   /// Takes in the changes that concern allocations of the node. Their job needs an evaluation when something failed, or ended
   /// whose place others of the job wait for. (Room that becomes free wakes whoever fits in, without this.)
-  /// - Parameter node: who speaks; a client speaks only for allocations that are on its node.
+  /// - Parameter node: who reports; a client reports only on allocations that are on its node.
   public mutating func add(_ changes: [AllocationStatusChange], from node: Identifier, _ state: StateReader) {
     for change in changes {
       guard let allocation = state.allocation(change.id)?.value, allocation.nodeID == node else { continue }

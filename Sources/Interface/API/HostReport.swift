@@ -1,3 +1,4 @@
+internal import Async
 internal import Client
 internal import Codec
 internal import Glibc
@@ -61,7 +62,7 @@ enum HostReport {
 
   private static func trimmed(_ text: String) -> String { text.hasSuffix("\n") ? String(text.dropLast()) : text }
 
-  /// The variables of this process; values of those whose name speaks of a secret are left out.
+  /// The variables of this process; values of those whose name suggests a secret are left out.
   private static func environment(_ text: String) -> JSONObject {
     var variables = JSONObject()
     for entry in text.split(separator: "\0") {
@@ -74,15 +75,8 @@ enum HostReport {
 
   /// Empty for what can't be read.
   private static func contents(of paths: [String]) async -> [String] {
-    await withCheckedContinuation { continuation in
-      let read: @Sendable () -> [String] = {
-        paths.map { (try? Files.read($0, limit: longestFile)).map { String(decoding: $0, as: UTF8.self) } ?? "" }
-      }
-      do throws(SystemError) {
-        try DetachedThread.start { continuation.resume(returning: read()) }
-      } catch {
-        continuation.resume(returning: paths.map { _ in "" })
-      }
+    await BlockingPool.shared.run {
+      paths.map { (try? Files.read($0, limit: longestFile)).map { String(decoding: $0, as: UTF8.self) } ?? "" }
     }
   }
 }

@@ -114,7 +114,11 @@ struct RPCMethod: Sendable {
   private static func local<Request: Record, Response: Record>(
     by caller: Caller, _ answer: @escaping @Sendable (Server, Request) async throws -> Response
   ) -> RPCMethod {
-    call(by: caller) { server, request, _ in Binary.encode(try await answer(server, request.decoded())) }
+    call(by: caller) { server, request, _ in try await encoded { try await answer(server, request.decoded()) } }
+  }
+
+  private static func encoded(_ answer: () async throws -> some Record) async throws -> [UInt8] {
+    do { return Binary.encode(try await answer()) } catch let error as ServerError { throw RPCError(error) }
   }
 
   /// The same for a server of any region, whose name the handler gets.
@@ -122,11 +126,7 @@ struct RPCMethod: Sendable {
     _ answer: @escaping @Sendable (Server, Request, _ region: String) async throws -> Response
   ) -> RPCMethod {
     call(by: .federatedServer) { server, request, _ in
-      do {
-        return Binary.encode(try await answer(server, request.decoded(), request.connection.peer?.region ?? ""))
-      } catch let error as ServerError {
-        throw RPCError(error)
-      }
+      try await encoded { try await answer(server, request.decoded(), request.connection.peer?.region ?? "") }
     }
   }
 

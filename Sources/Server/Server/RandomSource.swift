@@ -1,3 +1,4 @@
+internal import Codec
 internal import Scheduler
 
 /// The random bits of one request, from the kernel.
@@ -7,5 +8,12 @@ struct RandomSource {
   init() {
     var system = SystemRandomNumberGenerator()
     bits = RandomBits(seed: (system.next(), system.next(), system.next(), system.next()))
+  }
+}
+
+extension Identifier {
+  static func random() -> Identifier {
+    var system = SystemRandomNumberGenerator()
+    return Identifier(using: &system)
   }
 }

@@ -114,7 +114,7 @@ public final class Server: Subsystem {
     namespaces = NamespaceEndpoints(base: base, regions: regions)
     variables = VariableEndpoints(base: base, keyring: keyring)
     identities = IdentityEndpoints(base: base, keyring: keyring)
-    acl = ACLEndpoints(base: base, identities: identities)
+    acl = ACLEndpoints(base: base, identities: identities, rightsCache: RightsCache(logger: base.logger))
     mesh = MeshEndpoints(base: base, keyring: keyring)
     csi = CSIEndpoints(base: base, keyring: keyring, clients: clients)
     hostVolumes = HostVolumeEndpoints(base: base, clients: clients)
@@ -146,8 +146,8 @@ public final class Server: Subsystem {
   public func attach(_ endpoint: RPCEndpoint) {
     links.attach(endpoint, inbox: core.inbox)
     endpoint.followUp { [executor = core.executor, disk = core.disk] block in
-      executor.help()
-      disk.help(block)
+      executor.runInline()
+      disk.runInline(block)
     }
     if raftStatus.isBlank, configuration.bootstrapExpect > 1 {
       logger.info(
@@ -183,7 +183,7 @@ public final class Server: Subsystem {
   public func poolChanged(_ change: ServerMemberChange) {
     guard change.member.id != id else {
       // Where this server is, it knows itself.
-      Task { await joining.lookAtDouble(change.member) }
+      Task { await joining.reportDuplicate(change.member) }
       return
     }
     links.apply(change)

@@ -36,9 +36,9 @@ public struct AgentMember: Record {
   public var tags: [String: String] = [:]
   /// `alive`, `leaving`, `left` or `failed`.
   public var status = ""
-  /// Oldest version of the membership protocol that the member speaks.
+  /// Oldest version of the membership protocol that the member supports.
   public var protocolMin = 0
-  /// Newest version of the membership protocol that the member speaks.
+  /// Newest version of the membership protocol that the member supports.
   public var protocolMax = 0
   /// Version of the membership protocol in use with it.
   public var protocolCur = 0

@@ -49,7 +49,7 @@ public struct Node: Record {
     public var name = ""
     /// `address:port` of the client's HTTP API, as it advertises it.
     public var httpAddr = ""
-    /// Whether that API speaks TLS.
+    /// Whether that API uses TLS.
     public var tlsEnabled = false
     /// What the fingerprint found, under the names that constraints use (`kernel.name`, `cpu.arch` …).
     public var attributes: [String: String] = [:]

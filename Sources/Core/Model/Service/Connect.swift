@@ -4,7 +4,7 @@ public import Codec
 
 /// What a service has to do with the service mesh.
 public struct ConsulConnect: Record {
-  /// The program speaks the mesh's protocol itself.
+  /// The program implements the mesh's protocol itself.
   public var native = false
   /// The service is a gateway.
   @Indirect public var gateway: ConsulGateway?

@@ -93,7 +93,7 @@ public struct ConsulIngressConfigEntry: Record {
 
 /// TLS of a gateway's listeners.
 public struct ConsulGatewayTLSConfig: Record {
-  /// Whether listeners speak TLS.
+  /// Whether listeners use TLS.
   public var enabled = false
   /// Oldest version, such as `TLSv1_2`.
   public var tlsMinVersion = ""

@@ -64,13 +64,13 @@ struct Duties {
       case .deploymentRemoved(let id): deployments.forget(id)
       case .job(let key, let job):
         launches.note(key, job)
-        drains.lookAgain()
+        drains.markDirty()
       case .jobRemoved(let key): launches.forget(key)
-      case .allocation, .allocationRemoved: drains.lookAgain()
+      case .allocation, .allocationRemoved: drains.markDirty()
       case .schedulerConfiguration: evaluations.rulesChanged(state)
       case .row(let row) where row.table == .csiVolumes || (row.table == .csiClaims && row.isRemoval):
         evaluations.csiVolumesChanged()
-        drains.lookAgain()
+        drains.markDirty()
       case .row(let row) where row.table == .nodePools && !row.isRemoval: evaluations.rulesChanged(state)
       case .row, .service, .serviceRemoved: break
       }

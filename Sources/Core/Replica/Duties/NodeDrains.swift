@@ -49,7 +49,7 @@ struct NodeDrains {
   }
 
   /// After a change of an allocation, which may be the healthy one that a group waited for, or of a job.
-  mutating func lookAgain() { if !draining.isEmpty { isDirty = true } }
+  mutating func markDirty() { if !draining.isEmpty { isDirty = true } }
 
   var nextDeadline: Timestamp? {
     if draining.isEmpty { return nil }

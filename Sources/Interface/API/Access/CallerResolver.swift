@@ -43,7 +43,7 @@ final class CallerResolver: Sendable {
       return try Self.unexpired(known.caller)
     }
     do throws(APIError) {
-      return try await resolve(bearer, after: 0, patience: known == nil ? .seconds(5) : .milliseconds(500), client)
+      return try await resolve(bearer, after: 0, timeout: known == nil ? .seconds(5) : .milliseconds(500), client)
         .caller
     } catch {
       guard error.status == .serviceUnavailable, let known else { throw error }
@@ -54,9 +54,9 @@ final class CallerResolver: Sendable {
   /// Asks a server.
   /// - Parameters:
   ///   - index: unless 0, the server waits for a change after it.
-  ///   - patience: how long to wait for a connection and for an answer that is due.
+  ///   - timeout: how long to wait for a connection and for an answer that is due.
   /// - Throws: a 403 for a bearer that is not valid, and a 503 if no server answers.
-  func resolve(_ bearer: String, after index: UInt64, patience: Duration, _ client: Client) async throws(APIError)
+  func resolve(_ bearer: String, after index: UInt64, timeout: Duration, _ client: Client) async throws(APIError)
     -> Answer
   {
     var request = ResolveCallerRequest()
@@ -64,9 +64,9 @@ final class CallerResolver: Sendable {
     (request.bearer, request.index) = (bearer, index)
     let response: ResolveCallerResponse
     do {
-      let bytes: [UInt8] = try await client.serverConnection(timeout: patience).call(
+      let bytes: [UInt8] = try await client.serverConnection(timeout: timeout).call(
         method: ClientRPC.resolveCaller, body: Binary.encode(request),
-        timeout: patience + (index == 0 ? .seconds(2) : .seconds(330)))
+        timeout: timeout + (index == 0 ? .seconds(2) : .seconds(330)))
       response = try Binary.decode(ResolveCallerResponse.self, from: bytes)
     } catch {
       throw APIError(.serviceUnavailable, "no server could check the request's token: \(APIError(error).message)")

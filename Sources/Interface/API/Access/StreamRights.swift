@@ -70,7 +70,7 @@ extension APIContext {
   /// What a server says of the caller once something has changed. While none answers, only expiry ends a stream.
   private func nextAnswer(about request: APIRequest, after index: UInt64) async throws -> (Caller, UInt64) {
     do throws(APIError) {
-      let answer = try await resolver.resolve(request.http.bearer, after: index, patience: .seconds(1), try theClient())
+      let answer = try await resolver.resolve(request.http.bearer, after: index, timeout: .seconds(1), try theClient())
       return (answer.caller, answer.index)
     } catch {
       guard error.status == .serviceUnavailable else { throw error }

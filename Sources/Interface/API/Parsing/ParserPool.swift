@@ -1,9 +1,10 @@
+internal import Async
 internal import Glibc
 internal import HTTP
 internal import Linux
 internal import Synchronization
 
-/// Runs a `ParserProcess` for each request to parse a jobspec, a few at a time, and waits for it on a thread of its own.
+/// Runs a `ParserProcess` for each request to parse a jobspec, a few at a time.
 public final class ParserPool: Sendable {
   static let concurrentProcesses: Int = 2
   /// Requests that run or wait for their turn.
@@ -14,23 +15,20 @@ public final class ParserPool: Sendable {
   private static let pollMilliseconds: Int32 = 50
 
   private let program: String
-  private let slots: Linux.Semaphore = Linux.Semaphore()
+  private let pool: BlockingPool = BlockingPool(named: "serai-parse", threads: concurrentProcesses)
   private let requests: Atomic<Int> = Atomic(0)
 
   /// - Parameter program: an executable that runs `ParserProcess` when given `ParserProcess.argument`.
-  public init(program: String) {
-    self.program = program
-    for _ in 0..<Self.concurrentProcesses { slots.signal() }
-  }
+  public init(program: String) { self.program = program }
 
   /// When a request is given up.
-  private final class Patience: Sendable {
-    let isCancelled: Atomic<Bool> = Atomic(false)
-    private let deadline: Int64 = Linux.Clock.monotonicNanoseconds + ParserPool.timeoutSeconds * 1_000_000_000
+  private struct Deadline {
+    let end: ContinuousClock.Instant
+    let cancellation: Cancellation
 
     func check() throws(APIError) {
-      if isCancelled.load(ordering: .relaxed) { throw .badRequest("the request was cancelled") }
-      guard Linux.Clock.monotonicNanoseconds >= deadline else { return }
+      if cancellation.isCancelled { throw .badRequest("the request was cancelled") }
+      guard ContinuousClock.now >= end else { return }
       throw APIError(
         .serviceUnavailable,
         "the jobspec was not parsed within \(ParserPool.timeoutSeconds) s because the agent is busy: try again")
@@ -44,40 +42,18 @@ public final class ParserPool: Sendable {
     guard count <= Self.maximumRequests else {
       throw APIError(.tooManyRequests, "\(Self.maximumRequests) jobspecs wait to be parsed already: try again later")
     }
-    let patience = Patience()
-    let result: Result<[UInt8], APIError> = await withTaskCancellationHandler {
-      await withCheckedContinuation { continuation in
-        do throws(SystemError) {
-          try DetachedThread.start(named: "serai-parse") { [self] in
-            continuation.resume(returning: outcome(of: body, isPretty: isPretty, patience))
-          }
-        } catch {
-          continuation.resume(returning: .failure(Self.failure(error)))
-        }
-      }
-    } onCancel: {
-      patience.isCancelled.store(true, ordering: .relaxed)
-    }
-    return try result.get()
-  }
-
-  private static func failure(_ error: any Error) -> APIError {
-    error as? APIError ?? APIError(.internalServerError, "run the jobspec parser: \(error)")
-  }
-
-  private func outcome(of body: [UInt8], isPretty: Bool, _ patience: Patience) -> Result<[UInt8], APIError> {
+    let end: ContinuousClock.Instant = .now + .seconds(Self.timeoutSeconds)
     do {
-      let interval = Int64(Self.pollMilliseconds) * 1_000_000
-      while !slots.wait(until: Linux.Clock.monotonicNanoseconds + interval) { try patience.check() }
-      defer { slots.signal() }
-      try patience.check()
-      return .success(try run(body, isPretty: isPretty, patience))
+      return try await pool.runCancellable {
+        try self.run(body, isPretty: isPretty, Deadline(end: end, cancellation: $0))
+      }
     } catch {
-      return .failure(Self.failure(error))
+      throw error as? APIError ?? APIError(.internalServerError, "run the jobspec parser: \(error)")
     }
   }
 
-  private func run(_ body: [UInt8], isPretty: Bool, _ patience: Patience) throws -> [UInt8] {
+  private func run(_ body: [UInt8], isPretty: Bool, _ deadline: Deadline) throws -> [UInt8] {
+    try deadline.check()
     let input = OpenFile(try FileDescriptor.memory(name: "jobspec"))
     let output = OpenFile(try FileDescriptor.memory(name: "job"))
     defer { withExtendedLifetime((input, output)) {} }
@@ -86,7 +62,7 @@ public final class ParserPool: Sendable {
       path: program, arguments: ["serai", ParserProcess.argument] + (isPretty ? [ParserProcess.prettyArgument] : []),
       environment: getenv("LD_LIBRARY_PATH").map { ["LD_LIBRARY_PATH=" + String(cString: $0)] } ?? [])
     request.streams = [input.descriptor.number, output.descriptor.number, nil]
-    let status: WaitStatus = try wait(for: try request.start(), patience)
+    let status: WaitStatus = try wait(for: try request.start(), deadline)
     guard status.exitCode == 0 || status.exitCode == ParserProcess.refusedStatus else { throw Self.error(for: status) }
     lseek(output.descriptor.number, 0, SEEK_SET)
     let bytes: [UInt8] = try output.descriptor.readAll(limit: ParserProcess.outputBytes)
@@ -95,12 +71,12 @@ public final class ParserPool: Sendable {
   }
 
   /// The child is reaped on every way out.
-  private func wait(for pid: Int32, _ patience: Patience) throws -> WaitStatus {
+  private func wait(for pid: Int32, _ deadline: Deadline) throws -> WaitStatus {
     do {
       let process = try ProcessHandle.open(pid: pid)
       while true {
         if let status = try process.reap() { return status }
-        try patience.check()
+        try deadline.check()
         _ = try Linux.poll(process.descriptor, .readable, timeoutMilliseconds: Self.pollMilliseconds)
       }
     } catch {

@@ -10,7 +10,7 @@ public struct ACLEndpoints: Subsystem {
   /// What the parts of a server share.
   public let base: ServerBase
   let identities: IdentityEndpoints
-  let rightsCache: RightsCache = RightsCache()
+  let rightsCache: RightsCache
 
   /// The caller that a bearer stands for: a token's secret, a workload identity, or nothing.
   /// - Throws: `.permissionDenied` with the cause if the bearer is not valid.

@@ -39,8 +39,7 @@ extension ACLEndpoints {
   public func upsertBindingRule(_ rule: BindingRule, replacing old: BindingRule?) async throws(ServerError)
     -> BindingRule
   {
-    var random = SystemRandomNumberGenerator()
-    let id: Identifier = old?.id ?? Identifier(using: &random)
+    let id: Identifier = old?.id ?? Identifier.random()
     let applied = try await core.propose { state throws(ServerError) in
       guard state.bindingRules[id]?.value.modifyIndex == old?.modifyIndex else {
         throw ServerError(.conflict, "binding rule \(id) was changed by another request: try again")

@@ -42,11 +42,10 @@ extension ACLEndpoints {
     guard !given.policies.isEmpty else {
       throw ServerError(.invalid, "role \"\(given.name)\": at least one policy should be specified")
     }
-    var random = SystemRandomNumberGenerator()
     var role: ACLRole = given
     role.policies = given.policies.map(\.name).withoutRepeats.map(ACLPolicyLink.init)
     (role.hash, role.createIndex, role.modifyIndex) = (Blob(), 0, 0)
-    if role.id.isNone { role.id = Identifier(using: &random) }
+    if role.id.isNone { role.id = Identifier.random() }
     role.hash = Self.checksum(of: role)
     let applied = try await core.propose { [role] state throws(ServerError) in
       guard given.id.isNone || state.aclRoles[given.id] != nil else {

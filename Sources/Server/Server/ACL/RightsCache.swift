@@ -1,5 +1,6 @@
 internal import ACL
 internal import Codec
+internal import Log
 internal import Model
 internal import State
 internal import Synchronization
@@ -21,6 +22,9 @@ final class RightsCache: Sendable {
 
   private static let capacity: Int = 4096
   private let contents: Mutex<Contents> = Mutex(Contents())
+  private let logger: Logger
+
+  init(logger: Logger) { self.logger = logger }
 
   /// The rights of `key` in `state`; `policies` is asked only if they are not kept.
   func rights(
@@ -48,6 +52,9 @@ final class RightsCache: Sendable {
       return known.parsed
     }
     let parsed: Policy? = try? Policy(parsing: policy.value.rules)
+    if parsed == nil {
+      logger.warn("failed to read a policy; its holders have no rights here", ("policy", policy.value.name))
+    }
     contents.withLock { $0.policies[policy.value.name] = (policy, parsed) }
     return parsed
   }

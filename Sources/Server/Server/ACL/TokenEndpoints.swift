@@ -68,9 +68,8 @@ extension ACLEndpoints {
 
   /// Creates the one-time token of a token, in place of any earlier one.
   public func createOneTimeToken(for accessor: Identifier) async throws(ServerError) -> OneTimeToken {
-    var random = SystemRandomNumberGenerator()
     var oneTime = OneTimeToken()
-    (oneTime.secretID, oneTime.accessorID) = (Identifier(using: &random), accessor)
+    (oneTime.secretID, oneTime.accessorID) = (Identifier.random(), accessor)
     oneTime.expiresAt = now + Self.oneTimeTokenLifetime
     var change = ACLChange()
     change.oneTimeToken = oneTime
@@ -104,9 +103,8 @@ extension ACLEndpoints {
   }
 
   private func issued(_ given: ACLToken) -> ACLToken {
-    var random = SystemRandomNumberGenerator()
     var token: ACLToken = given
-    (token.accessorID, token.secretID) = (Identifier(using: &random), Identifier(using: &random))
+    (token.accessorID, token.secretID) = (Identifier.random(), Identifier.random())
     token.createTime = now
     return token
   }

@@ -129,7 +129,7 @@ public struct Joining: Subsystem {
   }
 
   /// A server of the pool with this one's identity is this one under its old name, or has a copy of its data directory.
-  func lookAtDouble(_ member: ServerMember) async {
+  func reportDuplicate(_ member: ServerMember) async {
     guard member.status == .alive, member.rpcAddress != configuration.advertisedRPCAddress,
       let answer = try? await probe(member), answer.id == id, foreign.insert(id)
     else { return }

@@ -21,8 +21,5 @@ struct MemberAddress {
     id = parts.count == 2 ? Identifier(parts[1]) ?? .none : .none
   }
 
-  /// `address` without the port.
-  var host: Substring { address[..<(address.lastIndex(of: ":") ?? address.endIndex)] }
-
   var text: String { "\(address)/\(id)" }
 }

@@ -22,7 +22,7 @@ extension RPCStream {
             }
             if !reader.hasFirst { onFirst(message) }
             reader.hasFirst = true
-            inbox.give(.message(message), isHelped: connection.isFollowedUp)
+            inbox.give(.message(message), runsInline: connection.isFollowedUp)
           }
           return nil
         } catch {

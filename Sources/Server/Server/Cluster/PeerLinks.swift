@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Linux
 internal import Log
@@ -310,7 +311,7 @@ private final class PeerLink: Sendable {
   func closeLater() {
     Task { [self] in
       // Cancelled or not, what is left to do is to close.
-      try? await Task.sleep(for: .seconds(1))
+      await sleep(for: .seconds(1))
       close()
     }
   }
@@ -370,7 +371,7 @@ private final class PeerLink: Sendable {
           }
           reported = trouble
         }
-        do { try await Task.sleep(for: Self.pause) } catch { break }
+        guard await sleep(for: Self.pause) else { break }
       }
     }
     stream?.connection.close()

@@ -104,7 +104,7 @@ public struct RaftStatus: Sendable {
   init() {}
 }
 
-/// The newest standing, for readers on any thread.
+/// The newest status, for readers on any thread.
 final class RaftStatusCache: Sendable {
   private let raftStatus = Mutex(RaftStatus())
   private let leads = Atomic(false)
@@ -143,7 +143,7 @@ final class RaftStatusCache: Sendable {
   }
 }
 
-/// The members as a standing shows them, made when they change and not at every turn of the core.
+/// The members as a status shows them, made when they change and not at every turn of the core.
 struct ShownMembers {
   private var membership = Membership.none
   fileprivate var peers: [RaftStatus.Peer] = []

@@ -28,14 +28,14 @@ extension ServerCore {
     let waiting = reports
     reports = []
     var (changes, words) = (NodeStatusUpdate(), AllocationUpdateBatch())
-    var (reporters, speakers): ([Completion], [Completion]) = ([], [])
+    var (reporters, updaters): ([Completion], [Completion]) = ([], [])
     func proposeEvents() {
       propose(.nodeStatusUpdate(changes), for: reporters)
       (changes, reporters) = (NodeStatusUpdate(), [])
     }
     func proposeUpdates() {
-      propose(.allocationClientUpdates(words.entry(replica.state.reader, random: &random)), for: speakers)
-      (words, speakers) = (AllocationUpdateBatch(), [])
+      propose(.allocationClientUpdates(words.entry(replica.state.reader, random: &random)), for: updaters)
+      (words, updaters) = (AllocationUpdateBatch(), [])
     }
     for (report, completion) in waiting {
       do throws(ServerError) {
@@ -48,7 +48,7 @@ extension ServerCore {
           try look { replica throws(ServerError) in
             words.add(try request.changes(in: replica.state.reader), from: request.nodeID, replica.state.reader)
           }
-          speakers.append(completion)
+          updaters.append(completion)
           if words.count >= Self.changesPerEntry { proposeUpdates() }
         }
       } catch {
@@ -56,7 +56,7 @@ extension ServerCore {
       }
     }
     if !reporters.isEmpty { proposeEvents() }
-    if !speakers.isEmpty { proposeUpdates() }
+    if !updaters.isEmpty { proposeUpdates() }
   }
 
   private func propose(_ entry: LogEntry, for reporters: [Completion]) {

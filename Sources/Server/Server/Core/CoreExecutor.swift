@@ -12,7 +12,7 @@ internal import Synchronization
 /// all of it together.
 ///
 /// To wake a thread takes longer than most turns. So the threads that read the network and write the log, and those who
-/// propose something, do a short turn themselves when nobody else does one: `help`.
+/// propose something, do a short turn themselves when nobody else does one: `runInline`.
 final class CoreExecutor: SerialExecutor, Sendable {
   /// The stack of every thread that runs the scheduler.
   static let stackBytes: Int = 8 << 20
@@ -45,7 +45,7 @@ final class CoreExecutor: SerialExecutor, Sendable {
     /// How long the last turn took, in nanoseconds.
     var lastTurn: Int64 = 0
     /// Runs after each turn's jobs. It is told whether the thread has other things to do, so that long work must wait.
-    var endOfTurn: (@Sendable (_ isHelp: Bool) -> Turn)?
+    var endOfTurn: (@Sendable (_ isInline: Bool) -> Turn)?
 
     var hasWork: Bool { !jobs.isEmpty || isWoken }
 
@@ -63,7 +63,7 @@ final class CoreExecutor: SerialExecutor, Sendable {
   private let runner = Atomic<UInt64>(0)
   private static let gatheringNanoseconds: Int64 = 5_000_000
   /// Where turns take longer than this, the executor's thread does them, beside the others.
-  private static let helpNanoseconds: Int64 = 2_000_000
+  private static let longestInlineTurn: Int64 = 2_000_000
   /// The executor's thread may be this late for a turn that is due. Deadlines are computed anew in every turn and differ by
   /// a few nanoseconds each time: without this, most turns of others would wake the thread for nothing.
   private static let toleranceNanoseconds: Int64 = 500_000
@@ -83,11 +83,11 @@ final class CoreExecutor: SerialExecutor, Sendable {
   }
 
   /// Has a turn run although no job is queued.
-  /// - Parameter isHelped: the caller calls `help` soon, and nobody needs to be woken for it.
-  func wake(isHelped: Bool = false) {
+  /// - Parameter runsInline: the caller calls `runInline` soon, and nobody needs to be woken for it.
+  func wake(runsInline: Bool = false) {
     let calls = queue.withLock { queue in
       queue.isWoken = true
-      return !isHelped && queue.callsThread()
+      return !runsInline && queue.callsThread()
     }
     if calls { wakeUp.signal() }
   }
@@ -106,12 +106,12 @@ final class CoreExecutor: SerialExecutor, Sendable {
 
   /// Runs a turn on the calling thread when one is wanted, nobody runs any, and they are short; else sees to it that the
   /// executor's thread does.
-  func help() {
+  func runInline() {
     enum Choice { case nothing, call, run }
     let choice = queue.withLock { queue -> Choice in
       guard queue.isWoken, !queue.isRunning, !queue.isCalled else { return .nothing }
       // Jobs are anybody's, and may take any time.
-      guard queue.jobs.isEmpty, queue.lastTurn < Self.helpNanoseconds else {
+      guard queue.jobs.isEmpty, queue.lastTurn < Self.longestInlineTurn else {
         queue.isCalled = true
         return .call
       }
@@ -122,7 +122,7 @@ final class CoreExecutor: SerialExecutor, Sendable {
     case .nothing: break
     case .call: wakeUp.signal()
     case .run:
-      runTurn(isHelp: true)
+      runTurn(isInline: true)
       let calls = queue.withLock { queue in
         queue.isRunning = false
         let isLate = queue.deadline < queue.sleepsUntil - Self.toleranceNanoseconds
@@ -141,7 +141,7 @@ final class CoreExecutor: SerialExecutor, Sendable {
   }
 
   /// From now on this runs at the end of each turn; nil ends that.
-  func setEndOfTurn(_ action: (@Sendable (_ isHelp: Bool) -> Turn)?) {
+  func setEndOfTurn(_ action: (@Sendable (_ isInline: Bool) -> Turn)?) {
     queue.withLock { $0.endOfTurn = action }
     wake()
   }
@@ -153,12 +153,12 @@ final class CoreExecutor: SerialExecutor, Sendable {
   }
 
   /// Everything that is queued, then the end of the turn. The caller has set `isRunning`.
-  private func runTurn(isHelp: Bool) {
+  private func runTurn(isInline: Bool) {
     let began = Clock.monotonicNanoseconds
     let (jobs, endOfTurn, isGathering) = queue.withLock { queue in
-      // Jobs may take any time: one that came since the helper looked waits for the executor's thread.
-      let jobs = isHelp ? [] : queue.jobs
-      if !isHelp { queue.jobs.removeAll(keepingCapacity: true) }
+      // Jobs may take any time: one that came since the caller looked waits for the executor's thread.
+      let jobs = isInline ? [] : queue.jobs
+      if !isInline { queue.jobs.removeAll(keepingCapacity: true) }
       queue.isWoken = false
       queue.isGathering = queue.isWanted
       queue.isWanted = false
@@ -166,7 +166,7 @@ final class CoreExecutor: SerialExecutor, Sendable {
     }
     runner.store(UInt64(pthread_self()), ordering: .releasing)
     for job in jobs { job.runSynchronously(on: asUnownedSerialExecutor()) }
-    let turn = endOfTurn?(isHelp) ?? Turn(next: .max)
+    let turn = endOfTurn?(isInline) ?? Turn(next: .max)
     runner.store(0, ordering: .releasing)
     let ended = Clock.monotonicNanoseconds
     queue.withLock { queue in
@@ -195,7 +195,7 @@ final class CoreExecutor: SerialExecutor, Sendable {
       guard isMine else { continue }
       var ends = false
       repeat {
-        runTurn(isHelp: false)
+        runTurn(isInline: false)
         ends = queue.withLock { queue in
           guard !queue.hasWork else { return false }
           queue.isRunning = false

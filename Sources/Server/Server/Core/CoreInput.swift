@@ -36,26 +36,26 @@ final class CoreInbox: Sendable {
 
   init(_ executor: CoreExecutor) { self.executor = executor }
 
-  /// - Parameter isHelped: the caller calls `CoreExecutor.help` soon.
-  func give(_ input: CoreInput, isHelped: Bool = false) {
+  /// - Parameter runsInline: the caller calls `CoreExecutor.runInline` soon.
+  func give(_ input: CoreInput, runsInline: Bool = false) {
     let isTaken = contents.withLock { contents in
       if !contents.isClosed { contents.inputs.append(input) }
       return !contents.isClosed
     }
-    if isTaken { executor.wake(isHelped: isHelped) }
+    if isTaken { executor.wake(runsInline: runsInline) }
   }
 
   /// - Parameters:
   ///   - canBeBatched: whether it may wait a few milliseconds for others like it.
-  ///   - isHelped: as above.
+  ///   - runsInline: as above.
   /// - Returns: false when the core has stopped and takes nothing any more.
   @discardableResult
-  func give(canBeBatched: Bool = false, isHelped: Bool = false, _ call: @escaping Call) -> Bool {
+  func give(canBeBatched: Bool = false, runsInline: Bool = false, _ call: @escaping Call) -> Bool {
     let isTaken = contents.withLock { contents in
       if !contents.isClosed { contents.calls.append(call) }
       return !contents.isClosed
     }
-    if isTaken { if canBeBatched { executor.wakeSoon() } else { executor.wake(isHelped: isHelped) } }
+    if isTaken { if canBeBatched { executor.wakeSoon() } else { executor.wake(runsInline: runsInline) } }
     return isTaken
   }
 

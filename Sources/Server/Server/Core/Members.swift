@@ -16,7 +16,7 @@ extension ServerCore {
       Dictionary(
         members.filter { $0.id != replica.id }.map { ($0.id, MemberAddress($0.address).address) },
         uniquingKeysWith: { first, _ in first }))
-    if members.count > 1 { nextCare = min(nextCare, Clock.monotonicNanoseconds) }
+    if members.count > 1 { nextAutopilotRun = min(nextAutopilotRun, Clock.monotonicNanoseconds) }
   }
 
   /// A server that hears of no leader learns of no work for its clients: they are to look for one that does.
@@ -46,15 +46,16 @@ extension ServerCore {
   /// Gossip knows another server, or knows it otherwise than before.
   func poolChanged() {
     replica.setLogFormats(of: links.autopilotServers())
-    nextCare = Clock.monotonicNanoseconds
+    nextAutopilotRun = Clock.monotonicNanoseconds
     executor.wake()
   }
 
   /// As a leader, keeps the members in step with what gossip knows.
-  func care() {
+  func runAutopilot() {
     let now = Clock.monotonicNanoseconds
-    guard now >= nextCare else { return }
-    nextCare = links.pool.isEmpty && replica.core.membership.membership.members.count < 2 ? .max : now + 500_000_000
+    guard now >= nextAutopilotRun else { return }
+    nextAutopilotRun =
+      links.pool.isEmpty && replica.core.membership.membership.members.count < 2 ? .max : now + 500_000_000
     guard replica.isLeading else { return }
     recordContact()
     defer { Metrics.timer("nomad.leader.reconcile").record(since: now) }

@@ -14,20 +14,20 @@ extension ServerCore {
   /// - Returns: whether this thread is about to write to the disk itself, so that nothing should be done before.
   @discardableResult
   func performUrgent(_ output: ReplicaOutput) -> Bool {
-    let isHelped = isWorthWaiting(for: output.writes) && links.isFollowedUp && disk.takesHelp
+    let runsInline = isWorthWaiting(for: output.writes) && links.isFollowedUp && disk.canRunInline
     // The other servers have the longer way.
     links.send(output.messages)
     for write in output.writes {
       let (number, epoch, began) = (write.number, epoch, Metrics.now)
       let timer: TimerMetric? = metrics.raft.began(write, at: began)
-      disk.write(write, epoch: epoch, isHelped: isHelped, send: { [links] in links.send($0) }) {
+      disk.write(write, epoch: epoch, runsInline: runsInline, send: { [links] in links.send($0) }) {
         [inbox, executor] error in
         timer?.record(since: began)
-        inbox.give(error.map { .writeFailed($0, epoch: epoch) } ?? .written(number, epoch: epoch), isHelped: true)
-        executor.help()
+        inbox.give(error.map { .writeFailed($0, epoch: epoch) } ?? .written(number, epoch: epoch), runsInline: true)
+        executor.runInline()
       }
     }
-    return isHelped
+    return runsInline
   }
 
   /// Whether the thread that brought these writes has nothing better to do than to wait for the disk. That is so on a follower,
@@ -120,10 +120,10 @@ extension ServerCore {
     events.publish(changes)
   }
 
-  /// What becomes different with the office.
-  func noteOffice() {
+  /// What changes with leadership.
+  func noteLeadership() {
     if !isTakingOver { resumeTakeover() }
-    recordOffice()
+    recordLeadership()
     let isLeading = look { $0.isLeading }
     guard isLeading != wasLeading else { return }
     wasLeading = isLeading

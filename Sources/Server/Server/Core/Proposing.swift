@@ -35,12 +35,12 @@ extension ServerCore {
       let result: Result<Applied, ServerError>? = await withCheckedContinuation { continuation in
         // Where others wait too, the core's thread takes in what comes from all of them, and writes it together.
         let isLone = isIdle.load(ordering: .relaxed)
-        let isTaken = inbox.give(isHelped: isLone) { core in
+        let isTaken = inbox.give(runsInline: isLone) { core in
           guard !core.isTakingOver else { return continuation.resume(returning: nil) }
           begin(core) { _, result in continuation.resume(returning: result) }
         }
         if !isTaken { return continuation.resume(returning: .failure(Self.shuttingDown)) }
-        if isLone { executor.help() }
+        if isLone { executor.runInline() }
       }
       if let result { return try result.get() }
       await takenOver()

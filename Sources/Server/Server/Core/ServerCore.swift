@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Linux
 internal import Log
@@ -78,15 +79,15 @@ actor ServerCore {
   var epoch = 0
   var autopilot = Autopilot()
   /// When the members are looked after next, on CLOCK_MONOTONIC; never while no other server is known.
-  var nextCare: Int64 = .max
+  var nextAutopilotRun: Int64 = .max
   var wasLeading = false
   /// Who led at the end of the last turn.
   var knownLeader: ServerID?
   /// Since when nobody is known to lead, on CLOCK_MONOTONIC; nil while somebody does.
   var leaderless: Int64?
   var shownMembers = ShownMembers()
-  /// Whether there was a first standing.
-  var isStanding = false
+  /// Whether the first turn has published a status.
+  var hasPublishedStatus = false
   /// Members that an operator took out while some server could not read in the log that they stay out.
   var removed: Set<Membership.Removed> = []
   /// When the queued calls, heartbeats among them, were last taken in.
@@ -131,8 +132,8 @@ actor ServerCore {
       _ = bootstrap([(id, configuration.advertisedRPCAddress)])
     }
     noteMembers()
-    executor.setEndOfTurn { [weak self] isHelp in
-      self?.assumeIsolated { $0.endTurn(isHelp: isHelp) } ?? CoreExecutor.Turn(next: .max)
+    executor.setEndOfTurn { [weak self] isInline in
+      self?.assumeIsolated { $0.endTurn(isInline: isInline) } ?? CoreExecutor.Turn(next: .max)
     }
   }
 
@@ -183,8 +184,8 @@ actor ServerCore {
 
   // MARK: turns
 
-  /// - Parameter isHelp: the thread has other things to do: a leader's duties, which may take long, wait for the core's own.
-  func endTurn(isHelp: Bool) -> CoreExecutor.Turn {
+  /// - Parameter isInline: the thread has other things to do: a leader's duties, which may take long, wait for the core's own.
+  func endTurn(isInline: Bool) -> CoreExecutor.Turn {
     defer { isIdle.store(proposals.isEmpty, ordering: .relaxed) }
     let inputs = inbox.takeInputs()
     // By index: iterating would copy each with its references.
@@ -198,9 +199,9 @@ actor ServerCore {
     let now = instant()
     let isDue = look { $0.nextDeadline } <= now.monotonic
     if isDue { replica.tick(at: now) }
-    let isBusy = failure == nil && look { $0.hasDuties(at: now.wall) } && (isHelp || !work())
+    let isBusy = failure == nil && look { $0.hasDuties(at: now.wall) } && (isInline || !work())
     // What a leader does about a change shares its write.
-    if isHelp, isBusy, inputs.isEmpty {
+    if isInline, isBusy, inputs.isEmpty {
       sendAnswers()
       return CoreExecutor.Turn(next: nil, isBusy: true)
     }
@@ -208,13 +209,13 @@ actor ServerCore {
     let isQuiet = inputs.isEmpty && !isDue && output.isEmpty
     if perform(output), !isBusy { return untilWritten() }
     giveUpWaiting()
-    care()
-    noteOffice()
+    runAutopilot()
+    noteLeadership()
     leaveLostLeader()
     leaveClientsToOthers()
     // Most turns of a server with many clients are heartbeats, which change nothing that others look at.
-    if isQuiet, isStanding { return CoreExecutor.Turn(next: nextTurn(), isBusy: isBusy) }
-    isStanding = true
+    if isQuiet, hasPublishedStatus { return CoreExecutor.Turn(next: nextTurn(), isBusy: isBusy) }
+    hasPublishedStatus = true
     var new = look { RaftStatus($0, id: id, members: &shownMembers, now: Clock.bootNanoseconds) }
     new.leaderless = leaderless
     raftStatus.publish(new)
@@ -236,7 +237,7 @@ actor ServerCore {
 
   func nextTurn() -> Int64 {
     let now = Clock.monotonicNanoseconds
-    var next = nextCare
+    var next = nextAutopilotRun
     let deadline = look { $0.nextDeadline }
     if deadline != .max { next = min(next, now + max(0, Int64(clamping: deadline) - max(0, monotonic()))) }
     for read in reads.values { next = min(next, read.until) }
@@ -287,12 +288,10 @@ actor ServerCore {
     performUrgent(replica.takeUrgentOutput())
     roomSearch?.cancel()
     roomSearch = Task { [disk, inbox, next = epoch + 1] in
-      while true {
-        // Nobody tells when there is room: it has to be looked for.
-        do { try await Task.sleep(for: .milliseconds(200)) } catch { return }
+      // Nobody tells when there is room: it has to be looked for.
+      while await sleep(for: .milliseconds(200)) {
         if let (recovered, state) = await disk.lookForRoom() {
-          inbox.give(.roomAgain(recovered, state, epoch: next))
-          return
+          return inbox.give(.roomAgain(recovered, state, epoch: next))
         }
       }
     }

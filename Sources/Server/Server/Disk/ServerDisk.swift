@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Glibc
 internal import Linux
@@ -11,6 +12,9 @@ internal import Telemetry
 
 /// A server's log and snapshots: carries out what the replica asks for and tells the core what came of it.
 final class ServerDisk: Sendable {
+  /// Not the shared pool: the consensus must not wait behind a client's downloads.
+  private static let pool: BlockingPool = BlockingPool(named: "server-snapshot", threads: 32)
+
   /// What was there at the start.
   struct Opened: Sendable {
     let id: Identifier
@@ -233,13 +237,13 @@ final class ServerDisk: Sendable {
   ///   - send: is given what rests on the write, on the thread that wrote. Whoever waits for that need not wait for this server's
   ///     core, which may have much to apply.
   func write(
-    _ write: Output.Write, epoch: Int, isHelped: Bool, send: @escaping @Sendable ([Message]) -> Void,
+    _ write: Output.Write, epoch: Int, runsInline: Bool, send: @escaping @Sendable ([Message]) -> Void,
     completion: @escaping @Sendable (StorageError?) -> Void
   ) {
     let messages = write.messages
     log.write(
       truncateFrom: write.truncateFrom, write.entries.map(LogRecord.init), write.hardState.map(Storage.HardState.init),
-      epoch: epoch, runsInline: isHelped
+      epoch: epoch, runsInline: runsInline
     ) { result in
       if case .failure(let error) = result { return completion(error) }
       if !messages.isEmpty { send(messages) }
@@ -248,10 +252,10 @@ final class ServerDisk: Sendable {
   }
 
   /// `LogWriter.canRunInline`.
-  var takesHelp: Bool { log.canRunInline }
+  var canRunInline: Bool { log.canRunInline }
 
   /// `LogWriter.runInline`.
-  func help(_ block: (() -> Void) -> Bool) { log.runInline(block) }
+  func runInline(_ block: (() -> Void) -> Bool) { log.runInline(block) }
 
   private static let roomName = "room.tmp"
 
@@ -304,9 +308,9 @@ final class ServerDisk: Sendable {
 
   // MARK: snapshots
 
-  /// Writes a snapshot on a thread of its own.
+  /// Writes a snapshot in the background.
   func take(_ order: SnapshotOrder, completion: @escaping @Sendable (Snapshot?) -> Void) {
-    onThread({ completion(nil) }) { [self] in
+    Self.pool.submit { [self] in
       do throws(StorageError) {
         let began: Int64 = Metrics.now
         let snapshot = try SnapshotFile.write(order, to: snapshots)
@@ -325,7 +329,7 @@ final class ServerDisk: Sendable {
   func readPiece(
     of snapshot: Snapshot, offset: UInt64, count: UInt64, completion: @escaping @Sendable ([UInt8]?) -> Void
   ) {
-    onThread({ completion(nil) }) { [self] in
+    Self.pool.submit { [self] in
       do throws(StorageError) {
         completion(
           try snapshots.piece(of: LogPosition(snapshot.position), offset: offset, count: Int(clamping: count)))
@@ -338,7 +342,7 @@ final class ServerDisk: Sendable {
 
   /// `Output.Task.writePiece`.
   func writePiece(_ piece: SnapshotPiece, completion: @escaping @Sendable (Bool) -> Void) {
-    onThread({ completion(false) }) { [self] in
+    Self.pool.submit { [self] in
       do throws(StorageError) {
         try snapshots.store(piece.bytes, at: piece.offset)
         completion(true)
@@ -356,7 +360,7 @@ final class ServerDisk: Sendable {
       completion(state)
       isInstalling.withLock { $0 = false }
     }
-    onThread({ completion(nil) }) { [self] in
+    Self.pool.submit { [self] in
       do {
         let description = try snapshots.adopt(at: LogPosition(snapshot.position), checksum: snapshot.checksum)
         let contents = try SnapshotFile.read(description)
@@ -382,24 +386,9 @@ final class ServerDisk: Sendable {
     return "\(snapshots.folder)/\(purpose)-\(Identifier(using: &random))"
   }
 
-  /// Runs what blocks on the disk on a thread of its own.
+  /// Runs what blocks on the disk.
   func blocking<Value: Sendable>(_ body: @escaping @Sendable () throws -> Value) async throws -> Value {
-    try await withCheckedThrowingContinuation { continuation in
-      onThread({
-        continuation.resume(throwing: ServerError(.unavailable, "failed to start a thread for snapshot work"))
-      }) {
-        continuation.resume(with: Result { try body() })
-      }
-    }
-  }
-
-  private func onThread(_ failed: @escaping @Sendable () -> Void, _ body: @escaping @Sendable () -> Void) {
-    do throws(SystemError) {
-      try DetachedThread.start(named: "server-snapshot", body)
-    } catch {
-      logger.warn("failed to start a thread for snapshot work", ("error", "\(error)"))
-      failed()
-    }
+    try await Self.pool.run(body)
   }
 
   /// Finishes what is queued and closes the log.

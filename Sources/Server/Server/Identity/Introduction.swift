@@ -56,10 +56,9 @@ extension IdentityEndpoints {
       request.ttl == .zero ? settings.defaultLifetime : request.ttl, settings.maximumLifetime)
     let pool: String = request.nodePool.isEmpty ? "default" : request.nodePool
     let issued: Int64 = now.nanoseconds / 1_000_000_000
-    var random = SystemRandomNumberGenerator()
     return try await sign([
       "aud": .string(Self.audience), "exp": .int(issued + lifetime.count / 1_000_000_000), "iat": .int(issued),
-      "jti": .string("\(Identifier(using: &random))"), "nbf": .int(issued),
+      "jti": .string("\(Identifier.random())"), "nbf": .int(issued),
       "nomad_node_name": .string(request.nodeName),
       "nomad_node_pool": .string(pool),
       "sub": .string("\(Self.subjectPrefix)\(configuration.region):\(pool):\(request.nodeName):default"),

@@ -107,7 +107,8 @@ extension IdentityEndpoints {
     let ciphers = keyring.openingCiphers
     let keys = state.signingKeys.map(\.1.value)
     let orphans = keys.filter { key in
-      !ciphers.contains { (try? $0.open(key.sealed.bytes, Self.sealingContext(key.id))) != nil }
+      // A failure of the cipher does not show that the root key is gone.
+      !ciphers.contains { (try? $0.open(key.sealed.bytes, Self.sealingContext(key.id)) != nil) ?? true }
     }
     if orphans.isEmpty { return }
     // An allocation that is younger than the active key has tokens of no other.

@@ -39,8 +39,7 @@ public struct AllocationEndpoints: Subsystem {
 
   /// Stops an allocation and has it replaced.
   public func stopAllocation(_ id: Identifier, noShutdownDelay: Bool) async throws(ServerError) -> AllocStopResponse {
-    var random = SystemRandomNumberGenerator()
-    let evaluationID = Identifier(using: &random)
+    let evaluationID = Identifier.random()
     let applied = try await core.propose { state throws(ServerError) in
       guard let allocation = state.allocation(id)?.value else { throw ServerError(.notFound, "alloc not found") }
       var random = SystemRandomNumberGenerator()

@@ -32,8 +32,7 @@ public struct DeploymentEndpoints: Subsystem {
     _ id: Identifier, _ status: DeploymentStatus, _ description: String
   ) async throws(ServerError) -> DeploymentUpdateResponse {
     if status == .running, reader.deployment(id)?.value.status == .pending { return try await startDeployment(id) }
-    var random = SystemRandomNumberGenerator()
-    let evaluationID = Identifier(using: &random)
+    let evaluationID = Identifier.random()
     let applied = try await core.propose { state throws(ServerError) in
       guard let deployment = state.deployment(id)?.value else { throw ServerError(.notFound, "deployment not found") }
       try requireActive(deployment, status == .paused ? "pause" : "resume")
@@ -56,8 +55,7 @@ public struct DeploymentEndpoints: Subsystem {
   public func promoteDeployment(_ request: DeploymentPromoteRequest, _ id: Identifier) async throws(ServerError)
     -> DeploymentUpdateResponse
   {
-    var random = SystemRandomNumberGenerator()
-    let evaluationID = Identifier(using: &random)
+    let evaluationID = Identifier.random()
     let applied = try await core.propose { state throws(ServerError) in
       guard let deployment = state.deployment(id)?.value else { throw ServerError(.notFound, "deployment not found") }
       try requireActive(deployment, "promote")
@@ -81,8 +79,7 @@ public struct DeploymentEndpoints: Subsystem {
   public func setAllocationHealth(_ request: DeploymentAllocHealthRequest, _ id: Identifier) async throws(ServerError)
     -> DeploymentUpdateResponse
   {
-    var random = SystemRandomNumberGenerator()
-    let evaluationID = Identifier(using: &random)
+    let evaluationID = Identifier.random()
     let revertsTo = Mutex<UInt64?>(nil)
     let applied = try await core.propose { state throws(ServerError) in
       guard let deployment = state.deployment(id)?.value else { throw ServerError(.notFound, "deployment not found") }

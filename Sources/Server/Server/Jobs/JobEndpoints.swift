@@ -66,8 +66,7 @@ public struct JobEndpoints: Subsystem {
     _ key: JobKey, purge: Bool, evalPriority: Int = 0, noShutdownDelay: Bool = false
   ) async throws(ServerError) -> JobRegisterResponse {
     try admission.requireEvaluationPriority(evalPriority)
-    var random = SystemRandomNumberGenerator()
-    let id = Identifier(using: &random)
+    let id = Identifier.random()
     let applied = try await core.propose { state throws(ServerError) in
       guard let job = state.job(key) else { throw ServerError(.notFound, "job not found") }
       var payload = JobDeregistration()
@@ -105,8 +104,7 @@ public struct JobEndpoints: Subsystem {
 
   /// Makes a new evaluation of a job.
   public func evaluate(_ key: JobKey, _ options: EvalOptions) async throws(ServerError) -> JobRegisterResponse {
-    var random = SystemRandomNumberGenerator()
-    let id = Identifier(using: &random)
+    let id = Identifier.random()
     let applied = try await core.propose { state throws(ServerError) in
       guard let job = state.job(key) else { throw ServerError(.notFound, "job not found") }
       if job.spec.value.periodic != nil { throw ServerError(.invalid, "can't evaluate periodic job") }

@@ -39,8 +39,7 @@ extension JobEndpoints {
     try admission.requireRegistration(asManagement: asManagement)
     if let earlier = dispatched(key, token, reader) { return earlier }
     let now = now
-    var random = SystemRandomNumberGenerator()
-    let suffix = Identifier(using: &random).short
+    let suffix = Identifier.random().short
     let maximumPriority = configuration.jobMaxPriority
     let applied: ServerCore.Applied
     do {

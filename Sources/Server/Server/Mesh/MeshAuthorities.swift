@@ -43,11 +43,10 @@ extension MeshEndpoints {
   }
 
   private func makeMeshAuthority(after predecessor: MeshAuthority?, _ cipher: VariableCipher) throws -> MeshAuthority {
-    var random = SystemRandomNumberGenerator()
     var authority = MeshAuthority()
-    (authority.id, authority.rootKeyID, authority.createTime) = (Identifier(using: &random), cipher.keyID, now)
+    (authority.id, authority.rootKeyID, authority.createTime) = (Identifier.random(), cipher.keyID, now)
     // Programs that join natively expect the suffix of Consul's trust domains.
-    authority.trustDomain = predecessor?.trustDomain ?? "\(Identifier(using: &random)).consul"
+    authority.trustDomain = predecessor?.trustDomain ?? "\(Identifier.random()).consul"
     var subject = CertificateSubject(
       commonName: "Serai mesh CA \(authority.id)", days: Self.authorityDays, now: Int(now.nanoseconds / 1_000_000_000))
     subject.uris = ["spiffe://\(authority.trustDomain)"]

@@ -2,7 +2,6 @@ internal import Codec
 internal import Model
 internal import State
 internal import TLS
-internal import Transport
 
 /// What clients without Consul ask about the mesh.
 public struct MeshEndpoints: Subsystem {
@@ -10,13 +9,9 @@ public struct MeshEndpoints: Subsystem {
   public let base: ServerBase
   let keyring: Keyring
 
-  func joinMesh() async throws(RPCError) -> MeshTrust {
-    do throws(ServerError) {
-      try await confirmRead(isConsistent: false)
-      _ = try await activeMeshAuthority()
-    } catch {
-      throw RPCError(error)
-    }
+  func joinMesh() async throws -> MeshTrust {
+    try await confirmRead(isConsistent: false)
+    _ = try await activeMeshAuthority()
     return meshTrust(reader)
   }
 
@@ -44,27 +39,23 @@ public struct MeshEndpoints: Subsystem {
   }
 
   /// Signs a certificate for a service of an allocation that runs on the asking node.
-  func signMeshCertificate(_ request: NodeMeshCertificateRequest) async throws(RPCError) -> SignedMeshCertificate {
-    do throws(ServerError) {
-      // A new leader may not have applied the allocation yet.
-      try await confirmRead(isConsistent: false)
-      guard let allocation = reader.allocation(request.allocationID)?.value, allocation.nodeID == request.nodeID,
-        !allocation.isClientTerminal
-      else { throw ServerError(.conflict, "allocation \(request.allocationID) has ended or is not on this node") }
-      let datacenter = reader.node(allocation.nodeID)?.value.datacenter ?? ""
-      guard let role = allocation.meshRoles(datacenter: datacenter)[Name(request.service)] else {
-        throw ServerError(
-          .permissionDenied,
-          "allocation \(allocation.id) has no service \"\(request.service.prefix(255))\" with a connect block; "
-            + "a name may use the variables of the job and the allocation, and of the node only its datacenter")
-      }
-      guard ServiceIdentity.isValidName(request.service) else {
-        throw ServerError(.invalid, "the name of a service in the mesh has \(ServiceIdentity.nameRule): rename it")
-      }
-      return try await sign(request.publicKey, for: request.service, as: role)
-    } catch {
-      throw RPCError(error)
+  func signMeshCertificate(_ request: NodeMeshCertificateRequest) async throws -> SignedMeshCertificate {
+    // A new leader may not have applied the allocation yet.
+    try await confirmRead(isConsistent: false)
+    guard let allocation = reader.allocation(request.allocationID)?.value, allocation.nodeID == request.nodeID,
+      !allocation.isClientTerminal
+    else { throw ServerError(.conflict, "allocation \(request.allocationID) has ended or is not on this node") }
+    let datacenter = reader.node(allocation.nodeID)?.value.datacenter ?? ""
+    guard let role = allocation.meshRoles(datacenter: datacenter)[Name(request.service)] else {
+      throw ServerError(
+        .permissionDenied,
+        "allocation \(allocation.id) has no service \"\(request.service.prefix(255))\" with a connect block; "
+          + "a name may use the variables of the job and the allocation, and of the node only its datacenter")
     }
+    guard ServiceIdentity.isValidName(request.service) else {
+      throw ServerError(.invalid, "the name of a service in the mesh has \(ServiceIdentity.nameRule): rename it")
+    }
+    return try await sign(request.publicKey, for: request.service, as: role)
   }
 
   private func sign(_ key: String, for service: String, as role: MeshRole) async throws(ServerError)

@@ -37,7 +37,7 @@ extension ServerCore {
   }
 
   /// Counts changes of role and of leadership. It must run before `wasLeading` follows them.
-  func recordOffice() {
+  func recordLeadership() {
     let (role, term, isMember, isLeading) = look { ($0.core.role, $0.core.term, !$0.core.wasTakenOut, $0.isLeading) }
     metrics.raft.note(role: role, term: term, isMember: isMember)
     guard isLeading != wasLeading else { return }
@@ -47,8 +47,8 @@ extension ServerCore {
   /// Samples how long ago this leader heard of each follower that it still reaches.
   func recordContact() {
     let now: Int64 = Metrics.now
-    let patience: UInt64 = UInt64(Self.electionWaitTimeout)
-    for follower in replica.core.progress where follower.id != replica.id && follower.sinceContact < patience {
+    let timeout: UInt64 = UInt64(Self.electionWaitTimeout)
+    for follower in replica.core.progress where follower.id != replica.id && follower.sinceContact < timeout {
       metrics.raft.lastContact.record(nanoseconds: Int64(follower.sinceContact), at: now)
     }
   }

@@ -17,7 +17,7 @@ extension NodeRPC {
     else { return false }
     // Nobody waits for the answer to a heartbeat.
     core.inbox.give(
-      canBeBatched: request.method == ClientRPC.updateStatus, isHelped: request.connection.isFollowedUp, work)
+      canBeBatched: request.method == ClientRPC.updateStatus, runsInline: request.connection.isFollowedUp, work)
     return true
   }
 
@@ -55,7 +55,7 @@ extension NodeRPC {
 }
 
 extension ServerCore {
-  /// Answers with what became of a proposal. One that a change of leaders overtook is tried again where there is patience.
+  /// Answers with what became of a proposal. One that a change of leaders overtook goes to the ordinary handler, which retries.
   fileprivate func answer(
     _ reply: RPCReply, _ request: RPCRequest, _ result: Result<Applied, ServerError>, _ body: (Applied) -> [UInt8]
   ) {

@@ -9,7 +9,7 @@ struct NodeQueries: Subsystem {
   let acl: ACLEndpoints
   let store: VariableEndpoints
 
-  func catalogServices(_ request: NodeCatalogRequest) async throws(RPCError) -> NodeCatalogResponse {
+  func catalogServices(_ request: NodeCatalogRequest) async throws -> NodeCatalogResponse {
     var (state, response) = try await news(in: .catalog, for: request, watching: [.table(.catalog)])
     // After a restore, what the client knows says nothing about this state.
     let known = request.index < state.restoredAt ? 0 : request.index
@@ -20,14 +20,14 @@ struct NodeQueries: Subsystem {
     return response
   }
 
-  func catalogNodes(_ request: NodeCatalogRequest) async throws(RPCError) -> NodeCatalogResponse {
+  func catalogNodes(_ request: NodeCatalogRequest) async throws -> NodeCatalogResponse {
     var (state, response) = try await news(in: .nodes, for: request, watching: [.table(.nodes)])
     response.nodes = state.catalogNodes
     return response
   }
 
   /// A node reads the keys of the namespaces whose allocations it runs.
-  func catalogKeys(_ request: NodeCatalogRequest) async throws(RPCError) -> NodeCatalogResponse {
+  func catalogKeys(_ request: NodeCatalogRequest) async throws -> NodeCatalogResponse {
     let keys = CatalogKeys(namespace: request.namespace, key: request.key, isPrefix: request.isPrefix)
     var (state, response) = try await news(in: .variables, for: request, watching: keys.watchKeys)
     let runsNamespace = state.allocations(onNode: request.nodeID).contains {
@@ -45,14 +45,10 @@ struct NodeQueries: Subsystem {
   /// Waits until `table` is newer than what the client knows, and returns the state with an answer that has its index.
   private func news(
     in table: Table, for request: NodeCatalogRequest, watching keys: [WatchKey]
-  ) async throws(RPCError) -> (StateReader, NodeCatalogResponse) {
-    do throws(ServerError) {
-      // The first answer decides what a task is started with, so this server must not be behind then.
-      if request.index == 0 { try await confirmRead(isConsistent: false) }
-      _ = try NodeAuthentication.node(request.nodeID, request.secretID, in: reader)
-    } catch {
-      throw RPCError(error)
-    }
+  ) async throws -> (StateReader, NodeCatalogResponse) {
+    // The first answer decides what a task is started with, so this server must not be behind then.
+    if request.index == 0 { try await confirmRead(isConsistent: false) }
+    _ = try NodeAuthentication.node(request.nodeID, request.secretID, in: reader)
     @Sendable func index(_ state: StateReader) -> UInt64 { max(state.index(of: table), state.restoredAt) }
     let wait = min(max(request.wait, .zero), .minutes(5))
     let state = await reader(watching: keys, deadline: now + wait) { index($0) > request.index }

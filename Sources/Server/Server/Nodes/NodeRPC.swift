@@ -105,25 +105,21 @@ struct NodeRPC: Subsystem {
         .invalid, "node pool \"all\" is reserved, because it contains every node: set another node_pool")
     }
     try await identities.requireIntroduction(request)
-    do {
-      let applied = try await core.propose { state throws(ServerError) in
-        var payload = NodeRegistration()
-        payload.node = request.node
-        payload.node.secretID = request.secretID
-        payload.node.status = .ready
-        let before = state.node(request.node.id)?.value
-        if before == nil, request.onlyIfKnown {
-          throw ServerError(.notFound, "node \(request.node.id) is not registered")
-        }
-        if before == nil || before?.status != .ready || before?.computedClass != request.node.computeClass() {
-          payload.evaluations = systemEvaluations(state)
-        }
-        return .nodeRegistration(payload)
+    let applied = try await core.propose { state throws(ServerError) in
+      var payload = NodeRegistration()
+      payload.node = request.node
+      payload.node.secretID = request.secretID
+      payload.node.status = .ready
+      let before = state.node(request.node.id)?.value
+      if before == nil, request.onlyIfKnown {
+        throw ServerError(.notFound, "node \(request.node.id) is not registered")
       }
-      return try await answer(request.node.id, index: applied.index)
-    } catch let error as ServerError {
-      throw RPCError(error)
+      if before == nil || before?.status != .ready || before?.computedClass != request.node.computeClass() {
+        payload.evaluations = systemEvaluations(state)
+      }
+      return .nodeRegistration(payload)
     }
+    return try await answer(request.node.id, index: applied.index)
   }
 
   private func heartbeat(_ request: NodeUpdateStatusRequest) async throws -> NodeHeartbeatResponse {
@@ -133,35 +129,26 @@ struct NodeRPC: Subsystem {
     let node = try await authenticated(request.nodeID, request.secretID)
     var index = reader.index
     if node.status != request.status {
-      do {
-        let applied = try await core.propose { state throws(ServerError) in
-          var payload = NodeStatusUpdate()
-          var change = NodeStatusChange()
-          change.node = node.id
-          change.status = request.status
-          change.message =
-            request.status == .ready ? "Node reregistered by heartbeat" : "Node is \(request.status.rawValue)"
-          payload.updates = [change]
-          var random = RandomSource()
-          payload.evaluations =
-            request.status == .ready ? systemEvaluations(state) : nodeEvaluations(node.id, state, random: &random.bits)
-          return .nodeStatusUpdate(payload)
-        }
-        index = applied.index
-      } catch {
-        throw RPCError(error)
+      let applied = try await core.propose { state throws(ServerError) in
+        var payload = NodeStatusUpdate()
+        var change = NodeStatusChange()
+        change.node = node.id
+        change.status = request.status
+        change.message =
+          request.status == .ready ? "Node reregistered by heartbeat" : "Node is \(request.status.rawValue)"
+        payload.updates = [change]
+        var random = RandomSource()
+        payload.evaluations =
+          request.status == .ready ? systemEvaluations(state) : nodeEvaluations(node.id, state, random: &random.bits)
+        return .nodeStatusUpdate(payload)
       }
+      index = applied.index
     }
     return try await answer(node.id, index: index)
   }
 
   private func answer(_ node: Identifier, index: UInt64) async throws -> NodeHeartbeatResponse {
-    let timeToLive: Nanoseconds
-    do throws(ServerError) {
-      timeToLive = try await core.heartbeat(node)
-    } catch {
-      throw RPCError(error)
-    }
+    let timeToLive: Nanoseconds = try await core.heartbeat(node)
     return response(timeToLive, index: index, status: await core.node(node)?.status ?? .ready, of: node)
   }
 
@@ -183,7 +170,7 @@ struct NodeRPC: Subsystem {
 
   func updateAllocations(_ request: NodeUpdateAllocationsRequest) async throws -> NodeUpdateAllocationsResponse {
     var response = NodeUpdateAllocationsResponse()
-    response.index = try await take(.allocations(request))
+    response.index = try await core.take(.allocations(request)).index
     return response
   }
 
@@ -228,12 +215,8 @@ struct NodeRPC: Subsystem {
       response.index = reader.index
       return response
     }
-    response.index = try await take(.events(request))
+    response.index = try await core.take(.events(request)).index
     return response
-  }
-
-  private func take(_ report: ClientReport) async throws(RPCError) -> UInt64 {
-    do throws(ServerError) { return try await core.take(report).index } catch { throw RPCError(error) }
   }
 }
 

@@ -1,21 +1,16 @@
 internal import Codec
 internal import Model
 internal import State
-internal import Transport
 
 /// What the templates of a node's tasks learn of variables.
 extension NodeQueries {
   /// A variable, or a list of them, when there is something newer than the client knows.
-  func variables(_ request: NodeVariablesRequest) async throws(RPCError) -> NodeVariablesResponse {
-    do throws(ServerError) {
-      // The first answer decides what a task is started with, so this server must not be behind then. Later it may be:
-      // the next answer has what is new.
-      if request.index == 0 { try await confirmRead(isConsistent: false) }
-      _ = try NodeAuthentication.node(request.nodeID, request.secretID, in: reader)
-      return configuration.acl.isEnabled ? try await answerByIdentity(request) : try await answer(request)
-    } catch {
-      throw RPCError(error)
-    }
+  func variables(_ request: NodeVariablesRequest) async throws -> NodeVariablesResponse {
+    // The first answer decides what a task is started with, so this server must not be behind then. Later it may be:
+    // the next answer has what is new.
+    if request.index == 0 { try await confirmRead(isConsistent: false) }
+    _ = try NodeAuthentication.node(request.nodeID, request.secretID, in: reader)
+    return configuration.acl.isEnabled ? try await answerByIdentity(request) : try await answer(request)
   }
 
   private func answer(_ request: NodeVariablesRequest) async throws(ServerError) -> NodeVariablesResponse {

@@ -74,7 +74,7 @@ public struct OperatorEndpoints: Subsystem {
     while true {
       let raftStatus = raftStatus
       if let leader = raftStatus.leader, leader != self.id { return leader }
-      // It may have lost its office since it was looked at: then somebody is just taking over.
+      // It may have lost leadership since it was looked at: then somebody is just taking over.
       if raftStatus.leader == self.id, await !core.isHandingOver, self.raftStatus.leader == self.id { break }
       guard await pause(until: deadline) else { break }
     }

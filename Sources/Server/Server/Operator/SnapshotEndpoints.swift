@@ -63,8 +63,7 @@ public struct SnapshotEndpoints: Subsystem {
   ) {
     let (pieces, sealedKeys) = try await disk.pieces(of: file)
     if let passphrase { try await adopt(sealedKeys, passphrase: passphrase) }
-    var random = SystemRandomNumberGenerator()
-    let id = Identifier(using: &random)
+    let id = Identifier.random()
     do {
       let index = try await restore(pieces, id)
       logger.warn("restored the state from a snapshot", ("index", "\(index)"), ("bytes", "\(file.count)"))
@@ -75,7 +74,9 @@ public struct SnapshotEndpoints: Subsystem {
       return (index, unreadable)
     } catch {
       // What has come of it would stay in the state, and in all its snapshots.
-      if reader.restoration == id { _ = try? await core.propose(.restorePiece(RestorePiece())) }
+      do { if reader.restoration == id { _ = try await core.propose(.restorePiece(RestorePiece())) } } catch {
+        logger.warn("failed to drop a partly restored snapshot; the next leader will", ("error", "\(error)"))
+      }
       throw error
     }
   }

@@ -1,4 +1,5 @@
 public import Codec
+internal import Log
 public import Model
 public import State
 
@@ -129,7 +130,11 @@ public struct CSIEndpoints: Subsystem {
       volume.secrets.merge(secrets) { _, given in given }
       _ = try await askController(CSIPluginRequest(.deleteVolume, volume), needing: \.supportsCreateDelete)
     } catch {
-      _ = try? await mark(key, isDeleting: false)
+      do throws(ServerError) { _ = try await mark(key, isDeleting: false) } catch {
+        logger.warn(
+          "a volume stays unusable until it is deleted or registered again", ("volume", key.id),
+          ("error", error.message))
+      }
       throw error
     }
     return try await deregisterCSIVolume(key, isForced: false)

@@ -57,21 +57,21 @@ private final class Turns: Sendable {
   }
 
   /// Who has something for the core while its thread sleeps does the turn, and nobody is woken for it.
-  @Test func aThreadThatHelpsRunsTheTurnItself() async throws {
+  @Test func aThreadThatWakesItRunsTheTurnItself() async throws {
     let executor = try CoreExecutor()
     defer { executor.close() }
-    let threads = Mutex<[(thread: UInt64, isHelp: Bool)]>([])
-    executor.setEndOfTurn { isHelp in
-      threads.withLock { $0.append((UInt64(pthread_self()), isHelp)) }
+    let threads = Mutex<[(thread: UInt64, isInline: Bool)]>([])
+    executor.setEndOfTurn { isInline in
+      threads.withLock { $0.append((UInt64(pthread_self()), isInline)) }
       return CoreExecutor.Turn(next: .max)
     }
     try await until("the first turn") { threads.withLock { !$0.isEmpty } }
     // The executor's thread may still be about to sleep, and does the turn itself then.
     try await until("a turn of this thread") {
-      executor.wake(isHelped: true)
-      executor.help()
+      executor.wake(runsInline: true)
+      executor.runInline()
       let own = UInt64(pthread_self())
-      return threads.withLock { $0.contains { $0.thread == own && $0.isHelp } }
+      return threads.withLock { $0.contains { $0.thread == own && $0.isInline } }
     }
   }
 
@@ -80,13 +80,13 @@ private final class Turns: Sendable {
     let executor = try CoreExecutor()
     defer { executor.close() }
     let turns = Mutex<[Bool]>([])
-    executor.setEndOfTurn { isHelp in
-      turns.withLock { $0.append(isHelp) }
-      return CoreExecutor.Turn(next: .max, isBusy: isHelp)
+    executor.setEndOfTurn { isInline in
+      turns.withLock { $0.append(isInline) }
+      return CoreExecutor.Turn(next: .max, isBusy: isInline)
     }
-    try await until("the executor's thread goes on where a helper left off") {
-      executor.wake(isHelped: true)
-      executor.help()
+    try await until("the executor's thread goes on where an inline turn left off") {
+      executor.wake(runsInline: true)
+      executor.runInline()
       return turns.withLock { turns in zip(turns, turns.dropFirst()).contains { $0 && !$1 } }
     }
   }
@@ -105,8 +105,8 @@ private final class Turns: Sendable {
         group.addTask {
           for _ in 0..<20_000 {
             tally.give()
-            executor.wake(isHelped: place % 2 == 0)
-            if place % 2 == 0 { executor.help() }
+            executor.wake(runsInline: place % 2 == 0)
+            if place % 2 == 0 { executor.runInline() }
           }
         }
       }
