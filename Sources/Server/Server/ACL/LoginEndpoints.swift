@@ -14,9 +14,7 @@ extension ACLEndpoints {
       guard state.authMethod(name)?.modifyIndex == old?.modifyIndex else {
         throw ServerError(.conflict, "auth method \"\(name)\" was changed by another request: try again")
       }
-      var payload = AuthMethodUpsert()
-      payload.method = method
-      return .authMethodUpsert(payload)
+      return .authMethodUpsert(AuthMethodUpsert.with { $0.method = method })
     }
     guard let stored = applied.reader.authMethod(name) else {
       throw ServerError(.conflict, "auth method \"\(name)\" was deleted by another request at the same time")
@@ -28,9 +26,7 @@ extension ACLEndpoints {
   public func deleteAuthMethod(_ name: String) async throws(ServerError) -> UInt64 {
     try await core.propose { state throws(ServerError) in
       guard state.authMethod(name) != nil else { throw ServerError(.notFound, "ACL auth method not found") }
-      var payload = AuthMethodDeletion()
-      payload.name = name
-      return .authMethodDeletion(payload)
+      return .authMethodDeletion(AuthMethodDeletion.with { $0.name = name })
     }.index
   }
 
@@ -44,8 +40,7 @@ extension ACLEndpoints {
       guard state.bindingRules[id]?.value.modifyIndex == old?.modifyIndex else {
         throw ServerError(.conflict, "binding rule \(id) was changed by another request: try again")
       }
-      var payload = BindingRuleUpsert()
-      payload.rule = rule
+      var payload = BindingRuleUpsert.with { $0.rule = rule }
       payload.rule.id = id
       return .bindingRuleUpsert(payload)
     }
@@ -59,9 +54,7 @@ extension ACLEndpoints {
   public func deleteBindingRule(_ id: Identifier) async throws(ServerError) -> UInt64 {
     try await core.propose { state throws(ServerError) in
       guard state.bindingRules[id] != nil else { throw ServerError(.notFound, "ACL binding rule not found") }
-      var payload = BindingRuleDeletion()
-      payload.id = id
-      return .bindingRuleDeletion(payload)
+      return .bindingRuleDeletion(BindingRuleDeletion.with { $0.id = id })
     }.index
   }
 }

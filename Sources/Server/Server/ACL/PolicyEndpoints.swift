@@ -24,16 +24,12 @@ extension ACLEndpoints {
     }
     (policy.hash, policy.createIndex, policy.modifyIndex) = (Blob(), 0, 0)
     policy.hash = Self.checksum(of: policy)
-    var change = ACLChange()
-    change.policy = policy
-    return try await core.propose(.aclChange(change)).index
+    return try await core.propose(.aclChange(ACLChange.with { $0.policy = policy })).index
   }
 
   /// Removes a policy, if there is one. Tokens and roles keep its name, which then grants nothing.
   public func deletePolicy(_ name: String) async throws(ServerError) -> UInt64 {
-    var change = ACLChange()
-    change.deletedPolicy = name
-    return try await core.propose(.aclChange(change)).index
+    return try await core.propose(.aclChange(ACLChange.with { $0.deletedPolicy = name })).index
   }
 
   /// Creates a role, or replaces the one with the given id.
@@ -54,9 +50,7 @@ extension ACLEndpoints {
       for link in role.policies where state.aclPolicy(link.name) == nil {
         throw ServerError(.invalid, "cannot find policy \(link.name)")
       }
-      var change = ACLChange()
-      change.role = role
-      return .aclChange(change)
+      return .aclChange(ACLChange.with { $0.role = role })
     }
     return applied.changes.aclRole ?? role
   }
@@ -65,9 +59,7 @@ extension ACLEndpoints {
   public func deleteRole(_ id: Identifier) async throws(ServerError) -> UInt64 {
     try await core.propose { state throws(ServerError) in
       guard state.aclRoles[id] != nil else { throw ServerError(.notFound, "ACL role not found") }
-      var change = ACLChange()
-      change.deletedRole = id
-      return .aclChange(change)
+      return .aclChange(ACLChange.with { $0.deletedRole = id })
     }.index
   }
 

@@ -60,9 +60,7 @@ extension ACLEndpoints {
       guard state.aclTokens[accessor] != nil else {
         throw ServerError(.invalid, "Cannot delete nonexistent tokens: \(accessor)")
       }
-      var change = ACLChange()
-      change.deletedToken = accessor
-      return .aclChange(change)
+      return .aclChange(ACLChange.with { $0.deletedToken = accessor })
     }.index
   }
 
@@ -125,9 +123,7 @@ extension ACLEndpoints {
       token.roles = ids.withoutRepeats.map { ACLRoleLink(id: $0, name: "") }
       token = state.withCurrentRoles(token)
       token.hash = Self.checksum(ofToken: token)
-      var change = ACLChange()
-      change.token = token
-      return .aclChange(change)
+      return .aclChange(ACLChange.with { $0.token = token })
     }
     guard let token = applied.changes.aclToken else { throw ServerError(.internal, "the token was not stored") }
     return token

@@ -91,11 +91,7 @@ public final class EventBroker: Sendable {
 
   /// Ends every stream for good.
   func close() {
-    let followers = contents.withLock { contents in
-      contents.isClosed = true
-      defer { contents.followers = [:] }
-      return Array(contents.followers.values)
-    }
-    for follower in followers { follower.finish() }
+    contents.withLock { $0.isClosed = true }
+    dropFollowers()
   }
 }

@@ -70,9 +70,7 @@ extension IdentityEndpoints {
     } catch {
       throw ServerError(.unavailable, "failed to make a signing key: \(error)")
     }
-    var change = SigningKeyChange()
-    change.added = key
-    _ = try await core.propose(.signingKeyChange(change))
+    _ = try await core.propose(.signingKeyChange(SigningKeyChange.with { $0.added = key }))
   }
 
   /// No variable has such a context, so neither can be passed off as the other.

@@ -31,9 +31,7 @@ public struct AllocationEndpoints: Subsystem {
         services[index].isDeleted = true
       }
       change.services = OfferedServices(services)
-      var payload = AllocationClientUpdates()
-      payload.updates = [change]
-      return .allocationClientUpdates(payload)
+      return .allocationClientUpdates(AllocationClientUpdates.with { $0.updates = [change] })
     }.index
   }
 
@@ -53,9 +51,6 @@ public struct AllocationEndpoints: Subsystem {
       payload.evaluations = [evaluation]
       return .allocationTransitions(payload)
     }
-    var response = AllocStopResponse()
-    response.evalID = evaluationID
-    response.index = applied.index
-    return response
+    return .with { ($0.evalID, $0.index) = (evaluationID, applied.index) }
   }
 }

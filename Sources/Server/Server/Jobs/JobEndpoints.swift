@@ -39,13 +39,8 @@ public struct JobEndpoints: Subsystem {
       }
       return .jobRegistration(registration)
     }
-    var response = JobRegisterResponse()
-    response.evalID = needsEvaluation ? evaluation.id : .none
-    response.evalCreateIndex = needsEvaluation ? applied.index : 0
-    response.jobModifyIndex = applied.job(job.key)?.spec.value.jobModifyIndex ?? applied.index
+    var response = answer(needsEvaluation ? evaluation.id : .none, applied, about: job.key)
     response.warnings = [warnings, submission.warning].filter { !$0.isEmpty }.joined(separator: "\n")
-    response.index = applied.index
-    response.knownLeader = true
     return response
   }
 
@@ -121,18 +116,18 @@ public struct JobEndpoints: Subsystem {
         payload.evaluations = [evaluation]
         return .allocationTransitions(payload)
       }
-      var payload = EvaluationUpdate()
-      payload.evaluations = [evaluation]
-      return .evaluationUpdate(payload)
+      return .evaluationUpdate(EvaluationUpdate.with { $0.evaluations = [evaluation] })
     }
     return answer(id, applied)
   }
 
-  private func answer(_ evaluation: Identifier, _ applied: ServerCore.Applied) -> JobRegisterResponse {
+  /// - Parameter key: the job whose own modify index is reported instead of the entry's.
+  func answer(_ evaluation: Identifier, _ applied: ServerCore.Applied, about key: JobKey? = nil) -> JobRegisterResponse
+  {
     var response = JobRegisterResponse()
     response.evalID = evaluation
-    response.evalCreateIndex = applied.index
-    response.jobModifyIndex = applied.index
+    response.evalCreateIndex = evaluation.isNone ? 0 : applied.index
+    response.jobModifyIndex = key.flatMap(applied.job)?.spec.value.jobModifyIndex ?? applied.index
     response.index = applied.index
     response.knownLeader = true
     return response
@@ -203,9 +198,6 @@ public struct JobEndpoints: Subsystem {
     payload.version = request.jobVersion
     payload.stable = request.stable
     let applied = try await core.propose(.jobStability(payload))
-    var response = JobStabilityResponse()
-    response.index = applied.index
-    response.jobModifyIndex = applied.index
-    return response
+    return .with { ($0.index, $0.jobModifyIndex) = (applied.index, applied.index) }
   }
 }

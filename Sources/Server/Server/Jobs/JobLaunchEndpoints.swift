@@ -137,10 +137,5 @@ extension ServerCore.Applied {
   func job(_ key: JobKey) -> StoredJob? { changes.job(key) ?? reader.job(key) }
 
   /// The first evaluation that the entry made; none when it made none.
-  var evaluation: Identifier {
-    for record in changes.records {
-      if case .evaluation(let evaluation) = record, evaluation.value.createIndex == index { return evaluation.value.id }
-    }
-    return .none
-  }
+  var evaluation: Identifier { newEvaluations.first ?? .none }
 }

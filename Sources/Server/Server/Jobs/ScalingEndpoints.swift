@@ -51,13 +51,7 @@ extension JobEndpoints {
       }
       return .jobScaling(payload)
     }
-    var response = JobRegisterResponse()
-    response.evalID = applied.evaluation
-    response.evalCreateIndex = applied.evaluation.isNone ? 0 : applied.index
-    response.jobModifyIndex = applied.job(key)?.spec.value.jobModifyIndex ?? applied.index
-    response.index = applied.index
-    response.knownLeader = true
-    return response
+    return answer(applied.evaluation, applied, about: key)
   }
 }
 

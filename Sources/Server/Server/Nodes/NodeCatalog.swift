@@ -52,8 +52,6 @@ struct NodeQueries: Subsystem {
     @Sendable func index(_ state: StateReader) -> UInt64 { max(state.index(of: table), state.restoredAt) }
     let wait = min(max(request.wait, .zero), .minutes(5))
     let state = await reader(watching: keys, deadline: now + wait) { index($0) > request.index }
-    var response = NodeCatalogResponse()
-    response.index = index(state)
-    return (state, response)
+    return (state, NodeCatalogResponse.with { $0.index = index(state) })
   }
 }

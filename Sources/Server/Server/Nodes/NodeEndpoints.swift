@@ -51,9 +51,7 @@ public struct NodeEndpoints: Subsystem {
       drain.meta = ["message": "the client agent leaves"]
       _ = try await self.drain(request.nodeID, drain)
     }
-    var response = NodeDrainResponse()
-    response.isDrained = reader.node(request.nodeID)?.value.drainStrategy == nil
-    return response
+    return .with { $0.isDrained = reader.node(request.nodeID)?.value.drainStrategy == nil }
   }
 
   /// Says whether new work may be placed on a node.

@@ -8,12 +8,8 @@ extension NodeRPC {
   func recordRuns(_ request: NodeRecordRunsRequest) async throws -> NodeRecordRunsResponse {
     let applied = try await core.propose { state throws(ServerError) in
       _ = try NodeAuthentication.node(request.nodeID, request.secretID, in: state)
-      var payload = RunRecording()
-      (payload.nodeID, payload.runs) = (request.nodeID, request.runs)
-      return .runRecording(payload)
+      return .runRecording(RunRecording.with { ($0.nodeID, $0.runs) = (request.nodeID, request.runs) })
     }
-    var response = NodeRecordRunsResponse()
-    response.index = applied.index
-    return response
+    return .with { $0.index = applied.index }
   }
 }

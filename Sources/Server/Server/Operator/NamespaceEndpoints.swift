@@ -1,3 +1,4 @@
+internal import Codec
 public import Model
 internal import State
 
@@ -20,17 +21,13 @@ public struct NamespaceEndpoints: Subsystem {
       throw ServerError(
         .invalid, "NodePoolConfiguration: this version does not tie namespaces to node pools: leave it out")
     }
-    var payload = NamespaceUpsert()
-    payload.namespaces = [namespace]
-    return try await core.propose(.namespaceUpsert(payload)).index
+    return try await core.propose(.namespaceUpsert(NamespaceUpsert.with { $0.namespaces = [namespace] })).index
   }
 
   /// Removes a namespace without jobs.
   public func deleteNamespace(_ name: String) async throws(ServerError) -> UInt64 {
     try await regions.requireUnusedElsewhere(DeletionQuery(namespace: name))
-    var payload = NamespaceDeletion()
-    payload.names = [name]
-    return try await core.propose(.namespaceDeletion(payload)).index
+    return try await core.propose(.namespaceDeletion(NamespaceDeletion.with { $0.names = [name] })).index
   }
 
   /// Makes or replaces a node pool.
@@ -45,17 +42,13 @@ public struct NamespaceEndpoints: Subsystem {
     if let algorithm = pool.schedulerConfiguration?.schedulerAlgorithm, !algorithm.isEmpty {
       try checkAlgorithm(algorithm)
     }
-    var payload = NodePoolUpsert()
-    payload.pools = [pool]
-    return try await core.propose(.nodePoolUpsert(payload)).index
+    return try await core.propose(.nodePoolUpsert(NodePoolUpsert.with { $0.pools = [pool] })).index
   }
 
   /// Removes a node pool that nothing uses.
   public func deleteNodePool(_ name: String) async throws(ServerError) -> UInt64 {
     try await regions.requireUnusedElsewhere(DeletionQuery(nodePool: name))
-    var payload = NodePoolDeletion()
-    payload.names = [name]
-    return try await core.propose(.nodePoolDeletion(payload)).index
+    return try await core.propose(.nodePoolDeletion(NodePoolDeletion.with { $0.names = [name] })).index
   }
 
 }

@@ -31,9 +31,7 @@ extension OperatorEndpoints {
           throw ServerError(.conflict, "unsafe to delete: evaluation \(id) has running allocations")
         }
       }
-      var payload = Reaping()
-      payload.evaluations = ids
-      return .reaping(payload)
+      return .reaping(Reaping.with { $0.evaluations = ids })
     }.index
   }
 

@@ -108,9 +108,6 @@ public struct SnapshotEndpoints: Subsystem {
       piece.bytes = Blob(bytes)
       _ = try await core.propose(.restorePiece(piece))
     }
-    var end = RestoreEnd()
-    end.id = id
-    end.pieces = pieces.count
-    return try await core.propose(.restoreEnd(end)).reader.index
+    return try await core.propose(.restoreEnd(RestoreEnd.with { ($0.id, $0.pieces) = (id, pieces.count) })).reader.index
   }
 }

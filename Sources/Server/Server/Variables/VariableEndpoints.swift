@@ -185,10 +185,7 @@ public struct VariableEndpoints: Subsystem {
     variable.modifyIndex = stored.modifyIndex
     if let held = stored.lock, held.isHeld(at: now) {
       // Whose it is only the holder knows.
-      var lock = VariableLock()
-      lock.ttl = "\(held.ttl)"
-      lock.lockDelay = "\(held.delay)"
-      variable.lock = lock
+      variable.lock = VariableLock.with { ($0.ttl, $0.lockDelay) = ("\(held.ttl)", "\(held.delay)") }
     }
     return variable
   }

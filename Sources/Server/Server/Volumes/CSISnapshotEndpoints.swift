@@ -1,3 +1,4 @@
+internal import Codec
 public import Model
 internal import State
 
@@ -34,8 +35,6 @@ extension CSIEndpoints {
   ) async throws -> CSISnapshots {
     let request = CSIPluginRequest(.listSnapshots, plugin: plugin, secrets: secrets, size: size, token: token)
     let response = try await askController(request, needing: \.supportsListSnapshots)
-    var page = CSISnapshots()
-    (page.snapshots, page.nextToken) = (response.snapshots, response.nextToken)
-    return page
+    return .with { ($0.snapshots, $0.nextToken) = (response.snapshots, response.nextToken) }
   }
 }

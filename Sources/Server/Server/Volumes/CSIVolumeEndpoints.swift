@@ -175,9 +175,7 @@ public struct CSIEndpoints: Subsystem {
   public func externalCSIVolumes(plugin: String, size: Int, token: String) async throws -> CSIExternalVolumes {
     let response = try await askController(
       CSIPluginRequest(.listVolumes, plugin: plugin, size: size, token: token), needing: \.supportsListVolumes)
-    var page = CSIExternalVolumes()
-    (page.volumes, page.nextToken) = (response.volumes, response.nextToken)
-    return page
+    return .with { ($0.volumes, $0.nextToken) = (response.volumes, response.nextToken) }
   }
 }
 

@@ -174,9 +174,7 @@ public struct HostVolumeEndpoints: Subsystem {
   }
 
   private static func entry(storing volume: DynamicHostVolume) -> LogEntry {
-    var payload: HostVolumeChange = HostVolumeChange()
-    payload.volume = volume
-    return .hostVolumeChange(payload)
+    return .hostVolumeChange(HostVolumeChange.with { $0.volume = volume })
   }
 
   private func remove(hostVolume id: Identifier) async throws(ServerError) -> UInt64 {
