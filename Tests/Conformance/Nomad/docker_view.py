@@ -26,7 +26,7 @@ PROBES: dict[str, str] = {
     "streams": "for n in 0 1 2; do stat -L -c %F /proc/$$/fd/$n; done",
     "network": "ls /sys/class/net | grep -x -e lo -e eth0; cat /proc/sys/net/ipv4/ip_unprivileged_port_start",
     "names": "grep -w db /etc/hosts; grep -e 192.0.2 -e example /etc/resolv.conf | sort; hostname | grep -x box",
-    "dropping root": "chown app /data/seed && setpriv --reuid app --regid app --init-groups id",
+    "dropping root": "chown app /data/seed && /bin/setpriv --reuid app --regid app --init-groups id",
     "limits": "cat /proc/sys/kernel/msgmax; ulimit -n | grep -x 100; cat /proc/self/oom_score_adj",
     "mounts": "cat /run/key /named/seed; stat -f -c %T /scratch; stat -c %a /scratch; touch /new/f && echo new",
     "refused": "mount -t tmpfs none /tmp && echo mount; unshare -n true && echo unshare; hostname x && echo hostname",

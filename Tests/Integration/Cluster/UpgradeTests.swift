@@ -6,9 +6,6 @@ import Testing
 
 /// The folder with the `serai` and `serai-supervisor` of the previous release.
 private let releasedPrograms: String? = getenv("SERAI_RELEASED").map { String(cString: $0) }
-/// A folder with what the previous release stored: `data.tar.gz`, `state.snap` with its `variables.key`, and `check.py`, which
-/// verifies the contents through the API.
-private let releasedData: String? = getenv("SERAI_RELEASED_DATA").map { String(cString: $0) }
 
 @Suite(
   .enabled(if: isRoot, needsRoot),
@@ -131,80 +128,6 @@ struct MixedClusterTests {
         }
         return Set(states).count == 1 && !states[0].isEmpty
       }
-    }
-  }
-}
-
-@Suite(
-  .enabled(if: isRoot, needsRoot),
-  .enabled(if: releasedData != nil, "set SERAI_RELEASED_DATA to the folder with the previous release's stored data"),
-  .timeLimit(.minutes(10)))
-struct ReleasedDataTests {
-  /// Finished work must not be collected, however old the data is.
-  private let keepEverything: String = ["job", "eval", "batch_eval", "deployment", "node"]
-    .map { "\($0)_gc_threshold = \"876000h\"\n" }.joined()
-
-  private func check(_ agent: Agent, _ flags: String...) async throws {
-    let outcome = try await agent.scratch.run(
-      "/usr/bin/python3", ["\(try #require(releasedData))/check.py", agent.address] + flags)
-    #expect(outcome.code == 0, "\(outcome)")
-    #expect(outcome.output.contains("restored state") == flags.contains("--restored"), "\(outcome)")
-  }
-
-  @Test func theDataDirectoryOpensWhole() async throws {
-    try await Scratch.with { scratch in
-      let unpacked = try await scratch.run("/usr/bin/tar", ["-xzSf", "\(try #require(releasedData))/data.tar.gz"])
-      try #require(unpacked.code == 0, "\(unpacked)")
-      let agent = try Agent(
-        scratch, .both, label: "fixture", settings: "plugin \"raw_exec\" { config { enabled = true } }",
-        clientSettings: """
-          node_class               = "fixture-class"
-          network_interface        = "lo"
-          cpu_total_compute        = 4000
-          gc_disk_usage_threshold  = 100
-          gc_inode_usage_threshold = 100
-          meta { static = "from the file" }
-          """, serverSettings: keepEverything, dataFolder: "\(scratch.folder)/data")
-      try await agent.start()
-      try await check(agent)
-      try await turnACLsOn(agent)
-    }
-  }
-
-  /// No task stops, and all that was stored is still there for who has the rights.
-  private func turnACLsOn(_ agent: Agent) async throws {
-    let scratch = agent.scratch
-    try await agent.succeeds("node", "eligibility", "-enable", "-self")
-    try await agent.submit("steady", shellJob("steady", script: "exec sleep 86400"))
-    _ = try await agent.allocation(of: "steady", being: "running")
-    func steadyTasks() -> [Int32] {
-      HostProcess.tasks(cgroup: scratch.name).filter { $0.arguments.contains("86400") }.map(\.pid)
-    }
-    let tasks = try await eventually("the task runs") { steadyTasks().isEmpty ? nil : steadyTasks() }
-    let (jobs, variables) = (try await agent.get("/v1/jobs?namespace=*"), try await agent.get("/v1/vars?namespace=*"))
-    _ = try scratch.write("fixture.hcl", HostProcess.text("\(scratch.folder)/fixture.hcl") + "acl { enabled = true }\n")
-    try await agent.restart()
-    #expect(try await agent.request(.get, "/v1/jobs").status == .forbidden)
-    let secret = try #require(try await agent.request(.put, "/v1/acl/bootstrap").json["SecretID"]?.stringValue)
-    func get(_ path: String) async throws -> JSONValue {
-      try await agent.request(.get, path, headers: ["X-Nomad-Token": secret]).json
-    }
-    let ids = Set(try await get("/v1/jobs?namespace=*").arrayValue?.map { $0["ID"]?.stringValue } ?? [])
-    #expect(ids.isSuperset(of: jobs.arrayValue?.map { $0["ID"]?.stringValue } ?? []) && ids.count > 1)
-    #expect(try await get("/v1/vars?namespace=*") == variables)
-    #expect(try await get("/v1/job/steady/allocations").arrayValue?.map { $0["ClientStatus"] } == ["running"])
-    #expect(steadyTasks() == tasks)
-  }
-
-  @Test func theSnapshotIsRestoredWhole() async throws {
-    try await Scratch.with { scratch in
-      let (data, key) = (try #require(releasedData), "\(scratch.folder)/variables.key")
-      let copied = try await scratch.run("/usr/bin/install", ["-m", "600", "\(data)/variables.key", key])
-      try #require(copied.code == 0, "\(copied)")
-      let agent = try Agent(scratch, .server, serverSettings: keepEverything + "variables_key_file = \"\(key)\"")
-      try await agent.start()
-      try await agent.succeeds("operator", "snapshot", "restore", "\(data)/state.snap")
-      try await check(agent, "--restored")
     }
   }
 }

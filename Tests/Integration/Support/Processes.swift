@@ -11,7 +11,10 @@ struct HostProcess: Sendable, Hashable, CustomStringConvertible {
   /// Every process in a control group below the one of this name, or in it; those that have ended and wait for their
   /// parent are left out.
   static func inside(cgroup name: String) -> [HostProcess] {
-    all { pid in text("/proc/\(pid)/cgroup").split(separator: "\n").contains { "\($0)/".contains("/\(name)/") } }
+    all { pid in
+      let groups = text("/proc/\(pid)/cgroup")
+      return has(groups, "/\(name)/") || has(groups, "/\(name)\n")
+    }
   }
 
   /// Every process in the control group of one agent's tasks, without its supervisor.
@@ -19,14 +22,17 @@ struct HostProcess: Sendable, Hashable, CustomStringConvertible {
     // Children of the supervisor that wait for a task are nobody's.
     all { pid in
       let groups = text("/proc/\(pid)/cgroup")
-      return groups.contains("/\(name)/task") && !groups.contains("/\(name)/task/.spare-")
+      return has(groups, "/\(name)/task") && !has(groups, "/\(name)/task/.spare-")
     }
   }
 
   /// Every process that has this text in one of its arguments.
   static func mentioning(_ text: String) -> [HostProcess] {
-    all { _ in true }.filter { process in process.arguments.contains { $0.contains(text) } }
+    all { _ in true }.filter { process in process.arguments.contains { has($0, text) } }
   }
+
+  /// `String.contains` takes too long for every process of the host at every poll.
+  private static func has(_ text: String, _ part: String) -> Bool { text.withCString { strstr($0, part) != nil } }
 
   private static func all(where condition: (Int32) -> Bool) -> [HostProcess] {
     let names = (try? FileDescriptor.open("/proc", [.directory]).entries().map(\.name)) ?? []

@@ -16,21 +16,24 @@ private let gracePeriod: Duration = .seconds(2)
 /// - Parameters:
 ///   - what: is waited for; without it, the failure quotes the call.
 ///   - seconds: generous, since a test that passes never waits that long.
-///   - interval: the longest pause between two polls. The first pauses are shorter.
+///   - interval: the longest pause between two polls. The first pauses are shorter. By default 20 ms, and 60 ms after
+///     the first second: each poll of an agent costs CPU time that other tests need.
 ///   - orSay: more for the failure's message, such as a log.
 public func eventually<Found>(
-  _ what: String? = nil, within seconds: Int = 60, every interval: Duration = .milliseconds(20),
+  _ what: String? = nil, within seconds: Int = 60, every interval: Duration? = nil,
   orSay: () async -> String = { "" }, sourceLocation: SourceLocation = #_sourceLocation,
   _ look: () async throws -> Found?
 ) async throws -> Found {
+  let (early, late): (Duration, Duration) = (interval ?? .milliseconds(20), interval ?? .milliseconds(60))
+  let limit: Duration = .seconds(seconds * timeoutFactor)
+  let start: Duration = min(limit, .seconds(1))
   var stages: [(length: Duration, pause: Duration)] = [
-    (interval * 2, interval / 8), (interval * 10, interval / 3), (.seconds(seconds * timeoutFactor), interval),
-    (gracePeriod, interval),
+    (early * 2, early / 8), (early * 10, early / 3), (start, early), (limit - start + gracePeriod, late),
   ]
   var found: Found?
   var polls: Int = 0
   while !stages.isEmpty || polls < fewestPolls {
-    let stage: (length: Duration, pause: Duration) = stages.isEmpty ? (interval, interval) : stages.removeFirst()
+    let stage: (length: Duration, pause: Duration) = stages.isEmpty ? (early, early) : stages.removeFirst()
     _ = try await waitUntil(within: stage.length, every: stage.pause) {
       polls += 1
       found = try await look()
@@ -44,7 +47,7 @@ public func eventually<Found>(
 
 /// Polls until `condition` holds, as `eventually` does.
 public func until(
-  _ what: String? = nil, within seconds: Int = 60, every interval: Duration = .milliseconds(20),
+  _ what: String? = nil, within seconds: Int = 60, every interval: Duration? = nil,
   orSay: () async -> String = { "" }, sourceLocation: SourceLocation = #_sourceLocation,
   _ condition: () async throws -> Bool
 ) async throws {
