@@ -2,20 +2,24 @@
 SHELL := /bin/bash
 SWIFT ?= swift
 BUILD := .build
-# How many tests that start agents and tasks run at a time: 4 in `make test`, otherwise 1. Under load they miss their deadlines.
+# How many tests run at a time: 4 in `make test`, and 6 while the CPUs have time to spare; otherwise 1. More would miss deadlines.
 PARALLEL ?=
 WIDTH = --experimental-maximum-parallelization-width
 TEST_FLAGS ?= $(if $(PARALLEL),$(WIDTH) $(PARALLEL),--no-parallel)
 WAITING_TESTS := ^(IntegrationTests|SupervisorTests|ClientTests|CNITests|ProxyTests)[.]
-# Simulations and searches do not depend on the clock, so they run at low priority while those tests wait.
-COMPUTING_SUITES := RaftTests.SimulationTests RaftTests.ClusterSimulationTests RaftTests.VolumeSimulationTests RaftTests.HistoryTests ReplicaTests.HistoryTests \
-  GossipTests.DetectionTests SchedulerTests.PreemptionSearchTests SchedulerTests.HistoryPropertyTests \
+# Each suite of these targets gets a process of its own.
+SPLIT_TARGETS := IntegrationTests SupervisorTests
+# Simulations and searches do not depend on the clock, so they run at low priority while those tests wait, the longest first.
+COMPUTING_SUITES := RaftTests.ClusterSimulationTests RaftTests.SimulationTests RaftTests.VolumeSimulationTests RaftTests.HistoryTests \
+  ReplicaTests.HistoryTests GossipTests.DetectionTests SchedulerTests.PreemptionSearchTests SchedulerTests.HistoryPropertyTests \
   AutoscalerTests.AutoscalerSimulationTests IsolationTests.FilterCompactionTests SchedulerTests.PropertyTests StateTests.PropertyTests
 # These measure the host or use it up, so no other agent or task runs beside them.
 EXCLUSIVE_SUITES := SupervisorTests.HogTests IntegrationTests.NeighbourTests SupervisorTests.CycleTests \
   IntegrationTests.AgentCycleTests
 # The longest of the others start first.
-SLOW_SUITES := $(addprefix IntegrationTests.,AutoscalingTests OutageTests ClusterOperationTests ClusterTests ChaosTests DrainCommandTests ManualTests)
+SLOW_SUITES := $(addprefix IntegrationTests.,AutoscalingTests OutageTests ClusterOperationTests ClusterTests ChaosTests DrainCommandTests ManualTests \
+  NumericFieldTests MeshExampleTests HookCrashTests ImageJobTests ContainerJobTests VaultTests WorkloadIdentityTests) \
+  ServerTests OracleTests HCLTests ClientTests CNITests TemplateEngineTests SupervisorTests.RaceTests
 
 PACKAGES := pkg-config make tzdata libseccomp-dev libcap-dev libnl-3-dev libsqlite3-dev libgnutls28-dev \
   libmicrohttpd-dev libcurl4-gnutls-dev libarchive-dev libnghttp2-dev libyaml-dev libcrypt-dev zlib1g-dev libjemalloc-dev \
@@ -77,8 +81,9 @@ build: setup ## debug build of everything
 	$(SWIFT) build
 
 # CI builds once, from nothing. Whole modules without debug information take little more than half the time, but any edit
-# would compile its whole module again.
-ONE_BUILD_FLAGS := -debug-info-format none $(addprefix -Xswiftc ,-wmo -num-threads 1 -index-ignore-system-modules)
+# would compile its whole module again. A job of its own for each module's interface would add a tenth.
+ONE_BUILD_FLAGS := -debug-info-format none \
+  $(addprefix -Xswiftc ,-wmo -num-threads 1 -no-emit-module-separately-wmo -index-ignore-system-modules)
 build-tests: setup ui
 	LD_PRELOAD=libjemalloc.so.2 $(SWIFT) build --build-tests $(if $(CI),$(ONE_BUILD_FLAGS))
 
@@ -92,9 +97,8 @@ test: setup test-tools
 else
 test: build-tests test-tools ## build and run the tests, as root also those that need it; FILTER=regex selects suites or tests
 	Tests/Support/run-tests.py $(abspath $(BUILD))/debug/seraiPackageTests.xctest --log $(BUILD)/test.log \
-	  --processes $(or $(PARALLEL),4) --waiting '$(WAITING_TESTS)' --computing $(COMPUTING_SUITES) \
-	  --alone $(EXCLUSIVE_SUITES) --first $(SLOW_SUITES)
-	$(UI_TESTS)
+	  --processes $(or $(PARALLEL),4) --split $(SPLIT_TARGETS) --computing $(COMPUTING_SUITES) \
+	  --alone $(EXCLUSIVE_SUITES) --first $(SLOW_SUITES) --browser '$(UI_TESTS)'
 endif
 
 LONG_TESTS ?= sim failover chaos soak race test-mesh test-regions csi-crashes network-leaks test-far \

@@ -1,21 +1,26 @@
 #!/usr/bin/env python3
 """Runs a Swift Testing bundle in several processes; `make test` calls this.
 
-Tests that start agents and tasks mostly wait, so each of their suites gets a process, and a few run at a time. As root
-each such process has a network namespace of its own: ports cannot collide, and no traffic can leave the host.
+Tests that start agents and tasks often wait, so each of their suites gets a process, and a few run at a time. Every other
+test target gets one too. As root each process has a network namespace of its own: ports cannot collide, and no traffic can
+leave the host. The report names the slowest suites and tests, and what was skipped; with CI set, only what
+expected-skips.txt lists may be.
 """
 
 import argparse
+import json
 import os
 import re
+import select
+import shlex
 import signal
 import subprocess
 import sys
 import tempfile
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from concurrent.futures import Future, ThreadPoolExecutor
+from dataclasses import dataclass, field
 from pathlib import Path
 
 # The default route leads nowhere; agents take their address from its interface.
@@ -30,20 +35,83 @@ route add default dev eth0
 END
 exec "$@"
 """
-# No suite takes nearly as long; one that hangs must not hold up the report of the others.
+# Linux shares the CPU between sessions first, and agents have their own, so niceness counts only as that of a session.
+LOW_PRIORITY: list[str] = ["setsid", "nice", "-n19", "sh", "-c", '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec "$@"', "sh"]
+EXPECTED_SKIPS: Path = Path(__file__).with_name("expected-skips.txt")
+# No suite takes nearly as long; one that hangs must not hold up the report of the others. One at low priority gets more.
 TIME_LIMIT: int = 1200
 
 
 @dataclass(frozen=True)
 class Batch:
-    """Suites that run in one process."""
+    """Suites that run in one process, or another command that runs tests."""
 
     name: str
-    suites: list[str]
-    width: int = 1
-    niceness: int = 0
+    suites: list[str] = field(default_factory=list)
+    command: list[str] = field(default_factory=list)
+    is_background: bool = False
     # Some of the kernel's limits are visible only in the host's network namespace.
     uses_host_network: bool = False
+
+
+@dataclass
+class Cost:
+    """Seconds on the clock, and seconds of CPU including the children that were waited for."""
+
+    wall: float = 0
+    cpu: float = 0
+
+
+@dataclass
+class Events:
+    """What a process has reported of its tests so far."""
+
+    costs: dict[str, Cost] = field(default_factory=dict)
+    skipped: dict[str, str] = field(default_factory=dict)
+    started: dict[str, float] = field(default_factory=dict)
+    unread: bytes = b""
+    cpu: float = 0
+
+    def read(self, data: bytes, cpu: float) -> None:
+        """Takes more of Swift Testing's event stream. Tests that ended in it share the CPU time used since the last end."""
+        *lines, self.unread = (self.unread + data).split(b"\n")
+        ended: dict[str, float] = {}
+        for event in (json.loads(line)["payload"] for line in lines):
+            name: str = re.sub(r"/[^/]*\.swift:\d+:\d+$", "", event.get("testID", ""))
+            if event["kind"] == "testSkipped":
+                self.skipped[name] = event["messages"][0]["text"].partition("skipped: ")[2].strip('"')
+            elif event["kind"] == "testStarted" and name.endswith(")"):
+                self.started[name] = event["instant"]["absolute"]
+            elif event["kind"] == "testEnded" and name in self.started:
+                ended[name] = event["instant"]["absolute"] - self.started.pop(name)
+        for name, wall in ended.items():
+            self.costs[name] = Cost(wall, (cpu - self.cpu) * wall / (sum(ended.values()) or 1))
+        if ended:
+            self.cpu = cpu
+
+
+def cpu_seconds(pid: int) -> float:
+    """What a process and its reaped children have used. It may have ended, but must not have been reaped."""
+    fields: list[str] = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+    return sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
+
+
+def spare_share(seconds: float) -> float:
+    """Waits, and returns the share of the CPUs' time that was idle or at low priority meanwhile."""
+
+    def ticks() -> list[int]:
+        return [int(word) for word in Path("/proc/stat").read_text().split()[1:9]]
+
+    before: list[int] = ticks()
+    time.sleep(seconds)
+    _user, nice, _system, idle, *_ = used = [now - then for now, then in zip(ticks(), before)]
+    return (nice + idle) / (sum(used) or 1)
+
+
+def print_slowest(title: str, costs: dict[str, Cost], count: int) -> None:
+    print(f"\n  wall    CPU  {title}")
+    for name, cost in sorted(costs.items(), key=lambda item: -item[1].wall)[:count]:
+        print(f"{cost.wall:6.1f} {cost.cpu:6.1f}  {name}")
 
 
 class Runner:
@@ -53,10 +121,12 @@ class Runner:
         self.command: list[str] = [bundle, "--testing-library", "swift-testing"]
         self.log: Path = log
         self.lock: threading.Lock = threading.Lock()
-        self.running: set[subprocess.Popen[bytes]] = set()
         self.is_stopping: bool = False
         self.failures: list[str] = []
         self.count: int = 0
+        self.batches: dict[str, Cost] = {}
+        self.tests: dict[str, Cost] = {}
+        self.skipped: dict[str, str] = {}
         log.write_text("")
 
     def suites(self) -> list[str]:
@@ -64,12 +134,11 @@ class Runner:
         listing: str = subprocess.run([*self.command, "--list-tests"], check=True, capture_output=True, text=True).stdout
         return sorted({line.split("/")[0] for line in listing.splitlines() if line})
 
-    def command_for(self, batch: Batch) -> list[str]:
-        command: list[str] = ["nice", "-n", str(batch.niceness), *self.command]
-        if batch.width == 1:
-            command += ["--no-parallel"]
-        else:
-            command += ["--experimental-maximum-parallelization-width", str(batch.width)]
+    def command_for(self, batch: Batch, events: str) -> list[str]:
+        if batch.command:
+            return batch.command
+        command: list[str] = [*(LOW_PRIORITY if batch.is_background else []), *self.command, "--no-parallel"]
+        command += ["--event-stream-output-path", events, "--event-stream-version", "0"]
         command += ["--filter", "^(" + "|".join(re.escape(suite) for suite in batch.suites) + ")(/|$)"]
         if batch.uses_host_network or os.geteuid() != 0:
             return command
@@ -78,54 +147,85 @@ class Runner:
     def run(self, batch: Batch) -> None:
         started: float = time.monotonic()
         # A file, not a pipe: a process that a failed test has left behind would keep a pipe open.
-        with tempfile.TemporaryFile() as file:
+        with tempfile.TemporaryFile() as file, tempfile.NamedTemporaryFile() as stream:
             with self.lock:
-                if self.is_stopping or not batch.suites:
+                if self.is_stopping:
                     return
                 process: subprocess.Popen[bytes] = subprocess.Popen(
-                    self.command_for(batch), stdin=subprocess.DEVNULL, stdout=file, stderr=file
+                    self.command_for(batch, stream.name), stdin=subprocess.DEVNULL, stdout=file, stderr=file
                 )
-                self.running.add(process)
-            try:
-                process.wait(TIME_LIMIT)
-            except subprocess.TimeoutExpired:
-                process.kill()
-                process.wait()
+            events: Events = Events()
+            has_ended: bool = False
+            handle: int = os.pidfd_open(process.pid)
+            while not has_ended:
+                has_ended = bool(select.select([handle], [], [], 0.5)[0])
+                if self.is_stopping or time.monotonic() - started > TIME_LIMIT * (3 if batch.is_background else 1):
+                    os.kill(process.pid, signal.SIGTERM if self.is_stopping else signal.SIGKILL)
+                cpu: float = cpu_seconds(process.pid)
+                events.read(stream.read(), cpu)
+            os.close(handle)
+            process.wait()
             file.seek(0)
             output: str = file.read().decode(errors="replace")
         with self.lock:
-            self.running.discard(process)
-            self.report(batch, process.returncode, output, time.monotonic() - started)
+            self.batches[batch.name] = Cost(time.monotonic() - started, cpu)
+            self.tests |= events.costs
+            self.skipped |= events.skipped
+            self.report(batch, process.returncode, output)
 
-    def report(self, batch: Batch, status: int, output: str, seconds: float) -> None:
+    def report(self, batch: Batch, status: int, output: str) -> None:
+        cost: Cost = self.batches[batch.name]
         with self.log.open("a") as log:
             log.write(output)
-        summary: re.Match[str] | None = re.search(r"^. Test run with (\d+) test.*$", output, re.MULTILINE)
+        summary: re.Match[str] | None = re.search(r"^(?:. Test run with|Ran) (\d+) test", output, re.MULTILINE)
         self.count += int(summary[1]) if summary else 0
         if status == 0 and summary:
-            print(f"{summary[0]} ({batch.name})", flush=True)
-            for skipped in re.findall(r"^➜ .*$", output, re.MULTILINE):
-                print(f"  {skipped}")
+            print(f"{cost.wall:6.1f} {cost.cpu:6.1f}  ✔ {batch.name}: {summary[1]} tests", flush=True)
             return
         print(output, flush=True)
-        self.failures.append(f"{batch.name}: status {status} after {seconds:.0f} s")
+        self.failures.append(f"{batch.name}: status {status} after {cost.wall:.0f} s")
         self.failures += [line for line in output.splitlines() if "✘" in line] or output.splitlines()[-10:]
+
+    def run_all(self, batches: list[Batch], processes: int) -> None:
+        """Runs `processes` batches at a time, and up to half as many more while the CPUs have time to spare."""
+        most: int = processes + processes // 2
+        with ThreadPoolExecutor(most) as pool:
+            futures: list[Future[None]] = []
+            for batch in batches:
+                samples: list[float] = []
+                while (busy := sum(not future.done() for future in futures)) >= processes:
+                    if busy < most and len(samples) >= 10 and sum(samples[-10:]) / 10 > 0.35:
+                        break
+                    samples.append(spare_share(0.1))
+                futures.append(pool.submit(self.run, batch))
+        for future in futures:
+            future.result()
+
+    def report_skips(self) -> None:
+        expected: set[str] = set(EXPECTED_SKIPS.read_text().splitlines())
+        if self.skipped:
+            print("\nskipped:")
+        for name, reason in sorted(self.skipped.items()):
+            # The tests of a skipped suite are reported as skipped too.
+            if not any(name.startswith(other + "/") for other in self.skipped):
+                print(f"  {name}: {reason}")
+                if os.environ.get("CI") and name not in expected:
+                    self.failures.append(f"{name} was skipped ({reason}), and {EXPECTED_SKIPS.name} does not list it")
 
     def stop(self, _signal: int, _frame: object) -> None:
         self.is_stopping = True
-        for process in list(self.running):
-            process.terminate()
 
 
 def main() -> int:
     parser: argparse.ArgumentParser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("bundle")
     parser.add_argument("--log", type=Path, required=True, help="file for the whole output")
-    parser.add_argument("--processes", type=int, required=True, help="how many waiting suites run at a time")
-    parser.add_argument("--waiting", required=True, help="regular expression of the suites that start agents or tasks")
+    parser.add_argument("--processes", type=int, required=True, help="how many processes run at a time on busy CPUs")
+    parser.add_argument("--split", nargs="*", default=[], help="test targets in which each suite gets a process")
     parser.add_argument("--computing", nargs="*", default=[], help="suites that ignore the clock; run at low priority")
-    parser.add_argument("--alone", nargs="*", default=[], help="waiting suites that measure or exhaust the host")
-    parser.add_argument("--first", nargs="*", default=[], help="long waiting suites, which should not start last")
+    parser.add_argument("--alone", nargs="*", default=[], help="suites that measure or exhaust the host")
+    parser.add_argument("--first", nargs="*", default=[], help="long suites or targets, which should not start last")
+    parser.add_argument("--browser", type=shlex.split, help="the command of the browser tests")
     options: argparse.Namespace = parser.parse_args()
 
     started: float = time.monotonic()
@@ -133,21 +233,33 @@ def main() -> int:
     signal.signal(signal.SIGINT, runner.stop)
     signal.signal(signal.SIGTERM, runner.stop)
     suites: list[str] = runner.suites()
-    named: list[str] = options.computing + options.alone + options.first
-    if unknown := [suite for suite in named if suite not in suites]:
+    batches: dict[str, Batch] = {}
+    if options.browser and os.geteuid() == 0:
+        batches["browser tests"] = Batch("browser tests", command=options.browser)
+    elif options.browser:
+        runner.skipped["browser tests"] = "need root"
+    for suite in suites:
+        if suite not in options.computing + options.alone:
+            target: str = suite.split(".")[0]
+            name: str = suite if target in options.split or suite in options.first else target
+            batches.setdefault(name, Batch(name)).suites.append(suite)
+    known: set[str] = {*suites, *batches}
+    if unknown := [name for name in options.computing + options.alone + options.first if name not in known]:
         print(f"no such suite: {', '.join(unknown)}; correct the lists in the Makefile", file=sys.stderr)
         return 2
-    rest: list[str] = [suite for suite in suites if suite not in named]
-    waiting: list[str] = options.first + [suite for suite in rest if re.search(options.waiting, suite)]
+    order: list[str] = [name for name in dict.fromkeys(["browser tests", *options.first, *batches]) if name in batches]
 
-    runner.run(Batch("unit tests", [suite for suite in rest if suite not in waiting], width=2))
-    with ThreadPoolExecutor(1) as background, ThreadPoolExecutor(options.processes) as pool:
-        computing = background.submit(runner.run, Batch("simulations and searches", options.computing, niceness=19))
+    print("  wall    CPU  in seconds; CPU time includes agents and commands, but not supervisors and tasks")
+    with ThreadPoolExecutor(2) as background:
+        computing = background.map(runner.run, [Batch(suite, [suite], is_background=True) for suite in options.computing])
         for suite in options.alone:
             runner.run(Batch(suite, [suite], uses_host_network=True))
-        list(pool.map(runner.run, [Batch(suite, [suite]) for suite in waiting]))
-        computing.result()
+        runner.run_all([batches[name] for name in order], options.processes)
+        list(computing)
 
+    print_slowest("the slowest suites", runner.batches, 15)
+    print_slowest("the slowest tests", runner.tests, 15)
+    runner.report_skips()
     if runner.failures or runner.is_stopping:
         print(f"what failed (the whole output is in {options.log}):", *runner.failures, sep="\n")
         return 1

@@ -1,3 +1,4 @@
+import Glibc
 import Testing
 
 @testable import HCL
@@ -6,6 +7,9 @@ import Testing
 /// 20,000 of something. Where the time was quadratic such a text took a minute; now each takes less than a second of a debug build.
 @Suite struct LinearTimeTests {
   private static let count = 20_000
+
+  /// What this process has used, however busy the machine is.
+  private var cpuTime: Duration { .microseconds(clock()) }
 
   private static let expressions: [(name: String, text: String)] = {
     func many(_ text: String) -> String { String(repeating: text, count: count) }
@@ -32,14 +36,14 @@ import Testing
   @Test(arguments: expressions.map(\.name)) func expression(_ name: String) throws {
     let text = try #require(Self.expressions.first { $0.name == name }).text
     let source = SourceFile(name: "long", text: text)
-    let began = ContinuousClock.now
+    let began = cpuTime
     let parsed = HCLParser.parseExpression(source)
     let context = EvaluationContext(
       variables: ["x": .string("text"), "y": .number(0)], functions: StandardFunctions.table(host: FunctionHost()))
     let evaluated = parsed.result?.evaluated(in: context).diagnostics ?? []
     _ = parsed.result?.variables
     _ = DiagnosticRenderer([source]).render(parsed.diagnostics + evaluated)
-    #expect(ContinuousClock.now - began < .seconds(20))
+    #expect(cpuTime - began < .seconds(20))
   }
 
   @Test(arguments: [
@@ -50,12 +54,12 @@ import Testing
       line.split(separator: "%d", omittingEmptySubsequences: false).joined(separator: "\(number)")
     }.joined()
     let source = SourceFile(name: "long", text: text)
-    let began = ContinuousClock.now
+    let began = cpuTime
     let parsed = HCLParser.parse(source)
     _ = parsed.result.expandingDynamicBlocks(in: EvaluationContext())
     _ = DiagnosticRenderer([source]).render(parsed.diagnostics)
     _ = Formatter.format(source)
-    #expect(ContinuousClock.now - began < .seconds(20))
+    #expect(cpuTime - began < .seconds(20))
   }
 
   /// A few lines can't take all time and memory.
