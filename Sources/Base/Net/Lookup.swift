@@ -1,8 +1,6 @@
 internal import CNet
 internal import Glibc
 
-// This file declares no type, so that the linker can leave it, and with it getaddrinfo, out of static programs.
-
 extension SocketAddress {
   /// The addresses of a host in the order to try them; at least one. Blocks while a name is looked up.
   /// - Parameter numericOnly: refuses names, and so never blocks. Unlike `init(host:port:)` it reads `fe80::1%eth0`.
