@@ -46,9 +46,9 @@ public struct Logger: Sendable {
   }
 
   /// A logger for a part of this module, `client` → `client.fingerprint`, whose lines carry `fields` first.
-  public func named(_ part: String, _ fields: (key: String, value: String)...) -> Logger {
+  public func named(_ part: String, _ fields: KeyValuePairs<String, String> = [:]) -> Logger {
     Logger(
-      settings: settings, module: module.isEmpty ? part : "\(module).\(part)", fields: self.fields + fields)
+      settings: settings, module: module.isEmpty ? part : "\(module).\(part)", fields: self.fields + Array(fields))
   }
 
   /// Writes one line when `level` is on; the message is not built otherwise.
@@ -73,27 +73,27 @@ public struct Logger: Sendable {
   }
 
   /// Something only a developer of Serai wants to see.
-  public func trace(_ message: @autoclosure () -> String, _ fields: (key: String, value: String)...) {
-    log(.trace, message(), fields)
+  public func trace(_ message: @autoclosure () -> String, _ fields: KeyValuePairs<String, String> = [:]) {
+    log(.trace, message(), Array(fields))
   }
 
   /// Something an operator wants to see while looking into a problem.
-  public func debug(_ message: @autoclosure () -> String, _ fields: (key: String, value: String)...) {
-    log(.debug, message(), fields)
+  public func debug(_ message: @autoclosure () -> String, _ fields: KeyValuePairs<String, String> = [:]) {
+    log(.debug, message(), Array(fields))
   }
 
   /// Something that happened as it should.
-  public func info(_ message: @autoclosure () -> String, _ fields: (key: String, value: String)...) {
-    log(.info, message(), fields)
+  public func info(_ message: @autoclosure () -> String, _ fields: KeyValuePairs<String, String> = [:]) {
+    log(.info, message(), Array(fields))
   }
 
   /// Something that is tolerated, with what follows from it.
-  public func warn(_ message: @autoclosure () -> String, _ fields: (key: String, value: String)...) {
-    log(.warn, message(), fields)
+  public func warn(_ message: @autoclosure () -> String, _ fields: KeyValuePairs<String, String> = [:]) {
+    log(.warn, message(), Array(fields))
   }
 
   /// Something that failed and that somebody must look at.
-  public func error(_ message: @autoclosure () -> String, _ fields: (key: String, value: String)...) {
-    log(.error, message(), fields)
+  public func error(_ message: @autoclosure () -> String, _ fields: KeyValuePairs<String, String> = [:]) {
+    log(.error, message(), Array(fields))
   }
 }

@@ -116,7 +116,7 @@ public final class ConsulRegistrar: Sendable {
         backoff.reset()
       } catch {
         if failure == nil, !Task.isCancelled {
-          log.warn("failed to update the services in Consul, retrying", (key: "error", value: error.description))
+          log.warn("failed to update the services in Consul, retrying", ["error": error.description])
         }
         failure = error
         failures.add()
@@ -158,7 +158,7 @@ public final class ConsulRegistrar: Sendable {
           try await client.send(.put, "agent/check/update/" + check.id, body: JSON.encode(report), scope: scope)
         } catch {
           if error.isOutage { throw error }
-          log.warn("Consul refused the result of a script check", (key: "error", value: error.description))
+          log.warn("Consul refused the result of a script check", ["error": error.description])
         }
       }
     }

@@ -138,7 +138,7 @@ struct ReconciliationPass: Sendable {
     } catch {
       if error.isOutage { throw error }
       if refusals[id]?.error != error {
-        log.warn("Consul refused a service", (key: "id", value: id), (key: "error", value: error.description))
+        log.warn("Consul refused a service", ["id": id, "error": error.description])
       }
       refusals[id] = (service, error, .now + Self.refusalPause * Double.random(in: 0.5...1))
       return
@@ -150,7 +150,7 @@ struct ReconciliationPass: Sendable {
       check.status = definition.status.isEmpty ? "critical" : definition.status
       checks[definition.id] = check
     }
-    log.debug("registered a service", (key: "id", value: id))
+    log.debug("registered a service", ["id": id])
   }
 
   /// With the service's own token, and with the agent's if that has ended. A failure is met again in the next pass.
@@ -160,12 +160,12 @@ struct ReconciliationPass: Sendable {
         try await client.send(.put, "agent/service/deregister/" + id, scope: scope)
         Metrics.counter("client.consul.service_deregistrations").add()
         Metrics.counter("client.consul.check_deregistrations").add(checkCounts[id] ?? 0)
-        log.debug("deregistered a service", (key: "id", value: id))
+        log.debug("deregistered a service", ["id": id])
         break
       } catch {
         if error.isOutage { throw error }
         guard scope.token.isEmpty, error.status != 404, !error.description.contains("Unknown service") else { continue }
-        log.warn("Consul refused to remove a service", (key: "id", value: id), (key: "error", value: error.description))
+        log.warn("Consul refused to remove a service", ["id": id, "error": error.description])
       }
     }
     scopes[id] = nil

@@ -108,9 +108,11 @@ final class FollowedAllocation {
   func reportDrops() {
     for (reason, drop) in unreported {
       log.warn(
-        "dropped task output", (key: "job", value: files.source.labels["job"] ?? ""), (key: "alloc_id", value: id),
-        (key: "bytes", value: String(drop.bytes)), (key: "reason", value: reason.rawValue),
-        (key: "detail", value: drop.detail))
+        "dropped task output",
+        [
+          "job": files.source.labels["job"] ?? "", "alloc_id": id, "bytes": String(drop.bytes),
+          "reason": reason.rawValue, "detail": drop.detail,
+        ])
       lastReport = Clock.monotonicNanoseconds
     }
     unreported = [:]
@@ -148,6 +150,6 @@ final class FollowedAllocation {
   private func note(_ message: String, _ error: SystemError) {
     guard error.errno != lastProblem?.errno else { return }
     lastProblem = error
-    log.error(message, (key: "alloc_id", value: id), (key: "error", value: "\(error)"))
+    log.error(message, ["alloc_id": id, "error": "\(error)"])
   }
 }

@@ -47,7 +47,7 @@ public final class LogForwarder: Sendable {
       try Files.removeTree("\(root)/\(name)")
     }
     for (configuration, link) in sinks {
-      let log: Logger = log.named("log_sink", (key: "sink", value: configuration.name))
+      let log: Logger = log.named("log_sink", ["sink": configuration.name])
       // The C library's default stack: TLS and name lookups run on it.
       let thread = try JoinableThread(named: "log-sink", stackBytes: 0) { [self] in
         SinkWorker(configuration, link: link, log: log) { id in self.sources.withLock { $0[id] = nil } }.run()
@@ -62,8 +62,7 @@ public final class LogForwarder: Sendable {
       try sources.withLock { $0[allocation] }?.release()
     } catch {
       log.error(
-        "failed to keep the unsent logs of a deleted allocation", (key: "alloc_id", value: allocation),
-        (key: "error", value: "\(error)"))
+        "failed to keep the unsent logs of a deleted allocation", ["alloc_id": allocation, "error": "\(error)"])
     }
   }
 

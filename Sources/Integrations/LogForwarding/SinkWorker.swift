@@ -128,7 +128,7 @@ final class SinkWorker {
   }
 
   private func noteFailure(_ error: SinkError) {
-    if link.statistics.isUp { log.warn("failed to forward logs, retrying", (key: "error", value: error.message)) }
+    if link.statistics.isUp { log.warn("failed to forward logs, retrying", ["error": error.message]) }
     link.count { statistics in
       statistics.isUp = false
       statistics.failures += 1

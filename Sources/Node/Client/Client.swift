@@ -134,8 +134,7 @@ public actor Client {
       },
     ]
     log.info(
-      "client started", (key: "node_id", value: node.id.description), (key: "name", value: node.name),
-      (key: "allocations", value: String(runners.count)))
+      "client started", ["node_id": node.id.description, "name": node.name, "allocations": String(runners.count)])
   }
 
   /// How often the host is looked at for changes: drivers that got well or ill, addresses, memory.

@@ -31,9 +31,7 @@ extension Client {
           givenUp[allocation.id] = runner
         }
       } catch {
-        log.error(
-          "failed to restore an allocation", (key: "alloc_id", value: allocation.id.description),
-          (key: "error", value: error.message))
+        log.error("failed to restore an allocation", ["alloc_id": allocation.id.description, "error": error.message])
       }
     }
     for (allocation, state) in stored {
@@ -86,9 +84,7 @@ extension Client {
         found: drivers.tasks.latest(of: tasks, names: runner.taskOrder),
         after: runners[allocation.previousAllocation], awaiting: awaited)
     } catch {
-      log.error(
-        "failed to run an allocation", (key: "alloc_id", value: allocation.id.description),
-        (key: "error", value: error.message))
+      log.error("failed to run an allocation", ["alloc_id": allocation.id.description, "error": error.message])
       var update = AllocationClientUpdate()
       update.id = allocation.id
       update.clientStatus = .failed

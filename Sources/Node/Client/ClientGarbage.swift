@@ -48,7 +48,7 @@ extension Client {
       fullness: storage.map { .init(diskPercent: $0.usedPercent, inodePercent: $0.inodesUsedPercent) },
       limits: configuration.garbageCollection)
     for id in victims {
-      log.info("deleting an ended allocation's directory to free space", (key: "alloc_id", value: id.description))
+      log.info("deleting an ended allocation's directory to free space", ["alloc_id": id.description])
       await remove(id)
     }
   }

@@ -17,10 +17,10 @@ extension Client {
     do throws(ImageError) {
       try await releaseImagesOfEndedAllocations()
       for image in try await images.collectGarbage().images {
-        log.info("removed an unused image", (key: "id", value: image.id), (key: "names", value: "\(image.names)"))
+        log.info("removed an unused image", ["id": image.id, "names": "\(image.names)"])
       }
     } catch {
-      log.error("cannot remove unused images", (key: "error", value: error.message))
+      log.error("cannot remove unused images", ["error": error.message])
     }
     return min(
       .nanoseconds(configuration.garbageCollection.interval.count), max(images.settings.unusedImageAge, .seconds(1)))

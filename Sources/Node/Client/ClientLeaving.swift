@@ -28,7 +28,7 @@ extension Client {
         request.drainSpec = nil
         end = ContinuousClock.now + Self.drainTimeout
       } catch {
-        log.warn("failed to ask the servers to drain this node, trying again", (key: "error", value: "\(error)"))
+        log.warn("failed to ask the servers to drain this node, trying again", ["error": "\(error)"])
       }
       // Servers answer at once how far it is, and don't say by themselves when it is done.
       guard await sleep(for: Self.drainPause) else { return }

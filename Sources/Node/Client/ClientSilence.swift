@@ -22,8 +22,7 @@ extension Client {
     for (id, runner) in runners {
       guard let limit = await runner.stopOnClientAfter, silent >= limit, await !runner.isStopping else { continue }
       log.warn(
-        "stopping an allocation: no server was reached within stop_on_client_after",
-        (key: "alloc_id", value: id.description))
+        "stopping an allocation: no server was reached within stop_on_client_after", ["alloc_id": id.description])
       await runner.stop()
     }
     return .milliseconds(500)

@@ -31,7 +31,7 @@ enum BundledNVIDIAPlugin {
     let path: String = Files.parent(of: ((try? Files.readLink("/proc/self/exe")) ?? nil) ?? "/") + "/" + program
     guard Files.exists(path) else {
       if !blocks.isEmpty {
-        log.error("no GPU is offered: install \(program) beside serai", (key: "path", value: path))
+        log.error("no GPU is offered: install \(program) beside serai", ["path": path])
       }
       return nil
     }

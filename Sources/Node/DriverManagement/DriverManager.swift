@@ -85,7 +85,7 @@ package actor DriverManager {
       node.drivers[name] = info
       guard found.detected, found.healthy else {
         if found.detected {
-          log.error("a driver is not healthy", (key: "driver", value: name), (key: "reason", value: found.description))
+          log.error("a driver is not healthy", ["driver": name, "reason": found.description])
         }
         continue
       }
@@ -161,6 +161,6 @@ package actor DriverManager {
       }
     }
     if await waitUntil(within: .seconds(10), every: .milliseconds(5), { (try? remove()) != nil }) { return }
-    log.debug("the agent's control groups are still in use, ignoring", (key: "cgroup", value: name))
+    log.debug("the agent's control groups are still in use, ignoring", ["cgroup": name])
   }
 }

@@ -16,7 +16,7 @@ package enum NodeDevices {
     var plugins: [DeviceManager.Plugin] = []
     if !configuration.pluginDirectory.isEmpty {
       let (files, problems) = PluginFile.all(in: configuration.pluginDirectory)
-      for problem in problems { log.error("a device plugin can't be used", (key: "error", value: problem)) }
+      for problem in problems { log.error("a device plugin can't be used", ["error": problem]) }
       plugins = files.map { file in
         DeviceManager.Plugin(
           file: file, arguments: configuration.pluginArguments[file.name] ?? [],
@@ -38,9 +38,9 @@ package enum NodeDevices {
     for name in configuration.plugins.keys.sorted() where !known.contains(name) {
       log.error(
         "a plugin block names neither a driver nor a program in plugin_dir: it has no effect",
-        (key: "plugin", value: name), (key: "known", value: known.sorted().joined(separator: ", ")))
+        ["plugin": name, "known": known.sorted().joined(separator: ", ")])
     }
-    return DeviceManager(plugins) { log.error("a device plugin failed", (key: "error", value: $0)) }
+    return DeviceManager(plugins) { log.error("a device plugin failed", ["error": $0]) }
   }
 
   /// What of a reservation the driver lays into the task.

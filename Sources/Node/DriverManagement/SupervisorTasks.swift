@@ -37,7 +37,7 @@ package struct SupervisorTasks: Sendable {
       let all = try await link.list()
       return Dictionary(grouping: all) { AttemptID($0.id)?.allocation ?? .none }
     } catch {
-      log.error("failed to ask the supervisor for its tasks", (key: "error", value: error.message))
+      log.error("failed to ask the supervisor for its tasks", ["error": error.message])
       return [:]
     }
   }
@@ -71,7 +71,7 @@ package struct SupervisorTasks: Sendable {
   /// - Returns: what finishes when they have ended, each for one.
   @discardableResult package func end(_ tasks: [TaskStatus]) -> [Task<Void, Never>] {
     tasks.map { task in
-      log.warn("stopping a task that belongs to no known allocation", (key: "task", value: task.id))
+      log.warn("stopping a task that belongs to no known allocation", ["task": task.id])
       return Task {
         await endExternal(task.id)
         do throws(SupervisorError) {
@@ -79,9 +79,7 @@ package struct SupervisorTasks: Sendable {
           _ = try await link.wait(for: task.id)
           try await link.acknowledge(task.id)
         } catch {
-          log.warn(
-            "stopping a task that belongs to no known allocation", (key: "task", value: task.id),
-            (key: "error", value: error.message))
+          log.warn("stopping a task that belongs to no known allocation", ["task": task.id, "error": error.message])
         }
       }
     }

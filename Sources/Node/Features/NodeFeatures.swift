@@ -124,13 +124,13 @@ package actor NodeFeatures {
     guard port != 0 else { return }
     do throws(SystemError) {
       try networks.dns.serveHost(address: configuration.dnsAddress, port: port)
-      log.info("answering DNS for the catalog", (key: "address", value: hostPort(configuration.dnsAddress, port)))
+      log.info("answering DNS for the catalog", ["address": hostPort(configuration.dnsAddress, port)])
     } catch {
       guard configuration.dnsPort == nil else {
         throw ClientError(.system, "answer DNS for the catalog: \(error): change ports.dns or addresses.dns")
       }
       // Usually another agent of this host has the port.
-      log.info("only tasks are answered DNS for the catalog: set ports.dns", (key: "reason", value: "\(error)"))
+      log.info("only tasks are answered DNS for the catalog: set ports.dns", ["reason": "\(error)"])
     }
   }
 

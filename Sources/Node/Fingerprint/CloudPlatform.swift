@@ -23,7 +23,7 @@ package actor CloudPlatform {
       var retries: Int = settings.retryAttempts
       while let failure = await read() {
         problem = failure.description
-        log.warn("failed to read the cloud's metadata, will retry", (key: "error", value: problem))
+        log.warn("failed to read the cloud's metadata, will retry", ["error": problem])
         let pause: Duration = .nanoseconds(max(settings.retryInterval.count, 100_000_000))
         // The configured pause between attempts. Cancellation ends them.
         guard retries != 0, await sleep(for: pause) else { break }
@@ -32,7 +32,7 @@ package actor CloudPlatform {
     }
     for block in configuration.fingerprinters where configuration.usesFingerprinter(block.name) {
       if !["env_aws", "env_gce", "env_azure"].contains(block.name) {
-        log.warn("this fingerprint block has no effect", (key: "name", value: block.name))
+        log.warn("this fingerprint block has no effect", ["name": block.name])
       } else if block.exitsOnFailure, block.name != name || fingerprint == nil {
         throw ClientError(.system, "the fingerprinter \(block.name) has exit_on_failure and failed: \(problem)")
       }

@@ -78,8 +78,7 @@ package final class ClientNetworks: Sendable {
     do throws(CNIError) {
       try await pool.run { [manager] () throws(CNIError) in try manager.detach(id: id) }
     } catch {
-      log.warn(
-        "failed to remove a network, trying again later", (key: "id", value: id), (key: "error", value: "\(error)"))
+      log.warn("failed to remove a network, trying again later", ["id": id, "error": "\(error)"])
     }
     state.withLock { $0.held[id] = nil }
   }
@@ -97,14 +96,14 @@ package final class ClientNetworks: Sendable {
         allocations.contains(AttachmentPlanner.allocation(of: id)) || state.withLock { $0.held[id] != nil }
       }
     }
-    for sentence in report.removed { log.info("removed an orphan", (key: "what", value: sentence)) }
-    for sentence in report.restored { log.warn("restored what was missing", (key: "what", value: sentence)) }
+    for sentence in report.removed { log.info("removed an orphan", ["what": sentence]) }
+    for sentence in report.restored { log.warn("restored what was missing", ["what": sentence]) }
     let known = state.withLock { state in
       defer { state.problems = Set(report.problems) }
       return state.problems
     }
     for sentence in report.problems where !known.contains(sentence) {
-      log.error("failed to reconcile networks", (key: "error", value: sentence))
+      log.error("failed to reconcile networks", ["error": sentence])
     }
     // One that was attached meanwhile, as all are after a reboot, is whole again.
     let broken = state.withLock { state in
@@ -163,7 +162,7 @@ package final class ClientNetworks: Sendable {
       try dns.serve(network, forwardingTo: host.effectiveServers)
       return true
     } catch {
-      log.warn("failed to relay DNS", (key: "id", value: network.id), (key: "error", value: error.message))
+      log.warn("failed to relay DNS", ["id": network.id, "error": error.message])
       return false
     }
   }
@@ -201,7 +200,7 @@ package final class ClientNetworks: Sendable {
       return state.support.map { Self.problems($0) } ?? [:]
     }
     for (name, problem) in Self.problems(support) where before[name] != problem {
-      log.warn("a network is not available", (key: "network", value: name), (key: "reason", value: problem))
+      log.warn("a network is not available", ["network": name, "reason": problem])
     }
   }
 

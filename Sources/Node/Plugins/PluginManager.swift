@@ -90,8 +90,7 @@ public actor PluginManager {
         return (String(file.dropLast(".record".count)), try Protobuf.decode(PluginRecord.self, from: bytes))
       } catch {
         log.warn(
-          "failed to read a plugin's record: its earlier process may still run", (key: "file", value: file),
-          (key: "error", value: "\(error)"))
+          "failed to read a plugin's record: its earlier process may still run", ["file": file, "error": "\(error)"])
         return nil
       }
     }

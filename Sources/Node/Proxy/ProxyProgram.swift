@@ -32,7 +32,7 @@ public final class ProxyProgram {
     }
     let log = Logger(module: "proxy", level: .info, sink: DescriptorSink(descriptor: STDERR_FILENO))
     do throws(ProxyError) { try ProxyProgram(path: arguments[0], log: log).run() } catch {
-      log.error("failed to start", (key: "error", value: "\(error)"))
+      log.error("failed to start", ["error": "\(error)"])
       exit(1)
     }
     exit(0)
@@ -89,7 +89,7 @@ public final class ProxyProgram {
 
   private func reload() {
     do throws(ProxyError) { try load() } catch {
-      log.error("failed to apply a new configuration, going on", (key: "error", value: "\(error)"))
+      log.error("failed to apply a new configuration, going on", ["error": "\(error)"])
     }
   }
 
@@ -102,7 +102,7 @@ public final class ProxyProgram {
         .writeAll(JSON.encode(report))
       try directory.rename(temporary, to: ProxyReport.fileName)
     } catch {
-      if written == nil { log.warn("failed to write the metrics", (key: "error", value: "\(error)")) }
+      if written == nil { log.warn("failed to write the metrics", ["error": "\(error)"]) }
     }
     written = report
   }
@@ -118,7 +118,7 @@ extension ProxyProgram: EventHandler {
         // A second signal ends the wait.
         isStopped = server.isDraining
         server.drain()
-        log.info("draining", (key: "connections", value: "\(server.connectionCount)"))
+        log.info("draining", ["connections": "\(server.connectionCount)"])
       }
     }
   }

@@ -58,7 +58,7 @@ final class ProxyServer {
     }
     listener.exhausted = { [unowned self] errno in
       warnings.warn(kind: "accept") {
-        $0.warn("cannot accept connections", (key: "listener", value: "\(place)"), (key: "error", value: "\(errno)"))
+        $0.warn("cannot accept connections", ["listener": "\(place)", "error": "\(errno)"])
       }
     }
   }
@@ -72,8 +72,8 @@ final class ProxyServer {
     counts.value.refusals[reason, default: 0] += 1
     warnings.warn(kind: reason) {
       $0.warn(
-        "refused a caller", (key: "service", value: counts.value.service), (key: "from", value: connection.peer.text),
-        (key: "reason", value: reason), (key: "detail", value: refusal.detail))
+        "refused a caller",
+        ["service": counts.value.service, "from": connection.peer.text, "reason": reason, "detail": refusal.detail])
     }
   }
 
@@ -81,8 +81,8 @@ final class ProxyServer {
     guard let route = connection.route else { return }
     warnings.warn(kind: "\(route.direction.rawValue) \(route.service)") {
       $0.warn(
-        "failed to reach a service", (key: "service", value: route.service),
-        (key: "direction", value: route.direction.rawValue), (key: "error", value: problem))
+        "failed to reach a service",
+        ["service": route.service, "direction": route.direction.rawValue, "error": problem])
     }
   }
 }

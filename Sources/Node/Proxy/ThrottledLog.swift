@@ -22,8 +22,7 @@ final class ThrottledLog {
 
   private func summarise() {
     for (kind, count) in counts where count > Self.linesPerSecond {
-      log.warn(
-        "left out similar lines", (key: "kind", value: kind), (key: "count", value: "\(count - Self.linesPerSecond)"))
+      log.warn("left out similar lines", ["kind": kind, "count": "\(count - Self.linesPerSecond)"])
     }
     counts = [:]
   }

@@ -69,7 +69,7 @@ package actor AllocationRunner: HookContext {
     machine = plan.machine(maxKillTimeout: context.configuration.maxKillTimeout)
     hooks = HookSet(context.makeHooks(context.configuration), tasks: machine.order)
     directory = AllocationDirectory("\(context.configuration.allocationDirectory)/\(allocation.id)")
-    log = context.log.named("alloc_runner", (key: "alloc_id", value: allocation.id.description))
+    log = context.log.named("alloc_runner", ["alloc_id": allocation.id.description])
   }
 
   /// Returns when the last task has ended and the hooks are undone, or when the agent ends and leaves the tasks to the next one.
@@ -125,15 +125,14 @@ package actor AllocationRunner: HookContext {
       }
     } catch {
       // Its records stay, and its user ids, so the next agent knows of it. A task may have left a mount in it.
-      log.error(
-        "failed to delete the allocation's directory, the next agent tries again", (key: "error", value: "\(error)"))
+      log.error("failed to delete the allocation's directory, the next agent tries again", ["error": "\(error)"])
       await removingObjects?.value
       return
     }
     do throws(StorageError) {
       try await context.jobs.forget(id, in: context.store)
     } catch {
-      log.error("failed to forget the allocation", (key: "error", value: "\(error)"))
+      log.error("failed to forget the allocation", ["error": "\(error)"])
     }
     await removingObjects?.value
     context.identifiers.release(id.description)
@@ -173,7 +172,7 @@ package actor AllocationRunner: HookContext {
         removingObjects = Task { await BlockingPool.node.run { SharedObjects.remove(madeBy: users) } }
       }
       beginPostrun()
-      log.info("the allocation has ended", (key: "status", value: machine.status.status.rawValue))
+      log.info("the allocation has ended", ["status": machine.status.status.rawValue])
     }
   }
 

@@ -24,7 +24,7 @@ extension AllocationRunner {
     let now = Moment.now
     context.jobs.save(allocation, to: context.store) { [log] result in
       if case .failure(let error) = result {
-        log.error("failed to store the allocation", (key: "error", value: "\(error)"))
+        log.error("failed to store the allocation", ["error": "\(error)"])
       }
     }
     forwardLogs(isRestored: false)
@@ -77,12 +77,9 @@ extension AllocationRunner {
       let bytes = try await context.transfer.fetch(
         previous, for: id, into: directory, tasks: machine.order,
         limit: limit > 0 ? Int64(clamping: limit) << 20 : .max)
-      log.info(
-        "migrated the previous allocation's data", (key: "previous", value: previous.description),
-        (key: "bytes", value: String(bytes)))
+      log.info("migrated the previous allocation's data", ["previous": previous.description, "bytes": String(bytes)])
     } catch {
-      log.error(
-        "failed to migrate the previous allocation's data, continuing without it", (key: "error", value: error.message))
+      log.error("failed to migrate the previous allocation's data, continuing without it", ["error": error.message])
       for name in machine.order {
         machine.members[name]?.machine.emit(
           .driverMessage(
@@ -103,8 +100,7 @@ extension AllocationRunner {
     do throws(SystemError) {
       try await BlockingPool.node.run { () throws(SystemError) in try new.takeData(from: old, tasks: tasks) }
     } catch {
-      log.error(
-        "failed to move the previous allocation's data, continuing without it", (key: "error", value: "\(error)"))
+      log.error("failed to move the previous allocation's data, continuing without it", ["error": "\(error)"])
     }
     return true
   }
@@ -162,9 +158,7 @@ extension AllocationRunner {
 
   private func isRunning(_ handle: TaskHandle, of name: String) async -> Bool {
     do throws(DriverError) { return try await driver(of: name)?.recover(handle) == .running } catch {
-      log.warn(
-        "failed to ask for a task's state, taking it for ended", (key: "task", value: name),
-        (key: "error", value: error.message))
+      log.warn("failed to ask for a task's state, taking it for ended", ["task": name, "error": error.message])
       return false
     }
   }
@@ -237,9 +231,7 @@ extension AllocationRunner {
         if case .running = found { taskIsRunning(name, isRecovered: true) }
         return
       } catch {
-        log.warn(
-          "failed to ask for a task's state, trying again", (key: "task", value: name),
-          (key: "error", value: error.message))
+        log.warn("failed to ask for a task's state, trying again", ["task": name, "error": error.message])
         await backoff.wait()
       }
     }

@@ -122,9 +122,7 @@ extension AllocationRunner {
     for hook in list {
       guard let encoded = states[hook.name] else { continue }
       do { try hook.decodeState(encoded) } catch {
-        log.error(
-          "failed to read a hook's state, continuing without it", (key: "hook", value: hook.name),
-          (key: "error", value: "\(error)"))
+        log.error("failed to read a hook's state, continuing without it", ["hook": hook.name, "error": "\(error)"])
       }
     }
   }
@@ -198,9 +196,7 @@ extension AllocationRunner {
       }
     } catch {
       hooks.hasFailedToUndo = true
-      log.error(
-        "failed to undo a hook", (key: "hook", value: hook.name), (key: "task", value: name),
-        (key: "error", value: error.event.displayMessage))
+      log.error("failed to undo a hook", ["hook": hook.name, "task": name, "error": error.event.displayMessage])
     }
     trace("finished a hook", hook, step, name)
     if !isDestroyed, hook.encodedState != before { store() }
@@ -220,6 +216,6 @@ extension AllocationRunner {
   }
 
   private func trace(_ message: String, _ hook: any Hook, _ step: String, _ name: String = "") {
-    log.trace(message, (key: "hook", value: hook.name), (key: "step", value: step), (key: "task", value: name))
+    log.trace(message, ["hook": hook.name, "step": step, "task": name])
   }
 }

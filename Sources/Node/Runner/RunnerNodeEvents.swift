@@ -16,7 +16,7 @@ extension AllocationRunner {
       return isShared ? results(of: name).networkOwner == .group : results(of: name).network?.id == attachment
     }
     if affected.isEmpty { return }
-    log.warn("restarting tasks whose network is broken", (key: "reason", value: reason))
+    log.warn("restarting tasks whose network is broken", ["reason": reason])
     handle(.restart(tasks: affected, all: false, reason: "The network is set up again because \(reason)"))
   }
 

@@ -13,8 +13,7 @@ extension AllocationRunner {
     context.store.write(storedState) { [log] result in
       if case .failure(let error) = result {
         log.error(
-          "failed to store the allocation's state: an agent restarted now may not know it",
-          (key: "error", value: "\(error)"))
+          "failed to store the allocation's state: an agent restarted now may not know it", ["error": "\(error)"])
       }
     }
   }

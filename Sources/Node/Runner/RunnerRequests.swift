@@ -18,8 +18,7 @@ extension AllocationRunner {
     do throws(ClientError) {
       plan = try AllocationPlan(newer)
     } catch {
-      log.error(
-        "failed to apply the servers' update, keeping the previous job version", (key: "error", value: error.message))
+      log.error("failed to apply the servers' update, keeping the previous job version", ["error": error.message])
     }
     for task in plan.group.tasks {
       machine.members[task.name]?.machine.settings = plan.settings(
@@ -29,7 +28,7 @@ extension AllocationRunner {
     updateHooks()
     context.jobs.save(newer, to: context.store) { [log] result in
       if case .failure(let error) = result {
-        log.error("failed to store the allocation", (key: "error", value: "\(error)"))
+        log.error("failed to store the allocation", ["error": "\(error)"])
       }
     }
     if newer.desiredTransition.noShutdownDelay == true {

@@ -85,7 +85,7 @@ extension AllocationRunner {
       handles[name] = handle
       await context.cores.started(attemptID)
       for note in handle.notes {
-        log.info("started with a reservation", (key: "task", value: name), (key: "note", value: note))
+        log.info("started with a reservation", ["task": name, "note": note])
         machine.members[name]?.machine.emit(.driverMessage(note, at: Moment.now.wall))
       }
       watchExit(name, handle, driver)
@@ -94,8 +94,7 @@ extension AllocationRunner {
       taskIsRunning(name, isRecovered: false)
     } catch {
       await context.cores.left(attemptID)
-      log.warn(
-        "failed to start a task", (key: "task", value: name), (key: "error", value: redacted(error.message, of: name)))
+      log.warn("failed to start a task", ["task": name, "error": redacted(error.message, of: name)])
       handle(.task(name, .startFailed(error)))
     }
   }
@@ -131,8 +130,7 @@ extension AllocationRunner {
   func diskExceeded(used: UInt64?, limitMB: Int) {
     diskWatch = nil
     guard !isDestroyed else { return }
-    log.warn(
-      "more disk is taken than ephemeral_disk allows", (key: "MiB", value: used.map { "\($0 >> 20)" } ?? "unknown"))
+    log.warn("more disk is taken than ephemeral_disk allows", ["MiB": used.map { "\($0 >> 20)" } ?? "unknown"])
     for name in machine.order where handles[name] != nil {
       handle(.task(name, .kill(event: .diskExceeded(used: used, limitMB: limitMB, at: Moment.now.wall), fails: true)))
     }
@@ -159,7 +157,7 @@ extension AllocationRunner {
       }
     } catch {
       // It may have ended meanwhile, which is what a kill signal is for.
-      log.debug("signal a task, ignoring", (key: "task", value: name), (key: "error", value: error.message))
+      log.debug("signal a task, ignoring", ["task": name, "error": error.message])
     }
   }
 
@@ -168,7 +166,7 @@ extension AllocationRunner {
     do throws(DriverError) {
       try await driver.kill(handle)
     } catch {
-      log.warn("failed to kill a task", (key: "task", value: name), (key: "error", value: error.message))
+      log.warn("failed to kill a task", ["task": name, "error": error.message])
     }
   }
 
@@ -180,7 +178,7 @@ extension AllocationRunner {
       try await driver.destroy(handle)
     } catch {
       // The next agent finds the attempt, sees that it is done with, and does this again.
-      log.debug("forget an ended task, ignoring", (key: "task", value: name), (key: "error", value: "\(error)"))
+      log.debug("forget an ended task, ignoring", ["task": name, "error": "\(error)"])
     }
   }
 

@@ -34,7 +34,7 @@ extension AllocationRunner {
         if let usage = usage.resourceUsage { sum.add(usage) }
       } catch {
         // The task may end between the look and the question; it then uses nothing.
-        log.debug("ask for a task's usage, ignoring", (key: "task", value: name), (key: "error", value: error.message))
+        log.debug("ask for a task's usage, ignoring", ["task": name, "error": error.message])
       }
     }
     result.resourceUsage = sum.total

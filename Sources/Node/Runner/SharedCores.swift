@@ -150,9 +150,7 @@ actor SharedCores {
       }
       // It may have ended meanwhile, or be in a group of the host's.
       if let problem {
-        log.debug(
-          "bind a task to the cores that are left, ignoring", (key: "task", value: attempt),
-          (key: "error", value: problem))
+        log.debug("bind a task to the cores that are left, ignoring", ["task": attempt, "error": problem])
       }
     }
   }

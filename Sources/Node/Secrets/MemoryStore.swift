@@ -28,7 +28,7 @@ package struct MemoryStore: Sendable {
       try file.writeAll(Binary.encode(value))
       try directory.rename(key.file + ".new", to: key.file)
     } catch {
-      log.warn("failed to keep a secret for the next agent, ignoring", (key: "error", value: "\(error)"))
+      log.warn("failed to keep a secret for the next agent, ignoring", ["error": "\(error)"])
     }
   }
 

@@ -31,7 +31,7 @@ package final class SecretsDirectoryHook: TaskHook {
       }
       context.log.warn(
         "failed to make a file system in memory for secrets: using the task's directory",
-        (key: "task", value: task.name), (key: "error", value: "\(error)"))
+        ["task": task.name, "error": "\(error)"])
     }
   }
 
@@ -39,8 +39,7 @@ package final class SecretsDirectoryHook: TaskHook {
     // A task of an earlier release has a directory instead.
     if task.mountsSecrets { return mount = try? SecretsMount(ofRunning: pid) }
     do throws(SystemError) { _ = try await link(task, context) } catch {
-      context.log.warn(
-        "failed to find the task's secrets", (key: "task", value: task.name), (key: "error", value: "\(error)"))
+      context.log.warn("failed to find the task's secrets", ["task": task.name, "error": "\(error)"])
     }
   }
 

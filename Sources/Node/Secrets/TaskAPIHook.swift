@@ -37,9 +37,7 @@ package final class TaskAPIHook: TaskHook {
         ? try server.listen(inSecretsOf: directories, as: Self.file, peer: peer)
         : try await BlockingPool.node.run { try server.listen(inSecretsOf: directories, as: Self.file, peer: peer) }
     } catch {
-      context.log.warn(
-        "failed to create the Task API socket, ignoring", (key: "task", value: task.name),
-        (key: "error", value: "\(error)"))
+      context.log.warn("failed to create the Task API socket, ignoring", ["task": task.name, "error": "\(error)"])
     }
   }
 

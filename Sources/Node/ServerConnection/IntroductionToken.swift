@@ -24,7 +24,7 @@ package struct IntroductionToken: Sendable {
         Files.exists(path) ? Self.token(in: try TextFile.decode(try Files.read(path, limit: 64 << 10))) : ""
       }
     } catch {
-      log.warn("failed to read the introduction token", (key: "path", value: path), (key: "error", value: "\(error)"))
+      log.warn("failed to read the introduction token", ["path": path, "error": "\(error)"])
       return ""
     }
   }

@@ -78,7 +78,7 @@ package actor RunReporter {
         ClientRPC.recordRuns, request, timeout: ServerLink.callTimeout)
       return true
     } catch {
-      log.debug("failed to send run records, will retry", (key: "error", value: "\(error)"))
+      log.debug("failed to send run records, will retry", ["error": "\(error)"])
       return false
     }
   }

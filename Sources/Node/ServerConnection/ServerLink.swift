@@ -141,7 +141,7 @@ package actor ServerLink {
     servers = complete
     configured = Set(complete)
     fresh = []
-    log.info("the list of servers was replaced", (key: "servers", value: complete.joined(separator: ",")))
+    log.info("the list of servers was replaced", ["servers": complete.joined(separator: ",")])
     if let registered, !complete.contains(registered.remoteAddress) {
       registered.close(RPCError(.cancelled, "the list of servers was replaced"))
     }
@@ -151,7 +151,7 @@ package actor ServerLink {
   package func add(found addresses: [String], in source: String = "Consul") {
     let new = addresses.filter { !servers.contains($0) }.shuffled()
     if new.isEmpty { return }
-    log.info("found servers in \(source)", (key: "servers", value: new.joined(separator: ",")))
+    log.info("found servers in \(source)", ["servers": new.joined(separator: ",")])
     servers = new + servers
     pause?.cancel()
   }
@@ -202,18 +202,18 @@ package actor ServerLink {
       } catch {
         if isClosed { return }
         if let error = error as? RPCError, error.code == .cancelled {
-          log.info("going to another server", (key: "reason", value: error.message))
+          log.info("going to another server", ["reason": error.message])
         } else if let error = error as? RPCError, error.code == .unauthenticated {
           log.error(
             "the servers refuse this node: write the output of `serai node intro create` to client/intro_token.jwt in its "
-              + "data directory", (key: "error", value: error.message))
+              + "data directory", ["error": error.message])
         } else if let error = error as? RPCError, error.code == .permissionDenied {
           log.error(
             "the servers refuse this node: if its data directory was copied from another node, delete it here",
-            (key: "error", value: error.message))
+            ["error": error.message])
           isRefused = true
         } else {
-          log.warn("no server is reachable: tasks keep running, retrying", (key: "error", value: "\(error)"))
+          log.warn("no server is reachable: tasks keep running, retrying", ["error": "\(error)"])
         }
       }
       lost()
@@ -257,7 +257,7 @@ package actor ServerLink {
       strangers.insert(address)
       log.warn(
         "a server does not know this node: asking the others first. If it is another cluster's, take it out of client.servers",
-        (key: "server", value: address))
+        ["server": address])
       return
     }
     strangers = []
@@ -266,7 +266,7 @@ package actor ServerLink {
     // A change while the registration was on its way, such as Vault's first answer, had no connection to be told over.
     if await client.node() != node { await registerAgain() }
     await client.isReached(true)
-    log.info("registered", (key: "server", value: address), (key: "node_id", value: node.id.description))
+    log.info("registered", ["server": address, "node_id": node.id.description])
     try await withThrowingTaskGroup(of: Void.self) { group in
       group.addTask { try await self.beat(node.id, over: connection, every: answer.heartbeatTTL) }
       group.addTask { try await self.watch(node.id, over: connection) }
@@ -328,7 +328,7 @@ package actor ServerLink {
       _ = try await register(await client.node(), over: registered)
       return true
     } catch {
-      log.warn("failed to report a change of this node, ignoring", (key: "error", value: "\(error)"))
+      log.warn("failed to report a change of this node, ignoring", ["error": "\(error)"])
       return false
     }
   }
@@ -411,7 +411,7 @@ package actor ServerLink {
           sent = true
         } catch {
           if isClosed { return }
-          log.warn("failed to send allocation updates, will retry", (key: "error", value: "\(error)"))
+          log.warn("failed to send allocation updates, will retry", ["error": "\(error)"])
           client.updates.putBack(updates)
           guard await sleep(for: Self.retryDelays.first) else { return }
           break

@@ -55,7 +55,7 @@ extension HookContext {
 
   /// Acts on a check's `check_restart`.
   func restart(for check: PlannedCheck, output: String) {
-    log.info("restarting because a check is failing", (key: "check", value: check.name), (key: "output", value: output))
+    log.info("restarting because a check is failing", ["check": check.name, "output": output])
     let reason = "healthcheck: check \"\(check.name)\" unhealthy"
     for name in check.restarts.isEmpty ? machine.order : [check.restarts] {
       handle(.task(name, .unhealthy(reason: reason)))

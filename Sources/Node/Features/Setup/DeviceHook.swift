@@ -39,8 +39,8 @@ final class DeviceHook: TaskHook {
     Task {
       do throws(HookFailure) { try await self.prerun(task, in: context) } catch {
         context.log.warn(
-          "commands in this task will lack its devices' variables", (key: "task", value: task.name),
-          (key: "error", value: error.event.displayMessage))
+          "commands in this task will lack its devices' variables",
+          ["task": task.name, "error": error.event.displayMessage])
       }
     }
   }
@@ -61,9 +61,7 @@ final class DeviceHook: TaskHook {
     let (before, current) = (problems, Self.problems(of: context.plan.devices(of: name), in: groups))
     problems = current
     for (device, problem) in current.sorted(by: { $0.key < $1.key }) where before[device] != problem {
-      context.log.warn(
-        "a device of a running task is unhealthy", (key: "task", value: name), (key: "device", value: device),
-        (key: "problem", value: problem))
+      context.log.warn("a device of a running task is unhealthy", ["task": name, "device": device, "problem": problem])
       context.report(.deviceTrouble("Device \(device) \(problem); the task runs on", at: Moment.now.wall), of: name)
     }
     for device in before.keys.sorted() where current[device] == nil {

@@ -24,8 +24,7 @@ final class JournalHook: TaskHook {
 
   func restore(_ task: HookTask, pid: Int, in context: isolated any HookContext) async {
     guard let problem = await follow(task, in: context) else { return }
-    context.log.warn(
-      "failed to copy logs to the journal", (key: "task", value: task.name), (key: "error", value: problem))
+    context.log.warn("failed to copy logs to the journal", ["task": task.name, "error": problem])
   }
 
   func postrun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
@@ -61,7 +60,7 @@ final class JournalHook: TaskHook {
         copies[kind] = Task {
           do { try await Self.copy(reader, to: journal) } catch {
             if !Task.isCancelled {
-              context.log.warn("failed to copy logs to the journal", (key: "error", value: "\(error)"))
+              context.log.warn("failed to copy logs to the journal", ["error": "\(error)"])
             }
           }
           copies[kind] = nil

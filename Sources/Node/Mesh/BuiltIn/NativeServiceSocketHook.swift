@@ -30,8 +30,7 @@ package final class NativeServiceSocketHook: TaskHook {
 
   package func restore(_ task: HookTask, pid: Int, in context: isolated any HookContext) async {
     do { try await listen(task, context) } catch {
-      context.log.warn(
-        "failed to create the mesh's socket", (key: "task", value: task.name), (key: "error", value: "\(error)"))
+      context.log.warn("failed to create the mesh's socket", ["task": task.name, "error": "\(error)"])
     }
   }
 

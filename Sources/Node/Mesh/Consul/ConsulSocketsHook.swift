@@ -32,7 +32,7 @@ package final class ConsulSocketsHook: AllocationHook {
   package func restore(in context: isolated any HookContext) async {
     for task in context.plan.group.tasks where context.machine.members[task.name]?.machine.isDead == false {
       do throws(SystemError) { try listen(for: task, in: context) } catch {
-        context.log.warn("failed to create a socket to Consul", (key: "error", value: "\(error)"))
+        context.log.warn("failed to create a socket to Consul", ["error": "\(error)"])
       }
     }
   }

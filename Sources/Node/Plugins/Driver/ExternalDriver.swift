@@ -362,7 +362,7 @@ actor ExternalDriver: TaskDriver, PluginRole {
   }
 
   private func warn(_ message: String, _ task: String, _ error: any Error) {
-    log.warn(message, (key: "driver", value: name), (key: "task", value: task), (key: "error", value: "\(error)"))
+    log.warn(message, ["driver": name, "task": task, "error": "\(error)"])
   }
 
   private func forget(_ handle: TaskHandle) async {

@@ -88,9 +88,7 @@ actor PluginKeeper {
       hasTried = true
       if ContinuousClock.now - began > Self.longestPause { backoff.reset() }
       let pause: Duration = backoff.next()
-      log.error(
-        "a plugin failed and is started again", (key: "plugin", value: name), (key: "error", value: reason),
-        (key: "pause", value: "\(pause)"))
+      log.error("a plugin failed and is started again", ["plugin": name, "error": reason, "pause": "\(pause)"])
       guard await sleep(for: pause) else { return }
     }
   }
@@ -151,7 +149,7 @@ actor PluginKeeper {
     guard let process = record.process, process.end == nil, !record.socket.isEmpty,
       record.signature == Self.signature(of: plugin)
     else { return nil }
-    log.info("reattached to a plugin", (key: "plugin", value: name), (key: "pid", value: "\(process.pid)"))
+    log.info("reattached to a plugin", ["plugin": name, "pid": "\(process.pid)"])
     return PluginConnection(socket: record.socket)
   }
 
@@ -174,8 +172,7 @@ actor PluginKeeper {
       _ = try await link.connection()
       try await BlockingPool.shared.run { [settings] in try process.join(cgroup: settings.cgroup) }
     } catch {
-      log.warn(
-        "a plugin stays in the agent's control group", (key: "plugin", value: name), (key: "error", value: "\(error)"))
+      log.warn("a plugin stays in the agent's control group", ["plugin": name, "error": "\(error)"])
     }
     let socket: String = try Handshake.socketPath(in: try await firstLine(of: process))
     outputs[0].skip()
@@ -190,8 +187,8 @@ actor PluginKeeper {
       throw error
     }
     log.info(
-      "started a plugin", (key: "plugin", value: name), (key: "name", value: record.info?.name ?? ""),
-      (key: "version", value: record.info?.version ?? ""), (key: "pid", value: "\(process.pid)"))
+      "started a plugin",
+      ["plugin": name, "name": record.info?.name ?? "", "version": record.info?.version ?? "", "pid": "\(process.pid)"])
     return connection
   }
 

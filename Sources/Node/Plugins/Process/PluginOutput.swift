@@ -36,9 +36,9 @@ struct PluginOutput: Sendable {
     let level: String = (try? JSON.decode(JSONValue.self, from: line))?["@level"]?.stringValue ?? "info"
     let text: String = String(decoding: line.prefix(4096), as: UTF8.self)
     switch level {
-    case "trace", "debug": log.debug("a plugin says", (key: "plugin", value: plugin), (key: "line", value: text))
-    case "warn", "error": log.warn("a plugin says", (key: "plugin", value: plugin), (key: "line", value: text))
-    default: log.info("a plugin says", (key: "plugin", value: plugin), (key: "line", value: text))
+    case "trace", "debug": log.debug("a plugin says", ["plugin": plugin, "line": text])
+    case "warn", "error": log.warn("a plugin says", ["plugin": plugin, "line": text])
+    default: log.info("a plugin says", ["plugin": plugin, "line": text])
     }
   }
 }

@@ -46,12 +46,12 @@ package final class VaultClusters: Sendable {
         for key in ["version", "cluster_id", "cluster_name"] { found[key] = health?[key]?.stringValue }
         let before = attributes
         observed.withLock { for (key, value) in found { $0[Vault.attributePrefix(of: name) + key] = value } }
-        if wasAvailable != true { log.info("Vault is available", (key: "cluster", value: name)) }
+        if wasAvailable != true { log.info("Vault is available", ["cluster": name]) }
         wasAvailable = true
         if attributes != before { await changed() }
       } catch {
         if wasAvailable != false, !Task.isCancelled {
-          log.warn("Vault is unavailable", (key: "cluster", value: name), (key: "error", value: "\(error)"))
+          log.warn("Vault is unavailable", ["cluster": name, "error": "\(error)"])
         }
         wasAvailable = false
       }

@@ -57,7 +57,7 @@ package final class VaultHook: TaskHook, TemplateSourceProvider {
     self.session = nil
     // Replacements wait for this step, so an outage of Vault must not hold it up.
     guard (try? await session.end(timeout: .seconds(2))) == nil else { return }
-    context.log.warn("failed to revoke a Vault token, retrying", (key: "task", value: task.name))
+    context.log.warn("failed to revoke a Vault token, retrying", ["task": task.name])
     session.endLater()
   }
 

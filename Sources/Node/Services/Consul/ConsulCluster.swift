@@ -25,7 +25,7 @@ package final class ConsulCluster: Sendable {
   init(_ configuration: ConsulConfiguration, owner: ConsulOwner, log: Logger) throws(ConsulError) {
     client = try ConsulClient(configuration)
     registrar = ConsulRegistrar(
-      client: client, owner: owner, log: log.named("consul", (key: "cluster", value: configuration.name)))
+      client: client, owner: owner, log: log.named("consul", ["cluster": configuration.name]))
   }
 
   /// How events call it.

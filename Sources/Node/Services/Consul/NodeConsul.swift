@@ -97,15 +97,14 @@ package final class NodeConsul: Sendable {
     do throws(ConsulError) {
       attributes = try await clusters[name]?.client.info(anew: true).attributes(cluster: name)
     } catch {
-      if warns { log.warn("failed to reach Consul, retrying", (key: "error", value: error.description)) }
+      if warns { log.warn("failed to reach Consul, retrying", ["error": error.description]) }
       return false
     }
     let all = known.withLock { known in known.updateValue(attributes ?? [:], forKey: name) == attributes ? nil : known }
     guard let all else { return false }
     do throws(StorageError) { try await store.write([.put(.node, key: Self.storeKey, JSON.encode(all))]) } catch {
       log.warn(
-        "failed to store Consul's attributes: the next agent has none until Consul answers",
-        (key: "error", value: "\(error)"))
+        "failed to store Consul's attributes: the next agent has none until Consul answers", ["error": "\(error)"])
     }
     return true
   }
@@ -126,7 +125,7 @@ package final class NodeConsul: Sendable {
         await servers.add(found: try await client.servers(of: region, tag: "rpc").map(\.authority))
       } catch {
         if error.description != lastProblem {
-          log.warn("failed to look for servers in Consul, retrying", (key: "error", value: error.description))
+          log.warn("failed to look for servers in Consul, retrying", ["error": error.description])
         }
         lastProblem = error.description
       }

@@ -194,7 +194,7 @@ extension CSIManager {
     mounts[mount.record.key] = nil
     for other in mounts.values where other.record.volumeKey == mount.record.volumeKey { other.pause?.cancel() }
     do throws(SystemError) { try await unshareIfUnused() } catch {
-      log.warn("failed to unmount the CSI directory, the next agent tries again", (key: "error", value: "\(error)"))
+      log.warn("failed to unmount the CSI directory, the next agent tries again", ["error": "\(error)"])
     }
   }
 
@@ -284,8 +284,8 @@ extension CSIManager {
 
   private func warn(_ message: String, _ record: CSIMountRecord, _ failure: CSIFailure) {
     log.warn(
-      message, (key: "volume", value: record.claim.volumeID),
-      (key: "alloc_id", value: record.claim.allocationID.description), (key: "error", value: failure.message))
+      message,
+      ["volume": record.claim.volumeID, "alloc_id": record.claim.allocationID.description, "error": failure.message])
   }
 }
 

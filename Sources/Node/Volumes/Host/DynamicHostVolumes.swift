@@ -92,9 +92,7 @@ package actor DynamicHostVolumes {
     let outcome: HostVolumeOutcome = await perform(
       isRegistered ? HostVolumeRPC.register : HostVolumeRPC.create, on: volume)
     if outcome.error.isEmpty { return }
-    log.error(
-      "a host volume is unavailable", (key: "volume_id", value: volume.id.description),
-      (key: "error", value: outcome.error))
+    log.error("a host volume is unavailable", ["volume_id": volume.id.description, "error": outcome.error])
   }
 
   /// The `state` of a stored volume that no plugin has made, and none restores.
@@ -139,9 +137,7 @@ package actor DynamicHostVolumes {
   private func keep(_ volume: DynamicHostVolume) async throws(ClientError) {
     // The servers give a name out again only when they have dropped its volume by force.
     for other in volumes.values where other.name == volume.name && other.id != volume.id {
-      log.warn(
-        "a host volume is replaced; its data stays", (key: "name", value: other.name),
-        (key: "path", value: other.hostPath))
+      log.warn("a host volume is replaced; its data stays", ["name": other.name, "path": other.hostPath])
       try await forget(other)
     }
     if volumes[volume.id] != volume {
@@ -191,7 +187,7 @@ package actor DynamicHostVolumes {
     pluginVersions[MkdirPlugin.name] = MkdirPlugin.version
     for case (let name, .failure(let error)) in found
     where pluginProblems.updateValue(error.message, forKey: name) != error.message {
-      log.warn("a host volume plugin does not work", (key: "plugin", value: name), (key: "error", value: error.message))
+      log.warn("a host volume plugin does not work", ["plugin": name, "error": error.message])
     }
   }
 }
