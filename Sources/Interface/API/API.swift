@@ -98,8 +98,8 @@ public struct API: Sendable {
       let isAskedAgain = (error as? ServerError)?.kind == .notLeader && request.headers[Self.forwardedHeader] != nil
       if failure.status.rawValue >= 500, !isAskedAgain {
         context.logger.warn(
-          "request failed", ("method", request.method.rawValue), ("path", request.target.rawPath),
-          ("error", failure.message))
+          "request failed",
+          ["method": request.method.rawValue, "path": request.target.rawPath, "error": failure.message])
       }
       var response = failure.response
       if isAskedAgain { response.headers[Self.notLeaderHeader] = "1" }

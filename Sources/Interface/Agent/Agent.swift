@@ -123,7 +123,7 @@ final class Agent: Sendable {
     let telemetry = try AgentTelemetry(settings, api: api, http: http, logger: logger.named("telemetry"))
     parts.withLock { ($0.api, $0.telemetry) = (api, telemetry) }
     if let consulAPI = try settings.consulAPIServer(serving: api) {
-      for address in try consulAPI.start() { logger.info("serving the Consul API", ("address", "\(address)")) }
+      for address in try consulAPI.start() { logger.info("serving the Consul API", ["address": "\(address)"]) }
       parts.withLock { $0.consulAPI = consulAPI }
     }
     if let membership { try await join(membership) }
@@ -215,8 +215,8 @@ final class Agent: Sendable {
     let cgroup = settings.supervisorCgroup(stateDirectory: configuration.stateDirectory)
     if cgroup.group != cgroup.wanted {
       logger.warn(
-        "tasks stay in the running supervisor's cgroup until it has ended", ("cgroup", cgroup.group),
-        ("next", cgroup.wanted))
+        "tasks stay in the running supervisor's cgroup until it has ended",
+        ["cgroup": cgroup.group, "next": cgroup.wanted])
     }
     let taskAPI = try TaskAPI.start { [weak self] in self?.parts.withLock { $0.api } }
     parts.withLock { $0.taskAPI = taskAPI }
@@ -262,7 +262,7 @@ final class Agent: Sendable {
     do throws(RPCError) {
       configuration.advertisedHost = try await settings.gossipAddress(of: configuration.advertisedHost)
     } catch {
-      logger.warn("other servers cannot gossip with this one: check advertise.serf", ("error", error.message))
+      logger.warn("other servers cannot gossip with this one: check advertise.serf", ["error": error.message])
     }
     do throws(MembershipError) {
       return try Membership(configuration, beside: endpoint, logger: logger) { server.poolChanged($0) }
@@ -284,7 +284,7 @@ final class Agent: Sendable {
           "start_join reached no server: "
             + result.failures.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value)" }.joined(separator: "; "))
       }
-      logger.info("joined the gossip pool", ("servers", "\(result.reached)"))
+      logger.info("joined the gossip pool", ["servers": "\(result.reached)"])
       let task = Task { await membership.keepAsking(result.failures.keys.sorted()) }
       parts.withLock { $0.joining.append(task) }
     }
@@ -396,9 +396,9 @@ final class Agent: Sendable {
         }
     }
     if !waiting.isEmpty {
-      logger.warn("these changed options require a restart", ("options", waiting.joined(separator: ", ")))
+      logger.warn("these changed options require a restart", ["options": waiting.joined(separator: ", ")])
     }
-    logger.info("configuration reloaded", ("log_level", configuration.logLevel))
+    logger.info("configuration reloaded", ["log_level": configuration.logLevel])
   }
 }
 

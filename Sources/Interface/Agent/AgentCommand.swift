@@ -36,7 +36,7 @@ public enum AgentCommand {
       let logger = try makeLogger(configuration)
       raiseDescriptorLimit(logger)
       for option in UnusedOptions(in: object).withoutEffect {
-        logger.warn("this option has no effect in this version", ("option", option))
+        logger.warn("this option has no effect in this version", ["option": option])
       }
       for warning in ConfigurationCheck.warnings(configuration) { logger.warn(warning) }
       let settings = Settings(
@@ -91,7 +91,7 @@ public enum AgentCommand {
       let hard: UInt64 = try CurrentProcess.limit(resource).hard
       try CurrentProcess.setLimit(resource, soft: hard, hard: hard)
     } catch {
-      logger.warn("failed to raise the limit on open files", ("error", "\(error)"))
+      logger.warn("failed to raise the limit on open files", ["error": "\(error)"])
     }
   }
 
@@ -182,7 +182,7 @@ public enum AgentCommand {
     do throws(SystemError) {
       try Files.removeTree(path)
     } catch {
-      logger.warn("failed to remove the temporary directory", ("path", path), ("error", "\(error)"))
+      logger.warn("failed to remove the temporary directory", ["path": path, "error": "\(error)"])
     }
   }
 }

@@ -68,7 +68,7 @@ struct AutoJoin: Sendable {
         let failures: [String: String] = result.failures.merging(failedSources) { $1 }
         if result.reached > 0, !hasJoined {
           hasJoined = true
-          logger.info("joined the gossip pool", ("servers", "\(result.reached)"))
+          logger.info("joined the gossip pool", ["servers": "\(result.reached)"])
           group.addTask { await membership.keepAsking(result.failures.keys.sorted()) }
         }
         if !hasJoined {
@@ -106,9 +106,9 @@ struct AutoJoin: Sendable {
     guard !Task.isCancelled else { return }
     let errors: String = failures.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value)" }.joined(separator: "; ")
     if isLast {
-      logger.warn(message, ("errors", errors))
+      logger.warn(message, ["errors": errors])
     } else {
-      logger.warn(message, ("after", "\(interval)"), ("errors", errors))
+      logger.warn(message, ["after": "\(interval)", "errors": errors])
     }
   }
 

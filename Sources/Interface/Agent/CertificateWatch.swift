@@ -38,7 +38,7 @@ final class CertificateWatch: Sendable {
         ]
       }
     } catch {
-      logger.warn("failed to read when the TLS certificates expire", ("error", "\(error)"))
+      logger.warn("failed to read when the TLS certificates expire", ["error": "\(error)"])
     }
     check()
   }
@@ -67,9 +67,9 @@ final class CertificateWatch: Sendable {
       let advice: String = entry.logged?.status == .notYetValid ? "check the clock" : "replace it and send SIGHUP"
       let message: String = "the certificate in tls.\(entry.kind)_file \(entry.expiry.text(at: now)): \(advice)"
       if entry.logged?.status == .expiresSoon {
-        logger.warn(message, ("path", entry.path))
+        logger.warn(message, ["path": entry.path])
       } else {
-        logger.error(message, ("path", entry.path))
+        logger.error(message, ["path": entry.path])
       }
     }
   }

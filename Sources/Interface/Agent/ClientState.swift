@@ -27,8 +27,7 @@ enum ClientState {
       guard size == nil else { throw lost }
       logger.warn(
         "the client's state is lost: its database is missing, so this is a new node and earlier tasks will "
-          + "be stopped",
-        ("path", path))
+          + "be stopped", ["path": path])
     }
     return try ClientStore(owning: database)
   }

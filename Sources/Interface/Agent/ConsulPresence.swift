@@ -62,11 +62,11 @@ final class ConsulPresence: Sendable {
       do throws(ConsulError) {
         let others = try await client.servers(of: region, tag: "serf").filter { $0 != own }.map(\.authority).sorted()
         guard !others.isEmpty, await membership.join(others).reached > 0, "\(others)" != last else { continue }
-        logger.info("joined the servers found in Consul", ("servers", others.joined(separator: ",")))
+        logger.info("joined the servers found in Consul", ["servers": others.joined(separator: ",")])
         last = "\(others)"
       } catch {
         if error.description != last {
-          logger.warn("failed to look for servers in Consul, retrying", ("error", "\(error)"))
+          logger.warn("failed to look for servers in Consul, retrying", ["error": "\(error)"])
         }
         last = error.description
       }

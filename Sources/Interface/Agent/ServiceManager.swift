@@ -55,7 +55,7 @@ struct ServiceManager: Sendable {
   private func notify(_ message: String) {
     guard let address else { return }
     do throws(SystemError) { try Self.send(Array(message.utf8), to: address) } catch {
-      logger.warn("failed to notify the service manager", ("socket", address), ("error", "\(error.errno)"))
+      logger.warn("failed to notify the service manager", ["socket": address, "error": "\(error.errno)"])
     }
   }
 

@@ -34,7 +34,7 @@ final class SignalLoop: Sendable {
   /// - Returns: the exit status.
   func run(_ waited: inout sigset_t) -> Int32 {
     agent.whenFailed { [self] reason in
-      logger.error("stopping the agent after a fatal error", ("error", reason))
+      logger.error("stopping the agent after a fatal error", ["error": reason])
       Task.detached { await self.stop(leaving: false, status: 1) }
     }
     // Reloads run one at a time and after the start. Requests that come meanwhile make one more.
@@ -59,7 +59,7 @@ final class SignalLoop: Sendable {
           return 1
         }
         stoppingSince = Clock.monotonicNanoseconds
-        logger.info("caught signal, stopping", ("signal", number == SIGINT ? "interrupt" : "terminated"))
+        logger.info("caught signal, stopping", ["signal": number == SIGINT ? "interrupt" : "terminated"])
         let isLeaving: Bool = agent.leaves(on: number)
         Task.detached { await self.stop(leaving: isLeaving, status: 0) }
       default: continue
@@ -73,7 +73,7 @@ final class SignalLoop: Sendable {
     do {
       try await agent.start()
     } catch {
-      logger.error("failed to start the agent", ("error", "\(error)"))
+      logger.error("failed to start the agent", ["error": "\(error)"])
       exit(with: 1)
       return false
     }
@@ -92,7 +92,7 @@ final class SignalLoop: Sendable {
       try await agent.reload(configuration, object)
       if !isStopping { manager.ready() }
     } catch {
-      logger.error("failed to reload the configuration", ("error", "\(error)"))
+      logger.error("failed to reload the configuration", ["error": "\(error)"])
       if !isStopping { manager.reloadFailed() }
     }
   }

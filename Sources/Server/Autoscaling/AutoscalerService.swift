@@ -77,9 +77,9 @@ public actor AutoscalerService: AttachedAutoscaler {
     do {
       filePolicies = try await BlockingPool.shared.run { [setup] in try setup.readPolicies() }
       core?.filePolicies = filePolicies
-      logger.info("policy files reloaded", ("policies", "\(filePolicies.count)"))
+      logger.info("policy files reloaded", ["policies": "\(filePolicies.count)"])
     } catch {
-      logger.error("failed to reload the policy files; the earlier policies stay", ("error", "\(error)"))
+      logger.error("failed to reload the policy files; the earlier policies stay", ["error": "\(error)"])
     }
   }
 
@@ -133,11 +133,11 @@ public actor AutoscalerService: AttachedAutoscaler {
     case .describe, .query, .drain, .purge, .grow, .terminate: return
     }
     if case .failed(let why) = outcome {
-      logger.warn("failed to record a scaling event", ("policy", policy), ("event", event.message), ("error", why))
+      logger.warn("failed to record a scaling event", ["policy": policy, "event": event.message, "error": why])
     } else if event.isProblem {
-      logger.warn(event.message, ("policy", policy))
+      logger.warn(event.message, ["policy": policy])
     } else {
-      logger.info(event.message, ("policy", policy))
+      logger.info(event.message, ["policy": policy])
     }
   }
 }

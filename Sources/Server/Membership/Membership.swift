@@ -49,8 +49,7 @@ public final class Membership: Sendable {
     let membersFile = "\(configuration.folder)/\(KnownServersFile.name)"
     let (keys, ignoresKey) = try KeyRingFile.load(keyFile, configured: configuration.encryptKey)
     if ignoresKey {
-      logger.warn(
-        "using the key ring on disk instead of the configured `encrypt` key", ("path", keyFile))
+      logger.warn("using the key ring on disk instead of the configured `encrypt` key", ["path": keyFile])
     }
     before = KnownServersFile.load(membersFile)
     let sockets = try GossipSockets(host: configuration.bindHost, port: configuration.port)
@@ -218,19 +217,19 @@ private final class ChangeSink: Sendable {
 
   func take(_ event: MembershipEvent) {
     switch event {
-    case .joined(let member): logger.info("server joined", ("name", member.name), ("address", "\(member.address)"))
-    case .updated(let member): logger.info("server changed", ("name", member.name), ("address", "\(member.address)"))
-    case .failed(let member): logger.warn("server failed", ("name", member.name), ("address", "\(member.address)"))
-    case .left(let member): logger.info("server left", ("name", member.name), ("address", "\(member.address)"))
-    case .removed(let member): logger.info("server forgotten", ("name", member.name))
+    case .joined(let member): logger.info("server joined", ["name": member.name, "address": "\(member.address)"])
+    case .updated(let member): logger.info("server changed", ["name": member.name, "address": "\(member.address)"])
+    case .failed(let member): logger.warn("server failed", ["name": member.name, "address": "\(member.address)"])
+    case .left(let member): logger.info("server left", ["name": member.name, "address": "\(member.address)"])
+    case .removed(let member): logger.info("server forgotten", ["name": member.name])
     case .conflict(let member, let other):
       logger.error(
         "two servers have the same name, ignoring the second: give each a unique name in its configuration",
-        ("name", member.name), ("address", "\(member.address)"), ("other", "\(other)"))
+        ["name": member.name, "address": "\(member.address)", "other": "\(other)"])
     case .incompatible(let member):
       logger.error(
         "a server has no gossip protocol version in common with this one: upgrade the older of the two",
-        ("name", member.name), ("versions", "\(member.protocolMin) to \(member.protocolMax)"))
+        ["name": member.name, "versions": "\(member.protocolMin) to \(member.protocolMax)"])
     }
     if let change = ServerMemberChange(event) { onChange(change) }
     afterEach.action?()

@@ -139,7 +139,7 @@ public final class Server: Subsystem {
       logger.warn("the server has not finished writing its log: check its disk and the load on this host")
     }
     guard raftStatus.isAlone, raftStatus.problem.isEmpty else { return }
-    logger.info("server is leading", ("term", "\(raftStatus.term)"), ("index", "\(reader.index)"))
+    logger.info("server is leading", ["term": "\(raftStatus.term)", "index": "\(reader.index)"])
   }
 
   /// Hands the server its way to the others. Until then it neither sends nor asks.
@@ -152,7 +152,7 @@ public final class Server: Subsystem {
     if raftStatus.isBlank, configuration.bootstrapExpect > 1 {
       logger.info(
         "no cluster yet: waiting for the other servers to bootstrap or join one",
-        ("bootstrap_expect", "\(configuration.bootstrapExpect)"))
+        ["bootstrap_expect": "\(configuration.bootstrapExpect)"])
     } else if raftStatus.isBlank {
       logger.info("no cluster yet: waiting to be joined to one (the first servers need bootstrap_expect)")
     }

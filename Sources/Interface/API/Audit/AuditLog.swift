@@ -109,11 +109,11 @@ public final class AuditLog: Sendable {
       return false
     }
     let count: Int = lost.exchange(0, ordering: .relaxed)
-    if count > 0 { logger.warn("the audit log is written again", ("lost_lines", "\(count)")) }
+    if count > 0 { logger.warn("the audit log is written again", ["lost_lines": "\(count)"]) }
     return true
   }
 
   private func noteLoss(_ cause: String) {
-    if lost.add(1, ordering: .relaxed).oldValue == 0 { logger.error("failed to write the audit log", ("error", cause)) }
+    if lost.add(1, ordering: .relaxed).oldValue == 0 { logger.error("failed to write the audit log", ["error": cause]) }
   }
 }

@@ -59,12 +59,15 @@ private func issueToken(
   }
   let identity = try Identity(claims: claims, config: config)
   let bindings = Bindings(state.bindingRules(of: method.name), for: identity)
-  let logger: Logger = context.logger.named("login", ("method", method.name))
-  for problem in bindings.problems { logger.warn("a binding rule grants nothing", ("error", problem)) }
+  let logger: Logger = context.logger.named("login", ["method": method.name])
+  for problem in bindings.problems { logger.warn("a binding rule grants nothing", ["error": problem]) }
   if config.logsVerbosely {
     logger.info(
-      "verified an identity", ("claims", JSON.text(claims)), ("mapped", JSON.text(identity)),
-      ("roles", bindings.roles.joined(separator: ",")), ("policies", bindings.policies.joined(separator: ",")))
+      "verified an identity",
+      [
+        "claims": JSON.text(claims), "mapped": JSON.text(identity), "roles": bindings.roles.joined(separator: ","),
+        "policies": bindings.policies.joined(separator: ","),
+      ])
   }
   var token = ACLToken()
   token.name = try method.tokenName(for: identity)
@@ -87,7 +90,6 @@ private func issueToken(
     }
   }
   let created: ACLToken = try await server.acl.createToken(token, checksLifetime: false)
-  logger.info(
-    "issued a token", ("accessor_id", "\(created.accessorID)"), ("subject", claims["sub"]?.stringValue ?? ""))
+  logger.info("issued a token", ["accessor_id": "\(created.accessorID)", "subject": claims["sub"]?.stringValue ?? ""])
   return try request.json(created, headers: request.indexHeaders(created.modifyIndex))
 }

@@ -105,7 +105,7 @@ struct StatsdSink {
       dropped.add(left.count)
       guard !Task.isCancelled, warnedAt.map({ began - $0 > Self.warningInterval }) ?? true else { return }
       warnedAt = began
-      logger.warn("failed to send metrics, retrying", ("option", "telemetry." + target.option), ("error", error.reason))
+      logger.warn("failed to send metrics, retrying", ["option": "telemetry." + target.option, "error": error.reason])
     }
   }
 

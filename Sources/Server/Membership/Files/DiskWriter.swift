@@ -29,7 +29,7 @@ final class DiskWriter: Sendable {
     do throws(SystemError) {
       try Files.replace(path, with: bytes, permissions: 0o600, durable: true)
     } catch {
-      logger.error("failed to write a gossip state file", ("path", path), ("error", "\(error)"))
+      logger.error("failed to write a gossip state file", ["path": path, "error": "\(error)"])
     }
   }
 }

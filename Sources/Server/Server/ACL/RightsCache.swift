@@ -53,7 +53,7 @@ final class RightsCache: Sendable {
     }
     let parsed: Policy? = try? Policy(parsing: policy.value.rules)
     if parsed == nil {
-      logger.warn("failed to read a policy; its holders have no rights here", ("policy", policy.value.name))
+      logger.warn("failed to read a policy; its holders have no rights here", ["policy": policy.value.name])
     }
     contents.withLock { $0.policies[policy.value.name] = (policy, parsed) }
     return parsed

@@ -23,7 +23,7 @@ extension ACLEndpoints {
     change.token = token
     change.bootstrapReset = bootstrapResetIndex()
     let applied = try await core.propose(.aclChange(change))
-    logger.info("ACLs were bootstrapped", ("accessor", "\(token.accessorID)"))
+    logger.info("ACLs were bootstrapped", ["accessor": "\(token.accessorID)"])
     return applied.changes.aclToken ?? token
   }
 

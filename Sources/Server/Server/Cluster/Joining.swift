@@ -116,8 +116,8 @@ public struct Joining: Subsystem {
       } else if foreign.insert(candidate.id) {
         logger.error(
           "a server in the gossip pool belongs to another cluster and cannot join this one: to add it, stop "
-            + "it, empty its data directory and start it again", ("name", candidate.name),
-          ("address", candidate.rpcAddress))
+            + "it, empty its data directory and start it again",
+          ["name": candidate.name, "address": candidate.rpcAddress])
       }
     }
   }
@@ -135,8 +135,8 @@ public struct Joining: Subsystem {
     else { return }
     logger.error(
       "another server is running with a copy of this server's data directory and so has the same identity: "
-        + "stop the copy, empty its data directory and restart both", ("name", member.name),
-      ("address", member.rpcAddress))
+        + "stop the copy, empty its data directory and restart both",
+      ["name": member.name, "address": member.rpcAddress])
   }
 
   private func probe(_ server: ServerMember) async throws -> ProbeAnswer {
@@ -155,7 +155,7 @@ public struct Joining: Subsystem {
         logger.warn(
           "a server in the gossip pool does not answer and cannot join until it does: check that its RPC "
             + "port is reachable at this address and that both have the same `tls` settings",
-          ("name", server.name), ("address", server.rpcAddress), ("error", "\(error)"))
+          ["name": server.name, "address": server.rpcAddress, "error": "\(error)"])
       }
       return nil
     }
@@ -195,9 +195,9 @@ public struct Joining: Subsystem {
     guard Clock.monotonicNanoseconds - began < BootstrapReservation.seconds * 1_000_000_000 / 3 else { return }
     let servers = [(id, configuration.advertisedRPCAddress)] + chosen.map { ($0.id, $0.rpcAddress) }
     if let problem = await core.bootstrap(servers) {
-      logger.error("failed to bootstrap the cluster", ("error", problem))
+      logger.error("failed to bootstrap the cluster", ["error": problem])
     } else {
-      logger.info("bootstrapped a cluster", ("servers", "\(servers.count)"))
+      logger.info("bootstrapped a cluster", ["servers": "\(servers.count)"])
     }
   }
 
@@ -211,7 +211,7 @@ public struct Joining: Subsystem {
       guard let answer = try? await probe(other), answer.isBlank, disagreeing.insert(other.id) else { continue }
       logger.warn(
         "not bootstrapping with a server that has another bootstrap_expect: set the same value on all servers",
-        ("name", other.name), ("bootstrap_expect", "\(other.expect)"))
+        ["name": other.name, "bootstrap_expect": "\(other.expect)"])
     }
   }
 

@@ -349,7 +349,7 @@ private final class PeerLink: Sendable {
           stream?.takeMessages(into: inbox)
           // One that is starting takes the connection, and refuses the stream a moment later, time and again.
           if reported == .unreachable {
-            logger.info("reconnected to a server", ("server", "\(server)"), ("address", address))
+            logger.info("reconnected to a server", ["server": "\(server)", "address": address])
             reported = nil
           }
         }
@@ -365,9 +365,9 @@ private final class PeerLink: Sendable {
         let trouble: Trouble = (error as? RPCError)?.code == .unimplemented ? .starting : .unreachable
         if trouble != reported {
           switch trouble {
-          case .starting: logger.info("another server is starting", ("server", "\(server)"))
+          case .starting: logger.info("another server is starting", ["server": "\(server)"])
           case .unreachable:
-            logger.warn("failed to reach a server", ("server", "\(server)"), ("error", "\(error)"))
+            logger.warn("failed to reach a server", ["server": "\(server)", "error": "\(error)"])
           }
           reported = trouble
         }

@@ -66,7 +66,7 @@ extension ServerCore {
     guard let decision else { return }
     logger.info(decision.reason)
     if case .failure(let refusal) = replica.changeMembership(to: decision.membership, at: instant()) {
-      logger.warn("failed to change the Raft membership", ("error", "\(refusal)"))
+      logger.warn("failed to change the Raft membership", ["error": "\(refusal)"])
     }
     executor.wake()
   }

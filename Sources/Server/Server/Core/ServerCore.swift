@@ -273,7 +273,7 @@ actor ServerCore {
   /// A full disk is left behind again as soon as there is room; anything else ends this server's writing until it is
   /// started anew: what a disk that failed once has on it is not known.
   func writeFailed(_ error: StorageError) {
-    logger.error("failed to write the Raft log", ("error", "\(error)"))
+    logger.error("failed to write the Raft log", ["error": "\(error)"])
     lastStorageError = error
     // What was made before this was known rests on what is not on the disk: it is refused there, as of the same epoch.
     defer { epoch += 1 }

@@ -90,7 +90,7 @@ final class ServerDisk: Sendable {
         }
         logger.warn(
           "recovered the Raft membership from peers.json",
-          ("members", "\(members.members.map { MemberAddress($0.address).address })"))
+          ["members": "\(members.members.map { MemberAddress($0.address).address })"])
       }
       if recovered.isWithoutMembers, configuration.bootstrapExpect == 1 {
         recovered.beAlone(ServerID(id), address: MemberAddress(configuration.advertisedRPCAddress, id).text)
@@ -205,7 +205,7 @@ final class ServerDisk: Sendable {
         return (snapshot, contents.state)
       } catch {
         logger.error(
-          "failed to read a snapshot, trying the previous one", ("path", description.path), ("error", "\(error)"))
+          "failed to read a snapshot, trying the previous one", ["path": description.path, "error": "\(error)"])
       }
     }
     return (nil, State())
@@ -273,7 +273,7 @@ final class ServerDisk: Sendable {
     do {
       return try await recover()
     } catch {
-      logger.error("failed to reread the log after the disk was full", ("error", "\(error)"))
+      logger.error("failed to reread the log after the disk was full", ["error": "\(error)"])
       return nil
     }
   }
@@ -282,7 +282,7 @@ final class ServerDisk: Sendable {
   func remember(damage reason: String) {
     log.save(Array(reason.utf8), named: "damage") { [logger] result in
       if case .failure(let error) = result {
-        logger.error("failed to record the disk fault on disk", ("error", "\(error)"))
+        logger.error("failed to record the disk fault on disk", ["error": "\(error)"])
       }
     }
   }
@@ -290,7 +290,7 @@ final class ServerDisk: Sendable {
   /// `Output.Task.compact`.
   func compact(through position: Position) {
     log.compact(through: position.index) { [logger] result in
-      if case .failure(let error) = result { logger.warn("failed to compact the log", ("error", "\(error)")) }
+      if case .failure(let error) = result { logger.warn("failed to compact the log", ["error": "\(error)"]) }
     }
   }
 
@@ -300,7 +300,7 @@ final class ServerDisk: Sendable {
       switch result {
       case .success(let records): completion(records.map(Entry.init))
       case .failure(let error):
-        logger.warn("failed to read log entries for a follower", ("from", "\(index)"), ("error", "\(error)"))
+        logger.warn("failed to read log entries for a follower", ["from": "\(index)", "error": "\(error)"])
         completion([])
       }
     }
@@ -315,11 +315,11 @@ final class ServerDisk: Sendable {
         let began: Int64 = Metrics.now
         let snapshot = try SnapshotFile.write(order, to: snapshots)
         Metrics.timer("nomad.fsm.persist").record(since: began)
-        logger.info("snapshot taken", ("index", "\(snapshot.position.index)"), ("bytes", "\(snapshot.size)"))
+        logger.info("snapshot taken", ["index": "\(snapshot.position.index)", "bytes": "\(snapshot.size)"])
         completion(snapshot)
       } catch {
         logger.error(
-          "failed to take a snapshot, keeping the log", ("index", "\(order.position.index)"), ("error", "\(error)"))
+          "failed to take a snapshot, keeping the log", ["index": "\(order.position.index)", "error": "\(error)"])
         completion(nil)
       }
     }
@@ -334,7 +334,7 @@ final class ServerDisk: Sendable {
         completion(
           try snapshots.piece(of: LogPosition(snapshot.position), offset: offset, count: Int(clamping: count)))
       } catch {
-        logger.warn("failed to read a snapshot for a follower", ("error", "\(error)"))
+        logger.warn("failed to read a snapshot for a follower", ["error": "\(error)"])
         completion(nil)
       }
     }
@@ -347,7 +347,7 @@ final class ServerDisk: Sendable {
         try snapshots.store(piece.bytes, at: piece.offset)
         completion(true)
       } catch {
-        logger.error("failed to store a snapshot chunk from the leader", ("error", "\(error)"))
+        logger.error("failed to store a snapshot chunk from the leader", ["error": "\(error)"])
         completion(false)
       }
     }
@@ -366,15 +366,15 @@ final class ServerDisk: Sendable {
         let contents = try SnapshotFile.read(description)
         log.install(LogPosition(snapshot.position)) { [logger] result in
           if case .failure(let error) = result {
-            logger.error("failed to replace the log with a snapshot", ("error", "\(error)"))
+            logger.error("failed to replace the log with a snapshot", ["error": "\(error)"])
             completion(nil)
           } else {
-            logger.info("installed a snapshot from another server", ("index", "\(snapshot.position.index)"))
+            logger.info("installed a snapshot from another server", ["index": "\(snapshot.position.index)"])
             completion(contents.state)
           }
         }
       } catch {
-        logger.error("failed to install a snapshot from the leader", ("error", "\(error)"))
+        logger.error("failed to install a snapshot from the leader", ["error": "\(error)"])
         completion(nil)
       }
     }

@@ -93,7 +93,7 @@ public struct Regions: Subsystem {
       for region in otherRegions {
         group.addTask {
           let answer: DeletionAnswer? = try? await self.ask(region: region, RegionRPC.mayDelete, query)
-          if answer == nil { logger.warn("a region did not say whether it objects to a deletion", ("region", region)) }
+          if answer == nil { logger.warn("a region did not say whether it objects to a deletion", ["region": region]) }
           return answer.flatMap { $0.obstacle.isEmpty ? nil : "in region \"\(region)\": \($0.obstacle)" }
         }
       }

@@ -69,7 +69,7 @@ public final class Replication: Subsystem {
 
   /// The leader's work.
   func keepReplicating() async {
-    let logger: Logger = logger.named("replication", ("authoritative_region", authoritativeRegion))
+    let logger: Logger = logger.named("replication", ["authoritative_region": authoritativeRegion])
     var index: UInt64 = 0
     while !Task.isCancelled {
       let before: ReplicationStatus = replication.withLock { $0 }
@@ -80,7 +80,7 @@ public final class Replication: Subsystem {
         if Task.isCancelled { break }
         let problem: String = (error as? RPCError)?.message ?? "\(error)"
         if before.problem != problem {
-          logger.warn("failed to replicate; this region goes on with what it has", ("error", problem))
+          logger.warn("failed to replicate; this region goes on with what it has", ["error": problem])
         }
         publish(ReplicationStatus(index: before.index, problem: problem))
         index = 0

@@ -84,7 +84,7 @@ struct Rollouts: Subsystem {
       if step == .wait(nil) || step == .wait(deployment.statusDescription) { continue }
       do throws(ServerError) { _ = try await take(step, in: deployment.id, being: deployment.status) } catch {
         logger.debug(
-          "failed to advance a rollout, retrying", ("deployment", "\(deployment.id)"), ("error", error.message))
+          "failed to advance a rollout, retrying", ["deployment": "\(deployment.id)", "error": error.message])
       }
     }
   }

@@ -81,12 +81,12 @@ extension IdentityEndpoints {
       if "\(node.name).\(configuration.region)" == configuration.name { return }
       logger.warn(
         "admitted a node without a valid introduction: set client_introduction { enforcement = \"strict\" } to refuse it",
-        ("node_id", "\(node.id)"), ("node_name", node.name), ("reason", problem))
+        ["node_id": "\(node.id)", "node_name": node.name, "reason": problem])
       return
     }
     logger.warn(
-      "refused a node without a valid introduction", ("node_id", "\(node.id)"), ("node_name", node.name),
-      ("reason", problem))
+      "refused a node without a valid introduction",
+      ["node_id": "\(node.id)", "node_name": node.name, "reason": problem])
     throw RPCError(.unauthenticated, "the node is not introduced: \(problem)")
   }
 

@@ -85,7 +85,7 @@ extension IdentityEndpoints {
       pause = .seconds(60)
       if reader.signingKeys.isEmpty { await signingKeyCache.prepare(configuration.identity.algorithm) }
       do throws(ServerError) { try await removeSigningKeys() } catch {
-        logger.debug("failed to remove unused signing keys, retrying later", ("error", error.message))
+        logger.debug("failed to remove unused signing keys, retrying later", ["error": error.message])
       }
     }
   }
@@ -94,7 +94,7 @@ extension IdentityEndpoints {
   func rotateSigningKey() async {
     if reader.signingKeys.isEmpty { return }
     do throws(ServerError) { _ = try await activeSigningKey() } catch {
-      logger.warn("failed to make the new signing key, retrying when it is needed", ("error", error.message))
+      logger.warn("failed to make the new signing key, retrying when it is needed", ["error": error.message])
     }
   }
 

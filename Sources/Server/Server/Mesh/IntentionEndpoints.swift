@@ -29,7 +29,7 @@ extension MeshEndpoints {
       (change.intention, change.expectedIndex) = (intention, replaces ? nil : 0)
       return .intentionChange(change)
     }
-    logger.info("wrote an intention", ("intention", intention.summary))
+    logger.info("wrote an intention", ["intention": intention.summary])
     return applied.reader.intention(from: intention.source, to: intention.destination) ?? intention
   }
 
@@ -44,7 +44,7 @@ extension MeshEndpoints {
       (change.intention, change.isDeletion) = (Intention(from: old.source, to: old.destination, allows: false), true)
       return .intentionChange(change)
     }
-    logger.info("deleted an intention", ("source", source), ("destination", destination))
+    logger.info("deleted an intention", ["source": source, "destination": destination])
     return applied.index
   }
 }

@@ -82,7 +82,7 @@ extension MeshEndpoints {
       _ = try await activeMeshAuthority()
       if !change.removed.isEmpty { _ = try await core.propose(.meshAuthorityChange(change)) }
     } catch {
-      logger.debug("failed to rotate the mesh's certificate authority, retrying later", ("error", error.message))
+      logger.debug("failed to rotate the mesh's certificate authority, retrying later", ["error": error.message])
     }
   }
 

@@ -91,13 +91,13 @@ public struct OperatorEndpoints: Subsystem {
     do throws(ServerError) {
       // When all servers stop at once nobody takes over; and otherwise the others elect one when this one is gone.
       let heir = try await transferLeadership(id: nil, address: nil, requestTimeout: .seconds(1))
-      logger.info("transferred leadership to another server", ("name", name(of: heir)))
+      logger.info("transferred leadership to another server", ["name": name(of: heir)])
       // The others hear of it with its heartbeats; until then they ask here, and have to be told that it is another one.
       let heartbeats = 4 * configuration.raftLimits.heartbeatInterval
       // Cancelled or not, what is left to do is to stop.
       await sleep(for: .nanoseconds(Int64(clamping: heartbeats)))
     } catch {
-      logger.warn("failed to transfer leadership, stopping anyway", ("error", error.message))
+      logger.warn("failed to transfer leadership, stopping anyway", ["error": error.message])
     }
   }
 

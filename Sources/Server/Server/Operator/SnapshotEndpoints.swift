@@ -66,16 +66,16 @@ public struct SnapshotEndpoints: Subsystem {
     let id = Identifier.random()
     do {
       let index = try await restore(pieces, id)
-      logger.warn("restored the state from a snapshot", ("index", "\(index)"), ("bytes", "\(file.count)"))
+      logger.warn("restored the state from a snapshot", ["index": "\(index)", "bytes": "\(file.count)"])
       let unreadable = await variables.unreadableVariables()
       if unreadable > 0 {
-        logger.warn("no reachable server has the encryption key of some variables", ("variables", "\(unreadable)"))
+        logger.warn("no reachable server has the encryption key of some variables", ["variables": "\(unreadable)"])
       }
       return (index, unreadable)
     } catch {
       // What has come of it would stay in the state, and in all its snapshots.
       do { if reader.restoration == id { _ = try await core.propose(.restorePiece(RestorePiece())) } } catch {
-        logger.warn("failed to drop a partly restored snapshot; the next leader will", ("error", "\(error)"))
+        logger.warn("failed to drop a partly restored snapshot; the next leader will", ["error": "\(error)"])
       }
       throw error
     }

@@ -97,7 +97,7 @@ public struct KeyRotation: Subsystem {
     } while try variableKeys.key(id) != nil
     try await identities.removeSigningKeys(revoking: isForced ? id : nil)
     if isForced { try await mesh.revokeMeshAuthorities(of: id) }
-    logger.info("removed a variable encryption key", ("id", "\(id)"))
+    logger.info("removed a variable encryption key", ["id": "\(id)"])
   }
 
   private func haveForgotten(_ key: Identifier, by peer: RaftStatus.Peer) async throws(ServerError) {

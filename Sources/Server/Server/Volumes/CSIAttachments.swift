@@ -54,11 +54,11 @@ extension CSIEndpoints {
       guard let change = claim.change(after: response, attempts: backoff.attempts) else { continue }
       if change.event == .failed {
         logger.warn(
-          "a CSI controller call failed", ("volume", volume.id), ("alloc_id", "\(claim.allocationID)"),
-          ("error", change.claim.problem))
+          "a CSI controller call failed",
+          ["volume": volume.id, "alloc_id": "\(claim.allocationID)", "error": change.claim.problem])
       }
       do throws(ServerError) { _ = try await core.propose(.csiClaimChange(change)) } catch {
-        logger.debug("failed to record a CSI call, repeating it", ("volume", volume.id), ("error", error.message))
+        logger.debug("failed to record a CSI call, repeating it", ["volume": volume.id, "error": error.message])
       }
     }
   }

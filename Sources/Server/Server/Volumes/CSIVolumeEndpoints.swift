@@ -132,8 +132,7 @@ public struct CSIEndpoints: Subsystem {
     } catch {
       do throws(ServerError) { _ = try await mark(key, isDeleting: false) } catch {
         logger.warn(
-          "a volume stays unusable until it is deleted or registered again", ("volume", key.id),
-          ("error", error.message))
+          "a volume stays unusable until it is deleted or registered again", ["volume": key.id, "error": error.message])
       }
       throw error
     }
