@@ -133,7 +133,7 @@ final class Agent: Sendable {
     parts.withLock { $0.consul = consul }
     let scheme = settings.configuration.tls.enableHTTP ? "https" : "http"
     for warning in settings.exposureWarnings { logger.warn(warning) }
-    for address in addresses { logger.info("agent is ready", (scheme, "\(address)")) }
+    for address in addresses { logger.info("agent is ready", [scheme: "\(address)"]) }
     giveBackMemoryLater()
   }
 
