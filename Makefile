@@ -10,9 +10,9 @@ WAITING_TESTS := ^(IntegrationTests|SupervisorTests|ClientTests|CNITests|ProxyTe
 # Each suite of these targets gets a process of its own.
 SPLIT_TARGETS := IntegrationTests SupervisorTests
 # Simulations and searches do not depend on the clock, so they run at low priority while those tests wait, the longest first.
-COMPUTING_SUITES := RaftTests.ClusterSimulationTests RaftTests.SimulationTests RaftTests.VolumeSimulationTests RaftTests.HistoryTests \
-  ReplicaTests.HistoryTests GossipTests.DetectionTests SchedulerTests.PreemptionSearchTests SchedulerTests.HistoryPropertyTests \
-  AutoscalerTests.AutoscalerSimulationTests IsolationTests.FilterCompactionTests SchedulerTests.PropertyTests StateTests.PropertyTests
+COMPUTING_SUITES := RaftTests.ClusterSimulationTests GossipTests.DetectionTests ReplicaTests.HistoryTests RaftTests.SimulationTests \
+  SchedulerTests.PreemptionSearchTests SchedulerTests.HistoryPropertyTests StateTests.PropertyTests SchedulerTests.PropertyTests \
+  IsolationTests.FilterCompactionTests RaftTests.VolumeSimulationTests AutoscalerTests.AutoscalerSimulationTests RaftTests.HistoryTests
 # These measure the host or use it up, so no other agent or task runs beside them.
 EXCLUSIVE_SUITES := SupervisorTests.HogTests IntegrationTests.NeighbourTests SupervisorTests.CycleTests \
   IntegrationTests.AgentCycleTests

@@ -1,6 +1,6 @@
 // The libFuzzer target of container images: `make fuzz-images`, as root. The first byte says what the rest is.
 
-import Codec
+import Async
 import Linux
 
 @testable import Images
@@ -23,7 +23,7 @@ public func fuzz(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
     _ = try? ConfigurationDocument(parsing: bytes)
   case 2:
     _ = Challenge.all(in: text)
-    _ = RetryAfter.seconds(text, now: Timestamp(nanoseconds: 1))
+    _ = RetryAfter.pause(text, now: 1)
   default: unpack(withValidChecksums(bytes))
   }
   return 0
