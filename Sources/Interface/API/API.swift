@@ -42,15 +42,22 @@ public struct API: Sendable {
   static let notLeaderHeader = "X-Serai-Not-Leader"
   /// How often a request has been handed from one agent to another.
   static let hopsHeader = "X-Serai-Hops"
+  /// What agents say to each other. It counts only when it comes over RPC.
+  private static let internalHeaders: [String] = [
+    forwardedHeader, hopsHeader, APIContext.regionHopsHeader, APIRequest.rolloutHeader,
+  ]
   /// The longest way there is: a client, its server, the server that another client is connected to, that client. Two servers
   /// that each take the other for that one must not hand a request to and fro.
   private static let maximumHops = 4
   /// The largest body that is read in no time.
   private static let inlineBodyBytes = 16 << 10
 
-  /// Finds what answers a request.
+  /// Finds what answers a request from outside the cluster.
   /// - Parameter requiresToken: refuses a request without a valid token or workload identity, even with ACLs off.
-  public func handling(of request: HTTPRequest, requiresToken: Bool = false) -> HTTPHandling {
+  public func handling(of received: HTTPRequest, requiresToken: Bool = false) -> HTTPHandling {
+    var outside: HTTPRequest = received
+    for name in Self.internalHeaders { outside.headers[name] = nil }
+    let request: HTTPRequest = outside
     let found = router.find(request.method, request.target.segments)
     if case .route(let route, _) = found, !route.runsInline || request.body.count > Self.inlineBodyBytes {
       return .onPool { await respond(to: request, found, requiresToken: requiresToken) }
@@ -58,7 +65,7 @@ public struct API: Sendable {
     return .inline { await respond(to: request, found, requiresToken: requiresToken) }
   }
 
-  /// Answers one request.
+  /// Answers a request that another agent has handed on.
   public func respond(to request: HTTPRequest) async -> HTTPResponse {
     await respond(to: request, router.find(request.method, request.target.segments))
   }
@@ -315,7 +322,9 @@ public struct API: Sendable {
     }
   }
 
-  private func hops(of request: HTTPRequest) -> Int { request.headers[Self.hopsHeader].flatMap { Int($0) } ?? 0 }
+  private func hops(of request: HTTPRequest) -> Int {
+    request.headers[Self.hopsHeader].flatMap { UInt8($0) }.map(Int.init) ?? 0
+  }
 
   /// The connection to hand the request on over; nil when it is answered here.
   private func hop(for route: Route, _ request: APIRequest) async throws -> RPCConnection? {

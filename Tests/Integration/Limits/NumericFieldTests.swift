@@ -181,6 +181,20 @@ import Testing
     }
   }
 
+  @Test func headersOfAgentsCountForNothingFromOutside() async throws {
+    try await Scratch.with { scratch in
+      let server = try Agent(scratch, .server, label: "server")
+      try await server.start()
+      let client = try Agent(scratch, .client(server: server.rpcPort), label: "client")
+      try await client.start()
+      try await until("the client hands requests on") { try await client.request(.get, "/v1/jobs").status == .ok }
+      for number in Set(Self.extremes) {
+        let answer = try await client.request(.get, "/v1/jobs", headers: ["X-Serai-Hops": "\(number)"])
+        #expect(answer.status == .ok, "\(number)")
+      }
+    }
+  }
+
   @Test func noNumberInAnotherRequestEndsTheAgent() async throws {
     try await Scratch.with { scratch in
       let agent = try await Agent.development(scratch)

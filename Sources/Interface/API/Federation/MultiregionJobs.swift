@@ -11,7 +11,7 @@ internal import Synchronization
 extension APIRequest {
   /// Makes a registration one region's part of a larger one: `check`, or the id of the rollout. In the answer to a check: the
   /// rollout that the unchanged job is in.
-  private static let rolloutHeader: String = "X-Serai-Rollout"
+  static let rolloutHeader: String = "X-Serai-Rollout"
 
   /// Registers a job, in all its regions if it has several.
   func register(_ body: JobRegisterRequest, _ context: APIContext) async throws -> HTTPResponse {

@@ -6,7 +6,7 @@ internal import Transport
 /// its local tokens.
 extension APIContext {
   /// How often a request has gone from one region to another.
-  private static let regionHopsHeader: String = "X-Serai-Region-Hops"
+  static let regionHopsHeader: String = "X-Serai-Region-Hops"
   /// To the region that was asked for, and on to the authoritative region or to another region of a job.
   private static let maximumRegionHops: Int = 2
 
