@@ -37,7 +37,13 @@ extension ConsulAddress {
 
   /// Reads `host`, `host:port`, `[host]:port` or a bare IPv6 address.
   public init(parsing text: String, defaultPort: Int) {
-    let parsed: HostPort? = HostPort(text, defaultPort: UInt16(clamping: defaultPort))
-    self.init(parsed?.host ?? text, parsed.map { Int($0.port) } ?? defaultPort)
+    // An empty host and port 0 are the caller's to judge.
+    guard let (host, digits) = HostPort.split(text),
+      let port = digits == nil ? defaultPort : digits.flatMap({ UInt16($0) }).map(Int.init)
+    else {
+      self.init(text, defaultPort)
+      return
+    }
+    self.init(host, port)
   }
 }
