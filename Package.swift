@@ -100,7 +100,7 @@ let modules: [Target] = [
 
   module("Core/Raft"),
   module("Core/Model", ["Codec", "Cron"]),
-  module("Core/Gossip", ["Net"]),
+  module("Core/Gossip", []),
   module("Core/ACL", ["Codec", "HCL", "HCLSchema", "Model"]),
   module("Core/State", ["Codec", "Model"]),
   module("Core/Scheduler", ["Codec", "Model", "RegularExpression", "State"]),

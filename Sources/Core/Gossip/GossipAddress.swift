@@ -1,5 +1,3 @@
-internal import Net
-
 /// Where a member takes packets (UDP) and streams (TCP). The core only compares and passes it on.
 public struct GossipAddress: Hashable, Sendable, CustomStringConvertible {
   /// A numeric address without brackets, 1 to 255 bytes.
@@ -14,5 +12,5 @@ public struct GossipAddress: Hashable, Sendable, CustomStringConvertible {
   }
 
   /// `host:port`, with brackets around IPv6.
-  public var description: String { HostPort(host: host, port: port).description }
+  public var description: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
 }

@@ -29,7 +29,7 @@ enum KernelChecks {
   }
 
   private static func controllers(_ available: [String], version: Int, mounts: [String]) -> [Finding] {
-    let readOnly: [Proc.MountInfo] = Proc.mounts(in: hostText("/proc/self/mountinfo")).filter {
+    let readOnly: [Proc.MountInfo] = ((try? Proc.mounts()) ?? []).filter {
       $0.type.hasPrefix("cgroup") && mounts.contains($0.target) && $0.options.contains("ro")
     }
     guard let mount = readOnly.first else { return [controllers(available, version: version)] }

@@ -54,7 +54,7 @@ public struct Leftovers {
         "the cgroup \(group) belongs to no running allocation; processes in it: \(try cgroups.processes(group).count)",
         fix: "kill serai-supervisor: tasks keep running, and the next one removes the group")
     }
-    for mount in Proc.mounts(in: hostText("/proc/self/mountinfo")) where mount.target.hasPrefix(allocations + "/") {
+    for mount in try Proc.mounts() where mount.target.hasPrefix(allocations + "/") {
       guard state(String(mount.target.dropFirst(allocations.count + 1))) != .live else { continue }
       add("the mount \(mount.target) belongs to no running allocation", fix: "unmount it with `umount`")
     }

@@ -1,3 +1,5 @@
+internal import Net
+
 /// How a client reaches and trusts servers.
 public struct HTTPClientConfiguration: Sendable {
   /// Certificates and names in TLS. Paths are of PEM files.
@@ -94,7 +96,7 @@ public struct HTTPAddress: Sendable, Equatable, CustomStringConvertible {
       unixSocketPath = path
       return
     }
-    if !text.contains("://") { text = "http://" + text }
+    if URLParts(text).scheme == nil { text = "http://" + text }
     while text.last == "/" { text.removeLast() }
     let scheme = text.prefix { $0 != ":" }.lowercased()
     guard scheme == "http" || scheme == "https", text.utf8.count > scheme.utf8.count + 3 else {

@@ -23,9 +23,9 @@ enum Pages {
 
   static func text(_ page: String) throws -> String { try Files.readText("\(root)/\(page)") }
 
-  /// A file in `Data`, beside this one.
+  /// A file in this target's folder `Data`.
   static func data(_ name: String) throws -> String {
-    try Files.readText("\(Files.parent(of: #filePath))/Data/\(name).txt")
+    try Files.readText("\(root)/Tests/Unit/Project/DocumentationTests/Data/\(name).txt")
   }
 
   /// The anchor that a heading gets.

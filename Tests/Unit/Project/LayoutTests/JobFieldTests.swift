@@ -18,7 +18,7 @@ import Testing
   /// Fields that none of the acting modules reads, and why that is right.
   private static let exceptions: [(fields: String, reason: String)] = [
     (
-      "Job.ui JobUI.description JobUI.links JobUILink.label JobUILink.url",
+      "Job.ui JobUI.description JobUI.links JobUILink.label JobUILink.url JobVersionTag.description",
       "text for people, which the API returns"
     ),
     ("ScalingPolicy.policy", "opaque data that the API returns to an autoscaler"),
