@@ -49,12 +49,6 @@ public struct Identifier: FieldValue, Hashable, Comparable, CustomStringConverti
   /// The first eight characters, as command line tools show ids.
   public var short: String { String(description.prefix(8)) }
 
-  /// Whether its text begins with `text`, dashes included, letters of either case.
-  public func hasPrefix(_ text: some StringProtocol) -> Bool {
-    guard let prefix = IdentifierPrefix(text) else { return false }
-    return prefix.matches(self)
-  }
-
   private func append(to text: inout TextBuffer) {
     text.append(hexadecimal: high, hyphens: (4, 6))
     text.append(hexadecimal: low, hyphens: (0, 2))

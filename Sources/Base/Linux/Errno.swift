@@ -31,8 +31,6 @@ public struct Errno: RawRepresentable, Hashable, Sendable, CustomStringConvertib
   public static let noSuchProcess = Errno(rawValue: 3)
   /// EINTR.
   public static let interrupted = Errno(rawValue: 4)
-  /// EIO.
-  public static let inputOutput = Errno(rawValue: 5)
   /// E2BIG.
   public static let argumentListTooLong = Errno(rawValue: 7)
   /// ENOEXEC.

@@ -110,17 +110,6 @@ public final class LogWriter: Sendable {
     }
   }
 
-  /// Removes the entries from `index` on.
-  public func truncateSuffix(
-    from index: UInt64, completion: @escaping @Sendable (Result<LogPosition, StorageError>) -> Void
-  ) {
-    thread.write(
-      { store throws(StorageError) in
-        try store.truncateSuffix(from: index)
-        return store.last
-      }, completion: completion)
-  }
-
   /// Removes the entries up to and including `index`; call it when a snapshot of them is stored.
   public func compact(
     through index: UInt64, completion: @escaping @Sendable (Result<LogPosition, StorageError>) -> Void

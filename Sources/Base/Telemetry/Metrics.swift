@@ -40,15 +40,6 @@ public enum Metrics {
     registry.withLock { $0.timers.value(SeriesKey(name, labels), orNew: TimerMetric()) }
   }
 
-  /// Drops every series that has this value for a label. It looks at all series.
-  public static func remove(label: String, value: String) {
-    registry.withLock { registry in
-      registry.counters = registry.counters.filter { $0.key.labels[label] != value }
-      registry.gauges = registry.gauges.filter { $0.key.labels[label] != value }
-      registry.timers = registry.timers.filter { $0.key.labels[label] != value }
-    }
-  }
-
   /// Calls `collector` whenever the metrics are read, for as long as the result is kept.
   public static func collect(_ collector: @escaping Collector) -> MetricCollection {
     let number: Int = registry.withLock { registry in

@@ -42,11 +42,6 @@ public struct Caller: Sendable, CustomStringConvertible {
     }
   }
 
-  /// The token's accessor, `anonymous`, or empty for other callers.
-  public var accessorID: String {
-    if case .anonymous = subject { "anonymous" } else { token?.accessorID.description ?? "" }
-  }
-
   /// When the token or identity expires; nil for never.
   public var expirationTime: Timestamp? {
     if case .token(let token) = subject { token.value.expirationTime } else { workload?.expirationTime }

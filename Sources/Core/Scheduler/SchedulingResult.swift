@@ -14,13 +14,4 @@ public struct SchedulingResult: Sendable {
 
   /// The evaluation that was worked on, as it is now.
   public var evaluation: Evaluation { plan.evaluations.first ?? Evaluation() }
-  /// The evaluation that waits for room, where a new one was made.
-  public var blockedEvaluation: Evaluation? {
-    plan.evaluations.dropFirst().first { $0.status == .blocked }
-  }
-  /// Whether anything but the evaluation's status changes.
-  public var changesNothing: Bool {
-    plan.placements.isEmpty && plan.changes.isEmpty && plan.deployment == nil && plan.deploymentUpdates.isEmpty
-      && plan.desiredTotals.isEmpty
-  }
 }

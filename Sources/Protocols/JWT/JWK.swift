@@ -62,7 +62,4 @@ extension JWTPublicKey {
     if keys.isEmpty, let problem { throw problem }
     return keys
   }
-
-  /// A key set as it is published.
-  public static func jwks(_ keys: [JWTPublicKey]) -> JSONObject { ["keys": .array(keys.map { .object($0.jwk) })] }
 }

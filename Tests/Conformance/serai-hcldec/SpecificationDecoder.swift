@@ -104,3 +104,17 @@ struct SpecificationDecoder {
     }
   }
 }
+
+extension Expression {
+  /// Evaluates and converts to `type`, or throws all errors.
+  fileprivate func evaluate(in context: EvaluationContext, as type: ValueType) throws(Diagnostics) -> Value {
+    let value = try evaluate(in: context)
+    do throws(Conversion.Failure) {
+      return try Conversion.convert(value, to: type)
+    } catch {
+      throw Diagnostics([
+        Diagnostic(.error, "Wrong type", "The value does not fit: \(error.description).", subject: range)
+      ])
+    }
+  }
+}

@@ -33,15 +33,6 @@ extension AllocationDesiredStatus {
 extension Allocation {
   /// It is to end or has ended.
   public var isTerminal: Bool { desiredStatus.isTerminal || clientStatus.isTerminal }
-
-  /// `job.group[index]`.
-  public static func name(job: String, group: String, index: Int) -> String { "\(job).\(group)[\(index)]" }
-
-  /// The number between the brackets of the name; nil for a name that is no allocation's.
-  public var index: Int? {
-    guard name.last == "]", let bracket = name.lastIndex(of: "[") else { return nil }
-    return Int(name[name.index(after: bracket)...].dropLast())
-  }
 }
 
 extension Deployment {

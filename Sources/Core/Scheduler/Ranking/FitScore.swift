@@ -13,11 +13,6 @@ enum FitScore {
     min(max(20 - tenTo(freeCPU) - tenTo(freeMemory), 0), maximum)
   }
 
-  /// 18 for an empty node, 0 for a full one.
-  static func spread(freeCPU: Double, freeMemory: Double) -> Double {
-    min(max(tenTo(freeCPU) + tenTo(freeMemory) - 2, 0), maximum)
-  }
-
   /// The same of two powers that are known, as a share of the maximum.
   @inline(__always)
   static func share(cpu: Double, memory: Double, usesSpread: Bool) -> Double {

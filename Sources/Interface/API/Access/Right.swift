@@ -96,18 +96,6 @@ struct Right: Sendable {
     }
   }
 
-  /// The right in a few words, for the reference.
-  var summary: String {
-    let names: String = capabilities.map { "`\($0.rawValue)`" }.joined(separator: " or ")
-    switch kind {
-    case .public: return "none"
-    case .anyToken: return "any token"
-    case .anyone: return "none; filtered" + (names.isEmpty ? "" : " by \(names)")
-    case .checked where names.isEmpty: return "depends on the object"
-    case .cluster, .namespace, .listing, .checked: return names
-    }
-  }
-
   /// Throws a 403 unless the request's caller has this right.
   func check(_ request: inout APIRequest, _ context: APIContext) async throws {
     if request.caller.rights.isManagement { return }

@@ -20,18 +20,6 @@ extension Expression {
     if result.diagnostics.hasErrors { throw Diagnostics(result.diagnostics) }
     return result.value
   }
-
-  /// Evaluates and converts to `type`, or throws all errors.
-  public func evaluate(in context: EvaluationContext, as type: ValueType) throws(Diagnostics) -> Value {
-    let value = try evaluate(in: context)
-    do throws(Conversion.Failure) {
-      return try Conversion.convert(value, to: type)
-    } catch {
-      throw Diagnostics([
-        Diagnostic(.error, "Wrong type", "The value does not fit: \(error.description).", subject: range)
-      ])
-    }
-  }
 }
 
 /// One evaluation: walks the tree, keeps the diagnostics and the budget. Recursion is bounded by `HCLParser.maximumDepth`.

@@ -37,8 +37,8 @@ struct JSONWriter {
 
   mutating func write(_ value: TemplateValue) throws {
     if out.count > limits.outputBytes { throw LimitExceeded.output(limits.outputBytes) }
-    switch try value.serialized(as: .json) {
-    case .nil, .lazy: out += "null".utf8
+    switch value.serialized(as: .json) {
+    case .nil: out += "null".utf8
     case .bool(let bool): out += (bool ? "true" : "false").utf8
     case .int(let int): out += String(int).utf8
     case .sized(let sized): out += (sized.kind.isSigned ? String(sized.signed) : String(sized.bits)).utf8

@@ -13,7 +13,7 @@ enum TOMLWriter {
 
   /// The entries of a map in the order of their keys, or the fields of an object; nil for a value that is no table.
   private static func members(of value: TemplateValue) throws -> Members? {
-    switch try value.serialized(as: .toml) {
+    switch value.serialized(as: .toml) {
     case .map(let map): map.sorted
     case .object(let object) where !object.fields.isEmpty: object.fields.map { ($0.name, $0.value) }
     default: nil
@@ -28,7 +28,7 @@ enum TOMLWriter {
     let indent = Array(repeating: UInt8.space, count: path.count * 2)
     var tables: [(key: ByteString, members: Members, isInList: Bool)] = []
     for entry in entries {
-      let value = try entry.value.serialized(as: .toml)
+      let value = entry.value.serialized(as: .toml)
       if let inner = try members(of: value) {
         tables.append((entry.key, inner, false))
       } else if let list = try listOfTables(value) {
@@ -87,7 +87,7 @@ enum TOMLWriter {
   ) throws {
     guard depth <= limits.depth else { throw LimitExceeded.depth(limits.depth) }
     if out.count > limits.outputBytes { throw LimitExceeded.output(limits.outputBytes) }
-    let value = try value.serialized(as: .toml)
+    let value = value.serialized(as: .toml)
     switch value {
     case .string(let text): out += quoted(text.bytes)
     case .bytes(let bytes): out += quoted(bytes)
@@ -105,12 +105,12 @@ enum TOMLWriter {
       for (index, entry) in map.sorted.enumerated() {
         if index > 0 { out += ", ".utf8 }
         out += key(entry.key.bytes) + Array(" = ".utf8)
-        try inline(try entry.value.resolved(), &out, limits, depth + 1)
+        try inline(entry.value, &out, limits, depth + 1)
       }
       out += "}".utf8
     case .list:
       out += "[".utf8
-      for (index, element) in (try Conversions.elements(value) ?? []).enumerated() {
+      for (index, element) in (Conversions.elements(value) ?? []).enumerated() {
         if element.isNil { throw FunctionFailure("TOML has no form for nil in a list") }
         if index > 0 { out += ", ".utf8 }
         try inline(element, &out, limits, depth + 1)

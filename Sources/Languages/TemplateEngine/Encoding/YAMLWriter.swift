@@ -15,7 +15,7 @@ enum YAMLWriter {
   ) throws {
     guard depth <= limits.depth else { throw LimitExceeded.depth(limits.depth) }
     if out.count > limits.outputBytes { throw LimitExceeded.output(limits.outputBytes) }
-    let value = try given.serialized(as: .yaml)
+    let value = given.serialized(as: .yaml)
     let entries: [(key: ByteString, value: TemplateValue)]?
     switch value {
     case .map(let map): entries = map.entries.sorted { precedes($0.key.bytes, $1.key.bytes) }
@@ -36,7 +36,7 @@ enum YAMLWriter {
       }
       return
     }
-    if let elements = try Conversions.elements(value), case .list = value {
+    if let elements = Conversions.elements(value), case .list = value {
       if elements.isEmpty { return line(" []", position, &out) }
       if position == .mapValue { out.append(0x0A) }
       // A list under a key stands at the key's own indentation.

@@ -7,7 +7,7 @@ enum Indexing {
     }
     table.add("index", [.any], variadic: .any) { call in
       guard !call.value(0).isNil else { throw FunctionFailure("cannot index nil") }
-      return try call.arguments.dropFirst().reduce(call.value(0)) { try element(of: $0, at: $1).resolved() }
+      return try call.arguments.dropFirst().reduce(call.value(0)) { try element(of: $0, at: $1) }
     }
     table.add("slice", [.any], variadic: .any) { try slice($0.value(0), Array($0.arguments.dropFirst())) }
   }

@@ -63,14 +63,14 @@ extension Interpreter {
     case .absent: return try missing(name, in: nil)
     case .value(.map(let map)):
       if let method = map.methods[name] { return try call(method, name, arguments, dot: dot) }
-      found = try map[name].map { Outcome.value(try $0.resolved()) } ?? missing(name, in: map)
+      found = try map[name].map { Outcome.value($0) } ?? missing(name, in: map)
     case .value(let value):
       guard case .object(let object) = value, let member = try object.member(name) else {
         throw FunctionFailure("\(value.typePhrase) has no field or method \(Quoting.quoted(name))")
       }
       switch member {
       case .method(let method): return try call(method, name, arguments, dot: dot)
-      case .field(let field): found = Outcome(try field.resolved())
+      case .field(let field): found = Outcome(field)
       }
     }
     guard arguments.isEmpty else {

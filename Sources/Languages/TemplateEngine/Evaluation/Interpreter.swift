@@ -104,7 +104,7 @@ struct Interpreter {
     for index in 0..<items.count {
       try rendering.charge()
       let item = items.item(index)
-      let element = Outcome.value(try item.element.resolved())
+      let element = Outcome.value(item.element)
       if let last = targets.last { try set(last, to: element) }
       if targets.count == 2 { try set(targets[0], to: .value(item.key)) }
       if try execute(clause.body, dot: element) == .break { break }

@@ -27,7 +27,7 @@ public final class Rendering {
   /// Renders into `output`, which on an error holds what came before it.
   func run(_ name: ByteString, _ data: TemplateValue) throws(TemplateError) {
     do {
-      try Interpreter.run(try definition(name), over: try data.resolved(), in: self)
+      try Interpreter.run(try definition(name), over: data, in: self)
     } catch {
       throw TemplateError(error) { "template " + Quoting.quoted(name) + ": " + $0 }
     }

@@ -13,7 +13,7 @@ extension TemplateFunction {
   func run(as name: ByteString, _ arguments: [TemplateValue], in rendering: Rendering) throws -> TemplateValue {
     try rendering.charge(arguments.count / 4)
     var call = TemplateCall(name: name, arguments: arguments, rendering: rendering)
-    let result = try body(&call).resolved()
+    let result = try body(&call)
     switch result {
     case .string(let text): try rendering.charge(bytes: text.count)
     case .bytes(let bytes): try rendering.charge(bytes: bytes.count)

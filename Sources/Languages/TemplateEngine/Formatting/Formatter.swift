@@ -9,7 +9,7 @@ struct Formatter {
   /// Whether the format has an explicit index; then it may leave operands unused.
   private var usesIndexes: Bool = false
 
-  /// Throws only where a limit is exceeded or a lazy value fails.
+  /// Throws only where a limit is exceeded.
   static func format(_ format: [UInt8], _ operands: [TemplateValue], _ limits: TemplateLimits) throws -> [UInt8] {
     var formatter = Formatter(operands: operands, writer: ValueWriter(limits))
     for piece in FormatString(format) {
@@ -31,12 +31,12 @@ struct Formatter {
         (position, usesIndexes) = (number - 1, true)
       case .select, .invalidIndex: (hasValidIndexes, usesIndexes) = (false, true)
       case .takeWidth:
-        let width = try takeSize()
+        let width = takeSize()
         if width == nil { try writer.append("%!(BADWIDTH)") }
         style.width = abs(width ?? 0)
         if width ?? 0 < 0 { style.alignsLeft = true }
       case .takePrecision:
-        style.precision = try takeSize().flatMap { $0 < 0 ? nil : $0 }
+        style.precision = takeSize().flatMap { $0 < 0 ? nil : $0 }
         if style.precision == nil { try writer.append("%!(BADPREC)") }
       }
     }
@@ -54,8 +54,8 @@ struct Formatter {
   }
 
   /// The operand of a `*`; nil unless it is an integer of at most a million.
-  private mutating func takeSize() throws -> Int? {
-    guard let size = try takeOperand()?.resolved().wholeNumber, size.magnitude <= 1_000_000 else { return nil }
+  private mutating func takeSize() -> Int? {
+    guard let size = takeOperand()?.wholeNumber, size.magnitude <= 1_000_000 else { return nil }
     return Int(size)
   }
 

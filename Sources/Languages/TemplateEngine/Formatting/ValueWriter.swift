@@ -13,8 +13,7 @@ struct ValueWriter {
   mutating func append(_ text: String) throws { try append(text.utf8) }
 
   /// Writes one operand of `print` or `printf`.
-  mutating func write(_ operand: TemplateValue, _ style: FormatStyle = FormatStyle()) throws {
-    let value = try operand.resolved()
+  mutating func write(_ value: TemplateValue, _ style: FormatStyle = FormatStyle()) throws {
     if value.isNil {
       let text = Array("<nil>".utf8)
       return try style.verb == "v" || style.verb == "T" ? append(style.padded(text)) : append("%!\(style.verb)(<nil>)")
@@ -26,8 +25,7 @@ struct ValueWriter {
   }
 
   /// Writes `type=value`, as the notes on a wrong format show an operand.
-  mutating func writeWithType(_ operand: TemplateValue, _ style: FormatStyle = FormatStyle()) throws {
-    let value = try operand.resolved()
+  mutating func writeWithType(_ value: TemplateValue, _ style: FormatStyle = FormatStyle()) throws {
     if !value.isNil { try append("\(value.type)=") }
     try write(value, style)
   }
@@ -41,9 +39,8 @@ struct ValueWriter {
     }
   }
 
-  private mutating func write(_ element: TemplateValue, _ style: FormatStyle, depth: Int) throws {
+  private mutating func write(_ value: TemplateValue, _ style: FormatStyle, depth: Int) throws {
     guard depth <= limits.depth else { throw LimitExceeded.depth(limits.depth) }
-    let value = try element.resolved()
     switch value {
     case .nil: try append(style.showsSyntax ? "interface {}(nil)" : "<nil>")
     case .list(let list): try write(list.elements, typeName: value.type.description, style, depth: depth)

@@ -36,7 +36,7 @@ public struct TemplateFunction: Sendable {
 public struct TemplateCall {
   /// The name by which the template called it.
   public let name: ByteString
-  /// The arguments, checked against the parameters, lazy values computed.
+  /// The arguments, checked against the parameters.
   public let arguments: [TemplateValue]
   /// The rendering: its budget, its host, its scratch space.
   public let rendering: Rendering

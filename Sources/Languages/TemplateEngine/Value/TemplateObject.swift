@@ -20,11 +20,10 @@ public protocol TemplateObject: AnyObject, Sendable {
 public enum DataFormat: Sendable { case json, yaml, toml }
 
 extension TemplateValue {
-  /// The resolved value, with an object replaced by what stands for it in `format`.
-  func serialized(as format: DataFormat) throws -> TemplateValue {
-    let value = try resolved()
-    guard case .object(let object) = value else { return value }
-    return object.serialized(as: format) ?? value
+  /// The value, with an object replaced by what stands for it in `format`.
+  func serialized(as format: DataFormat) -> TemplateValue {
+    guard case .object(let object) = self else { return self }
+    return object.serialized(as: format) ?? self
   }
 }
 

@@ -1,8 +1,7 @@
 /// A value that templates compute with.
 ///
 /// Data handed to a template are usually maps and lists decoded from JSON (`TemplateValue(json:)`); hosts that have
-/// something richer pass an `object` with fields and methods, a `function`, or a `lazy` value that is computed when a
-/// template first looks at it.
+/// something richer pass an `object` with fields and methods, or a `function`.
 public enum TemplateValue: Sendable {
   /// The absent value.
   case `nil`
@@ -20,7 +19,6 @@ public enum TemplateValue: Sendable {
   case map(TemplateMap)
   case function(TemplateFunction)
   case object(any TemplateObject)
-  case lazy(LazyValue)
 
   /// A string.
   public static func text(_ text: some StringProtocol) -> TemplateValue { .string(ByteString(text)) }
@@ -59,7 +57,6 @@ public enum TemplateValue: Sendable {
     case .map(let map): .map(map.elementType)
     case .function(let function): .function(function.typeName)
     case .object(let object): .object(object.typeName)
-    case .lazy: .any
     }
   }
 
@@ -81,16 +78,8 @@ public enum TemplateValue: Sendable {
     case .bytes(let value): !value.isEmpty
     case .list(let list): list.count > 0
     case .map(let map): map.count > 0
-    case .object: true
-    case .function, .lazy: true
+    case .object, .function: true
     }
-  }
-
-  /// The value itself, a lazy one computed. Throws what the computation throws.
-  public func resolved() throws -> TemplateValue {
-    var value = self
-    while case .lazy(let lazy) = value { value = try lazy.value() }
-    return value
   }
 
   /// The zero value of a type: what a map with typed elements yields for a missing key.

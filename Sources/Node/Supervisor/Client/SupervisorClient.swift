@@ -57,11 +57,6 @@ public final class SupervisorClient: Sendable {
 
   deinit { close() }
 
-  /// `init(connectingTo:)` off the cooperative pool.
-  public static func open(_ path: String) async throws(SupervisorError) -> SupervisorClient {
-    try await BlockingPool.shared.run { () throws(SupervisorError) in try SupervisorClient(connectingTo: path) }
-  }
-
   /// Ends the connection. The tasks run on.
   public func close() { socket.shutDown() }
 

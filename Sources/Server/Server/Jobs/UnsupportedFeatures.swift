@@ -12,10 +12,6 @@ struct UnsupportedFeatures {
     return check.found
   }
 
-  private mutating func refuse(_ path: String, _ block: String, when isUsed: Bool = true) {
-    if isUsed { found.append("\(path): this version does not run the \(block) block: remove it") }
-  }
-
   private mutating func job(_ job: Job) {
     let path = "job \"\(job.id)\""
     for group in job.taskGroups { self.group(group, path) }

@@ -109,10 +109,10 @@ struct IdentifierTests {
     let identifier = try #require(Identifier(Self.text))
     for count in 0...36 {
       let prefix = String(Self.text.prefix(count))
-      #expect(identifier.hasPrefix(prefix))
-      #expect(identifier.hasPrefix(prefix.uppercased()))
+      #expect(begins(identifier, with: prefix))
+      #expect(begins(identifier, with: prefix.uppercased()))
     }
-    #expect(!identifier.hasPrefix("0a1b2c3e"))
+    #expect(!begins(identifier, with: "0a1b2c3e"))
     for bad in ["x", "0a1b2c3d4", "0a1b-", Self.text + "0"] { #expect(IdentifierPrefix(bad) == nil) }
     let prefix = try #require(IdentifierPrefix("0a1b2c3d-4e5f-4a6b-8"))
     #expect(prefix.lower.description == "0a1b2c3d-4e5f-4a6b-8000-000000000000")
@@ -135,19 +135,6 @@ struct BlobTests {
   func notBase64(_ text: String) { #expect(Blob(base64: text) == nil) }
 }
 
-struct FieldListCheckTests {
-  struct Wrong: Record {
-    var a = 0
-    var b = 0
-    init() {}
-    mutating func visit<V: FieldVisitor>(_ v: inout V) {
-      v.field(2, "A", &a)
-      v.field(2, "a", &b)
-    }
-  }
-
-  @Test func itCanFail() {
-    #expect(FieldListCheck(Wrong.self).problems == ["field a has tag 2 after 2", "field a is there twice"])
-    #expect(FieldListCheck(Outer.self).problems == [])
-  }
+private func begins(_ identifier: Identifier, with text: some StringProtocol) -> Bool {
+  IdentifierPrefix(text)?.matches(identifier) ?? false
 }

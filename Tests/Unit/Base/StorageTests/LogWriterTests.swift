@@ -101,10 +101,10 @@ import Testing
     let path = scratch.path + "/raft.db"
     let writer = try LogWriter(owning: try LogStore(opening: path))
     try await writer.append(records(1...10, term: 2), hardState: HardState(term: 2, votedFor: "x"))
-    let last: LogPosition = try await withCheckedThrowingContinuation { continuation in
-      writer.truncateSuffix(from: 8) { continuation.resume(with: $0.mapError { $0 as any Error }) }
+    let _: Void = try await withCheckedThrowingContinuation { continuation in
+      writer.write(truncateFrom: 8, [], nil) { continuation.resume(with: $0.mapError { $0 as any Error }) }
     }
-    #expect(last.index == 7)
+    #expect(try await writer.current().last.index == 7)
     let compacted: LogPosition = try await withCheckedThrowingContinuation { continuation in
       writer.compact(through: 5) { continuation.resume(with: $0.mapError { $0 as any Error }) }
     }

@@ -44,7 +44,7 @@ private func text(_ packets: [[UInt8]]) -> [String] {
     #expect(Metrics.counter("test.shared").value == 8_000)
   }
 
-  @Test func seriesAndCollectorsCanBeRemoved() async {
+  @Test func aCollectorEndsWithItsOwner() async {
     func names() async -> Set<String> { Set(await Metrics.read().all.map(\.name).filter { $0.hasPrefix("gone.") }) }
     Metrics.gauge("gone.gauge", ["policy": "a"]).set(1)
     Metrics.counter("gone.other", ["policy": "b"]).add()
@@ -52,8 +52,7 @@ private func text(_ packets: [[UInt8]]) -> [String] {
     var collection: MetricCollection? = Metrics.collect { $0.gauge("gone.collected", 1) }
     #expect(await names() == ["gone.gauge", "gone.other", "gone.collected"] && collection != nil)
     collection = nil
-    Metrics.remove(label: "policy", value: "a")
-    #expect(await names() == ["gone.other"])
+    #expect(await names() == ["gone.gauge", "gone.other"])
   }
 
   @Test func aFamilyIsBoundedAndLosesNoCount() {

@@ -94,16 +94,6 @@ struct CanonicalizeTests {
 }
 
 struct StubTests {
-  @Test func namesOfAllocations() {
-    var allocation = Allocation()
-    allocation.name = Allocation.name(job: "a[1]", group: "g", index: 12)
-    #expect(allocation.name == "a[1].g[12]" && allocation.index == 12)
-    for bad in ["", "a", "a]", "a[x]", "a[]"] {
-      allocation.name = bad
-      #expect(allocation.index == nil)
-    }
-  }
-
   @Test func addressesOfNodes() {
     var node = Node()
     node.httpAddr = "10.0.0.1:4646"

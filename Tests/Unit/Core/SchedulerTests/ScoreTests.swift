@@ -10,7 +10,6 @@ import Testing
     #expect(FitScore.binPack(freeCPU: 0, freeMemory: 0) == 18)
     #expect(abs(FitScore.binPack(freeCPU: 1, freeMemory: 1)) < 1e-9)
     #expect(abs(FitScore.binPack(freeCPU: 0.5, freeMemory: 0.5) - 13.675) < 0.001)
-    #expect(abs(FitScore.spread(freeCPU: 0.5, freeMemory: 0.5) - (18 - 13.675)) < 0.001)
   }
 
   @Test func powersAreTheSameFromTheCache() {

@@ -71,7 +71,7 @@ final class Provider: Sendable {
     switch request.target.path {
     case "/keys":
       state.keyFetches += 1
-      return json(JWTPublicKey.jwks([state.key.publicKey]))
+      return json(["keys": [.object(state.key.publicKey.jwk)]])
     case "/user":
       return request.headers["Authorization"] == "Bearer access" ? json(state.userInfo) : json([:], .unauthorized)
     case "/token":

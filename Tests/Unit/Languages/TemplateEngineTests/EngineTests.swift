@@ -133,10 +133,9 @@ import Testing
     #expect(map.count == 1)
   }
 
-  @Test func lazyValuesFunctionsAndObjects() throws {
-    struct Broken: Error {}
+  @Test func functionsAndObjects() throws {
     let data: TemplateValue = [
-      "ok": .lazy(LazyValue { .list([1, .lazy(LazyValue { "two" })]) }), "bad": .lazy(LazyValue { throw Broken() }),
+      "ok": [1, "two"],
       "f": .function(
         TemplateFunction([.int], variadic: .string, result: .string) { call in
           .text("\(call.arguments.count)")
@@ -145,7 +144,6 @@ import Testing
     ]
     #expect(try Self.render("{{.ok}}{{index .ok 1}}{{call .f 1 `a` `b`}}", data) == "[1 two]two3")
     #expect(try Self.render("{{.o.Name}} {{.o}} {{printf `%+v` .o}}", data) == "n {n 2} {Name:n Count:2}")
-    #expect(throws: TemplateError.self) { try Self.render("{{.bad}}", data) }
     #expect(throws: TemplateError.self) { try Self.render("{{call .f `a`}}", data) }
   }
 

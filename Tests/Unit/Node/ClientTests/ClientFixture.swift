@@ -277,7 +277,7 @@ final class ClientFixture: Sendable {
   /// The process that runs this test's supervisor, by its own word: children that wait for tasks have its command line,
   /// and outlive it for a moment. Nil while none answers.
   func supervisorProcess() async -> Int32? {
-    guard let client = try? await SupervisorClient.open("/run/\(name)/supervisor.sock") else { return nil }
+    guard let client = try? SupervisorClient(connectingTo: "/run/\(name)/supervisor.sock") else { return nil }
     defer { client.close() }
     return client.pid
   }

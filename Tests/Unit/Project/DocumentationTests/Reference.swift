@@ -1,4 +1,5 @@
 import HTTP
+import Model
 
 @testable import API
 @testable import Agent
@@ -92,5 +93,19 @@ enum Reference: String, CaseIterable {
     ([head, head.map { _ in "---" }] + rows).map { row in
       "| " + row.map { $0.replacing("|", with: "\\|").replacing("\n", with: " ") }.joined(separator: " | ") + " |"
     }.joined(separator: "\n")
+  }
+}
+
+extension Right {
+  /// The right in a few words, for the reference.
+  fileprivate var summary: String {
+    let names: String = capabilities.map { "`\($0.rawValue)`" }.joined(separator: " or ")
+    switch kind {
+    case .public: return "none"
+    case .anyToken: return "any token"
+    case .anyone: return "none; filtered" + (names.isEmpty ? "" : " by \(names)")
+    case .checked where names.isEmpty: return "depends on the object"
+    case .cluster, .namespace, .listing, .checked: return names
+    }
   }
 }

@@ -36,7 +36,7 @@ import Testing
   @Test(arguments: [JWTAlgorithm.rs256, .ps384, .es256, .es384, .es512, .edDSA])
   func ownTokensAreVerifiedThroughTheKeySet(algorithm: JWTAlgorithm) throws {
     let key = try key(algorithm)
-    let keys = try JWTPublicKey.set(fromJWKS: JSON.encode(JWTPublicKey.jwks([key.publicKey])))
+    let keys = try JWTPublicKey.set(fromJWKS: JSON.encode(["keys": [.object(key.publicKey.jwk)]] as JSONObject))
     #expect(keys == [key.publicKey])
     // Half of all numbers on P-521 begin with a zero byte.
     for number: Int64 in 0..<10 {

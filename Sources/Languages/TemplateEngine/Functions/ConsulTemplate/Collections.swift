@@ -37,7 +37,7 @@ extension FunctionSets {
     table.add("contains", [.any, .any], result: .bool) { .bool(try isIn($0.value(1), $0.value(0))) }
     func quantified(_ name: ByteString, _ test: @escaping @Sendable ([Bool]) -> Bool) {
       table.add(name, [.any, .any], result: .bool) { call in
-        guard let wanted = try Conversions.elements(call.value(0)) else {
+        guard let wanted = Conversions.elements(call.value(0)) else {
           throw FunctionFailure("\(call.name): the first argument must be a list, not \(call.value(0).type)")
         }
         try call.rendering.charge(wanted.count)
@@ -55,7 +55,7 @@ extension FunctionSets {
     if case .string(let text) = list, case .string(let part) = value {
       return ByteText.contains(text.bytes, part.bytes)
     }
-    for element in try Conversions.elements(list) ?? [] {
+    for element in Conversions.elements(list) ?? [] {
       switch (element, value) {
       case (.string(let first), .string(let second)): if first == second { return true }
       case (.float(let first), .float(let second)): if first == second { return true }

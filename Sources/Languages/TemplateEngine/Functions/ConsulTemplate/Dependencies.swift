@@ -50,7 +50,7 @@ extension FunctionSets {
   private static func addGrouping(_ table: inout FunctionTable) {
     table.add("byKey", [.any]) { call in
       var groups: [ByteString: TemplateValue] = [:]
-      for pair in try Conversions.elements(call.value(0)) ?? [] {
+      for pair in Conversions.elements(call.value(0)) ?? [] {
         let key = try textMember("Key", of: pair)
         let parts = ByteText.split(key, by: [UInt8(ascii: "/")])
         let rest = ByteText.join(Array(parts.dropFirst()), [UInt8(ascii: "/")])
@@ -65,8 +65,8 @@ extension FunctionSets {
     }
     table.add("byTag", [.any]) { call in
       var groups: [ByteString: [TemplateValue]] = [:]
-      for service in try Conversions.elements(call.value(0)) ?? [] {
-        for tag in try Conversions.elements(try member("Tags", of: service)) ?? [] {
+      for service in Conversions.elements(call.value(0)) ?? [] {
+        for tag in Conversions.elements(try member("Tags", of: service)) ?? [] {
           groups[ByteString(bytes: try call.textValue(tag)), default: []].append(service)
         }
       }
@@ -75,7 +75,7 @@ extension FunctionSets {
     table.add("byMeta", [.string, .any]) { call in
       let names = ByteText.split(call.text(0), by: [UInt8(ascii: ",")])
       var groups: [ByteString: [TemplateValue]] = [:]
-      for service in try Conversions.elements(call.value(1)) ?? [] {
+      for service in Conversions.elements(call.value(1)) ?? [] {
         let meta = try member("ServiceMeta", of: service)
         let parts = try names.map { try groupName(by: $0, in: meta) }
         groups[ByteString(bytes: ByteText.join(parts, [UInt8(ascii: "_")])), default: []].append(service)
@@ -84,7 +84,7 @@ extension FunctionSets {
     }
     table.add("explode", [.any]) { call in
       let root = TemplateMap()
-      for pair in try Conversions.elements(call.value(0)) ?? [] {
+      for pair in Conversions.elements(call.value(0)) ?? [] {
         try explode(textMember("Key", of: pair), .string(ByteString(bytes: textMember("Value", of: pair))), into: root)
       }
       return .map(root)
@@ -139,9 +139,9 @@ extension FunctionSets {
 
   static func member(_ name: ByteString, of value: TemplateValue) throws -> TemplateValue {
     switch value {
-    case .map(let map): return try map[name]?.resolved() ?? .nil
+    case .map(let map): return map[name] ?? .nil
     case .object(let object):
-      if case .field(let field)? = try object.member(name) { return try field.resolved() }
+      if case .field(let field)? = try object.member(name) { return field }
       return .nil
     default: return .nil
     }

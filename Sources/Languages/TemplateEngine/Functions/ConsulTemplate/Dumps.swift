@@ -30,8 +30,8 @@ private struct ValueDump {
   }
 
   /// `(type) (len=…) value`, with one line for each element.
-  mutating func writeBlock(_ given: TemplateValue, depth: Int) throws {
-    let value = try writeType(of: given, depth: depth)
+  mutating func writeBlock(_ value: TemplateValue, depth: Int) throws {
+    try writeType(of: value, depth: depth)
     try writer.append(" ")
     var members: [(key: TemplateValue?, value: TemplateValue)] = []
     switch value {
@@ -75,8 +75,9 @@ private struct ValueDump {
     }
   }
 
-  private mutating func writeInline(_ given: TemplateValue, depth: Int) throws {
-    switch try writeType(of: given, depth: depth) {
+  private mutating func writeInline(_ value: TemplateValue, depth: Int) throws {
+    try writeType(of: value, depth: depth)
+    switch value {
     case .list(let list):
       try writer.append("[")
       for (position, element) in list.elements.enumerated() {
@@ -91,15 +92,13 @@ private struct ValueDump {
         try writeInline(entry.value, depth: depth + 1)
       }
       try writer.append("]")
-    case let value: try writer.write(value, FormatStyle())
+    default: try writer.write(value, FormatStyle())
     }
   }
 
-  /// Writes `(type)` and returns the resolved value.
-  private mutating func writeType(of given: TemplateValue, depth: Int) throws -> TemplateValue {
+  /// Writes `(type)`.
+  private mutating func writeType(of value: TemplateValue, depth: Int) throws {
     guard depth <= limits.depth else { throw LimitExceeded.depth(limits.depth) }
-    let value = try given.resolved()
     try writer.append(value.isNil ? "(interface {})" : "(\(value.type))")
-    return value
   }
 }

@@ -38,7 +38,7 @@ enum Conversions {
   /// Go's name for a value's kind.
   static func kind(_ value: TemplateValue) -> String {
     switch value {
-    case .nil, .lazy: "invalid"
+    case .nil: "invalid"
     case .list, .bytes: "slice"
     case .map: "map"
     case .function: "func"
@@ -48,9 +48,9 @@ enum Conversions {
   }
 
   /// The elements of a list or of bytes, nil for anything else.
-  static func elements(_ value: TemplateValue) throws -> [TemplateValue]? {
+  static func elements(_ value: TemplateValue) -> [TemplateValue]? {
     switch value {
-    case .list(let list): return try list.elements.map { try $0.resolved() }
+    case .list(let list): return list.elements
     case .bytes(let bytes): return bytes.map { .sized(SizedInteger(.uint8, bits: UInt64($0))) }
     default: return nil
     }
@@ -62,7 +62,7 @@ enum Conversions {
   ) throws -> Bool {
     try rendering.charge()
     guard depth <= rendering.limits.depth else { throw LimitExceeded.depth(rendering.limits.depth) }
-    switch (try left.resolved(), try right.resolved()) {
+    switch (left, right) {
     case (.nil, .nil): return true
     case (.bool(let first), .bool(let second)): return first == second
     case (.int(let first), .int(let second)): return first == second
@@ -96,7 +96,7 @@ enum Conversions {
   static func deepCopy(_ value: TemplateValue, _ rendering: Rendering, depth: Int = 0) throws -> TemplateValue {
     try rendering.charge()
     guard depth <= rendering.limits.depth else { throw LimitExceeded.depth(rendering.limits.depth) }
-    switch try value.resolved() {
+    switch value {
     case .list(let list):
       let copies = try list.elements.map { try deepCopy($0, rendering, depth: depth + 1) }
       return .list(TemplateList(copies, of: list.elementType))
@@ -118,10 +118,9 @@ enum Conversions {
     _ target: TemplateMap, _ source: TemplateMap, overwriting: Bool, _ rendering: Rendering, depth: Int = 0
   ) throws {
     guard depth <= rendering.limits.depth else { throw LimitExceeded.depth(rendering.limits.depth) }
-    for (key, given) in source.sorted {
+    for (key, value) in source.sorted {
       try rendering.charge()
-      let value = try given.resolved()
-      let existing = try target[key]?.resolved()
+      let existing = target[key]
       let isOpen = existing.map(isEmpty) ?? true
       switch value {
       case .nil where !overwriting: continue

@@ -63,7 +63,7 @@ extension FunctionSets {
   }
 
   private static func names(_ list: TemplateValue) throws -> [String] {
-    let elements = try Conversions.elements(list) ?? []
+    let elements = Conversions.elements(list) ?? []
     guard elements.count <= 1_000 else { throw FunctionFailure("a certificate takes at most 1000 names of each kind") }
     return try elements.map { element in
       guard case .string(let name) = element else {

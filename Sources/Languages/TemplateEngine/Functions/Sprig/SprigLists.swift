@@ -84,7 +84,7 @@ extension FunctionSets {
 
   /// The elements of an argument that must be a list.
   private static func elements(_ call: TemplateCall, _ index: Int) throws -> [TemplateValue] {
-    guard let elements = try Conversions.elements(call.value(index)) else {
+    guard let elements = Conversions.elements(call.value(index)) else {
       throw FunctionFailure("expected a list, but got \(call.value(index).typePhrase)")
     }
     try call.rendering.charge(elements.count / 16)

@@ -68,7 +68,7 @@ extension FunctionSets {
         guard case .string(let key) = call.value(index) else {
           throw ValueType.string.mismatch(call.value(index))
         }
-        guard let next = try map[key]?.resolved() else { return call.value(count - 2) }
+        guard let next = map[key] else { return call.value(count - 2) }
         current = next
       }
       return current

@@ -111,14 +111,14 @@ extension FunctionSets {
     table.add("sortAlpha", [.any], result: .list(.string)) { call in
       if call.value(0).isNil { return .strings(["<nil>"]) }
       let texts = try strings(call.value(0), call).map { ByteString(bytes: $0) }
-      return .strings(try Conversions.elements(call.value(0)) == nil ? texts : texts.sorted())
+      return .strings(Conversions.elements(call.value(0)) == nil ? texts : texts.sorted())
     }
   }
 
   /// The elements of a list as texts without nils; anything else as one text.
   static func strings(_ value: TemplateValue, _ call: TemplateCall) throws -> [[UInt8]] {
     if value.isNil { return [] }
-    let elements = try Conversions.elements(value) ?? [value]
+    let elements = Conversions.elements(value) ?? [value]
     return try elements.filter { !$0.isNil }.map { try call.textValue($0) }
   }
 

@@ -1,8 +1,10 @@
-/// An entry point for fuzzers: bytes in, nothing out, and never a crash.
-public enum TemplateFuzzing {
+@testable import TemplateEngine
+
+/// Bytes in, nothing out, and never a crash.
+enum TemplateFuzzing {
   /// Treats the bytes as a template and renders it over small data with every function set and tight limits; then reads
   /// them as JSON, as YAML, as a duration and as a format. Errors are what is expected of most input.
-  public static func exercise(_ bytes: [UInt8]) {
+  static func exercise(_ bytes: [UInt8]) {
     let limits = TemplateLimits(steps: 20_000, outputBytes: 1 << 18, depth: 100)
     let text = ByteString(bytes: bytes)
     let data: TemplateValue = ["a": 1, "b": "two", "c": [1, 2.5, .nil], "d": ["x": ["y": true]]]

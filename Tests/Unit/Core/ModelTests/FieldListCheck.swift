@@ -1,18 +1,22 @@
-/// Checks the rules for field lists that stand at the top of Field.swift. For tests.
-public struct FieldListCheck: FieldVisitor {
+import Codec
+import Model
+import Testing
+
+/// Checks the rules for field lists that stand at the top of Codec/Field.swift.
+struct FieldListCheck: FieldVisitor {
   /// What is wrong with the list; empty when nothing is.
-  public private(set) var problems: [String] = []
+  private(set) var problems: [String] = []
   private var last = 0
   private var names: Set<String> = []
 
   /// Visits a new value of the type and keeps what is wrong with its list.
-  public init<R: Record>(_ type: R.Type) {
+  init<R: Record>(_ type: R.Type) {
     var record = R()
     record.visit(&self)
   }
 
   /// Compares tag and name with those before.
-  public mutating func field<T: FieldValue>(
+  mutating func field<T: FieldValue>(
     _ tag: Int, _ name: StaticString, _ value: inout T, _ options: FieldOptions
   ) {
     if tag <= last { problems.append("field \(name) has tag \(tag) after \(last)") }
@@ -21,5 +25,22 @@ public struct FieldListCheck: FieldVisitor {
       problems.append("field \(name) has a name that JSON would have to escape")
     }
     last = tag
+  }
+}
+
+struct FieldListCheckTests {
+  struct Wrong: Record {
+    var a = 0
+    var b = 0
+    init() {}
+    mutating func visit<V: FieldVisitor>(_ v: inout V) {
+      v.field(2, "A", &a)
+      v.field(2, "a", &b)
+    }
+  }
+
+  @Test func itCanFail() {
+    #expect(FieldListCheck(Wrong.self).problems == ["field a has tag 2 after 2", "field a is there twice"])
+    #expect(FieldListCheck(Job.self).problems == [])
   }
 }
