@@ -70,12 +70,12 @@ let modules: [Target] = [
   module("Base/Linux", ["CLinux"]),
   module("Base/Async", ["Linux"]),
   module("Base/Net", ["CNet", "Linux"]),
-  module("Base/Log"),
+  module("Base/Log", ["BaseEncoding"]),
   module("Base/Telemetry", ["Linux"]),
   module("Base/BaseEncoding"),
   module("Base/Digests", ["CCrypt", "CGnuTLS"]),
   module("Base/Codec", ["BaseEncoding"]),
-  module("Base/Storage", ["Async", "CSQLite", "Codec", "Linux"]),
+  module("Base/Storage", ["Async", "BaseEncoding", "CSQLite", "Codec", "Linux"]),
 
   module("Protocols/DNS"),
   module("Protocols/TLS", ["CGnuTLS"]),
@@ -90,9 +90,9 @@ let modules: [Target] = [
     ]),
 
   module("Languages/YAML", ["CYAML"]),
-  module("Languages/Cron"),
+  module("Languages/Cron", ["BaseEncoding"]),
   module("Languages/RegularExpression"),
-  module("Languages/HCL", ["BaseEncoding", "Digests", "RegularExpression", "YAML"]),
+  module("Languages/HCL", ["BaseEncoding", "Digests", "Net", "RegularExpression", "YAML"]),
   module("Languages/TemplateEngine", ["BaseEncoding", "Codec", "Digests", "Net", "RegularExpression", "TLS", "YAML"]),
   module("Languages/FilterExpression", ["Codec", "RegularExpression"]),
   module("Languages/HCLSchema", ["Codec", "HCL"]),
@@ -102,7 +102,7 @@ let modules: [Target] = [
   module("Core/Model", ["Codec", "Cron"]),
   module("Core/Gossip", []),
   module("Core/ACL", ["Codec", "HCL", "HCLSchema", "Model"]),
-  module("Core/State", ["Codec", "Model"]),
+  module("Core/State", ["BaseEncoding", "Codec", "Model"]),
   module("Core/Scheduler", ["Codec", "Model", "RegularExpression", "State"]),
   module("Core/Autoscaler", ["Codec", "HCL", "HCLSchema", "Model", "Scheduler", "State"]),
   module("Core/Replica", ["Codec", "Cron", "Model", "Raft", "Scheduler", "State"]),
@@ -130,7 +130,8 @@ let modules: [Target] = [
   module("Node/Supervisor", ["Async", "Isolation", "Linux"]),
   module("Node/Artifact", ["AWS", "Async", "BaseEncoding", "CArchive", "CZ", "Digests", "HTTP", "Linux"]),
   module("Node/Images", ["Artifact", "Async", "BaseEncoding", "CArchive", "Codec", "Digests", "HTTP", "Linux", "Net"]),
-  module("Node/Drivers", ["Async", "Codec", "Images", "Isolation", "Linux", "Model", "Net", "Supervisor"]),
+  module(
+    "Node/Drivers", ["Async", "BaseEncoding", "Codec", "Images", "Isolation", "Linux", "Model", "Net", "Supervisor"]),
   module("Node/Devices", ["Async", "Codec", "Linux", "Model"]),
   module("Node/Proxy", ["Async", "CGnuTLS", "CNet", "CNghttp2", "Codec", "Linux", "Log", "Net", "ProxyConfig"]),
   module(
@@ -341,7 +342,7 @@ let testTargets: [Target] = [
   tests("Base/BaseEncodingTests", ["BaseEncoding"]),
   tests("Base/DigestsTests", ["BaseEncoding", "Digests"]),
   tests("Base/LinuxTests", ["Linux", "TestKit"]),
-  tests("Base/CodecTests", ["Codec", "TestKit"]),
+  tests("Base/CodecTests", ["BaseEncoding", "Codec", "TestKit"]),
   tests("Base/StorageTests", ["Codec", "Linux", "Storage", "TestKit"]),
 
   tests("Protocols/GRPCTests", ["GRPC", "Linux", "TestKit"]),
@@ -353,7 +354,7 @@ let testTargets: [Target] = [
 
   tests("Languages/YAMLTests", ["YAML"]),
   tests("Languages/RegularExpressionTests", ["RegularExpression"]),
-  tests("Languages/CronTests", ["Cron", "TestKit", "TestOracles"]),
+  tests("Languages/CronTests", ["BaseEncoding", "Cron", "TestKit", "TestOracles"]),
   tests("Languages/FilterExpressionTests", ["Codec", "FilterExpression"]),
   tests("Languages/HCLTests", ["HCL"]),
   tests("Languages/JobspecTests", ["Codec", "HCL", "Jobspec", "Model", "TestJobfiles"]),

@@ -180,9 +180,10 @@ public enum Base16 {
   }
 
   /// The lower-case digit of a value below 16.
-  static func digit(_ value: UInt8) -> UInt8 { value < 10 ? 0x30 + value : 0x57 + value }
+  @inlinable public static func digit(_ value: UInt8) -> UInt8 { value < 10 ? 0x30 + value : 0x57 + value }
 
-  private static func value(_ digit: UInt8) -> UInt8? {
+  /// The value of a digit of either case.
+  @inlinable public static func value(_ digit: UInt8) -> UInt8? {
     switch digit {
     case 0x30...0x39: digit - 0x30
     case 0x41...0x46: digit - 0x41 + 10
@@ -190,4 +191,10 @@ public enum Base16 {
     default: nil
     }
   }
+}
+
+/// A number's digits after as many zeros as make them `count`.
+package func zeroPadded(_ number: some BinaryInteger, to count: Int, radix: Int = 10) -> String {
+  let digits: String = String(number, radix: radix)
+  return String(repeating: "0", count: max(count - digits.utf8.count, 0)) + digits
 }

@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 /// A UUID (RFC 9562) as sixteen bytes; its text is lower case with hyphens. The zero value stands for "none" and is the
 /// empty string in JSON.
 public struct Identifier: FieldValue, Hashable, Comparable, CustomStringConvertible {
@@ -119,7 +121,7 @@ public struct IdentifierPrefix: Sendable, Hashable {
       case 36...: return nil
       default: break
       }
-      guard let value = hexValue(byte) else { return nil }
+      guard let value = Base16.value(byte) else { return nil }
       let shift = UInt64(60 - 4 * (digits % 16))
       if digits < 16 { words.0 |= UInt64(value) << shift } else { words.1 |= UInt64(value) << shift }
       digits += 1

@@ -169,7 +169,7 @@ struct JSONParser {
     switch bytes[position + 1] {
     case 0x22, 0x5C, 0x2F, 0x62, 0x66, 0x6E, 0x72, 0x74: position += 2
     case 0x75:
-      for index in position + 2..<position + 6 where index >= bytes.count || hexValue(bytes[index]) == nil {
+      for index in position + 2..<position + 6 where index >= bytes.count || Base16.value(bytes[index]) == nil {
         throw error("\\u takes four hexadecimal digits")
       }
       position += 6

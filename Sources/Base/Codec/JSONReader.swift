@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 /// Reads values out of a `JSONDocument`.
 ///
 /// The first thing that does not fit stops the reading: `error` is set, and every later call does nothing. A key that
@@ -284,7 +286,7 @@ public struct JSONReader: FieldVisitor, Sendable {
   /// Four hexadecimal digits, which the parser has checked.
   private func codeUnit(at position: Int) -> UInt32 {
     var unit: UInt32 = 0
-    for byte in document.bytes[position..<position + 4] { unit = unit << 4 | UInt32(hexValue(byte) ?? 0) }
+    for byte in document.bytes[position..<position + 4] { unit = unit << 4 | UInt32(Base16.value(byte) ?? 0) }
     return unit
   }
 }

@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 /// Writes JSON text. Strings are written as they are but for what RFC 8259 §7 wants escaped.
 public struct JSONWriter: FieldVisitor, Sendable {
   var text = TextBuffer()
@@ -175,25 +177,12 @@ public struct JSONWriter: FieldVisitor, Sendable {
       case 0..<0x20:
         text.append("\\u00")
         text.append(0x30 + (byte >> 4))
-        text.append(hexDigit(byte & 15))
+        text.append(Base16.digit(byte & 15))
       default:
         text.append(0x5C)
         text.append(byte)
       }
     }
     text.append(bytes.extracting(start...))
-  }
-}
-
-/// The lower case digit of a number below 16.
-@inline(__always) func hexDigit(_ nibble: UInt8) -> UInt8 { nibble < 10 ? 0x30 + nibble : 0x57 + nibble }
-
-/// The value of a hexadecimal digit of either case.
-@inline(__always) func hexValue(_ byte: UInt8) -> UInt8? {
-  switch byte {
-  case 0x30...0x39: byte - 0x30
-  case 0x41...0x46: byte - 0x37
-  case 0x61...0x66: byte - 0x57
-  default: nil
   }
 }

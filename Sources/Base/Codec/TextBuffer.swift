@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 /// Text that grows at its end by pieces of a few bytes. They gather in a fixed part inside the value, where another byte
 /// costs little more than storing it, and go to the array some hundred at a time: the array asks at each call whether it is
 /// shared and whether it has room, which for the pieces of JSON costs more than the bytes.
@@ -147,8 +149,8 @@ struct TextBuffer: Sendable {
     for position in 0..<8 {
       let byte = UInt8(truncatingIfNeeded: word >> UInt64(8 * (7 - position)))
       if position == hyphens.0 || position == hyphens.1 { put(0x2D) }
-      put(hexDigit(byte >> 4))
-      put(hexDigit(byte & 15))
+      put(Base16.digit(byte >> 4))
+      put(Base16.digit(byte & 15))
     }
   }
 }

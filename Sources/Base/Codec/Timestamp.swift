@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 /// A point in time: nanoseconds since 1970-01-01T00:00:00Z. In JSON RFC 3339 with up to nine digits of fraction; zero means
 /// "never" and is `null`. Go's zero time, `0001-01-01T00:00:00Z`, is read as zero.
 public struct Timestamp: FieldValue, Hashable, Comparable, CustomStringConvertible {
@@ -44,7 +46,8 @@ public struct Timestamp: FieldValue, Hashable, Comparable, CustomStringConvertib
     }
     guard let year = number(4), skip(0x2D), let month = number(2), skip(0x2D), let day = number(2),
       skip(0x54, 0x74, 0x20), let hour = number(2), skip(0x3A), let minute = number(2), skip(0x3A),
-      let second = number(2), (1...12).contains(month), day >= 1, day <= Timestamp.days(in: month, of: year), hour < 24,
+      let second = number(2), (1...12).contains(month), day >= 1,
+      day <= Gregorian.length(ofMonth: Int(month), year: Int(year)), hour < 24,
       minute < 60, second < 60
     else { return nil }
     var fraction: Int64 = 0
@@ -69,42 +72,13 @@ public struct Timestamp: FieldValue, Hashable, Comparable, CustomStringConvertib
       offset = sign * (hours * 3600 + minutes * 60)
     }
     guard position == bytes.count else { return nil }
-    let seconds = Timestamp.daysFromCivil(year, month, day) * 86_400 + hour * 3600 + minute * 60 + second - offset
+    let days: Int64 = Gregorian.days(year: Int(year), month: Int(month), day: Int(day))
+    let seconds = days * 86_400 + hour * 3600 + minute * 60 + second - offset
     guard let nanoseconds = Int64(exactly: Int128(seconds) * 1_000_000_000 + Int128(fraction)) else { return nil }
     self.init(nanoseconds: nanoseconds)
   }
 
   private static let zeroText = "0001-01-01T00:00:00Z"
-
-  private static func days(in month: Int64, of year: Int64) -> Int64 {
-    switch month {
-    case 2: year % 4 == 0 && (year % 100 != 0 || year % 400 == 0) ? 29 : 28
-    case 4, 6, 9, 11: 30
-    default: 31
-    }
-  }
-
-  /// Days since 1970-01-01 of a date of the Gregorian calendar; years are counted from March, eras are 400 years.
-  public static func daysFromCivil(_ year: Int64, _ month: Int64, _ day: Int64) -> Int64 {
-    let shifted = month <= 2 ? year - 1 : year
-    let era = (shifted >= 0 ? shifted : shifted - 399) / 400
-    let yearOfEra = shifted - era * 400
-    let dayOfYear = (153 * (month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1
-    return era * 146_097 + yearOfEra * 365 + yearOfEra / 4 - yearOfEra / 100 + dayOfYear - 719_468
-  }
-
-  /// The other way round.
-  public static func civilFromDays(_ days: Int64) -> (year: Int64, month: Int64, day: Int64) {
-    let shifted = days + 719_468
-    let era = (shifted >= 0 ? shifted : shifted - 146_096) / 146_097
-    let dayOfEra = shifted - era * 146_097
-    let yearOfEra = (dayOfEra - dayOfEra / 1460 + dayOfEra / 36_524 - dayOfEra / 146_096) / 365
-    let dayOfYear = dayOfEra - (365 * yearOfEra + yearOfEra / 4 - yearOfEra / 100)
-    let shiftedMonth = (5 * dayOfYear + 2) / 153
-    let day = dayOfYear - (153 * shiftedMonth + 2) / 5 + 1
-    let month = shiftedMonth < 10 ? shiftedMonth + 3 : shiftedMonth - 9
-    return (yearOfEra + era * 400 + (month <= 2 ? 1 : 0), month, day)
-  }
 
   /// RFC 3339 in UTC, trailing zeros of the fraction left out.
   public var description: String {
@@ -118,13 +92,13 @@ public struct Timestamp: FieldValue, Hashable, Comparable, CustomStringConvertib
     let billion: Int64 = 1_000_000_000
     let (quotient, remainder) = nanoseconds.quotientAndRemainder(dividingBy: billion)
     let (seconds, fraction) = remainder < 0 ? (quotient - 1, remainder + billion) : (quotient, remainder)
-    let days = seconds >= 0 ? seconds / 86_400 : (seconds - 86_399) / 86_400
+    let days = Gregorian.day(of: seconds)
     let rest = seconds - days * 86_400
-    let (year, month, day) = Timestamp.civilFromDays(days)
+    let (year, month, day) = Gregorian.date(days: days)
     text.append(decimal: UInt64(year))
     text.append(0x2D)
-    text.append(twoDigits: month, 0x2D)
-    text.append(twoDigits: day, 0x54)
+    text.append(twoDigits: Int64(month), 0x2D)
+    text.append(twoDigits: Int64(day), 0x54)
     text.append(twoDigits: rest / 3600, 0x3A)
     text.append(twoDigits: rest / 60 % 60, 0x3A)
     text.append(twoDigits: rest % 60, fraction > 0 ? 0x2E : 0x5A)

@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 /// One line of the log before it is rendered.
 public struct LogLine: Sendable {
   /// Seconds since the epoch, UTC.
@@ -50,30 +52,13 @@ public struct LogLine: Sendable {
 
   /// RFC 3339 in UTC with milliseconds.
   var timestamp: String {
-    let days = seconds >= 0 ? seconds / 86400 : (seconds - 86399) / 86400
-    let ofDay = seconds - days * 86400
-    let date = civilDate(daysSinceEpoch: days)
-    func padded(_ number: Int, _ width: Int) -> String {
-      let digits = String(number)
-      return String(repeating: "0", count: max(0, width - digits.utf8.count)) + digits
-    }
-    return "\(padded(date.year, 4))-\(padded(date.month, 2))-\(padded(date.day, 2))T"
-      + "\(padded(ofDay / 3600, 2)):\(padded(ofDay / 60 % 60, 2)):\(padded(ofDay % 60, 2))"
-      + ".\(padded(milliseconds, 3))Z"
+    let days = Gregorian.day(of: Int64(seconds))
+    let ofDay = seconds - Int(days) * 86400
+    let date = Gregorian.date(days: days)
+    return "\(zeroPadded(date.year, to: 4))-\(zeroPadded(date.month, to: 2))-\(zeroPadded(date.day, to: 2))T"
+      + "\(zeroPadded(ofDay / 3600, to: 2)):\(zeroPadded(ofDay / 60 % 60, to: 2)):\(zeroPadded(ofDay % 60, to: 2))"
+      + ".\(zeroPadded(milliseconds, to: 3))Z"
   }
-}
-
-/// Gregorian date of a day count, by Howard Hinnant's `civil_from_days` (chrono-Compatible Low-Level Date Algorithms).
-private func civilDate(daysSinceEpoch: Int) -> (year: Int, month: Int, day: Int) {
-  let shifted = daysSinceEpoch + 719_468
-  let era = (shifted >= 0 ? shifted : shifted - 146_096) / 146_097
-  let dayOfEra = shifted - era * 146_097
-  let yearOfEra = (dayOfEra - dayOfEra / 1460 + dayOfEra / 36_524 - dayOfEra / 146_096) / 365
-  let dayOfYear = dayOfEra - (365 * yearOfEra + yearOfEra / 4 - yearOfEra / 100)
-  let shiftedMonth = (5 * dayOfYear + 2) / 153
-  let month = shiftedMonth < 10 ? shiftedMonth + 3 : shiftedMonth - 9
-  let year = yearOfEra + era * 400 + (month <= 2 ? 1 : 0)
-  return (year, month, dayOfYear - (153 * shiftedMonth + 2) / 5 + 1)
 }
 
 private func escapingControls(_ text: String) -> String {

@@ -105,7 +105,7 @@ public struct BlockedEvaluations: Sendable {
       unsuitableClasses: evaluation.escapedComputedClass ? [] : Set(evaluation.classEligibility.filter { !$1 }.keys))
     let line: Int = lineNumbers[need] ?? openLine(for: need)
     let turn = Turn(of: evaluation)
-    let place: Int = Self.position(of: turn, in: lines[line]?.turns ?? [])
+    let place: Int = (lines[line]?.turns ?? []).position(of: turn)
     lines[line]?.turns.insert(turn, at: place)
     waiting[evaluation.id] = (evaluation, line)
   }
@@ -115,28 +115,18 @@ public struct BlockedEvaluations: Sendable {
     lines[lastLineNumber] = Line(need: need)
     lineNumbers[need] = lastLineNumber
     let entry = Entry(cpu: need.leastCPU, line: lastLineNumber)
-    order.insert(entry, at: Self.position(of: entry, in: order))
+    order.insert(entry, at: order.position(of: entry))
     return lastLineNumber
   }
 
   /// Takes an evaluation out; one that doesn't wait is passed over.
   public mutating func remove(_ id: Identifier) {
     guard let (evaluation, line) = waiting.removeValue(forKey: id) else { return }
-    let place: Int = Self.position(of: Turn(of: evaluation), in: lines[line]?.turns ?? [])
+    let place: Int = (lines[line]?.turns ?? []).position(of: Turn(of: evaluation))
     lines[line]?.turns.remove(at: place)
     guard lines[line]?.turns.isEmpty == true, let need = lines.removeValue(forKey: line)?.need else { return }
     lineNumbers[need] = nil
-    order.remove(at: Self.position(of: Entry(cpu: need.leastCPU, line: line), in: order))
-  }
-
-  /// The first place in an ascending list whose element is not less than `key`.
-  private static func position<Key: Comparable>(of key: Key, in keys: [Key]) -> Int {
-    var (low, high) = (0, keys.count)
-    while low < high {
-      let middle = (low + high) / 2
-      if keys[middle] < key { low = middle + 1 } else { high = middle }
-    }
-    return low
+    order.remove(at: order.position(of: Entry(cpu: need.leastCPU, line: line)))
   }
 
   /// Those that may find room on one of the nodes, in order.
@@ -167,7 +157,7 @@ public struct BlockedEvaluations: Sendable {
   /// Up to `limit` turns of a line, from `start` on, or from its head.
   public func turns(inLine line: Int, from start: Turn?, limit: Int) -> [Turn] {
     let turns: [Turn] = lines[line]?.turns ?? []
-    return Array(turns[(start.map { Self.position(of: $0, in: turns) } ?? 0)...].prefix(limit))
+    return Array(turns[(start.map { turns.position(of: $0) } ?? 0)...].prefix(limit))
   }
 
   private static func room(on node: Identifier, _ columns: NodeColumns) -> (slot: Int, free: Demand)? {

@@ -1,3 +1,4 @@
+internal import BaseEncoding
 import Codec
 public import Model
 
@@ -60,11 +61,7 @@ extension Node {
     visible.schedulingEligibility = .eligible
     let bytes = Binary.encode(visible)
     // 128 bits: nobody meets a collision by chance, and making one only puts one's own node into a wrong class.
-    return "v1:" + hex(XXHash64.hash(bytes)) + hex(XXHash64.hash(bytes, seed: 0x5352_4149))
+    return "v1:" + zeroPadded(XXHash64.hash(bytes), to: 16, radix: 16)
+      + zeroPadded(XXHash64.hash(bytes, seed: 0x5352_4149), to: 16, radix: 16)
   }
-}
-
-func hex(_ value: UInt64) -> String {
-  let digits = String(value, radix: 16)
-  return String(repeating: "0", count: 16 - digits.count) + digits
 }

@@ -12,29 +12,22 @@ public struct Multiset<Element: Comparable & Hashable & Sendable>: Sendable, Has
 
   /// Whether an element is in it at least once.
   public func contains(_ element: Element) -> Bool {
-    let at = position(of: element)
+    let at = elements.position(of: element)
     return at < elements.count && elements[at] == element
   }
 
   /// How many times an element is in it.
-  public func count(of element: Element) -> Int { elements[position(of: element)...].prefix { $0 == element }.count }
+  public func count(of element: Element) -> Int {
+    elements[elements.position(of: element)...].prefix { $0 == element }.count
+  }
 
   /// Adds an element once.
-  public mutating func insert(_ element: Element) { elements.insert(element, at: position(of: element)) }
+  public mutating func insert(_ element: Element) { elements.insert(element, at: elements.position(of: element)) }
 
   /// Takes an element out once; one that isn't in it is passed over.
   public mutating func remove(_ element: Element) {
-    let at = position(of: element)
+    let at = elements.position(of: element)
     if at < elements.count, elements[at] == element { elements.remove(at: at) }
-  }
-
-  private func position(of element: Element) -> Int {
-    var (low, high) = (0, elements.count)
-    while low < high {
-      let middle = (low + high) / 2
-      if elements[middle] < element { low = middle + 1 } else { high = middle }
-    }
-    return low
   }
 }
 

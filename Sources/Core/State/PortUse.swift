@@ -17,7 +17,7 @@ public struct PortUse: Sendable, Hashable {
   /// Whether a port is taken on an address; on the empty address: on any.
   public func isUsed(_ port: UInt16, on address: String) -> Bool {
     for host in hosts where address.isEmpty || host.address.isEmpty || host.address == address {
-      let at = Self.position(of: port, in: host.ports)
+      let at = host.ports.position(of: port)
       if at < host.ports.count, host.ports[at] == port { return true }
     }
     return false
@@ -27,25 +27,16 @@ public struct PortUse: Sendable, Hashable {
   public mutating func take(_ port: UInt16, on address: String) {
     let host = hosts.firstIndex { !precedes($0.address, address) } ?? hosts.count
     if host == hosts.count || hosts[host].address != address { hosts.insert(Host(address: address), at: host) }
-    hosts[host].ports.insert(port, at: Self.position(of: port, in: hosts[host].ports))
+    hosts[host].ports.insert(port, at: hosts[host].ports.position(of: port))
   }
 
   /// Gives a port back once; one that isn't taken is passed over.
   public mutating func give(_ port: UInt16, on address: String) {
     guard let host = hosts.firstIndex(where: { $0.address == address }) else { return }
-    let at = Self.position(of: port, in: hosts[host].ports)
+    let at = hosts[host].ports.position(of: port)
     guard at < hosts[host].ports.count, hosts[host].ports[at] == port else { return }
     hosts[host].ports.remove(at: at)
     if hosts[host].ports.isEmpty { hosts.remove(at: host) }
-  }
-
-  private static func position(of port: UInt16, in ports: [UInt16]) -> Int {
-    var (low, high) = (0, ports.count)
-    while low < high {
-      let middle = (low + high) / 2
-      if ports[middle] < port { low = middle + 1 } else { high = middle }
-    }
-    return low
   }
 
   /// Reads a list such as `22,80,8500-8600`; parts that are no ports are passed over, the client has refused them.

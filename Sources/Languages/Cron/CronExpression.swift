@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 /// A cron expression: which times of the calendar it names.
 ///
 /// Five to seven fields with white space between them: `[second] minute hour day-of-month month day-of-week [year]`. Six
@@ -79,20 +81,20 @@ public struct CronExpression: Sendable, Equatable, CustomStringConvertible {
   /// same clock; nil if there is none.
   func next(from start: Int64, before end: Int64) -> Int64? {
     let first = CronField.year.values.lowerBound, last = CronField.year.values.upperBound
-    let begin = max(start, Calendar.days(year: first, month: 1, day: 1) * Calendar.secondsPerDay)
-    let finish = min(end, Calendar.days(year: last + 1, month: 1, day: 1) * Calendar.secondsPerDay)
+    let begin = max(start, Gregorian.days(year: first, month: 1, day: 1) * Gregorian.secondsPerDay)
+    let finish = min(end, Gregorian.days(year: last + 1, month: 1, day: 1) * Gregorian.secondsPerDay)
     guard begin < finish else { return nil }
-    let firstDay = begin / Calendar.secondsPerDay
-    var (year, month, day) = Calendar.date(days: firstDay)
-    var second = Int(begin % Calendar.secondsPerDay)
+    let firstDay = begin / Gregorian.secondsPerDay
+    var (year, month, day) = Gregorian.date(days: firstDay)
+    var second = Int(begin % Gregorian.secondsPerDay)
     while year <= last {
-      if Calendar.days(year: year, month: month, day: 1) * Calendar.secondsPerDay >= finish { return nil }
+      if Gregorian.days(year: year, month: month, day: 1) * Gregorian.secondsPerDay >= finish { return nil }
       if years.map({ $0.contains(year) }) ?? true, months & (1 << UInt64(month)) != 0 {
         var days = self.days(year: year, month: month) & ~((UInt64(1) << UInt64(day)) - 1)
         while days != 0 {
           let found = days.trailingZeroBitCount
           days &= days - 1
-          let midnight = Calendar.days(year: year, month: month, day: found) * Calendar.secondsPerDay
+          let midnight = Gregorian.days(year: year, month: month, day: found) * Gregorian.secondsPerDay
           if midnight >= finish { return nil }
           if let time = time(from: found == day ? second : 0) {
             let moment = midnight + Int64(time)
@@ -131,11 +133,11 @@ public struct CronExpression: Sendable, Equatable, CustomStringConvertible {
 
   /// The days of a month, as bits 1 to 31.
   private func days(year: Int, month: Int) -> UInt64 {
-    let length = Calendar.length(ofMonth: month, year: year)
+    let length = Gregorian.length(ofMonth: month, year: year)
     let whole = ((UInt64(1) << UInt64(length + 1)) - 1) & ~1
     let anyDay = daysOfMonth.contains(.all), anyWeekday = daysOfWeek.contains(.all)
     if anyDay && anyWeekday { return whole }
-    let firstWeekday = Calendar.weekday(days: Calendar.days(year: year, month: month, day: 1))
+    let firstWeekday = Gregorian.weekday(days: Gregorian.days(year: year, month: month, day: 1))
     var days: UInt64 = 0
     func add(_ day: Int) { if (1...length).contains(day) { days |= 1 << UInt64(day) } }
     /// The workday nearest to a day, within the month.

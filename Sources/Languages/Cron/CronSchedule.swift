@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 /// When something is to happen: one or more cron expressions, read on the clocks of a time zone.
 ///
 /// Where clocks are set forward, times that no clock shows are passed over; where they are set back, times that clocks
@@ -22,7 +24,7 @@ public struct CronSchedule: Sendable {
   /// Between two changes of the zone local time runs evenly: each such stretch is searched in turn.
   private func next(_ expression: CronExpression, from start: Int64) -> Int64? {
     var moment = max(start, 0)
-    let last = Calendar.days(year: 2100, month: 1, day: 2) * Calendar.secondsPerDay
+    let last = Gregorian.days(year: 2100, month: 1, day: 2) * Gregorian.secondsPerDay
     while moment < last {
       let stretch = zone.stretch(at: moment)
       let offset = Int64(stretch.offset)

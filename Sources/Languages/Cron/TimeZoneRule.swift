@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 /// How a zone goes on for ever: the `TZ` variable of POSIX, with the extension of RFC 8536 (hours from -167 to 167).
 struct TimeZoneRule: Sendable, Equatable {
   /// When in a year clocks change, on the local clock before the change.
@@ -28,7 +30,7 @@ struct TimeZoneRule: Sendable, Equatable {
 
   func stretch(at moment: Int64) -> TimeZone.Stretch {
     guard let summer else { return TimeZone.Stretch(offset: standardOffset, end: .max) }
-    let year = Calendar.date(days: floorDivide(moment, Calendar.secondsPerDay)).year
+    let year = Gregorian.date(days: Gregorian.day(of: moment)).year
     // A change may lie days outside of its year, so the years beside this one count, and one more for the next change.
     var changes: [(at: Int64, offset: Int)] = []
     for year in (year - 2)...(year + 2) {
@@ -45,21 +47,17 @@ struct TimeZoneRule: Sendable, Equatable {
     let day: Int64
     switch change.day {
     case .julian(let number):
-      let leap = Calendar.isLeap(year) && number >= 60 ? 1 : 0
-      day = Calendar.days(year: year, month: 1, day: 1) + Int64(number - 1 + leap)
-    case .ordinal(let number): day = Calendar.days(year: year, month: 1, day: 1) + Int64(number)
+      let leap = Gregorian.isLeap(year) && number >= 60 ? 1 : 0
+      day = Gregorian.days(year: year, month: 1, day: 1) + Int64(number - 1 + leap)
+    case .ordinal(let number): day = Gregorian.days(year: year, month: 1, day: 1) + Int64(number)
     case .weekday(let month, let week, let weekday):
-      let first = Calendar.days(year: year, month: month, day: 1)
-      var date = (weekday - Calendar.weekday(days: first) + 7) % 7 + (week - 1) * 7
-      while date >= Calendar.length(ofMonth: month, year: year) { date -= 7 }
+      let first = Gregorian.days(year: year, month: month, day: 1)
+      var date = (weekday - Gregorian.weekday(days: first) + 7) % 7 + (week - 1) * 7
+      while date >= Gregorian.length(ofMonth: month, year: year) { date -= 7 }
       day = first + Int64(date)
     }
-    return day * Calendar.secondsPerDay + Int64(change.time) - Int64(offset)
+    return day * Gregorian.secondsPerDay + Int64(change.time) - Int64(offset)
   }
-}
-
-func floorDivide(_ value: Int64, _ divisor: Int64) -> Int64 {
-  value >= 0 ? value / divisor : (value - divisor + 1) / divisor
 }
 
 extension TimeZoneRule {

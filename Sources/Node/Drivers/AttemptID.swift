@@ -1,3 +1,4 @@
+internal import BaseEncoding
 public import Codec
 
 /// The supervisor's name for one attempt of a task: `<allocation>.<attempt>.<task>`.
@@ -45,16 +46,11 @@ public struct AttemptID: Hashable, Sendable, CustomStringConvertible {
       case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
         UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "-"), UInt8(ascii: "_"):
         text.unicodeScalars.append(Unicode.Scalar(byte))
-      default: text += "." + hexadecimal(UInt64(byte), digits: 2)
+      default: text += "." + zeroPadded(byte, to: 2, radix: 16)
       }
     }
     guard text.utf8.count > longest else { return text }
-    return text.prefix(longest - 18) + ".." + hexadecimal(fnv1a(task.utf8), digits: 16)
-  }
-
-  private static func hexadecimal(_ value: UInt64, digits: Int) -> String {
-    let text = String(value, radix: 16)
-    return String(repeating: "0", count: max(digits - text.utf8.count, 0)) + text
+    return text.prefix(longest - 18) + ".." + zeroPadded(fnv1a(task.utf8), to: 16, radix: 16)
   }
 
   /// FNV-1a, 64 bits: only told-apartness matters here, nobody attacks a name of their own task.

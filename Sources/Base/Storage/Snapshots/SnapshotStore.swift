@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 /// A stored snapshot of the replicated state.
 public struct SnapshotDescription: Hashable, Sendable {
   /// The last log entry that it contains.
@@ -48,11 +50,8 @@ public struct SnapshotStore: Sendable {
   }
 
   func path(of position: LogPosition) -> String {
-    func hex(_ value: UInt64) -> String {
-      let digits = String(value, radix: 16)
-      return String(repeating: "0", count: 16 - digits.count) + digits
-    }
-    return "\(folder)/snapshot-\(hex(position.index))-\(hex(position.term))"
+    return
+      "\(folder)/snapshot-\(zeroPadded(position.index, to: 16, radix: 16))-\(zeroPadded(position.term, to: 16, radix: 16))"
   }
 
   func removeOld() throws(StorageError) {

@@ -50,31 +50,9 @@ public struct ACLToken: Record {
     v.field(8, "Hash", &hash)
     v.field(9, "CreateTime", &createTime)
     v.field(10, "ExpirationTime", &expirationTime)
-    var lifetime = TokenLifetime(value: expirationTTL)
-    v.field(11, "ExpirationTTL", &lifetime)
-    expirationTTL = lifetime.value
+    v.textDuration(11, "ExpirationTTL", &expirationTTL)
     v.field(12, "CreateIndex", &createIndex)
     v.field(13, "ModifyIndex", &modifyIndex)
-  }
-}
-
-/// A duration that JSON writes as text, empty for zero, and reads as text or as nanoseconds.
-private struct TokenLifetime: FieldValue {
-  var value: Nanoseconds
-
-  static var zeroValue: TokenLifetime { TokenLifetime(value: .zero) }
-  static var wire: WireType { .varint }
-  var isZero: Bool { value.isZero }
-  var tree: FieldTree { value.tree }
-
-  func write(to writer: inout JSONWriter) { (isZero ? "" : value.description).write(to: &writer) }
-  func write(to writer: inout BinaryWriter) { value.write(to: &writer) }
-  mutating func read(from reader: inout BinaryReader) { value.read(from: &reader) }
-
-  mutating func read(from reader: inout JSONReader, at index: Int) {
-    var given: JSONValue = .null
-    given.read(from: &reader, at: index)
-    if given != .string("") { value.read(from: &reader, at: index) }
   }
 }
 

@@ -65,13 +65,7 @@ struct EvaluationQueue {
 
   private mutating func insert(_ evaluation: Evaluation) {
     let key = Ready(of: evaluation)
-    var low = 0
-    var high = ready.count
-    while low < high {
-      let middle = (low + high) / 2
-      if ready[middle] < key { low = middle + 1 } else { high = middle }
-    }
-    ready.insert(key, at: low)
+    ready.insert(key, at: ready.position(of: key))
     pending[evaluation.id] = evaluation
   }
 

@@ -323,12 +323,8 @@ struct GroupRanking {
   }
 
   private func isChosen(_ slot: Int) -> Bool {
-    var (low, high) = (0, chosen.count)
-    while low < high {
-      let middle = (low + high) / 2
-      if Int(chosen[middle]) < slot { low = middle + 1 } else { high = middle }
-    }
-    return low < chosen.count && Int(chosen[low]) == slot
+    let place: Int = chosen.partitionPoint { Int($0) < slot }
+    return place < chosen.count && Int(chosen[place]) == slot
   }
 
   /// The group's allocations on a node.

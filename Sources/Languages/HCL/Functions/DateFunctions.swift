@@ -1,3 +1,4 @@
+import BaseEncoding
 import Glibc
 
 extension StandardFunctions {
@@ -121,9 +122,12 @@ struct Timestamp {
     }
     guard at == bytes.count else { throw fail("something follows the time") }
     guard (1...12).contains(month) else { throw fail("the month is out of range") }
-    guard day >= 1, day <= Timestamp.days(year, month) else { throw fail("the day is out of range") }
+    guard day >= 1, day <= Gregorian.length(ofMonth: Int(month), year: Int(year)) else {
+      throw fail("the day is out of range")
+    }
     guard hour < 24, minute < 60, second < 60 else { throw fail("the time of day is out of range") }
-    seconds = Timestamp.days(since1970: year, month, day) * 86_400 + hour * 3_600 + minute * 60 + second - offset
+    let days: Int64 = Gregorian.days(year: Int(year), month: Int(month), day: Int(day))
+    seconds = days * 86_400 + hour * 3_600 + minute * 60 + second - offset
   }
 
   mutating func add(nanoseconds amount: Int64) {
@@ -138,18 +142,6 @@ struct Timestamp {
   }
 
   // MARK: Calendar
-
-  private static func days(_ year: Int64, _ month: Int64) -> Int64 {
-    let leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
-    return [31, leap ? 29 : 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31][Int(month) - 1]
-  }
-
-  /// Days from 1970-01-01 in the Gregorian calendar.
-  private static func days(since1970 year: Int64, _ month: Int64, _ day: Int64) -> Int64 {
-    var date = tm()
-    (date.tm_year, date.tm_mon, date.tm_mday) = (Int32(year - 1900), Int32(month - 1), Int32(day))
-    return Int64(timegm(&date)) / 86_400
-  }
 
   private struct Fields {
     var year, month, day, hour, minute, second, weekday: Int64
@@ -167,8 +159,7 @@ struct Timestamp {
   // MARK: Text
 
   private static func digits(_ value: Int64, _ count: Int) -> String {
-    let text = String(value.magnitude)
-    return (value < 0 ? "-" : "") + String(repeating: "0", count: max(0, count - text.count)) + text
+    (value < 0 ? "-" : "") + zeroPadded(value.magnitude, to: count)
   }
 
   private func zone(colon: Bool) -> String {

@@ -101,9 +101,7 @@ enum YAMLText {
       case _ where scalar.value < 0x20 || scalar.value == 0x7F || (0x80..<0xA0).contains(scalar.value):
         out += "\\x" + Base16.text([UInt8(scalar.value)]).uppercased()
       case "\u{FEFF}": out += "\\uFEFF"
-      case _ where scalar.value > 0xFFFF:
-        let digits = String(scalar.value, radix: 16, uppercase: true)
-        out += "\\U" + String(repeating: "0", count: 8 - digits.count) + digits
+      case _ where scalar.value > 0xFFFF: out += "\\U" + zeroPadded(scalar.value, to: 8, radix: 16).uppercased()
       default: out.unicodeScalars.append(scalar)
       }
     }

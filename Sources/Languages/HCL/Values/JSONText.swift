@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 /// Values as JSON text.
 public enum JSONText {
   /// The value as compact JSON: keys sorted, numbers with all their digits, null for null. Nil when something in it is
@@ -47,18 +49,12 @@ public enum JSONText {
       case "\n": out += "\\n"
       case "\r": out += "\\r"
       case "\t": out += "\\t"
-      case "<" where escapingHTML, ">" where escapingHTML, "&" where escapingHTML: out += escape(scalar)
-      case "\u{2028}", "\u{2029}": out += escape(scalar)
-      case _ where scalar.value < 0x20: out += escape(scalar)
+      case "<" where escapingHTML, ">" where escapingHTML, "&" where escapingHTML, "\u{2028}", "\u{2029}", "\0"..<" ":
+        out += "\\u" + zeroPadded(scalar.value, to: 4, radix: 16)
       default: out.unicodeScalars.append(scalar)
       }
     }
     return out + "\""
-  }
-
-  private static func escape(_ scalar: Unicode.Scalar) -> String {
-    let digits = String(scalar.value, radix: 16)
-    return "\\u" + String(repeating: "0", count: 4 - digits.count) + digits
   }
 
   /// The type in the notation that JSON descriptions of such values use: `"string"`, `["list","number"]`,

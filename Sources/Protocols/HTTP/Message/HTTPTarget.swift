@@ -1,3 +1,4 @@
+internal import BaseEncoding
 internal import Codec
 
 /// The target of a request, taken apart: path segments and query items, both percent-decoded (RFC 3986).
@@ -139,17 +140,13 @@ public struct HTTPQuery: Sendable, Equatable, Sequence {
 
 /// Encodes everything but RFC 3986's unreserved characters: fit for a path segment and for either side of a query item.
 public func percentEncoded(_ text: String) -> String {
-  let digits = Array("0123456789ABCDEF".utf8)
   var bytes: [UInt8] = []
   for byte in text.utf8 {
     switch byte {
     case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
       UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "-"), UInt8(ascii: "."), UInt8(ascii: "_"), UInt8(ascii: "~"):
       bytes.append(byte)
-    default:
-      bytes.append(UInt8(ascii: "%"))
-      bytes.append(digits[Int(byte >> 4)])
-      bytes.append(digits[Int(byte & 15)])
+    default: bytes += "%\(Base16.text([byte]).uppercased())".utf8
     }
   }
   return String(decoding: bytes, as: UTF8.self)
@@ -171,7 +168,7 @@ private func percentDecoded(_ text: Span<UInt8>, plusIsSpace: Bool) throws(HTTPT
     let byte = text[index]
     index += 1
     if byte == UInt8(ascii: "%") {
-      guard index + 1 < text.count, let high = hexDigit(text[index]), let low = hexDigit(text[index + 1]) else {
+      guard index + 1 < text.count, let high = Base16.value(text[index]), let low = Base16.value(text[index + 1]) else {
         throw HTTPTargetError(message: "\"\(given)\" has a % that is not followed by two hexadecimal digits")
       }
       bytes.append(high << 4 | low)
@@ -185,13 +182,4 @@ private func percentDecoded(_ text: Span<UInt8>, plusIsSpace: Bool) throws(HTTPT
     throw HTTPTargetError(message: "\"\(given)\" is not UTF-8 after percent-decoding")
   }
   return decoded
-}
-
-private func hexDigit(_ byte: UInt8) -> UInt8? {
-  switch byte {
-  case UInt8(ascii: "0")...UInt8(ascii: "9"): byte - UInt8(ascii: "0")
-  case UInt8(ascii: "a")...UInt8(ascii: "f"): byte - UInt8(ascii: "a") + 10
-  case UInt8(ascii: "A")...UInt8(ascii: "F"): byte - UInt8(ascii: "A") + 10
-  default: nil
-  }
 }

@@ -1,3 +1,4 @@
+import BaseEncoding
 import Codec
 import TestKit
 import Testing
@@ -69,14 +70,14 @@ struct TimestampTests {
   func notTimes(_ text: String) { #expect(Timestamp(parsing: text) == nil) }
 
   @Test func everyDayOfFiveCenturies() {
-    var last: (year: Int64, month: Int64, day: Int64) = (1699, 12, 31)
-    for days in Timestamp.daysFromCivil(1700, 1, 1)...Timestamp.daysFromCivil(2200, 12, 31) {
-      let date = Timestamp.civilFromDays(days)
-      #expect(Timestamp.daysFromCivil(date.year, date.month, date.day) == days)
+    var last: (year: Int, month: Int, day: Int) = (1699, 12, 31)
+    for days in Gregorian.days(year: 1700, month: 1, day: 1)...Gregorian.days(year: 2200, month: 12, day: 31) {
+      let date = Gregorian.date(days: days)
+      #expect(Gregorian.days(year: date.year, month: date.month, day: date.day) == days)
       #expect((date.year, date.month, date.day) > (last.year, last.month, last.day))
       last = date
     }
-    #expect(Timestamp.daysFromCivil(1970, 1, 1) == 0 && Timestamp.daysFromCivil(2000, 3, 1) == 11_017)
+    #expect(Gregorian.days(year: 1970, month: 1, day: 1) == 0 && Gregorian.days(year: 2000, month: 3, day: 1) == 11_017)
   }
 }
 

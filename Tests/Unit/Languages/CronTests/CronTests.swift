@@ -1,3 +1,4 @@
+import BaseEncoding
 import Glibc
 import TestKit
 import TestOracles
@@ -19,7 +20,7 @@ import Testing
 
   private func seconds(_ text: String) -> Int64 {
     let numbers = text.split { !$0.isNumber }.compactMap { Int($0) }
-    return Calendar.days(year: numbers[0], month: numbers[1], day: numbers[2]) * 86_400
+    return Gregorian.days(year: numbers[0], month: numbers[1], day: numbers[2]) * 86_400
       + Int64(numbers[3] * 3600 + numbers[4] * 60 + numbers[5])
   }
 
@@ -137,8 +138,8 @@ import Testing
 
 func rfc3339(_ moment: Int64) -> String {
   func two(_ value: Int) -> String { value < 10 ? "0\(value)" : "\(value)" }
-  let date = Calendar.date(days: floorDivide(moment, 86_400))
-  let second = Int(moment - floorDivide(moment, 86_400) * 86_400)
+  let date = Gregorian.date(days: Gregorian.day(of: moment))
+  let second = Int(moment - Gregorian.day(of: moment) * 86_400)
   return
     "\(date.year)-\(two(date.month))-\(two(date.day))T\(two(second / 3600)):\(two(second / 60 % 60)):\(two(second % 60))Z"
 }

@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 /// Reads a time item by item into a table of fields. `time` then checks and combines them.
 private struct TimeReader {
   private typealias Field = TimeLayout.Field
@@ -87,12 +89,12 @@ private struct TimeReader {
     civil.day = values[.day] ?? 1
     if let dayOfYear = values[.dayOfYear], values[.month] == nil {
       civil.day = dayOfYear
-      while civil.month < 12, civil.day > CivilTime.length(of: civil.month, in: civil.year) {
-        civil.day -= CivilTime.length(of: civil.month, in: civil.year)
+      while civil.month < 12, civil.day > Gregorian.length(ofMonth: civil.month, year: civil.year) {
+        civil.day -= Gregorian.length(ofMonth: civil.month, year: civil.year)
         civil.month += 1
       }
     }
-    guard (1...CivilTime.length(of: civil.month, in: civil.year)).contains(civil.day) else { return nil }
+    guard (1...Gregorian.length(ofMonth: civil.month, year: civil.year)).contains(civil.day) else { return nil }
     civil.hour = values[.hour] ?? values[.hourOfHalfDay] ?? 0
     if let half = values[.halfDay] { civil.hour = civil.hour % 12 + half * 12 }
     civil.minute = values[.minute] ?? 0
