@@ -1,12 +1,61 @@
-/// Every command of this module. Each folder under Commands lists its own.
+/// Every command of this module, in one list for each folder under Commands.
 enum CommandRegistry {
-  static let commands: [Command] = Array(
+  static let commands: [Command] = groups.flatMap { $0 }
+
+  private static let groups: [[Command]] = [
     [
-      aclCommands,
-      jobCommands, scalingCommands, allocCommands, serviceCommands, volumeCommands, nodeCommands, evalCommands,
-      consulCommands, vaultCommands, intentionCommands,
-      variableCommands, operatorCommands, deploymentCommands, namespaceCommands, serverCommands, tlsCommands,
-      loginCommands, [migrate],
-      imageCommands, setupCommands, generalCommands,
-    ].joined())
+      aclBootstrap, aclCan, aclPolicyApply, aclPolicyDelete, aclPolicyInfo, aclPolicyList, aclPolicySelf,
+      aclRoleCreate, aclRoleDelete, aclRoleInfo, aclRoleList, aclRoleUpdate, aclTokenCreate, aclTokenDelete,
+      aclTokenInfo, aclTokenList, aclTokenSelf, aclTokenUpdate,
+    ],
+    [
+      jobRun, jobPlan, jobValidate, jobInspect, jobStart, jobStop, jobInit, jobEval, jobStatus, jobWhy, jobAllocs,
+      jobLogs, jobDeployments, jobHistory, jobRevert, jobPromote, jobDispatch, jobPeriodicForce, jobScale,
+      jobScalingEvents, jobTagApply, jobTagUnset, jobRestart, jobAction,
+    ],
+    [scalingPolicyList, scalingPolicyInfo, scalingStatus],
+    [
+      allocStatus, allocLogs, allocFS, allocStop, allocRestart, allocSignal, allocPause, allocExec, allocPortForward,
+      allocChecks,
+    ],
+    [serviceList, serviceInfo, serviceDelete],
+    [
+      volumeStatus, volumeInit, volumeCreate, volumeRegister, volumeDeregister, volumeDelete, volumeDetach,
+      volumeSnapshotCreate, volumeSnapshotList, volumeSnapshotDelete, volumeClaimList, volumeClaimDelete,
+      pluginStatus,
+    ],
+    [
+      nodeStatus, nodeEligibility, nodeDrain, nodeConfig, nodeIntroCreate, nodeMetaRead, nodeMetaApply, nodePoolList,
+      nodePoolInfo, nodePoolNodes, nodePoolJobs, nodePoolInit, nodePoolApply, nodePoolDelete,
+    ],
+    [evalStatus, evalList, evalDelete],
+    consulCommands,
+    vaultCommands,
+    intentionCommands,
+    [variableList, variableGet, variableInit, variablePut, variablePurge, variableLock],
+    [
+      systemReconcileSummaries, agentInfo, systemGC, operatorSchedulerGetConfig, operatorSchedulerSetConfig,
+      operatorRaftListPeers, operatorRaftRemovePeer, operatorRaftTransferLeadership, operatorRaftRecover,
+      operatorRaftInfo, operatorRaftLogs, operatorRaftState, operatorSnapshotRedact, operatorSnapshotSave,
+      operatorSnapshotRestore, operatorSnapshotInspect, operatorSnapshotState, operatorSnapshotAgent,
+      operatorAutopilotGetConfig, operatorAutopilotSetConfig, operatorAutopilotHealth, gossipKeyringGenerate,
+      gossipKeyringList, gossipKeyringInstall, gossipKeyringUse, gossipKeyringRemove, rootKeyringList,
+      rootKeyringRotate, rootKeyringRemove, operatorAPI, operatorDebug, operatorMetrics,
+    ],
+    [
+      deploymentList, deploymentStatus, deploymentFail, deploymentPause, deploymentResume, deploymentPromote,
+      deploymentUnblock,
+    ],
+    [namespaceList, namespaceStatus, namespaceInspect, namespaceApply, namespaceDelete],
+    [serverMembers, serverJoin, serverForceLeave],
+    [tlsCACreate, tlsCAInfo, tlsCertCreate, tlsCertInfo],
+    [
+      login, authMethodCreate, authMethodUpdate, authMethodList, authMethodInfo, authMethodDelete, bindingRuleCreate,
+      bindingRuleUpdate, bindingRuleList, bindingRuleInfo, bindingRuleDelete,
+    ],
+    [migrate],
+    imageCommands,
+    [setupCluster],
+    [monitor, format, status, openUI, version, completion],
+  ]
 }

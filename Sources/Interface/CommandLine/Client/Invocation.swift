@@ -86,7 +86,19 @@ struct Invocation: Sendable {
     try printedRaw(value: try JSON.decode(JSONValue.self, from: try bytes()))
   }
 
-  /// The same for what no agent was asked for.
+  /// The API's answer, for the command to print in its own way; nil when it has been printed as -json or -t ask.
+  func decode<Value: FieldValue>(_ type: Value.Type, _ bytes: [UInt8]) throws -> Value? {
+    try printedRaw(bytes) ? nil : try JSON.decode(type, from: bytes)
+  }
+
+  /// `decode` of the answer to a GET.
+  func fetch<Value: FieldValue>(
+    _ type: Value.Type, _ path: String, _ query: [String: String] = [:], namespace: String? = nil
+  ) throws -> Value? {
+    try decode(type, try client.raw(path, query, namespace: namespace))
+  }
+
+  /// `printedRaw` for what no agent was asked for.
   func printedRaw(value: @autoclosure () throws -> JSONValue) throws -> Bool {
     if let template = parsed.value("t") {
       if has("json") { throw UsageError("-json and -t exclude each other: the template says what is printed") }
@@ -110,5 +122,10 @@ struct CommandFailure: Error, CustomStringConvertible {
   init(_ description: String, status: Int32? = nil) {
     self.description = description
     self.status = status
+  }
+
+  /// Runs `body`, and puts `context` before what it throws.
+  static func wrapping<Value>(_ context: String, _ body: () throws -> Value) throws(CommandFailure) -> Value {
+    do { return try body() } catch { throw CommandFailure("\(context): \(error)") }
   }
 }

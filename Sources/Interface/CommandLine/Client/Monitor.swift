@@ -221,3 +221,13 @@ func deployedTable(_ deployment: Deployment) -> String {
   }
   return "Deployed\n" + Table.columns(header, rows)
 }
+
+/// Prints the id of an evaluation, or follows it.
+func follow(_ evaluation: Identifier, _ invocation: Invocation) throws -> Int32 {
+  if evaluation.isNone { return 0 }
+  if invocation.has("detach") {
+    invocation.terminal.print("Evaluation ID: \(invocation.shown(evaluation))")
+    return 0
+  }
+  return try Monitor(invocation).evaluation(evaluation)
+}

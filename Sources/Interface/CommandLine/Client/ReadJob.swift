@@ -26,10 +26,8 @@ func readJobDocument(_ path: String, _ invocation: Invocation) throws -> (
   var document: JobDocument
   if invocation.has("json") {
     submission.format = "json"
-    do throws(CodecError) {
-      document = JobDocument(job: try JobspecParser.parseJSON(bytes))
-    } catch {
-      throw CommandFailure("Error getting job struct: \(path) is no job as JSON: \(error)")
+    document = try CommandFailure.wrapping("Error getting job struct: \(path) is no job as JSON") {
+      JobDocument(job: try JobspecParser.parseJSON(bytes))
     }
   } else if SourceFile(name: path, bytes: bytes).looksLikeJSON {
     throw CommandFailure("Error getting job struct: \(path) is JSON, not HCL: add -json")

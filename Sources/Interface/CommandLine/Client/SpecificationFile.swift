@@ -14,11 +14,7 @@ enum SpecificationFile {
     let source = SourceFile(name: name, bytes: bytes)
     let isJSON = format.map { $0 == "json" } ?? (name.hasSuffix(".json") || source.looksLikeJSON)
     let json = isJSON ? bytes : try JSON.encode(object(bytes, name, schema))
-    do throws(CodecError) {
-      return try JSON.decode(type, from: json)
-    } catch {
-      throw CommandFailure("\(name) is not \(what): \(error)")
-    }
+    return try CommandFailure.wrapping("\(name) is not \(what)") { try JSON.decode(type, from: json) }
   }
 
   private static func object(_ bytes: [UInt8], _ name: String, _ schema: BlockSchema) throws -> JSONObject {

@@ -32,6 +32,11 @@ struct Flag: Sendable {
     Flag(name: name, kind: .value(placeholder: placeholder), help: help, completion: completion)
   }
 
+  /// Takes `true` or `false` as its value, so that leaving it out can mean a third thing.
+  static func truth(_ name: String, _ help: String) -> Flag {
+    value(name, "bool", help, completion: .oneOf(["true", "false"]))
+  }
+
   static func repeated(
     _ name: String, _ placeholder: String, _ help: String, completion: Completion = .nothing
   ) -> Flag {

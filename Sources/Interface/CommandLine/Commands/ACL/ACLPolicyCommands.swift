@@ -25,11 +25,7 @@ let aclPolicyApply = Command(
   var policy = ACLPolicy()
   (policy.name, policy.description) = (name, invocation.parsed.value("description") ?? "")
   let bytes: [UInt8] = try LocalFile.read(path)
-  do throws(TextFile.EncodingError) {
-    policy.rules = try TextFile.decode(bytes)
-  } catch {
-    throw CommandFailure("Error reading \(path): \(error)")
-  }
+  policy.rules = try CommandFailure.wrapping("Error reading \(path)") { try TextFile.decode(bytes) }
   var job = JobACL()
   (job.namespace, job.jobID, job.group, job.task) = (values[0], values[1], values[2], values[3])
   if !job.namespace.isEmpty { policy.jobACL = job }
@@ -50,8 +46,7 @@ let aclPolicyInfo = Command(
   path: ["acl", "policy", "info"], arguments: "<name>", summary: "Show a policy and its rules", flags: readFlags
 ) { invocation in
   let bytes: [UInt8] = try invocation.client.raw("/v1/acl/policy/\(try invocation.onlyArgument().pathEncoded)")
-  if try invocation.printedRaw(bytes) { return 0 }
-  let policy = try JSON.decode(ACLPolicy.self, from: bytes)
+  guard let policy = try invocation.decode(ACLPolicy.self, bytes) else { return 0 }
   let terminal: Terminal = invocation.terminal
   terminal.print(
     Table.keyValues([
@@ -68,10 +63,8 @@ let aclPolicyInfo = Command(
 }
 
 let aclPolicyList = Command(path: ["acl", "policy", "list"], summary: "List policies", flags: readFlags) { invocation in
-  try invocation.expectArguments(0...0)
-  let bytes: [UInt8] = try invocation.client.raw("/v1/acl/policies")
-  if try invocation.printedRaw(bytes) { return 0 }
-  let rows: [[String]] = try JSON.decode([ACLPolicyListStub].self, from: bytes).map { [$0.name, $0.description] }
+  guard let answer = try invocation.fetch([ACLPolicyListStub].self, "/v1/acl/policies") else { return 0 }
+  let rows: [[String]] = answer.map { [$0.name, $0.description] }
   invocation.terminal.print(rows.isEmpty ? "No policies found" : Table.columns(["Name", "Description"], rows))
   return 0
 }
@@ -79,10 +72,8 @@ let aclPolicyList = Command(path: ["acl", "policy", "list"], summary: "List poli
 let aclPolicySelf = Command(
   path: ["acl", "policy", "self"], summary: "List the policies of your token or workload identity", flags: readFlags
 ) { invocation in
-  try invocation.expectArguments(0...0)
-  let bytes: [UInt8] = try invocation.client.raw("/v1/acl/policy/self")
-  if try invocation.printedRaw(bytes) { return 0 }
-  let rows: [[String]] = try JSON.decode([ACLPolicyListStub].self, from: bytes).map {
+  guard let answer = try invocation.fetch([ACLPolicyListStub].self, "/v1/acl/policy/self") else { return 0 }
+  let rows: [[String]] = answer.map {
     [$0.name, $0.jobACL?.jobID ?? "", $0.jobACL?.group ?? "", $0.jobACL?.task ?? ""]
   }
   if !rows.isEmpty {

@@ -8,7 +8,6 @@ private let roleFlags: [Flag] =
   ] + readFlags
 
 let aclRoleCreate = Command(path: ["acl", "role", "create"], summary: "Create a role", flags: roleFlags) { invocation in
-  try invocation.expectArguments(0...0)
   return try write(ACLRole(), to: "/v1/acl/role", invocation)
 }
 
@@ -44,10 +43,8 @@ let aclRoleInfo = Command(
 }
 
 let aclRoleList = Command(path: ["acl", "role", "list"], summary: "List roles", flags: readFlags) { invocation in
-  try invocation.expectArguments(0...0)
-  let bytes: [UInt8] = try invocation.client.raw("/v1/acl/roles")
-  if try invocation.printedRaw(bytes) { return 0 }
-  let rows: [[String]] = try JSON.decode([ACLRole].self, from: bytes).map {
+  guard let answer = try invocation.fetch([ACLRole].self, "/v1/acl/roles") else { return 0 }
+  let rows: [[String]] = answer.map {
     [$0.id.description, $0.name, $0.description, policyNames(of: $0)]
   }
   invocation.terminal.print(

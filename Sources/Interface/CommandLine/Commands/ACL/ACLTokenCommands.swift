@@ -42,7 +42,6 @@ let aclTokenCreate = Command(
     .value("ttl", "duration", "Let the token expire after this time, such as 8h. By default it never does."),
   ]
 ) { invocation in
-  try invocation.expectArguments(0...0)
   var token = ACLToken()
   (token.type, token.global) = ("client", invocation.has("global"))
   token.expirationTTL = try invocation.parsed.duration("ttl") ?? .zero
@@ -75,7 +74,6 @@ let aclTokenInfo = Command(
 
 let aclTokenSelf = Command(path: ["acl", "token", "self"], summary: "Show the token in use", flags: readFlags) {
   invocation in
-  try invocation.expectArguments(0...0)
   let bytes: [UInt8] = try invocation.client.raw("/v1/acl/token/self")
   switch try JSON.decode(JSONValue.self, from: bytes)["AccessorID"]?.stringValue {
   case "anonymous": throw CommandFailure("No token is in use: set NOMAD_TOKEN or pass -token")
@@ -85,7 +83,6 @@ let aclTokenSelf = Command(path: ["acl", "token", "self"], summary: "Show the to
 }
 
 let aclTokenList = Command(path: ["acl", "token", "list"], summary: "List tokens", flags: readFlags) { invocation in
-  try invocation.expectArguments(0...0)
   let bytes: [UInt8] = try invocation.client.raw("/v1/acl/tokens")
   if try invocation.printedRaw(bytes) { return 0 }
   let now = Timestamp(nanoseconds: invocation.clock())

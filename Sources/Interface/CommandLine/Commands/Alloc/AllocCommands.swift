@@ -14,9 +14,8 @@ let allocStatus = Command(
 ) { invocation in
   let client = invocation.client
   guard !invocation.arguments.isEmpty else {
-    let bytes = try client.raw("/v1/allocations")
-    if try invocation.printedRaw(bytes) { return 0 }
-    invocation.terminal.print(allocationTable(try JSON.decode([AllocationListStub].self, from: bytes), invocation))
+    guard let answer = try invocation.fetch([AllocationListStub].self, "/v1/allocations") else { return 0 }
+    invocation.terminal.print(allocationTable(answer, invocation))
     return 0
   }
   let allocation = try client.allocation(prefix: try invocation.onlyArgument())

@@ -25,7 +25,6 @@ private let setupConsul = Command(
     .bool("y", "Do not ask for confirmation."),
   ], usesAgent: false
 ) { invocation in
-  try invocation.expectArguments(0...0)
   var configuration = try ConsulConfiguration { invocation.environment[$0] }
   // Consul fetches the keys before it answers.
   configuration.timeout = "30s"

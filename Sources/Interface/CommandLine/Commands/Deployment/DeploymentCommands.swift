@@ -14,8 +14,7 @@ func deploymentTable(_ deployments: [Deployment], _ invocation: Invocation) -> S
 
 private func listDeployments(_ invocation: Invocation) throws -> Int32 {
   let bytes = try invocation.client.raw("/v1/deployments", invocation.filter)
-  if try invocation.printedRaw(bytes) { return 0 }
-  let deployments = try JSON.decode([Deployment].self, from: bytes)
+  guard let deployments = try invocation.decode([Deployment].self, bytes) else { return 0 }
   invocation.terminal.print(deployments.isEmpty ? "No deployments found" : deploymentTable(deployments, invocation))
   return 0
 }
@@ -23,7 +22,6 @@ private func listDeployments(_ invocation: Invocation) throws -> Int32 {
 let deploymentList = Command(
   path: ["deployment", "list"], summary: "List deployments", flags: readFlags + [filterFlag, verboseFlag]
 ) { invocation in
-  try invocation.expectArguments(0...0)
   return try listDeployments(invocation)
 }
 
@@ -65,12 +63,7 @@ func show(_ deployment: Deployment, _ invocation: Invocation) throws -> Int32 {
 private func finish(_ response: DeploymentUpdateResponse, _ done: String, _ invocation: Invocation) throws -> Int32 {
   invocation.terminal.print(done)
   if let version = response.revertedJobVersion { invocation.terminal.print("The job goes back to version \(version)") }
-  guard let evaluation = response.evalID, !evaluation.isNone else { return 0 }
-  if invocation.has("detach") {
-    invocation.terminal.print("Evaluation ID: \(invocation.shown(evaluation))")
-    return 0
-  }
-  return try Monitor(invocation).evaluation(evaluation)
+  return try follow(response.evalID ?? .none, invocation)
 }
 
 let deploymentFail = Command(

@@ -68,8 +68,7 @@ let evalList = Command(
   if let job = invocation.parsed.value("job") { query["job"] = job }
   if let status = invocation.parsed.value("status") { query["status"] = status }
   let (bytes, nextPage) = try invocation.client.page("/v1/evaluations", query)
-  if try invocation.printedRaw(bytes) { return 0 }
-  let evaluations = try JSON.decode([Evaluation].self, from: bytes)
+  guard let evaluations = try invocation.decode([Evaluation].self, bytes) else { return 0 }
   if evaluations.isEmpty {
     invocation.terminal.print("No evals found")
     return 0

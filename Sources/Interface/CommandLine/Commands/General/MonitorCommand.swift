@@ -14,7 +14,6 @@ let monitor = Command(
     .bool("log-include-location", "Accepted for compatibility: every line names the module that wrote it."),
   ]
 ) { invocation in
-  try invocation.expectArguments(0...0)
   var query = ["plain": "true", "log_json": "\(invocation.has("json"))"]
   if let level = invocation.parsed.value("log-level") { query["log_level"] = level }
   if let server = invocation.parsed.value("server-id") { query["server_id"] = server }

@@ -8,10 +8,8 @@ private let imageList: Command = Command(
   path: ["image", "list"], summary: "List the images of a node",
   flags: readFlags + [nodeFlag, .bool("verbose", "Show full ids and the tasks that use each image.")]
 ) { invocation in
-  try invocation.expectArguments(0...0)
   let bytes = try invocation.client.raw("/v1/client/images", try nodeQuery(invocation))
-  if try invocation.printedRaw(bytes) { return 0 }
-  let images = try JSON.decode([ImageSummary].self, from: bytes)
+  guard let images = try invocation.decode([ImageSummary].self, bytes) else { return 0 }
   invocation.terminal.print(images.isEmpty ? "No images" : table(of: images, isVerbose: invocation.has("verbose")))
   return 0
 }
@@ -57,7 +55,6 @@ private let imagePull: Command = Command(
 private let imagePrune: Command = Command(
   path: ["image", "prune"], summary: "Remove the images of a node that no task uses", flags: [nodeFlag]
 ) { invocation in
-  try invocation.expectArguments(0...0)
   let removed: RemovedImages = try invocation.client.put(
     "/v1/client/images/prune", try nodeQuery(invocation), body: JSONObject())
   for image in removed.images {

@@ -38,7 +38,6 @@ private let intentionList: Command = Command(
   path: ["intention", "list"], summary: "List intentions in the order in which they are tried",
   flags: readFlags + [filterFlag]
 ) { invocation in
-  try invocation.expectArguments(0...0)
   let bytes = try invocation.client.raw(
     "/v1/intentions", invocation.parsed.value("filter").map { ["filter": $0] } ?? [:])
   if try invocation.printedRaw(bytes) { return 0 }

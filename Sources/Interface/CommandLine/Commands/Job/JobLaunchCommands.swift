@@ -1,16 +1,6 @@
 internal import Codec
 internal import Model
 
-/// Prints the evaluation of a launch, or follows it.
-private func follow(_ evaluation: Identifier, _ invocation: Invocation) throws -> Int32 {
-  if evaluation.isNone { return 0 }
-  if invocation.has("detach") {
-    invocation.terminal.print("Evaluation ID: \(invocation.shown(evaluation))")
-    return 0
-  }
-  return try Monitor(invocation).evaluation(evaluation)
-}
-
 let jobDispatch = Command(
   path: ["job", "dispatch"], arguments: "<parameterized job> [input file]",
   summary: "Dispatch a parameterized job",

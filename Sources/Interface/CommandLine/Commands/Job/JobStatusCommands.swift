@@ -243,8 +243,7 @@ let jobAllocs = Command(
   let bytes = try client.raw(
     "/v1/job/\(identity.id.pathEncoded)/allocations", invocation.has("all") ? ["all": "true"] : [:],
     namespace: identity.namespace)
-  if try invocation.printedRaw(bytes) { return 0 }
-  let allocations = try JSON.decode([AllocationListStub].self, from: bytes)
+  guard let allocations = try invocation.decode([AllocationListStub].self, bytes) else { return 0 }
   invocation.terminal.print(allocations.isEmpty ? "No allocations placed" : allocationTable(allocations, invocation))
   return 0
 }

@@ -60,12 +60,7 @@ let jobRevert = Command(
   request.enforcePriorVersion = try invocation.parsed.integer("check-version").map { UInt64(clamping: $0) }
   let response: JobRegisterResponse = try invocation.client.put(
     "/v1/job/\(identity.id.pathEncoded)/revert", body: request, namespace: identity.namespace)
-  if response.evalID.isNone { return 0 }
-  if invocation.has("detach") {
-    invocation.terminal.print("Evaluation ID: \(invocation.shown(response.evalID))")
-    return 0
-  }
-  return try Monitor(invocation).evaluation(response.evalID)
+  return try follow(response.evalID, invocation)
 }
 
 let jobHistory = Command(

@@ -8,8 +8,7 @@ let jobWhy = Command(
   let client = invocation.client
   let identity = try client.jobIdentity(prefix: try invocation.onlyArgument())
   let bytes = try client.raw("/v1/job/\(identity.id.pathEncoded)/why", namespace: identity.namespace)
-  if try invocation.printedRaw(bytes) { return 0 }
-  let response = try JSON.decode(JobWhyResponse.self, from: bytes)
+  guard let response = try invocation.decode(JobWhyResponse.self, bytes) else { return 0 }
   let terminal = invocation.terminal
   if response.groups.isEmpty { terminal.print("All groups of job \"\(response.jobID)\" are placed") }
   for group in response.groups {

@@ -16,7 +16,6 @@ let authMethodCreate = Command(
   details: "Every flag but -token-name-format and -default is required.",
   flags: [.value("name", "name", "The method's name: letters, digits and hyphens.")] + methodFlags
 ) { invocation in
-  try invocation.expectArguments(0...0)
   for flag in ["name", "type", "max-token-ttl", "token-locality", "config"] where invocation.parsed.value(flag) == nil {
     throw UsageError("-\(flag) is required")
   }
@@ -42,10 +41,8 @@ let authMethodUpdate = Command(
 
 let authMethodList = Command(path: ["acl", "auth-method", "list"], summary: "List auth methods", flags: readFlags) {
   invocation in
-  try invocation.expectArguments(0...0)
-  let bytes: [UInt8] = try invocation.client.raw("/v1/acl/auth-methods")
-  if try invocation.printedRaw(bytes) { return 0 }
-  let rows: [[String]] = try JSON.decode([AuthMethodListStub].self, from: bytes).map {
+  guard let answer = try invocation.fetch([AuthMethodListStub].self, "/v1/acl/auth-methods") else { return 0 }
+  let rows: [[String]] = answer.map {
     [$0.name, $0.type, "\($0.isDefault)"]
   }
   invocation.terminal.print(
@@ -86,11 +83,8 @@ private func readConfig(_ given: String) throws -> AuthMethodConfig {
   let bytes: [UInt8] = try path.map { try LocalFile.read($0, limit: 1 << 20) } ?? Array(given.utf8)
   let source: String = path == "-" ? "standard input" : path ?? "-config (write @<file> for a file)"
   var unknown: [String]? = []
-  let config: AuthMethodConfig
-  do {
-    config = try JSON.decode(AuthMethodConfig.self, from: Array(try TextFile.decode(bytes).utf8), unknownKeys: &unknown)
-  } catch {
-    throw CommandFailure("Error reading \(source): \(error)")
+  let config: AuthMethodConfig = try CommandFailure.wrapping("Error reading \(source)") {
+    try JSON.decode(AuthMethodConfig.self, from: Array(try TextFile.decode(bytes).utf8), unknownKeys: &unknown)
   }
   if let key = unknown?.first {
     throw CommandFailure("Error reading \(source): an auth method has no setting \"\(key)\"")

@@ -14,7 +14,6 @@ let bindingRuleCreate = Command(
   path: ["acl", "binding-rule", "create"], summary: "Create a binding rule",
   details: "-auth-method and -bind-type are required, and -bind-name for a role or policy.", flags: ruleFlags
 ) { invocation in
-  try invocation.expectArguments(0...0)
   for flag in ["auth-method", "bind-type"] where invocation.parsed.value(flag) == nil {
     throw UsageError("-\(flag) is required")
   }
@@ -37,10 +36,8 @@ let bindingRuleUpdate = Command(
 
 let bindingRuleList = Command(path: ["acl", "binding-rule", "list"], summary: "List binding rules", flags: readFlags) {
   invocation in
-  try invocation.expectArguments(0...0)
-  let bytes: [UInt8] = try invocation.client.raw("/v1/acl/binding-rules")
-  if try invocation.printedRaw(bytes) { return 0 }
-  let rows: [[String]] = try JSON.decode([BindingRuleListStub].self, from: bytes).map {
+  guard let answer = try invocation.fetch([BindingRuleListStub].self, "/v1/acl/binding-rules") else { return 0 }
+  let rows: [[String]] = answer.map {
     ["\($0.id)", $0.description, $0.authMethod]
   }
   invocation.terminal.print(

@@ -20,7 +20,6 @@ let login = Command(
     .bool("no-browser", "Only print the provider's URL."),
   ] + readFlags
 ) { invocation in
-  try invocation.expectArguments(0...0)
   // The token that is being replaced has usually expired.
   var settings: ConnectionSettings = invocation.settings
   settings.token = nil

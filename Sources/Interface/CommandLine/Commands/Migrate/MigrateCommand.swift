@@ -30,7 +30,6 @@ let migrate = Command(
     .bool("json", "Print the results as JSON."),
   ]
 ) { invocation in
-  try invocation.expectArguments(0...0)
   let (source, target) = (try sourceClient(invocation), invocation.client)
   // NOMAD_ADDR often still names the old cluster.
   let health = try target.exchange(.get, "/v1/agent/health", [:], headers: [], body: nil)

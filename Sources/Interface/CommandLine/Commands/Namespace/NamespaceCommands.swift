@@ -4,9 +4,7 @@ internal import Model
 let namespaceList = Command(
   path: ["namespace", "list"], summary: "List namespaces", flags: readFlags
 ) { invocation in
-  let bytes = try invocation.client.raw("/v1/namespaces")
-  if try invocation.printedRaw(bytes) { return 0 }
-  let found = try JSON.decode([Namespace].self, from: bytes)
+  guard let found = try invocation.fetch([Namespace].self, "/v1/namespaces") else { return 0 }
   invocation.terminal.print(Table.columns(["Name", "Description"], found.map { [$0.name, $0.description] }))
   return 0
 }
@@ -16,8 +14,7 @@ let namespaceStatus = Command(
   completes: .namespaces
 ) { invocation in
   let bytes = try invocation.client.raw("/v1/namespace/\(try invocation.onlyArgument().pathEncoded)")
-  if try invocation.printedRaw(bytes) { return 0 }
-  let found = try JSON.decode(Namespace.self, from: bytes)
+  guard let found = try invocation.decode(Namespace.self, bytes) else { return 0 }
   invocation.terminal.print(
     Table.keyValues(
       [("Name", found.name), ("Description", found.description)]

@@ -29,8 +29,7 @@ private func listNodes(_ invocation: Invocation) throws -> Int32 {
   var query = try invocation.page
   if invocation.has("os") { query["os"] = "true" }
   let (bytes, nextPage) = try client.page("/v1/nodes", query)
-  if try invocation.printedRaw(bytes) { return 0 }
-  let nodes = try JSON.decode([NodeListStub].self, from: bytes)
+  guard let nodes = try invocation.decode([NodeListStub].self, bytes) else { return 0 }
   if nodes.isEmpty {
     invocation.terminal.print("No nodes registered")
     return 0

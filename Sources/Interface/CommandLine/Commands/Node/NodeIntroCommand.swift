@@ -14,7 +14,6 @@ let nodeIntroCreate = Command(
     .value("ttl", "duration", "The token's lifetime. Default: the servers' default_identity_ttl."),
   ] + readFlags
 ) { invocation in
-  try invocation.expectArguments(0...0)
   var request = IntroductionTokenRequest()
   request.nodeName = invocation.parsed.value("node-name") ?? ""
   request.nodePool = invocation.parsed.value("node-pool") ?? ""

@@ -11,10 +11,8 @@ func nodeQuery(_ invocation: Invocation) throws -> [String: String] {
 let nodeMetaRead = Command(
   path: ["node", "meta", "read"], summary: "Show the metadata of a node", flags: readFlags + [nodeFlag]
 ) { invocation in
-  try invocation.expectArguments(0...0)
   let bytes = try invocation.client.raw("/v1/client/metadata", try nodeQuery(invocation))
-  if try invocation.printedRaw(bytes) { return 0 }
-  let metadata = try JSON.decode(NodeMetadata.self, from: bytes)
+  guard let metadata = try invocation.decode(NodeMetadata.self, bytes) else { return 0 }
   func section(_ title: String, _ pairs: [(key: String, value: String)]) {
     invocation.terminal.print(invocation.terminal.bold(title))
     invocation.terminal.print(pairs.isEmpty ? "<none>" : Table.keyValues(pairs.sorted { $0.key < $1.key }))

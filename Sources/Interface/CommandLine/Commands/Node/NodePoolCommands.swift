@@ -5,8 +5,7 @@ let nodePoolList = Command(
   path: ["node", "pool", "list"], summary: "List node pools", flags: readFlags + [filterFlag] + pageFlags
 ) { invocation in
   let (bytes, nextPage) = try invocation.client.page("/v1/node/pools", try invocation.page)
-  if try invocation.printedRaw(bytes) { return 0 }
-  let pools = try JSON.decode([NodePool].self, from: bytes)
+  guard let pools = try invocation.decode([NodePool].self, bytes) else { return 0 }
   invocation.terminal.print(Table.columns(["Name", "Description"], pools.map { [$0.name, $0.description] }))
   invocation.printNextPage(nextPage)
   return 0
@@ -17,8 +16,7 @@ let nodePoolInfo = Command(
   completes: .nodePools
 ) { invocation in
   let bytes = try invocation.client.raw("/v1/node/pool/\(try invocation.onlyArgument().pathEncoded)")
-  if try invocation.printedRaw(bytes) { return 0 }
-  let pool = try JSON.decode(NodePool.self, from: bytes)
+  guard let pool = try invocation.decode(NodePool.self, bytes) else { return 0 }
   let meta = pool.meta.sorted { $0.key < $1.key }.map { (key: "Meta \($0.key)", value: $0.value) }
   let scheduler = pool.schedulerConfiguration
   let algorithm = scheduler?.schedulerAlgorithm ?? ""
@@ -37,8 +35,7 @@ let nodePoolNodes = Command(
 ) { invocation in
   let (bytes, nextPage) = try invocation.client.page(
     "/v1/node/pool/\(try invocation.onlyArgument().pathEncoded)/nodes", try invocation.page)
-  if try invocation.printedRaw(bytes) { return 0 }
-  let nodes = try JSON.decode([NodeListStub].self, from: bytes)
+  guard let nodes = try invocation.decode([NodeListStub].self, bytes) else { return 0 }
   invocation.terminal.print(nodes.isEmpty ? "No nodes" : try nodeTable(nodes, invocation))
   invocation.printNextPage(nextPage)
   return 0
@@ -50,8 +47,7 @@ let nodePoolJobs = Command(
 ) { invocation in
   let (bytes, nextPage) = try invocation.client.page(
     "/v1/node/pool/\(try invocation.onlyArgument().pathEncoded)/jobs", try invocation.page)
-  if try invocation.printedRaw(bytes) { return 0 }
-  let jobs = try JSON.decode([JobListStub].self, from: bytes)
+  guard let jobs = try invocation.decode([JobListStub].self, bytes) else { return 0 }
   invocation.terminal.print(
     jobs.isEmpty ? "No jobs" : jobTable(jobs, showsNamespace: invocation.settings.namespace == "*"))
   invocation.printNextPage(nextPage)

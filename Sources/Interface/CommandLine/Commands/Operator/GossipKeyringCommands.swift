@@ -8,7 +8,6 @@ let gossipKeyringGenerate = Command(
   details: "Use it for server.encrypt or with operator gossip keyring install.",
   usesAgent: false
 ) { invocation in
-  try invocation.expectArguments(0...0)
   invocation.terminal.print(Blob(try Randomness.bytes(32)).base64)
   return 0
 }
@@ -17,10 +16,7 @@ let gossipKeyringList = Command(
   path: ["operator", "gossip", "keyring", "list"], summary: "List the gossip encryption keys",
   details: "Shows how many servers have each key, and which key is the primary.", flags: readFlags
 ) { invocation in
-  try invocation.expectArguments(0...0)
-  let bytes = try invocation.client.raw("/v1/agent/keyring/list")
-  if try invocation.printedRaw(bytes) { return 0 }
-  let answer = try JSON.decode(KeyringResponse.self, from: bytes)
+  guard let answer = try invocation.fetch(KeyringResponse.self, "/v1/agent/keyring/list") else { return 0 }
   invocation.terminal.print("==> Gathering installed encryption keys...")
   let rows = answer.keys.sorted { $0.key < $1.key }.map { key, count in
     [key, "\(count)/\(answer.numNodes)", "\(answer.primaryKeys[key] ?? 0)/\(answer.numNodes)"]

@@ -56,7 +56,6 @@ let operatorMetrics = Command(
     .bool("pretty", "Indent the JSON."),
   ]
 ) { invocation in
-  try invocation.expectArguments(0...0)
   var query: [String: String] = [:]
   if let format = invocation.parsed.value("format") { query["format"] = format }
   if invocation.has("pretty") { query["pretty"] = "true" }

@@ -4,10 +4,8 @@ internal import Model
 let agentInfo = Command(
   path: ["agent-info"], summary: "Show statistics of the addressed agent", flags: readFlags
 ) { invocation in
-  try invocation.expectArguments(0...0)
-  let bytes = try invocation.client.raw("/v1/agent/self")
-  if try invocation.printedRaw(bytes) { return 0 }
-  for (part, figures) in try JSON.decode(AgentSelf.self, from: bytes).stats.sorted(by: { $0.key < $1.key }) {
+  guard let answer = try invocation.fetch(AgentSelf.self, "/v1/agent/self") else { return 0 }
+  for (part, figures) in answer.stats.sorted(by: { $0.key < $1.key }) {
     invocation.terminal.print(invocation.terminal.bold(part))
     for (name, value) in figures.sorted(by: { $0.key < $1.key }) { invocation.terminal.print("  \(name) = \(value)") }
   }
@@ -17,7 +15,6 @@ let agentInfo = Command(
 let systemGC = Command(
   path: ["system", "gc"], summary: "Run garbage collection on the servers now"
 ) { invocation in
-  try invocation.expectArguments(0...0)
   try invocation.client.send("/v1/system/gc", body: JSONObject())
   return 0
 }
@@ -26,7 +23,6 @@ let systemReconcileSummaries = Command(
   path: ["system", "reconcile", "summaries"], summary: "Reconcile job summaries",
   details: "Accepted for compatibility: summaries are always kept up to date."
 ) { invocation in
-  try invocation.expectArguments(0...0)
   try invocation.client.send("/v1/system/reconcile/summaries", body: JSONObject())
   return 0
 }
@@ -36,10 +32,7 @@ private let schedulerPath = "/v1/operator/scheduler/configuration"
 let operatorSchedulerGetConfig = Command(
   path: ["operator", "scheduler", "get-config"], summary: "Show the scheduler configuration", flags: readFlags
 ) { invocation in
-  try invocation.expectArguments(0...0)
-  let bytes = try invocation.client.raw(schedulerPath)
-  if try invocation.printedRaw(bytes) { return 0 }
-  let response = try JSON.decode(SchedulerConfigurationResponse.self, from: bytes)
+  guard let response = try invocation.fetch(SchedulerConfigurationResponse.self, schedulerPath) else { return 0 }
   let configuration = response.schedulerConfig ?? SchedulerConfiguration()
   let preemption = configuration.preemptionConfig
   invocation.terminal.print(
@@ -65,29 +58,15 @@ let operatorSchedulerSetConfig = Command(
     .value(
       "scheduler-algorithm", "name", "The placement algorithm: binpack or spread.",
       completion: .oneOf(["binpack", "spread"])),
-    .value(
-      "memory-oversubscription", "bool", "Whether tasks may use memory up to their memory_max.",
-      completion: .oneOf(["true", "false"])),
-    .value(
-      "reject-job-registration", "bool", "Whether job registration is rejected.", completion: .oneOf(["true", "false"])),
-    .value(
-      "pause-eval-broker", "bool", "Whether processing of evaluations is paused.",
-      completion: .oneOf(["true", "false"])),
-    .value(
-      "preempt-system-scheduler", "bool", "Whether system jobs may preempt other allocations.",
-      completion: .oneOf(["true", "false"])),
-    .value(
-      "preempt-service-scheduler", "bool", "Whether service jobs may preempt other allocations.",
-      completion: .oneOf(["true", "false"])),
-    .value(
-      "preempt-batch-scheduler", "bool", "Whether batch jobs may preempt other allocations.",
-      completion: .oneOf(["true", "false"])),
-    .value(
-      "preempt-sysbatch-scheduler", "bool", "Whether sysbatch jobs may preempt other allocations.",
-      completion: .oneOf(["true", "false"])),
+    .truth("memory-oversubscription", "Whether tasks may use memory up to their memory_max."),
+    .truth("reject-job-registration", "Whether job registration is rejected."),
+    .truth("pause-eval-broker", "Whether processing of evaluations is paused."),
+    .truth("preempt-system-scheduler", "Whether system jobs may preempt other allocations."),
+    .truth("preempt-service-scheduler", "Whether service jobs may preempt other allocations."),
+    .truth("preempt-batch-scheduler", "Whether batch jobs may preempt other allocations."),
+    .truth("preempt-sysbatch-scheduler", "Whether sysbatch jobs may preempt other allocations."),
   ]
 ) { invocation in
-  try invocation.expectArguments(0...0)
   let response: SchedulerConfigurationResponse = try invocation.client.get(schedulerPath)
   var configuration = response.schedulerConfig ?? SchedulerConfiguration()
   func set(_ flag: String, _ value: inout Bool) throws(UsageError) {

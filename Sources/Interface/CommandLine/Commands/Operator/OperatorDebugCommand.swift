@@ -32,7 +32,6 @@ let operatorDebug = Command(
     .value("pprof-interval", "time", "Accepted for compatibility: Serai has no pprof profiles."),
   ]
 ) { invocation in
-  try invocation.expectArguments(0...0)
   if let topics = invocation.parsed.value("event-topic"), topics != "none" {
     throw UsageError(
       "-event-topic is not possible: events hold whole jobs, with all that is in them. See them with `serai operator api "

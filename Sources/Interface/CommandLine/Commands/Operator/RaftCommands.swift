@@ -20,7 +20,6 @@ let operatorRaftListPeers = Command(
   path: ["operator", "raft", "list-peers"], summary: "List the Raft peers",
   flags: readFlags + [.bool("stale", "Allow stale reads, which also work without a leader.")]
 ) { invocation in
-  try invocation.expectArguments(0...0)
   let bytes = try invocation.client.raw(
     "/v1/operator/raft/configuration", invocation.has("stale") ? ["stale": ""] : [:])
   if try invocation.printedRaw(bytes) { return 0 }
@@ -125,10 +124,7 @@ let operatorAutopilotGetConfig = Command(
   path: ["operator", "autopilot", "get-config"], summary: "Show the autopilot configuration",
   flags: readFlags
 ) { invocation in
-  try invocation.expectArguments(0...0)
-  let bytes = try invocation.client.raw(autopilotPath)
-  if try invocation.printedRaw(bytes) { return 0 }
-  let configuration = try JSON.decode(AutopilotConfiguration.self, from: bytes)
+  guard let configuration = try invocation.fetch(AutopilotConfiguration.self, autopilotPath) else { return 0 }
   invocation.terminal.print(
     Table.keyValues([
       ("CleanupDeadServers", "\(configuration.cleanupDeadServers)"),
@@ -144,9 +140,7 @@ let operatorAutopilotSetConfig = Command(
   path: ["operator", "autopilot", "set-config"], summary: "Update the autopilot configuration",
   details: "Settings that no flag gives are left unchanged.",
   flags: [
-    .value(
-      "cleanup-dead-servers", "bool", "Whether a failed server is removed once another has replaced it.",
-      completion: .oneOf(["true", "false"])),
+    .truth("cleanup-dead-servers", "Whether a failed server is removed once another has replaced it."),
     .value(
       "last-contact-threshold", "duration", "The longest time without contact after which a server is still healthy."),
     .value("max-trailing-logs", "count", "The most log entries that a healthy server may lag behind."),
@@ -154,7 +148,6 @@ let operatorAutopilotSetConfig = Command(
     .value("server-stabilization-time", "duration", "How long a new server must be healthy before it becomes a voter."),
   ]
 ) { invocation in
-  try invocation.expectArguments(0...0)
   var configuration: AutopilotConfiguration = try invocation.client.get(autopilotPath)
   if let text = invocation.parsed.value("cleanup-dead-servers") {
     guard let given = ["true": true, "false": false][text] else {
@@ -182,7 +175,6 @@ let operatorAutopilotHealth = Command(
   path: ["operator", "autopilot", "health"], summary: "Show the health of the servers",
   details: "The exit status is 2 if any server is unhealthy.", flags: readFlags
 ) { invocation in
-  try invocation.expectArguments(0...0)
   let bytes = try invocation.client.raw("/v1/operator/autopilot/health", also: .tooManyRequests)
   let health = try JSON.decode(OperatorHealth.self, from: bytes)
   let status: Int32 = health.healthy ? 0 : 2

@@ -5,10 +5,8 @@ let rootKeyringList = Command(
   path: ["operator", "root", "keyring", "list"], summary: "List the keys that encrypt variables",
   details: "Shows only metadata. Key material never leaves the servers.", flags: readFlags + [verboseFlag]
 ) { invocation in
-  try invocation.expectArguments(0...0)
-  let bytes = try invocation.client.raw("/v1/operator/keyring/keys")
-  if try invocation.printedRaw(bytes) { return 0 }
-  invocation.terminal.print(table(try JSON.decode([RootKey].self, from: bytes), invocation))
+  guard let answer = try invocation.fetch([RootKey].self, "/v1/operator/keyring/keys") else { return 0 }
+  invocation.terminal.print(table(answer, invocation))
   return 0
 }
 
@@ -23,7 +21,6 @@ let rootKeyringRotate = Command(
     .bool("now", "Accepted for compatibility: a new key is always used immediately."), verboseFlag,
   ]
 ) { invocation in
-  try invocation.expectArguments(0...0)
   let answer: RootKeyRotation = try invocation.client.put(
     "/v1/operator/keyring/rotate", repeating: invocation.has("full") ? [("full", "true")] : [])
   invocation.terminal.print(table([answer.key], invocation))

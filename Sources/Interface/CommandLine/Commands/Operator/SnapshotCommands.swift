@@ -89,13 +89,7 @@ let operatorSnapshotRestore = Command(
     """, flags: [SnapshotPassphrase.flag]
 ) { invocation in
   let path = try invocation.onlyArgument()
-  let bytes: [UInt8]
-  let hasKeyRing: Bool
-  do {
-    (bytes, hasKeyRing) = try SnapshotTool.restorable(path, limit: 2 << 30)
-  } catch {
-    throw CommandFailure("\(error)")
-  }
+  let (bytes, hasKeyRing) = try SnapshotTool.restorable(path, limit: 2 << 30)
   // One from the environment may be meant for other snapshots.
   let isWanted: Bool = hasKeyRing || invocation.parsed.value(SnapshotPassphrase.flag.name) != nil
   let passphrase: SnapshotPassphrase? = isWanted ? try SnapshotPassphrase(invocation) : nil
@@ -122,11 +116,7 @@ let operatorSnapshotRedact = Command(
     """, completes: .files, usesAgent: false
 ) { invocation in
   let path = try invocation.onlyArgument()
-  do {
-    try SnapshotTool.redact(path)
-  } catch {
-    throw CommandFailure("\(error)")
-  }
+  try SnapshotTool.redact(path)
   invocation.terminal.print("Snapshot redacted")
   return 0
 }
@@ -136,12 +126,7 @@ let operatorSnapshotInspect = Command(
   flags: readFlags
 ) { invocation in
   let path = try invocation.onlyArgument()
-  let inspection: SnapshotTool.Inspection
-  do {
-    inspection = try SnapshotTool.inspect(path)
-  } catch {
-    throw CommandFailure("\(error)")
-  }
+  let inspection = try SnapshotTool.inspect(path)
   var counts = JSONObject()
   for (kind, count) in inspection.counts { counts[kind] = .int(Int64(count)) }
   let value: JSONValue = [
@@ -167,11 +152,7 @@ let operatorSnapshotState = Command(
   path: ["operator", "snapshot", "state"], arguments: "<file>", summary: "Print the records in a snapshot file as JSON"
 ) { invocation in
   let path = try invocation.onlyArgument()
-  do {
-    invocation.terminal.print(JSON.text(try SnapshotTool.state(path), pretty: true))
-  } catch {
-    throw CommandFailure("\(error)")
-  }
+  invocation.terminal.print(JSON.text(try SnapshotTool.state(path), pretty: true))
   return 0
 }
 
@@ -185,7 +166,6 @@ let operatorSnapshotAgent = Command(
     SnapshotPassphrase.flag,
   ]
 ) { invocation in
-  try invocation.expectArguments(0...0)
   let text = invocation.parsed.value("interval") ?? "1h"
   guard let interval = Nanoseconds(parsing: text), interval >= .seconds(1) else {
     throw UsageError("-interval is a duration of at least 1s, not \"\(text)\"")
@@ -193,10 +173,8 @@ let operatorSnapshotAgent = Command(
   let retain = try invocation.parsed.integer("retain").map { Int(clamping: $0) } ?? 24
   guard retain >= 1 else { throw UsageError("-retain is at least 1") }
   let folder = invocation.parsed.value("local-path") ?? "."
-  do throws(SystemError) {
-    _ = try FileDescriptor.open(folder, [.directory])
-  } catch {
-    throw CommandFailure("snapshots can't be kept in \(folder): \(error)")
+  _ = try CommandFailure.wrapping("snapshots can't be kept in \(folder)") {
+    try FileDescriptor.open(folder, [.directory])
   }
   let passphrase: SnapshotPassphrase? = try SnapshotPassphrase(invocation)
   while true {
@@ -231,16 +209,10 @@ let operatorRaftRecover = Command(
     .bool("accept-data-loss", "Proceed even though entries that only the lost servers had will be lost."),
   ]
 ) { invocation in
-  try invocation.expectArguments(0...0)
   guard let folder = invocation.parsed.value("data-dir") else {
     throw UsageError("name the server's data with -data-dir")
   }
-  let outage: OutageRecovery
-  do {
-    outage = try waiting { () throws(ServerError) in try await OutageRecovery(dataDirectory: folder) }
-  } catch {
-    throw CommandFailure("\(error)")
-  }
+  let outage = try waiting { () throws(ServerError) in try await OutageRecovery(dataDirectory: folder) }
   let terminal = invocation.terminal
   terminal.print(
     Table.keyValues([
@@ -287,12 +259,7 @@ let operatorRaftRecover = Command(
       "name every server that is left with -survivor, the same ones on each of them, or each would make a cluster of its "
         + "own. If only this one is left: -survivor \(outage.id)")
   }
-  let path: String
-  do {
-    path = try outage.write(survivors)
-  } catch {
-    throw CommandFailure("\(error)")
-  }
+  let path = try outage.write(survivors)
   terminal.print(
     "Wrote \(path).\nStart this server's agent now: it and the other survivors are the cluster from then on.")
   return 0

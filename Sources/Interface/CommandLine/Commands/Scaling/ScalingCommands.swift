@@ -35,12 +35,7 @@ let jobScale = Command(
     request.jobModifyIndex = UInt64(clamping: index)
   }
   let response: JobRegisterResponse = try client.put(path + "/scale", body: request, namespace: identity.namespace)
-  if response.evalID.isNone { return 0 }
-  if invocation.has("detach") {
-    invocation.terminal.print("Evaluation ID: \(invocation.shown(response.evalID))")
-    return 0
-  }
-  return try Monitor(invocation).evaluation(response.evalID)
+  return try follow(response.evalID, invocation)
 }
 
 let jobScalingEvents = Command(
@@ -50,8 +45,7 @@ let jobScalingEvents = Command(
   let client = invocation.client
   let identity = try client.jobIdentity(prefix: try invocation.onlyArgument())
   let bytes = try client.raw("/v1/job/\(identity.id.pathEncoded)/scale", namespace: identity.namespace)
-  if try invocation.printedRaw(bytes) { return 0 }
-  let status = try JSON.decode(JobScaleStatus.self, from: bytes)
+  guard let status = try invocation.decode(JobScaleStatus.self, bytes) else { return 0 }
   let events = status.taskGroups.flatMap { name, group in group.events.map { (name, $0) } }
     .sorted { ($1.1.time, $0.0) < ($0.1.time, $1.0) }
   if events.isEmpty {
@@ -78,12 +72,10 @@ let scalingPolicyList = Command(
     .value("type", "type", "Show only policies of this type."), verboseFlag,
   ]
 ) { invocation in
-  try invocation.expectArguments(0...0)
   var query: [String: String] = [:]
   for name in ["job", "type"] { if let value = invocation.parsed.value(name) { query[name] = value } }
   let bytes = try invocation.client.raw("/v1/scaling/policies", query)
-  if try invocation.printedRaw(bytes) { return 0 }
-  let policies = try JSON.decode([ScalingPolicyListStub].self, from: bytes)
+  guard let policies = try invocation.decode([ScalingPolicyListStub].self, bytes) else { return 0 }
   if policies.isEmpty {
     invocation.terminal.print("No policies found")
     return 0
@@ -111,9 +103,7 @@ let scalingPolicyInfo = Command(
     let list = found.map { "  \($0.id)  \(targetText($0.target))" }.joined(separator: "\n")
     throw CommandFailure("Prefix matched multiple scaling policies:\n\(list)")
   }
-  let bytes = try client.raw("/v1/scaling/policy/\(only.id)")
-  if try invocation.printedRaw(bytes) { return 0 }
-  let policy = try JSON.decode(ScalingPolicy.self, from: bytes)
+  guard let policy = try invocation.fetch(ScalingPolicy.self, "/v1/scaling/policy/\(only.id)") else { return 0 }
   var text = Table.keyValues([
     ("ID", invocation.has("verbose") ? policy.id : String(policy.id.prefix(8))),
     ("Enabled", "\(policy.enabled ?? true)"), ("Type", policy.type), ("Target", targetText(policy.target)),

@@ -4,10 +4,7 @@ internal import Model
 
 let serviceList = Command(path: ["service", "list"], summary: "List registered services", flags: readFlags) {
   invocation in
-  try invocation.expectArguments(0...0)
-  let bytes = try invocation.client.raw("/v1/services")
-  if try invocation.printedRaw(bytes) { return 0 }
-  let lists = try JSON.decode([ServiceRegistrationListStub].self, from: bytes)
+  guard let lists = try invocation.fetch([ServiceRegistrationListStub].self, "/v1/services") else { return 0 }
   let catalog = invocation.catalogServicesText
   guard lists.contains(where: { !$0.services.isEmpty }) else {
     invocation.terminal.print(catalog ?? "No services found")

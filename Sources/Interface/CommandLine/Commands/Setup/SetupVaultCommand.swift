@@ -23,7 +23,6 @@ let vaultCommands: [Command] = [
       .bool("y", "Do not ask for confirmation."),
     ], usesAgent: false
   ) { invocation in
-    try invocation.expectArguments(0...0)
     let setup = try VaultSetup(invocation)
     return try invocation.has("destroy") ? setup.destroy() : setup.create()
   }

@@ -25,7 +25,6 @@ let tlsCACreate = Command(
     .repeated("additional-domain", "name", "With -name-constraint: also allow this domain. May be repeated."),
   ], usesAgent: false
 ) { invocation in
-  try invocation.expectArguments(0...0)
   let domain = invocation.parsed.value("domain") ?? "nomad"
   let (certificatePath, keyPath) = ("\(domain)-agent-ca.pem", "\(domain)-agent-ca-key.pem")
   try refuseExisting([certificatePath, keyPath])
@@ -72,7 +71,6 @@ let tlsCertCreate = Command(
     .value("days", "count", "The validity period in days. Default: 365."),
   ], usesAgent: false
 ) { invocation in
-  try invocation.expectArguments(0...0)
   let kinds = ["server", "client", "cli"].filter { invocation.has($0) }
   guard let kind = kinds.first, kinds.count == 1 else {
     throw UsageError("tls cert create needs one of -server, -client and -cli")

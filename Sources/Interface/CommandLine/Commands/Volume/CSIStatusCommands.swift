@@ -93,8 +93,7 @@ let pluginStatus = Command(
   guard type == "csi" else { throw UsageError("-type is csi, not \"\(type)\"") }
   guard let prefix = invocation.arguments.first else {
     let bytes: [UInt8] = try invocation.client.raw("/v1/plugins", ["type": type])
-    if try invocation.printedRaw(bytes) { return 0 }
-    let plugins: [CSIPlugin] = try JSON.decode([CSIPlugin].self, from: bytes)
+    guard let plugins = try invocation.decode([CSIPlugin].self, bytes) else { return 0 }
     invocation.terminal.print(invocation.terminal.bold("Container Storage Interface"))
     invocation.terminal.print(plugins.isEmpty ? "No CSI plugins" : csiPluginTable(plugins))
     return 0

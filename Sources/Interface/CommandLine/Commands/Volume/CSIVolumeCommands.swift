@@ -82,13 +82,11 @@ let volumeSnapshotList = Command(
   path: ["volume", "snapshot", "list"], summary: "List the snapshots of a CSI plugin's storage provider",
   flags: readFlags + [.value("plugin", "id", "The plugin to ask. Required."), csiSecretFlag, verboseFlag] + pageFlags
 ) { invocation in
-  try invocation.expectArguments(0...0)
   guard let prefix = invocation.parsed.value("plugin") else { throw UsageError("-plugin is required") }
   var query: [String: String] = try invocation.page
   query["plugin_id"] = try invocation.client.csiPlugin(prefix: prefix)
   let bytes: [UInt8] = try invocation.withSecrets(.get, "/v1/volumes/snapshot", query)
-  if try invocation.printedRaw(bytes) { return 0 }
-  let page: CSISnapshots = try JSON.decode(CSISnapshots.self, from: bytes)
+  guard let page = try invocation.decode(CSISnapshots.self, bytes) else { return 0 }
   invocation.terminal.print(page.snapshots.isEmpty ? "No snapshots" : snapshotTable(page.snapshots))
   invocation.printNextPage(page.nextToken.isEmpty ? nil : page.nextToken)
   return 0

@@ -81,10 +81,8 @@ enum HostVolumeSpecification {
       }
       object[key] = .int(size)
     }
-    do throws(CodecError) {
-      return try JSON.decode(DynamicHostVolume.self, from: JSON.encode(object))
-    } catch {
-      throw CommandFailure("\(name) is not a host volume specification: \(error)")
+    return try CommandFailure.wrapping("\(name) is not a host volume specification") {
+      try JSON.decode(DynamicHostVolume.self, from: JSON.encode(object))
     }
   }
 }

@@ -8,14 +8,12 @@ let volumeClaimList: Command = Command(
     .value("volume-name", "name", "Only the claims on volumes of this name."), verboseFlag,
   ]
 ) { invocation in
-  try invocation.expectArguments(0...0)
   var query: [String: String] = [:]
   for (flag, item) in [("job", "job_id"), ("group", "task_group"), ("volume-name", "volume_name")] {
     query[item] = invocation.parsed.value(flag)
   }
-  let bytes: [UInt8] = try invocation.client.raw("/v1/volumes/claims", query)
-  if try invocation.printedRaw(bytes) { return 0 }
-  let rows: [[String]] = try JSON.decode([HostVolumeClaim].self, from: bytes).map { claim in
+  guard let answer = try invocation.fetch([HostVolumeClaim].self, "/v1/volumes/claims", query) else { return 0 }
+  let rows: [[String]] = answer.map { claim in
     let allocation: String = "\(claim.taskGroupName)[\(claim.allocIndex)]"
     return [
       invocation.shown(claim.id), claim.namespace, claim.jobID, invocation.shown(claim.volumeID), claim.volumeName,

@@ -87,26 +87,23 @@ let volumeCreate = Command(
   details: "For a volume that exists already, this updates it. A higher capacity_min expands it.",
   flags: [hostVolumeIDFlag, .bool("detach", "Print only the ID of a host volume."), verboseFlag], completes: .files
 ) { invocation in
-  let file = try VolumeFile(invocation.onlyArgument())
-  switch try file.type {
-  case .csi:
-    try invocation.refuse(["id"], for: .csi)
-    try putCSIVolume(file, isCreation: true, invocation)
-  case .host: try invocation.submitHostVolume(file.bytes, name: file.name, isRegistration: false)
-  }
-  return 0
+  try putVolume(isCreation: true, invocation)
 }
 
 let volumeRegister = Command(
   path: ["volume", "register"], arguments: "<file or ->", summary: "Register a volume that exists, or update one",
   flags: [hostVolumeIDFlag], completes: .files
 ) { invocation in
+  try putVolume(isCreation: false, invocation)
+}
+
+private func putVolume(isCreation: Bool, _ invocation: Invocation) throws -> Int32 {
   let file = try VolumeFile(invocation.onlyArgument())
   switch try file.type {
   case .csi:
     try invocation.refuse(["id"], for: .csi)
-    try putCSIVolume(file, isCreation: false, invocation)
-  case .host: try invocation.submitHostVolume(file.bytes, name: file.name, isRegistration: true)
+    try putCSIVolume(file, isCreation: isCreation, invocation)
+  case .host: try invocation.submitHostVolume(file.bytes, name: file.name, isRegistration: !isCreation)
   }
   return 0
 }

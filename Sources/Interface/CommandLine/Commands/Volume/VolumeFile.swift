@@ -39,10 +39,8 @@ struct VolumeFile {
       }
       object[key] = .int(bytes)
     }
-    do throws(CodecError) {
-      return try JSON.decode(type, from: JSON.encode(object))
-    } catch {
-      throw CommandFailure("\(name) is not a volume specification: \(error)")
+    return try CommandFailure.wrapping("\(name) is not a volume specification") {
+      try JSON.decode(type, from: JSON.encode(object))
     }
   }
 

@@ -7,7 +7,7 @@ extension FunctionSets {
     }
     table.add("urlJoin", [.map(.any)], result: .string) { call in
       let url = try URLComponents.join { name in
-        guard let value = try call.map(0)[name] else { return [] }
+        guard let value = call.map(0)[name] else { return [] }
         guard case .string(let text) = value else {
           throw FunctionFailure("the URL's \(name) must be a string, but got \(value.typePhrase)")
         }

@@ -1,5 +1,0 @@
-/// The commands of `serai alloc`.
-let allocCommands: [Command] = [
-  allocStatus, allocLogs, allocFS, allocStop, allocRestart, allocSignal, allocPause, allocExec, allocPortForward,
-  allocChecks,
-]

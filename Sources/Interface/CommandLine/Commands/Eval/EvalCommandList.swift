@@ -1,4 +1,0 @@
-/// The commands of `serai eval`.
-let evalCommands: [Command] = [
-  evalStatus, evalList, evalDelete,
-]

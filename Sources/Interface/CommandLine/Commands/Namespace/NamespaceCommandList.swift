@@ -1,4 +1,0 @@
-/// The commands of `serai namespace`.
-let namespaceCommands: [Command] = [
-  namespaceList, namespaceStatus, namespaceInspect, namespaceApply, namespaceDelete,
-]

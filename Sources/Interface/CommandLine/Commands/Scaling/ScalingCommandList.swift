@@ -1,4 +1,0 @@
-/// The commands of `serai scaling`.
-let scalingCommands: [Command] = [
-  scalingPolicyList, scalingPolicyInfo, scalingStatus,
-]

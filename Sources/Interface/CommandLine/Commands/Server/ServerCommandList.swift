@@ -1,4 +1,0 @@
-/// The commands of `serai server`.
-let serverCommands: [Command] = [
-  serverMembers, serverJoin, serverForceLeave,
-]

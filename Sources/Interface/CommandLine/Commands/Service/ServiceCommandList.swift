@@ -1,4 +1,0 @@
-/// The commands of `serai service`.
-let serviceCommands: [Command] = [
-  serviceList, serviceInfo, serviceDelete,
-]

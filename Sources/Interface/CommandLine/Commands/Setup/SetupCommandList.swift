@@ -1,4 +1,0 @@
-/// The commands of `serai setup`.
-let setupCommands: [Command] = [
-  setupCluster
-]

@@ -1,4 +1,0 @@
-/// The commands of `serai tls`.
-let tlsCommands: [Command] = [
-  tlsCACreate, tlsCAInfo, tlsCertCreate, tlsCertInfo,
-]

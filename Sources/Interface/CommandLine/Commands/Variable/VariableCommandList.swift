@@ -1,4 +1,0 @@
-/// The commands of `serai var`.
-let variableCommands: [Command] = [
-  variableList, variableGet, variableInit, variablePut, variablePurge, variableLock,
-]
