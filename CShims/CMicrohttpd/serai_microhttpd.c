@@ -16,7 +16,6 @@
   DO(MHD_resume_connection)                                                                                           \
   DO(MHD_upgrade_action)                                                                                              \
   DO(MHD_create_response_from_buffer)                                                                                 \
-  DO(MHD_create_response_from_fd_at_offset64)                                                                         \
   DO(MHD_create_response_from_callback)                                                                               \
   DO(MHD_create_response_for_upgrade)                                                                                 \
   DO(MHD_add_response_header)                                                                                         \
@@ -122,10 +121,6 @@ void serai_mhd_upgrade_close(struct MHD_UpgradeResponseHandle *handle) {
 struct MHD_Response *serai_mhd_buffer_response(const void *bytes, size_t count) {
   // It copies before it returns, and takes a pointer to what it may change for its other modes only.
   return loaded.MHD_create_response_from_buffer(count, (void *)bytes, MHD_RESPMEM_MUST_COPY);
-}
-
-struct MHD_Response *serai_mhd_file_response(uint64_t count, int descriptor, uint64_t offset) {
-  return loaded.MHD_create_response_from_fd_at_offset64(count, descriptor, offset);
 }
 
 struct MHD_Response *serai_mhd_stream_response(size_t block, MHD_ContentReaderCallback reader, void *context,

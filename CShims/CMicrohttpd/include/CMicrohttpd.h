@@ -49,8 +49,6 @@ void serai_mhd_upgrade_close(struct MHD_UpgradeResponseHandle *_Nonnull handle);
 
 /// A response with a copy of the bytes.
 struct MHD_Response *_Nullable serai_mhd_buffer_response(const void *_Nullable bytes, size_t count);
-/// `count` bytes of a file from an offset; the library owns the descriptor from here on.
-struct MHD_Response *_Nullable serai_mhd_file_response(uint64_t count, int descriptor, uint64_t offset);
 struct MHD_Response *_Nullable serai_mhd_stream_response(size_t block, MHD_ContentReaderCallback _Nonnull reader,
                                                          void *_Nullable context,
                                                          MHD_ContentReaderFreeCallback _Nonnull release);

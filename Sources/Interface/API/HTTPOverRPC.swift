@@ -172,8 +172,6 @@ public enum HTTPOverRPC {
       await serve(near)
       near.close()
       await joined
-    case .file:
-      throw RPCError(.unimplemented, "a file can't be handed on between agents")
     }
   }
 

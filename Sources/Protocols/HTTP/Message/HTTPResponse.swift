@@ -14,8 +14,6 @@ public struct HTTPResponse: Sendable {
     /// Written while the response is on its way. The closure runs after the head was handed over; when it returns the
     /// response ends, when it throws the connection is cut so that the client notices.
     case stream(@Sendable (HTTPBodyWriter) async throws -> Void)
-    /// A range of a file, sent by the kernel where it can.
-    case file(HTTPFileBody)
     /// The connection leaves HTTP (status 101) and is the closure's until it returns.
     case upgrade(@Sendable (HTTPUpgradedSocket) async -> Void)
   }

@@ -40,13 +40,6 @@ final class PreparedResponse: @unchecked Sendable {
     case .stream:
       // Reached for HEAD only: the head is what was asked for.
       native = serai_mhd_head_response()
-    case .file(let file):
-      if let descriptor = file.take() {
-        native = serai_mhd_file_response(file.length, descriptor, file.offset)
-      } else {
-        status = .internalServerError
-        native = Self.fromBytes(Array("the file of this response was already sent".utf8))
-      }
     case .upgrade(let serve):
       status = .switchingProtocols
       native = Self.upgrade(serve, server: server)

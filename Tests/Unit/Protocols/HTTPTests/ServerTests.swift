@@ -237,23 +237,6 @@ import Testing
     }
   }
 
-  @Test func aFileIsSent() async throws {
-    var name = Array("/tmp/serai-http-XXXXXX".utf8CString)
-    let descriptor = mkstemp(&name)
-    unlink(name)
-    let content = (0..<300_000).map { UInt8(truncatingIfNeeded: $0) }
-    #expect(content.withUnsafeBytes { write(descriptor, $0.baseAddress, 300_000) } == 300_000)
-    let file = HTTPFileBody(owning: descriptor, offset: 1000, length: 250_000)
-    try await withServer(handler: { _ in HTTPResponse(body: .file(file)) }) { _, port in
-      let client = try RawClient(port: port)
-      let response = await client.exchange("GET / HTTP/1.1\r\nHost: h\r\n\r\n")
-      // Not `==`: to show how so many bytes differ would take hours.
-      #expect(response.body.elementsEqual(content[1000..<251_000]))
-      let second = await client.exchange("GET / HTTP/1.1\r\nHost: h\r\n\r\n")
-      #expect(second.status.contains("500"))
-    }
-  }
-
   @Test(arguments: [false, true]) func largeTextIsCompressedForWhoAcceptsIt(runsInline: Bool) async throws {
     let text = String(repeating: "{\"ID\":\"example\",\"Status\":\"running\"}\n", count: 1000)
     try await withServer(

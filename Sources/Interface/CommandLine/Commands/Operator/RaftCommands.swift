@@ -9,7 +9,6 @@ private let peerFlags: [Flag] = [
 ]
 
 private func peer(_ invocation: Invocation, isNeeded: Bool) throws -> [(String, String)] {
-  try invocation.expectArguments(0...0)
   let (id, address) = (invocation.parsed.value("peer-id"), invocation.parsed.value("peer-address"))
   if id != nil, address != nil { throw UsageError("name the peer by -peer-id or by -peer-address, not by both") }
   if isNeeded, id == nil, address == nil { throw UsageError("name the peer by -peer-id or by -peer-address") }

@@ -173,8 +173,8 @@ let operatorSnapshotAgent = Command(
   let retain = try invocation.parsed.integer("retain").map { Int(clamping: $0) } ?? 24
   guard retain >= 1 else { throw UsageError("-retain is at least 1") }
   let folder = invocation.parsed.value("local-path") ?? "."
-  _ = try CommandFailure.wrapping("snapshots can't be kept in \(folder)") {
-    try FileDescriptor.open(folder, [.directory])
+  try CommandFailure.wrapping("snapshots can't be kept in \(folder)") {
+    _ = try FileDescriptor.open(folder, [.directory])
   }
   let passphrase: SnapshotPassphrase? = try SnapshotPassphrase(invocation)
   while true {
