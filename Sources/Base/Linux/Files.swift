@@ -144,26 +144,14 @@ extension FileDescriptor {
 
   /// read(2): at most `capacity` bytes; empty at the end of the file.
   public borrowing func read(upTo capacity: Int) throws(SystemError) -> [UInt8] {
-    var result = 0
     let fd = number
-    let bytes = [UInt8](unsafeUninitializedCapacity: capacity) { buffer, count in
-      result = buffer.baseAddress.map { serai_read(fd, $0, capacity) } ?? 0
-      count = max(result, 0)
-    }
-    try check(result, "read", "fd \(number)")
-    return bytes
+    return try filled(upTo: capacity, "read", "fd \(fd)") { serai_read(fd, $0, capacity) }
   }
 
   /// pread(2): at most `capacity` bytes from `offset`.
   public borrowing func read(upTo capacity: Int, at offset: Int64) throws(SystemError) -> [UInt8] {
-    var result = 0
     let fd = number
-    let bytes = [UInt8](unsafeUninitializedCapacity: capacity) { buffer, count in
-      result = buffer.baseAddress.map { serai_pread(fd, $0, capacity, offset) } ?? 0
-      count = max(result, 0)
-    }
-    try check(result, "pread", "fd \(number)")
-    return bytes
+    return try filled(upTo: capacity, "pread", "fd \(fd)") { serai_pread(fd, $0, capacity, offset) }
   }
 
   /// pread(2) of a small file of the kernel's own, from its beginning, into a buffer that the caller keeps.
@@ -297,15 +285,10 @@ extension FileDescriptor {
 
   /// readlinkat(2).
   public borrowing func readExactLink(_ name: some PathBytes) throws(SystemError) -> ExactPath {
-    var result = 0
     let fd = number
-    let bytes = [UInt8](unsafeUninitializedCapacity: 4096) { buffer, count in
-      result = buffer.withMemoryRebound(to: CChar.self) { chars in
-        chars.baseAddress.map { target in name.withPath { serai_readlinkat(fd, $0, target, 4096) } } ?? 0
-      }
-      count = max(result, 0)
+    let bytes: [UInt8] = try filled(upTo: 4096, "readlink", name.description) { target in
+      name.withPath { serai_readlinkat(fd, $0, target, 4096) }
     }
-    try check(result, "readlink", name.description)
     return ExactPath(bytes: bytes)
   }
 

@@ -22,13 +22,7 @@ extension FileDescriptor {
 
   /// The bytes of the in-task init's ELF file.
   public static func inTaskInitImage() throws(SystemError) -> [UInt8] {
-    var size = 0
-    let image = [UInt8](unsafeUninitializedCapacity: 32 << 10) { buffer, count in
-      size = buffer.baseAddress.map { serai_init_image($0, 32 << 10) } ?? 0
-      count = max(size, 0)
-    }
-    try check(size, "serai_init_image")
-    return image
+    try filled(upTo: 32 << 10, "serai_init_image") { serai_init_image($0, 32 << 10) }
   }
 }
 

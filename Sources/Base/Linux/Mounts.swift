@@ -53,6 +53,19 @@ public struct DetachedMount: ~Copyable, Sendable {
     return DetachedMount(try check(serai_fsmount(context.number, attributes.rawValue), "fsmount", type))
   }
 
+  /// A new tmpfs that is never swapped out, where the kernel can promise that.
+  public static func temporary(_ options: [(String, String?)], _ attributes: MountAttributes) throws(SystemError)
+    -> DetachedMount
+  {
+    do {
+      return try create(type: "tmpfs", options: options + [("noswap", nil)], attributes: attributes)
+    } catch {
+      // Linux before 6.4 has no noswap.
+      if error.errno != .invalidArgument { throw error }
+    }
+    return try create(type: "tmpfs", options: options, attributes: attributes)
+  }
+
   /// mount_setattr(2): adds and takes away attributes, optionally on the mounts below too.
   public borrowing func set(
     _ attributes: MountAttributes, clearing: MountAttributes = [], recursive: Bool = false

@@ -127,13 +127,7 @@ public enum CurrentProcess {
   }
   /// The host name, of this process' UTS namespace.
   public static func hostname() throws(SystemError) -> String {
-    var length: Int32 = 0
-    let bytes = [UInt8](unsafeUninitializedCapacity: 65) { buffer, count in
-      length = buffer.withMemoryRebound(to: CChar.self) { $0.baseAddress.map { serai_hostname($0, 65) } ?? 0 }
-      count = max(Int(length), 0)
-    }
-    try check(length, "uname")
-    return String(decoding: bytes, as: UTF8.self)
+    String(decoding: try filled(upTo: 65, "uname") { Int(serai_hostname($0, 65)) }, as: UTF8.self)
   }
   /// chdir(2).
   public static func changeDirectory(_ path: String) throws(SystemError) { try check(serai_chdir(path), "chdir", path) }
@@ -143,13 +137,7 @@ public enum CurrentProcess {
   }
   /// getcwd(2) as the kernel says it: "(unreachable)/x" for a place outside the root.
   public static func workingDirectory() throws(SystemError) -> String {
-    var result = 0
-    let bytes = [UInt8](unsafeUninitializedCapacity: 4096) { buffer, count in
-      result = buffer.withMemoryRebound(to: CChar.self) { $0.baseAddress.map { serai_getcwd($0, 4096) } ?? 0 }
-      count = max(result, 0)
-    }
-    try check(result, "getcwd")
-    return String(decoding: bytes, as: UTF8.self)
+    String(decoding: try filled(upTo: 4096, "getcwd") { serai_getcwd($0, 4096) }, as: UTF8.self)
   }
   /// umask(2): returns the old one.
   @discardableResult

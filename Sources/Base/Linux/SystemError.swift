@@ -34,3 +34,17 @@ func check<Value: SignedInteger & FixedWidthInteger>(
   if result >= 0 { return result }
   throw SystemError("\(operation)", object(), Errno(rawValue: Int32(-result)), advice: advice())
 }
+
+/// The bytes that `call` puts into a buffer. It returns their number, or a negative errno, which is thrown.
+func filled(
+  upTo capacity: Int, _ operation: StaticString, _ object: @autoclosure () -> String = "",
+  by call: (UnsafeMutablePointer<CChar>) -> Int
+) throws(SystemError) -> [UInt8] {
+  var result: Int = 0
+  let bytes: [UInt8] = [UInt8](unsafeUninitializedCapacity: capacity) { buffer, count in
+    result = buffer.withMemoryRebound(to: CChar.self) { $0.baseAddress.map(call) ?? 0 }
+    count = max(result, 0)
+  }
+  try check(result, operation, object())
+  return bytes
+}

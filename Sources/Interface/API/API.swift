@@ -77,8 +77,7 @@ public struct API: Sendable {
     guard let audit = context.audit else {
       return await attempt(request, found, requiresToken: requiresToken, &outcome)
     }
-    var random = SystemRandomNumberGenerator()
-    outcome.id = Identifier(using: &random)
+    outcome.id = Identifier.random()
     if case .route(let route, let parameters) = found {
       outcome.route = "/" + route.pattern.joined(separator: "/")
       outcome.isReading = APIRequest(http: request, parameters: parameters, onlyReads: route.onlyReads).isReading

@@ -413,10 +413,9 @@ private final class OwnedDirectory: Sendable {
 enum SupervisorLocation {
   static func find() throws(ConfigurationError) -> String {
     if let named = getenv("SERAI_SUPERVISOR") { return String(cString: named) }
-    var buffer = [CChar](repeating: 0, count: 4096)
-    let length = readlink("/proc/self/exe", &buffer, buffer.count - 1)
-    guard length > 0 else { throw ConfigurationError("failed to read /proc/self/exe: is /proc mounted?") }
-    let own = String(decoding: buffer.prefix(length).map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)
+    guard let own = try? Files.readLink("/proc/self/exe") else {
+      throw ConfigurationError("failed to read /proc/self/exe: is /proc mounted?")
+    }
     let path =
       own.split(separator: "/", omittingEmptySubsequences: false).dropLast().joined(separator: "/")
       + "/serai-supervisor"

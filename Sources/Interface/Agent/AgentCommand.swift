@@ -113,10 +113,8 @@ public enum AgentCommand {
     object = merged(object, with: try ConfigurationFiles.read(flags["config"] ?? []))
     object = merged(object, with: try AgentFlags.overlay(flags))
     try ConsulSection.resolve(&object, hasIdentities: flags["dev-consul"]?.last == "true")
-    do throws(CodecError) {
-      return (try JSON.decode(AgentConfiguration.self, from: JSON.encode(object)), object)
-    } catch {
-      throw ConfigurationError("invalid configuration: \(error)")
+    return try ConfigurationError.wrapping("invalid configuration") {
+      (try JSON.decode(AgentConfiguration.self, from: JSON.encode(object)), object)
     }
   }
 

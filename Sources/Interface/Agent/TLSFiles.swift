@@ -21,10 +21,8 @@ struct TLSFiles {
     authority = try Self.read(section.caFile, "ca_file")
     certificate = try Self.read(section.certFile, "cert_file")
     key = try Self.read(section.keyFile, "key_file")
-    do throws(TLSError) {
-      protocols = try TLSProtocols(minimumVersion: section.minVersion, cipherSuites: section.cipherSuites)
-    } catch {
-      throw ConfigurationError("tls: \(error)")
+    protocols = try ConfigurationError.wrapping("tls") {
+      try TLSProtocols(minimumVersion: section.minVersion, cipherSuites: section.cipherSuites)
     }
   }
 
@@ -65,10 +63,6 @@ struct TLSFiles {
 
   private static func read(_ path: String, _ name: String) throws(ConfigurationError) -> [UInt8] {
     guard !path.isEmpty else { throw ConfigurationError("tls: \(name) is missing: name a PEM file") }
-    do throws(SystemError) {
-      return try Files.read(path, limit: 1 << 20)
-    } catch {
-      throw ConfigurationError("tls: \(name): \(error)")
-    }
+    return try ConfigurationError.wrapping("tls: \(name)") { try Files.read(path, limit: 1 << 20) }
   }
 }

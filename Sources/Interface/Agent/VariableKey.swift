@@ -84,11 +84,7 @@ enum VariableKey {
       throw ConfigurationError("\(path): the variable encryption key is readable by other users: chmod 600 it")
     }
     let bytes: [UInt8] = try file.readAll(limit: 1 << 20)
-    do throws(TextFile.EncodingError) {
-      return try TextFile.decode(bytes)
-    } catch {
-      throw ConfigurationError("\(path): \(error)")
-    }
+    return try ConfigurationError.wrapping(path) { try TextFile.decode(bytes) }
   }
 
   private static func malformed(_ path: String) -> ConfigurationError {

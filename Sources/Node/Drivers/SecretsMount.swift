@@ -20,7 +20,8 @@ public final class SecretsMount: Sendable, Equatable {
   ///
   /// - Throws: EPERM for users other than root.
   public init(sizeBytes: UInt64) throws(SystemError) {
-    let mount = try Self.create([("size", "\(sizeBytes)"), ("mode", "700")])
+    let mount = try DetachedMount.temporary(
+      [("size", "\(sizeBytes)"), ("mode", "700")], [.noSetuid, .noDevices, .noExecute])
     isReusable = Self.canBeCopied(mount)
     hostPath = nil
     root = mount.intoDescriptor()
@@ -40,17 +41,6 @@ public final class SecretsMount: Sendable, Equatable {
     } catch {
       return false
     }
-  }
-
-  private static func create(_ options: [(String, String?)]) throws(SystemError) -> DetachedMount {
-    let attributes: MountAttributes = [.noSetuid, .noDevices, .noExecute]
-    do {
-      return try DetachedMount.create(type: "tmpfs", options: options + [("noswap", nil)], attributes: attributes)
-    } catch {
-      // Linux before 6.4 has no noswap.
-      if error.errno != .invalidArgument { throw error }
-    }
-    return try DetachedMount.create(type: "tmpfs", options: options, attributes: attributes)
   }
 
   /// The one that a running task has: its agent has ended, and this is the next one.

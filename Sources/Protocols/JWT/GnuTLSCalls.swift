@@ -1,4 +1,5 @@
 internal import CGnuTLS
+internal import TLS
 
 /// Loads GnuTLS, so that its absence fails one request instead of ending the process.
 func requireGnuTLS() throws(JWTError) {
@@ -11,29 +12,11 @@ func check(_ code: Int32, _ operation: String, as error: (String) -> JWTError = 
   throw error("failed to \(operation): \(gnutls_strerror(code).map { String(cString: $0) } ?? "error \(code)")")
 }
 
-/// Lends bytes to a function that takes a datum and copies what it needs.
-func withDatum<Result>(_ bytes: [UInt8], _ body: (inout gnutls_datum_t) -> Result) -> Result {
-  var copy = bytes
-  return copy.withUnsafeMutableBufferPointer { buffer in
-    var datum = gnutls_datum_t(data: buffer.baseAddress, size: UInt32(clamping: buffer.count))
-    return body(&datum)
-  }
-}
-
 /// The same for two.
 func withData<Result>(
   _ first: [UInt8], _ second: [UInt8], _ body: (inout gnutls_datum_t, inout gnutls_datum_t) -> Result
 ) -> Result {
   withDatum(first) { first in withDatum(second) { second in body(&first, &second) } }
-}
-
-/// Takes over memory that GnuTLS allocated.
-func take(_ datum: inout gnutls_datum_t) -> [UInt8] {
-  defer {
-    serai_gnutls_free(datum.data)
-    datum = gnutls_datum_t()
-  }
-  return Array(UnsafeBufferPointer(start: datum.data, count: Int(datum.size)))
 }
 
 /// A public key in GnuTLS' memory.

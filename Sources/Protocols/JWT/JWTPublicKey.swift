@@ -1,4 +1,5 @@
 internal import CGnuTLS
+internal import TLS
 
 /// A key that verifies signatures.
 public struct JWTPublicKey: Sendable, Equatable {

@@ -1,6 +1,7 @@
 internal import BaseEncoding
 internal import CGnuTLS
 public import Codec
+internal import TLS
 
 /// A private key that signs tokens with one algorithm.
 ///

@@ -1,4 +1,4 @@
-internal import CGnuTLS
+package import CGnuTLS
 
 /// Why something of TLS, X.509 or cryptography failed, and what to do.
 public struct TLSError: Error, Sendable, Equatable, CustomStringConvertible {
@@ -40,7 +40,7 @@ func check(_ code: Int32, _ operation: String, _ object: String = "", advice: St
 }
 
 /// Lends bytes to a function that takes a datum and copies what it needs.
-func withDatum<Result>(_ bytes: [UInt8], _ body: (inout gnutls_datum_t) -> Result) -> Result {
+package func withDatum<Result>(_ bytes: [UInt8], _ body: (inout gnutls_datum_t) -> Result) -> Result {
   var copy = bytes
   return copy.withUnsafeMutableBufferPointer { buffer in
     var datum = gnutls_datum_t(data: buffer.baseAddress, size: UInt32(clamping: buffer.count))
@@ -49,7 +49,7 @@ func withDatum<Result>(_ bytes: [UInt8], _ body: (inout gnutls_datum_t) -> Resul
 }
 
 /// Takes over memory that GnuTLS allocated.
-func take(_ datum: inout gnutls_datum_t) -> [UInt8] {
+package func take(_ datum: inout gnutls_datum_t) -> [UInt8] {
   defer {
     serai_gnutls_free(datum.data)
     datum = gnutls_datum_t()

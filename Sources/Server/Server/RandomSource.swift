@@ -1,4 +1,4 @@
-internal import Codec
+package import Codec
 internal import Scheduler
 
 /// The random bits of one request, from the kernel.
@@ -12,7 +12,8 @@ struct RandomSource {
 }
 
 extension Identifier {
-  static func random() -> Identifier {
+  /// One from the kernel's random bits.
+  package static func random() -> Identifier {
     var system = SystemRandomNumberGenerator()
     return Identifier(using: &system)
   }

@@ -53,12 +53,12 @@ public enum ClientRPC {
   /// Puts the messages of a stream together again.
   public struct FrameReader: Sendable {
     /// Longer messages are refused: a peer must not make us keep more than this.
-    public static let maximumBytes = 1 << 30
+    private let maximumBytes: Int
     private var bytes: [UInt8] = []
     private var taken = 0
 
-    /// Every field at its default: zero, empty or absent.
-    public init() {}
+    /// For a stream of which nothing has been read.
+    public init(maximumBytes: Int = 1 << 30) { self.maximumBytes = maximumBytes }
 
     /// Adds what was read from the stream.
     public mutating func append(_ more: [UInt8]) {
@@ -72,15 +72,23 @@ public enum ClientRPC {
     /// The next whole message; nil when more bytes are needed.
     /// - Throws: `CodecError` for a message that is too long or no such record.
     public mutating func next<Message: Record>(_ type: Message.Type) throws(CodecError) -> Message? {
+      guard let range = try nextRange() else { return nil }
+      return try Binary.decode(type, from: bytes, range: range)
+    }
+
+    /// The same, not decoded.
+    public mutating func next() throws(CodecError) -> [UInt8]? { try nextRange().map { Array(bytes[$0]) } }
+
+    private mutating func nextRange() throws(CodecError) -> Range<Int>? {
       guard bytes.count - taken >= 4 else { return nil }
       let length = bytes[taken..<taken + 4].reduce(0) { $0 << 8 | Int($1) }
-      guard length <= Self.maximumBytes else {
-        throw CodecError(offset: 0, problem: "a message of \(length) bytes, more than \(Self.maximumBytes)")
+      guard length <= maximumBytes else {
+        throw CodecError(offset: 0, problem: "a message of \(length) bytes, more than \(maximumBytes)")
       }
       guard bytes.count - taken - 4 >= length else { return nil }
       let start = taken + 4
       taken = start + length
-      return try Binary.decode(type, from: bytes, range: start..<taken)
+      return start..<taken
     }
   }
 }

@@ -60,7 +60,7 @@ public struct DeploymentWatch: Sendable {
     let isDone = groups.allSatisfy { $0.healthyAllocs >= $0.desiredTotal } && !needsPromotion
     if isDone {
       var update = DeploymentStatusUpdates()
-      update.updates = [Self.change(deployment, .successful, "Deployment completed successfully")]
+      update.updates = [DeploymentStatusChange(deployment.id, .successful, "Deployment completed successfully")]
       update.evaluations = Self.evaluations(deployment, state, &random)
       return .deploymentStatusUpdates(update)
     }
@@ -127,19 +127,9 @@ public struct DeploymentWatch: Sendable {
         description += " - no stable job version to auto revert to"
       }
     }
-    update.updates = [change(deployment, .failed, description)]
+    update.updates = [DeploymentStatusChange(deployment.id, .failed, description)]
     update.evaluations = evaluations(deployment, state, &random)
     return (update, version)
-  }
-
-  private static func change(_ deployment: Deployment, _ status: DeploymentStatus, _ description: String)
-    -> DeploymentStatusChange
-  {
-    var change = DeploymentStatusChange()
-    change.deployment = deployment.id
-    change.status = status
-    change.description = description
-    return change
   }
 
   private static func evaluations<G: RandomNumberGenerator>(

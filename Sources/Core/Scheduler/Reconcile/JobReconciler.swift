@@ -41,7 +41,7 @@ struct JobReconciler {
     let superseded = isForThisVersion ? nil : latestDeployment
     if let superseded, superseded.isActive {
       decision.deploymentChanges.append(
-        Self.change(superseded, .cancelled, "Cancelled due to newer version of job"))
+        DeploymentStatusChange(superseded.id, .cancelled, "Cancelled due to newer version of job"))
     }
 
     for (index, group) in job.taskGroups.enumerated() {
@@ -66,7 +66,7 @@ struct JobReconciler {
     for name in byGroup.keys.sorted() { stop(byGroup[name] ?? [], group: name, reason: .jobStopped, into: &decision) }
     if let latestDeployment, latestDeployment.isActive {
       decision.deploymentChanges.append(
-        Self.change(latestDeployment, .cancelled, "Cancelled because job is stopped"))
+        DeploymentStatusChange(latestDeployment.id, .cancelled, "Cancelled because job is stopped"))
     }
     for index in decision.groups.indices { decision.groups[index].countStops() }
   }
@@ -100,7 +100,7 @@ struct JobReconciler {
       }
       if isComplete(current, decision) {
         decision.deploymentChanges.append(
-          Self.change(current, .successful, "Deployment completed successfully"))
+          DeploymentStatusChange(current.id, .successful, "Deployment completed successfully"))
       }
       return
     }
@@ -159,16 +159,6 @@ struct JobReconciler {
       if state.healthyAllocs < decision.desiredTotals[group.name] ?? state.desiredTotal { return false }
     }
     return true
-  }
-
-  private static func change(
-    _ deployment: Deployment, _ status: DeploymentStatus, _ description: String
-  ) -> DeploymentStatusChange {
-    var change = DeploymentStatusChange()
-    change.deployment = deployment.id
-    change.status = status
-    change.description = description
-    return change
   }
 }
 

@@ -108,11 +108,8 @@ extension SchedulingRun {
     let isOfThisVersion =
       latest.map { $0.jobVersion == job.value.version && $0.jobCreateIndex == job.value.createIndex } ?? false
     if let latest, latest.isActive, !isOfThisVersion {
-      var change = DeploymentStatusChange()
-      change.deployment = latest.id
-      change.status = .cancelled
-      change.description = "Cancelled due to newer version of job"
-      plan.deploymentUpdates.append(change)
+      plan.deploymentUpdates.append(
+        DeploymentStatusChange(latest.id, .cancelled, "Cancelled due to newer version of job"))
     }
     if isOfThisVersion { return (latest, nil) }
     let isFirstOfVersion = !allocations.contains {
@@ -177,10 +174,6 @@ extension SchedulingRun {
         && (state.desiredCanaries == 0 || state.promoted)
     }
     guard known.status == .running, isProven, failed.isEmpty else { return }
-    var change = DeploymentStatusChange()
-    change.deployment = known.id
-    change.status = .successful
-    change.description = "Deployment completed successfully"
-    plan.deploymentUpdates.append(change)
+    plan.deploymentUpdates.append(DeploymentStatusChange(known.id, .successful, "Deployment completed successfully"))
   }
 }

@@ -32,9 +32,7 @@ extension State {
     let key = JobKey(pending.namespace, pending.jobID)
     guard let job = reader.job(key) else { return }
     for earlier in reader.deployments(ofJob: key) where earlier.value.isActive {
-      var change = DeploymentStatusChange()
-      (change.deployment, change.status) = (earlier.value.id, .cancelled)
-      change.description = "Cancelled due to newer version of job"
+      let change = DeploymentStatusChange(earlier.value.id, .cancelled, "Cancelled due to newer version of job")
       setStatus(change, &changes)
     }
     var deployment: Deployment = pending

@@ -35,6 +35,11 @@ public struct DeploymentStatusChange: Record {
   /// Every field at its default: zero, empty or absent.
   public init() {}
 
+  /// A new status for a deployment.
+  public init(_ deployment: Identifier, _ status: DeploymentStatus, _ description: String) {
+    (self.deployment, self.status, self.description) = (deployment, status, description)
+  }
+
   /// Each field once, with the tag of the binary format and the name in JSON.
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Deployment", &deployment)

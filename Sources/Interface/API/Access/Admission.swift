@@ -41,8 +41,7 @@ extension APIContext {
     var request: APIRequest = request
     request.http.headers["X-Nomad-Token"] = token
     var outcome = RequestOutcome(request: request.http)
-    var random = SystemRandomNumberGenerator()
-    (outcome.id, outcome.status) = (Identifier(using: &random), .switchingProtocols)
+    (outcome.id, outcome.status) = (Identifier.random(), .switchingProtocols)
     do {
       try await admit(&request, to: right)
       outcome.caller = request.caller

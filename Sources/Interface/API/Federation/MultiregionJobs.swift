@@ -44,8 +44,7 @@ extension APIRequest {
       request, to: others, failing: "the job was not registered in any region")
     // Only a job that is the same everywhere stays in its rollout, and so gets no new version.
     let isUnchanged: Bool = checks.allSatisfy { $0[Self.rolloutHeader] == current?.description }
-    var random = SystemRandomNumberGenerator()
-    let rollout: Identifier = (isUnchanged ? current : nil) ?? Identifier(using: &random)
+    let rollout: Identifier = (isUnchanged ? current : nil) ?? Identifier.random()
 
     let response = try await server.jobs.register(
       body, namespace: namespace, asManagement: isManagement, rollout: rollout)

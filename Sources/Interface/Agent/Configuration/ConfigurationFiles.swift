@@ -7,6 +7,11 @@ internal import HCLSchema
 struct ConfigurationError: Error, CustomStringConvertible {
   let description: String
   init(_ description: String) { self.description = description }
+
+  /// Runs `body`, and puts `context` before what it throws.
+  static func wrapping<Value>(_ context: String, _ body: () throws -> Value) throws(ConfigurationError) -> Value {
+    do { return try body() } catch { throw ConfigurationError("\(context): \(error)") }
+  }
 }
 
 /// Reads configuration files and directories.

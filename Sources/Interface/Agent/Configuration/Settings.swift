@@ -167,11 +167,9 @@ struct Settings {
     result.jobTrackedVersions = max(section.jobTrackedVersions, 1)
     result.jobMaxSourceBytes = try byteCount(section.jobMaxSourceSize, "server.job_max_source_size")
     if section.defaultSchedulerConfig != .null {
-      do throws(CodecError) {
-        result.schedulerConfiguration = try JSON.decode(
+      result.schedulerConfiguration = try ConfigurationError.wrapping("server.default_scheduler_config") {
+        try JSON.decode(
           SchedulerConfiguration.self, from: JSON.encode(section.defaultSchedulerConfig))
-      } catch {
-        throw ConfigurationError("server.default_scheduler_config: \(error)")
       }
     }
     return result

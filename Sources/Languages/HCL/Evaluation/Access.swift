@@ -61,14 +61,7 @@ public enum Access {
       return value.asSequence?[place] ?? .unknown(types[place])
     case .map(let element):
       guard let name = try string(key) else { return .unknown(element) }
-      guard let elements = value.asMapping else { return .unknown(element) }
-      guard let found = elements[name] else {
-        throw Failure(
-          summary: "No such element",
-          detail: "The map has no element with the key \"\(name)\"."
-            + Suggestion.sentence(for: name, among: elements.keys))
-      }
-      return found
+      return try attribute(name, of: value)
     case .object(let types, _):
       guard let name = try string(key) else { return .dynamic }
       guard let type = types[name] else {

@@ -459,7 +459,7 @@ extension Child {
     case .temporary(let size, let permissions):
       let target = try openTarget(mount.target, directory: true, followLinks: followsLinks(to: mount.target))
       let options: [(String, String?)] = [("size", "\(size)"), ("mode", String(permissions, radix: 8))] + taskOwner
-      try temporary(options, mount.attributes.union([.noSetuid, .noDevices])).attach(to: target)
+      try DetachedMount.temporary(options, mount.attributes.union([.noSetuid, .noDevices])).attach(to: target)
     }
   }
 
@@ -498,18 +498,6 @@ extension Child {
       try copy.set(mount.enforcedAttributes, recursive: mount.recursive)
       propagated[mount.target] = OpenFile(copy.intoDescriptor())
     }
-  }
-
-  private func temporary(_ options: [(String, String?)], _ attributes: MountAttributes) throws(SystemError)
-    -> DetachedMount
-  {
-    do {
-      return try DetachedMount.create(type: "tmpfs", options: options + [("noswap", nil)], attributes: attributes)
-    } catch {
-      // Linux before 6.4 has no noswap.
-      if error.errno != .invalidArgument { throw error }
-    }
-    return try DetachedMount.create(type: "tmpfs", options: options, attributes: attributes)
   }
 
   /// The directories that a task writes to stay writable, as mounts of their own; the rest of the root does not.

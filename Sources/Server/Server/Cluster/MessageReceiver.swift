@@ -1,4 +1,5 @@
 internal import Codec
+internal import Model
 internal import Raft
 internal import Synchronization
 internal import Transport
@@ -8,7 +9,7 @@ extension RPCStream {
   /// - Parameter onFirst: is told of the first one. It must not use this stream there.
   func takeMessages(into inbox: CoreInbox, onFirst: @escaping @Sendable (Message) -> Void = { _ in }) {
     struct Reader {
-      var frames = ServerRPC.FrameReader()
+      var frames = ClientRPC.FrameReader(maximumBytes: ServerRPC.maximumMessageBytes)
       var hasFirst = false
     }
     let reader = Mutex(Reader())

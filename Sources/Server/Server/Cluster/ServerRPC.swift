@@ -33,34 +33,6 @@ enum ServerRPC {
 
   /// The longest message of the consensus: the largest entry and room for what is around it.
   static let maximumMessageBytes = 64 << 20
-
-  /// Puts the messages of a stream together again, as `MessageCodec.Framer` has made them.
-  struct FrameReader {
-    private var bytes: [UInt8] = []
-    private var taken = 0
-
-    mutating func append(_ more: [UInt8]) {
-      if taken > 0 {
-        bytes.removeFirst(taken)
-        taken = 0
-      }
-      bytes += more
-    }
-
-    /// The next whole message; nil when more bytes are needed.
-    /// - Throws: `CodecError` for a message that is too long.
-    mutating func next() throws(CodecError) -> [UInt8]? {
-      guard bytes.count - taken >= 4 else { return nil }
-      let length = bytes[taken..<taken + 4].reduce(0) { $0 << 8 | Int($1) }
-      guard length <= ServerRPC.maximumMessageBytes else {
-        throw CodecError(offset: 0, problem: "a message of \(length) bytes, more than \(ServerRPC.maximumMessageBytes)")
-      }
-      guard bytes.count - taken - 4 >= length else { return nil }
-      let start = taken + 4
-      taken = start + length
-      return Array(bytes[start..<taken])
-    }
-  }
 }
 
 /// A call that a server hands on to the leader.

@@ -121,8 +121,7 @@ final class ServerDisk: Sendable {
       }
       return id
     }
-    var random = SystemRandomNumberGenerator()
-    let id = configured.isNone ? Identifier(using: &random) : configured
+    let id = configured.isNone ? Identifier.random() : configured
     try store.save(littleEndian(id.high), named: "identity high")
     try store.save(littleEndian(id.low), named: "identity low")
     return id
@@ -382,8 +381,7 @@ final class ServerDisk: Sendable {
 
   /// A new name beside the snapshots.
   func path(for purpose: String) -> String {
-    var random = SystemRandomNumberGenerator()
-    return "\(snapshots.folder)/\(purpose)-\(Identifier(using: &random))"
+    return "\(snapshots.folder)/\(purpose)-\(Identifier.random())"
   }
 
   /// Runs what blocks on the disk.

@@ -40,11 +40,7 @@ public struct DeploymentEndpoints: Subsystem {
         throw ServerError(.conflict, "can't pause or resume a deployment that is \(deployment.status.rawValue)")
       }
       var payload = DeploymentStatusUpdates()
-      var change = DeploymentStatusChange()
-      change.deployment = id
-      change.status = status
-      change.description = description
-      payload.updates = [change]
+      payload.updates = [DeploymentStatusChange(id, status, description)]
       payload.evaluations = deploymentEvaluation(deployment, state, evaluationID)
       return .deploymentStatusUpdates(payload)
     }

@@ -52,8 +52,7 @@ public struct VariableEndpoints: Subsystem {
       guard given.lock?.id.isEmpty ?? true else {
         throw ServerError(.invalid, "lock IDs are assigned by the server: omit Lock.ID to acquire a lock")
       }
-      var random = SystemRandomNumberGenerator()
-      payload.lockID = Identifier(using: &random)
+      payload.lockID = Identifier.random()
       payload.lockTTL = try lockTime("TTL", given.lock?.ttl, .seconds(10))
       payload.lockDelay = try lockTime("LockDelay", given.lock?.lockDelay, .zero)
     } else {

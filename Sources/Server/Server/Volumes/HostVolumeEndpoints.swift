@@ -77,9 +77,8 @@ public struct HostVolumeEndpoints: Subsystem {
   private func provide(_ specification: DynamicHostVolume, by method: String) async throws(ServerError)
     -> DynamicHostVolume
   {
-    var random: SystemRandomNumberGenerator = SystemRandomNumberGenerator()
     let isNew: Bool = specification.id.isNone
-    let id: Identifier = isNew ? Identifier(using: &random) : specification.id
+    let id: Identifier = isNew ? Identifier.random() : specification.id
     let region: String = configuration.region
     _ = try await core.propose { state throws(ServerError) in
       var volume: DynamicHostVolume = try Self.checked(specification, state)
