@@ -49,12 +49,7 @@ public struct OrderedTable<Key: Comparable & Sendable, Value: Sendable>: Sendabl
 
     /// The number of entries whose key is below `key`.
     @inlinable static func position(of key: Key, in entries: [Entry]) -> Int {
-      var (low, high) = (0, entries.count)
-      while low < high {
-        let middle = (low + high) / 2
-        if entries[middle].key < key { low = middle + 1 } else { high = middle }
-      }
-      return low
+      entries.partitionPoint { $0.key < key }
     }
 
     /// The child that has `key`, or would have it.

@@ -23,6 +23,11 @@ public struct APIError: Error, Sendable, CustomStringConvertible {
   /// What was asked for is not there.
   public static func notFound(_ message: String) -> APIError { APIError(.notFound, message) }
 
+  /// Runs `body` on what the request gave, and makes a bad request of what it throws, after `context`.
+  static func wrapping<Value>(_ context: String, _ body: () throws -> Value) throws(APIError) -> Value {
+    do { return try body() } catch { throw .badRequest("\(context): \(error)") }
+  }
+
   /// The message alone.
   public var description: String { message }
 

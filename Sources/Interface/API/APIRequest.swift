@@ -74,11 +74,7 @@ struct APIRequest: Sendable {
   func body<Body: Record>(_ type: Body.Type) throws(APIError) -> Body {
     if http.body.isEmpty { return Body() }
     if let known = parsedBody as? Body { return known }
-    do throws(CodecError) {
-      return try JSON.decode(type, from: http.body, limits: .request)
-    } catch {
-      throw .badRequest("the body can't be read: \(error)")
-    }
+    return try APIError.wrapping("the body can't be read") { try JSON.decode(type, from: http.body, limits: .request) }
   }
 
   /// The same, kept so that the handler does not read it again.

@@ -15,11 +15,7 @@ struct ListFilter {
       expression = nil
       return
     }
-    do throws(FilterError) {
-      expression = try FilterExpression(text)
-    } catch {
-      throw .badRequest("the query's filter: \(error)")
-    }
+    expression = try APIError.wrapping("the query's filter") { try FilterExpression(text) }
   }
 
   /// - Throws: also when the budget is used up or the caller has left.
@@ -31,10 +27,6 @@ struct ListFilter {
         "the query's filter takes more than \(Self.budget.components.seconds) s: simplify it, or narrow the list by prefix"
       )
     }
-    do throws(FilterError) {
-      return try expression.selects(record())
-    } catch {
-      throw .badRequest("the query's filter: \(error)")
-    }
+    return try APIError.wrapping("the query's filter") { try expression.selects(record()) }
   }
 }

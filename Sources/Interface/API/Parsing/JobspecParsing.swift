@@ -8,11 +8,8 @@ enum JobspecParsing {
   /// The job as JSON.
   /// - Parameter requestBody: a `JobsParseRequest` as JSON.
   static func job(from requestBody: [UInt8], isPretty: Bool) throws(APIError) -> [UInt8] {
-    let body: JobsParseRequest
-    do throws(CodecError) {
-      body = try JSON.decode(JobsParseRequest.self, from: requestBody, limits: .request)
-    } catch {
-      throw .badRequest("the body can't be read: \(error)")
+    let body: JobsParseRequest = try APIError.wrapping("the body can't be read") {
+      try JSON.decode(JobsParseRequest.self, from: requestBody, limits: .request)
     }
     guard !body.jobHCL.isEmpty else { throw .badRequest("Job spec is empty") }
     if body.hclv1 { throw .badRequest("HCL version 1 is not read any more: write the jobspec in HCL2") }
@@ -28,10 +25,8 @@ enum JobspecParsing {
       throw .badRequest("error(s) in the jobspec:\n\(error)")
     }
     if body.canonicalize { document.job.canonicalize() }
-    do throws(CodecError) {
-      return JSON.encode(try document.json(), pretty: isPretty)
-    } catch {
-      throw .badRequest("the job can't be written as JSON: \(error)")
+    return try APIError.wrapping("the job can't be written as JSON") {
+      JSON.encode(try document.json(), pretty: isPretty)
     }
   }
 }

@@ -226,10 +226,8 @@ extension APIRequest {
   /// The query's `command`: a JSON list of the program and its arguments.
   fileprivate func execCommand() throws(APIError) -> [String] {
     guard let text = query["command"], !text.isEmpty else { throw .badRequest("command is not present") }
-    do throws(CodecError) {
-      return try JSON.decode([String].self, from: Array(text.utf8))
-    } catch {
-      throw .badRequest("the query's command must be a JSON list of strings, such as [\"/bin/sh\"]: \(error)")
+    return try APIError.wrapping("the query's command must be a JSON list of strings, such as [\"/bin/sh\"]") {
+      try JSON.decode([String].self, from: Array(text.utf8))
     }
   }
 

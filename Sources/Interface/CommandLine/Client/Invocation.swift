@@ -40,6 +40,15 @@ struct Invocation: Sendable {
 
   func has(_ flag: String) -> Bool { parsed.has(flag) }
 
+  /// Changes `value` if a `Flag.truth` was given.
+  func set(_ flag: String, _ value: inout Bool) throws(UsageError) {
+    guard let text = parsed.value(flag) else { return }
+    guard let given = ["true": true, "false": false][text] else {
+      throw UsageError("-\(flag) is true or false, not \"\(text)\"")
+    }
+    value = given
+  }
+
   /// The query that -filter makes.
   var filter: [String: String] { parsed.value("filter").map { ["filter": $0] } ?? [:] }
 

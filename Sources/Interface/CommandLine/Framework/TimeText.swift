@@ -2,21 +2,12 @@ import Glibc
 
 /// Times and spans as the command line prints them.
 enum TimeText {
-  /// RFC 3339 to the second in the local zone, `2026-07-23T12:22:08+08:00`; "N/A" for 0 (never).
-  static func absolute(nanoseconds: Int64) -> String {
+  /// RFC 3339 to the second in the local zone, `2026-07-23T12:22:08+08:00`, or in UTC; "N/A" for 0 (never).
+  static func absolute(nanoseconds: Int64, inUTC: Bool = false) -> String {
     guard nanoseconds > 0 else { return "N/A" }
     var seconds = time_t(nanoseconds / 1_000_000_000)
     var fields = tm()
-    localtime_r(&seconds, &fields)
-    return format(fields)
-  }
-
-  /// RFC 3339 to the second in UTC, `2026-07-23T04:22:08Z`; "N/A" for 0 (never).
-  static func absoluteUTC(nanoseconds: Int64) -> String {
-    guard nanoseconds > 0 else { return "N/A" }
-    var seconds = time_t(nanoseconds / 1_000_000_000)
-    var fields = tm()
-    gmtime_r(&seconds, &fields)
+    if inUTC { gmtime_r(&seconds, &fields) } else { localtime_r(&seconds, &fields) }
     return format(fields)
   }
 

@@ -91,8 +91,6 @@ final class LogStream {
   var isBusy = false
   /// The pipe has no writer left and is empty.
   var isFinished = false
-  /// Bytes thrown away because the file could not be written (a full disk).
-  private(set) var lostBytes: UInt64 = 0
   /// After a write error bytes are thrown away until this time (CLOCK_MONOTONIC), then the file is tried again.
   private var discardUntil: Int64 = 0
   /// The job that is with the writer thread throws its bytes away.
@@ -186,10 +184,7 @@ final class LogStream {
       isFinished = true
       return
     }
-    if isDiscarding {
-      lostBytes += UInt64(moved)
-      return
-    }
+    if isDiscarding { return }
     if rotation.wrote(Int64(moved), isAtLineEnd: isAtLineEnd) {
       closeFile()
       openFile(now: now)

@@ -191,10 +191,10 @@ private func printTask(
   terminal.print("\nTask Events:")
   terminal.print(
     Table.keyValues([
-      ("Started At", TimeText.absoluteUTC(nanoseconds: state.startedAt.nanoseconds)),
-      ("Finished At", TimeText.absoluteUTC(nanoseconds: state.finishedAt.nanoseconds)),
+      ("Started At", TimeText.absolute(nanoseconds: state.startedAt.nanoseconds, inUTC: true)),
+      ("Finished At", TimeText.absolute(nanoseconds: state.finishedAt.nanoseconds, inUTC: true)),
       ("Total Restarts", "\(state.restarts)"),
-      ("Last Restart", TimeText.absoluteUTC(nanoseconds: state.lastRestart.nanoseconds)),
+      ("Last Restart", TimeText.absolute(nanoseconds: state.lastRestart.nanoseconds, inUTC: true)),
     ]))
   terminal.print("\nRecent Events:")
   let rows = state.events.reversed().map { event in

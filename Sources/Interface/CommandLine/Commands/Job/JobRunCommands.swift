@@ -152,7 +152,7 @@ private func printPlan(of job: Job, _ invocation: Invocation) throws -> JobPlanR
   if !response.nextPeriodicLaunch.isZero {
     let time = response.nextPeriodicLaunch.nanoseconds
     terminal.print(
-      "- If submitted now, next periodic launch would be at \(TimeText.absoluteUTC(nanoseconds: time)) "
+      "- If submitted now, next periodic launch would be at \(TimeText.absolute(nanoseconds: time, inUTC: true)) "
         + "(\(TimeText.relative(nanoseconds: time, now: invocation.clock()))).")
   }
   let preempted = response.annotations?.preemptedAllocs ?? []

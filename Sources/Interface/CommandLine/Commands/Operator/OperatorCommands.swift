@@ -69,21 +69,14 @@ let operatorSchedulerSetConfig = Command(
 ) { invocation in
   let response: SchedulerConfigurationResponse = try invocation.client.get(schedulerPath)
   var configuration = response.schedulerConfig ?? SchedulerConfiguration()
-  func set(_ flag: String, _ value: inout Bool) throws(UsageError) {
-    guard let text = invocation.parsed.value(flag) else { return }
-    guard let given = ["true": true, "false": false][text] else {
-      throw UsageError("-\(flag) is true or false, not \"\(text)\"")
-    }
-    value = given
-  }
   if let algorithm = invocation.parsed.value("scheduler-algorithm") { configuration.schedulerAlgorithm = algorithm }
-  try set("memory-oversubscription", &configuration.memoryOversubscriptionEnabled)
-  try set("reject-job-registration", &configuration.rejectJobRegistration)
-  try set("pause-eval-broker", &configuration.pauseEvalBroker)
-  try set("preempt-system-scheduler", &configuration.preemptionConfig.systemSchedulerEnabled)
-  try set("preempt-service-scheduler", &configuration.preemptionConfig.serviceSchedulerEnabled)
-  try set("preempt-batch-scheduler", &configuration.preemptionConfig.batchSchedulerEnabled)
-  try set("preempt-sysbatch-scheduler", &configuration.preemptionConfig.sysBatchSchedulerEnabled)
+  try invocation.set("memory-oversubscription", &configuration.memoryOversubscriptionEnabled)
+  try invocation.set("reject-job-registration", &configuration.rejectJobRegistration)
+  try invocation.set("pause-eval-broker", &configuration.pauseEvalBroker)
+  try invocation.set("preempt-system-scheduler", &configuration.preemptionConfig.systemSchedulerEnabled)
+  try invocation.set("preempt-service-scheduler", &configuration.preemptionConfig.serviceSchedulerEnabled)
+  try invocation.set("preempt-batch-scheduler", &configuration.preemptionConfig.batchSchedulerEnabled)
+  try invocation.set("preempt-sysbatch-scheduler", &configuration.preemptionConfig.sysBatchSchedulerEnabled)
   // Without an index of the user's, the one that was just read: what somebody else changes in between is not undone.
   let index = try invocation.parsed.integer("check-index").map { UInt64(clamping: $0) } ?? configuration.modifyIndex
   let answer: SchedulerSetConfigurationResponse = try invocation.client.put(

@@ -148,12 +148,7 @@ let operatorAutopilotSetConfig = Command(
   ]
 ) { invocation in
   var configuration: AutopilotConfiguration = try invocation.client.get(autopilotPath)
-  if let text = invocation.parsed.value("cleanup-dead-servers") {
-    guard let given = ["true": true, "false": false][text] else {
-      throw UsageError("-cleanup-dead-servers is true or false, not \"\(text)\"")
-    }
-    configuration.cleanupDeadServers = given
-  }
+  try invocation.set("cleanup-dead-servers", &configuration.cleanupDeadServers)
   if let text = invocation.parsed.value("last-contact-threshold") { configuration.lastContactThreshold = text }
   if let text = invocation.parsed.value("server-stabilization-time") { configuration.serverStabilizationTime = text }
   if let count = try invocation.parsed.integer("max-trailing-logs") {

@@ -48,5 +48,5 @@ let rootKeyringRemove = Command(
 private func table(_ keys: [RootKey], _ invocation: Invocation) -> String {
   Table.columns(
     ["Key", "State", "Create Time"],
-    keys.map { [invocation.shown($0.keyID), $0.state, TimeText.absoluteUTC(nanoseconds: $0.createTime)] })
+    keys.map { [invocation.shown($0.keyID), $0.state, TimeText.absolute(nanoseconds: $0.createTime, inUTC: true)] })
 }

@@ -110,8 +110,8 @@ private func info(_ path: [String], _ summary: String, _ defaultPath: String?) -
       "IsAuthority": .bool(certificate.isAuthority), "Fingerprint": .string(certificate.fingerprint),
       "DNSNames": .array(certificate.dnsNames.map { .string($0) }),
       "IPAddresses": .array(certificate.addresses.map { .string($0) }),
-      "NotBefore": .string(TimeText.absoluteUTC(nanoseconds: Int64(certificate.notBefore) * 1_000_000_000)),
-      "NotAfter": .string(TimeText.absoluteUTC(nanoseconds: Int64(certificate.notAfter) * 1_000_000_000)),
+      "NotBefore": .string(TimeText.absolute(nanoseconds: Int64(certificate.notBefore) * 1_000_000_000, inUTC: true)),
+      "NotAfter": .string(TimeText.absolute(nanoseconds: Int64(certificate.notAfter) * 1_000_000_000, inUTC: true)),
     ]
     if try invocation.printedRaw(value: value) { return 0 }
     invocation.terminal.print(
@@ -120,8 +120,8 @@ private func info(_ path: [String], _ summary: String, _ defaultPath: String?) -
         ("Certificate Authority", "\(certificate.isAuthority)"), ("Fingerprint (SHA-256)", certificate.fingerprint),
         ("DNS Names", certificate.dnsNames.joined(separator: ", ")),
         ("IP Addresses", certificate.addresses.joined(separator: ", ")),
-        ("Not Before", TimeText.absoluteUTC(nanoseconds: Int64(certificate.notBefore) * 1_000_000_000)),
-        ("Not After", TimeText.absoluteUTC(nanoseconds: Int64(certificate.notAfter) * 1_000_000_000)),
+        ("Not Before", TimeText.absolute(nanoseconds: Int64(certificate.notBefore) * 1_000_000_000, inUTC: true)),
+        ("Not After", TimeText.absolute(nanoseconds: Int64(certificate.notAfter) * 1_000_000_000, inUTC: true)),
       ]))
     return 0
   }
