@@ -86,18 +86,6 @@ public struct ClientDatabase: ~Copyable, Sendable {
     self.list = list
   }
 
-  /// Makes the changes in order, all or none, durable on return.
-  public mutating func write(_ changes: [ClientChange]) throws(StorageError) {
-    try begin()
-    do {
-      try apply(changes)
-      try commit()
-    } catch {
-      try rollback()
-      throw error.during("write client state")
-    }
-  }
-
   /// Makes the changes within a transaction of the caller.
   mutating func apply(_ changes: [ClientChange]) throws(StorageError) {
     for change in changes {

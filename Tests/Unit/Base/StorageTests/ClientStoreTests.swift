@@ -88,3 +88,17 @@ import Testing
     #expect(try database.value(.node, key: "other") == [1])
   }
 }
+
+extension ClientDatabase {
+  /// Makes the changes in order, all or none, durable on return.
+  mutating func write(_ changes: [ClientChange]) throws(StorageError) {
+    try begin()
+    do {
+      try apply(changes)
+      try commit()
+    } catch {
+      try rollback()
+      throw error.during("write client state")
+    }
+  }
+}
