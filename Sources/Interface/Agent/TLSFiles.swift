@@ -21,7 +21,7 @@ struct TLSFiles {
     authority = try Self.read(section.caFile, "ca_file")
     certificate = try Self.read(section.certFile, "cert_file")
     key = try Self.read(section.keyFile, "key_file")
-    protocols = try ConfigurationError.wrapping("tls") {
+    protocols = try ConfigurationError.wrapping("tls") { [section] in
       try TLSProtocols(minimumVersion: section.minVersion, cipherSuites: section.cipherSuites)
     }
   }

@@ -11,7 +11,7 @@ extension APIContext {
     guard request.caller.isChecked else { return response }
     var response: HTTPResponse = response
     switch response.body {
-    case .bytes, .file: break
+    case .bytes: break
     case .stream(let produce):
       response.body = .stream { writer in try await whileAdmitted(request, to: right) { try await produce(writer) } }
     case .upgrade(let serve):
