@@ -147,7 +147,7 @@ let modules: [Target] = [
       "LogForwarding", "Model", "Supervisor", "VaultAPI",
     ]),
   module("Node/TaskAccess", ["Async", "Codec", "Drivers", "HTTP", "Linux", "Model", "Supervisor", "Workload"]),
-  module("Node/Hooks", ["Async", "Codec", "Drivers", "Lifecycle", "Linux", "Log", "Model", "TaskAccess", "Workload"]),
+  module("Node/Hooks", ["Async", "Codec", "Drivers", "Lifecycle", "Log", "Model", "TaskAccess", "Workload"]),
   module(
     "Node/ServerConnection",
     ["Async", "ClientConfig", "Codec", "Linux", "Log", "Model", "Storage", "Transport", "Workload"]),
@@ -158,7 +158,7 @@ let modules: [Target] = [
   module(
     "Node/Templates",
     [
-      "Async", "ClientConfig", "Codec", "ConsulAPI", "Drivers", "Hooks", "Isolation", "Lifecycle", "Linux", "Model",
+      "Async", "ClientConfig", "Codec", "ConsulAPI", "Drivers", "Hooks", "Lifecycle", "Linux", "Model",
       "ServerConnection", "Sockaddr", "TaskAccess", "TemplateEngine", "Workload",
     ]),
   module(
@@ -392,8 +392,7 @@ let testTargets: [Target] = [
     ]),
   tests("Node/WorkloadTests", ["Drivers", "Linux", "Supervisor", "TestKit", "Workload"]),
   tests(
-    "Node/TaskAccessTests",
-    ["ClientConfig", "Codec", "Drivers", "Isolation", "Linux", "Model", "Supervisor", "TaskAccess", "Workload"]),
+    "Node/TaskAccessTests", ["Codec", "Drivers", "Isolation", "Linux", "Model", "Supervisor", "TaskAccess", "Workload"]),
   tests("Node/LifecycleTests", ["Codec", "Drivers", "Lifecycle", "Model", "TestJobfiles"]),
   tests(
     "Node/NetworkingTests",

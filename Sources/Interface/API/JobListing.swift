@@ -1,6 +1,4 @@
-internal import Codec
 internal import HTTP
-internal import Model
 internal import State
 
 extension APIRequest {

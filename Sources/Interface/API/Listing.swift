@@ -1,6 +1,5 @@
 internal import Codec
 internal import HTTP
-internal import Model
 internal import Server
 internal import State
 

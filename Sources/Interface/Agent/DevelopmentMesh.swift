@@ -1,6 +1,5 @@
 internal import Codec
 internal import Glibc
-internal import HTTP
 internal import Linux
 internal import Net
 

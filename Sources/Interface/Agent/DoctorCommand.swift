@@ -4,7 +4,6 @@ internal import Glibc
 internal import Linux
 internal import Log
 internal import Model
-internal import TLS
 
 /// The `serai doctor` command: finds the configuration that applies to this host, and checks the host against it.
 public struct DoctorCommand {

@@ -1,4 +1,3 @@
-internal import HTTP
 internal import Linux
 
 /// Why an artifact is not there.

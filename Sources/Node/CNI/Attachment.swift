@@ -1,6 +1,5 @@
 public import CNIPlugins
 public import Net
-internal import Netlink
 
 /// What a network namespace is connected to.
 public enum NetworkMode: Hashable, Sendable {

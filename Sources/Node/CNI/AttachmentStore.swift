@@ -2,7 +2,6 @@ internal import CNIPlugins
 internal import Codec
 internal import Linux
 internal import Net
-internal import Netlink
 internal import Synchronization
 
 /// What is needed to check an attachment and to undo it. It is stored before anything is made.

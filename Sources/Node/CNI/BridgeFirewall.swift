@@ -1,7 +1,6 @@
 internal import CNIPlugins
 internal import Linux
 internal import Net
-internal import Netlink
 internal import Synchronization
 
 /// Keeps the host's iptables rules in line with the attachments to the built-in bridge.

@@ -1,5 +1,4 @@
 internal import CNIPlugins
-internal import Linux
 internal import Net
 internal import Netlink
 internal import Synchronization

@@ -1,6 +1,5 @@
 internal import Async
 public import Codec
-internal import Linux
 public import Model
 
 /// A plugin that is kept running by somebody else than the `DeviceManager`.

@@ -2,7 +2,6 @@ internal import Async
 internal import Codec
 internal import Drivers
 internal import Lifecycle
-internal import Linux
 package import Model
 internal import Workload
 

@@ -1,5 +1,4 @@
 internal import Async
-internal import Codec
 internal import Glibc
 public import Linux
 internal import Synchronization

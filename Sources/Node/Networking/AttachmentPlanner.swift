@@ -3,7 +3,6 @@ internal import CNIPlugins
 package import ClientConfig
 package import Codec
 internal import Drivers
-internal import Linux
 internal import Model
 internal import Net
 package import Workload

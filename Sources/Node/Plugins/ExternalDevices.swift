@@ -1,7 +1,6 @@
 internal import Async
 internal import Codec
 internal import Devices
-internal import GRPC
 internal import Model
 
 /// The devices of a plugin that speaks Nomad's protocol.

@@ -1,5 +1,4 @@
 internal import Codec
-internal import Isolation
 internal import Lifecycle
 
 /// Decides when a task is told that its templates are stale, and that they are current again: once for each outage of a

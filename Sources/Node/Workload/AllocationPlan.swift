@@ -1,7 +1,6 @@
 package import Codec
 package import Drivers
 package import Lifecycle
-internal import Linux
 package import Model
 
 /// What an allocation's job says about its tasks, turned into machines and start requests. Pure.

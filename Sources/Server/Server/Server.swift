@@ -2,10 +2,7 @@ public import Codec
 internal import Linux
 public import Log
 public import Model
-internal import Raft
-internal import Replica
 internal import State
-internal import Storage
 internal import Synchronization
 public import Transport
 

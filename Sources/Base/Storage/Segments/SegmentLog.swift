@@ -1,4 +1,3 @@
-import Codec
 import Glibc
 
 /// The entries of the log: files of records, in one folder, each named by the index of its first entry.

@@ -1,5 +1,3 @@
-import Codec
-
 extension WorkloadIdentity {
   /// The name of the identity that every task has.
   public static let defaultName: String = "default"

@@ -1,5 +1,3 @@
-import Codec
-
 // Ports of the deprecated `network` block inside a task's `resources`. Several tasks may use the same label there.
 
 extension TaskGroup {

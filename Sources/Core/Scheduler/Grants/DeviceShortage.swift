@@ -1,4 +1,3 @@
-import Codec
 import Model
 import State
 

@@ -1,5 +1,4 @@
 import Codec
-import Model
 import State
 
 /// The columns, and beside them what the plan in the making takes from nodes. Nothing is given back: what the plan stops

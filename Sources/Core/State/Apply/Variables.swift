@@ -1,5 +1,4 @@
 import Codec
-import Model
 
 extension State {
   mutating func apply(_ payload: VariableChange, _ changes: inout Changes) throws(StateError) {

@@ -1,7 +1,6 @@
 // Entries about variables. What is in a variable is encrypted before it gets here: neither log nor state hold it in clear.
 
 public import Codec
-import Model
 
 /// Sets a variable, or removes it.
 public struct VariableChange: Record {

@@ -1,4 +1,3 @@
-internal import ACL
 internal import Model
 
 /// Who may search for what.

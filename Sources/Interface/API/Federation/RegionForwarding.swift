@@ -1,6 +1,5 @@
 internal import HTTP
 internal import Server
-internal import Transport
 
 /// Passes requests on to other regions. They go with their token and are not checked here: only the region that answers knows
 /// its local tokens.

@@ -1,6 +1,4 @@
-internal import ACL
 internal import Client
-internal import Codec
 internal import HTTP
 internal import Membership
 internal import Model

@@ -1,8 +1,6 @@
 internal import Client
-internal import Codec
 internal import HTTP
 internal import Model
-internal import Server
 internal import State
 
 /// Commands that a job's tasks name, and running them.

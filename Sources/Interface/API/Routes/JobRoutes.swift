@@ -1,8 +1,5 @@
-internal import ACL
 internal import Codec
-internal import HCL
 internal import HTTP
-internal import Jobspec
 internal import Model
 internal import Server
 internal import State

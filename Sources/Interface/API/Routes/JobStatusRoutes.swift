@@ -1,7 +1,6 @@
 internal import Codec
 internal import HTTP
 internal import Model
-internal import Server
 internal import State
 
 /// `/v1/jobs/statuses`: jobs with their allocations and latest deployment in one answer, the last changed first.

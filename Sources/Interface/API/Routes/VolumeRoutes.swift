@@ -1,4 +1,3 @@
-internal import ACL
 internal import Codec
 internal import HTTP
 internal import Model

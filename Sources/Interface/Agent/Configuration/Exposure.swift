@@ -1,5 +1,3 @@
-internal import Codec
-
 extension Settings {
   /// What this agent lets strangers on the network do, one sentence for each open port.
   var exposureWarnings: [String] {

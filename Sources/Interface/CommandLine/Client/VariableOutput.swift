@@ -1,5 +1,4 @@
 internal import Codec
-internal import HCL
 internal import Model
 
 /// How the commands around variables print: as `-out` says; without it a table or nothing on a terminal, and JSON for

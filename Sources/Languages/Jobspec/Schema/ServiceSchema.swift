@@ -1,4 +1,3 @@
-internal import Codec
 internal import HCLSchema
 
 /// The `service` block. https://developer.hashicorp.com/nomad/docs/job-specification/service

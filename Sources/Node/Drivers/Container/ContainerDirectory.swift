@@ -1,6 +1,5 @@
 internal import Codec
 internal import Images
-internal import Isolation
 internal import Linux
 
 /// The directory of one attempt of a container, below `TaskDirectories.containers`:

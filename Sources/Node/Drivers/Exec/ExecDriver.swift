@@ -1,6 +1,5 @@
 public import Codec
 internal import Isolation
-internal import Linux
 
 /// `exec`: a command in a root file system, with namespaces and limits of its own.
 public struct ExecDriver: SupervisedDriver {

@@ -1,5 +1,4 @@
 internal import Artifact
-internal import Async
 internal import Drivers
 internal import Hooks
 internal import Isolation

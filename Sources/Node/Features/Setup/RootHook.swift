@@ -1,8 +1,6 @@
-internal import Async
 internal import Codec
 internal import Drivers
 internal import Hooks
-internal import Linux
 internal import Model
 internal import Workload
 

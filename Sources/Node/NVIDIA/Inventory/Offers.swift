@@ -1,4 +1,3 @@
-internal import Codec
 internal import Model
 
 /// A device that jobs can ask for: a whole GPU or a MIG instance.

@@ -1,5 +1,4 @@
 internal import CNVML
-internal import Linux
 
 /// The loaded library. Any call may hang or crash, so only the helper process has one.
 final class NVML {

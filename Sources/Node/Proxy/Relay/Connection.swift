@@ -1,4 +1,3 @@
-internal import Linux
 internal import Net
 internal import ProxyConfig
 

@@ -1,7 +1,6 @@
 internal import Async
 package import ConsulAPI
 internal import Log
-internal import Model
 internal import Synchronization
 
 /// A Consul cluster of the agent's configuration, as all allocations of the node share it.

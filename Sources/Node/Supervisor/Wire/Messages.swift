@@ -1,5 +1,4 @@
 import Isolation
-import Linux
 
 /// Version of the protocol: both sides must speak the same. Fields may be added without changing it.
 let protocolVersion: UInt64 = 1

@@ -1,6 +1,3 @@
-import Isolation
-import Linux
-
 extension TaskSpec: WireValue {
   func encode(to w: inout WireWriter) {
     w.field(1, id)

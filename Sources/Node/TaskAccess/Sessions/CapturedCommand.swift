@@ -1,6 +1,5 @@
 internal import Async
 internal import Drivers
-internal import Linux
 package import Workload
 
 extension ExecSession {

@@ -1,6 +1,5 @@
 internal import Async
 internal import ClientConfig
-internal import Codec
 internal import Lifecycle
 internal import Synchronization
 

@@ -2,7 +2,6 @@ internal import Async
 internal import CMicrohttpd
 internal import CNet
 internal import Glibc
-internal import Linux
 internal import Synchronization
 public import TLS
 

@@ -2,7 +2,6 @@ internal import Async
 internal import BaseEncoding
 internal import CCurl
 internal import Glibc
-internal import Linux
 internal import Net
 
 extension WebSocket {

@@ -1,6 +1,5 @@
 internal import CNet
 internal import Glibc
-internal import Linux
 internal import Synchronization
 
 /// Sending: what the core has to say goes to the socket, by one thread at a time.

@@ -1,6 +1,5 @@
 internal import CNet
 internal import Glibc
-internal import Linux
 internal import Synchronization
 
 /// What replies and streams do with their connection.

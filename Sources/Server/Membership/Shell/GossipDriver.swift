@@ -3,7 +3,6 @@ internal import Glibc
 internal import Gossip
 internal import Linux
 internal import Log
-internal import Model
 internal import Net
 internal import Synchronization
 internal import Telemetry

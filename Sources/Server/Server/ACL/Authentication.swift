@@ -1,7 +1,6 @@
 public import ACL
 internal import Codec
 public import Model
-internal import Raft
 internal import State
 internal import Telemetry
 

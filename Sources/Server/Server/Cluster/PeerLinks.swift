@@ -1,6 +1,5 @@
 internal import Async
 internal import Codec
-internal import Linux
 internal import Log
 internal import Model
 internal import Raft

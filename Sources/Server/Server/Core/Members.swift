@@ -1,7 +1,6 @@
 internal import Codec
 internal import Linux
 internal import Log
-internal import Model
 internal import Raft
 internal import Replica
 internal import State

@@ -5,7 +5,6 @@ internal import Model
 internal import Raft
 internal import Replica
 internal import State
-internal import Storage
 internal import Telemetry
 
 /// What is done with what comes of a turn.

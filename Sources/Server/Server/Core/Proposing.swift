@@ -1,6 +1,4 @@
-internal import Codec
 internal import Linux
-internal import Model
 internal import Raft
 internal import Replica
 internal import State

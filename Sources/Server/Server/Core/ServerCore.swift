@@ -2,7 +2,6 @@ internal import Async
 internal import Codec
 internal import Linux
 internal import Log
-internal import Model
 internal import Raft
 internal import Replica
 internal import Scheduler

@@ -2,7 +2,6 @@ public import Codec
 internal import Linux
 internal import Log
 internal import Raft
-internal import State
 internal import Storage
 
 /// Looks at the data of a server that does not run, and makes the cluster of those that are left.

@@ -1,5 +1,4 @@
 public import Codec
-internal import Model
 internal import Raft
 internal import Replica
 internal import State

@@ -1,4 +1,3 @@
-internal import Codec
 internal import Glibc
 internal import Linux
 internal import Raft

@@ -1,6 +1,5 @@
 internal import Codec
 internal import Log
-internal import Model
 internal import State
 public import Transport
 

@@ -2,7 +2,6 @@ internal import ACL
 internal import Async
 internal import Codec
 internal import Log
-internal import Model
 internal import State
 internal import Synchronization
 internal import Telemetry

@@ -1,5 +1,4 @@
 public import Codec
-internal import JWT
 internal import Log
 public import Model
 internal import State

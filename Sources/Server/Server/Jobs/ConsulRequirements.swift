@@ -1,4 +1,3 @@
-internal import Codec
 public import Model
 
 /// The identities with which workloads log in to one Consul cluster, unless their job has others.

@@ -1,4 +1,3 @@
-internal import Codec
 internal import Model
 
 /// Functions of templates whose values come from services that this version does not have: a template that calls one could

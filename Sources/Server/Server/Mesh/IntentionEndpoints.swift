@@ -1,4 +1,3 @@
-internal import Codec
 internal import Log
 public import Model
 internal import State

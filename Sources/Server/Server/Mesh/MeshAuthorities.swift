@@ -1,7 +1,6 @@
 internal import Async
 internal import Codec
 internal import Log
-internal import Model
 internal import State
 internal import TLS
 

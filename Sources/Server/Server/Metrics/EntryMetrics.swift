@@ -1,5 +1,4 @@
 internal import Codec
-internal import Model
 internal import State
 internal import Telemetry
 

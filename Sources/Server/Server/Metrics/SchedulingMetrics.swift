@@ -1,4 +1,3 @@
-internal import Codec
 internal import Model
 internal import Replica
 internal import Telemetry

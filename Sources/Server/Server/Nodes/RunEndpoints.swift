@@ -1,7 +1,5 @@
-internal import Codec
 internal import Model
 internal import State
-internal import Transport
 
 extension NodeRPC {
   /// Stores the runs that a client reports.

@@ -1,4 +1,3 @@
-internal import Codec
 public import Model
 internal import State
 

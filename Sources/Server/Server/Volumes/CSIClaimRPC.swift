@@ -1,7 +1,6 @@
 internal import Codec
 internal import Model
 internal import State
-internal import Transport
 
 /// What nodes ask of the leader about their claims.
 extension CSIEndpoints {

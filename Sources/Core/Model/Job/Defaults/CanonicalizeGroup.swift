@@ -1,5 +1,3 @@
-import Codec
-
 extension TaskGroup {
   mutating func canonicalize(in job: Job) {
     let type = job.type ?? .service

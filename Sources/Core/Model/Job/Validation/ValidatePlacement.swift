@@ -1,5 +1,3 @@
-import Codec
-
 // Constraints, affinities and spreads; networks and ports.
 
 extension JobValidator {

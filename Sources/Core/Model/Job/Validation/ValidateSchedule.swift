@@ -1,4 +1,3 @@
-import Codec
 internal import Cron
 
 extension JobValidator {

@@ -1,6 +1,5 @@
 internal import Codec
 internal import Glibc
-internal import Linux
 internal import Model
 
 let allocExec = Command(

@@ -1,5 +1,4 @@
 internal import HCL
-internal import Linux
 
 /// `fmt`: files of HCL in the canonical layout.
 let format = Command(

@@ -1,4 +1,3 @@
-internal import Codec
 internal import Model
 
 /// A job's difference as `job plan` and `job history -p` print it.

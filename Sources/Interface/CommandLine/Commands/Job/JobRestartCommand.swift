@@ -1,5 +1,4 @@
 internal import Codec
-internal import HCL
 internal import Linux
 internal import Model
 

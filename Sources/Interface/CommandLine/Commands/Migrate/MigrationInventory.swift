@@ -1,5 +1,4 @@
 internal import Codec
-internal import HTTP
 internal import Model
 
 /// All that a migration takes from the old cluster. It is read completely, with GET requests only, before anything is written.
