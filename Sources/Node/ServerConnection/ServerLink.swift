@@ -246,7 +246,7 @@ package actor ServerLink {
     hasFoundServer = true
     // Those before it did not answer: they come last from now on.
     if let place = servers.firstIndex(of: address) { servers = Array(servers[place...] + servers[..<place]) }
-    defer { connection.close(RPCError(.unavailable, "the client goes to another server")) }
+    defer { connection.close(RPCError(.unavailable, "the connection to the server has ended")) }
     let node = await client.node()
     let hasCluster = await client.hasAllocations() || heartbeat != nil
     let answer: NodeHeartbeatResponse
