@@ -92,7 +92,7 @@ let modules: [Target] = [
   module("Languages/YAML", ["CYAML"]),
   module("Languages/Cron", ["BaseEncoding"]),
   module("Languages/RegularExpression"),
-  module("Languages/HCL", ["BaseEncoding", "Digests", "Net", "RegularExpression", "YAML"]),
+  module("Languages/HCL", ["BaseEncoding", "Digests", "RegularExpression", "YAML"]),
   module("Languages/TemplateEngine", ["BaseEncoding", "Codec", "Digests", "Net", "RegularExpression", "TLS", "YAML"]),
   module("Languages/FilterExpression", ["Codec", "RegularExpression"]),
   module("Languages/HCLSchema", ["Codec", "HCL"]),

@@ -1,5 +1,3 @@
-internal import Net
-
 extension StandardFunctions {
   static let networks: [String: Function] = [
     "cidrhost": Function([.init("prefix", .string), .init("hostnum", .number)], result: .string) {
@@ -73,7 +71,7 @@ struct Network: CustomStringConvertible {
   init(parsing text: String) throws(FunctionFailure) {
     let failure = FunctionFailure("\"\(text)\" is no network such as 10.0.0.0/8 or fd00::/64", argument: 0)
     let parts = text.split(separator: "/", omittingEmptySubsequences: false)
-    guard parts.count == 2, let address = IPAddress(String(parts[0]))?.bytes, parts[1].count <= 3,
+    guard parts.count == 2, let address = Network.bytes(String(parts[0])), parts[1].count <= 3,
       parts[1].utf8.allSatisfy({ (0x30...0x39).contains($0) }), let length = Int(parts[1]), length <= address.count * 8
     else { throw failure }
     self.length = length
@@ -115,6 +113,64 @@ struct Network: CustomStringConvertible {
   }
 
   // MARK: Addresses
+
+  /// Not by `Net`: the pure core reads policies with this module, and so it must not depend on sockets.
+  static func bytes(_ text: String) -> [UInt8]? {
+    text.utf8.contains(UInt8(ascii: ":")) ? version6(text) : version4(Substring(text))
+  }
+
+  private static func version4(_ text: Substring) -> [UInt8]? {
+    let parts = text.split(separator: ".", omittingEmptySubsequences: false)
+    guard parts.count == 4 else { return nil }
+    var out: [UInt8] = []
+    for part in parts {
+      // A leading zero would be octal for some and decimal for others.
+      guard (1...3).contains(part.utf8.count), part.utf8.allSatisfy({ (0x30...0x39).contains($0) }),
+        part.count == 1 || part.first != "0", let byte = UInt8(part)
+      else { return nil }
+      out.append(byte)
+    }
+    return out
+  }
+
+  private static func version6(_ text: String) -> [UInt8]? {
+    func groups(_ part: Substring, last: Bool) -> [UInt8]? {
+      if part.isEmpty { return [] }
+      var out: [UInt8] = []
+      let pieces = part.split(separator: ":", omittingEmptySubsequences: false)
+      for (i, piece) in pieces.enumerated() {
+        if last, i == pieces.count - 1, piece.contains(".") {
+          guard let four = version4(piece) else { return nil }
+          out += four
+          continue
+        }
+        guard (1...4).contains(piece.utf8.count), piece.allSatisfy({ $0.isHexDigit && $0.isASCII }),
+          let value = UInt16(piece, radix: 16)
+        else {
+          return nil
+        }
+        out += [UInt8(value >> 8), UInt8(value & 0xFF)]
+      }
+      return out
+    }
+    var gap: (Substring, Substring)?
+    var i = text.startIndex
+    while let colon = text[i...].firstIndex(of: ":") {
+      let after = text.index(after: colon)
+      if after < text.endIndex, text[after] == ":" {
+        gap = (text[..<colon], text[text.index(after: after)...])
+        break
+      }
+      i = after
+    }
+    guard let gap else {
+      guard let all = groups(text[...], last: true), all.count == 16 else { return nil }
+      return all
+    }
+    guard let head = groups(gap.0, last: false), let tail = groups(gap.1, last: true), head.count + tail.count <= 14
+    else { return nil }
+    return head + [UInt8](repeating: 0, count: 16 - head.count - tail.count) + tail
+  }
 
   /// RFC 5952: the longest run of zero groups is left out.
   static func text(_ bytes: [UInt8]) -> String {
