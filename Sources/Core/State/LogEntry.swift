@@ -62,7 +62,8 @@ public enum LogEntry: Sendable, Equatable {
   /// - 1: entry kinds 0 to 28.
   /// - 2: a Raft configuration can name servers that were removed. Release 0.1 reads up to this format.
   /// - 3: a stopped job keeps its source; a transition can have `migrateDisablePlacement`. Release 0.2 reads up to this format.
-  public static let newestFormat: UInt8 = 3
+  /// - 4: all that release 0.2 cannot store.
+  public static let newestFormat: UInt8 = 4
 
   /// The number that the log stores for this case.
   public var kind: UInt8 { identity.kind }
@@ -70,7 +71,7 @@ public enum LogEntry: Sendable, Equatable {
   /// The oldest log format whose readers can apply this entry.
   public var format: UInt8 { identity.format }
 
-  /// The entry without the optional fields that need format 3. A leader writes this while some server does not read it, so
+  /// The entry without the optional fields that need a newer format. A leader writes this while some server does not read it, so
   /// that jobs can be stopped and nodes drained during an upgrade and all servers still reach the same state.
   public var withoutOptionalFields: LogEntry {
     switch self {
