@@ -193,11 +193,12 @@ public struct Plan: Sendable, Equatable {
         entry, layers: root.layersDirectory, readOnly: isReadOnly, reader: sandbox.user ?? "root")
     }
     if sandbox.userNamespace == nil, !isNobody { steps += MaskedPath.ofRoot.map { .maskPath($0) } }
-    // Where a task sees the host's processes and is one of their users, some of their files there are its own to write.
-    steps.append(.placeProc(readOnly: sandbox.isAmongHostProcesses))
     steps += sandbox.sysctls.map { .sysctl($0) }
     // No privilege is needed then to serve on port 80 of a network that is the task's alone.
     if sandbox.hasOwnNetwork { steps.append(.unprivilegedPorts) }
+    // After the settings, which are written through it.
+    // Where a task sees the host's processes and is one of their users, some of their files there are its own to write.
+    steps.append(.placeProc(readOnly: sandbox.isAmongHostProcesses))
     if sandbox.networkNamespace != nil { steps += sysSteps }
     steps.append(.placeSys)
     steps.append(

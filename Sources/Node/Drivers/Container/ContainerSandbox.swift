@@ -14,10 +14,6 @@ struct ContainerSandbox {
   let layers: [String]
   var host: ContainerHost = ContainerHost()
 
-  /// The capabilities that work inside a user namespace. The others concern the host, or namespaces that it owns.
-  private static let namespacedCapabilities: Set<String> = Set(
-    Capability.defaultNames + ["dac_read_search", "sys_ptrace"])
-
   /// The sandbox, and what users are told about it.
   func make() throws(DriverError) -> (sandbox: Sandbox, notes: [String]) {
     let security: ContainerSecurity = config.security
@@ -38,10 +34,9 @@ struct ContainerSandbox {
         config.hasTerminal ? ["TERM": "xterm"] : [:]
       ) { first, _ in first })
     sandbox.searchPaths = task.searchPaths
-    let reason: String? = hostIDsReason(hasOwnNetwork: sandbox.hasOwnNetwork)
-    if let reason, !settings.allowsHostIDs { throw task.refusalOfHostIDs(reason) }
-    sandbox.userNamespace = reason == nil ? task.userNamespace : nil
-    sandbox.mounts = try mounts(network: sandbox.mounts, hasOwnIDs: reason == nil)
+    let ids = try userIDChoice(hasOwnNetwork: sandbox.hasOwnNetwork).decide()
+    sandbox.userNamespace = ids.range
+    sandbox.mounts = try mounts(network: sandbox.mounts, hasOwnIDs: ids.range != nil)
     sandbox.devices = host.devices
     sandbox.sysctls = config.sysctls
     sandbox.sharedMemoryBytes = config.sharedMemoryBytes ?? sandbox.sharedMemoryBytes
@@ -59,9 +54,7 @@ struct ContainerSandbox {
     let setsCore: Bool = config.resourceLimits.contains { $0.resource == .core }
     sandbox.resourceLimits = (setsCore ? [] : sandbox.resourceLimits) + config.resourceLimits
     sandbox.limits = try limits()
-    let isAsked: Bool = security.isPrivileged || security.hostNamespaces.contains(.user)
-    var notes: [String] = config.notes
-    if let reason, !isAsked { notes.append("The task has the host's user ids: \(reason)") }
+    var notes: [String] = config.notes + ids.notes
     if security.runtime == "nvidia" && task.devices.isEmpty {
       notes.append("runtime = \"nvidia\": the task has no GPU; request one with resources { device \"nvidia/gpu\" {} }")
     }
@@ -98,7 +91,7 @@ struct ContainerSandbox {
     return command
   }
 
-  private var userText: String { [task.user, image.user].first { !$0.isEmpty } ?? "0" }
+  var userText: String { [task.user, image.user].first { !$0.isEmpty } ?? "0" }
 
   private func user() throws(DriverError) -> String {
     let name = String(userText.prefix { $0 != ":" })
@@ -106,38 +99,6 @@ struct ContainerSandbox {
     throw DriverError(
       .configuration,
       "user \"\(userText)\" of task \"\(task.taskName)\" is on this node's user.denylist: choose another")
-  }
-
-  /// Why the task cannot run in the allocation's user namespace; nil when it can.
-  private func hostIDsReason(hasOwnNetwork: Bool) -> String? {
-    let security: ContainerSecurity = config.security
-    if security.isPrivileged { return "privileged = true" }
-    if security.hostNamespaces.contains(.user) { return "userns_mode = \"host\"" }
-    if let problem = settings.userNamespaceProblem { return "this host cannot map ids: \(problem)" }
-    guard let range = task.userNamespace else { return "all ranges of ids on this node are taken" }
-    let needsHost: String? = security.addedCapabilities.first { name in
-      !Self.namespacedCapabilities.contains(name) || (name == "net_bind_service" && !hasOwnNetwork)
-        || (name == "sys_ptrace" && security.hostNamespaces.contains(.pid))
-    }
-    if let needsHost { return "cap_add \(needsHost) has no effect in a user namespace" }
-    let ids: [UInt32] = (userText.split(separator: ":").map(String.init) + security.groups).compactMap { UInt32($0) }
-    if let id = ids.first(where: { $0 >= range.count }) { return "the id \(id) is above those of a user namespace" }
-    if !hasOwnNetwork, let port = privilegedPortOfImage {
-      return "the image exposes the privileged port \(port) on the host's network"
-    }
-    let shared: String? =
-      task.volumes.first { $0.propagation != .private }?.target
-      ?? config.mounts.first { $0.propagation != .private }?.target
-    return task.hostIDsReason ?? shared.map { "\($0) shares its mounts with the host" } ?? host.hostIDsReason
-  }
-
-  /// A port below 1024 that the image will listen on, as far as can be told: it exposes it, and the job declares no ports
-  /// that it could have been moved to.
-  private var privilegedPortOfImage: Int? {
-    guard settings.allowsHostIDs, !task.environment.contains(where: { $0.hasPrefix("NOMAD_HOST_PORT_") }) else {
-      return nil
-    }
-    return image.exposedPorts.compactMap { Int($0.prefix { $0 != "/" }) }.first { $0 < 1024 }
   }
 
   /// All mounts, each after those above it. Of several at one target the last in this list wins: the node's, the image's

@@ -66,40 +66,32 @@ struct IsolatedTasks: Sendable {
     return sandbox
   }
 
-  /// The host ids that a task gets; no range stands for the host's own, with the reason where the job has not asked for
-  /// them.
+  /// The host ids that a task gets, nil for the host's own, and what users are told.
   func userIDs(
     of task: TaskStart, _ config: IsolationConfig
-  ) throws(DriverError) -> (range: UserNamespace?, reason: String?) {
-    if config.userIDs == .host { return (nil, nil) }
-    var obstacle = settings.userNamespaceProblem.map { "this host cannot map ids: \($0)" }
-    if obstacle == nil && task.userNamespace == nil { obstacle = "all ranges of ids on this node are taken" }
-    if config.userIDs == .require {
-      if let shared = task.volumes.first(where: { $0.propagation != .private }) {
-        obstacle = obstacle ?? "\(shared.target) is to share its mounts with the host, which needs the host's ids"
-      }
-      if let obstacle {
+  ) throws(DriverError) -> (range: UserNamespace?, notes: [String]) {
+    var choice = UserIDChoice(
+      for: task, hostProblem: settings.userNamespaceProblem, allowsHostIDs: settings.allowsHostIDs)
+    switch config.userIDs {
+    case .host: choice.request = "userns = \"host\""
+    case .require:
+      if let obstacle = choice.obstacle {
         throw DriverError(.unsupported, "userns = \"require\" of task \"\(task.taskName)\": \(obstacle)")
       }
-      return (task.userNamespace, nil)
+    case .auto:
+      let writable: Mount? = config.mounts.first { mount in
+        if case .bind = mount.source { return !mount.attributes.contains(.readOnly) }
+        return false
+      }
+      choice.need =
+        task.hostIDsReason ?? writable.map { "\($0.target) is a directory of the host that it may write to" }
     }
-    let writable = config.mounts.first { mount in
-      if case .bind = mount.source { return !mount.attributes.contains(.readOnly) }
-      return false
-    }
-    let shared = task.volumes.first { $0.propagation != .private }
-    let reason =
-      obstacle ?? task.hostIDsReason
-      ?? shared.map { "\($0.target) shares its mounts with the host" }
-      ?? writable.map { "\($0.target) is a directory of the host that it may write to" }
-    guard let reason else { return (task.userNamespace, nil) }
-    guard settings.allowsHostIDs else { throw task.refusalOfHostIDs(reason) }
-    return (nil, reason)
+    return try choice.decide()
   }
 
   /// What users are told when a task is started.
   func notes(of task: TaskStart, _ config: IsolationConfig) throws(DriverError) -> [String] {
-    try userIDs(of: task, config).reason.map { ["The task has the host's user ids: \($0)"] } ?? []
+    try userIDs(of: task, config).notes
   }
 
   /// Capabilities by which any user of the host can become root, or do with root's files what root can.
@@ -171,14 +163,6 @@ extension TaskStart {
           + "client { cpu_total_compute } or leave the limit out")
     }
     return quota
-  }
-
-  /// The error for a task that needs the host's ids on a node that forbids them.
-  func refusalOfHostIDs(_ reason: String) -> DriverError {
-    DriverError(
-      .unsupported,
-      "task \"\(taskName)\" needs the host's own user ids (\(reason)), which this node gives to none "
-        + "(plugin option allow_host_userns = false)")
   }
 }
 

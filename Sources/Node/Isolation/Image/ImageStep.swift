@@ -46,12 +46,13 @@ extension Plan {
     }
     if let range = sandbox.userNamespace { steps.append(.userNamespace(range)) }
     steps.append(.image(.root(layers: image.layers, directory: root.layersDirectory)))
-    steps.append(.placeProc(readOnly: sandbox.isAmongHostProcesses && !image.isPrivileged))
     if sandbox.hasOwnNetwork {
       // Before the job's settings, which may change them. Ping works without CAP_NET_RAW.
       steps += [.unprivilegedPorts, .sysctl(Sysctl("net.ipv4.ping_group_range", "0 2147483647"))]
     }
     steps += sandbox.sysctls.map { .sysctl($0) }
+    // After the settings, which are written through it.
+    steps.append(.placeProc(readOnly: sandbox.isAmongHostProcesses && !image.isPrivileged))
     steps.append(.placeSys)
     let devices = ImageStep.devices(
       sharedMemoryBytes: sandbox.sharedMemoryBytes, ipc: sandbox.namespaces.contains(.ipc), own: sandbox.devices,

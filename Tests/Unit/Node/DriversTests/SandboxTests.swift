@@ -70,7 +70,7 @@ import Testing
     _ = try Plan(sandbox)
     task.config["userns"] = "require"
     let error = #expect(throws: DriverError.self) { try ExecDriver(link: link).sandbox(for: task) }
-    #expect(error?.message.contains("share its mounts") == true)
+    #expect(error?.message.contains("shares its mounts") == true)
   }
 
   @Test func rawExecWithVolumesHasAMountNamespaceAndNothingElse() throws {
