@@ -65,6 +65,14 @@ public struct API: Sendable {
     return .inline { await respond(to: request, found, requiresToken: requiresToken) }
   }
 
+  /// Answers a request that is refused before its route is looked for, and records that in the audit log.
+  public func refusing(_ request: HTTPRequest, with response: HTTPResponse) -> HTTPHandling {
+    .inline {
+      await context.audit?.recordRefusal(of: request, response)
+      return response
+    }
+  }
+
   /// Answers a request that another agent has handed on.
   public func respond(to request: HTTPRequest) async -> HTTPResponse {
     await respond(to: request, router.find(request.method, request.target.segments))
@@ -84,6 +92,11 @@ public struct API: Sendable {
     }
     let response: HTTPResponse = await attempt(request, found, requiresToken: requiresToken, &outcome)
     outcome.status = response.status
+    // The request ended before it was admitted, or another agent has answered it.
+    if outcome.subjects == nil, outcome.isAudited, case .route(let route, let parameters) = found {
+      var read: APIRequest = APIRequest(http: request, parameters: parameters)
+      outcome.subjects = await route.subjects(of: &read, context, isTrusted: response.status.isSuccess)
+    }
     await audit.recordCompletion(of: outcome, response)
     return response
   }
@@ -202,13 +215,20 @@ public struct API: Sendable {
     -> APIRequest
   {
     var request: APIRequest = request
+    var refusal: (any Error)?
     if route.takesHandshake, request.http.bearer.isEmpty, try request.flag("ws_handshake"), await context.requiresRights
     {
       request.deferredRight = route.right
-      return request
+    } else {
+      do { try await context.admit(&request, to: route.right) } catch { refusal = error }
     }
-    defer { outcome.caller = request.caller.isChecked ? request.caller : nil }
-    try await context.admit(&request, to: route.right)
+    outcome.caller = request.caller.isChecked ? request.caller : nil
+    if context.audit != nil {
+      let isTrusted: Bool = refusal == nil || request.caller.isIdentified
+      outcome.subjects = await route.subjects(of: &request, context, isTrusted: isTrusted)
+      request.audited = (outcome.id, outcome.subjects)
+    }
+    if let refusal { throw refusal }
     return request
   }
 

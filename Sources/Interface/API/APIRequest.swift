@@ -18,7 +18,9 @@ struct APIRequest: Sendable {
   var deferredRight: Right?
   /// False once a blocking query has done its waiting.
   var mayWait: Bool = true
-  /// The body, where checking the right has read it.
+  /// What later lines of the audit log about a stream or a WebSocket have in common with the first.
+  var audited: (id: Identifier, subjects: [AuditSubject]?) = (.none, nil)
+  /// The body, where checking the right or the audit log has read it.
   private var parsedBody: (any Sendable)?
 
   init(http: HTTPRequest, parameters: [String: String], onlyReads: Bool = false) {

@@ -128,9 +128,15 @@ public enum HTTPOverRPC {
     } catch {
       throw RPCError(.invalid, error.message)
     }
-    try ForwardingAccess.check(
-      request.connection, node: message.node, method: HTTPMethod(rawValue: message.method), path: target.path,
-      api.context)
+    let verb: HTTPMethod = HTTPMethod(rawValue: message.method)
+    do throws(RPCError) {
+      try ForwardingAccess.check(request.connection, node: message.node, method: verb, path: target.path, api.context)
+    } catch {
+      // What such a peer says of the first sender is not believed.
+      let refused = HTTPRequest(method: verb, target: target, remoteAddress: request.connection.remoteAddress)
+      await api.context.audit?.recordRefusal(of: refused, .text(error.message, status: .forbidden))
+      throw error
+    }
     let limit = largeBodies[target.path] ?? 64 << 20
     var buffer: [UInt8] = []
     while buffer.count < 4 || buffer.count - 4 < size(buffer) {

@@ -59,6 +59,8 @@ struct Route: Sendable {
   /// Whether the route has work for a fraction of a millisecond at most, however large the state is: one record is read or
   /// changed. See `HTTPHandling.inline`.
   var runsInline = false
+  /// What the audit log records of the body.
+  var subjectsInBody: (@Sendable (inout APIRequest) throws -> [AuditSubject])?
   var metrics: RouteMetrics = RouteMetrics()
   let handle: @Sendable (APIRequest, APIContext) async throws -> HTTPResponse
 

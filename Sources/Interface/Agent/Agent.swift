@@ -187,7 +187,9 @@ final class Agent: Sendable {
       settings.configuration.ui, files: getenv("SERAI_UI_DIR").map { .directory(String(cString: $0)) } ?? .embedded,
       region: settings.configuration.region, enforcesACLs: settings.configuration.acl.enabled)
     return try HTTPServer(configuration: configuration) { [weak self] request in
-      if let refusal = origins.refusal(of: request) { return .inline { refusal } }
+      if let refusal = origins.refusal(of: request) {
+        return self?.parts.withLock { $0.api }?.refusing(request, with: refusal) ?? .inline { refusal }
+      }
       if let page = ui.handling(of: request) { return page }
       guard let api = self?.parts.withLock({ $0.api }) else {
         return .inline { .text("the agent is starting: try again", status: .serviceUnavailable) }

@@ -41,7 +41,7 @@ struct TaskVolumes {
       let place: String = try Self.target(of: mount, in: task, interpolation, relativeTo: folder)
       var taken = TaskVolume(
         source: volume.path, target: place, isReadOnly: readsOnly || mount.readOnly == true,
-        propagation: Self.propagation(mount.propagationMode ?? ""))
+        propagation: try Self.propagation(of: mount, request, in: task))
       taken.trustedPrefix = trustedPrefix(of: volume.path)
       result.append(taken)
     }
@@ -72,11 +72,14 @@ struct TaskVolumes {
       .map { "/" + $0.joined(separator: "/") }
   }
 
-  static func propagation(_ mode: String) -> MountPropagation {
-    switch mode {
-    case "host-to-task": .slave
-    case "bidirectional": .shared
-    default: .private
-    }
+  /// Checked here too: the job may have been admitted by an older server, and the volume's name may be interpolated.
+  static func propagation(of mount: VolumeMount, _ request: VolumeRequest, in task: JobTask) throws(ClientError)
+    -> MountPropagation
+  {
+    guard mount.isBidirectional else { return mount.propagationMode == "host-to-task" ? .slave : .private }
+    guard request.onlyReads else { return .shared }
+    throw ClientError(
+      .invalid,
+      "volume_mount \"\(mount.volume ?? "")\" of task \"\(task.name)\": \(VolumeMount.bidirectionalNeedsWriting)")
   }
 }

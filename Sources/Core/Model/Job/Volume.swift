@@ -27,6 +27,9 @@ public struct VolumeRequest: Record {
   /// The name of the volume that the allocation with this number uses.
   public func source(forAllocation index: some BinaryInteger) -> String { perAlloc ? "\(source)[\(index)]" : source }
 
+  /// Whether tasks may only read the volume, by `read_only` or by the access mode.
+  public var onlyReads: Bool { readOnly || accessMode.hasSuffix("-reader-only") }
+
   /// Each field once, with the tag of the binary format and the name in JSON.
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Name", &name)
@@ -81,5 +84,25 @@ public struct VolumeMount: Record {
     v.field(3, "ReadOnly", &readOnly)
     v.field(4, "PropagationMode", &propagationMode)
     v.field(5, "SELinuxLabel", &seLinuxLabel)
+  }
+}
+
+extension VolumeMount {
+  /// Whether what the task mounts below the volume appears on the host.
+  public var isBidirectional: Bool { propagationMode == "bidirectional" }
+
+  /// Why a volume that is only read cannot be mounted so.
+  public static let bidirectionalNeedsWriting: String =
+    "propagation_mode \"bidirectional\" lets the task cover the volume's files on the host, but the volume is read-only; "
+    + "use \"host-to-task\", or a volume that can be written"
+}
+
+extension TaskGroup {
+  /// The volumes that a task or a sidecar mounts with bidirectional propagation.
+  public var bidirectionalVolumes: [VolumeRequest] {
+    let sidecars: [VolumeMount] = (services + tasks.flatMap(\.services)).flatMap {
+      $0.connect?.sidecarTask?.volumeMounts ?? []
+    }
+    return (tasks.flatMap(\.volumeMounts) + sidecars).filter(\.isBidirectional).compactMap { volumes[$0.volume ?? ""] }
   }
 }

@@ -37,22 +37,19 @@ extension APIContext {
   }
 
   /// Admits a WebSocket by the token of its first message, and reports the outcome, which its status 101 did not tell.
-  func admitAfterHandshake(_ request: APIRequest, token: String, to right: Right) async throws -> APIRequest {
+  func admitAfterHandshake(_ request: APIRequest, to right: Right, token: () async throws -> String) async throws
+    -> APIRequest
+  {
     var request: APIRequest = request
-    request.http.headers["X-Nomad-Token"] = token
-    var outcome = RequestOutcome(request: request.http)
-    (outcome.id, outcome.status) = (Identifier.random(), .switchingProtocols)
     do {
+      request.http.headers["X-Nomad-Token"] = try await token()
       try await admit(&request, to: right)
-      outcome.caller = request.caller
-      try await audit?.recordReceipt(of: outcome)
+      try await audit?.recordReceipt(of: RequestOutcome(session: request))
     } catch {
-      (outcome.status, outcome.error) = (APIError(error).status, APIError(error).message)
-      outcome.caller = request.caller
-      await audit?.recordCompletion(of: outcome)
+      await audit?.recordRefusal(of: request, error)
       throw error
     }
-    await audit?.recordCompletion(of: outcome)
+    await audit?.recordCompletion(of: RequestOutcome(session: request))
     return request
   }
 

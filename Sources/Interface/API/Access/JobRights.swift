@@ -21,6 +21,7 @@ extension Right {
     let body = try request.keptBody(JobPlanRequest.self)
     guard let job = body.job.map({ request.placed($0, body.namespace) }) else { return }
     try request.require(.submitJob, .planJob, on: request.namespace(of: job))
+    for group in job.taskGroups { try request.requirePropagation(of: group) }
   }
 
   /// Validating the job in the body.
@@ -38,6 +39,15 @@ extension Right {
     try request.requireVolumes(of: target, in: request.singleNamespace)
   }
 
+  /// Changing a group's count. More instances are more mounts on hosts.
+  static let scaling: Right = checked(.scaleJob, .submitJob) { request, context in
+    try request.require(.scaleJob, .submitJob, on: request.singleNamespace)
+    let body: ScalingRequest = try request.keptBody(ScalingRequest.self)
+    let job: Job? = try context.theServer().reader.job(request.jobKey)?.spec.value
+    guard let group = job?.group(named: body.target["Group"] ?? ""), body.count ?? 0 > group.count ?? 1 else { return }
+    try request.requirePropagation(of: group)
+  }
+
   /// Stopping a job, or purging it.
   static let deregistration: Right = checked(.submitJob, .deregisterJob, .purgeJob) { request, _ in
     let capabilities: [Capability] =
@@ -48,7 +58,7 @@ extension Right {
   /// Running a command in a task of the allocation that the path or the query names. Without isolation that is a command on
   /// the node.
   static func exec(parameter: String) -> Right {
-    checked(.allocExec) { request, context in
+    var right: Right = checked(.allocExec) { request, context in
       guard let id = Identifier(request.parameters[parameter] ?? request.query[parameter] ?? "") else { return }
       var found: Allocation? = context.server?.reader.allocation(id)?.value.allocation(includingJob: true)
       if found == nil { found = await context.client?.allocation(id) }
@@ -60,6 +70,8 @@ extension Right {
         try request.require(.allocNodeExec, on: allocation.namespace)
       }
     }
+    right.namespaceOfObject = allocation(parameter: parameter).namespaceOfObject
+    return right
   }
 }
 
@@ -72,7 +84,7 @@ extension JobTask {
 
 extension APIRequest {
   /// The namespace that a server registers `job` in.
-  fileprivate func namespace(of job: Job) -> String { job.namespace.flatMap { $0.isEmpty ? nil : $0 } ?? namespace }
+  func namespace(of job: Job) -> String { job.namespace.flatMap { $0.isEmpty ? nil : $0 } ?? namespace }
 
   /// Throws a 403 unless the caller may use the volumes and plugins of `job`.
   fileprivate func requireVolumes(of job: Job, in namespace: String) throws(APIError) {
@@ -86,8 +98,14 @@ extension APIRequest {
             anyOf: volume.readOnly ? [.mountReadOnly, .mountReadWrite] : [.mountReadWrite], on: volume.source)
         }
       }
+      try requirePropagation(of: group)
       if group.tasks.contains(where: { $0.csiPluginConfig != nil }) { try require(.csiRegisterPlugin, on: namespace) }
     }
+  }
+
+  /// A mount that propagates to the host changes what the host sees in the volume, as writing does.
+  fileprivate func requirePropagation(of group: TaskGroup) throws(APIError) {
+    for volume in group.bidirectionalVolumes { try require(.mountReadWrite, on: volume.source) }
   }
 }
 

@@ -20,6 +20,8 @@ struct Right: Sendable {
   let capabilities: [Capability]
   /// See `listing`.
   var mayBeEmpty: Bool = false
+  /// Finds the namespace of an object that the request names by its id.
+  var namespaceOfObject: (@Sendable (APIRequest, APIContext) async -> String?)?
 
   /// Nothing: no token is looked at.
   static let `public`: Right = Right(kind: .public, capabilities: [])
@@ -77,13 +79,14 @@ struct Right: Sendable {
     _ capabilities: [Capability], _ parameter: String,
     namespace: @escaping @Sendable (Identifier, APIContext) async -> String?
   ) -> Right {
-    let check: Check = { request, context in
-      guard let id = Identifier(request.parameters[parameter] ?? request.query[parameter] ?? ""),
-        let found = await namespace(id, context)
-      else { return }
-      try request.require(anyOf: capabilities, on: found)
+    let find: @Sendable (APIRequest, APIContext) async -> String? = { request, context in
+      guard let id = Identifier(request.parameters[parameter] ?? request.query[parameter] ?? "") else { return nil }
+      return await namespace(id, context)
     }
-    return Right(kind: .checked(check), capabilities: capabilities)
+    let check: Check = { request, context in
+      if let found = await find(request, context) { try request.require(anyOf: capabilities, on: found) }
+    }
+    return Right(kind: .checked(check), capabilities: capabilities, namespaceOfObject: find)
   }
 
   var isPublic: Bool { if case .public = kind { true } else { false } }

@@ -39,7 +39,9 @@ extension APIContext {
         do {
           try await watch(request, right)
         } catch {
-          if !Task.isCancelled { onRefusal() }
+          guard !Task.isCancelled else { throw error }
+          onRefusal()
+          await audit?.recordRefusal(of: request, error)
           throw error
         }
       }

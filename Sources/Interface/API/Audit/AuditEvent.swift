@@ -15,7 +15,7 @@ struct AuditEvent {
   /// The last segments of routes that change something or hand out every secret, although their method is GET.
   private static let actingRoutes: Set<Substring> = ["exec", "action", "port-forward", "gc", "snapshot"]
   private static let longestText: Int = 2048
-  private static let largestInspectedBody: Int = 8 << 20
+  private static let mostRefusedSubjects: Int = 16
 
   let stage: Stage
   let outcome: RequestOutcome
@@ -29,7 +29,12 @@ struct AuditEvent {
   }
 
   static func isRefusal(_ outcome: RequestOutcome) -> Bool {
-    outcome.status == .forbidden || outcome.status == .unauthorized
+    outcome.wasRefused || outcome.status == .forbidden || outcome.status == .unauthorized
+  }
+
+  /// The path as the router reads it: with one slash at its start.
+  var endpoint: String {
+    "/" + String(decoding: outcome.request.target.path.utf8.drop { $0 == UInt8(ascii: "/") }, as: UTF8.self)
   }
 
   func line(id: Identifier, at time: Timestamp, agent: String) -> String {
@@ -64,23 +69,31 @@ struct AuditEvent {
 
   private func request(agent: String) -> JSONValue {
     let http: HTTPRequest = outcome.request
-    let named: NamedObject =
-      http.body.count <= Self.largestInspectedBody
-      ? (try? JSON.decode(NamedObject.self, from: http.body, limits: .request)) ?? NamedObject() : NamedObject()
+    let asked: String = APIRequest(http: http, parameters: [:]).namespace
+    let subjects: [AuditSubject] = outcome.subjects ?? []
+    // Only what a stranger can cause is shortened: padding must not push a part of a change out of its line.
+    let isWhole: Bool = !Self.isRefusal(outcome) || outcome.caller?.isIdentified == true
     let items: [HTTPQuery.Item] = http.query.filter { item in
       !["token", "secret"].contains { item.name.lowercased().contains($0) }
     }
     var request: JSONObject = [
       "id": .string("\(outcome.id)"), "operation": .string(http.method.rawValue),
-      "endpoint": Self.text(http.target.path),
-      "namespace": ["id": Self.text(named.namespace(asked: outcome))],
+      "endpoint": isWhole ? .string(endpoint) : Self.text(endpoint),
+      "namespace": ["id": Self.text(subjects.first?.namespace ?? asked)],
       "request_meta": [
         "remote_address": .string(http.remoteAddress), "user_agent": Self.text(http.headers["User-Agent"] ?? ""),
       ],
       "node_meta": ["name": .string(agent)],
     ]
-    if !items.isEmpty { request["query"] = Self.text(HTTPQuery(items).encoded) }
-    if let name = named.name { request["object"] = Self.text(name) }
+    let query: String = HTTPQuery(items).encoded
+    if !items.isEmpty { request["query"] = isWhole ? .string(query) : Self.text(query) }
+    if let name = subjects.first?.name, !name.isEmpty { request["object"] = Self.text(name) }
+    if subjects.count > 1 {
+      request["objects"] = .array(
+        subjects.prefix(Self.isRefusal(outcome) ? Self.mostRefusedSubjects : .max).map {
+          ["name": Self.text($0.name), "namespace": Self.text($0.namespace ?? asked)]
+        })
+    }
     if outcome.wasHandedOn { request["forwarded"] = true }
     return .object(request)
   }
@@ -90,7 +103,8 @@ struct AuditEvent {
     // Other errors may quote the body.
     if Self.isRefusal(outcome), let error = outcome.error { response["error"] = Self.text(error) }
     if outcome.route?.hasPrefix("/v1/acl/") == true,
-      let accessor = (try? JSON.decode(JSONValue.self, from: answer))?["AccessorID"]
+      let value = try? JSON.decode(JSONValue.self, from: answer),
+      let accessor = value["AccessorID"] ?? value["Token"]?["AccessorID"]
     {
       response["accessor_id"] = accessor
     }
@@ -99,41 +113,5 @@ struct AuditEvent {
 
   private static func text(_ text: String) -> JSONValue {
     .string(String(decoding: text.utf8.prefix(longestText), as: UTF8.self))
-  }
-}
-
-/// What a body says of the object that it is about, for routes whose path does not name it.
-private struct NamedObject: Record {
-  struct Job: Record {
-    var id: String = ""
-    var namespace: String = ""
-
-    mutating func visit<V: FieldVisitor>(_ v: inout V) {
-      v.field(1, "ID", &id)
-      v.field(2, "Namespace", &namespace)
-    }
-  }
-
-  var job: Job = Job()
-  var objectName: String = ""
-  var authMethod: String = ""
-  var nodeName: String = ""
-  var bodyNamespace: String = ""
-
-  mutating func visit<V: FieldVisitor>(_ v: inout V) {
-    v.field(1, "Job", &job)
-    v.field(2, "Name", &objectName)
-    v.field(3, "AuthMethodName", &authMethod)
-    v.field(4, "NodeName", &nodeName)
-    v.field(5, "Namespace", &bodyNamespace)
-  }
-
-  var name: String? { [job.id, objectName, authMethod, nodeName].first { !$0.isEmpty } }
-
-  /// The query and the header win over the body.
-  func namespace(asked outcome: RequestOutcome) -> String {
-    let asked: String = outcome.request.query["namespace"] ?? outcome.request.headers["X-Nomad-Namespace"] ?? ""
-    return [asked == "*" && !job.id.isEmpty ? "" : asked, bodyNamespace, job.namespace].first { !$0.isEmpty }
-      ?? "default"
   }
 }

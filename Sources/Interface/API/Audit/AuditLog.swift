@@ -2,6 +2,7 @@ internal import Codec
 internal import HTTP
 internal import Linux
 public import Log
+internal import Server
 internal import Synchronization
 
 /// Records every change and every refusal as a line of JSON. Lines are written in order on a thread of its own.
@@ -57,19 +58,32 @@ public final class AuditLog: Sendable {
 
   /// Records the outcome of a change, or a refusal.
   func recordCompletion(of outcome: RequestOutcome, _ response: HTTPResponse? = nil) async {
-    guard AuditEvent.isChange(outcome) || AuditEvent.isRefusal(outcome) else { return }
+    guard outcome.isAudited else { return }
     var event = AuditEvent(stage: .complete, outcome: outcome)
     if outcome.status.isSuccess, case .bytes(let bytes)? = response?.body { event.answer = bytes }
     _ = await record(event)
   }
 
+  /// Records a request that was refused before its route was looked for.
+  func recordRefusal(of request: HTTPRequest, _ response: HTTPResponse) async {
+    var outcome: RequestOutcome = RequestOutcome(request: request)
+    (outcome.id, outcome.status, outcome.wasRefused) = (Identifier.random(), response.status, true)
+    if case .bytes(let text) = response.body { outcome.error = String(decoding: text, as: UTF8.self) }
+    await recordCompletion(of: outcome)
+  }
+
+  /// Records that a stream or a WebSocket was refused, or ended, after its answer had begun.
+  func recordRefusal(of session: APIRequest, _ error: any Error) async {
+    var outcome: RequestOutcome = RequestOutcome(session: session)
+    let failure: APIError = APIError(error)
+    (outcome.status, outcome.error, outcome.wasRefused) = (failure.status, failure.message, true)
+    await recordCompletion(of: outcome)
+  }
+
   /// False if the log is enforced and the line was lost.
   private func record(_ event: AuditEvent) async -> Bool {
-    let request: HTTPRequest = event.outcome.request
-    if filters.contains(where: { $0.excludes(event.stage, method: request.method.rawValue, path: request.target.path) })
-    {
-      return true
-    }
+    let (method, path): (String, String) = (event.outcome.request.method.rawValue, event.endpoint)
+    if filters.contains(where: { $0.excludes(event.stage, method: method, path: path) }) { return true }
     var random = SystemRandomNumberGenerator()
     let line: String = event.line(
       id: Identifier(using: &random), at: Timestamp(nanoseconds: Clock.realtimeNanoseconds), agent: agent)

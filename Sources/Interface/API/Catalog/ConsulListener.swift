@@ -6,11 +6,11 @@ extension API {
   /// parameter for the token stand for Nomad's header.
   public func consulHandling(of request: HTTPRequest) -> HTTPHandling {
     guard request.method == .get || request.method == .head else {
-      return .inline {
-        .text(
+      return refusing(
+        request,
+        with: .text(
           "Serai's Consul API only reads: register services in jobs, and write keys with `serai var put consul/kv/<key>`",
-          status: .methodNotAllowed, headers: ["Allow": "GET, HEAD"])
-      }
+          status: .methodNotAllowed, headers: ["Allow": "GET, HEAD"]))
     }
     let path = request.target.rawPath.drop { $0 == "/" }
     let query = HTTPQuery(request.query.items.filter { $0.name != "token" }).encoded

@@ -19,6 +19,7 @@ enum RegionChoice: Sendable {
 /// The body of a request that brings a job.
 protocol JobCarrier: Record {
   var region: String { get }
+  var namespace: String { get }
   var job: Job? { get }
 }
 
@@ -36,7 +37,8 @@ extension Route {
       .ofJob { request throws(APIError) in
         let body: Body = try request.keptBody(type)
         return (body.region, body.job)
-      })
+      }
+    ).aboutJob(type)
   }
 
   /// The same route, which writes what all regions copy from the authoritative one.

@@ -39,7 +39,8 @@ let aclPolicyRoutes: [Route] = [
       throw APIError.badRequest("ACL policy name does not match request path")
     }
     return request.empty(index: try await context.theServer().acl.setPolicy(policy))
-  }.measured("acl.upsert_policies", "acl.write").replicated(),
+  }.measured("acl.upsert_policies", "acl.write").replicated()
+    .about(ACLPolicy.self, name: \.name),
   Route([.delete], "/v1/acl/policy/:name", .server, .management) { request, context in
     request.empty(index: try await context.theServer().acl.deletePolicy(request.parameter("name")))
   }.measured("acl.delete_policies", "acl.write").replicated(),

@@ -17,9 +17,11 @@ let aclRoleRoutes: [Route] = [
   Route([.get], "/v1/acl/role/name/:name", .server, .ownRole, readRole).measured("acl.get_role_name", "acl.read"),
   Route([.get], "/v1/acl/role/:id", .server, .ownRole, readRole).measured("acl.get_role_id", "acl.read"),
   Route([.put, .post], "/v1/acl/role", .server, .management, writeRole).measured("acl.upsert_roles", "acl.write")
-    .replicated(),
+    .replicated()
+    .about(ACLRole.self, name: \.name),
   Route([.put, .post], "/v1/acl/role/:id", .server, .management, writeRole).measured("acl.upsert_roles", "acl.write")
-    .replicated(),
+    .replicated()
+    .about(ACLRole.self, name: \.name),
   Route([.delete], "/v1/acl/role/:id", .server, .management) { request, context in
     request.empty(index: try await context.theServer().acl.deleteRole(try request.identifier("id", "ACL role")))
   }.measured("acl.delete_roles", "acl.write").replicated(),

@@ -28,7 +28,8 @@ let aclTokenRoutes: [Route] = [
     let (given, server) = (try request.requiredBody(ACLToken.self), try context.theServer())
     return try request.answer(
       given.accessorID.isNone ? try await server.acl.createToken(given) : try await server.acl.updateToken(given))
-  }.measured("acl.upsert_tokens", "acl.write").replicated(when: APIRequest.isAboutGlobalToken),
+  }.measured("acl.upsert_tokens", "acl.write").replicated(when: APIRequest.isAboutGlobalToken)
+    .about(ACLToken.self, name: \.name),
   Route([.put, .post], "/v1/acl/token/onetime", .server, .anyToken) { request, context in
     guard let token = request.caller.token else {
       throw APIError.badRequest("a one-time token stands for an ACL token, not for a workload identity")
@@ -55,7 +56,8 @@ let aclTokenRoutes: [Route] = [
       throw APIError.badRequest("ACL token accessor does not match request path")
     }
     return try request.answer(try await context.theServer().acl.updateToken(given))
-  }.measured("acl.upsert_tokens", "acl.write").replicated(when: APIRequest.isAboutGlobalToken),
+  }.measured("acl.upsert_tokens", "acl.write").replicated(when: APIRequest.isAboutGlobalToken)
+    .about(ACLToken.self, name: \.name),
   Route([.delete], "/v1/acl/token/:id", .server, .management) { request, context in
     guard let id = Identifier(request.parameter("id")) else {
       throw APIError.badRequest("Cannot delete nonexistent tokens: an accessor is a UUID")

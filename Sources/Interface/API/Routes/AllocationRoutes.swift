@@ -72,7 +72,10 @@ let evaluationRoutes: [Route] = [
     var answer = JSONObject()
     answer["Count"] = .int(Int64(ids.count))
     return try request.json(answer, headers: request.indexHeaders(index))
-  }.measured("eval.delete", "eval.write"),
+  }.measured("eval.delete", "eval.write")
+    .about(EvaluationDeletion.self) { body, _ in
+      body.evalIDs.isEmpty ? [AuditSubject(name: body.filter)] : body.evalIDs.map { AuditSubject(name: "\($0)") }
+    },
   Route([.get], "/v1/evaluations/count", .server, .listing(.readJob)) { request, context in
     let state = try context.theServer().reader
     var answer = JSONObject()

@@ -15,10 +15,12 @@ let authMethodRoutes: [Route] = [
   }.measured("acl.list_auth_methods", "acl.list"),
   Route([.put, .post], "/v1/acl/auth-method", .server, .management, upsertAuthMethod).measured(
     "acl.upsert_auth_methods", "acl.write"
-  ).replicated(),
+  ).replicated()
+    .about(AuthMethod.self, name: \.name),
   Route([.put, .post], "/v1/acl/auth-method/:name", .server, .management, upsertAuthMethod).measured(
     "acl.upsert_auth_methods", "acl.write"
-  ).replicated(),
+  ).replicated()
+    .about(AuthMethod.self, name: \.name),
   Route([.get], "/v1/acl/auth-method/:name", .server, .management) { request, context in
     let (state, index) = try await request.read(context, table: .authMethods)
     guard let method = state.authMethod(request.parameter("name")) else {
@@ -38,10 +40,12 @@ let authMethodRoutes: [Route] = [
   }.measured("acl.list_binding_rules", "acl.list"),
   Route([.put, .post], "/v1/acl/binding-rule", .server, .management, upsertBindingRule).measured(
     "acl.upsert_binding_rules", "acl.write"
-  ).replicated(),
+  ).replicated()
+    .about(BindingRule.self, name: \.authMethod),
   Route([.put, .post], "/v1/acl/binding-rule/:id", .server, .management, upsertBindingRule).measured(
     "acl.upsert_binding_rules", "acl.write"
-  ).replicated(),
+  ).replicated()
+    .about(BindingRule.self, name: \.authMethod),
   Route([.get], "/v1/acl/binding-rule/:id", .server, .management) { request, context in
     let (state, index) = try await request.read(context, table: .bindingRules)
     guard let rule = Identifier(request.parameter("id")).flatMap({ state.bindingRules[$0] }) else {

@@ -145,12 +145,14 @@ func runSession(
   return WebSocket.upgrade(request.http, maxMessageBytes: 1 << 20) { socket in
     let channel = WebSocketExecChannel(socket: socket)
     do {
-      let token: String = hasHandshake ? try await channel.receiveHandshake() : ""
       guard let right = request.deferredRight else {
+        if hasHandshake { _ = try await channel.receiveHandshake() }
         try await prepared?.run(over: channel)
         return
       }
-      let admitted: APIRequest = try await context.admitAfterHandshake(request, token: token, to: right)
+      let admitted: APIRequest = try await context.admitAfterHandshake(request, to: right) {
+        try await channel.receiveHandshake()
+      }
       try await context.whileAdmitted(admitted, to: right) {
         try await client.session(inAllocation: id, exec).run(over: channel)
       }

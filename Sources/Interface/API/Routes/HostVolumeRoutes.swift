@@ -12,10 +12,12 @@ let hostVolumeRoutes: [Route] = [
     // Nomad answers with a new volume as it was first stored, and its clients then wait for it to become ready.
     if specification.id.isNone { (volume.state, volume.modifyIndex) = (DynamicHostVolume.pending, volume.createIndex) }
     return try request.answer(volume)
-  }.measured("host_volume.create", "host_volume.write"),
+  }.measured("host_volume.create", "host_volume.write")
+    .about(HostVolumeMessage.self, hostVolumeSubject),
   Route([.put, .post], "/v1/volume/host/register", .server, .hostVolume(.hostVolumeRegister)) { request, context in
     try request.answer(try await context.theServer().hostVolumes.registerHostVolume(try request.hostVolume()))
-  }.measured("host_volume.register", "host_volume.write"),
+  }.measured("host_volume.register", "host_volume.write")
+    .about(HostVolumeMessage.self, hostVolumeSubject),
   Route([.get], "/v1/volume/host/:id", .server, .namespace(.hostVolumeRead)) { request, context in
     let (state, index) = try await request.readHostVolumes(context, also: [.allocations])
     guard let stored = Identifier(request.parameter("id")).flatMap({ state.hostVolumes[$0]?.value }),
@@ -48,6 +50,11 @@ let hostVolumeRoutes: [Route] = [
     return try request.answer(index: index)
   },
 ]
+
+@Sendable private func hostVolumeSubject(_: HostVolumeMessage, _ request: APIRequest) throws -> [AuditSubject] {
+  let volume: DynamicHostVolume = try request.hostVolume()
+  return [AuditSubject(name: volume.id.isNone ? volume.name : "\(volume.id)", namespace: volume.namespace)]
+}
 
 extension Right {
   /// A capability in the namespace of the host volume in the body.

@@ -17,7 +17,8 @@ let imageRoutes: [Route] = [
     let store = try context.theClient().images
     return HTTPResponse(
       headers: ["Content-Type": "application/x-ndjson"], body: .stream { try await stream(pull, into: store, to: $0) })
-  },
+  }
+  .about(ImagePullOrder.self, name: \.image),
   Route([.put, .post], "/v1/client/images/prune", .node, .cluster(.nodeWrite)) { request, context in
     try request.json(try await context.theClient().pruneImages())
   },

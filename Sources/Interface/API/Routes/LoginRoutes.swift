@@ -16,7 +16,8 @@ let loginRoutes: [Route] = [
     let claims: JSONObject = try await context.authenticator.claims(
       ofJWT: body.loginToken, for: method, now: server.now)
     return try await issueToken(for: claims, method, request, context)
-  }.measured("acl.login", "acl.write").onlyWithACLs().replicated(when: APIRequest.isGlobalLogin),
+  }.measured("acl.login", "acl.write").onlyWithACLs().replicated(when: APIRequest.isGlobalLogin)
+    .about(LoginRequest.self, name: \.authMethodName),
   Route([.put, .post], "/v1/acl/oidc/auth-url", .leader, .public) { request, context in
     let body: OIDCRequest = try request.requiredBody(OIDCRequest.self)
     let server: Server = try context.theServer()
@@ -24,7 +25,8 @@ let loginRoutes: [Route] = [
     answer.authURL = try await context.authenticator.authorizationURL(
       for: body, try authMethod(body.authMethodName, server), now: server.now)
     return try request.json(answer)
-  }.reading().onlyWithACLs().replicated(when: APIRequest.isGlobalLogin),
+  }.reading().onlyWithACLs().replicated(when: APIRequest.isGlobalLogin)
+    .about(OIDCRequest.self, name: \.authMethodName),
   Route([.put, .post], "/v1/acl/oidc/complete-auth", .server, .public) { request, context in
     let body: OIDCRequest = try request.requiredBody(OIDCRequest.self)
     let server: Server = try context.theServer()
@@ -33,14 +35,16 @@ let loginRoutes: [Route] = [
       try await server.identities.sign($0)
     }
     return try await issueToken(for: claims, method, request, context)
-  }.onlyWithACLs().replicated(when: APIRequest.isGlobalLogin),
+  }.onlyWithACLs().replicated(when: APIRequest.isGlobalLogin)
+    .about(OIDCRequest.self, name: \.authMethodName),
   Route([.put, .post], "/v1/acl/identity/client-introduction-token", .server, .cluster(.nodeWrite)) {
     request, context in
     var answer = IntroductionTokenResponse()
     answer.jwt = try await context.theServer().identities.createIntroductionToken(
       try request.body(IntroductionTokenRequest.self))
     return try request.json(answer)
-  },
+  }
+  .about(IntroductionTokenRequest.self, name: \.nodeName),
 ]
 
 private func authMethod(_ name: String, _ server: Server) throws(APIError) -> AuthMethod {

@@ -15,7 +15,8 @@ let meshRoutes: [Route] = [
     let stored = try await context.theServer().mesh.write(
       try request.requiredBody(Intention.self), replaces: try request.flag("replace"))
     return try request.json(stored, headers: request.indexHeaders(stored.modifyIndex))
-  },
+  }
+  .about(Intention.self, name: \.summary),
   Route([.get], "/v1/intentions/check", .server, .readIntentions) { request, context in
     let (source, destination) = (request.query["source"] ?? "", request.query["destination"] ?? "")
     for (end, name) in [("source", source), ("destination", destination)] {

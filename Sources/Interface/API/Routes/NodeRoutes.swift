@@ -50,7 +50,8 @@ let nodeRoutes: [Route] = [
   Route([.put, .post], "/v1/node/pools", .server, .nodePoolInBody) { request, context in
     let pool = try request.requiredBody(NodePool.self)
     return request.empty(index: try await context.theServer().namespaces.upsertNodePool(pool))
-  }.measured("node_pool.upsert_node_pools", "node_pool.write").inline().replicated(),
+  }.measured("node_pool.upsert_node_pools", "node_pool.write").inline().replicated()
+    .about(NodePool.self, name: \.name),
   Route([.put, .post], "/v1/node/pool/:name", .server, .nodePool(.nodePoolWrite)) { request, context in
     var pool = try request.requiredBody(NodePool.self)
     if pool.name.isEmpty { pool.name = request.parameter("name") }
@@ -58,7 +59,8 @@ let nodeRoutes: [Route] = [
       throw APIError.badRequest("Node pool name does not match request path")
     }
     return request.empty(index: try await context.theServer().namespaces.upsertNodePool(pool))
-  }.measured("node_pool.upsert_node_pools", "node_pool.write").inline().replicated(),
+  }.measured("node_pool.upsert_node_pools", "node_pool.write").inline().replicated()
+    .about(NodePool.self, name: \.name),
   Route([.delete], "/v1/node/pool/:name", .server, .nodePool(.nodePoolDelete)) { request, context in
     request.empty(index: try await context.theServer().namespaces.deleteNodePool(request.parameter("name")))
   }.measured("node_pool.delete_node_pools", "node_pool.write").inline().replicated(),
@@ -162,11 +164,13 @@ let namespaceRoutes: [Route] = [
   Route([.put, .post], "/v1/namespaces", .server, .management) { request, context in
     let namespace = try request.requiredBody(Namespace.self)
     return request.empty(index: try await context.theServer().namespaces.upsertNamespace(namespace))
-  }.measured("namespace.upsert_namespaces", "namespace.write").inline().replicated(),
+  }.measured("namespace.upsert_namespaces", "namespace.write").inline().replicated()
+    .about(Namespace.self, name: \.name),
   Route([.put, .post], "/v1/namespace", .server, .management) { request, context in
     let namespace = try request.requiredBody(Namespace.self)
     return request.empty(index: try await context.theServer().namespaces.upsertNamespace(namespace))
-  }.measured("namespace.upsert_namespaces", "namespace.write").inline().replicated(),
+  }.measured("namespace.upsert_namespaces", "namespace.write").inline().replicated()
+    .about(Namespace.self, name: \.name),
   Route([.get], "/v1/namespace/:name", .server, .knownNamespace) { request, context in
     let name = request.parameter("name")
     let (state, index) = try await request.read(context, watching: [.namespace(name)]) {
@@ -184,7 +188,8 @@ let namespaceRoutes: [Route] = [
       throw APIError.badRequest("Namespace name does not match request path")
     }
     return request.empty(index: try await context.theServer().namespaces.upsertNamespace(namespace))
-  }.measured("namespace.upsert_namespaces", "namespace.write").inline().replicated(),
+  }.measured("namespace.upsert_namespaces", "namespace.write").inline().replicated()
+    .about(Namespace.self, name: \.name),
   Route([.delete], "/v1/namespace/:name", .server, .management) { request, context in
     request.empty(index: try await context.theServer().namespaces.deleteNamespace(request.parameter("name")))
   }.measured("namespace.delete_namespaces", "namespace.write").inline().replicated(),

@@ -6,12 +6,13 @@ internal import Server
 internal import State
 
 let scalingRoutes: [Route] = [
-  Route([.put, .post], "/v1/job/:id*/scale", .server, .namespace(.scaleJob, .submitJob)) { request, context in
+  Route([.put, .post], "/v1/job/:id*/scale", .server, .scaling) { request, context in
     let body = try request.requiredBody(ScalingRequest.self)
     let response = try await context.theServer().jobs.scale(
       request.jobKey, body, namespace: request.namespace, asManagement: request.caller.hasManagementToken)
     return try request.answer(response)
-  }.measured("job.scale", "job.write").inline(),
+  }.measured("job.scale", "job.write").inline()
+    .about(ScalingRequest.self) { $0.target["Group"] ?? "" },
   Route([.get], "/v1/job/:id*/scale", .server, .namespace(.readJobScaling, .readJob), jobScale).measured(
     "job.scale_status", "job.read"),
   Route([.get], "/v1/scaling/policies", .server, .listing(.listScalingPolicies, mayBeEmpty: true)) { request, context in

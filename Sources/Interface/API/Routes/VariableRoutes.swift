@@ -40,7 +40,8 @@ let variableRoutes: [Route] = [
       let shown: Variable = operation == .none ? variable : request.readable(variable)
       return try request.json(shown, headers: request.indexHeaders(variable.modifyIndex))
     }
-  }.measured("variables.apply.set", "variables.write").inline(),
+  }.measured("variables.apply.set", "variables.write").inline()
+    .about(Variable.self) { body, request in [AuditSubject(namespace: request.variableKey(of: body).namespace)] },
   Route([.delete], "/v1/var/:path*", .server, .variable(.variableDestroy)) { request, context in
     try await answer(request) {
       let index = try await context.theServer().variables.deleteVariable(

@@ -17,7 +17,8 @@ private let csiVolumeRoutes: [Route] = [
   }.measured("volume.list", "csi_volume.list").filtered(),
   Route([.put, .post], "/v1/volume/csi/:id*/create", .server, writingVolumes) { request, context in
     try await putCSIVolumes(request, context, isCreation: true)
-  }.measured("volume.create", "csi_volume.write"),
+  }.measured("volume.create", "csi_volume.write")
+    .about(CSIVolumes.self, volumeSubjects),
   Route([.delete], "/v1/volume/csi/:id*/delete", .server, withPlugins(.csiWriteVolume)) { request, context in
     let server: Server = try context.theServer()
     return request.empty(
@@ -40,7 +41,8 @@ private let csiVolumeRoutes: [Route] = [
   }.measured("volume.get", "csi_volume.read"),
   Route([.put, .post], "/v1/volume/csi/:id*", .server, writingVolumes) { request, context in
     try await putCSIVolumes(request, context, isCreation: false)
-  }.measured("volume.register", "csi_volume.write"),
+  }.measured("volume.register", "csi_volume.write")
+    .about(CSIVolumes.self, volumeSubjects),
   Route([.delete], "/v1/volume/csi/:id*", .server, .namespace(.csiWriteVolume)) { request, context in
     let server: Server = try context.theServer()
     return request.empty(
@@ -77,7 +79,8 @@ private let csiProviderRoutes: [Route] = [
       created.snapshots.append(try await server.csi.createCSISnapshot(snapshot, namespace: request.singleNamespace))
     }
     return try request.json(created, headers: request.indexHeaders(server.reader.index))
-  },
+  }
+  .about(CSISnapshots.self) { body, _ in body.snapshots.map { AuditSubject(name: $0.sourceVolumeID) } },
   Route([.delete], "/v1/volumes/snapshot", .server, withPlugins(.csiWriteVolume)) { request, context in
     let server: Server = try context.theServer()
     try await server.csi.deleteCSISnapshot(
@@ -212,4 +215,8 @@ extension APIRequest {
     }
     return secrets
   }
+}
+
+@Sendable private func volumeSubjects(_: CSIVolumes, _ request: APIRequest) throws -> [AuditSubject] {
+  try request.csiVolumes().map { AuditSubject(name: $0.id, namespace: $0.namespace) }
 }

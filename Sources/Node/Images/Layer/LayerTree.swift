@@ -17,8 +17,11 @@ final class LayerTree {
   private let waitForLowerLayers: () throws -> [String]
   /// Highest first; nil until they are needed.
   private var lowerLayers: [OpenFile]?
+  /// Names that may still be looked up. Each path adds to it by its length, so links cannot multiply a layer's cost.
+  private var steps: Int = 20_000
 
   private static let mostLinks: Int = 40
+  private static let stepsPerPath: Int = 64
 
   /// - Parameter lowerLayers: blocks until they are unpacked and returns their directories, lowest first.
   init(root: String, budget: ImageBudget, lowerLayers: @escaping () throws -> [String]) throws {
@@ -35,23 +38,30 @@ final class LayerTree {
   func directory(_ path: EntryPath, mustExist: Bool = false) throws -> (file: OpenFile, path: EntryPath)? {
     if path.isEmpty { return (root, path) }
     if let file = try? root.open(path.bytes) { return (file, path) }
-    var pending = path.components[...]
+    steps += Self.stepsPerPath + 2 * path.components.count
+    var pending: ArraySlice<[UInt8]> = path.components[...]
     var walked: [(file: OpenFile, name: [UInt8])] = []
-    var links = 0
+    // The lower layers' directories at the place that `walked` leads to; nil until they are needed.
+    var below: [OpenFile]?
+    var links: Int = 0
     while let name = pending.popFirst() {
+      try spend(1)
       if name == EntryPath.parent {
-        _ = walked.popLast()
+        (_, below) = (walked.popLast(), nil)
         continue
       }
-      let parent = walked.last?.file ?? root
-      let here = EntryPath(components: walked.map(\.name) + [name])
-      let own = try parent.status(of: name)
-      let found = try own.map { (parent: parent, status: $0) } ?? lowerEntry(here)
+      let parent: OpenFile = walked.last?.file ?? root
+      let own: FileStatus? = try parent.status(of: name)
+      if own == nil, below == nil {
+        try spend(walked.count)
+        below = try lowerDirectories(at: walked.map(\.name))
+      }
+      let found = try own.map { (parent: parent, status: $0) } ?? Self.entry(name, in: below ?? [])
       if let found, found.status.kind == .symbolicLink {
         links += 1
         guard links <= Self.mostLinks else { throw ImageError(.refused, "its path has too many symbolic links") }
         let target = try found.parent.descriptor.readExactLink(ExactPath(bytes: name)).utf8
-        if target.first == UInt8(ascii: "/") { walked = [] }
+        if target.first == UInt8(ascii: "/") { (walked, below) = ([], nil) }
         pending = (EntryPath(bytes: target).components + pending)[...]
         continue
       }
@@ -59,32 +69,61 @@ final class LayerTree {
       if own?.kind != .directory {
         let model = found?.status.kind == .directory ? try found?.parent.open(name) : nil
         if mustExist, model == nil { return nil }
-        if let own, !own.isWhiteout { throw ImageError(.refused, "\(here.quoted) is not a directory") }
+        if let own, !own.isWhiteout {
+          throw ImageError(.refused, "\(EntryPath(components: walked.map(\.name) + [name]).quoted) is not a directory")
+        }
         try makeDirectory(name, in: parent, like: model, replacingWhiteout: own != nil)
       }
-      walked.append((try parent.open(name), name))
+      let entered: OpenFile = try parent.open(name)
+      walked.append((entered, name))
+      if let above = below, !above.isEmpty { below = try entered.isOpaque ? [] : Self.directories(name, in: above) }
     }
     return (walked.last?.file ?? root, EntryPath(components: walked.map(\.name)))
   }
 
-  /// What the lower layers show at a path without links that this layer does not have, by the rules of overlayfs.
+  /// What the lower layers show at a path without links whose directory this layer has, by the rules of overlayfs.
   func lowerEntry(_ path: EntryPath) throws -> (parent: OpenFile, status: FileStatus)? {
-    if isOpaque { return nil }
-    let layers =
+    guard let name = path.components.last else { return nil }
+    return try Self.entry(name, in: try lowerDirectories(at: path.directory.components))
+  }
+
+  /// The directories of lower layers that are merged with one of this layer, highest first.
+  private func lowerDirectories(at components: [[UInt8]]) throws -> [OpenFile] {
+    if isOpaque { return [] }
+    var merged: [OpenFile] =
       try lowerLayers ?? waitForLowerLayers().reversed().map { OpenFile(try FileDescriptor.open($0, .directory)) }
-    lowerLayers = layers
-    for layer in [root] + layers {
-      var (directory, hidesLower) = (layer, false)
-      for (index, name) in path.components.enumerated() {
-        guard let status = try directory.status(of: name) else { break }
-        if index == path.components.count - 1 { return status.isWhiteout ? nil : (directory, status) }
-        guard status.kind == .directory else { return nil }
-        directory = try directory.open(name)
-        if try directory.isOpaque { hidesLower = true }
-      }
-      if hidesLower { return nil }
+    lowerLayers = merged
+    var own: OpenFile = root
+    for name in components where !merged.isEmpty {
+      own = try own.open(name)
+      merged = try own.isOpaque ? [] : Self.directories(name, in: merged)
+    }
+    return merged
+  }
+
+  /// The subdirectories of that name that are merged: down to an opaque one, or to something else of that name.
+  private static func directories(_ name: [UInt8], in parents: [OpenFile]) throws -> [OpenFile] {
+    var merged: [OpenFile] = []
+    for parent in parents {
+      guard let status = try parent.status(of: name) else { continue }
+      guard status.kind == .directory else { break }
+      let directory: OpenFile = try parent.open(name)
+      merged.append(directory)
+      if try directory.isOpaque { break }
+    }
+    return merged
+  }
+
+  private static func entry(_ name: [UInt8], in parents: [OpenFile]) throws -> (parent: OpenFile, status: FileStatus)? {
+    for parent in parents {
+      if let status = try parent.status(of: name) { return status.isWhiteout ? nil : (parent, status) }
     }
     return nil
+  }
+
+  private func spend(_ count: Int) throws(ImageError) {
+    steps -= count
+    if steps < 0 { throw ImageError(.refused, "the layer's paths take too many detours through symbolic links") }
   }
 
   private func makeDirectory(_ name: [UInt8], in parent: OpenFile, like model: OpenFile?, replacingWhiteout: Bool)

@@ -71,7 +71,7 @@ package final class CSIVolumeHook: AllocationHook {
         source: source.path,
         target: try TaskVolumes.target(of: mount, in: task.spec, interpolation, relativeTo: folder),
         isReadOnly: request.readOnly || mount.readOnly == true,
-        propagation: TaskVolumes.propagation(mount.propagationMode ?? ""))
+        propagation: try TaskVolumes.propagation(of: mount, request, in: task.spec))
       volume.trustedPrefix = source.trustedPrefix
       if request.attachmentMode == "block-device" {
         volume.allowsDevices = true

@@ -197,6 +197,9 @@ extension JobValidator {
         }
         $0.require(!(mount.destination ?? "").isEmpty, "destination is missing; say where the task sees the volume")
         $0.oneOf("propagation_mode", mount.propagationMode, ["private", "host-to-task", "bidirectional"])
+        if mount.isBidirectional, group.volumes[volume]?.onlyReads == true {
+          $0.fail(VolumeMount.bidirectionalNeedsWriting)
+        }
       }
     }
   }
