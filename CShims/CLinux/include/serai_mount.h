@@ -14,7 +14,7 @@ int serai_mount_setattr(int dirfd, const char *_Nonnull path, int recursive, uin
                         uint64_t propagation);
 /// mount_setattr(2) with MOUNT_ATTR_IDMAP: ids on disk n appear as what n is in `user_namespace`. The mount must be
 /// detached and not idmapped yet, and its file system must know idmapped mounts. Linux 5.12.
-int serai_mount_idmap(int mount, int user_namespace);
+int serai_mount_idmap(int mount, int user_namespace, int recursive);
 /// fsopen(2), fsconfig(2) with a string, a flag, a descriptor and CMD_CREATE, fsmount(2) with MOUNT_ATTR_*. Linux 5.2.
 int serai_fsopen(const char *_Nonnull type);
 int serai_fsconfig_string(int fs, const char *_Nonnull key, const char *_Nonnull value);

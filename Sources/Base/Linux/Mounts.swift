@@ -10,6 +10,9 @@ public struct DetachedMount: ~Copyable, Sendable {
 
   init(_ fd: Int32) { descriptor = FileDescriptor(adopting: fd) }
 
+  /// The mount whose root is open in `root`.
+  public init(root: consuming FileDescriptor) { descriptor = root }
+
   /// The descriptor of the mount's root, for looking into it after `attach`.
   public consuming func intoDescriptor() -> FileDescriptor { descriptor }
 

@@ -68,9 +68,9 @@ extension DetachedMount {
   /// MOUNT_ATTR_IDMAP: an id n on disk is seen as what n is in the user namespace, and the other way round.
   ///
   /// - Throws: EINVAL where the file system does not know idmapped mounts.
-  public borrowing func mapIDs(as namespace: borrowing FileDescriptor) throws(SystemError) {
+  public borrowing func mapIDs(as namespace: borrowing FileDescriptor, recursive: Bool = false) throws(SystemError) {
     try check(
-      serai_mount_idmap(descriptor.number, namespace.number), "mount_setattr MOUNT_ATTR_IDMAP",
+      serai_mount_idmap(descriptor.number, namespace.number, recursive ? 1 : 0), "mount_setattr MOUNT_ATTR_IDMAP",
       "fd \(descriptor.number)", advice: "the file system must know idmapped mounts (ext4, xfs, btrfs, tmpfs do)")
   }
 }

@@ -50,9 +50,13 @@ public struct SupervisedTasks: Sendable {
   let link: SupervisorLink
 
   /// - Parameter notes: what users are told beside what the supervisor finds worth telling.
+  /// - Parameter volumes: detached mounts for those of the sandbox that are handed over after the secrets.
   func start(
-    _ task: TaskStart, sandbox: Sandbox, notes: [String] = []
+    _ task: TaskStart, sandbox: Sandbox, notes: [String] = [], volumes: [OpenFile] = []
   ) async throws(DriverError) -> TaskHandle {
+    defer { withExtendedLifetime(volumes) {} }
+    let allocation: String = task.directories.allocation
+    let sandbox: Sandbox = await sandbox.followingHost(around: [allocation, link.directory], except: allocation)
     let logs =
       task.logs.disabled
       ? nil
@@ -68,7 +72,8 @@ public struct SupervisedTasks: Sendable {
       throw DriverError(.system, "give the task its secrets: \(error)")
     }
     do throws(SupervisorError) {
-      let status = try await link.start(spec, mounts: secrets.map { [$0.number] } ?? [])
+      let status = try await link.start(
+        spec, mounts: (secrets.map { [$0.number] } ?? []) + volumes.map { $0.descriptor.number })
       return TaskHandle(
         driver: driver, id: spec.id, pid: Int(status.pid), startedAt: Timestamp(nanoseconds: status.startedNanoseconds),
         memoryBytes: Int(clamping: sandbox.limits.memoryBytes ?? 0), notes: notes + status.notes)

@@ -4,6 +4,8 @@ public import Supervisor
 /// This agent's connection to the node's supervisor, made anew whenever it breaks; tasks run on meanwhile.
 public actor SupervisorLink {
   private let launcher: SupervisorLauncher
+  /// The supervisor's directory, which lies in the client's.
+  nonisolated var directory: String { launcher.runtimeDirectory }
   private var client: SupervisorClient?
   private var connecting: Task<Result<Made, SupervisorError>, Never>?
   /// Tasks that have ended and are not acknowledged yet.

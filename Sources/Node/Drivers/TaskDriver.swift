@@ -246,6 +246,7 @@ public struct TaskVolume: Equatable, Sendable {
   func mount(hasTaskIDs: Bool) -> Mount {
     var mount = Mount.bind(
       source, at: target, readOnly: isReadOnly, hasTaskIDs: hasTaskIDs && propagation == .private && ids == .task)
+    mount.recursive = true
     mount.propagation = propagation
     mount.trustedPrefix = trustedPrefix
     mount.allowsDevices = allowsDevices

@@ -52,6 +52,7 @@ public struct Plan: Sendable, Equatable {
     // After the pivot: names are those of the task's own /etc/passwd.
     steps += Self.userSteps(of: sandbox)
     // After the user, whom they belong to.
+    if sandbox.mounts.contains(where: \.isGivenToUser) { steps.append(.image(.volumesOfUser)) }
     steps += sandbox.files.map { .file($0) }
     // After the user: the pipes are given to it, so that it can open /dev/stdout.
     steps.append(.streams)
@@ -428,11 +429,8 @@ public struct Plan: Sendable, Equatable {
       if case .bind(let source) = mount.source { try checkPath("mounts[\(index)].source", source) }
       if case .rootPath(let source) = mount.source { try checkPath("mounts[\(index)].source", source) }
       try checkTarget("mounts[\(index)].target", mount.target, inImage: sandbox.image != nil)
-      if mount.hasTaskIDs && mount.recursive {
-        throw SandboxError(
-          "mounts[\(index)].recursive", "true", "a bind with the task's ids shows one file system only")
-      }
-      if mount.propagation != .private && (sandbox.userNamespace != nil || mount.hasTaskIDs) {
+      if let layer = mount.overlayLayer { try checkPath("mounts[\(index)].overlayLayer", layer) }
+      if mount.propagation == .shared && (sandbox.userNamespace != nil || mount.hasTaskIDs) {
         throw SandboxError(
           "mounts[\(index)].propagation", mount.target, "only tasks with host ids share mounts with the host")
       }

@@ -244,8 +244,8 @@ public struct Mount: Sendable, Equatable {
   public enum Source: Sendable, Equatable {
     /// A host directory or file.
     case bind(String)
-    /// A new tmpfs of at most `sizeBytes`, its root directory with these permissions; swapped out never, where the
-    /// kernel can (Linux 6.4).
+    /// A new tmpfs of at most `sizeBytes` (0: half the host's memory), its root directory with these permissions; swapped
+    /// out never, where the kernel can (Linux 6.4).
     case temporary(sizeBytes: UInt64, permissions: UInt32)
     /// A detached mount that comes with the start request as a descriptor.
     case handedOver
@@ -261,18 +261,22 @@ public struct Mount: Sendable, Equatable {
   /// Whether the mounts below a bound directory come with it.
   public var recursive = true
   /// Whether a bound directory is the task's own: ids on disk are then those that the task sees. Else they are the
-  /// host's, and with a user namespace files of the host's users belong to "nobody". Such a bind is not recursive.
+  /// host's, and with a user namespace files of the host's users belong to "nobody".
   public var hasTaskIDs = false
   /// The beginning of a bound path that nobody but the host's operator can change: below it a symbolic link is an error,
   /// because a task may have put it there. nil: that is the whole path.
   public var trustedPrefix: String?
   /// Which later mounts below a bound directory are seen on the other side: those of the host by the task (`slave`), or
-  /// also those of the task by the host (`shared`). Both need host ids and a directory whose mount is shared.
+  /// also those of the task by the host (`shared`). Both need a directory whose mount is shared, the second also host ids.
   public var propagation = MountPropagation.private
   /// Whether device nodes in a bound directory can be opened, as far as the cgroup allows.
   public var allowsDevices: Bool = false
-  /// Whether a bound directory that is empty first gets a copy of what the image has at `target`.
+  /// Whether a directory that is empty first gets a copy of what the image has at `target`.
   public var isFilledFromImage: Bool = false
+  /// Whether all files of a bind are given to the container's user before it runs.
+  public var isGivenToUser: Bool = false
+  /// A directory of the host that takes what the task changes in a bound directory; nil: that directory itself does.
+  public var overlayLayer: String?
 
   /// A bind of a host path.
   public static func bind(_ source: String, at target: String, readOnly: Bool = false, hasTaskIDs: Bool = false)

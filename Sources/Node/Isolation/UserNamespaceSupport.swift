@@ -67,13 +67,14 @@ extension UserNamespace {
   /// Tries whether this host can give tasks below a directory ids of their own: a user namespace, and a mount of the
   /// directory that maps ids. Leaves nothing behind.
   ///
+  /// - Parameter recursive: whether the mounts below the directory must map ids too.
   /// - Returns: nil when it can, else why not and what to change.
-  public static func problem(below directory: String) -> String? {
+  public static func problem(below directory: String, recursive: Bool = false) -> String? {
     do throws(SystemError) {
       let proc = try FileDescriptor.open("/proc", [.path, .directory])
       let namespace = try UserNamespaces.make(
         first: IDRangePool.defaultFirstID, count: IDRangePool.rangeSize, proc: proc)
-      try DetachedMount.clone(path: directory, recursive: false).mapIDs(as: namespace)
+      try DetachedMount.clone(path: directory, recursive: recursive).mapIDs(as: namespace, recursive: recursive)
       return nil
     } catch {
       return "\(error)"

@@ -72,9 +72,6 @@ public enum ContainerOptions {
     for mount in blocks(config["mount"]) + blocks(config["mounts"]) {
       for options in blocks(mount["volume_options"]).flatMap({ blocks($0["driver_config"]) }) {
         check("volume_options.driver_config.name", options["name"], advice: volumeAdvice) { $0 == "local" }
-        if isSet(options["options"]) {
-          found.append("volume_options.driver_config.options needs a volume driver, and there is none: \(volumeAdvice)")
-        }
       }
     }
     for logging in blocks(config["logging"]) {

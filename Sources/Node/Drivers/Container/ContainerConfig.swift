@@ -49,7 +49,8 @@ struct ContainerConfig: Sendable {
     readLimits(&decoder, settings)
     readDevices(&decoder)
     readLogging(&decoder)
-    mounts = ContainerMount.all(&decoder)
+    mounts = ContainerMount.all(&decoder, isPodman: isPodman)
+    notes += mounts.compactMap(\.note)
     // Images' health checks are never run, container names cannot clash, and there is no daemon to choose.
     for key in ["healthchecks", "container_exists_attempts"] + (isPodman ? ["socket"] : []) { decoder.ignore(key) }
     try decoder.finish()

@@ -1,16 +1,23 @@
 internal import Codec
 internal import Images
+internal import Isolation
 internal import Linux
 
 /// The directory of one attempt of a container, below `TaskDirectories.containers`:
 ///
 ///     <attempt>/upper, work, root             the writable layer, made by the sandbox
+///     <attempt>/volumes                       the image's and other anonymous volumes
 ///     <attempt>/hosts, hostname, resolv.conf  mounted into /etc
 ///     <attempt>/container.json                the image and the labels, for the node's operator
 enum ContainerDirectory {
   /// Writes the files of an attempt. What an earlier call for the same attempt wrote may be in use, and stays. Blocks.
-  static func create(for task: TaskStart, image: Image, hostname: String, description: JSONValue) throws(SystemError) {
+  static func create(for task: TaskStart, image: Image, mounts: [Mount], hostname: String, description: JSONValue)
+    throws(SystemError)
+  {
     try Files.makeDirectories(task.containerLayer, permissions: 0o700)
+    for case .bind(let path) in mounts.map(\.source) where path.path(below: task.containerVolumes) != nil {
+      try Files.makeDirectories(path)
+    }
     if Files.exists(task.containerFile("container.json")) { return }
     var files: [(name: String, content: [UInt8])] = [("hostname", Array("\(hostname)\n".utf8))]
     if let path = task.network.hostsFile { files.append(("hosts", try Files.read(path))) }

@@ -81,12 +81,14 @@ public struct ContainerDriver: SupervisedDriver {
     guard let image = await images.image(heldBy: Self.holder(task.allocationID, task.taskName)) else {
       throw DriverError(.system, "the image \(config.image.name) is no longer on this node: the next start pulls it")
     }
-    let made: (sandbox: Sandbox, notes: [String]) = try await Self.files.run { [settings] () throws(DriverError) in
+    let made: (sandbox: Sandbox, notes: [String], volumes: [OpenFile]) = try await BlockingPool.mounts.run {
+      [settings] () throws(DriverError) in
       try Self.makeSandbox(task, config, settings, image)
     }
     var request: TaskStart = task
     if !settings.collectsLogs { request.logs.disabled = true }
-    var handle: TaskHandle = try await tasks.start(request, sandbox: made.sandbox, notes: made.notes)
+    var handle: TaskHandle = try await tasks.start(
+      request, sandbox: made.sandbox, notes: made.notes, volumes: made.volumes)
     handle.stopSignal = Int(ContainerSandbox.signal(image.configuration.stopSignal, named: SignalNames.number) ?? 15)
     handle.state = ["image": image.id.description]
     return handle
@@ -103,7 +105,7 @@ public struct ContainerDriver: SupervisedDriver {
   /// Blocks.
   private static func makeSandbox(
     _ task: TaskStart, _ config: ContainerConfig, _ settings: ContainerSettings, _ image: Image
-  ) throws(DriverError) -> (sandbox: Sandbox, notes: [String]) {
+  ) throws(DriverError) -> (sandbox: Sandbox, notes: [String], volumes: [OpenFile]) {
     let translation = ContainerSandbox(
       task: task, config: config, settings: settings, image: image.configuration, layers: image.layers,
       host: try ContainerHost(for: task, config, settings))
@@ -115,12 +117,14 @@ public struct ContainerDriver: SupervisedDriver {
     ]
     do throws(SystemError) {
       try ContainerDirectory.create(
-        for: task, image: image, hostname: made.sandbox.hostname ?? translation.host.name, description: description)
+        for: task, image: image, mounts: made.sandbox.mounts, hostname: made.sandbox.hostname ?? translation.host.name,
+        description: description)
       try task.directories.secretsMount?.openToAllUsers()
     } catch {
       throw DriverError(.system, "create the container of task \"\(task.taskName)\": \(error)")
     }
-    return made
+    let handedOver: [Mount] = made.sandbox.mounts.dropFirst().filter { $0.source == .handedOver }
+    return (made.sandbox, made.notes, handedOver.compactMap { translation.host.fileSystems[$0.target] })
   }
 
   /// Opens an archive in the allocation's directory without following links, or one of the host where volumes are enabled.
@@ -164,11 +168,8 @@ public struct ContainerDriver: SupervisedDriver {
   private static func blocking<Value: Sendable>(
     _ what: String, _ body: @escaping @Sendable () throws(SystemError) -> Value
   ) async throws(DriverError) -> Value {
-    try await files.run { () throws(DriverError) in
+    try await BlockingPool.mounts.run { () throws(DriverError) in
       do throws(SystemError) { return try body() } catch { throw DriverError(.system, "\(what): \(error)") }
     }
   }
-
-  /// For file system work: a volume on a server that does not answer holds its thread, and must not starve the shared pool.
-  private static let files: BlockingPool = BlockingPool(named: "container", threads: 1024)
 }

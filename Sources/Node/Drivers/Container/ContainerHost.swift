@@ -12,66 +12,25 @@ struct ContainerHost: Sendable {
   var seccompProfile: String?
   /// Why a mount or a device needs the host's user ids; nil when none does.
   var hostIDsReason: String?
+  /// The detached mounts of the volumes that are file systems, by their place in the task.
+  var fileSystems: [String: OpenFile] = [:]
+  /// The directories of the allocation that a mount of all of it shows.
+  var allocationEntries: [String] = []
 }
 
 extension ContainerHost {
   /// Creates the missing sources of `volumes`, and looks at all sources and devices. Blocks.
   init(for task: TaskStart, _ config: ContainerConfig, _ settings: ContainerSettings) throws(DriverError) {
     self.init()
-    var sources: [(mount: Mount, isCreated: Bool)] = []
-    for entry in config.mounts {
-      let isCreated: Bool = if case .path(_, let isCreated) = entry.source { isCreated } else { true }
-      sources.append((try entry.mount(in: task.directories, settings), isCreated))
-    }
+    try openSources(of: config.mounts, for: task, settings)
     do throws(SystemError) {
       name = try CurrentProcess.hostname()
-      for (mount, isCreated) in sources {
-        guard case .bind(let path) = mount.source else { continue }
-        if isCreated { try Self.create(path, below: mount.trustedPrefix, settings) }
-        if mount.trustedPrefix == nil { try examine(path, isRecursive: true, beside: task.directories.allocation) }
-      }
-      for volume in task.volumes where volume.ids == .task {
-        try examine(volume.source, isRecursive: false, beside: task.directories.allocation)
-      }
       for device in task.devices { try add(device, isAllowed: true) }
       for device in config.devices { try add(device, isAllowed: settings.allowsPrivileged) }
       seccompProfile = try config.security.profilePath.map(Self.readProfile)
     } catch {
       throw DriverError(error.errno == .notPermitted ? .configuration : .system, "task \"\(task.taskName)\": \(error)")
     }
-  }
-
-  private static func create(_ path: String, below trusted: String?, _ settings: ContainerSettings) throws(SystemError)
-  {
-    guard let trusted, let relative = path.path(below: trusted) else {
-      if Files.exists(path) { return }
-      if ["docker.sock", "podman.sock"].contains(where: path.hasSuffix) {
-        throw SystemError("mount", path, .noSuchFile, advice: "this node runs containers without a daemon to talk to")
-      }
-      // Set-user-id files in a volume must be out of the reach of the host's users.
-      if path.path(below: settings.volumesDirectory) != nil {
-        try Files.makeDirectories(settings.volumesDirectory, permissions: 0o700)
-      }
-      return try Files.makeDirectories(path)
-    }
-    var place = try FileDescriptor.open(trusted, [.readOnly, .directory])
-    if (try? place.open(beneath: relative, [.path, .noFollow])) != nil { return }
-    for part in relative.pathSegments { place = try place.ensureDirectory(String(part)) }
-  }
-
-  /// Finds out whether an idmapped mount can show a path as a plain bind would.
-  private mutating func examine(_ path: String, isRecursive: Bool, beside allocation: String) throws(SystemError) {
-    let source = try FileDescriptor.open(path, [.path], advice: "the source of a mount must exist")
-    guard hostIDsReason == nil else { return }
-    let status: FileStatus = try source.status()
-    if try status.mountID != FileStatus.of(allocation).mountID, UserNamespace.problem(below: path) != nil {
-      hostIDsReason = "the file system of \(path) cannot map ids"
-    } else if isRecursive, status.kind == .directory, let real = try Files.readLink("/proc/self/fd/\(source.number)") {
-      if try Proc.mounts().contains(where: { $0.target.path(below: real)?.isEmpty == false }) {
-        hostIDsReason = "\(path) has mounts below it"
-      }
-    }
-    _ = consume source
   }
 
   /// - Parameter isAllowed: whether it may be a disk or the host's memory, which gives its user the whole host.

@@ -8,9 +8,11 @@ struct ContainerMount: Equatable, Sendable {
     case path(String, isCreated: Bool)
     /// A volume that the node keeps by name.
     case volume(String, isFilled: Bool)
+    /// A named volume that is a file system of its own.
+    case fileSystem(VolumeFileSystem, isFilled: Bool)
     /// A volume that lives as long as the container and begins with what the image has there.
     case anonymous
-    /// Size 0: only the task's memory limit applies.
+    /// Size 0: half the host's memory. The task's memory limit applies too.
     case memory(bytes: UInt64, permissions: UInt32)
   }
 
@@ -18,6 +20,26 @@ struct ContainerMount: Equatable, Sendable {
   var target: String
   var attributes: MountAttributes = []
   var propagation: MountPropagation = .private
+  /// Whether a tmpfs, or a volume that is a path, begins with the image's files.
+  var copiesImage: Bool = false
+  /// Podman's option `U`: its files are given to the container's user.
+  var isGivenToUser: Bool = false
+  /// Podman's option `O`: what the task changes goes with the container.
+  var isOverlay: Bool = false
+  /// What users are told about it.
+  var note: String?
+
+  /// The supervisor takes a few descriptors with one request.
+  private static let mostFileSystems: Int = UnixSocket.maximumDescriptors - 2
+  /// The host would not survive the option `U` on these.
+  private static let systemPaths: Set<String> = [
+    "/", "/bin", "/boot", "/dev", "/etc", "/home", "/lib", "/lib64", "/media", "/opt", "/proc", "/root", "/run",
+    "/sbin",
+    "/srv", "/sys", "/tmp", "/usr", "/var",
+  ]
+
+  /// Whether a source that is missing is created.
+  var isCreated: Bool { if case .path(_, let isCreated) = source { isCreated } else { true } }
 
   init(_ source: Source, at target: String) {
     self.source = source
@@ -26,29 +48,41 @@ struct ContainerMount: Equatable, Sendable {
   }
 
   /// All mounts of a `config` block.
-  static func all(_ decoder: inout ConfigDecoder) -> [ContainerMount] {
+  static func all(_ decoder: inout ConfigDecoder, isPodman: Bool) -> [ContainerMount] {
     var mounts: [ContainerMount] = []
     let areNamed: Bool = decoder.text("volume_driver") != nil
     for text in decoder.strings("volumes") ?? [] {
-      if let mount = volume(text, isNamed: areNamed, &decoder) { mounts.append(mount) }
+      if let mount = volume(text, isNamed: areNamed, isPodman: isPodman, &decoder) { mounts.append(mount) }
     }
     for key in ["mount", "mounts"] { decoder.eachBlock(key) { mounts.append(block(&$0)) } }
     if decoder.isList("tmpfs") {
       for text in decoder.strings("tmpfs") ?? [] {
         let path: Substring = text.prefix { $0 != ":" }
-        mounts.append(memory(at: String(path), options: text.dropFirst(path.count + 1), &decoder))
+        mounts.append(memory(at: String(path), options: text.dropFirst(path.count + 1), isPodman: isPodman, &decoder))
       }
     } else {
       for (path, options) in (decoder.map("tmpfs") ?? [:]).sorted(by: { $0.key < $1.key }) {
-        mounts.append(memory(at: path, options: options[...], &decoder))
+        mounts.append(memory(at: path, options: options[...], isPodman: isPodman, &decoder))
       }
     }
     for mount in mounts { mount.check(&decoder) }
+    if mounts.count(where: { if case .fileSystem = $0.source { true } else { false } }) > mostFileSystems {
+      decoder.refuse(
+        "a task can have \(mostFileSystems) volumes with a type of their own: use host volumes for the others")
+    }
     return mounts
   }
 
   private func check(_ decoder: inout ConfigDecoder) {
     if target == "/" || target.path(below: "/proc") != nil { decoder.refuse("nothing can be mounted at \(target)") }
+    if isGivenToUser, case .path(let path, _) = source, path.isAbsolutePath,
+      Self.systemPaths.contains(path.normalizedPath)
+    {
+      decoder.refuse("volumes: the option U would change the owner of the host's \(path)")
+    }
+    if isOverlay && propagation != .private {
+      decoder.refuse("volumes: the option O at \(target) excludes propagation")
+    }
     guard case .volume(let name, _) = source, !name.contains("${") else { return }
     let isPlain: Bool = name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "_.-".contains($0)) }
     if !isPlain || name.hasPrefix(".") || name.utf8.count > 255 {
@@ -57,37 +91,52 @@ struct ContainerMount: Equatable, Sendable {
   }
 
   /// `source:target[:options]`, or `target` alone.
-  private static func volume(_ text: String, isNamed: Bool, _ decoder: inout ConfigDecoder) -> ContainerMount? {
+  private static func volume(_ text: String, isNamed: Bool, isPodman: Bool, _ decoder: inout ConfigDecoder)
+    -> ContainerMount?
+  {
     let parts: [String] = text.split(separator: ":", omittingEmptySubsequences: false).map(String.init)
     if parts.count == 1 && text.isAbsolutePath { return ContainerMount(.anonymous, at: text) }
-    guard (2...3).contains(parts.count), !parts[0].isEmpty, !parts[1].isEmpty else {
+    guard parts.count >= 2, !parts[0].isEmpty, !parts[1].isEmpty else {
       // A template's variable may still turn it into one.
       if !text.contains("${") { decoder.refuse("volumes: \"\(text)\" must be source:target[:options]") }
       return nil
     }
-    let options: [Substring] = parts.count == 3 ? parts[2].split(separator: ",") : []
+    let options: [Substring] = parts.count >= 3 ? parts[2].split(separator: ",") : []
     let source: Source =
       isNamed && !parts[0].isAbsolutePath
       ? .volume(parts[0], isFilled: !options.contains("nocopy")) : .path(parts[0], isCreated: true)
     var mount = ContainerMount(source, at: parts[1])
+    if parts.count > 3 {
+      mount.note = "volumes: what follows the third colon of \"\(text)\" is ignored: separate options with commas"
+    }
+    if isPodman { (mount.isGivenToUser, mount.isOverlay) = (options.contains("U"), options.contains("O")) }
     // Labels for SELinux and hints for other systems need no action.
-    let harmless: [Substring] = ["z", "Z", "nocopy", "cached", "delegated", "consistent", "bind", "rbind"]
+    let harmless: [Substring] =
+      ["z", "Z", "nocopy", "cached", "delegated", "consistent", "bind", "rbind"] + (isPodman ? ["U", "O", "copy"] : [])
     for option in options where !harmless.contains(option) && !mount.apply(option) {
       decoder.refuse("volumes: \"\(text)\" has the unknown option \"\(option)\"")
     }
     return mount
   }
 
-  private static func memory(at path: String, options: Substring, _ decoder: inout ConfigDecoder) -> ContainerMount {
+  private static func memory(at path: String, options: Substring, isPodman: Bool, _ decoder: inout ConfigDecoder)
+    -> ContainerMount
+  {
     var (bytes, permissions): (UInt64, UInt32) = (0, 0o1777)
     var mount = ContainerMount(.memory(bytes: bytes, permissions: permissions), at: path)
+    // Podman's may hold programs, and begins with what the image has there.
+    if isPodman { (mount.attributes, mount.copiesImage) = ([], true) }
     for option in options.split(separator: ",") where !mount.apply(option) {
-      if option.hasPrefix("size="), let size = ConfigDecoder.size(parsing: String(option.dropFirst(5))) {
+      if option == "tmpcopyup" || option == "notmpcopyup" {
+        mount.copiesImage = option == "tmpcopyup"
+      } else if option.hasPrefix("size="), let size = ConfigDecoder.size(parsing: String(option.dropFirst(5))) {
         bytes = size
       } else if option.hasPrefix("mode="), let mode = UInt32(option.dropFirst(5), radix: 8), mode <= 0o7777 {
         permissions = mode
       } else {
-        decoder.refuse("tmpfs: the option \"\(option)\" of \(path) is not supported: use size, mode, ro or exec")
+        decoder.refuse(
+          "tmpfs: the option \"\(option)\" of \(path) is not supported: use size, mode, ro, exec, noexec or notmpcopyup"
+        )
       }
     }
     mount.source = .memory(bytes: bytes, permissions: permissions)
@@ -115,10 +164,14 @@ struct ContainerMount: Equatable, Sendable {
     let target: String = decoder.string("target", required: true) ?? "/missing"
     let name: String? = decoder.text("source")
     var isFilled: Bool = true
+    var own: VolumeFileSystem?
     decoder.eachBlock("volume_options") { options in
       isFilled = options.bool("no_copy") != true
-      // `ContainerOptions` refuses all but the local driver.
-      options.ignore("driver_config")
+      options.eachBlock("driver_config") { driver in
+        // `ContainerOptions` refuses all but the local driver.
+        driver.ignore("name")
+        own = VolumeFileSystem(name: name ?? target, options: driver.map("options") ?? [:], &driver)
+      }
       _ = options.map("labels")
     }
     var (bytes, permissions): (UInt64, UInt32) = (0, 0o1777)
@@ -131,7 +184,10 @@ struct ContainerMount: Equatable, Sendable {
     }
     var source: Source = name.map { .volume($0, isFilled: isFilled) } ?? .anonymous
     switch type {
-    case "volume": break
+    case "volume":
+      guard let own else { break }
+      isFilled = isFilled && !own.attributes.contains(.readOnly)
+      source = own.isBind ? .path(own.device, isCreated: false) : .fileSystem(own, isFilled: isFilled)
     case "bind":
       if name == nil { decoder.refuse("a bind needs a source") }
       source = .path(name ?? "", isCreated: false)
@@ -141,6 +197,12 @@ struct ContainerMount: Equatable, Sendable {
     default: decoder.refuse("type must be \"bind\", \"volume\" or \"tmpfs\", not \"\(type)\"")
     }
     var mount = ContainerMount(source, at: target)
+    if type == "volume", let own {
+      (mount.attributes, mount.copiesImage) = (own.attributes, own.isBind && isFilled)
+      if own.type == "tmpfs", !own.isBind, let name {
+        mount.note = "the tmpfs volume \"\(name)\" is this task's alone: tasks share files through /alloc"
+      }
+    }
     if decoder.bool("readonly") == true { mount.attributes.insert(.readOnly) }
     decoder.eachBlock("bind_options") { options in
       guard let mode = options.text("propagation") else { return }
@@ -155,8 +217,11 @@ struct ContainerMount: Equatable, Sendable {
 extension ContainerMount {
   /// The mount of the sandbox.
   ///
+  /// - Parameter number: tells it from the container's other mounts.
   /// - Throws: `.configuration` for a source that the node does not allow.
-  func mount(in directories: TaskDirectories, _ settings: ContainerSettings) throws(DriverError) -> Mount {
+  func mount(of task: TaskStart, number: Int, _ settings: ContainerSettings) throws(DriverError) -> Mount {
+    let directories: TaskDirectories = task.directories
+    let scratch: String = "\(task.containerVolumes)/\(number)".normalizedPath
     func requireVolumes(_ what: String) throws(DriverError) {
       if settings.allowsVolumes { return }
       throw DriverError(
@@ -164,8 +229,16 @@ extension ContainerMount {
         "volumes are not enabled on this node; cannot mount \(what) (plugin option volumes { enabled = true })")
     }
     var mount = Mount(source: .rootPath(target), target: target, attributes: attributes)
+    mount.isFilledFromImage = copiesImage
     switch source {
-    case .anonymous: return mount
+    case .anonymous:
+      mount = .bind(scratch, at: target, hasTaskIDs: true)
+      (mount.attributes, mount.isFilledFromImage) = (attributes, true)
+      return mount
+    case .fileSystem(let volume, let isFilled):
+      try requireVolumes("the volume \"\(volume.name)\"")
+      (mount.source, mount.isFilledFromImage) = (.handedOver, isFilled)
+      return mount
     case .memory(let bytes, let permissions):
       mount.source = .temporary(sizeBytes: bytes, permissions: permissions)
       return mount
@@ -182,9 +255,13 @@ extension ContainerMount {
       }
       mount.source = .bind(path)
       if let inside = path.path(below: directories.allocation.normalizedPath) {
-        guard !inside.isEmpty, inside.utf8.first != UInt8(ascii: ".") else {
+        guard inside.utf8.first != UInt8(ascii: ".") else {
           throw DriverError(.configuration, "cannot mount \"\(text)\": it holds the writable layers of the tasks")
         }
+        if isGivenToUser, !isOverlay, path.path(below: directories.logs) ?? directories.logs.path(below: path) != nil {
+          throw DriverError(.configuration, "cannot mount \"\(text)\" with the option U: it holds the tasks' logs")
+        }
+        mount.recursive = false
         // Tasks can plant links there.
         mount.trustedPrefix = directories.allocation.normalizedPath
       } else {
@@ -193,6 +270,9 @@ extension ContainerMount {
         mount.allowsDevices = path.path(below: "/dev") != nil || path == "/"
       }
     }
+    (mount.isGivenToUser, mount.overlayLayer) = (isGivenToUser, isOverlay ? scratch : nil)
+    // An overlay shows one file system.
+    if isOverlay { mount.recursive = false }
     return mount
   }
 }

@@ -70,6 +70,7 @@ struct ContainerSandbox {
     root.showsSystemPaths = config.security.isPrivileged || config.security.showsSystemPaths
     root.keepsInputOpen = config.keepsInputOpen
     root.hasTerminal = config.hasTerminal
+    root.marker = settings.driver == "podman" ? "/run/.containerenv" : "/.dockerenv"
     return root
   }
 
@@ -99,41 +100,6 @@ struct ContainerSandbox {
     throw DriverError(
       .configuration,
       "user \"\(userText)\" of task \"\(task.taskName)\" is on this node's user.denylist: choose another")
-  }
-
-  /// All mounts, each after those above it. Of several at one target the last in this list wins: the node's, the image's
-  /// volumes, the group's volumes, the `config` block's.
-  private func mounts(network: [Mount], hasOwnIDs: Bool) throws(DriverError) -> [Mount] {
-    let directories: TaskDirectories = task.directories
-    func own(_ path: String, at target: String, readOnly: Bool = false) -> Mount {
-      var mount = Mount.bind(path, at: target, readOnly: readOnly, hasTaskIDs: true)
-      mount.trustedPrefix = directories.allocation
-      return mount
-    }
-    // They come first whatever their depth, because other mounts are taken from /secrets.
-    let fixed: [Mount] = [
-      directories.secretsMount == nil
-        ? own(directories.secrets, at: "/secrets")
-        : Mount(source: .handedOver, target: "/secrets", attributes: [.noExecute]),
-      own(directories.local, at: "/local"), own(directories.shared, at: "/alloc"),
-      // The host's root could replace the supervisor's files.
-      own(directories.logs, at: "/alloc/logs", readOnly: !hasOwnIDs),
-    ]
-    // Copies of the container's own, which entry scripts may edit.
-    var all: [Mount] = (network.map(\.target) + ["/etc/hostname"]).map { own(task.containerFile($0), at: $0) }
-    if config.security.hostNamespaces.contains(.ipc) { all.append(.bind("/dev/shm", at: "/dev/shm")) }
-    all += image.volumes.map(\.normalizedPath).filter { $0 != "/" && $0.path(below: "/proc") == nil }.map {
-      Mount(source: .rootPath($0), target: $0)
-    }
-    all += task.volumes.map { $0.mount(hasTaskIDs: hasOwnIDs) }
-    for entry in config.mounts {
-      var mount: Mount = try entry.mount(in: directories, settings)
-      if case .bind = mount.source, hasOwnIDs { (mount.hasTaskIDs, mount.recursive) = (true, false) }
-      all.append(mount)
-    }
-    var seen: Set<String> = []
-    let visible: [Mount] = all.reversed().filter { seen.insert($0.target).inserted }.reversed()
-    return fixed + visible.sorted { $0.target.pathSegments.count < $1.target.pathSegments.count }
   }
 
   private func limits() throws(DriverError) -> CgroupLimits {

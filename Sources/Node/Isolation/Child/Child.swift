@@ -88,6 +88,8 @@ public struct Child {
   var hostMounts: [[UInt8]] = []
   /// Overlays of mounts below chroot entries that have an upper layer.
   var writableSubmounts: [OpenFile] = []
+  /// Writable copies of the binds that are to belong to the task's user, who is known only later.
+  var volumesOfUser: [(target: String, volume: OpenFile)] = []
   /// What to execute, once found.
   var program = ""
 

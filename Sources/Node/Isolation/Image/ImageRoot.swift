@@ -17,6 +17,8 @@ public struct ImageRoot: Sendable, Equatable {
   public var keepsInputOpen: Bool = false
   /// Whether the standard streams are a terminal, whose output goes to the log of standard output.
   public var hasTerminal: Bool = false
+  /// An empty file that tells programs which runtime they are in, such as /.dockerenv. /etc/mtab comes with it.
+  public var marker: String?
 
   /// An image root with the default settings.
   public init(layers: [String]) { self.layers = layers }

@@ -10,6 +10,10 @@ public enum ImageStep: Sendable, Equatable {
   case devices(sharedMemoryBytes: UInt64, ipc: Bool, own: [DeviceNode], all: Bool)
   /// Creates a directory unless it exists.
   case directory(String)
+  /// Creates the file that marks a container, and /etc/mtab.
+  case marker(String)
+  /// Gives the files of some volumes to the user.
+  case volumesOfUser
   /// Makes the overlay read-only; the mounts on it stay as they are.
   case readOnly
   /// Looks up `user[:group]` and additional groups in the image.
@@ -21,7 +25,8 @@ public enum ImageStep: Sendable, Equatable {
 
   var name: StepName {
     switch self {
-    case .root: .rootDirectory
+    case .root, .marker: .rootDirectory
+    case .volumesOfUser: .mount
     case .wholeSys: .mountSys
     case .devices: .mountDevices
     case .directory: .workingDirectory
@@ -52,6 +57,7 @@ extension Plan {
     }
     steps += sandbox.sysctls.map { .sysctl($0) }
     // After the settings, which are written through it.
+    if let marker = image.marker { steps.append(.image(.marker(marker))) }
     steps.append(.placeProc(readOnly: sandbox.isAmongHostProcesses && !image.isPrivileged))
     steps.append(.placeSys)
     let devices = ImageStep.devices(
@@ -77,6 +83,8 @@ extension Child {
     case .devices(let bytes, let ipc, let own, let all):
       try mountImageDevices(sharedMemoryBytes: bytes, ipc: ipc, own: own, all: all)
     case .directory(let path): try ensureInImage(directory: path)
+    case .marker(let path): try markAsContainer(with: path)
+    case .volumesOfUser: try giveVolumesToUser()
     case .readOnly: try DetachedMount.set([.readOnly], mountOf: try rootFile().descriptor)
     case .user(let name, let groups): try lookUpInImage(name, groups: groups)
     case .openInput: try keepInputOpen()

@@ -1,62 +1,91 @@
 import Linux
 
-// The first content of a named volume.
+// What container runtimes do with volumes besides mounting them.
 extension Child {
-  private static let mostLevels: Int = 128
+  private static let mostLevels: Int = 256
 
-  /// Copies the image's directory into a volume that is empty, with owners and modes.
-  func fill(_ volume: borrowing FileDescriptor, from image: borrowing FileDescriptor) throws(SystemError) {
-    let target = try volume.open(beneath: ".", [.readOnly, .directory])
-    guard try target.entries(limit: 1).isEmpty else { return }
-    let source = try image.open(beneath: ".", [.readOnly, .directory])
-    try asTaskRoot { () throws(SystemError) in try Self.copy(directory: source, to: target, level: 0) }
-  }
-
-  private static func copy(
-    directory source: borrowing FileDescriptor, to target: borrowing FileDescriptor, level: Int
-  ) throws(SystemError) {
-    guard level < mostLevels else {
-      throw SystemError("fill volume", "", .nameTooLong, advice: "the image nests more than \(mostLevels) directories")
-    }
-    for entry in try source.entries() {
-      let name: ExactPath = entry.exactName
-      let status: FileStatus = try source.status(of: name)
-      switch status.kind {
-      case .directory:
-        try copy(
-          directory: try source.open(beneath: name, [.readOnly, .directory]), to: try target.ensureDirectory(name),
-          level: level + 1)
-      case .regular:
-        try copy(
-          file: try source.open(beneath: name, [.readOnly, .nonBlocking]),
-          to: try target.open(beneath: name, [.writeOnly, .create, .truncate, .nonBlocking]))
-      case .symbolicLink:
-        try target.makeSymbolicLink(name, to: try source.readExactLink(name))
-        try target.open(beneath: name, [.path, .noFollow]).setOwner(uid: status.uid, gid: status.gid)
-      default:
-        // Devices, pipes and sockets hold no data.
-        continue
+  /// Copies what the image has at a mount's place into the volume, if that is empty.
+  ///
+  /// - Parameter place: the mount point.
+  func fill(_ volume: borrowing FileDescriptor, for mount: Mount, at place: borrowing FileDescriptor)
+    throws(SystemError)
+  {
+    guard mount.isFilledFromImage, try volume.status().kind == .directory,
+      try volume.open(beneath: ".", [.readOnly, .directory]).entries(limit: 1).isEmpty
+    else { return }
+    let root: OpenFile = try rootFile()
+    var source: FileDescriptor = try place.open(beneath: ".", [.path])
+    if try place.status().mountID != root.descriptor.status().mountID {
+      // Another mount covers the image's files.
+      let image: DetachedMount = try DetachedMount.clone(root.descriptor, recursive: false)
+      try stage(image)
+      do throws(SystemError) {
+        source = try image.descriptor.open(
+          beneath: mount.target, [.path, .directory], resolve: [.inRoot, .noMagicLinks])
+      } catch {
+        if error.errno == .noSuchFile || error.errno == .notDirectory { return }
+        throw error
       }
     }
-    try copyOwnerAndMode(of: source, to: target)
-  }
-
-  private static func copy(file source: borrowing FileDescriptor, to target: borrowing FileDescriptor)
-    throws(SystemError)
-  {
-    while true {
-      let bytes: [UInt8] = try source.read(upTo: 1 << 17)
-      if bytes.isEmpty { break }
-      try target.writeAll(bytes)
+    // A tmpfs has the mode that its options give it.
+    let isMemory: Bool = if case .temporary = mount.source { true } else { false }
+    do throws(SystemError) {
+      try asTaskRoot { () throws(SystemError) in try DirectoryCopy.copy(source, to: volume, includingTop: !isMemory) }
+    } catch {
+      throw SystemError("copy the image's files to", mount.target, error.errno, advice: "\(error)")
     }
-    try copyOwnerAndMode(of: source, to: target)
   }
 
-  private static func copyOwnerAndMode(of source: borrowing FileDescriptor, to target: borrowing FileDescriptor)
+  /// An overlay that shows a directory and keeps what the task changes in `layer`.
+  func overlay(on lower: borrowing DetachedMount, like status: FileStatus, layer: String) throws(SystemError)
+    -> DetachedMount
+  {
+    let top: DetachedMount = try DetachedMount.clone(try Self.ensureLayer(layer, like: status), recursive: false)
+    try mapIDs(of: top)
+    try stage(lower)
+    try stage(top)
+    return try overlay(bottom: lower.descriptor, nil, top: top)
+  }
+
+  /// Gives all files of the volumes that ask for it to the task's user.
+  mutating func giveVolumesToUser() throws(SystemError) {
+    defer { volumesOfUser = [] }
+    guard let account else { return }
+    for (target, volume) in volumesOfUser {
+      do throws(SystemError) {
+        try Self.give(volume.descriptor, to: (hostID(account.uid), hostID(account.gid)), level: 0)
+      } catch {
+        throw SystemError("change the owner of", target, error.errno, advice: "the volume's option U asks for it")
+      }
+    }
+  }
+
+  private static func give(_ file: borrowing FileDescriptor, to owner: (uid: UInt32, gid: UInt32), level: Int)
     throws(SystemError)
   {
-    let status: FileStatus = try source.status()
-    try target.setOwner(uid: status.uid, gid: status.gid)
-    try target.setPermissions(status.permissions)
+    let status: FileStatus = try file.status()
+    if (status.uid, status.gid) != owner { try file.setOwner(uid: owner.uid, gid: owner.gid) }
+    guard status.kind == .directory else { return }
+    guard level < mostLevels else { throw SystemError("chown", "", .nameTooLong) }
+    for entry in try file.open(beneath: ".", [.readOnly, .directory]).entries() {
+      do throws(SystemError) {
+        try give(try file.open(beneath: entry.exactName, [.path, .noFollow]), to: owner, level: level + 1)
+      } catch {
+        // Other tasks may be using the volume.
+        guard error.errno == .noSuchFile else { throw error }
+      }
+    }
+  }
+
+  /// Creates the empty file by which programs know that they run in a container, and the link /etc/mtab.
+  func markAsContainer(with marker: String) throws(SystemError) {
+    // An image may have something else there, which stays.
+    _ = try? openInImage(marker, directory: false)
+    let etc: FileDescriptor = try openInImage("/etc", directory: true)
+    if (try? etc.status(of: "mtab").kind).map({ $0 != .regular }) == true { return }
+    try asTaskRoot { () throws(SystemError) in
+      if etc.has("mtab") { try etc.remove("mtab") }
+      try etc.makeSymbolicLink("mtab", to: "/proc/mounts")
+    }
   }
 }

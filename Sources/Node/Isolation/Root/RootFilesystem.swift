@@ -293,7 +293,7 @@ extension Child {
     return try overlay(bottom: readable.descriptor, own, top: top)
   }
 
-  private func overlay(
+  func overlay(
     bottom: borrowing FileDescriptor, _ own: OpenFile?, top: borrowing DetachedMount
   ) throws(SystemError) -> DetachedMount {
     let upper = try top.descriptor.open(beneath: "upper", [.path, .directory])
@@ -440,13 +440,20 @@ extension Child {
       let object = try Self.open(source, of: mount)
       let isDirectory = try object.status().kind == .directory
       let target = try openTarget(of: mount, isDirectory: isDirectory)
-      if let prepared = propagated[mount.target] {
-        return try DetachedMount.attach(mountOf: prepared.descriptor, to: target)
+      var detached = try tree(of: object, for: mount)
+      if mount.hasTaskIDs { try mapIDs(of: detached, source, recursive: mount.recursive) }
+      if mount.isGivenToUser && mount.overlayLayer == nil {
+        let writable = try DetachedMount.clone(object, recursive: mount.recursive)
+        if mount.hasTaskIDs { try mapIDs(of: writable, source, recursive: mount.recursive) }
+        volumesOfUser.append((mount.target, OpenFile(writable.intoDescriptor())))
       }
-      let detached = try DetachedMount.clone(object, recursive: mount.recursive)
-      if mount.hasTaskIDs { try mapIDs(of: detached, source) }
-      if !plan.hasOwnRoot { try detached.set(.private, recursive: mount.recursive) }
-      if mount.isFilledFromImage { try fill(detached.descriptor, from: target) }
+      try fill(detached.descriptor, for: mount, at: target)
+      if let layer = mount.overlayLayer {
+        detached = try overlay(on: detached, like: try object.status(), layer: layer)
+        if mount.isGivenToUser {
+          volumesOfUser.append((mount.target, OpenFile(try FileDescriptor.duplicate(of: detached.descriptor.number))))
+        }
+      }
       try detached.set(mount.enforcedAttributes, recursive: mount.recursive)
       try detached.attach(to: target)
     case .rootPath(let source): try bind(rootPath: source, as: mount)
@@ -458,28 +465,49 @@ extension Child {
       try attach(handedOver: try FileDescriptor.duplicate(of: number), mount)
     case .temporary(let size, let permissions):
       let target = try openTarget(mount.target, directory: true, followLinks: followsLinks(to: mount.target))
-      let options: [(String, String?)] = [("size", "\(size)"), ("mode", String(permissions, radix: 8))] + taskOwner
-      try DetachedMount.temporary(options, mount.attributes.union([.noSetuid, .noDevices])).attach(to: target)
+      let limit: [(String, String?)] = size == 0 ? [] : [("size", "\(size)")]
+      let options: [(String, String?)] = limit + [("mode", String(permissions, radix: 8))] + taskOwner
+      let attributes: MountAttributes = mount.attributes.union([.noSetuid, .noDevices])
+      let memory = try DetachedMount.temporary(options, mount.isFilledFromImage ? [] : attributes)
+      if mount.isFilledFromImage {
+        try fill(memory.descriptor, for: mount, at: target)
+        try memory.set(attributes)
+      }
+      try memory.attach(to: target)
     }
+  }
+
+  /// A copy of the host's mounts at a bind's source.
+  private func tree(of object: borrowing FileDescriptor, for mount: Mount) throws(SystemError) -> DetachedMount {
+    if mount.propagation != .private, let prepared = propagated[mount.target] {
+      return DetachedMount(root: try FileDescriptor.duplicate(of: prepared.descriptor.number))
+    }
+    let copy = try DetachedMount.clone(object, recursive: mount.recursive)
+    if !plan.hasOwnRoot { try copy.set(.private, recursive: mount.recursive) }
+    return copy
   }
 
   /// A copy where the kernel can make one of a detached mount (Linux 6.15), so that whoever has handed it over can do so
   /// again; else the mount itself.
   private func attach(handedOver object: borrowing FileDescriptor, _ mount: Mount) throws(SystemError) {
     let target = try openTarget(mount.target, directory: true, followLinks: followsLinks(to: mount.target))
-    let attributes = mount.attributes.union([.noSetuid, .noDevices])
-    do {
-      let copy = try DetachedMount.clone(object, recursive: false)
-      try copy.set(attributes)
-      return try copy.attach(to: target)
+    let detached: DetachedMount
+    do throws(SystemError) {
+      detached = try DetachedMount.clone(object, recursive: false)
     } catch {
       if error.errno != .invalidArgument { throw error }
+      detached = DetachedMount(root: try FileDescriptor.duplicate(of: object.number))
     }
-    try DetachedMount.set(attributes, mountOf: object)
-    try DetachedMount.attach(mountOf: object, to: target)
+    if mount.hasTaskIDs { try mapIDs(of: detached, mount.target, recursive: false) }
+    try fill(detached.descriptor, for: mount, at: target)
+    try detached.set(mount.attributes.union([.noSetuid, .noDevices]))
+    try detached.attach(to: target)
   }
 
-  private func mapIDs(of mount: borrowing DetachedMount, _ source: String) throws(SystemError) {
+  /// The kernel maps all mounts of a tree or none. Where one below cannot map ids, the top is mapped alone.
+  private func mapIDs(of mount: borrowing DetachedMount, _ source: String, recursive: Bool) throws(SystemError) {
+    guard let userNamespace else { return }
+    if recursive, (try? mount.mapIDs(as: userNamespace.descriptor, recursive: true)) != nil { return }
     do throws(SystemError) {
       try mapIDs(of: mount)
     } catch {
@@ -487,6 +515,10 @@ extension Child {
         error.operation, source, error.errno,
         advice: "its file system cannot show the task's own ids: let the task have the host's (userns = \"host\")")
     }
+    guard recursive else { return }
+    let what =
+      "\(source): a file system below it cannot map ids; files of the mounts there belong to \"nobody\" in the task"
+    send(Report(isFailure: false, step: .mount, errno: .invalidArgument, object: what))
   }
 
   /// Copies the bound directories that share mounts with the host while this process' mounts are still the host's peers.
@@ -495,7 +527,6 @@ extension Child {
       guard case .bind(let source) = mount.source else { continue }
       let copy = try DetachedMount.clone(try Self.open(source, of: mount), recursive: mount.recursive)
       if mount.propagation == .slave { try copy.set(.slave, recursive: mount.recursive) }
-      try copy.set(mount.enforcedAttributes, recursive: mount.recursive)
       propagated[mount.target] = OpenFile(copy.intoDescriptor())
     }
   }

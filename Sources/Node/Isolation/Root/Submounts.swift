@@ -2,14 +2,6 @@ import Linux
 
 // Mounts of the host below a `chroot_env` entry. An overlay shows one file system, so each of them is laid in separately.
 extension Child {
-  /// Kernel interfaces and automount triggers: they hold no files for a task, and some expose the host.
-  private static let hiddenFileSystems: Set<String> = [
-    "autofs", "binfmt_misc", "bpf", "cgroup", "cgroup2", "configfs", "debugfs", "devpts", "devtmpfs", "efivarfs",
-    "fusectl", "hugetlbfs", "mqueue", "nfsd", "nsfs", "proc", "pstore", "rpc_pipefs", "securityfs", "selinuxfs",
-    "sysfs",
-    "tracefs",
-  ]
-
   /// The host's mount points that may be laid in, parents before what is below them.
   static func hostMountPoints() throws(SystemError) -> [[UInt8]] {
     var types: [[UInt8]: String] = [:]
@@ -17,7 +9,7 @@ extension Child {
     for mount in try Proc.mounts() {
       types[Array(mount.target.utf8)] = mount.type
     }
-    return types.filter { !hiddenFileSystems.contains($0.value) }.keys.sorted { $0.lexicographicallyPrecedes($1) }
+    return types.filter { !Mount.kernelFileSystems.contains($0.value) }.keys.sorted { $0.lexicographicallyPrecedes($1) }
   }
 
   /// Lays in the mounts below an entry that is in place. One that cannot be laid in is left out with a note.
@@ -89,4 +81,14 @@ extension Child {
     try mount.attach(to: target)
     writableSubmounts.append(OpenFile(mount.intoDescriptor()))
   }
+}
+
+extension Mount {
+  /// Kernel interfaces and automount triggers: they hold no files for a task, and some expose the host.
+  public static let kernelFileSystems: Set<String> = [
+    "autofs", "binfmt_misc", "bpf", "cgroup", "cgroup2", "configfs", "debugfs", "devpts", "devtmpfs", "efivarfs",
+    "fusectl", "hugetlbfs", "mqueue", "nfsd", "nsfs", "proc", "pstore", "rpc_pipefs", "securityfs", "selinuxfs",
+    "sysfs",
+    "tracefs",
+  ]
 }

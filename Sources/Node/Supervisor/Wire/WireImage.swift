@@ -8,6 +8,7 @@ extension ImageRoot: WireValue {
     w.field(4, isPrivileged)
     w.field(5, keepsInputOpen)
     w.field(6, hasTerminal)
+    if let marker { w.field(20, marker) }
   }
   init(from r: WireReader) throws(WireError) {
     self.init(layers: try r.strings(1))
@@ -16,5 +17,6 @@ extension ImageRoot: WireValue {
     isPrivileged = try r.bool(4)
     keepsInputOpen = try r.bool(5)
     hasTerminal = try r.bool(6)
+    marker = try r.optionalString(20)
   }
 }

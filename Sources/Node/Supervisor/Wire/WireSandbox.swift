@@ -220,8 +220,15 @@ extension Mount: WireValue {
     case .rootPath(let path): w.field(20, path)
     }
     w.field(4, target)
-    w.field(5, attributes.rawValue)
-    w.field(6, recursive)
+    // Supervisors before 0.3 would write through an overlay, and refuse a recursive bind with the task's ids.
+    w.field(5, attributes.union(overlayLayer == nil ? [] : .readOnly).rawValue)
+    w.field(6, recursive && !hasTaskIDs)
+    if recursive && hasTaskIDs { w.field(30, true) }
+    if isGivenToUser { w.field(31, true) }
+    if let overlayLayer {
+      w.field(32, overlayLayer)
+      w.field(33, attributes.rawValue)
+    }
     w.field(7, hasTaskIDs)
     if let trustedPrefix { w.field(11, trustedPrefix) }
     w.field(9, UInt64(propagation.rawValue))
@@ -240,7 +247,10 @@ extension Mount: WireValue {
       source = .temporary(sizeBytes: try r.number(2), permissions: try r.uint32(3))
     }
     self.init(source: source, target: try r.string(4), attributes: MountAttributes(rawValue: try r.number(5)))
-    recursive = try r.bool(6)
+    recursive = try r.bool(30, default: try r.bool(6))
+    isGivenToUser = try r.bool(31)
+    overlayLayer = try r.optionalString(32)
+    if overlayLayer != nil { attributes = MountAttributes(rawValue: try r.number(33)) }
     hasTaskIDs = try r.bool(7)
     // 8 is a flag in records of tasks that an older supervisor has started.
     trustedPrefix = try r.optionalString(11)

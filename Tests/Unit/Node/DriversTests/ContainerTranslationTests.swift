@@ -54,7 +54,7 @@ import Testing
     #expect(sandbox.user == "0" && sandbox.userNamespace == UserNamespace(firstID: 1 << 20))
     #expect(sandbox.capabilities == Capability.defaultNames && sandbox.ambientCapabilities.isEmpty)
     #expect(sandbox.seccomp == .container && !sandbox.usesInit && !sandbox.noNewPrivileges)
-    #expect(sandbox.image == ImageRoot(layers: ["/layers/1", "/layers/2"]))
+    #expect(sandbox.image?.layers == ["/layers/1", "/layers/2"] && sandbox.image?.marker == "/.dockerenv")
     #expect(sandbox.mounts.map(\.target) == ["/secrets", "/local", "/alloc", "/alloc/logs", "/etc/hostname"])
   }
 

@@ -111,7 +111,7 @@ import Testing
   @Test func onlyTasksWithHostIDsShareMountsWithTheHost() throws {
     var sandbox = sandbox
     var mount = Mount.bind("/srv/data", at: "/data")
-    mount.propagation = .slave
+    mount.propagation = .shared
     sandbox.mounts = [mount]
     sandbox.userNamespace = nil
     _ = try Plan(sandbox)
