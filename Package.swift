@@ -110,7 +110,7 @@ let modules: [Target] = [
   module(
     "Server/Server",
     [
-      "ACL", "Async", "Codec", "Cron", "Digests", "JWT", "Linux", "Log", "Model", "Raft", "Replica", "Scheduler",
+      "ACL", "Async", "Codec", "Cron", "Digests", "JWT", "Linux", "Log", "Model", "Net", "Raft", "Replica", "Scheduler",
       "State", "Storage", "TLS", "Telemetry", "Transport",
     ]),
   module(
@@ -210,7 +210,7 @@ let modules: [Target] = [
     [
       "Artifact", "Async", "ClientConfig", "Codec", "Devices", "DriverManagement", "Drivers", "Hooks", "Isolation",
       "Lifecycle", "Linux", "Log", "LogForwarding", "Mesh", "Model", "Net", "Networking", "Secrets", "ServerConnection",
-      "Services", "Storage", "TaskAccess", "Telemetry", "Templates", "Volumes", "Workload",
+      "Services", "Storage", "TaskAccess", "Telemetry", "Templates", "VaultAPI", "Volumes", "Workload",
     ]),
   module(
     "Node/Client",

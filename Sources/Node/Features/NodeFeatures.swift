@@ -15,6 +15,7 @@ internal import Services
 package import Storage
 internal import Telemetry
 internal import Templates
+internal import VaultAPI
 internal import Volumes
 package import Workload
 
@@ -58,7 +59,10 @@ package actor NodeFeatures {
     bindablePaths = DriverSettings.bindablePaths(configuration)
     (vaults, templates) = (VaultClusters(configuration.vaults), NodeTemplates(configuration, servers: servers))
     consul = try await NodeConsul(configuration, servers: servers, store: store, log: log)
-    catalog = configuration.usesConsul ? nil : BuiltInCatalog(servers: servers, region: configuration.region)
+    let vault: String = configuration.vaults.first { $0.name == "default" }?.address ?? ""
+    catalog =
+      configuration.usesConsul
+      ? nil : BuiltInCatalog(servers: servers, region: configuration.region, vaultAddress: vault)
     mesh = catalog.map { BuiltInMesh(servers: servers, catalog: $0) }
     logForwarder = await BlockingPool.node.run { LogForwarder.make(configuration, log: log) }
     csi = CSIManager(
@@ -108,7 +112,8 @@ package actor NodeFeatures {
     node.attributes.merge(vaults.attributes) { _, new in new }
     await networks.describe(&node)
     // By these, jobs name their node and datacenter to Consul.
-    if catalog != nil {
+    if let catalog {
+      catalog.describe(node)
       (node.attributes["consul.datacenter"], node.attributes["unique.consul.name"]) = (node.datacenter, node.name)
     }
     node.attributes.merge(consul.attributes) { _, new in new }

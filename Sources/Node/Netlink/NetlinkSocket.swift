@@ -43,6 +43,31 @@ final class NetlinkSocket {
     return payloads
   }
 
+  /// Sends nftables messages as one transaction, and waits for its outcome.
+  func transact(_ messages: [(type: Int32, flags: Int32, attributes: [Attribute])], family: Int32, to purpose: Purpose)
+    throws(SystemError)
+  {
+    var bytes: [UInt8] = []
+    func append(_ type: Int32, _ flags: Int32, _ header: nfgenmsg, _ attributes: [Attribute]) throws(SystemError) {
+      let message: OpaquePointer = try compose(type, flags, rawBytes(of: header), attributes, purpose)
+      defer { nlmsg_free(message) }
+      nl_complete_msg(socket, message)
+      bytes += UnsafeRawBufferPointer(start: nlmsg_hdr(message), count: Int(nlmsg_hdr(message).pointee.nlmsg_len))
+    }
+    let batch: nfgenmsg = nfgenmsg(nfgen_family: 0, version: 0, res_id: UInt16(NFNL_SUBSYS_NFTABLES).bigEndian)
+    try append(NFNL_MSG_BATCH_BEGIN, 0, batch, [])
+    for (index, message) in messages.enumerated() {
+      try append(
+        NFNL_SUBSYS_NFTABLES << 8 | message.type, message.flags | (index == messages.count - 1 ? NLM_F_ACK : 0),
+        nfgenmsg(nfgen_family: UInt8(family), version: 0, res_id: 0), message.attributes)
+    }
+    try append(NFNL_MSG_BATCH_END, 0, batch, [])
+    guard nl_sendto(socket, &bytes, bytes.count) >= 0 else {
+      throw SystemError(purpose.operation, purpose.object, Errno(rawValue: errno))
+    }
+    _ = try receive(purpose) { _ in }
+  }
+
   /// Lists objects. The kernel may skip some when others are added or removed meanwhile; the listing is then repeated.
   func dump<Header: BitwiseCopyable, Element>(
     _ type: some BinaryInteger, header: Header, _ attributes: [Attribute] = [], to purpose: Purpose,
@@ -63,16 +88,26 @@ final class NetlinkSocket {
   private func send(_ type: Int32, _ flags: Int32, _ header: [UInt8], _ attributes: [Attribute], _ purpose: Purpose)
     throws(SystemError)
   {
-    guard let message = nlmsg_alloc_simple(type, flags) else {
-      throw SystemError(purpose.operation, purpose.object, .noMemory)
-    }
+    let message: OpaquePointer = try compose(type, flags, header, attributes, purpose)
     defer { nlmsg_free(message) }
-    var header = header
-    guard nlmsg_append(message, &header, header.count, 4) == 0, attributes.allSatisfy({ $0.append(to: message) })
-    else { throw SystemError(purpose.operation, purpose.object, .messageTooLong) }
     guard nl_send_auto(socket, message) >= 0 else {
       throw SystemError(purpose.operation, purpose.object, Errno(rawValue: errno))
     }
+  }
+
+  /// The caller frees the message.
+  private func compose(_ type: Int32, _ flags: Int32, _ header: [UInt8], _ attributes: [Attribute], _ purpose: Purpose)
+    throws(SystemError) -> OpaquePointer
+  {
+    guard let message = nlmsg_alloc_simple(type, flags) else {
+      throw SystemError(purpose.operation, purpose.object, .noMemory)
+    }
+    var header = header
+    guard nlmsg_append(message, &header, header.count, 4) == 0, attributes.allSatisfy({ $0.append(to: message) }) else {
+      nlmsg_free(message)
+      throw SystemError(purpose.operation, purpose.object, .messageTooLong)
+    }
+    return message
   }
 
   /// Reads up to the end of the answer and returns whether it was consistent. The messages are taken apart here because

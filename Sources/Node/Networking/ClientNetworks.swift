@@ -157,9 +157,9 @@ package final class ClientNetworks: Sendable {
   }
 
   private func startRelay(for files: ResolverFiles, host: ResolverConfiguration) -> Bool {
-    guard !files.servesDNS, let network = files.network, files.needsRelay(to: host) else { return false }
+    guard let network = files.network, files.needsRelay(to: host) else { return false }
     do throws(ClientError) {
-      try dns.serve(network, forwardingTo: host.effectiveServers)
+      try dns.serve(network, forwardingTo: host.effectiveServers, mayHoldPort: !files.servesDNS)
       return true
     } catch {
       log.warn("failed to relay DNS", ["id": network.id, "error": error.message])

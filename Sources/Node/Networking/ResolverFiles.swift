@@ -16,7 +16,7 @@ package struct ResolverFiles {
   var shortID: String = ""
   /// What `host-gateway` stands for in extra hosts.
   var gateway: String = ""
-  /// Whether a task listens on port 53 of the namespace, which the DNS relay then leaves to it.
+  /// Whether a port is mapped to port 53 of the namespace.
   var servesDNS: Bool = false
   /// Whether the client answers for the domain `consul`.
   var answersCatalog: Bool = false
@@ -78,7 +78,7 @@ package struct ResolverFiles {
   }
 
   /// Whether the task is to ask the client about the domain `consul`.
-  var asksCatalog: Bool { usesHostServers && answersCatalog && !servesDNS }
+  var asksCatalog: Bool { usesHostServers && answersCatalog }
 
   /// Whether the task is to ask the client: for the catalog, or for a name server of the host that it cannot reach from its
   /// namespace.

@@ -19,6 +19,10 @@ public struct MembershipConfiguration: Sendable {
   public var version = ""
   /// Where others reach this server's RPC, `host:port`, a numeric host.
   public var rpcAddress = ""
+  /// `host:port` of its HTTP API; empty for none.
+  public var httpAddress: String = ""
+  /// `host:port` of its Consul API; empty for none.
+  public var consulAPIAddress: String = ""
   /// `bootstrap_expect`.
   public var expect = 0
   /// The newest format of log entries that this server reads.
@@ -59,6 +63,8 @@ public struct MembershipConfiguration: Sendable {
     ]
     // A server that elects itself says so, as tools expect it.
     if expect == 1 { tags["bootstrap"] = "1" }
+    if !httpAddress.isEmpty { tags["http_addr"] = httpAddress }
+    if !consulAPIAddress.isEmpty { tags["consul_api_addr"] = consulAPIAddress }
     return tags
   }
 }

@@ -56,6 +56,12 @@ struct RPCMethod: Sendable {
     },
     ClientRPC.catalogNodes: local(by: .node) { (server, request) in try await server.nodeQueries.catalogNodes(request)
     },
+    ClientRPC.catalogServers: local(by: .node) { (server, request) in
+      try await server.nodeQueries.catalogServers(request)
+    },
+    ClientRPC.catalogClients: local(by: .node) { (server, request) in
+      try await server.nodeQueries.catalogClients(request)
+    },
     ClientRPC.catalogKeys: local(by: .node) { (server, request) in try await server.nodeQueries.catalogKeys(request) },
     ClientRPC.variables: local(by: .node) { (server, request: NodeVariablesRequest) in
       try await server.nodeQueries.variables(request)

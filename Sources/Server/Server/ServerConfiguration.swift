@@ -28,6 +28,8 @@ public struct ServerConfiguration: Sendable {
   public var raftLimits = Limits()
   /// What clients and other servers are told to connect to, `host:port`.
   public var advertisedRPCAddress = "127.0.0.1:4647"
+  /// Its other addresses, for the catalog.
+  public var listeners: ServerListeners = ServerListeners()
 
   /// What new nodes must show.
   public var introduction: IntroductionConfiguration = IntroductionConfiguration()

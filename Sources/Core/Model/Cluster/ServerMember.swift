@@ -33,6 +33,8 @@ public struct ServerMember: Sendable, Equatable {
   public var life: UInt64
   /// The newest format of log entries that it reads; 1 when it does not tell.
   public var logFormat: UInt8
+  /// Its other addresses.
+  public var listeners: ServerListeners = ServerListeners()
 
   /// A server.
   public init(

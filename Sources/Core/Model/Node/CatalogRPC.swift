@@ -8,6 +8,10 @@ extension ClientRPC {
   public static let catalogServices: String = "Node.CatalogServices"
   /// `NodeCatalogRequest` → `NodeCatalogResponse` with all nodes that are up.
   public static let catalogNodes: String = "Node.CatalogNodes"
+  /// `NodeCatalogRequest` → `NodeCatalogResponse` with the servers as services. The index is a digest of them.
+  public static let catalogServers: String = "Node.CatalogServers"
+  /// `NodeCatalogRequest` → `NodeCatalogResponse` with the clients that are up, as a service.
+  public static let catalogClients: String = "Node.CatalogClients"
   /// `NodeCatalogRequest` → `NodeCatalogResponse` with a key, or the keys below a prefix.
   public static let catalogKeys: String = "Node.CatalogKeys"
 }

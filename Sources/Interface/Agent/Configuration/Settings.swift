@@ -65,6 +65,17 @@ struct Settings {
 
   var serfHost: String { configuration.addresses.serf.isEmpty ? configuration.bindAddr : configuration.addresses.serf }
 
+  /// Where others reach a server besides RPC.
+  private var listeners: ServerListeners {
+    let (ports, advertise) = (configuration.ports, configuration.advertise)
+    let consulHosts: [String] = configuration.addresses.consulAPI.split(separator: " ").map(String.init)
+    let consulHost: String = consulHosts.first { IPAddress($0)?.isLoopback != true } ?? ""
+    return ServerListeners(
+      http: advertised(advertise.http, listeningOn: httpHosts.first ?? "", UInt16(clamping: ports.http)),
+      serf: advertised(advertise.serf, listeningOn: serfHost, UInt16(clamping: ports.serf)),
+      consulAPI: ports.consulAPI > 0 ? hostPort(reachable(consulHost), ports.consulAPI) : "")
+  }
+
   /// Gossip is sent to numeric addresses only, so an advertised DNS name is looked up.
   func gossipAddress(of host: String) async throws(RPCError) -> String {
     if IPAddress(host) != nil { return host }
@@ -86,6 +97,7 @@ struct Settings {
     result.version = version
     result.logFormat = LogFormat.newest
     result.rpcAddress = advertisedRPC(port: rpcPort)
+    (result.httpAddress, result.consulAPIAddress) = (listeners.http, listeners.consulAPI)
     result.expect = section.bootstrapExpect
     result.bindHost = serfHost
     result.port = UInt16(clamping: configuration.ports.serf)
@@ -137,6 +149,7 @@ struct Settings {
     result.logPath = logPath
     result.snapshotsPath = snapshotsPath
     result.advertisedRPCAddress = advertisedRPC(port: rpcPort)
+    result.listeners = listeners
     result.bootstrapExpect = section.bootstrapExpect
     result.autopilotConfiguration = autopilot
     result.introduction = section.introduction

@@ -1,6 +1,9 @@
+internal import Async
 package import Codec
-internal import Model
+package import Model
 package import ServerConnection
+internal import Synchronization
+internal import Transport
 internal import Workload
 
 /// What stands in for Consul on a client without one: the servers' catalog, and the variables under `consul/kv`.
@@ -9,9 +12,22 @@ package final class BuiltInCatalog: Sendable {
   package let nodes: CatalogMirror
   package let region: String
   private let servers: ServerLink
+  /// The services `nomad` and `consul`.
+  private let serverAgents: CatalogMirror
+  /// The service `nomad-client`.
+  private let clientAgents: CatalogMirror
+  private let local: Mutex<LocalServices>
 
-  package init(servers: ServerLink, region: String) {
+  /// - Parameter vaultAddress: the URL of the client's default Vault; empty for none.
+  package init(servers: ServerLink, region: String, vaultAddress: String) {
     (self.servers, self.region) = (servers, region)
+    local = Mutex(LocalServices(vaultAddress: vaultAddress))
+    serverAgents = CatalogMirror(pause: .seconds(1)) { index, wait throws(ClientError) in
+      try await servers.readAgents(ClientRPC.catalogServers, after: index, wait: wait)
+    }
+    clientAgents = CatalogMirror(pause: .seconds(2)) { index, wait throws(ClientError) in
+      try await servers.readAgents(ClientRPC.catalogClients, after: index, wait: wait)
+    }
     services = CatalogMirror(pause: .milliseconds(100)) { index, wait throws(ClientError) in
       try await servers.readCatalog(ClientRPC.catalogServices, after: index, wait: wait)
     }
@@ -23,6 +39,20 @@ package final class BuiltInCatalog: Sendable {
   /// This client's node.
   package var node: Identifier { servers.identity.id }
 
+  /// Takes the name, datacenter and address of this client's node.
+  package func describe(_ node: Node) { local.withLock { $0.node = CatalogNode(node) } }
+
+  var localServices: LocalServices { local.withLock { $0 } }
+
+  /// The copy that has the agents that are the service `name`; nil for any other service.
+  func agents(named name: String) -> CatalogMirror? {
+    switch AgentService(rawValue: name) {
+    case .servers, .consul: serverAgents
+    case .clients: clientAgents
+    case .vault, nil: nil
+    }
+  }
+
   /// A key, or the keys with a prefix, when there is something newer than `index` or `wait` has passed.
   func entries(
     _ key: String, isPrefix: Bool, namespace: String, after index: UInt64, wait: Duration
@@ -33,20 +63,43 @@ package final class BuiltInCatalog: Sendable {
   }
 
   package func stop() {
-    services.stop()
-    nodes.stop()
+    for mirror in [services, nodes, serverAgents, clientAgents] { mirror.stop() }
   }
 }
 
 extension ServerLink {
+  /// A server of release 0.2 knows no agents.
+  fileprivate nonisolated func readAgents(_ method: String, after index: UInt64, wait: Duration)
+    async throws(ClientError) -> NodeCatalogResponse
+  {
+    try await ClientError.wrapping("read the catalog") {
+      do {
+        return try await askCatalog(method, NodeCatalogRequest(), after: index, wait: wait)
+      } catch let error as RPCError where error.code == .unimplemented {
+        await sleep(for: wait)
+        var response: NodeCatalogResponse = NodeCatalogResponse()
+        response.index = 1
+        return response
+      }
+    }
+  }
+
   fileprivate nonisolated func readCatalog(
     _ method: String, _ question: NodeCatalogRequest = NodeCatalogRequest(), after index: UInt64, wait: Duration
   ) async throws(ClientError) -> NodeCatalogResponse {
+    try await ClientError.wrapping("read the catalog") {
+      try await askCatalog(method, question, after: index, wait: wait)
+    }
+  }
+
+  private nonisolated func askCatalog(
+    _ method: String, _ question: NodeCatalogRequest, after index: UInt64, wait: Duration
+  )
+    async throws -> NodeCatalogResponse
+  {
     var request = question
     (request.nodeID, request.secretID) = credentials
     (request.index, request.wait) = (index, .seconds(wait.components.seconds))
-    return try await ClientError.wrapping("read the catalog") {
-      try await blockingCall(method, request, timeout: wait + ServerLink.callTimeout)
-    }
+    return try await blockingCall(method, request, timeout: wait + ServerLink.callTimeout)
   }
 }

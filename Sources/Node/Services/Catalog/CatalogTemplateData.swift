@@ -33,10 +33,9 @@ struct CatalogTemplateData: ConsulData {
         key, isPrefix: query.subject != .key(key), namespace: namespace, after: index, wait: wait)
       (answer.index, answer.pairs) = (response.index, response.entries.map { ConsulPair($0) })
     case .service(let name):
-      let contents = try await catalog.services.contents(after: index, wait: wait)
-      let instances = (contents.services[name.lowercased()] ?? []).filter { isAsked($0.node) }
-      let sorted = try await sorted(instances, near: query.near) { $0.node }
-      (answer.index, answer.instances) = (contents.index, sorted.map { ConsulInstance($0) })
+      let (found, instances) = try await instances(of: name.lowercased(), after: index, wait: wait)
+      let sorted = try await sorted(instances.filter { isAsked($0.node) }, near: query.near) { $0.node }
+      (answer.index, answer.instances) = (found, sorted.map { ConsulInstance($0) })
     case .services:
       let contents = try await catalog.services.contents(after: index, wait: wait)
       answer.index = contents.index
@@ -49,7 +48,7 @@ struct CatalogTemplateData: ConsulData {
       let contents = try await catalog.nodes.contents(after: index, wait: wait)
       (answer.index, answer.datacenters) = (contents.index, Set(contents.nodes.map(\.datacenter)).sorted())
     case .node(let name):
-      let (nodes, services) = try await nodesAndServices(after: index, wait: wait)
+      let (nodes, services) = try await self.services(and: catalog.nodes, after: index, wait: wait)
       answer.index = nodes.index &+ services.index
       guard let node = nodes.nodes.first(where: { isNamed($0, name) && isAsked($0) }) else { break }
       answer.nodes = [ConsulNode(node)]
@@ -57,6 +56,22 @@ struct CatalogTemplateData: ConsulData {
         .sorted { $0.id < $1.id }.map { ConsulInstance($0).service }
     }
     return answer
+  }
+
+  /// The agents and Vault count where no job offers a service of their name.
+  private func instances(of name: String, after index: UInt64, wait: Duration) async throws(ClientError)
+    -> (index: UInt64, instances: [CatalogInstance])
+  {
+    let (agents, offered): (CatalogContents?, CatalogContents) =
+      if let mirror = catalog.agents(named: name) {
+        try await services(and: mirror, after: index, wait: wait)
+      } else {
+        (nil, try await catalog.services.contents(after: index, wait: wait))
+      }
+    return (
+      offered.index &+ (agents?.index ?? 0),
+      offered.services[name] ?? catalog.localServices.instances(of: name, agents: agents, isOnHost: true)
+    )
   }
 
   /// The empty name and `_agent` mean this client's node.
@@ -77,21 +92,21 @@ struct CatalogTemplateData: ConsulData {
     return (0...2).flatMap { wanted in elements.filter { distance($0) == wanted } }
   }
 
-  /// Both copies, as soon as the sum of their indexes is not `index`.
-  private func nodesAndServices(
-    after index: UInt64, wait: Duration
-  ) async throws(ClientError) -> (nodes: CatalogContents, services: CatalogContents) {
-    func current() async throws(ClientError) -> (nodes: CatalogContents, services: CatalogContents) {
+  /// Another copy and the services, as soon as the sum of their indexes is not `index`.
+  private func services(
+    and other: CatalogMirror, after index: UInt64, wait: Duration
+  ) async throws(ClientError) -> (other: CatalogContents, services: CatalogContents) {
+    func current() async throws(ClientError) -> (other: CatalogContents, services: CatalogContents) {
       (
-        try await catalog.nodes.contents(after: 0, wait: wait),
+        try await other.contents(after: 0, wait: wait),
         try await catalog.services.contents(after: 0, wait: wait)
       )
     }
     let known = try await current()
-    guard known.nodes.index &+ known.services.index == index else { return known }
+    guard known.other.index &+ known.services.index == index else { return known }
     await withTaskGroup(of: Void.self) { group in
       // `current` reports a failure.
-      group.addTask { _ = try? await catalog.nodes.contents(after: known.nodes.index, wait: wait) }
+      group.addTask { _ = try? await other.contents(after: known.other.index, wait: wait) }
       group.addTask { _ = try? await catalog.services.contents(after: known.services.index, wait: wait) }
       await group.next()
       group.cancelAll()

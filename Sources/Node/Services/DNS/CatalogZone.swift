@@ -48,6 +48,17 @@ enum CatalogName: Equatable {
 struct CatalogZone {
   let region: String
   let contents: CatalogContents
+  /// The instances of the service that `agentService` names.
+  var agents: [CatalogInstance]?
+
+  /// The service of the agents or of Vault that a name asks for; nil for any other, and where a job offers it with that tag.
+  func agentService(askedBy name: CatalogName) -> String? {
+    guard case .service(let service, let tag, _) = name, AgentService(rawValue: service) != nil else { return nil }
+    let isOffered: Bool = (contents.services[service] ?? []).contains { instance in
+      tag == nil || instance.service.tags.contains { $0.lowercased() == tag }
+    }
+    return isOffered ? nil : service
+  }
 
   /// Where something is reached.
   private struct Target: Hashable {
@@ -89,7 +100,7 @@ struct CatalogZone {
     case .service(let service, let tag, let datacenter):
       // A dot belongs to a tag, unless there is a service with it in its name.
       let dotted = tag.flatMap { contents.services["\($0).\(service)"] }
-      return (dotted ?? contents.services[service] ?? []).compactMap { instance in
+      return (dotted ?? agents ?? contents.services[service] ?? []).compactMap { instance in
         let (details, tags) = (instance.details, instance.service.tags)
         guard details.status != .critical, instance.node.isIn(datacenter: datacenter, region: region),
           tag == nil || dotted != nil || tags.contains(where: { $0.lowercased() == tag })

@@ -17,14 +17,16 @@ final class DNSResponder: Sendable {
   private static let catalogWait: Duration = .seconds(3)
 
   private let catalog: BuiltInCatalog?
+  private let isOnHost: Bool
   /// The one that answered last comes first.
   private let servers: Mutex<[String]>
 
   /// - Parameters:
   ///   - catalog: nil passes the domain `consul` on like any other.
   ///   - servers: where other names are asked for; without any they are refused.
-  init(catalog: BuiltInCatalog?, forwardingTo servers: [String]) {
-    self.catalog = catalog
+  ///   - isOnHost: whether the askers have the host's network.
+  init(catalog: BuiltInCatalog?, forwardingTo servers: [String], isOnHost: Bool) {
+    (self.catalog, self.isOnHost) = (catalog, isOnHost)
     self.servers = Mutex(servers)
   }
 
@@ -47,23 +49,37 @@ final class DNSResponder: Sendable {
     guard query.questions[0].recordClass == DNSQuestion.internet else {
       return .ready(query.response(.refused).encoded())
     }
-    let mirror = if case .node = name { catalog.nodes } else { catalog.services }
     let limit = isStream ? DNSMessage.maximumBytes : query.datagramLimit
-    if let response = mirror.contents.map({ response(to: query, for: name, $0) }), alias(in: response) == nil {
+    if let response = response(to: query, for: name, in: catalog, reading: \.contents), alias(in: response) == nil {
       return .ready(response.encoded(limit: limit))
     }
     return .later { [self] in
-      guard let contents = Self.firstContents(of: mirror) else { return query.response(.serverFailure).encoded() }
-      var response = response(to: query, for: name, contents)
+      guard var response = response(to: query, for: name, in: catalog, reading: Self.firstContents) else {
+        return query.response(.serverFailure).encoded()
+      }
       if let alias = alias(in: response) { response.answers += resolve(alias) }
       return response.encoded(limit: limit)
     }
   }
 
-  private func response(to query: DNSMessage, for name: CatalogName, _ contents: CatalogContents) -> DNSMessage {
+  /// Nil if `read` has no contents of a copy that the name needs.
+  private func response(
+    to query: DNSMessage, for name: CatalogName, in catalog: BuiltInCatalog,
+    reading read: (CatalogMirror) -> CatalogContents?
+  ) -> DNSMessage? {
+    let mirror = if case .node = name { catalog.nodes } else { catalog.services }
+    guard let contents = read(mirror) else { return nil }
+    var zone: CatalogZone = CatalogZone(region: catalog.region, contents: contents)
+    if let service = zone.agentService(askedBy: name) {
+      var agents: CatalogContents?
+      if let mirror = catalog.agents(named: service) {
+        agents = read(mirror)
+        if agents == nil { return nil }
+      }
+      zone.agents = catalog.localServices.instances(of: service, agents: agents, isOnHost: isOnHost)
+    }
     var random = SystemRandomNumberGenerator()
-    var response = CatalogZone(region: catalog?.region ?? "", contents: contents)
-      .response(to: query, for: name, using: &random)
+    var response = zone.response(to: query, for: name, using: &random)
     if forwards { response.flags.insert(.recursionAvailable) }
     return response
   }
@@ -94,9 +110,8 @@ final class DNSResponder: Sendable {
     var query = DNSMessage()
     (query.id, query.flags, query.questions) = (.random(in: 0...UInt16.max), .recursionDesired, [question])
     if let catalog, let name = CatalogName(question.name) {
-      let mirror = if case .node = name { catalog.nodes } else { catalog.services }
       // Only one step, because services may name each other.
-      let answers = Self.firstContents(of: mirror).map { response(to: query, for: name, $0).answers }
+      let answers = response(to: query, for: name, in: catalog, reading: Self.firstContents)?.answers
       return answers?.filter { $0.type == question.type } ?? []
     }
     guard let bytes = exchange(query.encoded(), isStream: false), let response = try? DNSMessage(parsing: bytes),

@@ -1,6 +1,7 @@
 internal import DNS
 internal import Glibc
 package import Linux
+internal import Net
 internal import Netlink
 internal import ServerConnection
 internal import Synchronization
@@ -14,6 +15,10 @@ package import Workload
 package final class DNSServer: Sendable {
   /// Where it listens in a namespace. Docker's embedded name server has the same address.
   package static let address: String = "127.0.0.11"
+
+  /// The port that it holds there, to which queries for port 53 are led. Port 53 stays free for the tasks. This one is above
+  /// the ports of outgoing connections.
+  private static let hiddenPort: UInt16 = 64053
 
   package init() {}
 
@@ -62,16 +67,18 @@ package final class DNSServer: Sendable {
   package func answer(from catalog: BuiltInCatalog) { state.withLock { $0.catalog = catalog } }
 
   /// Answers the queries of a namespace from now on. Blocks.
-  /// - Parameter servers: are asked for what is not in the catalog.
-  package func serve(_ network: OwnNetwork, forwardingTo servers: [String]) throws(ClientError) {
+  /// - Parameters:
+  ///   - servers: are asked for what is not in the catalog.
+  ///   - mayHoldPort: whether it may take port 53 itself on a kernel without nftables.
+  package func serve(_ network: OwnNetwork, forwardingTo servers: [String], mayHoldPort: Bool) throws(ClientError) {
     if let known = state.withLock({ $0.listeners[network.id] }) { return known.responder.forward(to: servers) }
     let catalog = state.withLock { $0.catalog }
     // Some resolvers ask all their servers at once and take the first answer, so this one must not have to wait.
     catalog?.services.start()
-    let responder = DNSResponder(catalog: catalog, forwardingTo: servers)
+    let responder = DNSResponder(catalog: catalog, forwardingTo: servers, isOnHost: false)
     do {
       let listener = try NetworkNamespace(path: network.namespacePath).run { () throws(SystemError) in
-        try Listener(address: Self.address, port: 53, responder: responder)
+        try Listener(address: Self.address, port: Self.portInNamespace(mayHoldPort: mayHoldPort), responder: responder)
       }
       try add(listener, as: network.id)
     } catch {
@@ -81,9 +88,21 @@ package final class DNSServer: Sendable {
     }
   }
 
+  /// The port to listen on in the calling thread's namespace.
+  private static func portInNamespace(mayHoldPort: Bool) throws(SystemError) -> Int {
+    guard let address = IPAddress(address) else { return 53 }
+    do throws(SystemError) {
+      try PortRedirect(address, from: 53, to: hiddenPort).install(as: "serai-dns")
+      return Int(hiddenPort)
+    } catch {
+      guard mayHoldPort else { throw error }
+      return 53
+    }
+  }
+
   /// Answers for the catalog on an address of the host, and refuses every other name.
   package func serveHost(address: String, port: Int) throws(SystemError) {
-    let responder = DNSResponder(catalog: state.withLock { $0.catalog }, forwardingTo: [])
+    let responder = DNSResponder(catalog: state.withLock { $0.catalog }, forwardingTo: [], isOnHost: true)
     try add(Listener(address: address, port: port, responder: responder), as: Self.host)
   }
 

@@ -43,7 +43,7 @@ struct NodeQueries: Subsystem {
   }
 
   /// Waits until `table` is newer than what the client knows, and returns the state with an answer that has its index.
-  private func news(
+  func news(
     in table: Table, for request: NodeCatalogRequest, watching keys: [WatchKey]
   ) async throws -> (StateReader, NodeCatalogResponse) {
     // The first answer decides what a task is started with, so this server must not be behind then.

@@ -45,7 +45,7 @@ import Testing
     let text = try files.resolver(host: host, relay: "127.0.0.11", upstream: [])
     #expect(text == "nameserver 127.0.0.11\nnameserver 10.0.0.53\noptions edns0\n")
     files.servesDNS = true
-    #expect(!files.needsRelay(to: host))
+    #expect(files.needsRelay(to: host), "a name server asks for services too")
     #expect(!ResolverFiles(answersCatalog: true).needsRelay(to: host), "a task on the host's network")
   }
 

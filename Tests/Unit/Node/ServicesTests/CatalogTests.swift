@@ -134,3 +134,33 @@ private func news(_ index: UInt64, names: [String], _ instances: [CatalogInstanc
     #expect(mirror.contents?.services == ["b": [b]], "DNS goes on with the last copy")
   }
 }
+
+@Suite struct LocalServicesTests {
+  private func vault(_ address: String, isOnHost: Bool = true) -> [String] {
+    var local = LocalServices(vaultAddress: address)
+    local.node.address = "10.0.0.9"
+    return local.instances(of: "vault", agents: nil, isOnHost: isOnHost).map {
+      "\($0.service.address) \($0.service.port)"
+    }
+  }
+
+  @Test func vaultIsWhereTheClientReachesIt() {
+    #expect(
+      vault("https://vault.example") == ["vault.example 443"] && vault("http://[fd00::1]:8200/") == ["fd00::1 8200"])
+    #expect(vault("http://localhost:8200") == ["127.0.0.1 8200"])
+    #expect(vault("http://127.0.0.1:8200", isOnHost: false) == ["10.0.0.9 8200"])
+    for address in ["", "unix:///run/vault", "https://active.Vault.service.dc1.consul:8200"] {
+      #expect(vault(address).isEmpty, "\(address)")
+    }
+  }
+
+  @Test func aJobsServiceComesFirst() {
+    var contents = CatalogContents()
+    contents.apply(news(1, names: ["vault"], [instance("vault", "10.0.0.1", tags: ["ui"], status: "critical")]))
+    let zone = CatalogZone(region: "global", contents: contents)
+    let asked = [("vault", nil), ("vault", "ui"), ("vault", "active"), ("nomad", nil), ("web", nil)].map {
+      zone.agentService(askedBy: .service($0.0, tag: $0.1, datacenter: ""))
+    }
+    #expect(asked == [nil, nil, "vault", "nomad", nil])
+  }
+}
