@@ -212,12 +212,7 @@ public struct StateReader: Sendable {
   public func matches<Record>(_ prefix: String, in table: OrderedTable<Identifier, Shared<Record>>) -> [Shared<Record>]
   {
     guard let range = IdentifierPrefix(prefix) else { return [] }
-    var result: [Shared<Record>] = []
-    for (id, record) in table.from(range.lower) {
-      guard id <= range.upper else { break }
-      result.append(record)
-    }
-    return result
+    return table.from(range.lower).prefix { $0.key <= range.upper }.map(\.value)
   }
 
   // MARK: Summaries
