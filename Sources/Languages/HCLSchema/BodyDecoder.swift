@@ -189,7 +189,7 @@ public struct BodyDecoder {
     return blocks(attribute.name, attribute.nameRange, attribute.expression, labelCount, [])
   }
 
-  private func blocks(
+  func blocks(
     _ type: String, _ range: SourceRange, _ expression: Expression, _ labelsLeft: Int, _ labels: [(String, SourceRange)]
   ) -> [Block]? {
     switch expression.unwrapped.kind {

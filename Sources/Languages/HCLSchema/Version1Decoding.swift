@@ -4,7 +4,7 @@ public import HCL
 /// The looser rules by which HCL 1 files are matched to a schema.
 extension BodyDecoder {
   /// Reads a file in HCL 1 or JSON, which is recognised by its opening brace. Compared with HCL 2, names match in any case,
-  /// repeated blocks are merged, labels may be written as inner blocks, 0 and 1 are booleans, and `${…}` is plain text.
+  /// repeated blocks are merged, labels may be written as inner blocks or keys, 0 and 1 are booleans, and `${…}` is plain text.
   /// - Returns: the file as a JSON object, and everything that is wrong with the file.
   public static func decodeVersion1(_ source: SourceFile, schema: BlockSchema) -> Parsed<JSONObject> {
     let start = source.bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0
@@ -60,17 +60,32 @@ extension BodyDecoder {
       }
       return [block]
     case .many(let schema), .keyed(let schema):
-      // `host_volume { data { … } }` is `host_volume "data" { … }`.
-      guard block.labels.count < schema().labels.count, !block.body.items.isEmpty, block.body.attributes.isEmpty
-      else { return [block] }
-      return block.body.blocks.map { inner in
-        Block(
-          type: block.type, labels: block.labels + [inner.type] + inner.labels, body: inner.body,
-          typeRange: block.typeRange, labelRanges: block.labelRanges + [inner.typeRange] + inner.labelRanges,
-          headerRange: inner.headerRange)
-      }
+      let missing: Int = schema().labels.count - block.labels.count
+      guard missing > 0, !block.body.items.isEmpty else { return [block] }
+      return labelledByItems(block, missing: missing) ?? [block]
     case .one, .stringsMap, .free, .driverConfig: return [block]
     }
+  }
+
+  /// `host_volume { data { … } }` and `host_volume { data = { … } }` are `host_volume "data" { … }`. nil when an item is
+  /// neither a block nor an object.
+  private func labelledByItems(_ block: Block, missing: Int) -> [Block]? {
+    var result: [Block] = []
+    for item in block.body.items {
+      switch item {
+      case .block(let inner):
+        result.append(
+          Block(
+            type: block.type, labels: block.labels + [inner.type] + inner.labels, body: inner.body,
+            typeRange: block.typeRange, labelRanges: block.labelRanges + [inner.typeRange] + inner.labelRanges,
+            headerRange: inner.headerRange))
+      case .attribute(let inner):
+        let labels: [(String, SourceRange)] = zip(block.labels, block.labelRanges) + [(inner.name, inner.nameRange)]
+        guard let more = blocks(block.type, block.typeRange, inner.expression, missing - 1, labels) else { return nil }
+        result += more
+      }
+    }
+    return result
   }
 
   /// Converts a number where a string or a boolean is expected. As a string it keeps its spelling: `1.10` is not `1.1`.

@@ -248,6 +248,10 @@ struct ValidateTests {
       "group \"cache\" > task \"redis\" > restart: attempts is -1",
       { $0.taskGroups[0].tasks[0].restartPolicy = restart { $0.attempts = -1 } }
     ),
+    (
+      "group \"cache\" > task \"redis\" > restart: 1000 attempts with a delay of",
+      { $0.taskGroups[0].tasks[0].restartPolicy = restart { $0.attempts = 1000 } }
+    ),
     ("group \"cache\": the group has 2 network blocks", { $0.taskGroups[0].networks.append(NetworkResource()) }),
     (
       "group \"cache\" > service \"web\" > check \"c\": there is no port \"nope\"",

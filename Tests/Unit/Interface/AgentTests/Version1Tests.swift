@@ -40,6 +40,8 @@ import Testing
   @Test(arguments: [
     "\"client\" { \"enabled\" = true host_volume data { path = \"/srv\" } }",
     "client # comment\n/* another */ {\n enabled =\n 1\n host_volume { data { path = \"/srv\" } } }",
+    "client { enabled = true host_volume { \"data\" = { path = \"/srv\" } } }",
+    "client { enabled = true host_volume { other { path = \"/mnt\" } data = [{ path = \"/srv\" }] } }",
     "Client = { Enabled = \"true\", host_volume \"data\" { path = \"/srv\" }, }",
     "\u{FEFF}client {\r\n enabled = true\r\n host_volume \"data\" { path = \"/srv\" }\r\n}\r\n",
   ])

@@ -103,7 +103,7 @@ import Testing
     Row("restart has two modes", Jobfile(task: "restart {\nmode = \"retry\"\n}"), "mode is \"retry\""),
     Row(
       "attempts have to fit their interval",
-      Jobfile(task: "restart {\nattempts = 10\ndelay = \"1m\"\ninterval = \"5m\"\n}"), "don't fit an interval"),
+      Jobfile(group: "restart {\nattempts = 10\ndelay = \"1m\"\ninterval = \"5m\"\n}"), "don't fit an interval"),
     Row("restart can be switched off", Jobfile(group: "restart {\nattempts = 0\nmode = \"fail\"\n}"), nil),
     Row(
       "lost_after and stop_on_client_after exclude each other",

@@ -18,7 +18,7 @@ extension JobValidator {
     validateConstraints(group.constraints)
     validateAffinities(group.affinities)
     validateSpreads(group.spreads)
-    if let policy = group.restartPolicy { within("restart") { $0.validateRestart(policy) } }
+    if let policy = group.restartPolicy { within("restart") { $0.validateRestart(policy, isOfTask: false) } }
     if let policy = group.reschedulePolicy { within("reschedule") { $0.validateReschedule(policy) } }
     if let update = group.update { within("update") { $0.validateUpdate(update) } }
     if let migrate = group.migrate { within("migrate") { $0.validateMigrate(migrate) } }
@@ -44,13 +44,20 @@ extension JobValidator {
     for task in group.tasks { within("task", task.name) { $0.validateTask(task, in: group) } }
   }
 
-  mutating func validateRestart(_ policy: RestartPolicy) {
+  /// - Parameter isOfTask: Nomad checks only a group's block, so numbers that do not fit together are warnings in a task's.
+  mutating func validateRestart(_ policy: RestartPolicy, isOfTask: Bool) {
     oneOf("mode", policy.mode, ["delay", "fail"], required: true)
     let attempts = policy.attempts ?? 0
-    let interval = policy.interval ?? .zero
     let delay = policy.delay ?? .zero
     if attempts < 0 { warn("attempts is \(attempts), which counts as 0; there is no value for unlimited attempts") }
     if delay < .zero { warn("delay is \(delay), which counts as 0s") }
+    if isOfTask { tolerate { $0.requireFit(policy) } } else { requireFit(policy) }
+  }
+
+  private mutating func requireFit(_ policy: RestartPolicy) {
+    let attempts: Int = policy.attempts ?? 0
+    let interval: Nanoseconds = policy.interval ?? .zero
+    let delay: Nanoseconds = policy.delay ?? .zero
     if attempts == 0 && policy.mode == "delay" {
       fail("mode \"delay\" with no attempts says nothing about when to start again; set attempts, or mode \"fail\"")
     }

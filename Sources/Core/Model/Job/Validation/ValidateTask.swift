@@ -23,7 +23,7 @@ extension JobValidator {
     validateAffinities(task.affinities)
     if let resources = task.resources { within("resources") { $0.validateResources(resources) } }
     validateLogs(task, in: group)
-    if let policy = task.restartPolicy { within("restart") { $0.validateRestart(policy) } }
+    if let policy = task.restartPolicy { within("restart") { $0.validateRestart(policy, isOfTask: true) } }
     if let lifecycle = task.lifecycle {
       within("lifecycle") { $0.oneOf("hook", lifecycle.hook, ["prestart", "poststart", "poststop"], required: true) }
     }
