@@ -1,6 +1,9 @@
 // The in-task init: PID 1 of a task's pid namespace. It starts the task, hands signals on to it, reaps orphans, leaves
 // the task's wait status in a file that outlives every supervisor, and ends with the task's status.
 //
+// Without arguments the same program is a keeper: the parent of a task that has no init, outside of the task. It only leaves
+// the task's wait status in that file.
+//
 // It is freestanding: no libc, no static data, no call out of its section, so that serai_init_image can wrap the bytes
 // between the section's bounds into an ELF file. Everything it needs comes on the stack: argv is
 // { "serai-init", path, argv of the task… }; descriptors 3 and 4 are described in the header.
@@ -84,6 +87,11 @@ INLINE long call6(long n, long a, long b, long c, long d, long e) {
 #define SIGCHLD_ 17
 #define SIGKILL_ 9
 #define WNOHANG_ 1
+#define WEXITED_ 4
+#define WNOWAIT_ 0x1000000
+#define P_PIDFD_ 3
+#define CLD_EXITED_ 1
+#define CLD_DUMPED_ 3
 #define F_SETFD_ 2
 #define PR_SET_DUMPABLE_ 4
 #define PR_SET_NAME_ 15
@@ -98,12 +106,36 @@ struct report {
   char object[256];
 };
 
-// Waits for the task, whose process `child` is, on the stack of its own.
+INLINE void write_status(int status) {
+  int record[2];
+  ((volatile int *)record)[0] = SERAI_INIT_MAGIC;
+  ((volatile int *)record)[1] = status;
+  call6(__NR_pwrite64, SERAI_INIT_STATUS_FD, (long)record, 8, 0, 0);
+}
+
+// The task is reaped only after its status is written: whoever finds the task gone finds the status.
+INLINE _Noreturn void keep(void) {
+  // siginfo_t: si_code is the third number, si_status the seventh.
+  volatile int info[32];
+  long result;
+  do result = call6(__NR_waitid, P_PIDFD_, SERAI_KEEPER_TASK_FD, (long)info, WEXITED_ | WNOWAIT_, 0);
+  while (result == -EINTR);
+  if (result == 0) {
+    int code = info[2], value = info[6];
+    write_status(code == CLD_EXITED_ ? (value & 0xff) << 8 : (value & 0x7f) | (code == CLD_DUMPED_ ? 0x80 : 0));
+    call6(__NR_waitid, P_PIDFD_, SERAI_KEEPER_TASK_FD, (long)info, WEXITED_, 0);
+  }
+  call6(__NR_exit_group, 0, 0, 0, 0, 0);
+  __builtin_unreachable();
+}
+
+// Waits for the task, whose process `child` is, on the stack of its own. 0 stands for a keeper's task.
 __attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_attend(long child) {
   unsigned long all = ~0ul;
   // The stack that execve made, with the task's environment in it, and the vDSO: nobody needs them any more, and without them
   // three pages of page tables go too. There are as many of us as tasks.
   call6(__NR_munmap, STACK_END, MEMORY_END - STACK_END, 0, 0, 0);
+  if (child == 0) keep();
   for (;;) {
     long signal = call6(__NR_rt_sigtimedwait, (long)&all, 0, 0, 8, 0);
     if (signal < 0) continue;
@@ -116,10 +148,7 @@ __attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_attend(long
       long pid = call6(__NR_wait4, -1, (long)&status, WNOHANG_, 0, 0);
       if (pid <= 0) break;
       if (pid != child) continue;
-      int record[2];
-      ((volatile int *)record)[0] = SERAI_INIT_MAGIC;
-      ((volatile int *)record)[1] = status;
-      call6(__NR_pwrite64, SERAI_INIT_STATUS_FD, (long)record, 8, 0, 0);
+      write_status(status);
       int ended = status & 0x7f;
       call6(__NR_exit_group, ended ? 128 + ended : (status >> 8) & 0xff, 0, 0, 0, 0);
     }
@@ -136,13 +165,13 @@ __attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_main(long *
   call6(__NR_rt_sigprocmask, SIG_SETMASK_, (long)&all, 0, 8, 0);
   // The task has our user id: without this it could read our descriptors through /proc/1/fd and trace us.
   call6(__NR_prctl, PR_SET_DUMPABLE_, 0, 0, 0, 0);
-  // "serai-init" as numbers: a string would be data outside the section.
-  volatile unsigned long name[2];
-  name[0] = 0x6e692d6961726573ul;
-  name[1] = 0x7469ul;
-  call6(__NR_prctl, PR_SET_NAME_, (long)name, 0, 0, 0);
+  call6(__NR_prctl, PR_SET_NAME_, (long)argv[0], 0, 0, 0);
   // Signals to the supervisor's group are not for us.
   call6(__NR_setpgid, 0, 0, 0, 0, 0);
+  if (count == 1) {
+    for (long number = 0; number < 3; number++) call6(__NR_close, number, 0, 0, 0, 0);
+    ATTEND(0l);
+  }
   call6(__NR_fcntl, SERAI_INIT_STATUS_FD, F_SETFD_, 1, 0, 0);
   call6(__NR_fcntl, SERAI_INIT_REPORT_FD, F_SETFD_, 1, 0, 0);
 

@@ -7,6 +7,8 @@
 
 /// Descriptors the init expects: where it leaves the task's wait status, and the socket on which a failed exec is told.
 enum { SERAI_INIT_STATUS_FD = 3, SERAI_INIT_REPORT_FD = 4 };
+/// A keeper has the status file too, and here the pidfd of its task.
+enum { SERAI_KEEPER_TASK_FD = 4 };
 /// First four bytes of the status file once the task has ended; the next four are the wait(2) status.
 enum { SERAI_INIT_MAGIC = 0x53455241 };
 /// The step number the init puts into the report of a failed execve (see Isolation's Report).

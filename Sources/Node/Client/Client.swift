@@ -55,6 +55,11 @@ public actor Client {
   /// Tasks that nothing explained, being ended, by number.
   var endingOrphans: [Int: Task<Void, Never>] = [:]
   var orphanCount = 0
+  /// Allocations without a runner, because their record cannot be used.
+  var unreadable: Set<Identifier> = []
+  /// Allocations that have just come from the servers, and are about to get one.
+  var arriving: Set<Identifier> = []
+  var sweep: Task<Void, Never>?
   var coreMHz = 0
   /// Since when no server was reached, and what watches over it; nil while one is.
   var silence: (since: Moment, watch: Task<Void, Never>)?
@@ -120,6 +125,11 @@ public actor Client {
     chores = [
       chore(after: .zero) { await $0.reconcileNetworks() },
       chore(after: .zero) { await $0.collectImages() },
+      chore(after: .zero) { client in
+        await client.context?.initialSync.wait()
+        await client.sweepOrphans()
+        return .nanoseconds(client.configuration.garbageCollection.interval.count)
+      },
       chore(after: .nanoseconds(configuration.garbageCollection.interval.count)) {
         await $0.collectByThresholds()
         return .nanoseconds($0.configuration.garbageCollection.interval.count)

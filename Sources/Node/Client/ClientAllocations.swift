@@ -31,6 +31,7 @@ extension Client {
           givenUp[allocation.id] = runner
         }
       } catch {
+        unreadable.insert(allocation.id)
         log.error("failed to restore an allocation", ["alloc_id": allocation.id.description, "error": error.message])
       }
     }
@@ -59,6 +60,8 @@ extension Client {
         added.append(allocation)
       }
     }
+    arriving = Set(added.filter(\.mayBegin).map(\.id))
+    defer { arriving = [] }
     for id in message.removed { await remove(id) }
     if message.isComplete {
       let wanted = Set(message.allocations.map(\.id))
@@ -74,6 +77,7 @@ extension Client {
 
   private func add(_ allocation: Allocation) async {
     guard let context else { return }
+    unreadable.remove(allocation.id)
     let tasks = unexplained.removeValue(forKey: allocation.id) ?? []
     do throws(ClientError) {
       let runner = try AllocationRunner(allocation, context: context)

@@ -14,18 +14,28 @@ extension Client {
     guard await (try runner(id)).isFinished else {
       throw ClientError(.conflict, "allocation \(id) has not ended: stop its job first")
     }
+    guard await waitUntil(within: Self.confirmationTime, { updates.isConfirmed(id) }) else {
+      throw ClientError(
+        .conflict, "the servers do not know yet that allocation \(id) has ended: try again when they do")
+    }
     await remove(id)
   }
 
-  /// Deletes the directories of all ended allocations.
+  /// A caller may have seen an end at the servers before their answer is here.
+  private static let confirmationTime: Duration = .seconds(1)
+
+  /// Deletes the directories of all ended allocations, and of those that nobody knows.
   public func collectGarbage() async {
+    _ = await waitUntil(within: Self.confirmationTime) { runners.keys.allSatisfy(updates.isConfirmed) }
     for candidate in await endedAllocations() { await remove(candidate.id) }
+    await sweepOrphans()
   }
 
+  /// Only those whose end the servers have confirmed: one that was forgotten before that would be started again.
   private func endedAllocations() async -> [GarbageCollection.Candidate] {
     var ended: [GarbageCollection.Candidate] = []
     for (id, runner) in runners where !destroying.contains(id) {
-      if await runner.isFinished {
+      if await runner.isFinished, updates.isConfirmed(id) {
         ended.append(GarbageCollection.Candidate(id: id, finishedAt: await runner.finishedAt))
       }
     }
@@ -41,8 +51,7 @@ extension Client {
   func collectByThresholds() async {
     let directory = configuration.allocationDirectory
     let storage = await BlockingPool.node.run { StorageInfo(ofDirectory: directory) }
-    // One that was forgotten here before the servers know its end would be started again.
-    let ended = await endedAllocations().filter { updates.isConfirmed($0.id) }
+    let ended = await endedAllocations()
     let victims = GarbageCollection.victims(
       ended, total: runners.count - destroying.count,
       fullness: storage.map { .init(diskPercent: $0.usedPercent, inodePercent: $0.inodesUsedPercent) },

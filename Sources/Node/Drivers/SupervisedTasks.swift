@@ -154,7 +154,7 @@ public struct SupervisedTasks: Sendable {
           : "OOM Killed: the host ran short of memory\(peak)")
     }
     if exit.dumpedCore { parts.append("core dumped") }
-    if !exit.isKnown { parts.append("it ended while no supervisor ran, its exit status is not known") }
+    if !exit.isKnown { parts.append("The exit status is unknown: the task's parent was killed") }
     let message = parts.joined(separator: "; ")
     var outcome = TaskOutcome(
       code: Int(exit.exitCode), signal: Int(exit.signal), outOfMemory: exit.oomKilled, message: message,

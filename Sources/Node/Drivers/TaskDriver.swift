@@ -357,6 +357,15 @@ public struct TaskOutcome: Equatable, Sendable {
     public var wasHostShortOfMemory: Bool = false
   }
 
+  /// False if nobody could learn how the task ended.
+  public var isKnown: Bool { code != Self.unknownCode || signal != 0 }
+  private static let unknownCode: Int = -1
+
+  /// The end of a task whose exit status is lost.
+  public static func unknown(because reason: String, time: Timestamp) -> TaskOutcome {
+    TaskOutcome(code: unknownCode, message: "The exit status is unknown: \(reason)", time: time)
+  }
+
   /// Makes a result.
   public init(code: Int, signal: Int = 0, outOfMemory: Bool = false, message: String = "", time: Timestamp) {
     self.code = code

@@ -139,6 +139,15 @@ package actor NodeFeatures {
     }
   }
 
+  /// Revokes and deletes the secrets of allocations that have no record. Returns those of which something is left.
+  /// - Parameters: see `Orphans`.
+  package func removeSecrets(of directories: Set<Identifier>, known: Set<Identifier>) async -> Set<Identifier> {
+    let orphans: Orphans = Orphans(directories: directories, owner: configuration.allocationDirectory, known: known)
+    return await orphans.removeSecrets(vaults: vaults, log: log) { [consul, log] key in
+      await consul.logOut(orphan: key, in: MemoryStore(log: log))
+    }
+  }
+
   // MARK: - Networks
 
   /// See `ClientNetworks.reconcile`.

@@ -95,7 +95,7 @@ public struct Plan: Sendable, Equatable {
     let hasPrivateMounts = sandbox.mounts.allSatisfy { $0.propagation == .private }
     canBegin =
       sandbox.root != nil && sandbox.namespaces.isSuperset(of: [.mount, .pid]) && hasCommonFilter && hasCommonDevices
-      && hasPrivateMounts && sandbox.image == nil
+      && hasPrivateMounts && sandbox.image == nil && sandbox.usesInit
     hasOwnRoot = sandbox.root != nil
     hasImage = sandbox.image != nil
     hasOwnIDs = sandbox.userNamespace != nil

@@ -36,6 +36,13 @@ package struct TaskLocalState: Record {
 
   package init() {}
 
+  /// As much as follows from what was reported. Where the driver knows of a later attempt, that one counts.
+  package init(reported state: TaskState) {
+    let waiting: TaskMachine.Phase = state.startedAt.isZero ? .waiting : .backingOff
+    phase = (state.state == .dead ? .dead : state.state == .running ? .running : waiting).rawValue
+    attempt = state.startedAt.isZero ? 0 : 1
+  }
+
   package init(_ machine: TaskMachine) {
     phase = machine.phase.rawValue
     attempt = machine.attempt

@@ -8,6 +8,7 @@ extension TaskMachine {
     let isBeingStarted: Bool = (phase == .settingUp || phase == .starting) && !killAsked
     switch input {
     case .exited(let exit), .recovered(.exited(let exit), _): return mayHaveProcess ? run(endedBy: exit) : nil
+    case .recovered(.unknown, let attempt): return hasLostRun(attempt) ? run(endedBy: Self.lostRun(at: now)) : nil
     case .startFailed(let error) where isBeingStarted: return failedStart(error.message, at: now)
     case .setUpFailed(let event) where isBeingStarted, .setUpFailedForNow(let event) where isBeingStarted:
       return failedStart("\(event.type.rawValue): \(event.displayMessage)", at: now)
@@ -32,6 +33,8 @@ extension TaskMachine {
         .failed
       } else if wasAsked {
         .stopped
+      } else if !exit.isKnown {
+        .unknown
       } else {
         exit.isSuccess ? .succeeded : .failed
       }

@@ -381,7 +381,7 @@ package struct TaskMachine: Sendable {
       if phase != .dead { phase = .starting }
     } else if attempt < self.attempt, phase == .starting, found != .unknown {
       // Only the attempt before is left: the one that was to begin never did.
-      return [.destroy] + recovered(.unknown, attempt: self.attempt, now, random)
+      return [.destroy] + recovered(.unknown, attempt: 0, now, random)
     }
     switch found {
     case .exited(let exit):
@@ -408,8 +408,8 @@ package struct TaskMachine: Sendable {
       case .forceKilling: return [.killAll]
       }
     case .unknown:
+      if hasLostRun(attempt) { return lost(now, random) }
       switch phase {
-      case .dead, .waiting, .paused: return []
       case .settingUp where killAsked, .starting where killAsked: return die(failed: killFails, now)
       case .settingUp: return [.setUp]
       case .starting:
@@ -418,14 +418,28 @@ package struct TaskMachine: Sendable {
         self.attempt = max(self.attempt - 1, 0)
         return [.setUp]
       case .backingOff: return goOnWaiting(now)
-      case .running, .shutdownDelay, .killing, .forceKilling:
-        let exit = TaskOutcome(
-          code: 0, message: "The task is gone: this host or its supervisor was restarted while no agent ran",
-          time: now.wall)
-        emit(.terminated(exit))
-        if killAsked { return die(failed: killFails, now) }
-        return goAgain(after: .zero, reason: "Task was lost while the agent was away", now)
+      default: return []
       }
     }
+  }
+
+  /// Whether a process ran, given that the driver has no result for `attempt`, the latest that it knows of.
+  func hasLostRun(_ attempt: Int) -> Bool {
+    if attempt > self.attempt { return phase != .dead }
+    return phase == .starting ? attempt == self.attempt && attempt > 0 : mayHaveProcess
+  }
+
+  static func lostRun(at time: Timestamp) -> TaskOutcome {
+    .unknown(because: "the task is gone, as after a restart of this host", time: time)
+  }
+
+  /// A task that is to run once may have done its work: only its restart policy can allow another run. A service has no
+  /// result to lose, and starts again at once.
+  private mutating func lost(_ now: Moment, _ random: UInt64) -> [Effect] {
+    let exit: TaskOutcome = Self.lostRun(at: now.wall)
+    if tracker.successEnds { return exited(exit, now, random) }
+    emit(.terminated(exit))
+    if killAsked { return die(failed: killFails, now) }
+    return goAgain(after: .zero, reason: "Task was lost while the agent was away", now)
   }
 }

@@ -40,6 +40,9 @@ package actor AllocationRunner: HookContext {
   var timerCount = 0
   var watchedDeployment: Identifier = .none
   var lastReport: AllocationClientUpdate?
+  /// A write to the database has failed, and will be repeated.
+  var isStorePending: Bool = false
+  var storeFailures: Int = 0
   var samples: [String: UsageSample] = [:]
   var metrics: RunnerMetrics = RunnerMetrics()
   /// It was stopped before its tasks had ended by themselves.

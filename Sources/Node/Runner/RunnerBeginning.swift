@@ -22,12 +22,9 @@ extension AllocationRunner {
     found: [String: FoundTask] = [:], after previous: AllocationRunner? = nil, awaiting awaited: [Predecessor] = []
   ) async {
     let now = Moment.now
-    context.jobs.save(allocation, to: context.store) { [log] result in
-      if case .failure(let error) = result {
-        log.error("failed to store the allocation", ["error": "\(error)"])
-      }
-    }
+    storeAllocation()
     forwardLogs(isRestored: false)
+    if let reported = Stored(reportedOf: allocation) { return await restore(reported, found: found) }
     if !found.isEmpty { await restoreHooks(Stored(), found: found) }
     updateHooks()
     for name in machine.order { machine.members[name]?.machine.emit(.received(at: now.wall)) }

@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Hooks
 internal import Lifecycle
@@ -9,13 +10,26 @@ internal import Workload
 
 /// What the database and the servers are told.
 extension AllocationRunner {
-  package func store() {
-    context.store.write(storedState) { [log] result in
-      if case .failure(let error) = result {
-        log.error(
-          "failed to store the allocation's state: an agent restarted now may not know it", ["error": "\(error)"])
-      }
+  package func store() { context.store.write(storedState, completion: afterWrite) }
+
+  func storeAllocation() { context.jobs.save(allocation, to: context.store, completion: afterWrite) }
+
+  private var afterWrite: @Sendable (Result<Void, StorageError>) -> Void {
+    { [weak self] result in
+      if case .failure(let error) = result { Task { await self?.storeLater(after: error) } }
     }
+  }
+
+  /// A full disk has room again at some time, and nothing else may change the allocation by then.
+  private func storeLater(after error: StorageError) async {
+    if isStorePending { return }
+    if storeFailures == 0 { log.error("failed to store the allocation, retrying", ["error": "\(error)"]) }
+    isStorePending = true
+    await sleep(for: Backoff(limit: .seconds(10)).pause(after: storeFailures))
+    (isStorePending, storeFailures) = (false, storeFailures + 1)
+    if isDestroyed { return }
+    storeAllocation()
+    store()
   }
 
   var storedState: [ClientChange] {
@@ -50,11 +64,18 @@ extension AllocationRunner {
     var update = AllocationClientUpdate()
     update.id = id
     (update.clientStatus, update.clientDescription) = machine.status
-    // Work that was broken off is not done, should the servers still want it: none was reached, or an older state is restored.
-    if wasBrokenOff, update.clientStatus == .complete, allocation.desiredStatus == .run, plan.job.type == .batch {
+    update.taskStates = machine.members.mapValues(\.machine.state)
+    // Work that was broken off is not done, unless somebody asked to stop it: no server was reached, or an older state is restored.
+    if wasBrokenOff, update.clientStatus == .complete, [.batch, .sysbatch].contains(plan.job.type),
+      allocation.desiredStatus == .run || allocation.clientStatus == .lost
+    {
       (update.clientStatus, update.clientDescription) = (.lost, "Stopped before its work was done")
     }
-    update.taskStates = machine.members.mapValues(\.machine.state)
+    // An earlier agent reported the end but could not store it. What ended here since then is no result.
+    if wasBrokenOff, machine.finished, [.failed, .complete].contains(allocation.clientStatus) {
+      (update.clientStatus, update.clientDescription) = (allocation.clientStatus, allocation.clientDescription)
+      update.taskStates = allocation.taskStates
+    }
     update.deploymentID = watchedDeployment
     for hook in hooks.all(with: machine.order) { hook.apply(to: &update) }
     if let watch = machine.health, let verdict = watch.verdict {

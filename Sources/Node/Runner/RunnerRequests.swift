@@ -26,11 +26,7 @@ extension AllocationRunner {
       machine.members[task.name]?.machine.tracker.policy = plan.policy(of: task)
     }
     updateHooks()
-    context.jobs.save(newer, to: context.store) { [log] result in
-      if case .failure(let error) = result {
-        log.error("failed to store the allocation", ["error": "\(error)"])
-      }
-    }
+    storeAllocation()
     if newer.desiredTransition.noShutdownDelay == true {
       // Later delays are none by the settings; one that is running ends now.
       for name in machine.order { handle(.timer(.task(name, .shutdownDelay))) }

@@ -3,6 +3,14 @@ internal import Lifecycle
 package import Model
 package import Storage
 
+extension AllocationRunner.Stored {
+  /// What the servers remember of an allocation whose record this client has lost; nil if none of its tasks has started.
+  init?(reportedOf allocation: Allocation) {
+    guard allocation.taskStates.values.contains(where: { !$0.startedAt.isZero }) else { return nil }
+    self.init(tasks: allocation.taskStates.mapValues(TaskLocalState.init(reported:)), states: allocation.taskStates)
+  }
+}
+
 /// Reads the allocations that an earlier agent stored.
 package enum StoredAllocations {
   package static func load(_ store: ClientStore, jobs: StoredJobs) async throws -> [(

@@ -32,7 +32,9 @@ struct LinkedSecrets: Sendable {
   }
 
   /// Deletes the secrets of all tasks of the allocation.
-  func removeAll() throws(SystemError) {
+  func removeAll() throws(SystemError) { try Self.removeAll(of: allocation) }
+
+  static func removeAll(of allocation: String) throws(SystemError) {
     // Most nodes have never had any.
     guard let root = try? Self.memory.path(creating: false) else { return }
     try Files.removeTree(root + "/" + allocation)

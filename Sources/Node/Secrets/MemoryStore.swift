@@ -12,11 +12,18 @@ package struct MemoryStore: Sendable {
     fileprivate let file: String
 
     package init(allocation: Identifier, task: String, purpose: String) {
-      file = "\(allocation).\(String(XXHash64.hash(Array(task.utf8)), radix: 16)).\(purpose)"
+      self.init(file: "\(allocation).\(String(XXHash64.hash(Array(task.utf8)), radix: 16)).\(purpose)")
     }
+
+    fileprivate init(file: String) { self.file = file }
+
+    package var allocation: Identifier? { Identifier(file.prefix { $0 != "." }) }
+    package var purpose: Substring { file.split(separator: ".").last ?? "" }
   }
 
   package let log: Logger
+
+  package init(log: Logger) { self.log = log }
 
   private static let memory: HostMemory = HostMemory("secrets", permissions: 0o700)
 
@@ -36,6 +43,9 @@ package struct MemoryStore: Sendable {
   package func load<Value: Record>(_ type: Value.Type, _ key: Key) -> Value? {
     try? Binary.decode(type, from: try Self.memory.open(creating: false).open(beneath: key.file, [.readOnly]).readAll())
   }
+
+  /// What all agents of this host and user keep.
+  package var keys: [Key] { ((try? Self.memory.open(creating: false).entries()) ?? []).map { Key(file: $0.name) } }
 
   package func remove(_ key: Key) {
     // Most tasks have stored nothing.

@@ -13,6 +13,8 @@ package final class InitialSync: Sendable {
   /// Returns when the servers have answered, or the agent ends.
   package func wait() async { await completion.wait { isComplete.load(ordering: .acquiring) } }
 
+  package var hasEnded: Bool { isComplete.load(ordering: .acquiring) }
+
   package func complete() {
     isComplete.store(true, ordering: .releasing)
     completion.notify()

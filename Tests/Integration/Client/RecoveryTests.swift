@@ -93,7 +93,6 @@ import Testing
       let counted = try await ticks(agent, allocation)
       try await until("the log goes on") { try await ticks(agent, allocation) > counted }
       try #require(shells(of: agent).map(\.pid) == [before])
-      // The end of an adopted task is seen, and its exit status known where the kernel tells strangers.
       try Files.replace("\(agent.dataFolder)/alloc/\(allocation.id)/alloc/data/end", with: [], permissions: 0o644)
       let ended = try await agent.allocation(of: "stays", "has ended") {
         $0.status == "failed" || $0.status == "complete"

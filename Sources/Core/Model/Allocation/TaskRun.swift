@@ -14,6 +14,8 @@ public enum RunOutcome: String, Sendable {
   case hostMemory = "host-memory"
   /// Its set-up or its start failed.
   case notStarted = "not-started"
+  /// Its exit status is lost, as when its host is restarted.
+  case unknown
 }
 
 /// The record of one run of a task, from a start to the end of that process. It outlives its allocation.

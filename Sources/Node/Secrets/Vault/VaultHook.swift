@@ -1,6 +1,7 @@
 internal import Async
 internal import Codec
 package import Hooks
+internal import Linux
 internal import Log
 internal import Model
 package import ServerConnection
@@ -70,7 +71,8 @@ package final class VaultHook: TaskHook, TemplateSourceProvider {
     if session == nil, let block = task.spec.vault, let client = clusters.clients[block.clusterName] {
       session = VaultSession(
         client, block: block, jobNamespace: context.plan.job.vaultNamespace, task: task.name,
-        identities: AllocationIdentities(allocation: context.id, servers: servers), memory: context.memory)
+        identities: AllocationIdentities(allocation: context.id, servers: servers), memory: context.memory,
+        owner: Files.parent(of: context.directory.path))
     }
     return session
   }

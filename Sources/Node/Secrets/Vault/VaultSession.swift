@@ -19,6 +19,10 @@ final class VaultSession: Sendable {
     var secrets: [String: VaultGrant] = [:]
     /// Vault has said that the token is invalid.
     var isRejected: Bool = false
+    /// For an agent that finds the token without a record of its task; see `Orphans`. Earlier releases stored none of these.
+    var owner: String = ""
+    var cluster: String = ""
+    var namespace: String = ""
 
     var token: String { login.response?.token ?? "" }
 
@@ -27,6 +31,9 @@ final class VaultSession: Sendable {
       v.field(2, "PreviousToken", &previousToken)
       v.field(3, "Secrets", &secrets)
       v.field(4, "IsRejected", &isRejected)
+      v.field(5, "Owner", &owner)
+      v.field(6, "Cluster", &cluster)
+      v.field(7, "Namespace", &namespace)
     }
   }
 
@@ -42,6 +49,7 @@ final class VaultSession: Sendable {
   /// Unique on the node.
   let name: String
   private let task: String
+  private let owner: String
   private let identities: AllocationIdentities
   private let memory: MemoryStore
   private let key: MemoryStore.Key
@@ -52,8 +60,9 @@ final class VaultSession: Sendable {
   /// - Parameter jobNamespace: the job's `vault_namespace`.
   init(
     _ client: VaultClient, block: Vault, jobNamespace: String?, task: String, identities: AllocationIdentities,
-    memory: MemoryStore
+    memory: MemoryStore, owner: String
   ) {
+    self.owner = owner
     (self.client, self.block, self.task, self.identities, self.memory) = (client, block, task, identities, memory)
     namespace = [block.namespace ?? "", jobNamespace ?? ""].first { !$0.isEmpty } ?? client.configuration.namespace
     name = "\(identities.allocation)/\(task)"
@@ -67,6 +76,7 @@ final class VaultSession: Sendable {
     shared.withLock { shared in
       let before = shared.state
       body(&shared.state)
+      (shared.state.owner, shared.state.cluster, shared.state.namespace) = (owner, client.configuration.name, namespace)
       guard shared.state != before, !shared.hasEnded else { return }
       memory.save(shared.state, as: key)
     }
@@ -117,7 +127,7 @@ final class VaultSession: Sendable {
     if wasRefused, let renewed = try? await renew(current) {
       keep(renewed)
       // Nobody has seen it, and it expires by itself.
-      try? await revoke(login.response?.token ?? "")
+      try? await client.revoke([login.response?.token ?? ""], namespace: namespace)
     } else {
       adopt(login)
     }
@@ -150,12 +160,7 @@ final class VaultSession: Sendable {
       shared.hasEnded = true
       return shared.state
     }
-    for token in [state.token, state.previousToken] where !token.isEmpty {
-      do throws(VaultError) { try await revoke(token, timeout: timeout) } catch {
-        // A batch token cannot be revoked, and one that has expired need not be.
-        guard error.isRefusal else { throw error }
-      }
-    }
+    try await client.revoke([state.token, state.previousToken], namespace: namespace, timeout: timeout)
     memory.remove(key)
   }
 
@@ -170,10 +175,30 @@ final class VaultSession: Sendable {
       memory.remove(key)
     }
   }
+}
 
-  private func revoke(_ token: String, timeout: Duration = .seconds(10)) async throws(VaultError) {
-    var request = VaultRequest(.put, "auth/token/revoke-self", body: [:], token: token, namespace: namespace)
-    request.timeout = timeout
-    try await client.send(request)
+extension VaultClient {
+  func revoke(_ tokens: [String], namespace: String, timeout: Duration = .seconds(10)) async throws(VaultError) {
+    for token in tokens where !token.isEmpty {
+      var request = VaultRequest(.put, "auth/token/revoke-self", body: [:], token: token, namespace: namespace)
+      request.timeout = timeout
+      do throws(VaultError) { try await send(request) } catch {
+        // A batch token cannot be revoked, and one that has expired need not be.
+        guard error.isRefusal else { throw error }
+      }
+    }
+  }
+}
+
+extension VaultClusters {
+  /// - Returns: false if it is worth another attempt.
+  func revoke(orphan state: VaultSession.State) async -> Bool {
+    // A token goes only to the cluster that issued it.
+    let only: VaultClient? = clients.count == 1 ? clients.values.first : nil
+    guard let client = state.cluster.isEmpty ? only : clients[state.cluster] else { return true }
+    let namespace: String = state.cluster.isEmpty ? client.configuration.namespace : state.namespace
+    let tokens: [String] = [state.token, state.previousToken]
+    return (try? await client.revoke(tokens, namespace: namespace, timeout: .seconds(2))) != nil
+      || state.login.lease.hasExpired
   }
 }

@@ -3,16 +3,21 @@ internal import Codec
 package import ConsulAPI
 package import Hooks
 package import Model
-internal import Secrets
+package import Secrets
 package import Workload
 
 /// The Consul token of one service or task, got for its workload identity. It outlasts the agent, and is replaced when
 /// Consul has forgotten it.
 package actor ConsulLogin {
-  private struct Stored: Record {
+  fileprivate struct Stored: Record {
     var token: String = ""
+    /// Earlier releases stored none.
+    var cluster: String = ""
 
-    mutating func visit<V: FieldVisitor>(_ v: inout V) { v.field(1, "Token", &token) }
+    mutating func visit<V: FieldVisitor>(_ v: inout V) {
+      v.field(1, "Token", &token)
+      v.field(2, "Cluster", &cluster)
+    }
   }
 
   /// What an earlier agent had got; nil for nothing.
@@ -89,8 +94,18 @@ package actor ConsulLogin {
       guard error.status == 401, error.description.contains("ACL support disabled") else { return .failure(error) }
       token = ""
     }
-    memory.save(Stored(token: token ?? ""), as: key)
+    memory.save(Stored(token: token ?? "", cluster: configuration.name), as: key)
     return .success(token ?? "")
+  }
+}
+
+extension NodeConsul {
+  /// Deletes the token that is kept under `key`, if it is a Consul token. Returns false if it is worth another attempt.
+  package func logOut(orphan key: MemoryStore.Key, in memory: MemoryStore) async -> Bool {
+    guard key.purpose == "consul", let stored = memory.load(ConsulLogin.Stored.self, key), !stored.token.isEmpty,
+      let cluster = stored.cluster.isEmpty && clusters.count == 1 ? clusters.values.first : clusters[stored.cluster]
+    else { return true }
+    return (try? await cluster.client.logOut(token: stored.token)) != nil
   }
 }
 

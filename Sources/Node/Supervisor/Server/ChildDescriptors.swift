@@ -26,7 +26,8 @@ enum ChildDescriptors {
     }
   }
 
-  private static func place(_ numbers: [Int32]) throws(SystemError) -> [Int32] {
+  /// Puts these descriptors at 3 and on, and closes all others.
+  static func place(_ numbers: [Int32]) throws(SystemError) -> [Int32] {
     let end = first + Int32(numbers.count)
     var aside: [Int32] = []
     for number in numbers { aside.append(try FileDescriptor.duplicate(of: number, lowest: end).release()) }

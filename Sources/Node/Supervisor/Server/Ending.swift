@@ -17,7 +17,7 @@ extension SupervisorServer {
       isReaped = waited != nil
       status = status ?? waited
     } catch {
-      // ECHILD: adopted from a supervisor that died; somebody else reaps it.
+      // ECHILD: a keeper's child, or adopted from a supervisor that died.
       isReaped = true
       status = status ?? statusOfAdopted(task, process)
     }
@@ -213,15 +213,14 @@ extension SupervisorServer {
   }
 
   private func adopt(_ task: SupervisedTask, _ isSameBoot: Bool) {
-    let pid = task.record.pid
+    // Start times count from the boot, so they recur.
+    if isSameBoot, let keeper = task.record.keeper {
+      task.keeper = try? OpenProcess(pid: keeper.pid, startTime: keeper.startTime)
+    }
     do {
-      let handle = try ProcessHandle.open(pid: pid)
-      // The number may have gone to another process: the start time tells.
-      guard try Proc.startTime(pid: pid) == task.record.startTime else {
-        throw SystemError("adopt", task.id, .noSuchProcess)
-      }
+      guard isSameBoot else { throw SystemError("adopt", task.id, .noSuchProcess) }
+      task.process = try OpenProcess(pid: task.record.pid, startTime: task.record.startTime)
       logFailure(of: "task \(task.id): open its output again") { try task.openLogs() }
-      task.process = OpenProcess(handle)
       task.phase = .running
       try watchProcess(of: task)
       try watchLogs(of: task)
@@ -233,9 +232,11 @@ extension SupervisorServer {
       task.error?.begin()
       watchMemory(of: task)
     } catch {
-      // It ended while nobody looked.
+      // It ended while nobody looked. A keeper writes the status before it lets the process go.
       forgetLogs(of: task)
       task.process = nil
+      task.keeper?.killAndReap()
+      task.keeper = nil
       task.phase = .ending(isSameBoot ? task.directory.readStatus() : nil, since: Clock.monotonicNanoseconds)
       wake(inMilliseconds: 0)
     }

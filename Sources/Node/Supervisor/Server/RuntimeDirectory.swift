@@ -11,7 +11,7 @@ import Linux
 /// <runtime>/templates/        what all tasks share read-only: device nodes, covers for masked paths
 /// <runtime>/tasks/<id>/record what was asked, pid and start time; replaced whole
 /// <runtime>/tasks/<id>/exit   how it ended, from then until acknowledged
-/// <runtime>/tasks/<id>/status the in-task init writes the task's wait status here
+/// <runtime>/tasks/<id>/status the in-task init or the keeper writes the task's wait status here
 /// <runtime>/tasks/<id>/out, err   FIFOs behind the task's stdout and stderr
 /// <runtime>/tasks/.spare-…        the same of a child that waits for a task, see Spares.swift and Staging.swift
 /// ```
@@ -81,7 +81,7 @@ struct TaskDirectory {
     }
   }
 
-  /// A new, empty status file, open for the init. On a full disk this fails before the task runs, not after it ended.
+  /// A new, empty status file, open for the init or the keeper. On a full disk this fails before the task runs, not after it ended.
   func createStatus() throws(SystemError) -> FileDescriptor {
     let file = try FileDescriptor.open(path + "/status", [.writeOnly, .create, .truncate])
     try file.writeAll([UInt8](repeating: 0, count: 8))
@@ -123,6 +123,7 @@ struct TaskRecord: WireValue, Equatable {
   var notes: [String] = []
   /// The cgroup, relative to the hierarchies' mount points.
   var cgroup: String
+  var keeper: Keeper.Identity?
 
   init(spec: TaskSpec, cgroup: String) {
     self.spec = spec
@@ -147,6 +148,7 @@ struct TaskRecord: WireValue, Equatable {
     w.field(5, isRunning)
     for note in notes { w.field(6, note) }
     w.field(7, cgroup)
+    if let keeper { w.field(20, keeper) }
   }
 
   init(from r: WireReader) throws(WireError) {
@@ -157,5 +159,6 @@ struct TaskRecord: WireValue, Equatable {
     isRunning = try r.bool(5)
     notes = try r.strings(6)
     cgroup = try r.string(7)
+    keeper = try r.optionalValue(20)
   }
 }

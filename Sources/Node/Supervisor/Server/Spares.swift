@@ -256,10 +256,7 @@ extension SupervisorServer {
   func discard(_ spare: Spare) {
     spares.removeAll { $0 === spare }
     unwatch(spare.socket.socket.descriptor.number, token: spare.token)
-    // ESRCH: it has ended.
-    try? spare.process.handle.signal(9)
-    _ = try? poll(spare.process.handle.descriptor, .readable, timeoutMilliseconds: 1000)
-    _ = try? spare.process.handle.reap()
+    spare.process.killAndReap()
     spare.directory.discard()
     if let prefix = spare.preparation.layersPrefix { staging.remove(prefix) }
     removeLater(spare.cgroup)

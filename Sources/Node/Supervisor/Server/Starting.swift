@@ -210,7 +210,7 @@ extension SupervisorServer {
   /// Lets go of what a start has opened.
   private func forget(_ task: SupervisedTask) {
     closeReport(of: task)
-    if let process = task.process { unwatch(process.handle.descriptor.number, token: task.processToken) }
+    if let process = task.keeper ?? task.process { unwatch(process.handle.descriptor.number, token: task.processToken) }
     forgetLogs(of: task)
   }
 
@@ -231,41 +231,53 @@ extension SupervisorServer {
     let hasLogs = spec.logs != nil
     let out = try FileDescriptor.open(hasLogs ? task.directory.outputPath : "/dev/null", [.readWrite])
     let err = try FileDescriptor.open(hasLogs ? task.directory.errorPath : "/dev/null", [.readWrite])
-    let status =
-      try plan.usesInit ? task.directory.createStatus() : FileDescriptor.duplicate(of: null.descriptor.number)
+    let status: FileDescriptor = try task.directory.createStatus()
     let pair = try UnixSocket.pair()
     let ours = UnixSocket(adopting: FileDescriptor(adopting: pair.first))
     let theirs = FileDescriptor(adopting: pair.second)
     let group = try openCgroup(task.record.cgroup, limits: plan.limits)
-    switch try cloneProcess(namespaces: plan.cloneNamespaces, cgroup: group?.descriptor.number) {
-    case .child:
+    guard try clone(task, plan, cgroup: group?.descriptor.number, status: status.number) else {
       // Not our end of the socket: with it open the gate would never see that the supervisor is gone, and the child would
       // wait for ever, with the lock of the runtime directory, which no other supervisor could then take.
       let kept = ChildDescriptors.keep(
         [
-          null.descriptor.number, out.number, err.number, theirs.number, status.number, initProgram.descriptor.number,
+          null.descriptor.number, out.number, err.number, theirs.number,
+          plan.usesInit ? status.number : null.descriptor.number, initProgram.descriptor.number,
         ] + (network.map { [$0.descriptor.number] } ?? []) + mounts.map { $0.descriptor.number })
       var resources = ChildResources(
         kept, cgroup: task.record.cgroup, isInCgroup: group != nil, templates: runtime.templatesPath, filter: filter)
       resources.mounts = Array(kept.suffix(mounts.count))
       Child.run(plan, resources, cgroups: cgroups)
-    case .parent(let pid, let handle):
-      task.record.pid = pid
-      task.process = OpenProcess(handle)
     }
     do {
-      task.record.startTime = try Proc.startTime(pid: task.record.pid)
+      if plan.usesInit { task.record.startTime = try Proc.startTime(pid: task.record.pid) }
       task.report = OpenSocket(ours)
       try letGo(task)
     } catch {
       // The child waits at the gate or works on its sandbox: it must not become a task that nobody knows of.
-      if let process = task.process {
-        try? process.handle.signal(9)
-        _ = try? poll(process.handle.descriptor, .readable, timeoutMilliseconds: 1000)
-        _ = try? process.handle.reap()
-      }
+      task.process?.killAndReap()
+      task.keeper?.killAndReap()
       throw error
     }
+  }
+
+  /// Clones the task's first process. Returns true in the supervisor and false in that process.
+  private func clone(_ task: SupervisedTask, _ plan: Plan, cgroup: Int32?, status: Int32) throws(SystemError) -> Bool {
+    if plan.usesInit {
+      switch try cloneProcess(namespaces: plan.cloneNamespaces, cgroup: cgroup) {
+      case .child: return false
+      case .parent(let pid, let handle): (task.record.pid, task.process) = (pid, OpenProcess(handle))
+      }
+      return true
+    }
+    guard
+      let pair = try Keeper.clone(
+        namespaces: plan.cloneNamespaces, cgroup: cgroup, status: status, program: initProgram.descriptor.number)
+    else { return false }
+    (task.record.keeper, task.keeper) = pair.keeper
+    (task.record.pid, task.record.startTime) = (pair.task.identity.pid, pair.task.identity.startTime)
+    task.process = pair.task.process
+    return true
   }
 
   /// Writes the task down, while its child builds the sandbox, and then lets the child become the task.
@@ -285,8 +297,9 @@ extension SupervisorServer {
   }
 
   func watchProcess(of task: SupervisedTask) throws(SystemError) {
-    guard let process = task.process else { return }
-    task.processToken = try watch(process.handle.descriptor.number, .readable, .process(task))
+    guard let process = task.keeper ?? task.process else { return }
+    let source: Source = task.keeper == nil ? .process(task) : .keeper(task)
+    task.processToken = try watch(process.handle.descriptor.number, .readable, source)
   }
 
   /// On v2 the group must be there before the clone; on v1 the child makes and enters it itself.

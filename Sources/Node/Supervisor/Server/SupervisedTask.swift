@@ -18,6 +18,8 @@ final class SupervisedTask {
   var phase: Phase
   /// nil once the process has been reaped, or when it was gone before we came.
   var process: OpenProcess?
+  /// The parent of `process`, for a task without an init. While there is one, its end is watched instead.
+  var keeper: OpenProcess?
   var processToken: UInt64 = 0
   /// Our end of the report socket while starting.
   var report: OpenSocket?
@@ -73,6 +75,20 @@ final class SupervisedTask {
 final class OpenProcess {
   let handle: ProcessHandle
   init(_ handle: consuming ProcessHandle) { self.handle = handle }
+
+  /// Opens a process again. Its number may have gone to another one: the start time tells.
+  convenience init(pid: Int32, startTime: UInt64) throws(SystemError) {
+    let handle: ProcessHandle = try ProcessHandle.open(pid: pid)
+    guard try Proc.startTime(pid: pid) == startTime else { throw SystemError("adopt", "\(pid)", .noSuchProcess) }
+    self.init(handle)
+  }
+
+  /// Ends a child that has not become a task. It may have ended already.
+  func killAndReap() {
+    try? handle.signal(9)
+    _ = try? poll(handle.descriptor, .readable, timeoutMilliseconds: 1000)
+    _ = try? handle.reap()
+  }
 }
 
 /// A socket that lives in a class.

@@ -5,8 +5,7 @@ import Linux
 /// come and go. Nothing it does waits for a task, a client or a disk: set-up runs in the cloned child, file writes on
 /// the writer thread.
 ///
-/// The code is in seven files: this one (loop and events), Starting.swift, Spares.swift, Ending.swift, Sessions.swift,
-/// Clients.swift, Idling.swift.
+/// This file has the loop and its events; the extensions beside it have the rest.
 final class SupervisorServer {
   /// What a token of the event queue stands for.
   enum Source {
@@ -16,6 +15,7 @@ final class SupervisorServer {
     case client(ClientConnection)
     case report(SupervisedTask)
     case process(SupervisedTask)
+    case keeper(SupervisedTask)
     case log(SupervisedTask, LogStream)
     case memory(SupervisedTask)
     case spare(Spare)
@@ -153,6 +153,7 @@ final class SupervisorServer {
     case .client(let client): serve(client, event.events)
     case .report(let task): readReports(of: task)
     case .process(let task): processEnded(task)
+    case .keeper(let task): keeperEnded(task)
     case .log(_, let stream): pump(stream, token: event.token)
     case .memory(let task): endIfKilledForMemory(task)
     case .spare(let spare): readReport(of: spare)

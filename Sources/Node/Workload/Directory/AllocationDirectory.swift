@@ -25,6 +25,13 @@ package struct AllocationDirectory: Sendable {
 
   package init(_ path: String) { self.path = path }
 
+  /// The names of the allocation directories in `parent` that this program has made. Nomad's lack the layers.
+  package static func names(in parent: String) throws(SystemError) -> [String] {
+    let directory: FileDescriptor = try FileDescriptor.open(parent, [.readOnly, .directory])
+    let names: [String] = try directory.entries().filter { $0.kind == .directory }.map(\.name)
+    return names.filter { Files.exists("\(parent)/\($0)/\(layersName)") }
+  }
+
   /// The directories of a task.
   package func task(_ name: String) -> TaskDirectories { TaskDirectories(allocation: path, task: name) }
 

@@ -85,7 +85,9 @@ extension NodeEmitEventsRequest {
 extension NodeUpdateAllocationsRequest {
   fileprivate func changes(in state: StateReader) throws(ServerError) -> [AllocationStatusChange] {
     _ = try NodeAuthentication.node(nodeID, secretID, in: state)
-    return updates.map { update in
+    return updates.compactMap { update in
+      // A client that could not store a failure has forgotten it. The failure stands.
+      if update.clientStatus == .complete, state.allocation(update.id)?.value.clientStatus == .failed { return nil }
       var change = AllocationStatusChange()
       change.id = update.id
       change.clientStatus = update.clientStatus

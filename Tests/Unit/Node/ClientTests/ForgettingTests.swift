@@ -24,6 +24,8 @@ import Testing
         try await until("it has ended") { await client.runners[allocation.id]?.isFinished == true }
       }
       await client.collectByThresholds()
+      await client.collectGarbage()
+      await #expect(throws: (any Error).self) { try await client.collectGarbage(allocation: all[0].id) }
       #expect(await client.runners.count == 2)
       for directory in directories.prefix(2) { #expect(Files.exists(directory)) }
 

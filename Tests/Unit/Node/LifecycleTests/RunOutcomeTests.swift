@@ -31,6 +31,21 @@ import Testing
     #expect(outcome(code: 0) == "failed")
   }
 
+  @Test(arguments: [0, 1]) mutating func theRestartPolicyDecidesAfterALostRun(attempts: Int) {
+    machine.tracker.policy.attempts = attempts
+    let lost = TaskMachine.Input.recovered(.unknown, attempt: 0)
+    #expect(machine.run(endedBy: lost, now: time)?.outcome == "unknown")
+    _ = machine.handle(lost, now: .now, random: 0)
+    #expect(machine.phase == (attempts == 0 ? .dead : .backingOff) && machine.hasFailed == (attempts == 0))
+    #expect(machine.state.events.first?.details["exit_code"] == "-1")
+  }
+
+  @Test(arguments: [0, 1]) mutating func aStartCountsAsARunIfTheDriverKnowsOfIt(knownAttempt: Int) {
+    (machine.phase, machine.attempt, machine.tracker.policy.attempts) = (.starting, 1, 0)
+    _ = machine.handle(.recovered(.unknown, attempt: knownAttempt), now: .now, random: 0)
+    #expect(machine.phase == (knownAttempt == 0 ? .settingUp : .dead))
+  }
+
   @Test mutating func anEndThatWasHandledBeforeIsNotRecordedAgain() {
     machine.phase = .backingOff
     #expect(outcome(code: 1) == nil)

@@ -52,6 +52,19 @@ import Testing
     try await server.remove()
   }
 
+  @Test func aFailureIsNotTakenBack() async throws {
+    let server = try await TestServer()
+    let node = try await FakeNode(server, "one")
+    try await server.run(makeJob("web", count: 2))
+    try await node.runAll(server)
+    let ids = server.running("web").map(\.id)
+    try await node.report([ids[0]], .failed, on: server)
+    try await node.report(ids, .complete, on: server)
+    #expect(ids.map { server.reader.allocation($0)?.value.clientStatus } == [.failed, .complete])
+    await node.close()
+    try await server.remove()
+  }
+
   @Test func aJobThatFailsOnTwoNodesAtOnceIsEvaluatedOnce() async throws {
     let server = try await TestServer()
     let nodes = [try await FakeNode(server, "one"), try await FakeNode(server, "other")]
