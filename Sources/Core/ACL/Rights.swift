@@ -1,4 +1,5 @@
 public import Model
+internal import Synchronization
 
 /// What a caller may do: its policies, merged for quick decisions.
 ///
@@ -18,6 +19,22 @@ public final class Rights: Sendable {
   private let workload: Workload?
   /// The variables that a workload reads without a policy.
   private let ownPaths: [String]
+  /// Decisions made so far. They cannot become wrong, because changed policies make new rights.
+  private let decisions: Mutex<[Question: Bool]> = Mutex([:])
+
+  private static let mostDecisions: Int = 64
+  private static let longestQuestion: Int = 256
+
+  private struct Question: Hashable {
+    let capability: Capability
+    let name: String
+    let path: String
+
+    static func == (left: Question, right: Question) -> Bool {
+      left.capability == right.capability && left.name.utf8.elementsEqual(right.name.utf8)
+        && left.path.utf8.elementsEqual(right.path.utf8)
+    }
+  }
 
   /// The rights that policies give together.
   /// - Parameter workload: adds what every workload may do: read services and its own variables.
@@ -42,11 +59,20 @@ public final class Rights: Sendable {
   ///   - path: the variable's path, for the capabilities of variables.
   public func allows(_ capability: Capability, on name: String = "", path: String = "") -> Bool {
     if isManagement { return true }
-    switch ground(for: capability, name, path) {
-    case .rule(let rule): return rule.capabilities.contains(capability)
-    case .identity(let isAllowed): return isAllowed
-    case nil: return false
+    let question: Question = Question(capability: capability, name: name, path: path)
+    if let known = decisions.withLock({ $0[question] }) { return known }
+    let isAllowed: Bool =
+      switch ground(for: capability, name, path) {
+      case .rule(let rule): rule.capabilities.contains(capability)
+      case .identity(let isAllowed): isAllowed
+      case nil: false
+      }
+    guard name.utf8.count + path.utf8.count <= Self.longestQuestion else { return isAllowed }
+    decisions.withLock { decisions in
+      if decisions.count >= Self.mostDecisions { decisions.removeAll(keepingCapacity: true) }
+      decisions[question] = isAllowed
     }
+    return isAllowed
   }
 
   /// Whether there may be an object on which the caller has a capability.

@@ -35,7 +35,7 @@ public struct APIContext: Sendable {
   /// A context; an agent plays at least one of the two parts.
   /// - Parameters:
   ///   - enforcesACLs: for an agent that is only a client; a server's own configuration says so.
-  ///   - tokenCacheLifetime: how long such an agent relies on what a server said of a token.
+  ///   - tokenCacheLifetime: how long such an agent follows a token after it has asked a server about it.
   public init(
     server: Server?, client: Client?, membership: Membership? = nil, agent: any AgentInformation, logger: Logger,
     parsers: ParserPool? = nil, enforcesACLs: Bool = false, tokenCacheLifetime: Nanoseconds = .seconds(30),

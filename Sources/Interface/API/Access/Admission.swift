@@ -21,7 +21,12 @@ extension APIContext {
     if right.isPublic { return }
     if right.filtersNamespaces { request.listedCapabilities = right.capabilities }
     do {
-      request.caller = try await caller(withBearer: request.http.bearer, isFresh: false)
+      let bearer: String = request.http.bearer
+      if let known = server?.acl.knownCaller(withBearer: bearer) {
+        request.caller = known
+      } else {
+        request.caller = try await caller(withBearer: bearer, isFresh: false)
+      }
       try await right.check(&request, self)
     } catch let error as APIError where error.status == .forbidden {
       // The token or the policy may be newer than what this agent knows.

@@ -1,4 +1,5 @@
 internal import ACL
+internal import Async
 internal import Client
 internal import Codec
 internal import HTTP
@@ -6,7 +7,8 @@ internal import Model
 internal import Synchronization
 internal import Transport
 
-/// How an agent that is no server learns who its callers are: it asks a server and keeps the answers for a while.
+/// How an agent that is no server learns who its callers are. It asks a server, and uses the answer again only while a
+/// blocking query for the same bearer is open, by which the server reports a deletion or a change of rights at once.
 final class CallerResolver: Sendable {
   /// A server's answer about a bearer.
   struct Answer: Sendable {
@@ -16,38 +18,52 @@ final class CallerResolver: Sendable {
     let received: ContinuousClock.Instant
   }
 
-  /// A bearer as a dictionary's key, compared in constant time.
-  private struct Secret: Hashable {
-    let bytes: [UInt8]
-
-    init(_ bearer: String) { bytes = Array(bearer.utf8) }
-
-    static func == (left: Secret, right: Secret) -> Bool {
-      left.bytes.count == right.bytes.count && zip(left.bytes, right.bytes).reduce(0) { $0 | ($1.0 ^ $1.1) } == 0
-    }
+  private struct State {
+    var answers: [BearerKey: Answer] = [:]
+    /// The bearers that a blocking query is open for.
+    var followed: Set<BearerKey> = []
   }
 
   private static let capacity: Int = 1024
+  /// Further bearers are asked about at every request.
+  private static let mostFollowed: Int = 64
   private let lifetime: Duration
-  private let answers: Mutex<[Secret: Answer]> = Mutex([:])
+  private let state: Mutex<State> = Mutex(State())
 
-  /// - Parameter lifetime: how long an answer is used without asking again.
+  /// - Parameter lifetime: how long a bearer is followed before it is asked about anew.
   init(lifetime: Nanoseconds) { self.lifetime = .nanoseconds(lifetime.count) }
 
   /// The caller behind a bearer. While no server answers, the last answer holds until the token expires.
   /// - Parameter isFresh: asks a server even if an answer is kept.
   func caller(withBearer bearer: String, isFresh: Bool, _ client: Client) async throws(APIError) -> Caller {
-    let known: Answer? = answers.withLock { $0[Secret(bearer)] }
-    // A workload's identity ends with its allocation, which no expiration time announces.
-    if let known, !isFresh, known.received + (known.caller.workload == nil ? lifetime : .zero) > .now {
-      return try Self.unexpired(known.caller)
-    }
+    let key: BearerKey = BearerKey(bearer)
+    let (known, isFollowed): (Answer?, Bool) = state.withLock { ($0.answers[key], $0.followed.contains(key)) }
+    if let known, isFollowed, !isFresh { return try Self.unexpired(known.caller) }
     do throws(APIError) {
-      return try await resolve(bearer, after: 0, timeout: known == nil ? .seconds(5) : .milliseconds(500), client)
-        .caller
+      let answer: Answer = try await resolve(
+        bearer, after: 0, timeout: known == nil ? .seconds(5) : .milliseconds(500), client)
+      // A workload's identity also ends with its signing key, which wakes no blocking query.
+      if answer.caller.workload == nil { follow(bearer, after: answer.index, client) }
+      return answer.caller
     } catch {
       guard error.status == .serviceUnavailable, let known else { throw error }
       return try Self.unexpired(known.caller)
+    }
+  }
+
+  private func follow(_ bearer: String, after first: UInt64, _ client: Client) {
+    let key: BearerKey = BearerKey(bearer)
+    guard lifetime > .zero,
+      state.withLock({ $0.followed.count < Self.mostFollowed && $0.followed.insert(key).inserted })
+    else { return }
+    Task.detached { [self] in
+      _ = await withTimeout(lifetime) { [self] in
+        var index: UInt64 = first
+        while !Task.isCancelled, let next = try? await resolve(bearer, after: index, timeout: .seconds(1), client) {
+          index = next.index
+        }
+      }
+      state.withLock { _ = $0.followed.remove(key) }
     }
   }
 
@@ -72,17 +88,25 @@ final class CallerResolver: Sendable {
       throw APIError(.serviceUnavailable, "no server could check the request's token: \(APIError(error).message)")
     }
     guard response.refusal.isEmpty else {
-      answers.withLock { $0[Secret(bearer)] = nil }
+      state.withLock { $0.answers[BearerKey(bearer)] = nil }
       throw .denied(response.refusal)
     }
     let answer = Answer(caller: Self.caller(from: response), index: response.index, received: .now)
-    answers.withLock { answers in
-      if answers.count >= Self.capacity, let oldest = answers.min(by: { $0.value.received < $1.value.received }) {
-        answers[oldest.key] = nil
-      }
-      answers[Secret(bearer)] = answer
-    }
+    keep(answer, of: BearerKey(bearer))
     return answer
+  }
+
+  private func keep(_ answer: Answer, of key: BearerKey) {
+    state.withLock { state in
+      // A slow answer must not undo what the blocking query has reported meanwhile.
+      if state.followed.contains(key), state.answers[key]?.index ?? .max > answer.index { return }
+      if state.answers[key] == nil, state.answers.count >= Self.capacity,
+        let oldest = state.answers.min(by: { $0.value.received < $1.value.received })
+      {
+        state.answers[oldest.key] = nil
+      }
+      state.answers[key] = answer
+    }
   }
 
   static func unexpired(_ caller: Caller) throws(APIError) -> Caller {

@@ -10,10 +10,28 @@ public struct ACLEndpoints: Subsystem {
   public let base: ServerBase
   let identities: IdentityEndpoints
   let rightsCache: RightsCache
+  let callerCache: CallerCache = CallerCache()
 
   /// The caller that a bearer stands for: a token's secret, a workload identity, or nothing.
   /// - Throws: `.permissionDenied` with the cause if the bearer is not valid.
   public func caller(withBearer bearer: String) async throws(ServerError) -> Caller {
+    if let known = knownCaller(withBearer: bearer) { return known }
+    let state: StateReader = reader
+    let found: Caller = try await lookUp(bearer)
+    callerCache.keep(found, with: BearerKey(bearer), in: state)
+    return found
+  }
+
+  /// The same for a bearer that was shown before and is still valid; otherwise nil.
+  public func knownCaller(withBearer bearer: String) -> Caller? {
+    let state: StateReader = reader
+    guard let known = callerCache.caller(with: BearerKey(bearer), in: state) else { return nil }
+    if let end = known.expirationTime, end <= now { return nil }
+    if let id = known.workload?.allocationID, state.allocation(id)?.value.isClientTerminal != false { return nil }
+    return known
+  }
+
+  private func lookUp(_ bearer: String) async throws(ServerError) -> Caller {
     if bearer.isEmpty { return anonymous(in: reader) }
     let began: Int64 = Metrics.now
     defer { RequestMetrics.tokenLookup.record(since: began) }
@@ -68,7 +86,7 @@ public struct ACLEndpoints: Subsystem {
       state in
       if let accessor, state.aclTokens[accessor]?.value.modifyIndex ?? .max > index { return true }
       if let allocation, state.allocation(allocation)?.value.isClientTerminal != false { return true }
-      return max(state.index(of: .aclPolicies), state.index(of: .aclRoles)) > max(index, 1)
+      return state.indexOfRights > max(index, 1)
     }
     return state.index
   }

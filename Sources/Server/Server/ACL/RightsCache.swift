@@ -30,7 +30,7 @@ final class RightsCache: Sendable {
   func rights(
     for key: Key, in state: StateReader, workload: Workload? = nil, policies: () -> [Shared<ACLPolicy>]
   ) -> Rights {
-    let index: UInt64 = max(state.index(of: .aclPolicies), state.index(of: .aclRoles))
+    let index: UInt64 = state.indexOfRights
     if let known = contents.withLock({ $0.index == index ? $0.rights[key] : nil }) { return known }
     let parsed: [(name: String, policy: Policy?)] = policies().map { ($0.value.name, self.parsed($0)) }
     let readable: [(name: String, policy: Policy)] = parsed.compactMap { name, policy in policy.map { (name, $0) } }
