@@ -40,6 +40,8 @@ public enum TemplateLimit: String, Sendable {
   case output
   /// `TemplateLimits.depth`.
   case depth
+  /// `TemplateLimits.memory`.
+  case memory
 }
 
 /// How much one rendering may use. A template comes from a job's author and may be wrong or hostile.
@@ -52,6 +54,10 @@ public struct TemplateLimits: Sendable {
   /// Nesting of actions and template calls while rendering, and of values that are printed, compared or encoded. The
   /// default needs a stack of 2 MB in a debug build; set less where a thread has less.
   public var depth: Int
+  /// Bytes that a rendering may hold at one time, by `allocatedBytes`.
+  public var memory: Int = .max
+  /// Tells what the calling thread has allocated and not freed. Only differences count.
+  public var allocatedBytes: @Sendable () -> Int = { 0 }
 
   /// Limits; the defaults suit configuration files.
   public init(steps: Int = 10_000_000, outputBytes: Int = 32 << 20, depth: Int = 500) {
@@ -72,6 +78,10 @@ struct LimitExceeded: Error {
 
   static func output(_ limit: Int) -> LimitExceeded {
     LimitExceeded(limit: .output, message: "exceeded the output limit of \(limit) bytes")
+  }
+
+  static func memory(_ limit: Int) -> LimitExceeded {
+    LimitExceeded(limit: .memory, message: "exceeded the memory limit of \(limit) bytes")
   }
 
   static func depth(_ limit: Int) -> LimitExceeded {

@@ -7,6 +7,7 @@ package import Workload
 package struct NodeTemplates: Sendable {
   package let catalog: TemplateCatalog
   let queries: FollowedQueries = FollowedQueries()
+  let budget: RenderingBudget = RenderingBudget()
   package let settings: TemplateSettings
   package let region: String
 

@@ -39,12 +39,14 @@ struct TaskTemplates: Sendable {
   let sources: [any TemplateSource]
   let queries: FollowedQueries
   let settings: TemplateSettings
+  let budget: RenderingBudget
+  let owner: FairTurns.Owner
 
   /// One of the templates, ready to be rendered.
   func rendering(_ template: Model.Template) -> TemplateRendering {
     TemplateRendering(
       template: template, variables: interpolation.values, interpolation: interpolation, directories: directories,
-      sources: sources, queries: queries, settings: settings)
+      sources: sources, queries: queries, settings: settings, budget: budget, owner: owner)
   }
 
   /// Renders the templates in order, as one may read the file of another. Waits for what the sources don't have yet.

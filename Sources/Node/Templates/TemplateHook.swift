@@ -86,11 +86,15 @@ package final class TemplateHook: TaskHook {
     let servers = ServerTemplateSource(
       catalog: node.catalog, namespace: context.plan.allocation.namespace,
       region: node.region, reader: context.plan.variableReader(task.name))
+    // The launches of a periodic or parameterized job count as that job.
+    let parent: String = context.plan.job.parentID ?? ""
+    let owner: FairTurns.Owner = FairTurns.Owner(
+      namespace: context.plan.allocation.namespace, job: parent.isEmpty ? context.plan.job.id : parent)
     return TaskTemplates(
       templates: task.spec.templates, interpolation: context.interpolation(for: task),
       directories: context.directories(of: task.name),
       sources: [servers] + providers.flatMap(\.templateSources),
-      queries: node.queries, settings: node.settings)
+      queries: node.queries, settings: node.settings, budget: node.budget, owner: owner)
   }
 
   private static func run(

@@ -1,4 +1,3 @@
-internal import Async
 internal import ClientConfig
 internal import Codec
 internal import Drivers
@@ -21,6 +20,8 @@ struct TemplateRendering: Sendable {
   let sources: [any TemplateSource]
   let queries: FollowedQueries
   let settings: TemplateSettings
+  let budget: RenderingBudget
+  let owner: FairTurns.Owner
 
   /// By the keys of their queries.
   typealias Answers = [String: UsedAnswer]
@@ -53,17 +54,18 @@ struct TemplateRendering: Sendable {
   /// - Throws: when it is not waited for any more.
   /// - Parameter shared: the answers that other templates were just rendered with, so that their files agree.
   func render(sharing shared: Answers = [:]) async throws(ClientError) -> Result {
+    let givenUp: ClientError = ClientError(.conflict, "template \"\(name)\" was given up")
     var known = shared
     // What it asks for may depend on what it was told.
     for _ in 0..<Self.mostRounds {
-      let result = await render(knowing: known)
+      guard let result = await budget.run(for: owner, { [known] in renderNow(known, $0) }) else { throw givenUp }
       let unasked = result.missing.compactMap(query).filter { known[$0.key] == nil }
       if unasked.isEmpty { return result }
       for (query, followed) in unasked.map({ ($0, queries.follow($0, settings: settings)) }) {
         await followed.waitForFirstAnswer()
         known[query.key] = UsedAnswer(query, followed)
       }
-      if Task.isCancelled { throw ClientError(.conflict, "template \"\(name)\" was given up") }
+      if Task.isCancelled { throw givenUp }
     }
     throw ClientError(.invalid, "template \"\(name)\": it asks for something else each time")
   }
@@ -71,12 +73,7 @@ struct TemplateRendering: Sendable {
   /// Nil for a call that no source answers.
   func query(for dependency: TemplateDependency) -> (any TemplateQuery)? { try? sources.query(for: dependency) }
 
-  /// The engine's own limit of nesting is for a stack of this size.
-  private static let pool: BlockingPool = BlockingPool(named: "template", threads: 16, stackBytes: 4 << 20)
-
-  private func render(knowing answers: Answers) async -> Result { await Self.pool.run { renderNow(answers) } }
-
-  private func renderNow(_ used: Answers) -> Result {
+  private func renderNow(_ used: Answers, _ allowance: RenderingBudget.Allowance) -> (value: Result, needsMore: Bool) {
     var engine = TemplateEngine.Template(ByteString(name))
     engine.leftDelimiter = ByteString(template.leftDelim ?? "")
     engine.rightDelimiter = ByteString(template.rightDelim ?? "")
@@ -87,15 +84,16 @@ struct TemplateRendering: Sendable {
     let host = host(answers)
     do throws(ClientError) {
       let text = try source(&result.sources.files)
+      if text.count > allowance.sourceBytes { return (result, true) }
       host.inputs.add(text)
       do throws(TemplateError) { try engine.parse(ByteString(bytes: text)) } catch {
         throw ClientError(.invalid, error.message.description)
       }
     } catch {
       result.problem = error
-      return result
+      return (result, false)
     }
-    let rendered = engine.renderTracking(host: host)
+    let rendered = engine.renderTracking(host: host, limits: allowance.limits)
     for dependency in rendered.used where dependency.function == "file" {
       if let path = dependency.arguments.first, let place = TaskPath(path.description, directories) {
         result.sources.files.append(place)
@@ -104,13 +102,15 @@ struct TemplateRendering: Sendable {
     result.sources.answers = rendered.used.sorted().compactMap(query).compactMap { used[$0.key] }
     for answer in result.sources.answers { host.inputs.add(answer.reading.answer?.content ?? []) }
     result.inputDigest = host.inputs.value
-    result.text = rendered.output.bytes
+    // Only a text that will be written is kept: a rendering may wait long for what it lacks.
+    if rendered.error == nil, rendered.missing.isEmpty { result.text = rendered.output.bytes }
     result.missing = rendered.missing.sorted()
     // Before everything is there, an error may come of what stands in for it.
     if let error = rendered.error, result.missing.isEmpty {
-      result.problem = ClientError(.invalid, message(of: error, engine, answers))
+      result.problem = ClientError(.invalid, message(of: error, engine, answers, allowance.limits))
     }
-    return result
+    guard case .limit(let limit, _)? = rendered.error else { return (result, false) }
+    return (result, limit == .steps || limit == .memory)
   }
 
   private func host(_ answers: [String: any TemplateAnswer]) -> TaskTemplateHost {
@@ -120,7 +120,8 @@ struct TemplateRendering: Sendable {
   /// What users are told of an error. Its words may quote what a function was given, and so a secret: where the
   /// template has read a variable or a secret, they are those of the same template with other words in its place.
   private func message(
-    of error: TemplateError, _ engine: TemplateEngine.Template, _ answers: [String: any TemplateAnswer]
+    of error: TemplateError, _ engine: TemplateEngine.Template, _ answers: [String: any TemplateAnswer],
+    _ limits: TemplateLimits
   ) -> String {
     let message = error.message.description
     let redacted = answers.mapValues { answer -> any TemplateAnswer in answer.redacted ?? answer }
@@ -129,7 +130,7 @@ struct TemplateRendering: Sendable {
       return message
     }
     let start = String(message[..<place.upperBound])
-    let other = engine.renderTracking(host: host(redacted)).error?.message.description
+    let other = engine.renderTracking(host: host(redacted), limits: limits).error?.message.description
     if let other, other.hasPrefix(start) { return other }
     let isVariable = answers.values.allSatisfy { $0.redacted == nil || $0 is ServerAnswer }
     return start + "it can't take what the \(isVariable ? "variable" : "secret") holds, which is not shown"

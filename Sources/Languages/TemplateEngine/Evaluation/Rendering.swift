@@ -17,11 +17,13 @@ public final class Rendering {
   private(set) var output: [UInt8] = []
   private var steps: Int = 0
   private var depth: Int = 0
+  private let allocatedAtStart: Int
 
   init(_ template: Template, host: any TemplateHost, limits: TemplateLimits) {
     self.template = template
     self.host = host
     self.limits = limits
+    allocatedAtStart = limits.allocatedBytes()
   }
 
   /// Renders into `output`, which on an error holds what came before it.
@@ -47,6 +49,16 @@ public final class Rendering {
     let (sum, overflow) = steps.addingReportingOverflow(count)
     steps = overflow ? .max : sum
     if steps > limits.steps { throw LimitExceeded.steps(limits.steps) }
+    try reserve(0)
+  }
+
+  /// Throws unless there is memory for `count` more things of `size` bytes.
+  func reserve(_ count: Int, of size: Int = 1) throws {
+    guard limits.memory < .max else { return }
+    let held: Int = max(0, limits.allocatedBytes() &- allocatedAtStart)
+    guard held <= limits.memory, count <= (limits.memory - held) / max(size, 1) else {
+      throw LimitExceeded.memory(limits.memory)
+    }
   }
 
   /// Counts work on a text of that many bytes, and refuses one larger than the output may be.
@@ -65,6 +77,7 @@ public final class Rendering {
 
   func write(_ bytes: ArraySlice<UInt8>) throws {
     if output.count + bytes.count > limits.outputBytes { throw LimitExceeded.output(limits.outputBytes) }
+    try reserve(bytes.count)
     output += bytes
   }
 

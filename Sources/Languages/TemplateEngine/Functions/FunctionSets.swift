@@ -63,7 +63,8 @@ extension TemplateCall {
 
   /// `%v` of a value.
   func printed(_ value: TemplateValue) throws -> [UInt8] {
-    try Formatter.format(Array("%v".utf8), [value], rendering.limits)
+    try rendering.reserve(0)
+    return try Formatter.format(Array("%v".utf8), [value], rendering.limits)
   }
 
   /// The text of a value: strings and bytes as they are, others printed.

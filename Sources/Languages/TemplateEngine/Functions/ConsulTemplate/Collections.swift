@@ -20,7 +20,7 @@ extension FunctionSets {
       let (start, stop) = call.arguments.count == 2 ? (first, try bound(call.value(1))) : (0, first)
       guard start < stop else { return .list(TemplateList([], of: .sized(.int64))) }
       let (count, overflow) = stop.subtractingReportingOverflow(start)
-      try call.rendering.charge(overflow ? Int.max / 2 : Int(count))
+      try call.charge(elements: overflow ? Int.max / 2 : Int(count))
       return .list(TemplateList((start..<stop).map { .int64($0) }, of: .sized(.int64)))
     }
     for (name, overwriting): (ByteString, Bool) in [("mergeMap", false), ("mergeMapWithOverride", true)] {

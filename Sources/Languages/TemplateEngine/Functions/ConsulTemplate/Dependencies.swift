@@ -52,7 +52,7 @@ extension FunctionSets {
       var groups: [ByteString: TemplateValue] = [:]
       for pair in Conversions.elements(call.value(0)) ?? [] {
         let key = try textMember("Key", of: pair)
-        let parts = ByteText.split(key, by: [UInt8(ascii: "/")])
+        let parts = try call.split(key, by: [UInt8(ascii: "/")])
         let rest = ByteText.join(Array(parts.dropFirst()), [UInt8(ascii: "/")])
         guard !rest.isEmpty else { continue }
         let group: TemplateMap
@@ -73,7 +73,7 @@ extension FunctionSets {
       return .map(groups.mapValues { .list($0) })
     }
     table.add("byMeta", [.string, .any]) { call in
-      let names = ByteText.split(call.text(0), by: [UInt8(ascii: ",")])
+      let names = try call.split(call.text(0), by: [UInt8(ascii: ",")])
       var groups: [ByteString: [TemplateValue]] = [:]
       for service in Conversions.elements(call.value(1)) ?? [] {
         let meta = try member("ServiceMeta", of: service)
@@ -85,13 +85,14 @@ extension FunctionSets {
     table.add("explode", [.any]) { call in
       let root = TemplateMap()
       for pair in Conversions.elements(call.value(0)) ?? [] {
-        try explode(textMember("Key", of: pair), .string(ByteString(bytes: textMember("Value", of: pair))), into: root)
+        try explode(
+          textMember("Key", of: pair), .string(ByteString(bytes: textMember("Value", of: pair))), into: root, call)
       }
       return .map(root)
     }
     table.add("explodeMap", [.map(.any)]) { call in
       let root = TemplateMap()
-      for (key, value) in call.map(0).sorted { try explode(key.bytes, value, into: root) }
+      for (key, value) in call.map(0).sorted { try explode(key.bytes, value, into: root, call) }
       return .map(root)
     }
   }
@@ -118,8 +119,10 @@ extension FunctionSets {
   }
 
   /// Stores a value under a path of keys separated by slashes.
-  private static func explode(_ path: [UInt8], _ value: TemplateValue, into root: TemplateMap) throws {
-    let parts = ByteText.split(path, by: [UInt8(ascii: "/")])
+  private static func explode(_ path: [UInt8], _ value: TemplateValue, into root: TemplateMap, _ call: TemplateCall)
+    throws
+  {
+    let parts = try call.split(path, by: [UInt8(ascii: "/")])
     guard let last = parts.last else { return }
     var map = root
     for part in parts.dropLast() {

@@ -36,12 +36,12 @@ extension FunctionSets {
     }
     table.add("parseJSON", [.string]) { call in
       let text = call.text(0)
-      try call.rendering.charge(bytes: text.count)
+      try call.charge(document: text)
       return text.isEmpty ? .map([:]) : try TemplateValue(json: text, numbers: .floats)
     }
     table.add("parseYAML", [.string]) { call in
       let text = call.text(0)
-      try call.rendering.charge(bytes: text.count)
+      try call.charge(document: text)
       return text.isEmpty ? .map([:]) : try YAMLValue.decode(text)
     }
   }

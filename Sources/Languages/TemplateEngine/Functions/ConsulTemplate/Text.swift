@@ -14,16 +14,16 @@ extension FunctionSets {
     table.add("split", [.string, .string], result: .list(.string)) { call in
       let text = ByteText.trimSpace(call.text(1))
       if text.isEmpty { return .strings([]) }
-      return .strings(ByteText.split(text, by: call.text(0)).map { ByteString(bytes: $0) })
+      return .strings(try call.split(text, by: call.text(0)).map { ByteString(bytes: $0) })
     }
     table.add("join", [.string, .list(.string)], result: .string) { call in
       let pieces = try (Conversions.elements(call.value(1)) ?? []).map { try call.textValue($0) }
-      return .string(ByteString(bytes: ByteText.join(pieces, call.text(0))))
+      return .string(ByteString(bytes: try call.join(pieces, call.text(0))))
     }
     table.add("splitToMap", [.string, .string, .string], result: .map(.string)) { call in
       var entries: [ByteString: TemplateValue] = [:]
       let text = ByteText.trimSpace(call.text(2))
-      for item in text.isEmpty ? [] : ByteText.split(text, by: call.text(0)) {
+      for item in text.isEmpty ? [] : try call.split(text, by: call.text(0)) {
         let parts = ByteText.split(item, by: call.text(1), limit: 2)
         guard parts.count == 2 else { continue }
         entries[ByteString(bytes: parts[0])] = .string(ByteString(bytes: parts[1]))
@@ -51,6 +51,7 @@ extension FunctionSets {
 extension TemplateCall {
   /// Replaces within the output limit.
   func replacing(_ text: [UInt8], _ old: [UInt8], _ new: [UInt8]) throws -> [UInt8] {
+    if !old.isEmpty { try reservePieces(of: text, by: old) }
     let most = old.isEmpty ? text.count + 1 : text.count / old.count
     if new.count > old.count {
       let growth = most.multipliedReportingOverflow(by: new.count - old.count)

@@ -5,11 +5,11 @@ internal import Digests
 extension FunctionSets {
   static func addSprigEncoding(_ table: inout FunctionTable) {
     table.add("fromJson", [.string]) { call in
-      try call.rendering.charge(bytes: call.text(0).count)
+      try call.charge(document: call.text(0))
       return (try? TemplateValue(json: call.text(0), numbers: .floats)) ?? .nil
     }
     table.add("mustFromJson", [.string]) { call in
-      try call.rendering.charge(bytes: call.text(0).count)
+      try call.charge(document: call.text(0))
       return try TemplateValue(json: call.text(0), numbers: .floats)
     }
     for (name, must, style): (ByteString, ByteString, TemplateValue.JSONStyle) in [

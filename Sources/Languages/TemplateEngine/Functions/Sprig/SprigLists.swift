@@ -88,6 +88,7 @@ extension FunctionSets {
       throw FunctionFailure("expected a list, but got \(call.value(index).typePhrase)")
     }
     try call.rendering.charge(elements.count / 16)
+    try call.rendering.reserve(elements.count, of: MemoryLayout<TemplateValue>.stride)
     return elements
   }
 }

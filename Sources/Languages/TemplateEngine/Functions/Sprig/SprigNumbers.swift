@@ -86,7 +86,7 @@ extension FunctionSets {
   private static func steps(_ call: TemplateCall, _ start: Int, _ stop: Int, _ step: Int) throws -> [Int] {
     guard stop < start ? step < 0 : step > 0 else { return [] }
     let (distance, overflow) = stop.subtractingReportingOverflow(start)
-    try call.rendering.charge(overflow ? Int.max / 2 : Int(min(distance.magnitude / step.magnitude, 1 << 62)))
+    try call.charge(elements: overflow ? Int.max / 2 : Int(min(distance.magnitude / step.magnitude, 1 << 62)))
     return Array(stride(from: start, to: stop, by: step))
   }
 }

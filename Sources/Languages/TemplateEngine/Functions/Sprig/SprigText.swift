@@ -38,7 +38,10 @@ extension FunctionSets {
       guard count >= 0 else { throw FunctionFailure("the count cannot be negative") }
       let (size, overflow) = count.multipliedReportingOverflow(by: text.count)
       try call.rendering.charge(bytes: overflow ? .max : size)
-      return .string(ByteString(bytes: Array(repeatElement(text, count: text.isEmpty ? 0 : count).joined())))
+      var repeated: [UInt8] = size == 0 ? [] : text
+      repeated.reserveCapacity(size)
+      while repeated.count < size { repeated += Array(repeated.prefix(min(size - repeated.count, text.count << 16))) }
+      return .string(ByteString(bytes: repeated))
     }
     table.add("substr", [.int, .int, .string], result: .string) { call in
       let (start, end, text) = (call.int(0), call.int(1), call.text(2))
@@ -65,15 +68,15 @@ extension FunctionSets {
     }
     table.add("quote", [], variadic: .any, result: .string) { call in
       let words = try call.arguments.filter { !$0.isNil }.map { Quoting.quoted(try call.textValue($0)).bytes }
-      return .string(ByteString(bytes: ByteText.join(words, [0x20])))
+      return .string(ByteString(bytes: try call.join(words, [0x20])))
     }
     table.add("squote", [], variadic: .any, result: .string) { call in
       let words = try call.arguments.filter { !$0.isNil }.map { [0x27] + (try call.printed($0)) + [0x27] }
-      return .string(ByteString(bytes: ByteText.join(words, [0x20])))
+      return .string(ByteString(bytes: try call.join(words, [0x20])))
     }
     table.add("cat", [], variadic: .any, result: .string) { call in
       let words = try call.arguments.filter { !$0.isNil }.map { try call.printed($0) }
-      return .string(ByteString(bytes: ByteText.join(words, [0x20])))
+      return .string(ByteString(bytes: try call.join(words, [0x20])))
     }
     for (name, start): (ByteString, [UInt8]) in [("indent", []), ("nindent", [0x0A])] {
       table.add(name, [.int, .string], result: .string) { call in
@@ -93,16 +96,16 @@ extension FunctionSets {
       return .string(ByteString(bytes: try wrapped(call, call.text(2), call.int(0), separator, breakingWords: true)))
     }
     table.add("split", [.string, .string], result: .map(.string)) { call in
-      numbered(ByteText.split(call.text(1), by: call.text(0)))
+      numbered(try call.split(call.text(1), by: call.text(0)))
     }
     table.add("splitn", [.string, .int, .string], result: .map(.string)) { call in
-      numbered(ByteText.split(call.text(2), by: call.text(0), limit: call.int(1)))
+      numbered(try call.split(call.text(2), by: call.text(0), limit: call.int(1)))
     }
     table.add("splitList", [.string, .string], result: .list(.string)) { call in
-      .strings(ByteText.split(call.text(1), by: call.text(0)).map { ByteString(bytes: $0) })
+      .strings(try call.split(call.text(1), by: call.text(0)).map { ByteString(bytes: $0) })
     }
     table.add("join", [.string, .any], result: .string) { call in
-      .string(ByteString(bytes: ByteText.join(try strings(call.value(1), call), call.text(0))))
+      .string(ByteString(bytes: try call.join(try strings(call.value(1), call), call.text(0))))
     }
     table.add("toString", [.any], result: .string) { .string(ByteString(bytes: try $0.textValue($0.value(0)))) }
     table.add("toStrings", [.any], result: .list(.string)) { call in
