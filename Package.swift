@@ -252,8 +252,8 @@ let modules: [Target] = [
   module(
     "Interface/CommandLine",
     [
-      "Async", "CCommit", "Codec", "ConsulAPI", "HCL", "HCLSchema", "HTTP", "Images", "Jobspec", "Linux", "Model",
-      "Net", "Server", "TLS", "TemplateEngine", "VaultAPI",
+      "Async", "CCommit", "Codec", "ConsulAPI", "HCL", "HCLSchema", "HTTP", "Images", "Jobspec", "Linux", "Log",
+      "Model", "Net", "Server", "TLS", "TemplateEngine", "VaultAPI",
     ]),
 
   module("CNIPlugins", ["Codec", "Linux", "Net", "Netlink"], path: "cni-plugins/Plugins"),

@@ -24,8 +24,8 @@ public struct LogLine: Sendable {
     self.milliseconds = milliseconds
     self.level = level
     self.module = module
-    self.message = message
-    self.fields = fields
+    self.message = URLCredentials.redacted(in: message)
+    self.fields = fields.map { ($0.key, URLCredentials.redacted(in: $0.value)) }
   }
 
   /// `2026-01-31T09:05:00.007Z [INFO]  client: message: key=value other="two words"`, without a newline.

@@ -1,5 +1,6 @@
 internal import Codec
 public import HTTP
+internal import Log
 internal import Login
 internal import Server
 internal import Transport
@@ -15,7 +16,7 @@ public struct APIError: Error, Sendable, CustomStringConvertible {
   /// An error with any status.
   public init(_ status: HTTPStatus, _ message: String) {
     self.status = status
-    self.message = message
+    self.message = URLCredentials.redacted(in: message)
   }
 
   /// The request makes no sense as it is.

@@ -3,6 +3,7 @@ internal import Client
 internal import Codec
 internal import Glibc
 internal import Linux
+internal import Log
 internal import Model
 
 /// What `agent/host` tells of the host that an agent runs on, for whoever looks for the cause of a problem.
@@ -62,13 +63,23 @@ enum HostReport {
 
   private static func trimmed(_ text: String) -> String { text.hasSuffix("\n") ? String(text.dropLast()) : text }
 
-  /// The variables of this process; values of those whose name suggests a secret are left out.
-  private static func environment(_ text: String) -> JSONObject {
+  /// The variables of this process, without what looks like a secret by its name, and without credentials in addresses.
+  static func environment(_ text: String) -> JSONObject {
+    func suggestsSecret(_ name: some StringProtocol) -> Bool {
+      ["TOKEN", "SECRET", "PASS", "KEY", "AUTH", "LICENSE", "CREDENTIAL"].contains { name.uppercased().contains($0) }
+    }
     var variables = JSONObject()
     for entry in text.split(separator: "\0") {
       guard let (name, value) = entry.cut(atFirst: "=") else { continue }
-      let isSecret = ["TOKEN", "SECRET", "PASS", "KEY", "AUTH", "LICENSE"].contains { name.uppercased().contains($0) }
-      variables[name] = .string(isSecret ? "<redacted>" : value)
+      // A value may hold options of its own: `-Dhttp.proxyPassword=…`.
+      let isSecret: Bool = suggestsSecret(name) || value.lastIndex(of: "=").map { suggestsSecret(value[..<$0]) } == true
+      var shown: String = isSecret ? "<redacted>" : URLCredentials.redacted(in: value)
+      // A proxy may be written without a scheme, and its password with any character.
+      if name.uppercased().hasSuffix("PROXY"), let end = shown.utf8.lastIndex(of: UInt8(ascii: "@")) {
+        let start: String.Index = shown[..<end].firstRange(of: "://")?.upperBound ?? shown.startIndex
+        shown.replaceSubrange(start..<end, with: "<redacted>")
+      }
+      variables[name] = .string(shown)
     }
     return variables
   }

@@ -3,6 +3,7 @@ internal import Autoscaling
 internal import CCommit
 internal import Cloud
 internal import Codec
+internal import Log
 internal import Membership
 internal import Model
 internal import Server
@@ -49,7 +50,12 @@ struct Information: AgentInformation {
     value["DevMode"] = .bool(settings.isDevelopment)
     value["Files"] = .array(settings.files.map { .string($0) })
     for (key, member) in Self.notActedOn.members { value[key] = Self.filled(value[key] ?? .null, from: member) }
-    return .object(value)
+    // Only a plugin knows what its options mean.
+    value["Plugins"] = value["Plugins"]?.mappingStrings { key, text in
+      let isSecret: Bool = ["password", "secret", "token", "credential"].contains { key.lowercased().contains($0) }
+      return isSecret && !text.isEmpty ? "<redacted>" : text
+    }
+    return JSONValue.object(value).mappingStrings { URLCredentials.redacted(in: $1) }
   }
 
   /// Where `value` says nothing, what `defaults` say.

@@ -164,11 +164,11 @@ struct Tool: Sendable {
       output.printError("\(error)\nFor usage, run: \(name) -help")
       return command.failureStatus
     } catch let failure as CommandFailure {
-      output.printError(failure.description)
+      output.printError("\(failure)")
       return failure.status ?? command.failureStatus
     } catch let error as JobspecError {
       // The renderer ends every error with a newline.
-      output.write(error.rendered, to: STDERR_FILENO)
+      output.write(Printed(lines: error.rendered).text, to: STDERR_FILENO)
       return command.failureStatus
     } catch let error as CodecError {
       output.printError(

@@ -1,19 +1,21 @@
 internal import Drivers
 internal import Hooks
 package import Lifecycle
+internal import Log
 internal import Model
 
 extension AllocationRunner {
-  /// A text without the values of a task's `secret` blocks, which errors quote. Values shorter than four bytes are left,
-  /// because any text may contain them.
+  /// A text without the values of a task's `secret` blocks and the credentials of URLs, which errors quote. Values shorter
+  /// than four bytes are left, because any text may contain them.
   package func redacted(_ text: String, of name: String) -> String {
-    results(of: name).secretValues.values.filter { $0.utf8.count >= 4 }.sorted { $0.utf8.count > $1.utf8.count }
-      .reduce(text) { $0.replacing($1, with: "[redacted]") }
+    URLCredentials.redacted(
+      in: results(of: name).secretValues.values.filter { $0.utf8.count >= 4 }.sorted { $0.utf8.count > $1.utf8.count }
+        .reduce(text) { $0.replacing($1, with: "[redacted]") })
   }
 
   /// The same for all that an input would put into an event.
   package func redacted(_ input: AllocationMachine.Input) -> AllocationMachine.Input {
-    guard case .task(let name, let input) = input, task(name)?.secrets.isEmpty == false else { return input }
+    guard case .task(let name, let input) = input else { return input }
     func cleaned(_ event: TaskEvent) -> TaskEvent {
       var event = event
       event.displayMessage = redacted(event.displayMessage, of: name)

@@ -115,7 +115,7 @@ struct Invocation: Sendable {
       return true
     }
     if has("json") {
-      terminal.print(JSON.text(try value(), pretty: true))
+      terminal.print(Printed(lines: JSON.text(try value(), pretty: true)))
       return true
     }
     return false
@@ -128,9 +128,10 @@ struct CommandFailure: Error, CustomStringConvertible {
   /// Nil for the command's own status for failures.
   var status: Int32?
 
-  init(_ description: String, status: Int32? = nil) {
-    self.description = description
-    self.status = status
+  init(_ text: Printed, status: Int32? = nil) { (description, self.status) = (text.text, status) }
+
+  @_disfavoredOverload init(_ message: String, status: Int32? = nil) {
+    self.init(Printed(message: message), status: status)
   }
 
   /// Runs `body`, and puts `context` before what it throws.

@@ -16,7 +16,7 @@ extension Invocation {
   }
 
   /// The table of a multiregion rollout's deployments, after an empty line; empty for any other deployment.
-  func rolloutTable(_ deployment: Deployment) -> String {
+  func rolloutTable(_ deployment: Deployment) -> Printed {
     let path: String = "/v1/job/\(deployment.jobID.pathEncoded)"
     guard let rollout = deployment.rolloutID,
       let history: JobVersionsResponse = try? client.get(path + "/versions", namespace: deployment.namespace),

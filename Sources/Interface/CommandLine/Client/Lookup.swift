@@ -72,7 +72,7 @@ extension APIClient {
     guard let first = ids.first else { throw CommandFailure("No \(kind)(s) with prefix or id \"\(prefix)\" found") }
     if ids.count == 1 { return first }
     if let exact = ids.first(where: { $0.description == prefix.lowercased() }) { return exact }
-    let list = ids.prefix(20).map { "  \($0)  \(describe($0))" }.joined(separator: "\n")
+    let list = Printed(list: ids.prefix(20).map { "  \($0)  \(describe($0))" })
     throw CommandFailure("Prefix matched multiple \(kind)s:\n\(list)")
   }
 

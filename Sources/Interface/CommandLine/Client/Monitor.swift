@@ -63,7 +63,7 @@ struct Monitor {
   func deployment(_ id: Identifier, pause: Nanoseconds = .zero) throws -> Int32 {
     say("Monitoring deployment \"\(invocation.shown(id))\"")
     var index: UInt64 = 0
-    var shown = ""
+    var shown: Printed = ""
     var waiting: String = ""
     var messages = DriverMessages()
     while true {
@@ -74,7 +74,7 @@ struct Monitor {
       let table = deployedTable(deployment)
       if table != shown {
         line("")
-        for row in table.split(separator: "\n", omittingEmptySubsequences: false) { line(String(row)) }
+        for row in table.lines { line(row.text) }
         shown = table
       }
       let waitsForRegions: Bool =
@@ -124,7 +124,7 @@ struct Monitor {
     deployment.taskGroups.values.contains { $0.desiredCanaries > 0 && !$0.promoted }
   }
 
-  func say(_ text: String) { invocation.terminal.print(invocation.terminal.bold("==> ") + text) }
+  func say(_ text: String) { invocation.terminal.print(invocation.terminal.bold("==> ") + Printed(text)) }
   func line(_ text: String) { invocation.terminal.print(text.isEmpty ? "" : "    " + text) }
 
   /// What was printed already.
@@ -199,7 +199,7 @@ func placementFailureLines(_ metric: AllocMetric) -> [String] {
 }
 
 /// The groups of a deployment and how far they are.
-func deployedTable(_ deployment: Deployment) -> String {
+func deployedTable(_ deployment: Deployment) -> Printed {
   let groups = deployment.taskGroups.sorted { $0.key < $1.key }
   let canaries = groups.contains { $0.value.desiredCanaries > 0 }
   var header = ["Task Group"]

@@ -65,7 +65,7 @@ struct VariableOutput {
   }
 
   /// Prints JSON.
-  func print(_ value: JSONValue) { terminal.print(JSON.text(value, pretty: true)) }
+  func print(_ value: JSONValue) { terminal.print(Printed(lines: JSON.text(value, pretty: true))) }
 
   /// Prints a variable, which came as `bytes`.
   func print(_ variable: Variable, _ bytes: [UInt8]) throws {
@@ -77,7 +77,7 @@ struct VariableOutput {
     }
   }
 
-  private static func table(_ variable: Variable) -> String {
+  private static func table(_ variable: Variable) -> Printed {
     var head = [
       (key: "Namespace", value: variable.namespace), ("Path", variable.path),
       ("Create Time", TimeText.absolute(nanoseconds: variable.createTime)),

@@ -1,4 +1,5 @@
 import Glibc
+import Log
 
 /// Where a command writes and whether colour may be used there.
 struct Terminal: Sendable {
@@ -27,19 +28,19 @@ struct Terminal: Sendable {
     }
   }
 
-  func bold(_ text: String) -> String { wrapped(text, "1") }
-  func green(_ text: String) -> String { wrapped(text, "32") }
-  func yellow(_ text: String) -> String { wrapped(text, "33") }
-  func red(_ text: String) -> String { wrapped(text, "31") }
-  func cyan(_ text: String) -> String { wrapped(text, "36") }
+  func bold(_ text: Printed) -> Printed { wrapped(text, "1") }
+  func green(_ text: Printed) -> Printed { wrapped(text, "32") }
+  func yellow(_ text: Printed) -> Printed { wrapped(text, "33") }
+  func red(_ text: Printed) -> Printed { wrapped(text, "31") }
+  func cyan(_ text: Printed) -> Printed { wrapped(text, "36") }
 
-  private func wrapped(_ text: String, _ code: String) -> String { colour ? "\u{1b}[\(code)m\(text)\u{1b}[0m" : text }
+  private func wrapped(_ text: Printed, _ code: String) -> Printed { colour ? "\u{1b}[\(code)m\(text)\u{1b}[0m" : text }
 
-  /// Writes `text` and a newline to standard output, control characters escaped.
-  func print(_ text: String = "") { write(escaped(text) + "\n", to: STDOUT_FILENO) }
+  /// Writes `text` and a newline to standard output.
+  func print(_ text: Printed = "") { write(text.text + "\n", to: STDOUT_FILENO) }
 
-  /// The text with control characters escaped, for output that does not go through `print`.
-  func escaped(_ text: String) -> String { ControlCharacters.escaped(text, keepsColours: colour) }
+  /// Writes one line, whatever `line` holds.
+  @_disfavoredOverload func print(_ line: String) { print(Printed(line)) }
 
   /// Writes bytes to standard output as they are.
   func write(_ text: String, to descriptor: Int32 = STDOUT_FILENO) {
@@ -53,7 +54,9 @@ struct Terminal: Sendable {
   }
 
   /// Writes `text` and a newline to standard error, in red on a terminal.
-  func printError(_ text: String) { write(red(escaped(text)) + "\n", to: STDERR_FILENO) }
+  func printError(_ text: Printed) { write(URLCredentials.redacted(in: red(text).text) + "\n", to: STDERR_FILENO) }
+
+  @_disfavoredOverload func printError(_ message: String) { printError(Printed(message: message)) }
 }
 
 @Sendable private func writeAll(_ bytes: UnsafeRawBufferPointer, to descriptor: Int32) {

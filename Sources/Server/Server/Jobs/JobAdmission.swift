@@ -31,7 +31,7 @@ public final class JobAdmission: Subsystem {
     } catch {
       response.validationErrors = [error.message]
     }
-    response.error = response.validationErrors.joined(separator: "\n")
+    response.error = response.validationErrors.oneEachLine
     return response
   }
 
@@ -111,7 +111,7 @@ public final class JobAdmission: Subsystem {
     let (job, errors) = try examined(given, namespace: namespace)
     guard errors.isEmpty else {
       throw ServerError(
-        .invalid, "\(errors.count) error(s) in the job:\n" + errors.map { "* \($0)" }.joined(separator: "\n"))
+        .invalid, "\(errors.count) error(s) in the job:\n" + errors.map { "* \($0)" }.oneEachLine)
     }
     return (job, warnings(about: job))
   }
@@ -140,7 +140,7 @@ public final class JobAdmission: Subsystem {
   private func warnings(about job: Job) -> String {
     (job.warnings().map(\.description) + ConstraintCheck.warnings(about: job) + oversubscriptionWarnings(job)
       + disconnectWarnings(job) + catalogWarnings(job) + meshWarnings(job) + (autoscaler?.warnings(about: job) ?? []))
-      .joined(separator: "\n")
+      .oneEachLine
   }
 
   /// Names groups that a short network outage would stop for good.
@@ -274,5 +274,13 @@ private func keep(_ request: JobRegisterRequest, from current: Job, in job: inou
         job.taskGroups[place].tasks[task].resources = resources
       }
     }
+  }
+}
+
+extension [String] {
+  /// The sentences below one another. A line feed in a name that one of them quotes is written as `\n`.
+  fileprivate var oneEachLine: String {
+    map { String(decoding: [UInt8]($0.utf8).replacing([0x0A], with: "\\n".utf8), as: UTF8.self) }.joined(
+      separator: "\n")
   }
 }

@@ -39,7 +39,7 @@ import Testing
     // A task names its files as it likes, and the terminal is told nothing by them.
     #expect(
       Table.columns(["Name"], [["a\u{1b}]0;title\u{7}\n\u{1b}[2Jb\u{9b}c"], ["\u{1b}[31mred\u{1b}[0m"]])
-        == "Name\na\\x1b]0;title\\x07\\n\\x1b[2Jb\\x9bc\n\u{1b}[31mred\u{1b}[0m")
+        == "Name\na\\x1b]0;title\\x07\\n\\x1b[2Jb\\x9bc\n\\x1b[31mred\\x1b[0m")
     #expect(Table.columns(["Name"], [["a\u{202e}txt.sh"]]) == "Name\na\\u202etxt.sh")
   }
 

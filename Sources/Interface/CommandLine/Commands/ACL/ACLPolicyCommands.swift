@@ -58,7 +58,7 @@ let aclPolicyInfo = Command(
     terminal.print(
       Table.keyValues([("Namespace", job.namespace), ("JobID", job.jobID), ("Group", job.group), ("Task", job.task)]))
   }
-  terminal.print("\n" + terminal.bold("Rules") + "\n\n" + policy.rules)
+  terminal.print("\n" + terminal.bold("Rules") + "\n\n" + Printed(lines: policy.rules))
   return 0
 }
 

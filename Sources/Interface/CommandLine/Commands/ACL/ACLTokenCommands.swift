@@ -97,7 +97,7 @@ let aclTokenList = Command(path: ["acl", "token", "list"], summary: "List tokens
 }
 
 /// A token as commands print it, with its secret.
-func tokenText(_ token: ACLToken) -> String {
+func tokenText(_ token: ACLToken) -> Printed {
   func time(_ time: Timestamp) -> String {
     String(time.description.dropLast().map { $0 == "T" ? " " : $0 }) + " +0000 UTC"
   }
@@ -109,7 +109,7 @@ func tokenText(_ token: ACLToken) -> String {
     ("Modify Index", "\(token.modifyIndex)"),
   ]
   if token.isManagement { return Table.keyValues(pairs + [("Policies", "n/a"), ("Roles", "n/a")]) }
-  let roles: String =
+  let roles: Printed =
     token.roles.isEmpty ? "<none>" : Table.columns(["ID", "Name"], token.roles.map { ["\($0.id)", $0.name] })
   return Table.keyValues(pairs + [("Policies", "[\(token.policies.joined(separator: " "))]")]) + "\n\nRoles\n" + roles
 }

@@ -441,7 +441,7 @@ let allocFS = Command(
   return 0
 }
 
-private func fileTable(_ files: [AllocFileInfo], _ invocation: Invocation) -> String {
+private func fileTable(_ files: [AllocFileInfo], _ invocation: Invocation) -> Printed {
   let rows = files.map { file in
     [
       file.fileMode, "\(file.size)",

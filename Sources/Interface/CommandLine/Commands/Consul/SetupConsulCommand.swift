@@ -41,7 +41,7 @@ private let setupConsul = Command(
     throw CommandFailure("nothing was changed: answer yes, or pass -y")
   }
   try waiting { () async throws(ConsulError) in destroys ? try await setup.destroy() : try await setup.create() }
-  if !destroys { invocation.terminal.print(setup.instructions) }
+  if !destroys { invocation.terminal.print(Printed(lines: setup.instructions)) }
   return 0
 }
 

@@ -2,7 +2,7 @@ internal import Codec
 internal import Model
 
 /// The table of deployments that `deployment list` and `job deployments` show.
-func deploymentTable(_ deployments: [Deployment], _ invocation: Invocation) -> String {
+func deploymentTable(_ deployments: [Deployment], _ invocation: Invocation) -> Printed {
   let rows = deployments.map { deployment in
     [
       invocation.shown(deployment.id), deployment.jobID, "\(deployment.jobVersion)", deployment.status.rawValue,

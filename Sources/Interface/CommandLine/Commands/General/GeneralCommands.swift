@@ -36,7 +36,7 @@ let status = Command(
   guard let only = found.first else { throw CommandFailure("No matches found for id \"\(prefix)\"") }
   guard found.count == 1 else {
     let rows = found.map { "\($0.0): \((matches[$0.0] ?? []).prefix(5).joined(separator: ", "))" }
-    throw CommandFailure("\"\(prefix)\" matches more than one thing:\n" + rows.joined(separator: "\n"))
+    throw CommandFailure("\"\(prefix)\" matches more than one thing:\n" + Printed(list: rows))
   }
   return try only.1.run(invocation.selecting(only.1))
 }

@@ -67,7 +67,7 @@ private let imagePrune: Command = Command(
 private func shortID(_ image: ImageSummary) -> String { ContentDigest(parsing: image.id)?.short ?? image.id }
 
 /// A row for each name of each image.
-private func table(of images: [ImageSummary], isVerbose: Bool) -> String {
+private func table(of images: [ImageSummary], isVerbose: Bool) -> Printed {
   let rows = images.flatMap { image in
     (image.names.isEmpty ? ["<none>"] : image.names).map { name in
       [

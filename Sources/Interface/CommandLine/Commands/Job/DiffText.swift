@@ -5,8 +5,8 @@ struct DiffText {
   let terminal: Terminal
   let verbose: Bool
 
-  func text(for diff: JobDiff, annotations: PlanAnnotations?) -> String {
-    var lines = ["\(mark(diff.type))Job: \"\(diff.id)\""]
+  func text(for diff: JobDiff, annotations: PlanAnnotations?) -> Printed {
+    var lines: [Printed] = ["\(mark(diff.type))Job: \"\(diff.id)\""]
     if diff.type == .edited || verbose {
       lines += fieldLines(diff.fields, indent: 0) + objectLines(diff.objects, indent: 0)
     }
@@ -14,10 +14,10 @@ struct DiffText {
     return lines.joined(separator: "\n") + "\n"
   }
 
-  private func groupLines(_ group: TaskGroupDiff, _ updates: DesiredUpdates?) -> [String] {
-    var notes: [String] = []
+  private func groupLines(_ group: TaskGroupDiff, _ updates: DesiredUpdates?) -> [Printed] {
+    var notes: [Printed] = []
     if let updates {
-      let parts: [(UInt64, String, (String) -> String)] = [
+      let parts: [(UInt64, String, (Printed) -> Printed)] = [
         (updates.canary, "canary", terminal.green), (updates.place, "create", terminal.green),
         (updates.destructiveUpdate, "create/destroy update", terminal.yellow),
         (updates.inPlaceUpdate, "in-place update", terminal.cyan),
@@ -29,8 +29,8 @@ struct DiffText {
     } else {
       notes = group.updates.sorted { $0.key < $1.key }.map { "\($0.value) \($0.key)" }
     }
-    let suffix = notes.isEmpty ? "" : " (\(notes.joined(separator: ", ")))"
-    var lines = ["\(mark(group.type))Task Group: \"\(group.name)\"\(suffix)"]
+    let suffix: Printed = notes.isEmpty ? "" : " (\(notes.joined(separator: ", ")))"
+    var lines: [Printed] = ["\(mark(group.type))Task Group: \"\(group.name)\"\(suffix)"]
     if group.type == .edited || verbose {
       lines += fieldLines(group.fields, indent: 2) + objectLines(group.objects, indent: 2)
     }
@@ -44,7 +44,7 @@ struct DiffText {
     return lines
   }
 
-  private func fieldLines(_ fields: [FieldDiff], indent: Int) -> [String] {
+  private func fieldLines(_ fields: [FieldDiff], indent: Int) -> [Printed] {
     let shown = fields.filter { $0.type != .none || verbose }
     let width = shown.map(\.name.count).max() ?? 0
     return shown.map { field in
@@ -57,12 +57,12 @@ struct DiffText {
         case .none: "\"\(field.new)\""
         }
       let notes = field.annotations.isEmpty ? "" : " (\(field.annotations.joined(separator: ", ")))"
-      return String(repeating: " ", count: indent) + mark(field.type) + "\(name) \(value)\(notes)"
+      return "\(String(repeating: " ", count: indent))\(mark(field.type))\(name) \(value)\(notes)"
     }
   }
 
-  private func objectLines(_ objects: [ObjectDiff], indent: Int) -> [String] {
-    objects.filter { $0.type != .none || verbose }.flatMap { object -> [String] in
+  private func objectLines(_ objects: [ObjectDiff], indent: Int) -> [Printed] {
+    objects.filter { $0.type != .none || verbose }.flatMap { object -> [Printed] in
       let space = String(repeating: " ", count: indent)
       return ["\(space)\(mark(object.type))\(object.name) {"]
         + fieldLines(object.fields, indent: indent + 2) + objectLines(object.objects, indent: indent + 2)
@@ -70,7 +70,7 @@ struct DiffText {
     }
   }
 
-  private func mark(_ type: DiffType) -> String {
+  private func mark(_ type: DiffType) -> Printed {
     switch type {
     case .added: terminal.green("+") + " "
     case .deleted: terminal.red("-") + " "

@@ -80,7 +80,7 @@ private struct RestartRun {
     (self.invocation, self.wait, self.tasks) = (invocation, wait, tasks)
   }
 
-  private func stamped(_ text: String) -> String {
+  private func stamped(_ text: String) -> Printed {
     "\(TimeText.absolute(nanoseconds: invocation.clock())): \(text)"
   }
   private func heading(_ text: String) {
@@ -127,7 +127,7 @@ private struct RestartRun {
     if case .ask = wait {
       if invocation.has("yes") { return true }
       invocation.terminal.write(
-        invocation.terminal.bold("==> ") + stamped("Proceed with next batch? [Y/n/<duration>] "))
+        (invocation.terminal.bold("==> ") + stamped("Proceed with next batch? [Y/n/<duration>] ")).text)
       let answer = (readLine() ?? "n").lowercased()
       if answer.isEmpty || ["y", "yes"].contains(answer) { return true }
       guard let pause = Nanoseconds(parsing: answer), pause >= .zero else { return false }

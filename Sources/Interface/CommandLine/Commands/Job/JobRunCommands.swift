@@ -40,7 +40,7 @@ let jobRun = Command(
   let (document, submission) = try readJobDocument(path, invocation)
   if invocation.has("output") {
     let wrapped: JSONValue = ["Job": try document.json()]
-    invocation.terminal.print(JSON.text(wrapped, pretty: true))
+    invocation.terminal.print(Printed(lines: JSON.text(wrapped, pretty: true)))
     return 0
   }
   return try register(document.job, submission, invocation.inRegion(of: document.job))
@@ -59,7 +59,7 @@ private func register(_ job: Job, _ submission: JobSubmission, _ invocation: Inv
   }
   let response: JobRegisterResponse = try invocation.client.put("/v1/jobs", body: request, namespace: job.namespace)
   if !response.warnings.isEmpty {
-    invocation.terminal.print(invocation.terminal.yellow("Job Warnings:\n\(response.warnings)\n"))
+    invocation.terminal.print(invocation.terminal.yellow("Job Warnings:\n\(Printed(message: response.warnings))\n"))
   }
   let page = WebPage.job(job.id, namespace: job.namespace ?? invocation.settings.namespace ?? "default")
   page.printHint(invocation)
@@ -162,7 +162,9 @@ private func printPlan(of job: Job, _ invocation: Invocation) throws -> JobPlanR
       Table.columns(
         ["Alloc ID", "Job ID", "Task Group"], preempted.map { [$0.id.short, $0.jobID, $0.taskGroup] }))
   }
-  if !response.warnings.isEmpty { terminal.print("\n" + terminal.yellow("Job Warnings:\n\(response.warnings)")) }
+  if !response.warnings.isEmpty {
+    terminal.print("\n" + terminal.yellow("Job Warnings:\n\(Printed(message: response.warnings))"))
+  }
   return response
 }
 
@@ -182,10 +184,12 @@ let jobValidate = Command(
   let response = try validated(request, invocation.inRegion(of: job))
   if !response.error.isEmpty || !response.validationErrors.isEmpty {
     let errors = response.validationErrors.isEmpty ? [response.error] : response.validationErrors
-    terminal.printError("Job validation errors:\n" + errors.map { "  * \($0)" }.joined(separator: "\n"))
+    terminal.printError("Job validation errors:\n" + Printed(list: errors.map { "  * \($0)" }))
     return 1
   }
-  if !response.warnings.isEmpty { terminal.print(terminal.yellow("Job Warnings:\n\(response.warnings)\n")) }
+  if !response.warnings.isEmpty {
+    terminal.print(terminal.yellow("Job Warnings:\n\(Printed(message: response.warnings))\n"))
+  }
   terminal.print(terminal.green("Job validation successful"))
   return 0
 }
@@ -200,7 +204,7 @@ private func validated(_ request: JobValidateRequest, _ invocation: Invocation) 
     job.canonicalize()
     var response = JobValidateResponse()
     response.validationErrors = job.validate().map(\.description)
-    response.warnings = job.warnings().map(\.description).joined(separator: "\n")
+    response.warnings = Printed(list: job.warnings().map(\.description)).text
     return response
   }
 }
@@ -235,7 +239,7 @@ let jobInspect = Command(
     invocation.terminal.write(try renderTemplate(template, over: job))
   } else {
     let wrapped: JSONValue = ["Job": job]
-    invocation.terminal.print(JSON.text(wrapped, pretty: true))
+    invocation.terminal.print(Printed(lines: JSON.text(wrapped, pretty: true)))
   }
   return 0
 }
@@ -251,7 +255,7 @@ private func printSource(_ identity: (id: String, namespace: String), _ invocati
     for (name, value) in submission.variableFlags.sorted(by: { $0.key < $1.key }) {
       terminal.print("# -var \(name)=\(value)")
     }
-    if !submission.variables.isEmpty { terminal.print(submission.variables) }
+    if !submission.variables.isEmpty { terminal.print(Printed(lines: submission.variables)) }
   }
   terminal.write(submission.source.hasSuffix("\n") ? submission.source : submission.source + "\n")
   return 0
@@ -366,6 +370,6 @@ let jobEval = Command(
 
 /// Asks on the terminal; anything but "y" or "yes" is a no.
 func confirm(_ question: String, _ terminal: Terminal) -> Bool {
-  terminal.write(terminal.escaped(question))
+  terminal.write(Printed(message: question).text)
   return ["y", "yes"].contains((readLine() ?? "").lowercased())
 }

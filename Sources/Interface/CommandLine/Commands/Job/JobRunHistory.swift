@@ -53,11 +53,12 @@ private func printDetails(of run: TaskRun, _ invocation: Invocation) {
   terminal.print(
     "\n"
       + terminal.bold(
-        "Task \"\(run.task)\" of \(invocation.shown(run.allocationID)) on \(run.nodeName), attempt \(run.attempt): "
-          + run.outcome))
+        "Task \"\(run.task)\" of \(invocation.shown(run.allocationID)) on \(run.nodeName), attempt \(run.attempt): \(run.outcome)"
+      ))
   if !run.message.isEmpty { terminal.print(run.message) }
   for (name, log) in [("stdout", run.stdout), ("stderr", run.stderr)] where !log.bytes.isEmpty {
     let lines = log.bytes.last == UInt8(ascii: "\n") ? log.bytes.dropLast() : log.bytes[...]
-    terminal.print(terminal.bold("--- end of \(name) ---") + "\n" + String(decoding: lines, as: UTF8.self))
+    terminal.print(
+      terminal.bold("--- end of \(name) ---") + "\n" + Printed(lines: String(decoding: lines, as: UTF8.self)))
   }
 }

@@ -43,7 +43,7 @@ private func statusDocument(_ id: String, _ namespace: String?, _ invocation: In
 }
 
 /// The table of jobs that `job status` and `node pool jobs` show.
-func jobTable(_ jobs: [JobListStub], showsNamespace: Bool) -> String {
+func jobTable(_ jobs: [JobListStub], showsNamespace: Bool) -> Printed {
   var header = ["ID"]
   if showsNamespace { header.append("Namespace") }
   header += ["Type", "Priority", "Status", "Submit Date"]
@@ -113,7 +113,7 @@ private func printChildren(of job: Job, _ invocation: Invocation) throws -> Int3
     "/v1/jobs", ["prefix": job.id + "/"], namespace: job.namespace)
   let children = all.filter { $0.parentID == job.id }.sorted { $0.createIndex > $1.createIndex }
   let title = job.isParameterized ? "Dispatched Jobs" : "Previously Launched Jobs"
-  invocation.terminal.print("\n" + invocation.terminal.bold(title))
+  invocation.terminal.print("\n" + invocation.terminal.bold(Printed(title)))
   invocation.terminal.print(
     children.isEmpty
       ? (job.isParameterized
@@ -209,7 +209,7 @@ private func printDeployment(_ deployment: Deployment, _ invocation: Invocation)
 }
 
 /// The table of allocations that `job status`, `node status` and others show, newest first.
-func allocationTable(_ allocations: [AllocationListStub], _ invocation: Invocation) -> String {
+func allocationTable(_ allocations: [AllocationListStub], _ invocation: Invocation) -> Printed {
   let now = invocation.clock()
   let verbose = invocation.has("verbose")
   let sorted = allocations.sorted { $0.createIndex == $1.createIndex ? $0.id < $1.id : $0.createIndex > $1.createIndex }

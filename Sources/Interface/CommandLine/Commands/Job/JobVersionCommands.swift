@@ -91,7 +91,7 @@ let jobHistory = Command(
     return 0
   }
   let showsDiff = invocation.has("p") || query.count > 1
-  var blocks: [String] = []
+  var blocks: [Printed] = []
   for (place, job) in response.versions.enumerated() where only == nil || job.version == only {
     var pairs = [
       (key: "Version", value: "\(job.version ?? 0)"), ("Stable", "\(job.stable ?? false)"),
@@ -109,7 +109,9 @@ let jobHistory = Command(
           for: response.diffs[place], annotations: nil)
     }
     if invocation.has("full") {
-      text += "\nJob         =\n" + JSON.text(try JSON.decode(JSONValue.self, from: JSON.encode(job)), pretty: true)
+      text +=
+        "\nJob         =\n"
+        + Printed(lines: JSON.text(try JSON.decode(JSONValue.self, from: JSON.encode(job)), pretty: true))
     }
     blocks.append(text)
   }

@@ -13,8 +13,8 @@ let jobWhy = Command(
   if response.groups.isEmpty { terminal.print("All groups of job \"\(response.jobID)\" are placed") }
   for group in response.groups {
     terminal.print(
-      terminal.bold("Task Group \"\(group.name)\"") + ": \(group.placed) of \(group.desired) placed, "
-        + counted(group.nodes, "node"))
+      terminal.bold("Task Group \"\(group.name)\"")
+        + ": \(group.placed) of \(group.desired) placed, \(counted(group.nodes, "node"))")
     for text in relaxationLines(group, invocation) { terminal.print("  " + text) }
   }
   for text in response.waiting { terminal.print("* " + text) }

@@ -31,8 +31,8 @@ struct TaskLog: Sendable {
   init(_ name: Name, tail: Int?, _ invocation: Invocation) {
     (self.name, self.tail, self.invocation) = (name, tail, invocation)
     let terminal: Terminal = invocation.terminal
-    let label: String = terminal.escaped("[\(invocation.shown(name.allocation)) \(name.task)]")
-    prefix = invocation.has("no-prefix") ? [] : Array((terminal.cyan(label) + " ").utf8)
+    let label: Printed = "[\(invocation.shown(name.allocation)) \(name.task)]"
+    prefix = invocation.has("no-prefix") ? [] : Array((terminal.cyan(label) + " ").text.utf8)
   }
 
   /// Prints what is new; with `follow`, until the task has ended.

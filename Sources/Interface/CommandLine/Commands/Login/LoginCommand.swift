@@ -77,7 +77,7 @@ private func logInByBrowser(_ method: String, _ client: APIClient, _ invocation:
   return try callback.wait(forState: state) {
     // On standard error, so that -json and -t print the token alone.
     invocation.terminal.write(
-      invocation.terminal.escaped("Complete the login in your browser:\n\n  \(url)\n") + "\n", to: STDERR_FILENO)
+      "Complete the login in your browser:\n\n  \(Printed(url).text)\n\n", to: STDERR_FILENO)
     if !invocation.has("no-browser") { openBrowser(url, environment: invocation.environment) }
   } complete: { redirect in
     if let error = redirect["error"] {

@@ -55,7 +55,7 @@ let migrate = Command(
   ) { result in if !invocation.has("json") { invocation.terminal.print(result.text) } }
   try migration.copy(inventory)
   invocation.terminal.print(
-    invocation.has("json") ? JSON.text(migration.results, pretty: true) : "\n" + migration.summary)
+    Printed(lines: invocation.has("json") ? JSON.text(migration.results, pretty: true) : "\n" + migration.summary))
   return migration.results.contains(where: \.status.isProblem) ? 2 : 0
 }
 

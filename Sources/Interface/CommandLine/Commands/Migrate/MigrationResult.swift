@@ -36,11 +36,11 @@ struct MigrationResult: Record {
     v.field(6, "Notes", &notes, .emptyCollection)
   }
 
-  var text: String {
+  var text: Printed {
     let status: String = status.rawValue + String(repeating: " ", count: 15 - status.rawValue.count)
     let head: String =
       "\(status)\(kind) \(name)" + (namespace.isEmpty || namespace == "default" ? "" : " (namespace \(namespace))")
-    return ([head] + (obstacles + notes.map { "note: \($0)" }).map { "    \($0)" }).joined(separator: "\n")
+    return Printed(list: [head] + (obstacles + notes.map { "note: \($0)" }).map { "    \($0)" })
   }
 
   /// Takes a server's refusal as the obstacles.

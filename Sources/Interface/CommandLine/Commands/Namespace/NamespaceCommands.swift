@@ -28,7 +28,7 @@ let namespaceInspect = Command(
 ) { invocation in
   let bytes = try invocation.client.raw("/v1/namespace/\(try invocation.onlyArgument().pathEncoded)")
   if try invocation.printedRaw(bytes) { return 0 }
-  invocation.terminal.print(JSON.text(try JSON.decode(JSONValue.self, from: bytes), pretty: true))
+  invocation.terminal.print(Printed(lines: JSON.text(try JSON.decode(JSONValue.self, from: bytes), pretty: true)))
   return 0
 }
 

@@ -40,8 +40,8 @@ private func listNodes(_ invocation: Invocation) throws -> Int32 {
 }
 
 /// The table of nodes that `node status` and `node pool nodes` show; with -quiet their ids alone.
-func nodeTable(_ nodes: [NodeListStub], _ invocation: Invocation) throws -> String {
-  if invocation.has("quiet") { return nodes.map { invocation.shown($0.id) }.joined(separator: "\n") }
+func nodeTable(_ nodes: [NodeListStub], _ invocation: Invocation) throws -> Printed {
+  if invocation.has("quiet") { return Printed(list: nodes.map { invocation.shown($0.id) }) }
   var header = ["ID", "Node Pool", "DC", "Name", "Class"]
   if invocation.has("os") { header.append("OS") }
   if invocation.has("verbose") { header += ["Address", "Version"] }

@@ -38,8 +38,8 @@ struct NodeDetails {
     return 0
   }
 
-  private func section(_ title: String, _ text: String) {
-    terminal.print("\n" + terminal.bold(title))
+  private func section(_ title: String, _ text: Printed) {
+    terminal.print("\n" + terminal.bold(Printed(title)))
     if !text.isEmpty { terminal.print(text) }
   }
 
@@ -225,7 +225,7 @@ struct NodeDetails {
       return "\(hundredths / 100).\(hundredths % 100 < 10 ? "0" : "")\(hundredths % 100)%"
     }
     func bytes(_ value: UInt64) -> String { bytesText(Int(clamping: value)) }
-    func blocks(_ items: [[(key: String, value: String)]]) -> String {
+    func blocks(_ items: [[(key: String, value: String)]]) -> Printed {
       items.map { Table.keyValues($0) }.joined(separator: "\n\n")
     }
     if !stats.deviceStats.isEmpty {

@@ -14,7 +14,7 @@ let nodeMetaRead = Command(
   let bytes = try invocation.client.raw("/v1/client/metadata", try nodeQuery(invocation))
   guard let metadata = try invocation.decode(NodeMetadata.self, bytes) else { return 0 }
   func section(_ title: String, _ pairs: [(key: String, value: String)]) {
-    invocation.terminal.print(invocation.terminal.bold(title))
+    invocation.terminal.print(invocation.terminal.bold(Printed(title)))
     invocation.terminal.print(pairs.isEmpty ? "<none>" : Table.keyValues(pairs.sorted { $0.key < $1.key }))
   }
   section("All Meta", metadata.meta.map { ($0.key, $0.value) })

@@ -6,7 +6,7 @@ let agentInfo = Command(
 ) { invocation in
   guard let answer = try invocation.fetch(AgentSelf.self, "/v1/agent/self") else { return 0 }
   for (part, figures) in answer.stats.sorted(by: { $0.key < $1.key }) {
-    invocation.terminal.print(invocation.terminal.bold(part))
+    invocation.terminal.print(invocation.terminal.bold(Printed(part)))
     for (name, value) in figures.sorted(by: { $0.key < $1.key }) { invocation.terminal.print("  \(name) = \(value)") }
   }
   return 0

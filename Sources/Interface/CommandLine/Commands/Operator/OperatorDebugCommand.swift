@@ -1,6 +1,7 @@
 internal import Codec
 internal import Glibc
 internal import Linux
+internal import Log
 internal import Model
 internal import Synchronization
 
@@ -167,21 +168,9 @@ private struct DebugCapture {
 
   /// Configurations name what they keep secret; lists of the API hold none.
   private static func redacted(_ value: JSONValue) -> JSONValue {
-    switch value {
-    case .array(let elements): return .array(elements.map(redacted))
-    case .object(let object):
-      var result = JSONObject()
-      for (key, member) in object.members {
-        let name = key.lowercased()
-        let isSecret = ["token", "secret", "password", "encryptkey"].contains { name.contains($0) }
-        if isSecret, case .string(let text) = member, !text.isEmpty {
-          result[key] = "<redacted>"
-        } else {
-          result[key] = redacted(member)
-        }
-      }
-      return .object(result)
-    default: return value
+    value.mappingStrings { key, text in
+      let isSecret: Bool = ["token", "secret", "password", "encryptkey"].contains { key.lowercased().contains($0) }
+      return isSecret && !text.isEmpty ? "<redacted>" : URLCredentials.redacted(in: text)
     }
   }
 

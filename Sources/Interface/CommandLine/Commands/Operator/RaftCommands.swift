@@ -88,7 +88,7 @@ let operatorRaftLogs = Command(
   try offline { () throws(ServerError) in
     try LogTool.entries(ofServer: folder) { entry in
       // One at a time: the log may be larger than this machine's memory.
-      invocation.terminal.write(separator + JSON.text(entry, pretty: true))
+      invocation.terminal.write(Printed(lines: separator + JSON.text(entry, pretty: true)).text)
       separator = ",\n"
     }
   }
@@ -109,7 +109,7 @@ let operatorRaftState = Command(
   let folder = try invocation.onlyArgument()
   let last = Int64(try invocation.parsed.integer("last-index") ?? 0)
   let state = try offline { () throws(ServerError) in try LogTool.state(ofServer: folder, through: last) }
-  invocation.terminal.print(JSON.text(state, pretty: true))
+  invocation.terminal.print(Printed(lines: JSON.text(state, pretty: true)))
   return 0
 }
 

@@ -45,7 +45,7 @@ let rootKeyringRemove = Command(
   return 0
 }
 
-private func table(_ keys: [RootKey], _ invocation: Invocation) -> String {
+private func table(_ keys: [RootKey], _ invocation: Invocation) -> Printed {
   Table.columns(
     ["Key", "State", "Create Time"],
     keys.map { [invocation.shown($0.keyID), $0.state, TimeText.absolute(nanoseconds: $0.createTime, inUTC: true)] })

@@ -152,7 +152,7 @@ let operatorSnapshotState = Command(
   path: ["operator", "snapshot", "state"], arguments: "<file>", summary: "Print the records in a snapshot file as JSON"
 ) { invocation in
   let path = try invocation.onlyArgument()
-  invocation.terminal.print(JSON.text(try SnapshotTool.state(path), pretty: true))
+  invocation.terminal.print(Printed(lines: JSON.text(try SnapshotTool.state(path), pretty: true)))
   return 0
 }
 

@@ -100,7 +100,7 @@ let scalingPolicyInfo = Command(
   let found = policies.filter { $0.id.hasPrefix(prefix.lowercased()) }
   guard let only = found.first else { throw CommandFailure("No scaling policy with prefix or id \"\(prefix)\" found") }
   guard found.count == 1 else {
-    let list = found.map { "  \($0.id)  \(targetText($0.target))" }.joined(separator: "\n")
+    let list: Printed = Printed(list: found.map { "  \($0.id)  \(targetText($0.target))" })
     throw CommandFailure("Prefix matched multiple scaling policies:\n\(list)")
   }
   guard let policy = try invocation.fetch(ScalingPolicy.self, "/v1/scaling/policy/\(only.id)") else { return 0 }
@@ -109,7 +109,9 @@ let scalingPolicyInfo = Command(
     ("Enabled", "\(policy.enabled ?? true)"), ("Type", policy.type), ("Target", targetText(policy.target)),
     ("Min", policy.min.map { "\($0)" } ?? ""), ("Max", policy.max.map { "\($0)" } ?? ""),
   ])
-  if let rules = policy.policy, !rules.isEmpty { text += "\n\nPolicy\n" + JSON.text(rules, pretty: true) }
+  if let rules = policy.policy, !rules.isEmpty {
+    text += "\n\nPolicy\n" + Printed(lines: JSON.text(rules, pretty: true))
+  }
   invocation.terminal.print(text)
   return 0
 }

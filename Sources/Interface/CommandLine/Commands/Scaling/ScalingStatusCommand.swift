@@ -22,7 +22,7 @@ let scalingStatus: Command = Command(
     all.first { $0.name == name }.map { [$0] } ?? all.filter { $0.name.hasPrefix(name) }
   guard let policy = found.first else { throw CommandFailure("No policy with prefix or name \"\(name)\" found") }
   guard found.count == 1 else {
-    throw CommandFailure("Prefix matched multiple policies:\n" + found.map { "  " + $0.name }.joined(separator: "\n"))
+    throw CommandFailure("Prefix matched multiple policies:\n" + Printed(list: found.map { "  " + $0.name }))
   }
   if try invocation.printedRaw(JSON.encode(policy)) { return 0 }
   invocation.terminal.print(

@@ -6,14 +6,14 @@ internal import Linux
 /// Nomad and older servers have no catalog, so a request that fails shows nothing.
 extension Invocation {
   /// A table of the catalog's services; nil when it has none.
-  var catalogServicesText: String? {
+  var catalogServicesText: Printed? {
     let services: JSONValue? = try? client.get("/v1/consul/catalog/services")
     guard let members = services?.objectValue?.members, !members.isEmpty else { return nil }
     return Table.columns(["Consul Service Name", "Tags"], members.map { [$0.key, Self.tagsText($0.value)] })
   }
 
   /// A table of a service's instances in the catalog; nil when it has none.
-  func catalogInstancesText(_ name: String) -> String? {
+  func catalogInstancesText(_ name: String) -> Printed? {
     let instances: [JSONValue]? = try? client.get("/v1/consul/health/service/\(name.pathEncoded)")
     guard let instances, !instances.isEmpty else { return nil }
     let rows: [[String]] = instances.map { instance in

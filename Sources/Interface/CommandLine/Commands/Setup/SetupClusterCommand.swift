@@ -37,7 +37,7 @@ let setupCluster = Command(
     isInPlace: invocation.has("in-place"))
   try setup.write(
     try setup.files(days: try validityDays(invocation, 365), now: Int(invocation.clock() / 1_000_000_000)))
-  invocation.terminal.print(setup.instructions)
+  invocation.terminal.print(Printed(lines: setup.instructions))
   if plan.servers.count % 2 == 0 {
     invocation.terminal.printError(
       "Warning: \(plan.servers.count) servers tolerate no more failures than \(plan.servers.count - 1).")

@@ -81,6 +81,8 @@ private struct VaultSetup {
     guard let accessor = try accessor() else { throw CommandFailure("Vault does not list the new auth method") }
     try ensure("policy", at: Self.policyPath, ["policy": .string(Self.policy(accessor: accessor))])
     try ensure("role", at: "auth/\(Self.method)/role/\(Self.name)", Self.role)
+    let namespace: Printed =
+      client.configuration.namespace.isEmpty ? "" : "  namespace = \"\(client.configuration.namespace)\"\n"
     terminal.print(
       """
 
@@ -89,7 +91,7 @@ private struct VaultSetup {
       vault {
         enabled = true
         address = "\(client.configuration.address)"
-      \(client.configuration.namespace.isEmpty ? "" : "  namespace = \"\(client.configuration.namespace)\"\n")
+      \(namespace)
         default_identity {
           aud = ["vault.io"]
           ttl = "1h"

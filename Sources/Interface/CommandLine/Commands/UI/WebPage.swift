@@ -42,7 +42,7 @@ struct WebPage {
     guard let settings: JSONValue = try? invocation.client.get("/ui/settings.json"),
       settings["ShowCLIHints"] == true || ["1", "t", "true"].contains(wish), let url = try? url(invocation)
     else { return }
-    invocation.terminal.write(invocation.terminal.escaped("==> View this job in the Web UI: \(url)") + "\n", to: 2)
+    invocation.terminal.write("==> View this job in the Web UI: \(Printed(url).text)\n", to: 2)
   }
 }
 

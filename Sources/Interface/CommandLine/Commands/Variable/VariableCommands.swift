@@ -52,7 +52,7 @@ let variableGet = Command(
     guard let value = variable.items[key] else {
       throw CommandFailure("Variable \"\(path)\" does not contain a \"\(key)\" item")
     }
-    invocation.terminal.write(invocation.terminal.isScreen ? invocation.terminal.escaped(value) : value)
+    invocation.terminal.write(invocation.terminal.isScreen ? Printed(lines: value).text : value)
     return 0
   }
   try output.print(variable, bytes)
@@ -120,7 +120,7 @@ let variablePut = Command(
     query["cas"] = "\(current?.modifyIndex ?? variable.modifyIndex)"
   }
   func say(_ text: String) {
-    if invocation.has("verbose") { invocation.terminal.write(text + "\n", to: STDERR_FILENO) }
+    if invocation.has("verbose") { invocation.terminal.write(Printed(text).text + "\n", to: STDERR_FILENO) }
   }
   say("Writing to path \"\(path)\"" + (query["cas"].map { ", if its modify index is \($0)" } ?? ""))
   let stored: Variable

@@ -120,7 +120,7 @@ private func show(_ plugin: CSIPlugin, _ invocation: Invocation) {
   if invocation.has("verbose") {
     for (title, info) in [("Controller", controllers.first?.value), ("Node", nodes.first?.value)] {
       guard let info else { continue }
-      invocation.section("\(title) Capabilities", info.capabilityNames.map { "  " + $0 }.joined(separator: "\n"))
+      invocation.section("\(title) Capabilities", Printed(list: info.capabilityNames.map { "  " + $0 }))
     }
     let places: [[String]] = nodes.compactMap { id, info in
       info.nodeInfo?.accessibleTopology.map { [String(id.prefix(8)), $0.text] }
@@ -132,13 +132,13 @@ private func show(_ plugin: CSIPlugin, _ invocation: Invocation) {
   invocation.printAllocations(plugin.allocations)
 }
 
-func csiVolumeTable(_ volumes: [CSIVolumeListStub]) -> String {
+func csiVolumeTable(_ volumes: [CSIVolumeListStub]) -> Printed {
   Table.columns(
     ["ID", "Name", "Namespace", "Plugin ID", "Schedulable", "Access Mode"],
     volumes.map { [$0.id, $0.name, $0.namespace, $0.pluginID, "\($0.schedulable)", $0.accessMode] })
 }
 
-func csiPluginTable(_ plugins: [CSIPlugin]) -> String {
+func csiPluginTable(_ plugins: [CSIPlugin]) -> Printed {
   Table.columns(
     ["ID", "Provider", "Controllers Healthy/Expected", "Nodes Healthy/Expected"],
     plugins.map {
@@ -166,8 +166,8 @@ func printCSIVolumes(of allocation: Allocation, _ invocation: Invocation) {
 }
 
 extension Invocation {
-  fileprivate func section(_ title: String, _ text: String) {
-    terminal.print("\n" + terminal.bold(title) + "\n" + text)
+  fileprivate func section(_ title: String, _ text: Printed) {
+    terminal.print("\n" + terminal.bold(Printed(title)) + "\n" + text)
   }
 
   fileprivate func printAllocations(_ allocations: [AllocationListStub]) {

@@ -103,7 +103,7 @@ let volumeSnapshotDelete = Command(
   return 0
 }
 
-private func snapshotTable(_ snapshots: [CSISnapshot]) -> String {
+private func snapshotTable(_ snapshots: [CSISnapshot]) -> Printed {
   let rows: [[String]] = snapshots.map { snapshot in
     let (created, overflows) = snapshot.createTime.multipliedReportingOverflow(by: 1_000_000_000)
     return [

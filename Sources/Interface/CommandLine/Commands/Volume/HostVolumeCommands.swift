@@ -91,7 +91,7 @@ extension Invocation {
     return first
   }
 
-  private func details(of volume: DynamicHostVolume) -> String {
+  private func details(of volume: DynamicHostVolume) -> Printed {
     Table.keyValues([
       ("ID", volume.id.description), ("Name", volume.name), ("Namespace", volume.namespace),
       ("Plugin ID", volume.pluginID),
