@@ -382,7 +382,7 @@ let testTargets: [Target] = [
   tests("Node/CNITests", ["CNI", "CNIPlugins", "Codec", "Linux", "Net", "Netlink", "TestKit", "serai-cni"]),
   tests("Node/ArtifactTests", ["Artifact", "BaseEncoding", "Digests", "HTTP", "Linux", "TestKit"]),
   tests("Node/ImagesTests", ["Codec", "HTTP", "Images", "Linux", "TestKit"]),
-  tests("Node/DriversTests", ["Codec", "Drivers", "Images", "Isolation", "Linux", "Model", "Supervisor"]),
+  tests("Node/DriversTests", ["Codec", "Drivers", "Images", "Isolation", "Linux", "Model", "Supervisor", "TestKit"]),
   tests(
     "Node/ClientTests",
     [
@@ -413,7 +413,7 @@ let testTargets: [Target] = [
   tests("Node/MeshTests", ["Codec", "ConsulAPI", "Mesh", "Model", "ProxyConfig", "Workload"]),
   tests("Node/ServerConnectionTests", ["Codec", "Model", "ServerConnection"]),
   tests("Node/SockaddrTests", ["Net", "Sockaddr"]),
-  tests("Node/VolumesTests", ["Drivers", "Linux", "Model", "Volumes", "Workload"]),
+  tests("Node/VolumesTests", ["Codec", "Drivers", "Linux", "Model", "TestKit", "Volumes", "Workload"]),
   tests("Node/SecretsTests", ["Codec", "Lifecycle", "Secrets", "TemplateEngine", "Templates", "VaultAPI", "Workload"]),
   tests("Node/DoctorTests", ["ClientConfig", "Doctor", "Linux", "TLS", "TestKit"]),
   tests("Node/DevicesTests", ["Codec", "Devices", "Linux", "Model", "TestKit", "serai-device-test"]),

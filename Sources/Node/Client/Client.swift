@@ -262,6 +262,11 @@ public actor Client {
           _ = try FileDescriptor.open(
             path, [.readOnly, .directory], advice: "it must be a directory of this agent's own")
         }
+        // Tasks can leave set-user-id files in volumes, and the operator may have made the directory above.
+        for path in ["/csi", "/volumes"].map({ configuration.stateDirectory + $0 }) {
+          try Files.makeDirectories(path, permissions: 0o700)
+          try FileDescriptor.open(path, [.readOnly, .directory]).setPermissions(0o700)
+        }
         try CgroupParent.remember(configuration.supervisorCgroup, in: configuration.stateDirectory)
       }
     }

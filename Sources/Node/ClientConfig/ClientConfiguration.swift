@@ -167,10 +167,16 @@ public struct ClientConfiguration: Sendable {
 
   /// Whether the options `driver.allowlist` and `driver.denylist` let the servers place tasks of a driver here.
   package func offersDriver(_ name: String) -> Bool {
-    let allowed = names("driver.allowlist")
+    let allowed: [String] = names("driver.allowlist") + names("driver.whitelist")
+    let denied: [String] = names("driver.denylist") + names("driver.blacklist")
+    if followsDocker(name) && denied.contains("docker") && !allowed.contains(name) { return false }
     // A list that was written for Nomad does not name the driver of the mesh's proxy.
-    return (allowed.isEmpty || allowed.contains(name) || name == MeshTask.driver)
-      && !names("driver.denylist").contains(name)
+    return (allowed.isEmpty || allowed.contains(name) || name == MeshTask.driver) && !denied.contains(name)
+  }
+
+  /// Whether what is set for `docker` holds for this driver: it is `podman`, and has no `plugin` block of its own.
+  package func followsDocker(_ name: String) -> Bool {
+    name == "podman" && plugins["podman"] == nil && plugins["nomad-driver-podman"] == nil
   }
 
   /// Whether the options `fingerprint.allowlist` and `fingerprint.denylist`, or their older names, allow a fingerprinter.

@@ -141,7 +141,7 @@ package actor DriverManager {
     let settings = PluginSettings(
       stateDirectory: configuration.stateDirectory + "/plugins", supervisorPath: configuration.supervisorPath,
       cgroup: configuration.supervisorCgroup + "/supervisor",
-      memoryDirectory: { try HostMemory("plugins", permissions: 0o700).path(creating: true) },
+      memoryDirectory: { try $0.map(HostMemory.plugins.path(holding:)) ?? HostMemory.plugins.path() },
       environment: { HostVariables.ofAgent(denied: nil) },
       processor: {
         let processor = NodeFingerprint(configuration: configuration).processor

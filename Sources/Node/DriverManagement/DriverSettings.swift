@@ -53,10 +53,12 @@ package enum DriverSettings {
   /// - Parameter driver: `docker` or `podman`.
   static func container(_ driver: String, _ configuration: ClientConfiguration) -> ContainerSettings {
     let plugin: JSONObject? = ContainerSettings.pluginNames(of: driver).compactMap { configuration.plugins[$0] }.first
-    var settings = ContainerSettings(driver: driver, plugin: plugin, options: configuration.options)
+    var settings = ContainerSettings(
+      driver: driver, plugin: plugin, docker: configuration.plugins["docker"], options: configuration.options)
     settings.volumesDirectory = configuration.stateDirectory + "/volumes"
     settings.bridgeAddress = configuration.networks.bridge.gateway?.description ?? ""
     settings.deniedUsers = deniedUsers(of: driver, configuration)
+    if configuration.followsDocker(driver) { settings.deniedUsers += deniedUsers(of: "docker", configuration) }
     return settings
   }
 

@@ -56,7 +56,8 @@ public struct SupervisedTasks: Sendable {
   ) async throws(DriverError) -> TaskHandle {
     defer { withExtendedLifetime(volumes) {} }
     let allocation: String = task.directories.allocation
-    let sandbox: Sandbox = await sandbox.followingHost(around: [allocation, link.directory], except: allocation)
+    var sandbox: Sandbox = await sandbox.followingHost(around: [allocation, link.directory], except: allocation)
+    sandbox = try await HostMemory.covered(in: sandbox, of: task)
     let logs =
       task.logs.disabled
       ? nil

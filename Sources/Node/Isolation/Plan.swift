@@ -211,7 +211,11 @@ public struct Plan: Sendable, Equatable {
 
   private static func userSteps(of sandbox: Sandbox) -> [Step] {
     guard let user = sandbox.user else { return [] }
-    if let image = sandbox.image { return [.image(.user(user, groups: image.additionalGroups))] }
+    if let image = sandbox.image {
+      let denial: ImageStep = .deny(users: sandbox.deniedUserIDs, groups: sandbox.deniedGroupIDs)
+      let isDenying: Bool = !sandbox.deniedUserIDs.isEmpty || !sandbox.deniedGroupIDs.isEmpty
+      return [.image(.user(user, groups: image.additionalGroups))] + (isDenying ? [.image(denial)] : [])
+    }
     return [.user(user, deniedUsers: sandbox.deniedUserIDs, deniedGroups: sandbox.deniedGroupIDs)]
   }
 
@@ -228,15 +232,12 @@ public struct Plan: Sendable, Equatable {
   /// - Throws: when a path is no device node.
   public mutating func addRules(for devices: [DeviceNode]) throws(SystemError) {
     for device in devices {
-      let status = try FileDescriptor.open(device.source, [.path]).status()
-      guard status.kind == .characterDevice || status.kind == .blockDevice else {
-        throw SystemError("grant device", device.source, .noDevice, advice: "it is no device node")
-      }
+      let number: DeviceNumber = try device.confirm(try FileDescriptor.open(device.source, [.path]).status())
       limits.devices?.append(
-        DeviceRule(
-          isBlock: status.kind == .blockDevice, major: status.deviceMajor, minor: status.deviceMinor,
-          isReadOnly: device.isReadOnly))
+        DeviceRule(isBlock: number.isBlock, major: number.major, minor: number.minor, isReadOnly: device.isReadOnly))
     }
+    // A container may make nodes of the devices that it may open.
+    if hasImage { for index in (limits.devices ?? []).indices { limits.devices?[index].allowsNewNodes = true } }
   }
 
   /// Who the task is. In the user namespace first: entering it changes ids and capabilities. Then the bounding set, while

@@ -144,6 +144,8 @@ public struct DeviceNode: Sendable, Equatable {
   public var target: String
   /// Whether it may only be read.
   public var isReadOnly: Bool
+  /// The device that `source` was when it was checked. The task does not start if it has become another.
+  public var number: DeviceNumber?
 
   /// A device; without `target` at the same path.
   public init(_ source: String, at target: String? = nil, readOnly: Bool = false) {

@@ -6,8 +6,6 @@ internal import Workload
 /// link to `<tmpfs>/serai-tasks-<uid>/<allocation id>/<task>/secrets`. Links beside that directory keep paths such as
 /// `secrets/../local` and `secrets/../../alloc` leading where they would without the link.
 struct LinkedSecrets: Sendable {
-  private static let memory: HostMemory = HostMemory("tasks", permissions: 0o711)
-
   let directories: TaskDirectories
 
   private var allocation: String { String(directories.allocation.pathSegments.last ?? "") }
@@ -17,7 +15,7 @@ struct LinkedSecrets: Sendable {
   /// - Returns: nil if the task already has a directory on disk, as one that an earlier release started has.
   func ensure() throws(SystemError) -> (secrets: SecretsMount, isNew: Bool)? {
     if (try? FileStatus.of(directories.secrets, followLink: false))?.kind == .directory { return nil }
-    let rootPath: String = try Self.memory.path(creating: true)
+    let rootPath: String = try HostMemory.tasks.path(holding: allocation)
     let root = try FileDescriptor.open(rootPath, [.readOnly, .directory, .noFollow])
     let shared = try root.ensureDirectory(allocation)
     let own = try shared.ensureDirectory(task)
@@ -35,8 +33,6 @@ struct LinkedSecrets: Sendable {
   func removeAll() throws(SystemError) { try Self.removeAll(of: allocation) }
 
   static func removeAll(of allocation: String) throws(SystemError) {
-    // Most nodes have never had any.
-    guard let root = try? Self.memory.path(creating: false) else { return }
-    try Files.removeTree(root + "/" + allocation)
+    for root in HostMemory.tasks.paths { try Files.removeTree(root + "/" + allocation) }
   }
 }

@@ -1,8 +1,8 @@
 package import Codec
+internal import Drivers
 package import Hooks
 internal import Linux
 package import Log
-internal import Workload
 
 /// Keeps tokens and secrets for the next agent without writing them to a disk: in files on a tmpfs of the host that only the
 /// agent's user can read.
@@ -25,12 +25,10 @@ package struct MemoryStore: Sendable {
 
   package init(log: Logger) { self.log = log }
 
-  private static let memory: HostMemory = HostMemory("secrets", permissions: 0o700)
-
   /// If that fails, the next agent fetches the value anew.
   package func save(_ value: some Record, as key: Key) {
     do throws(SystemError) {
-      let directory = try Self.memory.open(creating: true)
+      let directory = try FileDescriptor.open(HostMemory.secrets.path(holding: key.file), [.readOnly, .directory])
       let file = try directory.open(beneath: key.file + ".new", [.writeOnly, .create, .truncate], permissions: 0o600)
       try file.writeAll(Binary.encode(value))
       try directory.rename(key.file + ".new", to: key.file)
@@ -41,15 +39,18 @@ package struct MemoryStore: Sendable {
 
   /// Nil if nothing usable is stored.
   package func load<Value: Record>(_ type: Value.Type, _ key: Key) -> Value? {
-    try? Binary.decode(type, from: try Self.memory.open(creating: false).open(beneath: key.file, [.readOnly]).readAll())
+    HostMemory.secrets.paths.lazy.compactMap { try? Binary.decode(type, from: Files.read($0 + "/" + key.file)) }.first
   }
 
   /// What all agents of this host and user keep.
-  package var keys: [Key] { ((try? Self.memory.open(creating: false).entries()) ?? []).map { Key(file: $0.name) } }
+  package var keys: [Key] {
+    HostMemory.secrets.paths.flatMap { (try? FileDescriptor.open($0, [.readOnly, .directory]).entries()) ?? [] }
+      .map { Key(file: $0.name) }
+  }
 
   package func remove(_ key: Key) {
     // Most tasks have stored nothing.
-    try? Self.memory.open(creating: false).remove(key.file)
+    for directory in HostMemory.secrets.paths { try? Files.remove(directory + "/" + key.file) }
   }
 }
 

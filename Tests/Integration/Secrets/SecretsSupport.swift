@@ -13,7 +13,7 @@ struct RunningTask {
     (self.agent, self.job) = (agent, job)
     allocation = try await agent.allocation(of: job, being: "running")
     // An agent that is killed leaves them for the next one, and there is none.
-    let files = ["/run", "/dev/shm"].map { "\($0)/serai-*-0/\(allocation.id)*" }.joined(separator: " ")
+    let files = ["/run", "/dev", "/dev/shm"].map { "\($0)/serai-*-0/\(allocation.id)*" }.joined(separator: " ")
     agent.scratch.atEnd { _ = try await agent.scratch.run("/bin/sh", ["-c", "rm -rf " + files]) }
   }
 

@@ -150,7 +150,7 @@ struct ContainerConfig: Sendable {
         decoder.refuse("devices: the permissions \"\(permissions)\" of \(host) must consist of r, w and m")
       }
       let paths: [String] = [host, target ?? host].map { $0.isAbsolutePath ? $0.normalizedPath : $0 }
-      if !paths.allSatisfy({ $0.hasPrefix("/dev/") || $0.hasPrefix("${") }) {
+      if !paths.allSatisfy({ $0 == "/dev" || $0.hasPrefix("/dev/") || $0.hasPrefix("${") }) {
         decoder.refuse("devices: \"\(host)\" must lie below /dev, on the host and in the task")
       }
       devices.append(DeviceNode(paths[0], at: paths[1], readOnly: !permissions.contains("w")))

@@ -38,7 +38,7 @@ enum ContainerDirectory {
     // Where `lib` is a link, the image is of another distribution and the link may lead out of it.
     func hasMusl(_ layer: String) -> Bool {
       guard (try? FileDescriptor.open(layer + "/lib", [.directory, .noFollow])) != nil else { return false }
-      return loaders.contains { Files.exists(layer + $0) }
+      return loaders.contains { (try? FileStatus.of(layer + $0, followLink: false)) != nil }
     }
     guard let server = network.catalogServer, image.layers.contains(where: hasMusl) else { return text }
     return text.split(separator: UInt8(ascii: "\n"))

@@ -109,7 +109,10 @@ public struct ContainerDriver: SupervisedDriver {
     let translation = ContainerSandbox(
       task: task, config: config, settings: settings, image: image.configuration, layers: image.layers,
       host: try ContainerHost(for: task, config, settings))
-    let made: (sandbox: Sandbox, notes: [String]) = try translation.make()
+    var made: (sandbox: Sandbox, notes: [String]) = try translation.make()
+    translation.host.devices.grant(to: &made.sandbox)
+    made.notes += translation.host.devices.notes
+    made.notes += try ContainerGates.enforce(on: &made.sandbox, of: task, settings)
     var labels = JSONObject()
     for (name, value) in translation.labels.sorted(by: { $0.key < $1.key }) { labels[name] = .string(value) }
     let description: JSONValue = [

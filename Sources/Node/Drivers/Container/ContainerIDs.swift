@@ -14,7 +14,11 @@ extension ContainerSandbox {
       for: task, hostProblem: settings.userNamespaceProblem, allowsHostIDs: settings.allowsHostIDs)
     if security.hostNamespaces.contains(.user) { choice.request = "userns_mode = \"host\"" }
     if security.isPrivileged { choice.request = "privileged = true" }
+    choice.refusal = choice.refusal ?? ContainerGates.refusalOfHostIDs(sharing: security.hostNamespaces, settings)
     choice.need = needOfHostIDs(hasOwnNetwork: hasOwnNetwork)
+    if security.addedCapabilities.contains("mknod") {
+      choice.wish = choice.wish ?? "cap_add mknod has no effect in a user namespace"
+    }
     return choice
   }
 

@@ -37,7 +37,6 @@ struct ContainerSandbox {
     let ids = try userIDChoice(hasOwnNetwork: sandbox.hasOwnNetwork).decide()
     sandbox.userNamespace = ids.range
     sandbox.mounts = try mounts(network: sandbox.mounts, hasOwnIDs: ids.range != nil)
-    sandbox.devices = host.devices
     sandbox.sysctls = config.sysctls
     sandbox.sharedMemoryBytes = config.sharedMemoryBytes ?? sandbox.sharedMemoryBytes
     sandbox.capabilities = security.capabilities

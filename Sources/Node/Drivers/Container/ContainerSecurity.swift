@@ -74,6 +74,9 @@ struct ContainerSecurity: Sendable {
         decoder.refuse("\(key) must be \"host\" or \"private\", not \"\(mode)\"")
       }
     }
+    for key in settings.gates.unlisted(among: hostNamespaces) where !settings.allowsPrivileged {
+      decoder.refuse("\(key)_mode = \"host\" is not allowed on this node (plugin option allowed_modes)")
+    }
   }
 
   /// One entry of `security_opt`: `name`, `name=value` or `name:value`.

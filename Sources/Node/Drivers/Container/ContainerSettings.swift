@@ -25,6 +25,7 @@ public struct ContainerSettings: Sendable {
   public private(set) var allowsVolumes: Bool = false
   var allowedRuntimes: [String] = ["nvidia", "runc"]
   var allowsHostIDs: Bool = true
+  var gates: ContainerGates = ContainerGates()
   var allows32BitPrograms: Bool = true
   var collectsLogs: Bool = true
   var extraLabels: [String] = []
@@ -46,15 +47,17 @@ public struct ContainerSettings: Sendable {
   ///
   /// - Parameters:
   ///   - plugin: nil without such a block.
+  ///   - docker: docker's block, which holds for a driver without one of its own.
   ///   - options: the client's `options`, for the older spellings of some.
-  public init(driver: String, plugin: JSONObject?, options: [String: String] = [:]) {
+  public init(driver: String, plugin: JSONObject?, docker: JSONObject? = nil, options: [String: String] = [:]) {
     self.driver = driver
     // Nomad's podman plugin allows everything, but exists only where the operator has configured it. Without a block
     // it must not be a way around the docker driver's gates.
     if driver == "podman" && plugin != nil {
       (allowsPrivileged, allowsVolumes, allowedCapabilities) = (true, true, Capability.allNames)
     }
-    var decoder = ConfigDecoder(driver: driver, config: plugin ?? Self.plugin(fromOptions: options, driver: driver))
+    var decoder = ConfigDecoder(
+      driver: plugin == nil ? "docker" : driver, config: plugin ?? docker ?? Self.plugin(fromOptions: options))
     readGates(&decoder)
     readImages(&decoder)
     readTaskDefaults(&decoder)
@@ -80,8 +83,7 @@ public struct ContainerSettings: Sendable {
   ]
 
   /// The block that the client options `docker.*` stand for.
-  private static func plugin(fromOptions options: [String: String], driver: String) -> JSONObject {
-    guard driver == "docker" else { return JSONObject() }
+  private static func plugin(fromOptions options: [String: String]) -> JSONObject {
     func value(_ name: String) -> JSONValue { options["docker." + name].map { .string($0) } ?? .null }
     let capabilities: String? = options["docker.caps.allowlist"] ?? options["docker.caps.whitelist"]
     return [
@@ -98,6 +100,7 @@ public struct ContainerSettings: Sendable {
     allowedCapabilities = decoder.capabilities("allow_caps") ?? allowedCapabilities
     allowedRuntimes = decoder.strings("allow_runtimes") ?? allowedRuntimes
     allowsHostIDs = decoder.bool("allow_host_userns") ?? true
+    gates = ContainerGates(&decoder)
     allows32BitPrograms = decoder.bool("allow_32bit_programs") ?? true
     decoder.eachBlock("volumes") { block in
       allowsVolumes = block.bool("enabled") ?? allowsVolumes

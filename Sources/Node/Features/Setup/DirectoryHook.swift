@@ -29,11 +29,13 @@ final class DirectoryHook: TaskHook {
       isIsolated
       ? []
       : task.spec.volumeMounts.compactMap { $0.destination.map { interpolation($0) } }.filter { !$0.isAbsolutePath }
+    let runsImage: Bool = task.driver.capabilities.runsImages
     owner = try await context.blocking("build the task's directory") {
       let account = ownAccount ?? HostVariables.account(wanted.isEmpty ? "root" : String(wanted.prefix { $0 != ":" }))
       let owner = ArtifactOwner(uid: account?.uid ?? 0, gid: account?.gid ?? 0)
       try directory.ensure()
-      try directory.admit(user: owner.uid, isIsolated: isIsolated)
+      try directory.admit(
+        user: owner.uid, isIsolated: isIsolated, mayBeRoot: runsImage || (isIsolated && owner.uid == 0))
       try directory.ensure(task: name, owner: (owner.uid, owner.gid), secretsPath: secrets?.hostPath)
       if isIsolated { try secrets?.give(to: owner.uid, gid: owner.gid) }
       for place in places { try directory.ensurePlace(place, inTask: name) }

@@ -67,6 +67,8 @@ public struct DeviceRule: Sendable, Equatable {
   public var minor: UInt32?
   /// Whether it may only be read.
   public var isReadOnly: Bool
+  /// Whether nodes of it may be made. The plan decides that; it is not sent to the supervisor.
+  public var allowsNewNodes: Bool = false
 
   /// A character device, for reading and writing, unless said otherwise.
   public init(isBlock: Bool = false, major: UInt32, minor: UInt32?, isReadOnly: Bool = false) {
@@ -83,7 +85,7 @@ public struct DeviceRule: Sendable, Equatable {
 
   /// As cgroup v1's devices.allow takes it.
   public var ruleText: String {
-    "\(isBlock ? "b" : "c") \(major):\(minor.map { "\($0)" } ?? "*") \(isReadOnly ? "r" : "rw")"
+    "\(isBlock ? "b" : "c") \(major):\(minor.map { "\($0)" } ?? "*") \(isReadOnly ? "r" : "rw")\(allowsNewNodes ? "m" : "")"
   }
 }
 

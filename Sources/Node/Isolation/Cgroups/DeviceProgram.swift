@@ -43,7 +43,7 @@ public struct DeviceProgram: Sendable, Equatable {
 
   let instructions: [Instruction]
 
-  /// A program that allows what one of the rules allows, and nothing else. Making nodes is never allowed.
+  /// A program that allows what one of the rules allows, and nothing else.
   public init(_ rules: [DeviceRule]) {
     // The context: access << 16 | type, major, minor; access is 1 for mknod, 2 for reading, 4 for writing; type is 1 for
     // block and 2 for character devices.
@@ -52,7 +52,7 @@ public struct DeviceProgram: Sendable, Equatable {
       .load(5, from: 1, at: 8),
     ]
     for rule in rules {
-      let refused: Int32 = rule.isReadOnly ? 0x1 | 0x4 : 0x1
+      let refused: Int32 = (rule.allowsNewNodes ? 0 : 0x1) | (rule.isReadOnly ? 0x4 : 0)
       // What follows the last comparison: the answer.
       var test: [Instruction] = [.set(0, 1), .exit]
       test = [.move(0, from: 2), .and(0, refused), .skip(test.count, unless: 0, is: 0)] + test

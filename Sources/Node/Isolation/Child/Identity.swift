@@ -12,6 +12,15 @@ extension Child {
       )
     }
     account = try confirm(account)
+    try refuse(account, as: name, deniedUsers: deniedUsers, deniedGroups: deniedGroups)
+    try requireInNamespace(account)
+    self.account = account
+  }
+
+  /// Refuses an account with an id that the node denies.
+  func refuse(
+    _ account: Account, as name: String, deniedUsers: [ClosedRange<UInt32>], deniedGroups: [ClosedRange<UInt32>]
+  ) throws(SystemError) {
     if deniedUsers.contains(where: { $0.contains(account.uid) }) {
       throw SystemError(
         "become user", name, .permissionDenied,
@@ -21,8 +30,6 @@ extension Child {
       throw SystemError(
         "become user", name, .permissionDenied, advice: "it is in group \(gid), which this client denies to tasks")
     }
-    try requireInNamespace(account)
-    self.account = account
   }
 
   /// Refuses an account with an id that the task's user namespace does not have.

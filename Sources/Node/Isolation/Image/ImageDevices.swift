@@ -9,36 +9,59 @@ extension Child {
     try mount.attach(to: try openTarget("/dev", directory: true, followLinks: false))
     let dev = OpenFile(mount.intoDescriptor())
     try addStandardNodes(to: dev.descriptor, readOnly: true)
-    try addNodes(own, to: dev.descriptor, readOnly: true)
-    if !all { try showDriverState(for: own) }
+    for device in own { try copy(device, to: dev.descriptor) }
     try mountParts(of: dev, sharedMemoryBytes: sharedMemoryBytes, ipc: ipc)
-    try showDriverState(for: own)
-    if all { try Self.copyNodes(of: try FileDescriptor.open("/dev", [.readOnly, .directory]), to: dev.descriptor) }
+    guard all else { return try showDriverState(for: own) }
+    try copyNodes(of: try FileDescriptor.open("/dev", [.readOnly, .directory]), to: dev.descriptor, isTop: true)
+  }
+
+  /// A node of the container's own, unlike a bind, can be opened with its own ids and given to its users.
+  private func copy(_ device: DeviceNode, to dev: borrowing FileDescriptor) throws(SystemError) {
+    let status: FileStatus = try FileDescriptor.open(device.source, [.path]).status()
+    _ = try device.confirm(status)
+    let path: [String] = device.target.pathSegments.dropFirst().map(String.init)
+    var parent = try dev.open(beneath: ".", [.readOnly, .directory])
+    for name in path.dropLast() {
+      parent = try parent.ensureDirectory(name)
+      try parent.setOwner(uid: hostID(0), gid: hostID(0))
+    }
+    try makeNode(path.last ?? "", like: status, in: parent)
   }
 
   /// Creates the host's device nodes that are not there yet. Mounts below the host's /dev are left out.
-  private static func copyNodes(of host: borrowing FileDescriptor, to own: borrowing FileDescriptor) throws(SystemError)
+  private func copyNodes(of host: borrowing FileDescriptor, to own: borrowing FileDescriptor, isTop: Bool = false)
+    throws(SystemError)
   {
     let mountID: UInt64 = try host.status().mountID
-    for entry in try host.entries() where entry.name != "console" {
+    for entry in try host.entries() where !isTop || Templates.isPassedOn(entry.name) {
       // Devices come and go.
-      guard let status = try? host.status(of: entry.name), let kind = status.kind else { continue }
-      if kind == .directory, status.mountID == mountID, !Templates.deviceNames.contains(entry.name) {
+      guard let status = try? host.status(of: entry.name) else { continue }
+      if status.kind == .directory, status.mountID == mountID {
         try copyNodes(
           of: try host.open(beneath: entry.name, [.readOnly, .directory]), to: try own.ensureDirectory(entry.name))
       }
-      guard kind == .characterDevice || kind == .blockDevice, !own.has(entry.name) else { continue }
-      let (major, minor) = (dev_t(status.deviceMajor), dev_t(status.deviceMinor))
-      let number: dev_t = (minor & 0xff) | major << 8 | (minor & ~0xff) << 12
-      guard mknodat(own.number, entry.name, kind.rawValue, number) == 0 else {
+      guard DeviceNumber(status) != nil, !own.has(entry.name) else { continue }
+      do throws(SystemError) { try makeNode(entry.name, like: status, in: own) } catch {
         // The host's own cgroup may forbid this device.
-        if errno == EPERM { continue }
-        throw SystemError("mknod", "/dev/\(entry.name)", Errno(rawValue: errno))
+        if error.errno != .notPermitted { throw error }
       }
-      try own.open(beneath: entry.name, [.path]).setOwner(uid: status.uid, gid: status.gid)
-      guard fchmodat(own.number, entry.name, status.permissions, 0) == 0 else {
-        throw SystemError("chmod", "/dev/\(entry.name)", Errno(rawValue: errno))
-      }
+    }
+  }
+
+  /// Creates a node with the number, owner and mode of one of the host's.
+  private func makeNode(_ name: String, like status: FileStatus, in directory: borrowing FileDescriptor)
+    throws(SystemError)
+  {
+    let (major, minor) = (dev_t(status.deviceMajor), dev_t(status.deviceMinor))
+    let number: dev_t = (minor & 0xff) | major << 8 | (minor & ~0xff) << 12
+    guard mknodat(directory.number, name, status.kind?.rawValue ?? 0, number) == 0 else {
+      throw SystemError("mknod", name, Errno(rawValue: errno))
+    }
+    // Every user namespace has the ids of 16 bits.
+    func owner(_ id: UInt32) -> UInt32 { hostID(userNamespace == nil || id <= UInt16.max ? id : 0) }
+    try directory.open(beneath: name, [.path]).setOwner(uid: owner(status.uid), gid: owner(status.gid))
+    guard fchmodat(directory.number, name, status.permissions & 0o777, 0) == 0 else {
+      throw SystemError("chmod", name, Errno(rawValue: errno))
     }
   }
 }

@@ -6,6 +6,8 @@ public enum ImageStep: Sendable, Equatable {
   case root(layers: [String], directory: String)
   /// Mounts a /sys in which nothing is hidden.
   case wholeSys(isWritable: Bool)
+  /// Mounts the task's own cgroups, writable.
+  case writableCgroups
   /// Mounts a writable /dev; `all` adds every device of the host.
   case devices(sharedMemoryBytes: UInt64, ipc: Bool, own: [DeviceNode], all: Bool)
   /// Creates a directory unless it exists.
@@ -18,6 +20,8 @@ public enum ImageStep: Sendable, Equatable {
   case readOnly
   /// Looks up `user[:group]` and additional groups in the image.
   case user(String, groups: [String])
+  /// Refuses a user that has one of these ids.
+  case deny(users: [ClosedRange<UInt32>], groups: [ClosedRange<UInt32>])
   /// Replaces standard input by a pipe that never ends.
   case openInput
   /// Replaces the standard streams by a terminal.
@@ -27,11 +31,11 @@ public enum ImageStep: Sendable, Equatable {
     switch self {
     case .root, .marker: .rootDirectory
     case .volumesOfUser: .mount
-    case .wholeSys: .mountSys
+    case .wholeSys, .writableCgroups: .mountSys
     case .devices: .mountDevices
     case .directory: .workingDirectory
     case .readOnly: .readOnlyRoot
-    case .user: .user
+    case .user, .deny: .user
     case .openInput: .streams
     case .terminal: .terminal
     }
@@ -43,7 +47,8 @@ extension Plan {
   static func imageSteps(of sandbox: Sandbox, _ root: Root, _ image: ImageRoot) -> [Step] {
     var steps: [Step] = [.mountProc(hidePID: false)]
     if image.showsSystemPaths {
-      steps += [.image(.wholeSys(isWritable: image.isPrivileged)), .cgroupView]
+      steps += [.image(.wholeSys(isWritable: image.isPrivileged))]
+      steps.append(image.isPrivileged ? .image(.writableCgroups) : .cgroupView)
     } else {
       let masked: [MaskedPath] = MaskedPath.all + (sandbox.userNamespace == nil ? MaskedPath.ofRoot : [])
       steps += masked.filter { !$0.inSys }.map { .maskPath($0) }
@@ -80,6 +85,7 @@ extension Child {
       let mount = try DetachedMount.create(
         type: "sysfs", attributes: isWritable ? attributes : attributes.union(.readOnly))
       sys = try attachAside(mount, Templates.sys)
+    case .writableCgroups: try mountWritableCgroups()
     case .devices(let bytes, let ipc, let own, let all):
       try mountImageDevices(sharedMemoryBytes: bytes, ipc: ipc, own: own, all: all)
     case .directory(let path): try ensureInImage(directory: path)
@@ -87,6 +93,8 @@ extension Child {
     case .volumesOfUser: try giveVolumesToUser()
     case .readOnly: try DetachedMount.set([.readOnly], mountOf: try rootFile().descriptor)
     case .user(let name, let groups): try lookUpInImage(name, groups: groups)
+    case .deny(let users, let groups):
+      if let account { try refuse(account, as: account.name, deniedUsers: users, deniedGroups: groups) }
     case .openInput: try keepInputOpen()
     case .terminal: try openTerminal()
     }

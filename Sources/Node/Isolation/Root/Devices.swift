@@ -17,7 +17,7 @@ extension Child {
         isShared: own.isEmpty)
     }
     if own.isEmpty { return }
-    try addNodes(own, to: dev.descriptor, readOnly: false)
+    try addNodes(own, to: dev.descriptor)
     try DetachedMount.set([.readOnly], mountOf: dev.descriptor)
     try showDriverState(for: own)
   }
@@ -119,15 +119,12 @@ extension Child {
   }
 
   /// Binds the job's nodes, likewise.
-  func addNodes(_ own: [DeviceNode], to dev: borrowing FileDescriptor, readOnly: Bool) throws(SystemError) {
+  private func addNodes(_ own: [DeviceNode], to dev: borrowing FileDescriptor) throws(SystemError) {
     for device in own {
       let node = try FileDescriptor.open(device.source, [.path])
-      let kind = try node.status().kind
-      guard kind == .characterDevice || kind == .blockDevice else {
-        throw SystemError("lay in device", device.source, .noDevice, advice: "it is no device node")
-      }
+      _ = try device.confirm(try node.status())
       let path: [String] = device.target.pathSegments.dropFirst().map(String.init)
-      try bind(device: node, at: path, in: dev, readOnly: readOnly || device.isReadOnly)
+      try bind(device: node, at: path, in: dev, readOnly: device.isReadOnly)
     }
   }
 
@@ -183,6 +180,13 @@ public enum Templates {
   ]
   /// What every task has in /dev.
   public static let deviceNames: Set<String> = Set(nodes.map(\.0) + links.map(\.0) + ["pts", "shm", "mqueue"])
+  /// What the names of the agent's own directories in the host's /run or /dev begin with.
+  public static let agentPrefix: String = "serai-"
+
+  /// Whether a task that gets all of the host's /dev gets this entry of it.
+  public static func isPassedOn(_ name: String) -> Bool {
+    name != "console" && !deviceNames.contains(name) && !name.hasPrefix(agentPrefix)
+  }
 
   /// Makes what is missing below an existing directory that only root can enter.
   public static func prepare(at path: String, cgroups: any CgroupDriver) throws(SystemError) {

@@ -171,7 +171,9 @@ actor ExternalDriver: TaskDriver, PluginRole {
 
   // MARK: Recovering
 
-  private func recordPath(_ attempt: String) throws -> String { try settings.memoryDirectory() + "/task." + attempt }
+  private func recordPath(_ attempt: String) throws -> String {
+    try settings.memoryDirectory("task." + attempt) + "/task." + attempt
+  }
 
   /// The task's record, which an earlier agent may have written.
   private func record(of handle: TaskHandle) -> TaskRecord? {

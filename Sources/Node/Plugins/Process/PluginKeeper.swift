@@ -159,7 +159,7 @@ actor PluginKeeper {
     let process: PluginProcess = try await BlockingPool.shared.run { [plugin, settings, stem] in
       try Files.makeDirectories(settings.stateDirectory, permissions: 0o700)
       var variables: [String: String] = settings.environment().merging(Handshake.environment) { $1 }
-      variables["PLUGIN_UNIX_SOCKET_DIR"] = try settings.memoryDirectory()
+      variables["PLUGIN_UNIX_SOCKET_DIR"] = try settings.memoryDirectory(nil)
       let request = SpawnRequest(
         path: plugin.file.path, arguments: [plugin.file.path] + plugin.arguments,
         environment: variables.map { "\($0.key)=\($0.value)" }.sorted())

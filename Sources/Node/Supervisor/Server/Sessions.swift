@@ -61,7 +61,8 @@ extension SupervisorServer {
     let ours = OpenSocket(UnixSocket(adopting: FileDescriptor(adopting: pair.first)))
     let theirs = FileDescriptor(adopting: pair.second)
     let group: OpenFile?
-    if let opened = try cgroups.directory(task.record.cgroup) { group = OpenFile(opened) } else { group = nil }
+    let joined: String = cgroups.group(joining: task.record.pid, in: task.record.cgroup)
+    if let opened = try cgroups.directory(joined) { group = OpenFile(opened) } else { group = nil }
     switch try cloneProcess(namespaces: [], cgroup: group?.descriptor.number) {
     case .child:
       var resources = ChildResources(

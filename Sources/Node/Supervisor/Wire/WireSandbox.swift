@@ -149,9 +149,14 @@ extension DeviceNode: WireValue {
     w.field(1, source)
     w.field(2, target)
     w.field(3, isReadOnly)
+    guard let number else { return }
+    w.field(4, number.isBlock)
+    w.field(5, UInt64(number.major))
+    w.field(6, UInt64(number.minor))
   }
   init(from r: WireReader) throws(WireError) {
     self.init(try r.string(1), at: try r.string(2), readOnly: try r.bool(3))
+    if r.has(5) { number = DeviceNumber(isBlock: try r.bool(4), major: try r.uint32(5), minor: try r.uint32(6)) }
   }
 }
 

@@ -101,7 +101,7 @@ package actor DynamicHostVolumes {
   private func create(_ wanted: DynamicHostVolume) async throws(ClientError) -> HostVolumeOutcome {
     let plugin: any HostVolumePlugin = try plugin(of: wanted)
     let outcome: HostVolumeOutcome = try await pool.run { [directory = settings.directory] () throws(ClientError) in
-      do throws(SystemError) { try Files.makeDirectories(directory, permissions: 0o711) } catch {
+      do throws(SystemError) { try VolumeShelter(directory: directory).prepare() } catch {
         throw ClientError(.system, "\(error)")
       }
       return try plugin.create(wanted)

@@ -24,10 +24,10 @@ struct MkdirPlugin: HostVolumePlugin {
     let uid: UInt32? = try number("uid", of: volume, radix: 10, limit: .max - 1)
     let gid: UInt32? = try number("gid", of: volume, radix: 10, limit: .max - 1)
     var outcome: HostVolumeOutcome = HostVolumeOutcome()
-    outcome.hostPath = "\(directory)/\(volume.id)"
-    // A task may have changed the owner or the mode since.
-    if Files.exists(outcome.hostPath) { return outcome }
     do throws(SystemError) {
+      outcome.hostPath = try VolumeShelter(directory: directory).path(of: volume.id)
+      // A task may have changed the owner or the mode since.
+      if Files.exists(outcome.hostPath) { return outcome }
       let unfinished: String = outcome.hostPath + ".new"
       try Files.makeDirectories(unfinished, permissions: 0o700)
       let folder: FileDescriptor = try FileDescriptor.open(unfinished, [.readOnly, .directory, .noFollow])
@@ -41,7 +41,9 @@ struct MkdirPlugin: HostVolumePlugin {
   }
 
   func delete(_ volume: DynamicHostVolume) throws(ClientError) {
-    do { try Files.removeTree("\(directory)/\(volume.id)") } catch { throw ClientError(.system, "\(error)") }
+    for path in VolumeShelter(directory: directory).paths(of: volume.id) {
+      do { try Files.removeTree(path) } catch { throw ClientError(.system, "\(error)") }
+    }
   }
 
   private func number(_ key: String, of volume: DynamicHostVolume, radix: Int, limit: UInt32) throws(ClientError)

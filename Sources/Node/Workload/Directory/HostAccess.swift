@@ -10,8 +10,11 @@ extension AllocationDirectory {
   ///
   /// A task in the host's file system needs a way in, as do the host programs that it names its paths to, so the directory
   /// is opened. An isolated task's directory belongs to its user's id, so the host user with that id is kept out.
-  package func admit(user: UInt32, isIsolated: Bool) throws(SystemError) {
-    if user == 0 { return }
+  ///
+  /// - Parameter mayBeRoot: the isolated task can leave set-user-id files of any owner. Then the directory is opened only to
+  ///   the users of the allocation's own tasks. An entry for root, which needs none, records that.
+  package func admit(user: UInt32, isIsolated: Bool, mayBeRoot: Bool = false) throws(SystemError) {
+    if user == 0 && !mayBeRoot { return }
     let directory: FileDescriptor = try FileDescriptor.open(path, [.readOnly, .directory, .noFollow])
     try Self.aclLock.withLock { (_) throws(SystemError) in
       let wasOpen: Bool = try directory.status().permissions & 0o001 != 0
@@ -19,7 +22,9 @@ extension AllocationDirectory {
       do throws(SystemError) {
         var acl: DirectoryACL = DirectoryACL(try directory.extendedAttribute(DirectoryACL.attribute) ?? [])
         acl.mayEnter[user] = !isIsolated || acl.mayEnter[user] == true
-        try directory.setExtendedAttribute(DirectoryACL.attribute, to: acl.encoded(othersMayEnter: isOpen))
+        if mayBeRoot { acl.mayEnter[0] = false }
+        let bytes: [UInt8] = acl.encoded(othersMayEnter: isOpen && acl.mayEnter[0] == nil)
+        try directory.setExtendedAttribute(DirectoryACL.attribute, to: bytes)
       } catch {
         // A file system without ACLs, or an id that the agent's user namespace does not map.
         guard error.errno == .notSupported || error.errno == .invalidArgument else { throw error }
@@ -57,7 +62,8 @@ private struct DirectoryACL {
     }
     var bytes: [UInt8] = [2, 0, 0, 0] + entry(.owner, 7)
     for (id, isAllowed) in mayEnter.sorted(by: { $0.key < $1.key }) { bytes += entry(.user, isAllowed ? 1 : 0, id: id) }
-    for tag in [Tag.group, .mask, .other] { bytes += entry(tag, othersMayEnter ? 1 : 0) }
-    return bytes
+    let others: UInt8 = othersMayEnter ? 1 : 0
+    let mask: UInt8 = mayEnter.values.contains(true) ? 1 : others
+    return bytes + entry(.group, others) + entry(.mask, mask) + entry(.other, others)
   }
 }

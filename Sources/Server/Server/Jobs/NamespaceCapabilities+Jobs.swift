@@ -12,8 +12,10 @@ extension NamespaceCapabilities {
     }
     let drivers = Set(job.taskGroups.flatMap { $0.tasks.filter { !$0.isBuiltInProxy }.map(\.driver) })
     let modes = Set(job.taskGroups.flatMap { $0.networks.map { $0.mode.isEmpty ? "host" : $0.mode } })
+    // Every node has both, so one would be a way around the other.
+    let deniesPodman: Bool = disabledTaskDrivers.contains("docker") && !enabledTaskDrivers.contains("podman")
     return [
-      refusal("task drivers", drivers, enabledTaskDrivers, disabledTaskDrivers),
+      refusal("task drivers", drivers, enabledTaskDrivers, disabledTaskDrivers + (deniesPodman ? ["podman"] : [])),
       refusal("network modes", modes, enabledNetworkModes, disabledNetworkModes),
     ].compactMap { $0 }
   }

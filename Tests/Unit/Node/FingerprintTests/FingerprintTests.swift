@@ -61,6 +61,15 @@ import Testing
     #expect(["exec", "java", "raw_exec"].filter { configuration.offersDriver($0) } == offered)
   }
 
+  @Test func denyingDockerDeniesPodmanUnlessItHasABlock() {
+    var configuration = ClientConfiguration(stateDirectory: "/s", allocationDirectory: "/a")
+    #expect(configuration.offersDriver("podman"))
+    configuration.options = ["driver.denylist": "docker"]
+    #expect(!configuration.offersDriver("podman"))
+    configuration.plugins["podman"] = [:]
+    #expect(configuration.offersDriver("podman"))
+  }
+
   @Test func architectureNames() {
     #expect(OperatingSystem.architecture(machine: "x86_64") == "amd64")
     #expect(OperatingSystem.architecture(machine: "aarch64") == "arm64")

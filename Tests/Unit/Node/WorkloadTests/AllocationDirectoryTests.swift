@@ -42,6 +42,10 @@ import Testing
         try directory.admit(user: user, isIsolated: isIsolated)
       }
       #expect(try [65534, 1, 2, 3].map(reachesTheTask) == [false, true, true, true])
+      // What a container leaves is out of the reach of all but the allocation's own users.
+      try directory.admit(user: 0, isIsolated: true, mayBeRoot: true)
+      try directory.admit(user: 4, isIsolated: false)
+      #expect(try [65534, 1, 3, 4].map(reachesTheTask) == [false, true, false, true])
     }
   }
 

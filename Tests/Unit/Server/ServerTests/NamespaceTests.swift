@@ -27,6 +27,15 @@ import Testing
     try await server.remove()
   }
 
+  @Test func disablingDockerDisablesPodmanUnlessItIsEnabledByName() {
+    var capabilities = NamespaceCapabilities()
+    capabilities.disabledTaskDrivers = ["docker"]
+    let job = makeJob("web") { $0.taskGroups[0].tasks[0].driver = "podman" }
+    #expect(capabilities.problems(of: job).count == 1)
+    capabilities.enabledTaskDrivers = ["podman"]
+    #expect(capabilities.problems(of: job).isEmpty)
+  }
+
   @Test func whatIsAllowedIsTaken() async throws {
     let server = try await TestServer()
     var namespace = Namespace()
