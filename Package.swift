@@ -245,15 +245,15 @@ let modules: [Target] = [
     "Interface/Agent",
     [
       "API", "Artifact", "Async", "Autoscaling", "BaseEncoding", "CCommit", "CNet", "Client", "ClientConfig", "Cloud",
-      "Codec", "ConsulAPI", "Digests", "Doctor", "Fingerprint", "HCL", "HCLSchema", "HTTP", "Images", "JWT", "Linux",
-      "Log", "LogForwarding", "Membership", "Model", "Net", "Replica", "Server", "Sockaddr", "Storage", "TLS",
+      "Codec", "ConsulAPI", "Digests", "Doctor", "Drivers", "Fingerprint", "HCL", "HCLSchema", "HTTP", "Images", "JWT",
+      "Linux", "Log", "LogForwarding", "Membership", "Model", "Net", "Replica", "Server", "Sockaddr", "Storage", "TLS",
       "Telemetry", "Transport", "VaultAPI", "WebUI",
     ]),
   module(
     "Interface/CommandLine",
     [
-      "Async", "CCommit", "Codec", "ConsulAPI", "HCL", "HCLSchema", "HTTP", "Images", "Jobspec", "Linux", "Log",
-      "Model", "Net", "Server", "TLS", "TemplateEngine", "VaultAPI",
+      "Async", "CCommit", "Codec", "ConsulAPI", "Drivers", "HCL", "HCLSchema", "HTTP", "Images", "Jobspec", "Linux",
+      "Log", "Model", "Net", "Server", "TLS", "TemplateEngine", "VaultAPI",
     ]),
 
   module("CNIPlugins", ["Codec", "Linux", "Net", "Netlink"], path: "cni-plugins/Plugins"),

@@ -4,6 +4,7 @@ internal import Autoscaling
 internal import Client
 internal import ClientConfig
 internal import Codec
+internal import Drivers
 internal import Glibc
 internal import HTTP
 internal import Linux
@@ -85,6 +86,7 @@ final class Agent: Sendable {
         logPath: paths.directory.logPath, snapshotsPath: paths.directory.snapshotsPath, rpcPort: rpcPort)
       let identity = try ServerIdentity.loadOrMake(in: paths.directory.serverPath)
       serverConfiguration.id = identity
+      serverConfiguration.driverFindings = { ContainerAdmission.findings(in: $0) }
       serverConfiguration.acl = configuration.acl.configuration(serverPath: paths.directory.serverPath)
       let keyFile = configuration.server.variablesKeyFile
       if !keyFile.isEmpty {

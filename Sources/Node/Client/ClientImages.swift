@@ -1,5 +1,6 @@
 internal import ClientConfig
 internal import Codec
+internal import DriverManagement
 public import Images
 internal import Log
 internal import Runner
@@ -7,9 +8,14 @@ internal import Runner
 /// Removes the images that no task needs.
 extension Client {
   /// Removes every image that no task holds, whatever its age.
-  public func pruneImages() async throws(ImageError) -> RemovedImages {
+  public func pruneImages(includingLoaded: Bool) async throws(ImageError) -> RemovedImages {
     try await releaseImagesOfEndedAllocations()
-    return try await images.prune()
+    return try await images.prune(includingLoaded: includingLoaded)
+  }
+
+  /// Copies a directory of the host into a named volume of the container drivers.
+  public func importVolume(_ order: VolumeImportOrder) async throws(ImageError) {
+    try await DriverSettings.importVolume(order, configuration)
   }
 
   /// One round of garbage collection. Returns the time until the next.

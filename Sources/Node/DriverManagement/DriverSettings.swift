@@ -62,6 +62,14 @@ package enum DriverSettings {
     return settings
   }
 
+  /// Imports a named volume, which both container drivers share, if one of them may mount it.
+  package static func importVolume(_ order: VolumeImportOrder, _ configuration: ClientConfiguration)
+    async throws(ImageError)
+  {
+    let docker: ContainerSettings = container("docker", configuration)
+    try await (docker.allowsVolumes ? docker : container("podman", configuration)).importVolume(order)
+  }
+
   /// The image store's settings with what the `plugin` blocks say. Both drivers share the store; docker's block wins.
   package static func images(_ configuration: ClientConfiguration) -> ImageStoreSettings {
     var settings: ImageStoreSettings = configuration.images

@@ -13,6 +13,7 @@ public final class ImageStore: Sendable {
   private let directory: String
   private let opened: Mutex<Catalog?> = Mutex(nil)
   private let pulls: SharedPulls = SharedPulls()
+  private let uploads: ArchiveUploads = ArchiveUploads()
   private let claims: LayerClaims = LayerClaims()
 
   /// A store in a directory of its own, which is created by the first pull.
@@ -34,18 +35,29 @@ public final class ImageStore: Sendable {
     do throws(ImageError) {
       let cached = try await blocking { [self] () -> Image? in
         let catalog = try catalog()
+        if request.policy != .always, let id = catalog.index.withLock({ $0.loadedImage(for: request.reference) }) {
+          return try catalog.lease(id, to: holder)
+        }
         guard request.policy == .ifMissing, let name = try CachedName(request, catalog, settings), name.isAllowed
         else { return nil }
         return try catalog.lease(name.id, to: holder)
       }
       if let cached { return cached }
-      return try await lease(to: holder) {
+      let image: Image = try await lease(to: holder) {
         try await pulls.join(request, progress: progress) { [self] report in
           try await assemble(ProgressTracker(image: request.reference.description, report: report)) {
             try await RegistryPull(request, $0).run()
           }
         }
       }
+      // An operator's pull takes the name from a loaded image; a job's does not.
+      if holder == nil {
+        try await blocking { [self] in
+          let catalog: Catalog = try catalog()
+          try catalog.index.withLock { try catalog.remove(loadedNames: [request.reference.description], in: &$0) }
+        }
+      }
+      return image
     } catch {
       throw error.prefixed("pull \(request.reference)")
     }
@@ -58,22 +70,64 @@ public final class ImageStore: Sendable {
     do throws(ImageError) {
       return try await lease(to: holder) {
         try await assemble(ProgressTracker(image: name ?? "") { _ in }) { assembly in
-          let members = try await BlockingPool.shared.runCancellable { [settings] cancellation in
-            try ImageArchive(archive, scratch: assembly.scratch, limits: settings.limits) {
-              if cancellation.isCancelled { throw ImageError.cancelled }
-            }
-          }
-          let selection = try await members.select(name)
-          let document = try await blocking { try ConfigurationDocument(parsing: selection.configuration) }
-          try await assembly.store(document, layers: selection.layers, from: members)
-          let label = NameRecord(name: "archive:" + (name.map { printable($0) } ?? document.id.short))
-          try await blocking { try assembly.catalog.setName(label, of: document.id.description) }
-          return document.id.description
+          let id: String = try await store(name, of: try await read(archive, for: assembly), assembly)
+          let label = NameRecord(
+            name: "archive:" + (name.map { printable($0) } ?? ContentDigest(parsing: id)?.short ?? id))
+          try await blocking { try assembly.catalog.setName(label, of: id) }
+          return id
         }
       }
     } catch {
       throw error.prefixed("load the image archive")
     }
+  }
+
+  /// Takes a part of an operator's archive, and after the last one loads its images under their names. Every job then
+  /// gets them by these names, and they are never collected.
+  /// - Parameter name: selects among several images, or renames the only one.
+  /// - Returns: the images; none before the last part.
+  public func load(_ part: ArchivePart, name: String?) async throws(ImageError) -> [ImageSummary] {
+    do throws(ImageError) {
+      let wanted: ImageReference? = try name.map { text throws(ImageError) in try ImageReference(parsing: text) }
+      guard wanted?.digest == nil else { throw ImageError(.invalid, "its name cannot have a digest") }
+      let whole: OpenFile? = try await blocking { [self] in
+        try uploads.add(part, in: try catalog(), limits: settings.limits)
+      }
+      guard let whole else { return [] }
+      var loaded: Set<String> = []
+      _ = try await outcome {
+        try await assemble(ProgressTracker(image: name ?? "") { _ in }) { assembly in
+          let members: ImageArchive = try await read(whole, for: assembly)
+          for (selector, names) in try await members.images(named: name) {
+            let id: String = try await store(selector, of: members, assembly)
+            try await blocking { try assembly.catalog.setLoadedNames(names.map(\.description), of: id) }
+            loaded.insert(id)
+          }
+          return ""
+        }
+      }.get()
+      return try await list().filter { loaded.contains($0.id) }
+    } catch {
+      throw error.prefixed("load the image archive")
+    }
+  }
+
+  private func read(_ archive: OpenFile, for assembly: ImageAssembly) async throws -> ImageArchive {
+    try await BlockingPool.shared.runCancellable { [settings] cancellation in
+      try ImageArchive(archive, scratch: assembly.scratch, limits: settings.limits) {
+        if cancellation.isCancelled { throw ImageError.cancelled }
+      }
+    }
+  }
+
+  /// Stores one image of an archive and returns its id.
+  private func store(_ name: String?, of members: ImageArchive, _ assembly: ImageAssembly) async throws -> String {
+    let selection: ImageArchive.Selection = try await members.select(name)
+    let document: ConfigurationDocument = try await blocking {
+      try ConfigurationDocument(parsing: selection.configuration)
+    }
+    try await assembly.store(document, layers: selection.layers, from: members)
+    return document.id.description
   }
 
   /// The image that a holder has a lease on.
@@ -99,12 +153,15 @@ public final class ImageStore: Sendable {
 
   /// Removes the unused images that are too old, and more while the disk is too full.
   public func collectGarbage() async throws(ImageError) -> RemovedImages {
-    try await ifPresent { [settings] in try $0.collect(settings) } ?? RemovedImages()
+    try await ifPresent { [self] in
+      uploads.removeIdle()
+      return try $0.collect(settings)
+    } ?? RemovedImages()
   }
 
-  /// Removes all images that nobody holds.
-  public func prune() async throws(ImageError) -> RemovedImages {
-    try await ifPresent { try $0.prune() } ?? RemovedImages()
+  /// Removes all images that nobody holds, those that an operator loaded only if asked to.
+  public func prune(includingLoaded: Bool = false) async throws(ImageError) -> RemovedImages {
+    try await ifPresent { try $0.prune(includingLoaded: includingLoaded) } ?? RemovedImages()
   }
 
   /// Obtains an image and leases it. Garbage collection can come between the two, and then it is obtained again.

@@ -57,7 +57,7 @@ package struct AttachmentPlanner {
     var ports: [TaskEnvironmentInput.Port] = []
     for label in Set(asked.ports + asked.portMap.keys + own).sorted() {
       guard var port = visible.first(where: { $0.label == label }) else {
-        throw ClientError(.invalid, "there is no port \"\(label)\" to map: add it to the group's network block")
+        throw ClientError(.invalid, TaskNetworkRequest.problem(ofUnknownPort: label))
       }
       port.to = asked.portMap[label] ?? port.to
       ports.append(port)

@@ -50,16 +50,8 @@ package struct ResolverFiles {
   }
 
   private func line(ofExtraHost entry: String) throws(ClientError) -> String {
-    let parts = entry.split(maxSplits: 1) { $0 == ":" || $0 == "=" }.map(String.init)
-    if parts.count == 2, parts[0].split(separator: " ").allSatisfy({ Self.isName($0) }) {
-      let written = parts[1] == "host-gateway" ? gateway : parts[1].filter { $0 != "[" && $0 != "]" }
-      if let address = IPAddress(written) { return "\(address)\t\(parts[0])" }
-    }
-    throw ClientError(.invalid, "extra_hosts has \(entry.debugDescription): write it as \"name:address\"")
-  }
-
-  private static func isName(_ name: Substring) -> Bool {
-    name.split(separator: ".").allSatisfy { NetworkResource.isHostname(String($0)) }
+    if let line = TaskNetworkRequest.line(ofExtraHost: entry, gateway: gateway) { return line }
+    throw ClientError(.invalid, TaskNetworkRequest.problem(ofExtraHost: entry))
   }
 
   /// What the CNI result, the group and the task say about the resolver; later ones win, list by list.

@@ -31,6 +31,9 @@ public struct ServerConfiguration: Sendable {
   /// Its other addresses, for the catalog.
   public var listeners: ServerListeners = ServerListeners()
 
+  /// What the task drivers find in a job without a node: why it cannot run, and warnings.
+  public var driverFindings: @Sendable (Job) -> (problems: [String], warnings: [String]) = { _ in ([], []) }
+
   /// What new nodes must show.
   public var introduction: IntroductionConfiguration = IntroductionConfiguration()
 

@@ -191,6 +191,11 @@ struct ContainerImageConfig: Sendable {
       block.ignore("email")
     }
   }
+
+  func source() throws(ImageError) -> ImageSource {
+    if let archive { return .archive(path: "local/" + archive, name: name) }
+    return try ImageSource(parsing: name)
+  }
 }
 
 extension ConfigDecoder {

@@ -50,10 +50,7 @@ public struct ContainerDriver: SupervisedDriver {
     try await Self.blocking("remove the previous container") { () throws(SystemError) in
       try ContainerDirectory.removeAll(task.directories)
     }
-    let source: ImageSource = try await Self.imageResult { () async throws(ImageError) in
-      if let archive = config.archive { return ImageSource.archive(path: "local/" + archive, name: config.name) }
-      return try ImageSource(parsing: config.name)
-    }
+    let source: ImageSource = try await Self.imageResult { () async throws(ImageError) in try config.source() }
     switch source {
     case .registry(let reference):
       var request = PullRequest(reference)

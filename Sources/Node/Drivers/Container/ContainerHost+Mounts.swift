@@ -39,7 +39,7 @@ extension ContainerHost {
   {
     guard let trusted, let relative = path.path(below: trusted) else {
       if Files.exists(path) { return }
-      if ["docker.sock", "podman.sock"].contains(where: path.hasSuffix) {
+      if path.isDaemonSocket {
         throw SystemError("mount", path, .noSuchFile, advice: "this node runs containers without a daemon to talk to")
       }
       // Set-user-id files in a volume must be out of the reach of the host's users.

@@ -83,11 +83,15 @@ struct ContainerMount: Equatable, Sendable {
     if isOverlay && propagation != .private {
       decoder.refuse("volumes: the option O at \(target) excludes propagation")
     }
-    guard case .volume(let name, _) = source, !name.contains("${") else { return }
+    guard case .volume(let name, _) = source, let problem = Self.problem(ofVolumeName: name) else { return }
+    decoder.refuse(problem)
+  }
+
+  /// Why a text cannot be the name of a volume; nil when it can.
+  static func problem(ofVolumeName name: String) -> String? {
     let isPlain: Bool = name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "_.-".contains($0)) }
-    if !isPlain || name.hasPrefix(".") || name.utf8.count > 255 {
-      decoder.refuse("the volume name \"\(name)\" may have only letters, digits, \"_\", \".\" and \"-\"")
-    }
+    if isPlain && !name.hasPrefix(".") && (1...255).contains(name.utf8.count) { return nil }
+    return "the volume name \"\(name)\" may have only letters, digits, \"_\", \".\" and \"-\""
   }
 
   /// `source:target[:options]`, or `target` alone.

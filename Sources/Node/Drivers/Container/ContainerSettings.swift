@@ -67,6 +67,16 @@ public struct ContainerSettings: Sendable {
     problem = decoder.problem()
   }
 
+  /// A node with every gate open. Jobs are checked against it when they are registered, so a new gate belongs here.
+  static func allowingEverything(driver: String) -> ContainerSettings {
+    var settings: ContainerSettings = ContainerSettings(driver: driver, plugin: nil)
+    (settings.allowsPrivileged, settings.allowsVolumes, settings.allowedCapabilities) = (
+      true, true, Capability.allNames
+    )
+    settings.volumesDirectory = "/data/volumes"
+    return settings
+  }
+
   /// Sets what the block says about the node's image store.
   public func apply(to store: inout ImageStoreSettings) {
     if let authFile { store.authConfigFile = authFile }

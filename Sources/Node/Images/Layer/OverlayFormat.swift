@@ -1,6 +1,6 @@
 internal import CArchive
 internal import Glibc
-internal import Linux
+public import Linux
 
 // How overlayfs marks removed files and directories, and the metadata that layers may give their files.
 
@@ -104,7 +104,7 @@ extension OpenFile {
   }
 
   /// Writes all of this file's file system to disk.
-  func synchronizeFileSystem() throws(SystemError) { try call("syncfs", []) { number, _ in syncfs(number) } }
+  public func synchronizeFileSystem() throws(SystemError) { try call("syncfs", []) { number, _ in syncfs(number) } }
 
   private func setTime(_ time: timespec) throws(SystemError) {
     try call("futimens", []) { number, _ in futimens(number, [time, time]) }

@@ -67,7 +67,7 @@ struct ImageArchive: BlobSource {
   func select(_ name: String?) async throws -> Selection {
     if members[EntryPath("manifest.json")] != nil {
       let entries = try parseJSON(try await document("manifest.json"), "manifest.json").arrayValue ?? []
-      let entry = try Self.choose(name, among: entries) { $0["RepoTags"]?.arrayValue?.compactMap(\.stringValue) ?? [] }
+      let entry = try Self.choose(name, among: entries, names: Self.names)
       let layers = try (entry[0]["Layers"]?.arrayValue ?? []).map { try member($0.stringValue ?? "").blob }
       return Selection(configuration: try await document(entry[0]["Config"]?.stringValue ?? ""), layers: layers)
     }
@@ -75,11 +75,7 @@ struct ImageArchive: BlobSource {
       throw ImageError(.refused, "it has neither manifest.json nor index.json: make it with `docker save` or skopeo")
     }
     let entries = try parseJSON(try await document("index.json"), "index.json")["manifests"]?.arrayValue ?? []
-    let chosen = try Self.choose(name, among: entries) { entry in
-      ["io.containerd.image.name", "org.opencontainers.image.ref.name"].compactMap {
-        entry["annotations"]?[$0]?.stringValue
-      }
-    }
+    let chosen = try Self.choose(name, among: entries, names: Self.names)
     let manifest = try await ManifestDocument.index(ImageIndex(chosen)).resolve { try await document(Self.path($0)) }
     let configuration = try await document(Self.path(manifest.configuration))
     try manifest.configuration.digest.verify(configuration, of: "the image's configuration")
@@ -87,6 +83,35 @@ struct ImageArchive: BlobSource {
       try layer.digest.verify(try member(Self.path(layer)).blob.digest, of: "a layer")
     }
     return Selection(configuration: configuration, layers: manifest.layers)
+  }
+
+  /// What to `select` for each image that has a name, with its names.
+  /// - Parameter name: the one image to take, under this name.
+  func images(named name: String?) async throws -> [(selector: String?, names: [ImageReference])] {
+    let isDockers: Bool = members[EntryPath("manifest.json")] != nil
+    // `select` says what such an archive lacks.
+    guard isDockers || members[EntryPath("index.json")] != nil else { return [(nil, [])] }
+    let file: String = isDockers ? "manifest.json" : "index.json"
+    let list: JSONValue = try parseJSON(try await document(file), file)
+    let all: [[String]] = ((isDockers ? list : list["manifests"])?.arrayValue ?? []).map(Self.names)
+    if let name { return [(Set(all).count == 1 ? nil : name, [try ImageReference(parsing: name)])] }
+    var (found, seen): ([(selector: String?, names: [ImageReference])], Set<[String]>) = ([], [])
+    for texts in all where seen.insert(texts).inserted {
+      // OCI layouts often have only the tag as the name.
+      let full: [String] = texts.filter { $0.utf8.contains(where: "/:".utf8.contains) }
+      let names: [ImageReference] = full.compactMap { try? ImageReference(parsing: $0) }
+      if !names.isEmpty { found.append((full.first, names)) }
+    }
+    guard !found.isEmpty else { throw ImageError(.invalid, "it names no image: give one with -name") }
+    return found
+  }
+
+  /// The names of an entry of manifest.json or index.json.
+  private static func names(of entry: JSONValue) -> [String] {
+    entry["RepoTags"]?.arrayValue?.compactMap(\.stringValue)
+      ?? ["io.containerd.image.name", "org.opencontainers.image.ref.name"].compactMap {
+        entry["annotations"]?[$0]?.stringValue
+      }
   }
 
   /// The entries, at least one, that have a name. They may differ by platform.

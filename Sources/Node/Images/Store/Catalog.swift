@@ -166,9 +166,10 @@ final class Catalog: Sendable {
     utimes(path(ofImage: id), nil)
   }
 
-  private func save(_ record: ImageRecord, in index: inout StoreIndex) throws {
-    // Not synced: a record that a power failure damages is dropped, and its image pulled again.
-    try Files.replace(path(ofImage: record.id), with: JSON.encode(record))
+  func save(_ record: ImageRecord, in index: inout StoreIndex) throws {
+    // Any other record that a power failure damages is dropped, and its image pulled again.
+    let isLoaded: Bool = record.isLoaded || index.images[record.id]?.record.isLoaded == true
+    try Files.replace(path(ofImage: record.id), with: JSON.encode(record), durable: isLoaded)
     index.images[record.id] = StoreIndex.Entry(record: record, lastUsed: Self.now)
   }
 

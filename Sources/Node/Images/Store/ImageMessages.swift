@@ -14,6 +14,8 @@ public struct ImageSummary: Record {
   public var holders: [String] = []
   /// When it was last pulled, leased or released.
   public var lastUsed: Timestamp = Timestamp(nanoseconds: 0)
+  /// Whether an operator loaded it, so that it is never collected.
+  public var isLoaded: Bool = false
 
   /// Each field once, with the tag of the binary format and the name in JSON.
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
@@ -23,6 +25,7 @@ public struct ImageSummary: Record {
     v.field(4, "Layers", &layers)
     v.field(5, "UsedBy", &holders, .emptyCollection)
     v.field(6, "LastUsed", &lastUsed)
+    v.field(7, "Loaded", &isLoaded)
   }
 
   /// Every field at its default: zero, empty or absent.
@@ -96,5 +99,22 @@ public struct ImagePullUpdate: Record {
     v.field(1, "Progress", &progress, .omitEmpty)
     v.field(2, "Image", &image, .omitEmpty)
     v.field(3, "Error", &error, .omitEmpty)
+  }
+}
+
+/// The body of `PUT /v1/client/images/import-volume`.
+public struct VolumeImportOrder: Record {
+  /// The named volume.
+  public var name: String = ""
+  /// A directory of the node; empty for Docker's volume of that name.
+  public var source: String = ""
+
+  /// Every field at its default: zero, empty or absent.
+  public init() {}
+
+  /// Each field once, with the tag of the binary format and the name in JSON.
+  public mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Name", &name)
+    v.field(2, "Source", &source)
   }
 }

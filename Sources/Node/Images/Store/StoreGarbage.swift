@@ -20,10 +20,10 @@ extension Catalog {
     return removed
   }
 
-  /// Removes every unused image.
-  func prune() throws -> RemovedImages {
+  /// Removes every unused image, a loaded one only if asked to.
+  func prune(includingLoaded: Bool) throws -> RemovedImages {
     var removed = RemovedImages()
-    try remove(into: &removed, images: { $0 })
+    try remove(into: &removed, includingLoaded: includingLoaded, images: { $0 })
     return removed
   }
 
@@ -31,7 +31,8 @@ extension Catalog {
   ///   - choose: picks among the unused images, which come least recently used first.
   ///   - limit: the layers of a pull that failed stay until then, for its next attempt.
   private func remove(
-    into removed: inout RemovedImages, images choose: ([StoreIndex.Entry]) -> [StoreIndex.Entry],
+    into removed: inout RemovedImages, includingLoaded: Bool = false,
+    images choose: ([StoreIndex.Entry]) -> [StoreIndex.Entry],
     strayLayersBefore limit: Timestamp = Timestamp(nanoseconds: .max)
   ) throws {
     var trash: [String] = []
@@ -39,7 +40,7 @@ extension Catalog {
     defer { for path in trash { try? Files.removeTree(path) } }
     try index.withLock { index in
       var freed: Set<String> = []
-      for entry in choose(index.unusedImages) {
+      for entry in choose(index.unusedImages.filter { includingLoaded || !$0.record.isLoaded }) {
         try Files.remove(path(ofImage: entry.record.id))
         removed.images.append(index.summary(entry))
         index.images[entry.record.id] = nil

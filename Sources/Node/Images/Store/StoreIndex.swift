@@ -70,7 +70,8 @@ struct StoreIndex: Sendable {
   func summary(_ entry: Entry) -> ImageSummary {
     var summary = ImageSummary()
     summary.id = entry.record.id
-    summary.names = entry.record.names.map(\.name).sorted()
+    summary.names = Set(entry.record.names.map(\.name) + entry.record.loadedNames).sorted()
+    summary.isLoaded = entry.record.isLoaded
     summary.bytes = Set(entry.record.layers).reduce(0) { $0 &+ (layers[$1]?.record.bytes ?? 0) }
     summary.layers = entry.record.layers.count
     summary.holders = leases.filter { $0.value.image == entry.record.id }.keys.sorted()

@@ -47,6 +47,11 @@ struct ImageRecord: Record {
   var names: [NameRecord] = []
   /// Whether an operator pulled it, so that age does not remove it.
   var isKept: Bool = false
+  /// The names under which an operator loaded it. They come before those of pulls, for every job.
+  var loadedNames: [String] = []
+
+  /// Whether no registry could bring it back.
+  var isLoaded: Bool { !loadedNames.isEmpty }
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "ID", &id)
@@ -54,6 +59,7 @@ struct ImageRecord: Record {
     v.field(3, "Config", &configuration)
     v.field(4, "Names", &names)
     v.field(5, "Kept", &isKept)
+    v.field(6, "LoadedNames", &loadedNames, .omitEmpty)
   }
 }
 

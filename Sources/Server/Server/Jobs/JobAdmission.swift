@@ -139,7 +139,8 @@ public final class JobAdmission: Subsystem {
   /// What is allowed and yet probably not meant, one sentence a line.
   private func warnings(about job: Job) -> String {
     (job.warnings().map(\.description) + ConstraintCheck.warnings(about: job) + oversubscriptionWarnings(job)
-      + disconnectWarnings(job) + catalogWarnings(job) + meshWarnings(job) + (autoscaler?.warnings(about: job) ?? []))
+      + disconnectWarnings(job) + catalogWarnings(job) + meshWarnings(job) + (autoscaler?.warnings(about: job) ?? [])
+      + configuration.driverFindings(job).warnings)
       .oneEachLine
   }
 
@@ -189,7 +190,7 @@ public final class JobAdmission: Subsystem {
     }
     let capabilities = reader.namespace(job.namespace ?? "default")?.value.capabilities
     if let capabilities { errors += capabilities.problems(of: job) }
-    return errors + UnsupportedFeatures.sentences(for: job)
+    return errors + UnsupportedFeatures.sentences(for: job) + configuration.driverFindings(job).problems
   }
 
   /// What keeps a job from running in the regions that it names.

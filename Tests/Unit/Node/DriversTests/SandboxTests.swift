@@ -53,9 +53,11 @@ import Testing
     let sandbox = try ExecDriver(link: link).sandbox(for: task)
     // A volume is the task's own data: its users have the ids on disk that they have inside, whatever the host calls them.
     #expect(sandbox.userNamespace == task.userNamespace)
+    var own: Mount = .bind("/srv/a", at: "/a", hasTaskIDs: true)
+    own.recursive = true
     #expect(
       Array(sandbox.mounts.suffix(2)) == [
-        .bind("/srv/a", at: "/a", hasTaskIDs: true), .bind("/opt/lib", at: "/lib/x", readOnly: true),
+        own, .bind("/opt/lib", at: "/lib/x", readOnly: true),
       ])
     _ = try Plan(sandbox)
   }

@@ -2,7 +2,7 @@ internal import Codec
 internal import Images
 internal import Linux
 
-let imageCommands: [Command] = [imageList, imagePull, imagePrune]
+let imageCommands: [Command] = [imageList, imagePull, imageLoad, imagePrune, imageImportVolume]
 
 private let imageList: Command = Command(
   path: ["image", "list"], summary: "List the images of a node",
@@ -53,10 +53,13 @@ private let imagePull: Command = Command(
 }
 
 private let imagePrune: Command = Command(
-  path: ["image", "prune"], summary: "Remove the images of a node that no task uses", flags: [nodeFlag]
+  path: ["image", "prune"], summary: "Remove the images of a node that no task uses",
+  flags: [nodeFlag, .bool("all", "Also remove images that were loaded with `image load`.")]
 ) { invocation in
+  var query: [String: String] = try nodeQuery(invocation)
+  if invocation.has("all") { query["all"] = "true" }
   let removed: RemovedImages = try invocation.client.put(
-    "/v1/client/images/prune", try nodeQuery(invocation), body: JSONObject())
+    "/v1/client/images/prune", query, body: JSONObject())
   for image in removed.images {
     invocation.terminal.print((["Removed", shortID(image)] + image.names).joined(separator: " "))
   }
@@ -64,7 +67,7 @@ private let imagePrune: Command = Command(
   return 0
 }
 
-private func shortID(_ image: ImageSummary) -> String { ContentDigest(parsing: image.id)?.short ?? image.id }
+func shortID(_ image: ImageSummary) -> String { ContentDigest(parsing: image.id)?.short ?? image.id }
 
 /// A row for each name of each image.
 private func table(of images: [ImageSummary], isVerbose: Bool) -> Printed {

@@ -1,4 +1,5 @@
 internal import Codec
+internal import Drivers
 internal import HTTP
 internal import Jobspec
 internal import Model
@@ -203,8 +204,12 @@ private func validated(_ request: JobValidateRequest, _ invocation: Invocation) 
     invocation.terminal.printError("No agent answers, so only the jobspec itself was checked: \(error)")
     job.canonicalize()
     var response = JobValidateResponse()
-    response.validationErrors = job.validate().map(\.description)
-    response.warnings = Printed(list: job.warnings().map(\.description)).text
+    // Servers add the ports of the mesh, which tasks may name.
+    var whole: Job = job
+    whole.addMeshTasks()
+    let containers: (problems: [String], warnings: [String]) = ContainerAdmission.findings(in: whole)
+    response.validationErrors = job.validate().map(\.description) + containers.problems
+    response.warnings = Printed(list: job.warnings().map(\.description) + containers.warnings).text
     return response
   }
 }

@@ -1,0 +1,50 @@
+import Codec
+import Linux
+import Testing
+
+/// `serai image load` and `serai image import-volume`.
+@Suite(.enabled(if: Registry.isAvailable, needsRegistry)) struct ImageLoadTests {
+  private static let plugin: String =
+    "plugin \"docker\" {\n config {\n volumes {\n enabled = true\n}\n gc {\n image_delay = \"1ms\"\n}\n}\n}\n"
+
+  @Test func aLoadedImageNeedsNoRegistryAndStays() async throws {
+    try await Scratch.with { scratch in
+      let image = try await BusyboxImage(scratch, layer: "head -c 17000000 /dev/zero > large")
+      let agent = try Agent(scratch, .both, settings: Self.plugin)
+      try await agent.start()
+      // Nothing listens there.
+      let name: String = "127.0.0.1:1/app"
+      try await scratch.shell(
+        """
+        skopeo --insecure-policy copy -q oci-archive:\(image.archive) docker-archive:docker.tar:\(name):latest
+        gzip -1 < \(image.archive) | \(try Programs.path("serai")) image load -address \(agent.address) -name \(name):oci
+        mkdir -p old/sub; echo kept > old/f; ln old/f old/sub/g; chown 1000 old/f; touch -d @1000000 old/f
+        """)
+      // It is sent in two parts.
+      #expect(try await agent.succeeds("image", "load", scratch.folder + "/docker.tar").contains("\(name):latest"))
+      let junk = try await agent.serai("image", "load", try scratch.write("junk", "no archive"))
+      #expect(junk.code == 1 && junk.errors.contains("load the image archive"), "\(junk)")
+
+      try await agent.succeeds("image", "import-volume", "db", scratch.folder + "/old")
+      for (volume, source, advice) in [
+        ("db", "/old", "not empty"), ("../up", "/old", "volume name"), ("new", "/none", "name the directory"),
+        ("new", "", "contains the node's volumes"),
+      ] {
+        let outcome = try await agent.serai("image", "import-volume", volume, scratch.folder + source)
+        #expect(outcome.code == 1 && outcome.errors.contains(advice), "\(outcome)")
+      }
+
+      try await agent.restart()
+      try await agent.succeeds("image", "prune")
+      let job: String = image.job(
+        "use", "stat -c '%h %u %Y' /db/sub/g", config: "mounts = [{ source = \"db\", target = \"/db\" }]")
+      try await agent.submit("use", job.replacing("oci-archive:\(image.archive)", with: name))
+      let allocation = try await agent.allocation(of: "use", being: "complete")
+      #expect(try await agent.log(allocation, "use") == "2 1000 1000000\n")
+      #expect(try await agent.succeeds("image", "list").contains("\(name):oci"))
+      try await until("the image is removed") {
+        try await agent.succeeds("image", "prune", "-all").contains("Removed")
+      }
+    }
+  }
+}
