@@ -4,9 +4,6 @@ internal import Linux
 
 // A task may be given the host's /run, /dev, /dev/shm or /, but not the secrets of other tasks in them.
 extension HostMemory {
-  /// A volume on a server that does not answer holds its thread.
-  private static let pool: BlockingPool = BlockingPool(named: "covers", threads: 1024)
-
   /// The sandbox, with an empty file system over each of these directories that a bind would show.
   ///
   /// - Throws: `.configuration` for a bind of something in them.
@@ -19,7 +16,7 @@ extension HostMemory {
     }
     // Most tasks have only their own directories.
     if (overlays + sandbox.mounts).allSatisfy({ $0.hostSource(outside: allocation) == nil }) { return sandbox }
-    return try await pool.run { () throws(DriverError) in
+    return try await BlockingPool.mounts.run { () throws(DriverError) in
       // One that is made later would show.
       for memory in allCases { _ = try? memory.path() }
       let hidden: [String] = allCases.flatMap(\.paths)

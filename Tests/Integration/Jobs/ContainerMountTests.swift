@@ -37,7 +37,7 @@ import Testing
 
   private static let ownIDs: String = "awk '{ print ($2 > 65535); exit }' /proc/self/uid_map"
 
-  @Test func fileSystemsBelowVolumesAreSeenAndTheDataDirectorysAreNotPinned() async throws {
+  @Test func fileSystemsBelowVolumesAreSeen() async throws {
     try await Scratch.with { scratch in
       let image = try await BusyboxImage(scratch)
       let (media, odd) = (scratch.folder + "/media", scratch.folder + "/odd")

@@ -42,7 +42,8 @@ struct VolumeFileSystem: Equatable, Sendable {
       if !device.isAbsolutePath { decoder.refuse("options.device of a bind must be an absolute path") }
     } else if type == "none" || type == "bind" {
       decoder.refuse("options.type = \"\(type)\" needs o = \"bind\"")
-    } else if Mount.kernelFileSystems.contains(type) || type.hasPrefix("fuse") {
+    } else if Mount.kernelFileSystems.contains(type) || type.hasPrefix("fuse") || type == "overlay" {
+      // FUSE needs a program, and an overlay could show host paths that no bind does.
       decoder.refuse("options.type = \"\(type)\" cannot be a volume: mount it on the node, and bind its path")
     }
   }
@@ -105,7 +106,7 @@ struct VolumeFileSystem: Equatable, Sendable {
       let refused: Int? = all.firstIndex { key, value in
         error.object == "\(type): \(key)" + (value.map { "=" + $0 } ?? "")
       }
-      guard let refused, (1...max(options.count, 1)).contains(refused), refused <= options.count else {
+      guard let refused, refused > 0 else {
         throw failure("\(error.errno): check device and o; the node's kernel log may say more")
       }
       // An option after a password may be a part of it.

@@ -4,33 +4,32 @@ import Linux
 extension Child {
   private static let mostLevels: Int = 256
 
-  /// Copies what the image has at a mount's place into the volume, if that is empty.
-  ///
-  /// - Parameter place: the mount point.
-  func fill(_ volume: borrowing FileDescriptor, for mount: Mount, at place: borrowing FileDescriptor)
-    throws(SystemError)
-  {
-    guard mount.isFilledFromImage, try volume.status().kind == .directory,
+  /// The image's own directory at a path, also where a mount covers it; nil if it has none.
+  func directoryOfImage(at path: String) throws(SystemError) -> OpenFile? {
+    func open(in top: borrowing FileDescriptor) -> OpenFile? {
+      try? OpenFile(top.open(beneath: path, [.path, .directory], resolve: [.inRoot, .noMagicLinks]))
+    }
+    let root: OpenFile = try rootFile()
+    if let found = open(in: root.descriptor), try found.descriptor.status().mountID == root.descriptor.status().mountID
+    {
+      return found
+    }
+    let image: DetachedMount = try DetachedMount.clone(root.descriptor, recursive: false)
+    try stage(image)
+    return open(in: image.descriptor)
+  }
+
+  /// Copies the image's directory into a volume, if that is empty.
+  func fill(_ volume: borrowing FileDescriptor, for mount: Mount, from source: OpenFile?) throws(SystemError) {
+    guard let source, try volume.status().kind == .directory,
       try volume.open(beneath: ".", [.readOnly, .directory]).entries(limit: 1).isEmpty
     else { return }
-    let root: OpenFile = try rootFile()
-    var source: FileDescriptor = try place.open(beneath: ".", [.path])
-    if try place.status().mountID != root.descriptor.status().mountID {
-      // Another mount covers the image's files.
-      let image: DetachedMount = try DetachedMount.clone(root.descriptor, recursive: false)
-      try stage(image)
-      do throws(SystemError) {
-        source = try image.descriptor.open(
-          beneath: mount.target, [.path, .directory], resolve: [.inRoot, .noMagicLinks])
-      } catch {
-        if error.errno == .noSuchFile || error.errno == .notDirectory { return }
-        throw error
-      }
-    }
     // A tmpfs has the mode that its options give it.
     let isMemory: Bool = if case .temporary = mount.source { true } else { false }
     do throws(SystemError) {
-      try asTaskRoot { () throws(SystemError) in try DirectoryCopy.copy(source, to: volume, includingTop: !isMemory) }
+      try asTaskRoot { () throws(SystemError) in
+        try DirectoryCopy.copy(source.descriptor, to: volume, includingTop: !isMemory)
+      }
     } catch {
       throw SystemError("copy the image's files to", mount.target, error.errno, advice: "\(error)")
     }

@@ -435,6 +435,8 @@ extension Child {
   }
 
   mutating func addMount(_ mount: Mount) throws(SystemError) {
+    // Before the mount point is made, which would then look like a directory of the image.
+    let content: OpenFile? = mount.isFilledFromImage ? try directoryOfImage(at: mount.target) : nil
     switch mount.source {
     case .bind(let source):
       let object = try Self.open(source, of: mount)
@@ -447,7 +449,7 @@ extension Child {
         if mount.hasTaskIDs { try mapIDs(of: writable, source, recursive: mount.recursive) }
         volumesOfUser.append((mount.target, OpenFile(writable.intoDescriptor())))
       }
-      try fill(detached.descriptor, for: mount, at: target)
+      try fill(detached.descriptor, for: mount, from: content)
       if let layer = mount.overlayLayer {
         detached = try overlay(on: detached, like: try object.status(), layer: layer)
         if mount.isGivenToUser {
@@ -462,7 +464,7 @@ extension Child {
         throw SystemError("mount", mount.target, .badDescriptor, advice: "no mount was handed over for it")
       }
       resources.mounts.removeFirst()
-      try attach(handedOver: try FileDescriptor.duplicate(of: number), mount)
+      try attach(handedOver: try FileDescriptor.duplicate(of: number), mount, content: content)
     case .temporary(let size, let permissions):
       let target = try openTarget(mount.target, directory: true, followLinks: followsLinks(to: mount.target))
       let limit: [(String, String?)] = size == 0 ? [] : [("size", "\(size)")]
@@ -470,7 +472,7 @@ extension Child {
       let attributes: MountAttributes = mount.attributes.union([.noSetuid, .noDevices])
       let memory = try DetachedMount.temporary(options, mount.isFilledFromImage ? [] : attributes)
       if mount.isFilledFromImage {
-        try fill(memory.descriptor, for: mount, at: target)
+        try fill(memory.descriptor, for: mount, from: content)
         try memory.set(attributes)
       }
       try memory.attach(to: target)
@@ -489,7 +491,9 @@ extension Child {
 
   /// A copy where the kernel can make one of a detached mount (Linux 6.15), so that whoever has handed it over can do so
   /// again; else the mount itself.
-  private func attach(handedOver object: borrowing FileDescriptor, _ mount: Mount) throws(SystemError) {
+  private func attach(handedOver object: borrowing FileDescriptor, _ mount: Mount, content: OpenFile?)
+    throws(SystemError)
+  {
     let target = try openTarget(mount.target, directory: true, followLinks: followsLinks(to: mount.target))
     let detached: DetachedMount
     do throws(SystemError) {
@@ -499,7 +503,7 @@ extension Child {
       detached = DetachedMount(root: try FileDescriptor.duplicate(of: object.number))
     }
     if mount.hasTaskIDs { try mapIDs(of: detached, mount.target, recursive: false) }
-    try fill(detached.descriptor, for: mount, at: target)
+    try fill(detached.descriptor, for: mount, from: content)
     try detached.set(mount.attributes.union([.noSetuid, .noDevices]))
     try detached.attach(to: target)
   }
