@@ -22,11 +22,13 @@ extension Child {
       "upperdir=\(upper.descriptor.number)", "workdir=\(work.descriptor.number)", "index=off", "metacopy=off",
       "volatile",
     ]
+    // With the host's ids a task can make nodes, and the cgroup says which it may open.
+    let flags: UInt = userNamespace == nil ? 0 : UInt(MS_NODEV)
     try CurrentProcess.changeDirectory("/proc/self/fd")
     // As the task's root: an overlay writes its upper layer as whoever mounted it.
     let failure: Int32 = try asTaskRoot { () throws(SystemError) in
       withExtendedLifetime((lower, upper, work)) {
-        Glibc.mount("overlay", directory + "/root", "overlay", UInt(MS_NODEV), options.joined(separator: ",")) == 0
+        Glibc.mount("overlay", directory + "/root", "overlay", flags, options.joined(separator: ",")) == 0
           ? 0 : errno
       }
     }

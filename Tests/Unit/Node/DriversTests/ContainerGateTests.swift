@@ -55,7 +55,7 @@ import Testing
   }
 
   @Test func aDeviceThatHasBecomeAnotherIsRefused() throws {
-    var plan = try Plan(Sandbox(command: Command("true")))
+    var plan = try Plan(.unconfined(Command("true")))
     var node = DeviceNode("/dev/zero", at: "/dev/z")
     node.number = DeviceNumber(isBlock: false, major: 1, minor: 5)
     try plan.addRules(for: [node])
