@@ -2,6 +2,7 @@ internal import CNet
 internal import Codec
 internal import Linux
 internal import Log
+internal import Net
 internal import ProxyConfig
 
 /// The listeners and connections of a proxy.
@@ -16,6 +17,8 @@ final class ProxyServer {
   private var table: RouteTable = RouteTable()
   private var listeners: [ListenAddress: Listener] = [:]
   private var connections: [ObjectIdentifier: Connection] = [:]
+  /// Callers that have not been admitted, including those that are being told so.
+  private var handshakes: PendingHandshakes<ObjectIdentifier> = PendingHandshakes(capacity: 1024)
   private(set) var isDraining: Bool = false
 
   var report: ProxyReport { table.report }
@@ -54,16 +57,38 @@ final class ProxyServer {
       let connection = Connection(Stream(adopting: number, loop, sessions), from: peer, self)
       connections[ObjectIdentifier(connection)] = connection
       connection.begin(at: entrance)
+      if connection.phase == .greeting || connection.phase == .parting {
+        evict(handshakes.begin(ObjectIdentifier(connection), from: peer.host))
+      }
       connection.settle()
     }
     listener.exhausted = { [unowned self] errno in
+      evict(handshakes.evict())
       warnings.warn(kind: "accept") {
         $0.warn("cannot accept connections", ["listener": "\(place)", "error": "\(errno)"])
       }
     }
   }
 
-  func forget(_ connection: Connection) { connections[ObjectIdentifier(connection)] = nil }
+  func forget(_ connection: Connection) {
+    endHandshake(of: connection)
+    connections[ObjectIdentifier(connection)] = nil
+  }
+
+  /// Bytes have come from a caller that is not admitted.
+  func received(_ count: Int, inHandshakeOf connection: Connection) {
+    for evicted in handshakes.received(count, on: ObjectIdentifier(connection)) { evict(evicted) }
+  }
+
+  func endHandshake(of connection: Connection) { handshakes.end(ObjectIdentifier(connection)) }
+
+  private func evict(_ id: ObjectIdentifier?) {
+    guard let id, let connection = connections[id] else { return }
+    if connection.phase == .greeting {
+      report(Refusal(.limit, "its handshake is too large, or too many are unfinished"), of: connection)
+    }
+    connection.close()
+  }
 
   func report(_ refusal: Refusal, of connection: Connection) {
     let reason: String = refusal.reason.rawValue

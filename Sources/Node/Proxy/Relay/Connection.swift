@@ -99,6 +99,7 @@ final class Connection: DeadlineHandler {
       guard authorize(session, for: route) else { return }
       if proxy.isLeaving, session.isConfirmed { return part(with: [Confirmation.leaving.rawValue]) }
     }
+    proxy.endHandshake(of: self)
     beginDialing()
   }
 
@@ -152,7 +153,9 @@ final class Connection: DeadlineHandler {
   func read(from stream: Stream) {
     let arrival: Stream.Arrival = stream.receive()
     switch phase {
-    case .greeting: greet(with: arrival)
+    case .greeting:
+      greet(with: arrival)
+      if phase == .greeting { proxy.received(arrival.handshakeBytes, inHandshakeOf: self) }
     case .dialing: backAnswered(arrival)
     case .relaying where stream === front:
       route?.counts.value.receivedBytes &+= arrival.plaintext.count
@@ -168,7 +171,8 @@ final class Connection: DeadlineHandler {
       }
       route?.counts.value.sentBytes &+= arrival.plaintext.count
       front.send(arrival.plaintext)
-    case .parting, .closed: break
+    case .parting: proxy.received(arrival.handshakeBytes, inHandshakeOf: self)
+    case .closed: break
     }
   }
 

@@ -11,6 +11,8 @@ final class Stream: EventHandler {
     /// Valid until the next read on any stream.
     var plaintext: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
     var failure: Refusal?
+    /// Bytes that went into a TLS handshake without finishing it.
+    var handshakeBytes: Int = 0
   }
 
   var session: Session?
@@ -92,7 +94,11 @@ final class Stream: EventHandler {
     guard let session else { return Arrival(plaintext: bytes) }
     context.input = bytes
     var arrival = Arrival(failure: shakeHands())
-    if session.isEstablished { (arrival.plaintext, arrival.failure) = session.decrypt() }
+    if session.isEstablished {
+      (arrival.plaintext, arrival.failure) = session.decrypt()
+    } else {
+      arrival.handshakeBytes = count
+    }
     context.input = UnsafeRawBufferPointer(start: nil, count: 0)
     flushSession()
     hasEnded = session.hasEnded || arrival.failure != nil

@@ -18,6 +18,8 @@ public struct RPCLimits: Sendable {
   public var maxQueuedBytes = 4 << 20
   /// From the connection's start to the end of the handshake.
   public var handshakeTimeout: Duration = .seconds(10)
+  /// Accepted connections whose handshake is not over; see `PendingHandshakes`.
+  public var maxHandshakes = 2048
   /// Without a byte from the peer for so long, it is asked for a sign of life.
   public var pingInterval: Duration = .seconds(15)
   /// Without an answer to that for so long, the connection is given up.

@@ -148,5 +148,6 @@ extension RPCConnection {
       return (state.socket, state.token)
     }
     if let socket, let token { endpoint.reactor.remove(token, socket.descriptor) }
+    endpoint.endHandshake(of: self)
   }
 }

@@ -56,7 +56,7 @@ extension RPCConnection: Pollable {
   private func received(_ bytes: Span<UInt8>) {
     let now = UInt64(Clock.monotonicNanoseconds)
     var events: [ConnectionCore.Event] = []
-    state.withLock { state in
+    let isShakingHands: Bool = state.withLock { state in
       do throws(RPCError) {
         switch try state.security.receive(bytes) {
         case .plain: state.core.receive(bytes, now: now, events: &events)
@@ -69,9 +69,11 @@ extension RPCConnection: Pollable {
         state.core.disconnected(error, events: &events)
       }
       publishTimer(&state)
+      return state.core.peer == nil
     }
     perform(events)
     flush()
+    if isShakingHands { endpoint.received(bytes.count, inHandshakeOf: self) }
   }
 
   func lost(_ reason: RPCError) {

@@ -142,6 +142,9 @@ public final class RPCEndpoint: Sendable {
 /// What connections and listeners share.
 final class EndpointCore: Sendable {
   private struct State {
+    var handshakes: PendingHandshakes<ObjectIdentifier>
+    /// The connections of `handshakes`. One that is closed stays for as long as it has its socket.
+    var shakingHands: [ObjectIdentifier: RPCConnection] = [:]
     var listeners: [Listener] = []
     var connections: [ObjectIdentifier: RPCConnection] = [:]
     /// Accepted connections per address, handshake or not.
@@ -157,7 +160,7 @@ final class EndpointCore: Sendable {
   let directHandler: RPCEndpoint.DirectHandler
   let streamHandler: RPCEndpoint.StreamHandler
   private let onConnection: @Sendable (RPCConnection) -> Void
-  private let state = Mutex(State())
+  private let state: Mutex<State>
 
   init(
     configuration: RPCConfiguration, reactor: Reactor, handler: @escaping RPCEndpoint.Handler,
@@ -170,7 +173,9 @@ final class EndpointCore: Sendable {
     self.directHandler = directHandler
     self.streamHandler = streamHandler
     self.onConnection = onConnection
-    state.withLock { $0.security = configuration.security }
+    state = Mutex(
+      State(
+        handshakes: PendingHandshakes(capacity: configuration.limits.maxHandshakes), security: configuration.security))
   }
 
   var security: RPCSecurity? {
@@ -242,7 +247,10 @@ final class EndpointCore: Sendable {
       let connection = try? RPCConnection(
         endpoint: self, socket: socket, address: address, side: .acceptor)
     else { return }
-    let crowded = limit > 0 && state.withLock { $0.accepted[host, default: 0] >= limit }
+    let isCrowded: () -> Bool = { limit > 0 && self.state.withLock { $0.accepted[host, default: 0] >= limit } }
+    // Others behind the same address must not be locked out by handshakes that never end.
+    while isCrowded(), evict({ $0.evict(from: host).map { [$0] } ?? [] }) {}
+    let crowded: Bool = isCrowded()
     do throws(RPCError) {
       try add(connection, accepted: true)
       try connection.register()
@@ -250,6 +258,8 @@ final class EndpointCore: Sendable {
       connection.close(error)
       return
     }
+    state.withLock { $0.shakingHands[ObjectIdentifier(connection)] = connection }
+    evict { $0.begin(ObjectIdentifier(connection), from: host).map { [$0] } ?? [] }
     if crowded {
       connection.close(
         RPCError(
@@ -271,7 +281,34 @@ final class EndpointCore: Sendable {
     if closed { throw RPCError(.unavailable, "this agent is shutting down") }
   }
 
-  func established(_ connection: RPCConnection) { onConnection(connection) }
+  /// Bytes have come that did not finish the handshake.
+  func received(_ count: Int, inHandshakeOf connection: RPCConnection) {
+    evict { $0.received(count, on: ObjectIdentifier(connection)) }
+  }
+
+  func endHandshake(of connection: RPCConnection) {
+    state.withLock { state in
+      state.handshakes.end(ObjectIdentifier(connection))
+      state.shakingHands[ObjectIdentifier(connection)] = nil
+    }
+  }
+
+  /// Drops the connections that `choose` names, without a word. False if there are none.
+  @discardableResult
+  private func evict(_ choose: (inout PendingHandshakes<ObjectIdentifier>) -> [ObjectIdentifier]) -> Bool {
+    let evicted: [RPCConnection] = state.withLock { state in
+      choose(&state.handshakes).compactMap { state.shakingHands.removeValue(forKey: $0) }
+    }
+    for connection in evicted {
+      connection.lost(RPCError(.resourceExhausted, "its handshake is too large, or too many are unfinished"))
+    }
+    return !evicted.isEmpty
+  }
+
+  func established(_ connection: RPCConnection) {
+    endHandshake(of: connection)
+    onConnection(connection)
+  }
 
   func closed(_ connection: RPCConnection) {
     state.withLock { state in
