@@ -87,6 +87,7 @@
   DO(gnutls_strerror)                                                                                                 \
   DO(gnutls_transport_set_errno)                                                                                      \
   DO(gnutls_transport_set_ptr)                                                                                        \
+  DO(gnutls_transport_set_ptr2)                                                                                       \
   DO(gnutls_transport_set_pull_function)                                                                              \
   DO(gnutls_transport_set_push_function)                                                                              \
   DO(gnutls_x509_crt_deinit)                                                                                          \

@@ -107,6 +107,12 @@ void *serai_mhd_connection_context(struct MHD_Connection *connection) {
   return info ? info->socket_context : NULL;
 }
 
+void *serai_mhd_tls_session(struct MHD_Connection *connection) {
+  const union MHD_ConnectionInfo *info =
+      loaded.MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
+  return info ? info->tls_session : NULL;
+}
+
 void serai_mhd_suspend(struct MHD_Connection *connection) { loaded.MHD_suspend_connection(connection); }
 void serai_mhd_resume(struct MHD_Connection *connection) { loaded.MHD_resume_connection(connection); }
 

@@ -38,6 +38,8 @@ int serai_mhd_add(struct MHD_Daemon *_Nonnull daemon, int socket, const struct s
                   socklen_t length);
 
 int serai_mhd_socket(struct MHD_Connection *_Nonnull connection);
+/// The connection's gnutls_session_t; NULL without TLS.
+void *_Nullable serai_mhd_tls_session(struct MHD_Connection *_Nonnull connection);
 /// The slot that MHD_OPTION_NOTIFY_CONNECTION filled in for this connection.
 void *_Nullable serai_mhd_connection_context(struct MHD_Connection *_Nonnull connection);
 void serai_mhd_suspend(struct MHD_Connection *_Nonnull connection);

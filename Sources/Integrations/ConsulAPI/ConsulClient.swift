@@ -139,8 +139,8 @@ public final class ConsulClient: Sendable {
       error.retryAfter = RetryAfter.pause(response.headers["Retry-After"])
       throw error
     }
-    let index = response.headers["X-Consul-Index"].flatMap { UInt64($0) } ?? 0
-    let lastContact: Int64 = response.headers["X-Consul-LastContact"].flatMap { Int64($0) } ?? 0
+    let index = UInt64(response.headers["X-Consul-Index"], in: 0...UInt64.max) ?? 0
+    let lastContact: Int64 = Int64(response.headers["X-Consul-LastContact"], in: 0...Int64.max) ?? 0
     return Response(
       body: response.status.isSuccess ? bytes : nil, index: index, lastContact: .milliseconds(lastContact), what: what)
   }

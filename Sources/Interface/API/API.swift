@@ -15,7 +15,7 @@ internal import Transport
 /// over the connection that it opened (`HTTPOverRPC`), and what is for another region goes to one of its servers.
 public struct API: Sendable {
   let context: APIContext
-  private let router: Router
+  let router: Router
 
   /// All there is. Routes below /v1/job/:id* stand before those that take all of the rest for the id.
   static let routes =
@@ -42,10 +42,9 @@ public struct API: Sendable {
   static let notLeaderHeader = "X-Serai-Not-Leader"
   /// How often a request has been handed from one agent to another.
   static let hopsHeader = "X-Serai-Hops"
-  /// What agents say to each other. It counts only when it comes over RPC.
-  private static let internalHeaders: [String] = [
-    forwardedHeader, hopsHeader, APIContext.regionHopsHeader, APIRequest.rolloutHeader,
-  ]
+  /// The `X-Serai-` headers that callers may send, in lower case. Any other is what agents say to each other, and counts only
+  /// when it comes over RPC.
+  private static let callersHeaders: Set<String> = ["x-serai-passphrase"]
   /// The longest way there is: a client, its server, the server that another client is connected to, that client. Two servers
   /// that each take the other for that one must not hand a request to and fro.
   private static let maximumHops = 4
@@ -56,7 +55,7 @@ public struct API: Sendable {
   /// - Parameter requiresToken: refuses a request without a valid token or workload identity, even with ACLs off.
   public func handling(of received: HTTPRequest, requiresToken: Bool = false) -> HTTPHandling {
     var outside: HTTPRequest = received
-    for name in Self.internalHeaders { outside.headers[name] = nil }
+    outside.headers.remove(withPrefix: "X-Serai-", except: Self.callersHeaders)
     let request: HTTPRequest = outside
     let found = router.find(request.method, request.target.segments)
     if case .route(let route, _) = found, !route.runsInline || request.body.count > Self.inlineBodyBytes {
@@ -342,7 +341,7 @@ public struct API: Sendable {
   }
 
   private func hops(of request: HTTPRequest) -> Int {
-    request.headers[Self.hopsHeader].flatMap { UInt8($0) }.map(Int.init) ?? 0
+    Int(request.headers[Self.hopsHeader], in: 0...255) ?? 0
   }
 
   /// The connection to hand the request on over; nil when it is answered here.

@@ -29,6 +29,8 @@ public struct APIContext: Sendable {
   let resolver: CallerResolver
   /// Shared by all who follow the event stream.
   let encodedEvents = EncodedEvents()
+  /// Shared by the bodies of all callers who have shown no right, whichever way they come.
+  let anonymousBodies: HTTPBodyBudget = HTTPBodyBudget(bytes: API.anonymousBodyBytes)
   /// Keeps what identity providers publish.
   let authenticator: Authenticator = Authenticator()
 

@@ -18,6 +18,8 @@ struct APIRequest: Sendable {
   var deferredRight: Right?
   /// False once a blocking query has done its waiting.
   var mayWait: Bool = true
+  /// Is told what the body is read as. Tests find the routes' fields with it.
+  var onBody: (@Sendable (any Record.Type) -> Void)?
   /// What later lines of the audit log about a stream or a WebSocket have in common with the first.
   var audited: (id: Identifier, subjects: [AuditSubject]?) = (.none, nil)
   /// The body, where checking the right or the audit log has read it.
@@ -50,12 +52,26 @@ struct APIRequest: Sendable {
     }
   }
 
-  func integer(_ name: String) throws(APIError) -> Int64? {
+  /// A whole number of the query; nil if it is absent or empty.
+  /// - Parameter range: what the handler can compute with.
+  func integer<Number: FixedWidthInteger>(_ name: String, in range: ClosedRange<Number>) throws(APIError) -> Number? {
     guard let text = query[name], !text.isEmpty else { return nil }
-    guard let number = Int64(text) else {
-      throw .badRequest("the query's \(name) must be a whole number, not \"\(text)\"")
+    guard let number = Number(text, in: range) else {
+      throw .badRequest(
+        "the query's \(name) must be a whole number from \(range.lowerBound) to \(range.upperBound), not \"\(text)\"")
     }
     return number
+  }
+
+  /// The same, where a number outside the range stands for the nearest one in it.
+  func integer<Number: FixedWidthInteger>(_ name: String, clampedTo range: ClosedRange<Number>) throws(APIError)
+    -> Number?
+  {
+    guard let text = query[name], !text.isEmpty else { return nil }
+    guard let number = Int128(text, in: Int128(Int64.min)...Int128(UInt64.max)) else {
+      throw .badRequest("the query's \(name) must be a whole number, not \"\(text)\"")
+    }
+    return min(max(Number(clamping: number), range.lowerBound), range.upperBound)
   }
 
   /// An id in the path.
@@ -74,6 +90,7 @@ struct APIRequest: Sendable {
 
   /// The body as JSON. An empty one is all defaults.
   func body<Body: Record>(_ type: Body.Type) throws(APIError) -> Body {
+    onBody?(type)
     if http.body.isEmpty { return Body() }
     if let known = parsedBody as? Body { return known }
     return try APIError.wrapping("the body can't be read") { try JSON.decode(type, from: http.body, limits: .request) }
@@ -95,7 +112,9 @@ struct APIRequest: Sendable {
   /// Since when and how long a blocking query waits; nil for an immediate answer.
   func blocking() throws(APIError) -> (index: UInt64, wait: Nanoseconds)? {
     guard mayWait, let text = query["index"], !text.isEmpty else { return nil }
-    guard let index = UInt64(text) else { throw .badRequest("Invalid index: \"\(text)\" is no whole number") }
+    guard let index = UInt64(text, in: 0...UInt64.max) else {
+      throw .badRequest("Invalid index: \"\(text)\" is no whole number")
+    }
     var wait = Nanoseconds.minutes(5)
     if let text = query["wait"], !text.isEmpty {
       if let parsed = Nanoseconds(parsing: text) {

@@ -137,23 +137,47 @@ public enum HTTPOverRPC {
       await api.context.audit?.recordRefusal(of: refused, .text(error.message, status: .forbidden))
       throw error
     }
-    let limit = largeBodies[target.path] ?? 64 << 20
-    var buffer: [UInt8] = []
-    while buffer.count < 4 || buffer.count - 4 < size(buffer) {
-      guard let more = try await stream.read() else { throw RPCError(.invalid, "the request's body ended early") }
-      buffer += more
-      if buffer.count >= 4, size(buffer) > limit {
-        throw RPCError(.resourceExhausted, "a body of \(size(buffer)) bytes")
-      }
-    }
     var headers = HTTPHeaders()
     for header in message.headers { headers.append(header.name, header.value) }
-    let answer = await api.respond(
-      to: HTTPRequest(
-        method: HTTPMethod(rawValue: message.method), target: target, headers: headers,
-        body: Array(buffer[4..<4 + size(buffer)]), remoteAddress: message.remoteAddress))
+    let head = HTTPRequest(
+      method: verb, target: target, headers: headers,
+      remoteAddress: message.remoteAddress)
+    let answer: HTTPResponse = try await respond(to: head, stream, api)
     try await write(answer, to: stream, hasBody: message.method != HTTPMethod.head.rawValue)
     return true
+  }
+
+  /// Screens and reads the body, as the HTTP server does, and has the request answered.
+  private static func respond(to head: HTTPRequest, _ stream: RPCStream, _ api: API) async throws -> HTTPResponse {
+    func read() async throws -> [UInt8] {
+      guard let more = try await stream.read() else { throw RPCError(.invalid, "the request's body ended early") }
+      return more
+    }
+    var first: [UInt8] = []
+    while first.count < 4 { first += try await read() }
+    let length: Int = size(first)
+    guard length <= largeBodies[head.target.path] ?? 64 << 20 else {
+      throw RPCError(.resourceExhausted, "a body of \(length) bytes")
+    }
+    var verdict: HTTPBodyVerdict = length == 0 ? .hold : await api.screen(head, length: length).verdict
+    if case .holdWithin(let budget) = verdict, let refusal = budget.take(length) { verdict = .refuse(refusal) }
+    defer { if case .holdWithin(let budget) = verdict { budget.giveBack(length) } }
+    let isHeld: Bool =
+      switch verdict {
+      case .hold, .holdWithin: true
+      case .drop, .refuse: false
+      }
+    // The other agent reads no answer before it has sent everything.
+    var request: HTTPRequest = head
+    var (part, missing): (ArraySlice<UInt8>, Int) = (first.dropFirst(4), length)
+    while true {
+      if isHeld { request.body += part.prefix(missing) }
+      missing -= part.count
+      if missing <= 0 { break }
+      part = try await read()[...]
+    }
+    if case .refuse(let refusal) = verdict { return refusal }
+    return await api.respond(to: request)
   }
 
   /// - Parameter hasBody: false where only the head was asked for: a body that nobody reads may have no end.

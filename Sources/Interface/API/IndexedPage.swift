@@ -28,6 +28,6 @@ extension CreationKey {
   /// Reads a page token, `index.id`. A part that cannot be read counts as the lowest.
   init(token: String) {
     let parts: [Substring] = token.split(separator: ".", maxSplits: 1)
-    self.init(parts.first.flatMap { UInt64($0) } ?? 0, parts.last.flatMap { Identifier(String($0)) } ?? .none)
+    self.init(UInt64(parts.first, in: 0...UInt64.max) ?? 0, parts.last.flatMap { Identifier(String($0)) } ?? .none)
   }
 }

@@ -28,7 +28,7 @@ extension APIRequest {
 
   /// Elements on a page; nil for all.
   var pageSize: Int? {
-    get throws(APIError) { try integer("per_page").flatMap { $0 > 0 ? Int(clamping: $0) : nil } }
+    get throws(APIError) { try integer("per_page", clampedTo: 0...Int(Int32.max)).flatMap { $0 > 0 ? $0 : nil } }
   }
 
   /// One page of an ordered list, with the header that says where the next one begins.

@@ -61,6 +61,8 @@ struct Route: Sendable {
   var runsInline = false
   /// What the audit log records of the body.
   var subjectsInBody: (@Sendable (inout APIRequest) throws -> [AuditSubject])?
+  /// Whether a GET may have a body, as in Nomad.
+  var takesBodyWithGET: Bool = false
   var metrics: RouteMetrics = RouteMetrics()
   let handle: @Sendable (APIRequest, APIContext) async throws -> HTTPResponse
 
@@ -98,6 +100,13 @@ struct Route: Sendable {
   func reading() -> Route {
     var route = self
     route.onlyReads = true
+    return route
+  }
+
+  /// The same route, which reads the body of a GET too.
+  func withBodyInGET() -> Route {
+    var route: Route = self
+    route.takesBodyWithGET = true
     return route
   }
 

@@ -183,6 +183,9 @@ final class Agent: Sendable {
     configuration.maxConnectionsPerClient = settings.configuration.limits.httpMaxConnsPerClient
     configuration.security = try TLSFiles(settings.configuration)?.http()
     configuration.largeBodies = HTTPOverRPC.largeBodies
+    configuration.screen = { [weak self] head, length in
+      self?.parts.withLock { $0.api }?.screen(head, length: length) ?? .decided(.refuse(.agentIsStarting))
+    }
     configuration.responseHeaders = settings.configuration.httpHeaders
     let origins = CrossOriginGuard(responseHeaders: settings.configuration.httpHeaders)
     let ui = WebUI(
@@ -193,9 +196,7 @@ final class Agent: Sendable {
         return self?.parts.withLock { $0.api }?.refusing(request, with: refusal) ?? .inline { refusal }
       }
       if let page = ui.handling(of: request) { return page }
-      guard let api = self?.parts.withLock({ $0.api }) else {
-        return .inline { .text("the agent is starting: try again", status: .serviceUnavailable) }
-      }
+      guard let api = self?.parts.withLock({ $0.api }) else { return .inline { .agentIsStarting } }
       return api.handling(of: request)
     }
   }

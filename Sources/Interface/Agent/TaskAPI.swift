@@ -8,13 +8,20 @@ enum TaskAPI {
   static func start(api: @escaping @Sendable () -> API?) throws(HTTPServerError) -> HTTPServer {
     var configuration = HTTPServerConfiguration(addresses: [])
     configuration.threads = 1
-    // A body is read before its token is looked at, so these bound the memory that one task can make the agent use.
+    // These bound the memory that one task can make the agent use.
     (configuration.maxConnectionsPerClient, configuration.maxBodyBytes) = (64, 4 << 20)
+    configuration.screen = { head, length in
+      api()?.screen(head, length: length, requiresToken: true) ?? .decided(.refuse(.agentIsStarting))
+    }
     let server = try HTTPServer(configuration: configuration) { request in
-      api()?.handling(of: request, requiresToken: true)
-        ?? .inline { .text("the agent is starting: try again", status: .serviceUnavailable) }
+      api()?.handling(of: request, requiresToken: true) ?? .inline { .agentIsStarting }
     }
     try server.startWithoutAddresses()
     return server
   }
+}
+
+extension HTTPResponse {
+  /// For requests that come before the API is there.
+  static let agentIsStarting: HTTPResponse = .text("the agent is starting: try again", status: .serviceUnavailable)
 }

@@ -18,32 +18,37 @@ struct ClientMethod: Sendable {
   }
 
   let caller: Caller
+  /// What its request is read as; nil if that is no record. Tests find its fields with it.
+  let request: (any Record.Type)?
   let handler: Handler
 
   /// Every method, by name.
   static let all: [String: ClientMethod] = [
-    HostVolumeRPC.create: .call(by: .server) { try await $0.changeHostVolume($1) },
-    HostVolumeRPC.register: .call(by: .server) { try await $0.changeHostVolume($1) },
-    HostVolumeRPC.delete: .call(by: .server) { try await $0.changeHostVolume($1) },
-    ClientRPC.checksTokens: .call(by: .server) { _, _ in [] },
-    AllocationUsageRequest.method: .call(by: .server) { client, request in
+    HostVolumeRPC.create: .call(by: .server, reading: DynamicHostVolume.self) { try await $0.changeHostVolume($1) },
+    HostVolumeRPC.register: .call(by: .server, reading: DynamicHostVolume.self) { try await $0.changeHostVolume($1) },
+    HostVolumeRPC.delete: .call(by: .server, reading: DynamicHostVolume.self) { try await $0.changeHostVolume($1) },
+    ClientRPC.checksTokens: .call(by: .server, reading: nil) { _, _ in [] },
+    AllocationUsageRequest.method: .call(by: .server, reading: AllocationUsageRequest.self) { client, request in
       Binary.encode(try await client.measure(try decoded(request)))
     },
-    CSIRPC.callPlugin: .call(by: .server) { client, request in
+    CSIRPC.callPlugin: .call(by: .server, reading: CSIPluginRequest.self) { client, request in
       Binary.encode(await client.answer(try decoded(request) as CSIPluginRequest))
     },
-    ClientRPC.allocationDataOfNode: .stream(by: .server) { client, request, stream in
+    ClientRPC.allocationDataOfNode: .stream(by: .server, reading: AllocationDataRequest.self) {
+      client, request, stream in
       let wanted: AllocationDataRequest = try decoded(request)
       try await client.sendData(of: wanted.previous, to: stream)
     },
   ]
 
-  static func call(by caller: Caller, _ handler: @escaping Call) -> ClientMethod {
-    ClientMethod(caller: caller, handler: .call(handler))
+  static func call(by caller: Caller, reading request: (any Record.Type)?, _ handler: @escaping Call) -> ClientMethod {
+    ClientMethod(caller: caller, request: request, handler: .call(handler))
   }
 
-  static func stream(by caller: Caller, _ handler: @escaping Stream) -> ClientMethod {
-    ClientMethod(caller: caller, handler: .stream(handler))
+  static func stream(by caller: Caller, reading request: (any Record.Type)?, _ handler: @escaping Stream)
+    -> ClientMethod
+  {
+    ClientMethod(caller: caller, request: request, handler: .stream(handler))
   }
 
   /// The record that a request carries.

@@ -29,6 +29,8 @@ struct RPCMethod: Sendable {
   }
 
   let caller: Caller
+  /// What its request is read as; nil if that is no record. Tests find its fields with it.
+  let request: (any Record.Type)?
   let handler: Handler
   var fastPath: FastPath?
   /// Without names, a call counts only in `nomad.rpc.request`.
@@ -36,11 +38,15 @@ struct RPCMethod: Sendable {
 
   /// Every method, by name.
   static let all: [String: RPCMethod] = [
-    ClientRPC.register: call(by: .joiningNode) { try await $0.nodeRPC.answerRegistration($1, isForwarded: $2) }
-      .measured("client.register", "node.write"),
-    ClientRPC.updateStatus: call(by: .node) { try await $0.nodeRPC.answerHeartbeat($1, isForwarded: $2) }
-      .measured("client.update_status", "node.write")
-      .withFastPath { $0.nodeRPC.take($1, $2, $0.nodeRPC.directHeartbeat) },
+    ClientRPC.register: call(by: .joiningNode, reading: NodeRegisterRequest.self) {
+      try await $0.nodeRPC.answerRegistration($1, isForwarded: $2)
+    }
+    .measured("client.register", "node.write"),
+    ClientRPC.updateStatus: call(by: .node, reading: NodeUpdateStatusRequest.self) {
+      try await $0.nodeRPC.answerHeartbeat($1, isForwarded: $2)
+    }
+    .measured("client.update_status", "node.write")
+    .withFastPath { $0.nodeRPC.take($1, $2, $0.nodeRPC.directHeartbeat) },
     ClientRPC.updateAllocations: onLeader { try await $0.nodeRPC.updateAllocations($1) }
       .measured("client.update_alloc", "node.write")
       .withFastPath { $0.nodeRPC.take($1, $2, $0.nodeRPC.directAllocationUpdates) },
@@ -78,49 +84,66 @@ struct RPCMethod: Sendable {
     CSIRPC.release: onLeader { try await $0.csi.releaseCSIVolume($1) }
       .measured("volume.unpublish", "csi_volume.write"),
     CSIRPC.endedClaims: onLeader { try $0.csi.endedCSIClaims($1) },
-    ClientRPC.watchAllocations: stream(by: .node) { try await $0.nodeRPC.serveAllocationWatch($1, $2) }
-      .measured("client.get_client_allocs", "node.list"),
-    ClientRPC.allocationData: stream(by: .node) { try await $0.nodeRPC.serveAllocationData($1, $2) },
+    ClientRPC.watchAllocations: stream(by: .node, reading: NodeWatchAllocationsRequest.self) {
+      try await $0.nodeRPC.serveAllocationWatch($1, $2)
+    }
+    .measured("client.get_client_allocs", "node.list"),
+    ClientRPC.allocationData: stream(by: .node, reading: AllocationDataRequest.self) {
+      try await $0.nodeRPC.serveAllocationData($1, $2)
+    },
 
-    ServerRPC.forward: call(by: .server) { server, request, _ in try await server.answerForwarded(request) },
-    ServerRPC.probe: call(by: .federatedServer) { server, _, _ in Binary.encode(await server.joining.answerProbe()) },
+    ServerRPC.forward: call(by: .server, reading: ForwardedCall.self) { server, request, _ in
+      try await server.answerForwarded(request)
+    },
+    ServerRPC.probe: call(by: .federatedServer, reading: nil) { server, _, _ in
+      Binary.encode(await server.joining.answerProbe())
+    },
     ServerRPC.bootstrapReservation: local(by: .server) { await $0.joining.answerBootstrapReservation($1) },
     ServerRPC.variableKeys: local(by: .server) { try await $0.keyring.answerKeys($1) },
-    ServerRPC.forgetVariableKey: call(by: .server) { server, request, _ in
+    ServerRPC.forgetVariableKey: call(by: .server, reading: nil) { server, request, _ in
       try await server.keys.forgetVariableKey(Identifier(String(decoding: request.body, as: UTF8.self)) ?? .none)
       return []
     },
-    ServerRPC.hasNode: call(by: .server) { server, request, _ in await server.clients.answerHasNode(request) },
-    ServerRPC.relayNodeCall: call(by: .server) { server, request, _ in try await server.clients.relay(request.decoded())
+    ServerRPC.hasNode: call(by: .server, reading: nil) { server, request, _ in
+      await server.clients.answerHasNode(request)
     },
-    ServerRPC.waitForCopy: call(by: .server) { server, request, _ in
+    ServerRPC.relayNodeCall: call(by: .server, reading: RelayedNodeCall.self) { server, request, _ in
+      try await server.clients.relay(request.decoded())
+    },
+    ServerRPC.waitForCopy: call(by: .server, reading: ReplicationWait.self) { server, request, _ in
       await server.replication.waitAsLeaderForCopy(of: (try request.decoded() as ReplicationWait).index)
       return []
     },
     RegionRPC.replicate: fromRegion { server, request, _ in try await server.replication.answerReplication(request) },
     RegionRPC.rollouts: fromRegion { server, query, _ in try await server.rollouts.answerRolloutQuery(query) },
     RegionRPC.mayDelete: fromRegion { try await $0.regions.answerDeletionQuery($1, from: $2) },
-    ServerRPC.consensus: stream(by: .server) {
+    ServerRPC.consensus: stream(by: .server, reading: nil) {
       try await $0.links.takeMessages($2, isTwoWay: $1.body == ServerRPC.twoWay)
     },
-    ServerRPC.relayAllocationData: stream(by: .server) {
+    ServerRPC.relayAllocationData: stream(by: .server, reading: AllocationDataRequest.self) {
       try await $0.clients.relayAllocationData($1.decoded(), to: $2)
     },
   ]
 
-  private static func call(by caller: Caller, _ handler: @escaping Call) -> RPCMethod {
-    RPCMethod(caller: caller, handler: .call(handler))
+  private static func call(by caller: Caller, reading request: (any Record.Type)?, _ handler: @escaping Call)
+    -> RPCMethod
+  {
+    RPCMethod(caller: caller, request: request, handler: .call(handler))
   }
 
-  private static func stream(by caller: Caller, _ handler: @escaping Stream) -> RPCMethod {
-    RPCMethod(caller: caller, handler: .stream(handler))
+  private static func stream(by caller: Caller, reading request: (any Record.Type)?, _ handler: @escaping Stream)
+    -> RPCMethod
+  {
+    RPCMethod(caller: caller, request: request, handler: .stream(handler))
   }
 
   /// A call with a record each way, answered by the server that receives it.
   private static func local<Request: Record, Response: Record>(
     by caller: Caller, _ answer: @escaping @Sendable (Server, Request) async throws -> Response
   ) -> RPCMethod {
-    call(by: caller) { server, request, _ in try await encoded { try await answer(server, request.decoded()) } }
+    call(by: caller, reading: Request.self) { server, request, _ in
+      try await encoded { try await answer(server, request.decoded()) }
+    }
   }
 
   private static func encoded(_ answer: () async throws -> some Record) async throws -> [UInt8] {
@@ -131,7 +154,7 @@ struct RPCMethod: Sendable {
   private static func fromRegion<Request: Record, Response: Record>(
     _ answer: @escaping @Sendable (Server, Request, _ region: String) async throws -> Response
   ) -> RPCMethod {
-    call(by: .federatedServer) { server, request, _ in
+    call(by: .federatedServer, reading: Request.self) { server, request, _ in
       try await encoded { try await answer(server, request.decoded(), request.connection.peer?.region ?? "") }
     }
   }
@@ -140,7 +163,7 @@ struct RPCMethod: Sendable {
   private static func onLeader<Request: Record, Response: Record>(
     _ answer: @escaping @Sendable (Server, Request) async throws -> Response
   ) -> RPCMethod {
-    call(by: .node) { server, request, isForwarded in
+    call(by: .node, reading: Request.self) { server, request, isForwarded in
       try await server.asLeader(request, isForwarded: isForwarded) {
         Binary.encode(try await answer(server, request.decoded()))
       }
@@ -148,13 +171,13 @@ struct RPCMethod: Sendable {
   }
 
   private func withFastPath(_ fastPath: @escaping FastPath) -> RPCMethod {
-    RPCMethod(caller: caller, handler: handler, fastPath: fastPath, metrics: metrics)
+    RPCMethod(caller: caller, request: request, handler: handler, fastPath: fastPath, metrics: metrics)
   }
 
   /// The same method, under the names that Nomad has for its timer and its rate.
   private func measured(_ timer: String, _ rate: String) -> RPCMethod {
     let metrics: RequestMetrics = RequestMetrics(timer: timer, rate: rate, isQuery: !rate.hasSuffix(".write"))
-    return RPCMethod(caller: caller, handler: handler, fastPath: fastPath, metrics: metrics)
+    return RPCMethod(caller: caller, request: request, handler: handler, fastPath: fastPath, metrics: metrics)
   }
 }
 

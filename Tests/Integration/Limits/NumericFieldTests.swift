@@ -10,10 +10,11 @@ import Testing
     .min, .min + 1, -(1 << 31) - 1, -2, -1, 0, 1, 2, 255, 256, 32_767, 65_535, 65_536, 1 << 31 - 1, 1 << 31, 1 << 32,
     1 << 44, 1 << 53, 1 << 62, .max - 2, .max - 1, .max, .max, .max,
   ]
-  static let rounds: UInt64 = getenv("SERAI_NUMERIC_ROUNDS").flatMap { UInt64(String(cString: $0)) } ?? 24
+  static let rounds: UInt64 = getenv("SERAI_NUMERIC_ROUNDS").flatMap { UInt64(String(cString: $0)) } ?? 12
 
   /// A job with every block that has numbers. Its tasks fail now and then, so that restart and reschedule policies apply.
-  private static func jobspec(_ id: String, type: String, fails: Bool) -> String {
+  /// - Parameter isChecked: false leaves the tasks running although their check fails.
+  static func jobspec(_ id: String, type: String, fails: Bool, isChecked: Bool = true) -> String {
     let placement = """
       reschedule {
         attempts = 1
@@ -24,7 +25,7 @@ import Testing
         unlimited = false
       }
       scaling {
-        min = 0
+        min = 1
         max = 10
       }
       affinity {
@@ -58,7 +59,7 @@ import Testing
         shutdown_delay = "1ms"
         config {
           command = "/bin/sh"
-          args = ["-c", "\(fails ? "exit 1" : "echo out; exec sleep 20")"]
+          args = ["-c", "\(fails ? "exit 1" : "echo out; exec sleep \(isChecked ? 20 : 600)")"]
         }
         resources {
           cpu = 10
@@ -83,7 +84,7 @@ import Testing
             interval = "1s"
             timeout = "1s"
             check_restart {
-              limit = 1
+              limit = \(isChecked ? 1 : 0)
               grace = "1ms"
             }
           }

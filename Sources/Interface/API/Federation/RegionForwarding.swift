@@ -13,8 +13,8 @@ extension APIContext {
   /// - Parameter isReading: the request may be repeated.
   func forward(_ request: HTTPRequest, toRegion region: String, isReading: Bool) async throws -> HTTPResponse {
     let server: Server = try theServer()
-    let hops: Int = request.headers[Self.regionHopsHeader].flatMap { Int($0) } ?? 0
-    guard (0..<Self.maximumRegionHops).contains(hops) else {
+    let hops: Int = Int(request.headers[Self.regionHopsHeader], in: 0...255) ?? 0
+    guard hops < Self.maximumRegionHops else {
       throw APIError(
         .badGateway,
         "the request goes round between regions \"\(agent.region)\" and \"\(region)\": set the same "
@@ -37,7 +37,7 @@ extension APIContext {
   func forwardToAuthoritativeRegion(_ request: APIRequest) async throws -> HTTPResponse {
     let server: Server = try theServer()
     let response = try await forward(request.http, toRegion: server.authoritativeRegion, isReading: request.isReading)
-    if response.status == .ok, let index = response.headers["X-Nomad-Index"].flatMap({ UInt64($0) }) {
+    if response.status == .ok, let index = UInt64(response.headers["X-Nomad-Index"], in: 0...UInt64.max) {
       await server.replication.waitForCopy(of: index)
     }
     return response

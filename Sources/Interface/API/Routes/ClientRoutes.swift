@@ -23,7 +23,7 @@ let clientRoutes: [Route] = [
   }.measured("file_system.stream", "file_system.read", onClient: "file_system.stream"),
   Route([.get], "/v1/client/fs/readat/:id", .allocation("id"), .allocation(.readFS)) { request, context in
     guard let offset = try request.fileOffset() else { throw APIError.badRequest("the query's offset is missing") }
-    let limit = Int(clamping: min(try request.integer("limit") ?? 0, 64 << 20))
+    let limit: Int = try request.integer("limit", clampedTo: 0...(64 << 20)) ?? 0
     let files = try await context.theClient().files(ofAllocation: try request.identifier("id", "alloc"))
     guard limit > 0 else {
       return plainStream(.file(try await files.stream(request.filePath, offset: offset, fromEnd: false, follow: false)))
@@ -56,8 +56,7 @@ let clientRoutes: [Route] = [
     guard let kind = LogKind(rawValue: request.query["type"] ?? "stdout") else {
       throw APIError.badRequest("the query's type is stdout or stderr, not \"\(request.query["type"] ?? "")\"")
     }
-    let file: Int? = request.query["file"].map { Int($0) ?? -1 }
-    guard file ?? 0 >= 0 else { throw APIError.badRequest("the query's file is the number of a log file") }
+    let file: Int? = try request.integer("file", in: 0...Int(Int32.max))
     let reader = try await context.theClient().logs(
       ofAllocation: try request.identifier("id", "alloc"), task: task, kind: kind,
       offset: try request.fileOffset() ?? 0, fromEnd: try request.fromEnd(), firstFile: file,
@@ -223,7 +222,7 @@ private struct SignalRequest: Record {
 
 extension APIRequest {
   /// The query's `offset`. A negative one counts as 0: clients subtract the length of a tail from a file's size.
-  fileprivate func fileOffset() throws(APIError) -> Int64? { try integer("offset").map { max($0, 0) } }
+  fileprivate func fileOffset() throws(APIError) -> Int64? { try integer("offset", clampedTo: 0...(1 << 62)) }
 
   /// The query's `command`: a JSON list of the program and its arguments.
   fileprivate func execCommand() throws(APIError) -> [String] {

@@ -7,7 +7,7 @@ internal import State
 let eventRoutes: [Route] = [
   Route([.get], "/v1/event/stream", .server, EventRights.subscription) { request, context in
     let filter = try EventFilter(request)
-    let index = UInt64(clamping: try request.integer("index") ?? 0)
+    let index: UInt64 = try request.integer("index", clampedTo: 0...UInt64(Int64.max)) ?? 0
     let server = try context.theServer()
     let broker = server.events
     return HTTPResponse(

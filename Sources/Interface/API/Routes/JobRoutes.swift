@@ -91,7 +91,7 @@ let jobRoutes: [Route] = [
       $0.job(key)?.modifyIndex ?? $0.index(of: .jobs)
     }
     guard let job = state.job(key) else { throw APIError.notFound("job not found") }
-    let number = try request.integer("version").map { UInt64(clamping: $0) } ?? job.spec.value.version ?? 0
+    let number = try request.integer("version", clampedTo: 0...UInt64.max) ?? job.spec.value.version ?? 0
     guard let version = job.version(number), var submission = version.submission?.value else {
       throw APIError.notFound("job source not found: no text is kept of version \(number)")
     }
@@ -146,7 +146,9 @@ let jobRoutes: [Route] = [
     return try await request.register(body, context)
   }.measured("job.register", "job.write").inRegionOfJob(JobRegisterRequest.self),
   Route([.delete], "/v1/job/:id*", .server, .deregistration) { request, context in
-    let (purge, priority) = (try request.flag("purge"), Int(try request.integer("eval_priority") ?? 0))
+    let (purge, priority) = (
+      try request.flag("purge"), try request.integer("eval_priority", in: -(1 << 31)...(1 << 31)) ?? 0
+    )
     let noShutdownDelay = try request.flag("no_shutdown_delay")
     let regions: [String]? = try context.theServer().reader.job(request.jobKey)?.spec.value.regionNames
     let isGlobal: Bool = try request.flag("global")
@@ -241,7 +243,7 @@ private let jobAllocations: @Sendable (APIRequest, APIContext) async throws -> H
 
 /// The version that all others are compared with, where the query names one by number or tag.
 private func comparedVersion(_ request: APIRequest, _ versions: [Job]) throws(APIError) -> Job? {
-  if let number = try request.integer("diff_version") {
+  if let number = try request.integer("diff_version", clampedTo: Int64.min...Int64.max) {
     guard let found = versions.first(where: { $0.version == UInt64(clamping: number) }) else {
       throw .notFound("version \(number) not found")
     }

@@ -16,7 +16,7 @@ let jobStatusRoutes: [Route] = [
     }
     let statuses = jobs.map { JobStatusEntry($0, state) }.sorted { PagePosition($0.token) < PagePosition($1.token) }
     return try request.page(statuses, index: index, precedes: { PagePosition($0) < PagePosition($1) }) { $0.token }
-  }.measured("jobs.statuses", "job.list").filtered().reading()
+  }.measured("jobs.statuses", "job.list").filtered().reading().withBodyInGET()
 ]
 
 /// The optional body, which names the jobs to report.
@@ -62,7 +62,7 @@ private struct PagePosition: Comparable {
 
   init(_ token: String) {
     let parts = token.split(separator: ".", maxSplits: 1)
-    modifyIndex = parts.first.flatMap { UInt64($0) } ?? .max
+    modifyIndex = UInt64(parts.first, in: 0...UInt64.max) ?? .max
     job = parts.count == 2 ? parts[1] : ""
   }
 

@@ -24,7 +24,7 @@ let operatorRoutes: [Route] = [
   },
   Route([.put, .post], "/v1/operator/scheduler/configuration", .server, .cluster(.operatorWrite)) { request, context in
     let body = try request.requiredBody(SchedulerConfiguration.self)
-    let cas = try request.integer("cas").map { UInt64(clamping: $0) }
+    let cas = try request.integer("cas", clampedTo: 0...UInt64.max)
     var answer = SchedulerSetConfigurationResponse()
     do {
       answer.index = try await context.theServer().operations.setSchedulerConfiguration(body, expectedIndex: cas)
@@ -87,7 +87,7 @@ let operatorRoutes: [Route] = [
     return try request.json(try context.theServer().keys.rootKeys(), headers: request.indexHeaders(index))
   },
   Route([.put, .post], "/v1/operator/keyring/rotate", .leader, .cluster(.keyringRotate)) { request, context in
-    if let time = try request.integer("publish_time"), time != 0 {
+    if let time = try request.integer("publish_time", in: Int64.min...Int64.max), time != 0 {
       throw APIError.badRequest("publish_time is not possible: nobody needs a key of variables before it is used")
     }
     let server = try context.theServer()
@@ -109,7 +109,7 @@ let operatorRoutes: [Route] = [
   Route([.put, .post], "/v1/operator/autopilot/configuration", .leader, .cluster(.operatorWrite)) { request, context in
     let body = try request.requiredBody(AutopilotConfiguration.self)
     if let option = body.unsupportedOption { throw APIError.badRequest("\(option) is not supported by this version") }
-    let cas = try request.integer("cas").map { UInt64(clamping: $0) }
+    let cas = try request.integer("cas", clampedTo: 0...UInt64.max)
     do {
       _ = try await context.theServer().operations.setAutopilotConfiguration(body, expectedIndex: cas)
       return try request.json(true)

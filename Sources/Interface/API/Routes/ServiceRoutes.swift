@@ -62,7 +62,7 @@ extension APIRequest {
   fileprivate func choice() throws(APIError) -> (count: Int, key: String)? {
     guard let text = query["choose"], !text.isEmpty else { return nil }
     let parts = text.split(atASCII: "|", maxSplits: 1, omittingEmptySubsequences: false)
-    guard parts.count == 2, let count = Int(parts[0]), count > 0, !parts[1].isEmpty else {
+    guard parts.count == 2, let count = Int(parts[0], in: 1...Int.max), !parts[1].isEmpty else {
       throw .badRequest("the query's choose is \"\(text)\": write a number, | and a key, such as 2|client-7")
     }
     return (count, String(parts[1]))

@@ -87,7 +87,7 @@ extension APIRequest {
     return given.isEmpty && !body.namespace.isEmpty ? VariableKey(body.namespace, parameter("path")) : variableKey
   }
 
-  fileprivate func checkedIndex() throws(APIError) -> UInt64? { try integer("cas").map { UInt64(clamping: $0) } }
+  fileprivate func checkedIndex() throws(APIError) -> UInt64? { try integer("cas", clampedTo: 0...UInt64.max) }
 }
 
 /// `?lock-acquire`, `?lock-renew` or `?lock-release`.

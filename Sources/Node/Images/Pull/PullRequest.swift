@@ -81,16 +81,18 @@ final class ProgressTracker: Sendable {
   }
 
   func expect(_ layers: [Descriptor]) {
-    // Sizes come from the registry, and their sum must not overflow.
-    let bytes = layers.reduce(0) { $0 + min($1.size, 1 << 50) }
+    let bytes = layers.reduce(0) { Self.sum($0, $1.size) }
     state.withLock { $0.progress = ImageProgress(image: $0.progress.image, layers: layers.count, bytes: bytes) }
   }
+
+  /// Sizes come from the registry, and so does their number.
+  private static func sum(_ total: Int64, _ size: Int64) -> Int64 { min(total + min(size, 1 << 50), 1 << 50) }
 
   /// Reports at once, unless something was reported within the interval.
   func add(bytes: Int64) {
     let now = Clock.monotonicNanoseconds
     let due = state.withLock { state -> ImageProgress? in
-      state.progress.finishedBytes += bytes
+      state.progress.finishedBytes = Self.sum(state.progress.finishedBytes, bytes)
       if let last = state.reportedAt, now - last < Self.intervalNanoseconds { return nil }
       state.reportedAt = now
       return state.progress
@@ -102,7 +104,7 @@ final class ProgressTracker: Sendable {
   func finishLayer(cachedBytes: Int64) {
     state.withLock {
       $0.progress.finishedLayers += 1
-      $0.progress.finishedBytes += min(cachedBytes, 1 << 50)
+      $0.progress.finishedBytes = Self.sum($0.progress.finishedBytes, cachedBytes)
     }
   }
 

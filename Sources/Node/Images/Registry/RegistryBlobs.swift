@@ -65,7 +65,7 @@ struct RegistryBlobs: BlobSource {
   ) async throws -> ImageError {
     // A server that ignores the range sends the blob from its beginning.
     let range = response.status == .partialContent ? response.headers["Content-Range"]?.after("bytes ") : "0-"
-    guard var position = range.flatMap({ Int64($0.byteSplit("-")[0]) }), position <= offset else {
+    guard var position = Int64(range?.byteSplit("-").first, in: 0...offset) else {
       throw ImageError(.refused, "the registry sent a different range than was asked for")
     }
     var failure = ImageError(.corrupt, "it is shorter than the \(blob.size) bytes that the manifest states")

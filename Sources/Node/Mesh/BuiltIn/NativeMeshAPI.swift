@@ -54,7 +54,9 @@ struct NativeMeshAPI: Sendable {
     private init(index: UInt64, wait: Duration) { (self.index, self.wait) = (index, wait) }
 
     init?(_ query: HTTPQuery) {
-      guard let index = UInt64(query["index"] ?? "0"), let wait = Nanoseconds(parsing: query["wait"] ?? "5m") else {
+      guard let index = UInt64(query["index"] ?? "0", in: 0...UInt64.max),
+        let wait = Nanoseconds(parsing: query["wait"] ?? "5m")
+      else {
         return nil
       }
       (self.index, self.wait) = (index, .nanoseconds(min(max(wait, .zero), NativeMeshAPI.longestWait).count))

@@ -53,6 +53,17 @@ public struct HTTPHeaders: Sendable, Equatable, Sequence, ExpressibleByDictionar
     fields.append(Field(name: name, value: value))
   }
 
+  /// Removes the lines whose names begin with `prefix`.
+  /// - Parameter kept: names in lower case.
+  public mutating func remove(withPrefix prefix: String, except kept: Set<String>) {
+    func isMeant(_ field: Field) -> Bool {
+      field.name.utf8.starts(with: prefix.utf8) { lowered($0) == lowered($1) }
+        && !kept.contains(field.name.lowercased())
+    }
+    // Most requests have none, and their fields are not copied.
+    if fields.contains(where: isMeant) { fields.removeAll(where: isMeant) }
+  }
+
   /// The comma-separated elements of all lines of that name, blanks trimmed, empty ones dropped (RFC 9110 §5.6.1).
   /// Not for fields whose values quote commas, such as Set-Cookie.
   public func list(_ name: String) -> [String] {

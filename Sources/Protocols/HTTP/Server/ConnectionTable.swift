@@ -13,6 +13,7 @@ final class ConnectionTable: Sendable {
   typealias Adopt = @Sendable (_ descriptor: Int32, _ address: inout serai_net_address) -> Bool
 
   fileprivate struct State {
+    var handshakes: PendingHandshakes<UInt64>
     var connections: [UInt64: ServerConnection] = [:]
     var refused: Int = 0
     /// Accepted and handed over, not yet met by the library's threads; by descriptor.
@@ -24,7 +25,7 @@ final class ConnectionTable: Sendable {
     var acceptLater = false
   }
 
-  private let state = Mutex(State())
+  private let state: Mutex<State>
   /// Accepting happens under this lock, so that a listener is not closed, and its number reused, in the middle of it.
   private let listeners = Mutex<[Int32]>([])
   /// Those that were added later, by their epoll token. They are accepted from under this lock, for the same reason.
@@ -46,6 +47,7 @@ final class ConnectionTable: Sendable {
 
   init(_ configuration: HTTPServerConfiguration, _ security: ServerSecurity?) throws(HTTPServerError) {
     self.security = security
+    state = Mutex(State(handshakes: PendingHandshakes(capacity: configuration.maxHandshakes)))
     epoll = serai_net_epoll_create()
     wake = serai_net_eventfd()
     maxConnections = max(1, configuration.maxConnections)
@@ -126,6 +128,7 @@ final class ConnectionTable: Sendable {
   func started(descriptor: Int32) -> ServerConnection? {
     let connection = state.withLock { $0.arriving.removeValue(forKey: descriptor) }
     guard let connection else { return nil }
+    if connection.handshake.load(ordering: .relaxed) == .evicted { shutdown(descriptor, Int32(SHUT_RDWR)) }
     // Edge-triggered, and only for the peer's end of stream: bytes that arrive don't wake the thread. If the kernel
     // refuses (no memory), the connection is served without early cancellation.
     _ = serai_net_epoll_control(epoll, 1, descriptor, SERAI_NET_EPOLLRDHUP | SERAI_NET_EPOLLET, connection.id)
@@ -139,6 +142,22 @@ final class ConnectionTable: Sendable {
       return state.acceptLater
     }
     if acceptNow { serai_net_eventfd_signal(wake) }
+  }
+
+  /// TLS has read bytes of a connection that has not sent a request line yet.
+  func received(_ count: Int, inHandshakeOf connection: ServerConnection) {
+    state.withLock { state in
+      for id in state.handshakes.received(count, on: connection.id) { state.evict(id) }
+    }
+  }
+
+  /// A request line has come.
+  func endHandshake(of connection: ServerConnection) {
+    guard connection.handshake.load(ordering: .relaxed) == .pending else { return }
+    state.withLock { state in
+      state.handshakes.end(connection.id)
+      _ = connection.handshake.compareExchange(expected: .pending, desired: .over, ordering: .relaxed)
+    }
   }
 
   var count: Int { state.withLock { $0.connections.count } }
@@ -218,18 +237,24 @@ final class ConnectionTable: Sendable {
     let deadline = UInt64(Clock.monotonicNanoseconds) &+ headerTimeout
     let connection = state.withLock { state -> ServerConnection? in
       let count = state.perClient[host, default: 0] + 1
-      guard host.isEmpty || limitPerClient <= 0 || count <= limitPerClient else {
-        state.refused += 1
-        return nil
+      if !host.isEmpty, limitPerClient > 0, count > limitPerClient {
+        // Others behind the same address must not be locked out by handshakes that never end.
+        guard let stalled = state.handshakes.evict(from: host) else {
+          state.refused += 1
+          return nil
+        }
+        state.evict(stalled)
       }
       state.perClient[host] = count
       state.lastID += 1
       let connection = ServerConnection(
-        id: state.lastID, descriptor: descriptor, remoteAddress: host, deadline: deadline, security: security)
+        id: state.lastID, descriptor: descriptor, remoteAddress: host, deadline: deadline, security: security,
+        table: self)
       // The number is free again: who had it before was dropped without having been met.
       if let stale = state.arriving[descriptor] { state.remove(stale) }
       state.connections[connection.id] = connection
       state.arriving[descriptor] = connection
+      if security != nil, let other = state.handshakes.begin(connection.id, from: host) { state.evict(other) }
       return connection
     }
     guard let connection else {
@@ -291,6 +316,14 @@ final class ConnectionTable: Sendable {
 }
 
 extension ConnectionTable.State {
+  /// Ends a connection in its handshake; the library then closes it.
+  fileprivate func evict(_ id: UInt64) {
+    guard let connection = connections[id] else { return }
+    connection.handshake.store(.evicted, ordering: .relaxed)
+    // The descriptor of one that the library has not met may be somebody else's: `started` ends it.
+    if arriving[connection.descriptor] !== connection { shutdown(connection.descriptor, Int32(SHUT_RDWR)) }
+  }
+
   fileprivate mutating func forgetArriving(_ connection: ServerConnection) -> Bool {
     guard arriving[connection.descriptor] === connection else { return false }
     arriving[connection.descriptor] = nil
@@ -300,6 +333,7 @@ extension ConnectionTable.State {
 
   fileprivate mutating func remove(_ connection: ServerConnection) {
     guard connections.removeValue(forKey: connection.id) != nil else { return }
+    handshakes.end(connection.id)
     let left = perClient[connection.remoteAddress, default: 1] - 1
     perClient[connection.remoteAddress] = left > 0 ? left : nil
   }

@@ -48,12 +48,16 @@ public struct HTTPServerConfiguration: Sendable {
   /// Open connections per client address; beyond it a new one is answered 429 and closed. 0 for no limit. Nomad's
   /// `http_max_conns_per_client` defaults to 100. Unix sockets are not counted.
   public var maxConnectionsPerClient = 100
+  /// TLS connections that have not sent a request line yet; see `PendingHandshakes`.
+  public var maxHandshakes = 1024
   /// Bytes of request line and headers together; also room for the response's headers.
   public var maxHeaderBytes = 32768
   /// Bytes of a request body; beyond it the request is answered 413.
   public var maxBodyBytes = 64 << 20
   /// Paths whose requests may have larger bodies, with their limits in bytes.
   public var largeBodies: [String: Int] = [:]
+  /// Decides on every body before it is read; without it all are held.
+  public var screen: HTTPBodyScreening.Screen?
   /// Fields that every answer of the handler has, in the place of its own of the same name.
   public var responseHeaders: [String: String] = [:]
   /// From accepting a connection to the end of its first request's headers.

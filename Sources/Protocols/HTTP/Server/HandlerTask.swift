@@ -6,11 +6,16 @@ internal import Synchronization
 /// it waited for resumes the connection, and the thread goes on with the task where that stopped. So a request that waits for
 /// one thing, such as the commit of a change, wakes no thread but the one that sends the answer.
 final class HandlerTask: TaskExecutor {
+  /// What the I/O thread waits for.
+  enum Outcome {
+    case response(PreparedResponse)
+    case verdict(HTTPBodyVerdict)
+  }
+
   private struct State {
     /// Pieces of a brief task that can run now.
     var jobs: [UnownedJob] = []
-    /// What the I/O thread is to send.
-    var response: PreparedResponse?
+    var outcome: Outcome?
     /// There was an answer, by the handler or in its place: another one is not sent.
     var isAnswered = false
     /// The I/O thread has left, with the answer or because the connection broke, and runs no more jobs.
@@ -37,7 +42,15 @@ final class HandlerTask: TaskExecutor {
   /// Begins to answer the request.
   func start(_ request: HTTPRequest) {
     let handling = server.dispatch(request)
-    let task = Task(executorPreference: handling.runsInline ? self : nil) { await self.run(request, handling.answer) }
+    keep(Task(executorPreference: handling.runsInline ? self : nil) { await self.run(request, handling.answer) })
+  }
+
+  /// Begins to decide on the request's body instead.
+  func start(deciding decide: @escaping @Sendable () async -> HTTPBodyVerdict) {
+    keep(Task { self.deliver(.verdict(await decide()), writer: nil) })
+  }
+
+  private func keep(_ task: Task<Void, Never>) {
     let isCancelled = state.withLock { state in
       state.task = task
       return state.isCancelled
@@ -46,25 +59,25 @@ final class HandlerTask: TaskExecutor {
   }
 
   /// Runs what there is of a brief task.
-  /// - Returns: the response; nil while there is none: then the connection is suspended, and the library comes back when
+  /// - Returns: the outcome; nil while there is none: then the connection is suspended, and the library comes back when
   ///   there is something to do.
-  func proceed() -> PreparedResponse? {
+  func proceed() -> Outcome? {
     while true {
-      let (jobs, response) = state.withLock { state -> ([UnownedJob], PreparedResponse?) in
+      let (jobs, outcome) = state.withLock { state -> ([UnownedJob], Outcome?) in
         if !state.jobs.isEmpty {
           defer { state.jobs = [] }
           return (state.jobs, nil)
         }
-        if let response = state.response {
-          (state.response, state.hasLeft) = (nil, true)
-          return ([], response)
+        if let outcome = state.outcome {
+          (state.outcome, state.hasLeft) = (nil, true)
+          return ([], outcome)
         }
         // Under the lock, so that nobody resumes it before this has happened.
         connection.suspend()
         state.suspended = connection
         return ([], nil)
       }
-      if jobs.isEmpty { return response }
+      if jobs.isEmpty { return outcome }
       for job in jobs { job.runSynchronously(on: asUnownedTaskExecutor()) }
     }
   }
@@ -72,7 +85,7 @@ final class HandlerTask: TaskExecutor {
   /// The library is done with the request, well or not.
   func completed() {
     let (jobs, task, writer) = state.withLock { state in
-      defer { (state.jobs, state.response, state.task, state.writer) = ([], nil, nil, nil) }
+      defer { (state.jobs, state.outcome, state.task, state.writer) = ([], nil, nil, nil) }
       // A connection that was resumed for a job may be found broken before the job is run.
       (state.isAnswered, state.hasLeft) = (true, true)
       return (state.jobs, state.task, state.writer)
@@ -113,10 +126,13 @@ final class HandlerTask: TaskExecutor {
 
   /// Hands the response to the I/O thread. False if there was one already.
   @discardableResult
-  private func deliver(_ response: PreparedResponse) -> Bool {
+  private func deliver(_ response: PreparedResponse) -> Bool { deliver(.response(response), writer: response.writer) }
+
+  @discardableResult
+  private func deliver(_ outcome: Outcome, writer: HTTPBodyWriter?) -> Bool {
     let (isFirst, suspended) = state.withLock { state -> (Bool, MHDConnection?) in
       guard !state.isAnswered else { return (false, nil) }
-      (state.response, state.writer, state.isAnswered) = (response, response.writer, true)
+      (state.outcome, state.writer, state.isAnswered) = (outcome, writer, true)
       return (true, state.suspended.take())
     }
     suspended?.resume()

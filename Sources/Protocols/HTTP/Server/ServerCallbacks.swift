@@ -10,6 +10,7 @@ func requestBegins(
   guard let context, let slot = serai_mhd_connection_context(native) else { return nil }
   let server = Unmanaged<ServerCore>.fromOpaque(context).takeUnretainedValue()
   let connection = Unmanaged<ServerConnection>.fromOpaque(slot).takeUnretainedValue()
+  server.connections.endHandshake(of: connection)
   let exchange = ServerExchange(server: server, connection: connection, rawTarget: String(validatingCString: target))
   return Unmanaged.passRetained(exchange).toOpaque()
 }
@@ -54,6 +55,7 @@ func connectionChanged(
   if change == SERAI_MHD_CONNECTION_STARTED {
     guard let connection = server.connections.started(descriptor: serai_mhd_socket(native)) else { return }
     slot.pointee = Unmanaged.passRetained(connection).toOpaque()
+    if connection.security != nil { meterHandshake(of: connection, native) }
   } else if let stored = slot.pointee {
     slot.pointee = nil
     server.connections.closed(Unmanaged<ServerConnection>.fromOpaque(stored).takeRetainedValue())

@@ -2,6 +2,10 @@ internal import Synchronization
 
 /// What the server knows of one open connection beside the library's own state.
 final class ServerConnection: Sendable {
+  enum Handshake: UInt8, AtomicRepresentable {
+    case pending, over, evicted
+  }
+
   let id: UInt64
   /// Numeric address of the peer, "" on a Unix socket.
   let remoteAddress: String
@@ -11,10 +15,19 @@ final class ServerConnection: Sendable {
   let deadline: Atomic<UInt64>
   /// The server's TLS.
   let security: ServerSecurity?
+  /// How far a TLS connection is. Written under the table's lock.
+  let handshake: Atomic<Handshake>
+  /// Outlives its connections.
+  unowned let table: ConnectionTable
   /// What answers the request at hand. `gone` is sticky: a task that begins after it is cancelled at once.
   private let state = Mutex<(task: HandlerTask?, gone: Bool)>((nil, false))
 
-  init(id: UInt64, descriptor: Int32, remoteAddress: String, deadline: UInt64, security: ServerSecurity?) {
+  init(
+    id: UInt64, descriptor: Int32, remoteAddress: String, deadline: UInt64, security: ServerSecurity?,
+    table: ConnectionTable
+  ) {
+    self.table = table
+    handshake = Atomic(security == nil ? .over : .pending)
     self.id = id
     self.descriptor = descriptor
     self.remoteAddress = remoteAddress

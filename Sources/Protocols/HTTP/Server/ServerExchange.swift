@@ -7,14 +7,19 @@ internal import Synchronization
 /// Only the I/O thread that has the connection knows it, from the request line to the end of the response. What answers the
 /// request is a task, with which it deals through `HandlerTask`.
 ///
-///     head → body → handling → responding
+///     head → screening → body → handling → responding
 final class ServerExchange {
   private enum Phase {
     case head
+    case screening(HTTPTarget, HandlerTask)
     case body(HTTPTarget)
     case handling(HandlerTask)
     case responding
   }
+
+  /// So much of a body that is not held is read all the same. To close on unread bytes resets the connection, and a client
+  /// that is still sending would lose the answer.
+  private static let droppedBytes: Int = 16 << 20
 
   private let server: ServerCore
   private let connection: ServerConnection
@@ -23,8 +28,13 @@ final class ServerExchange {
   private var method = HTTPMethod.get
   private var headers = HTTPHeaders()
   private var body: [UInt8] = []
-  /// Bytes of the body that were dropped because it is over the limit.
+  /// What the head says of the body; nil if it is chunked.
+  private var length: Int?
+  private var verdict: HTTPBodyVerdict = .hold
+  /// Bytes of the body that were read and not held.
   private var dropped = 0
+  /// What the body has taken from a budget.
+  private var charge: (budget: HTTPBodyBudget, bytes: Int)?
   /// Set from when the request is in the server's table.
   private var task: HandlerTask?
 
@@ -48,6 +58,7 @@ final class ServerExchange {
   func advance(_ native: OpaquePointer, method: UnsafePointer<CChar>?, upload: UnsafeRawBufferPointer) -> Step {
     switch phase {
     case .head: return acceptHead(native, method)
+    case .screening(let target, let task): return awaitVerdict(of: task, target)
     case .body(let target): return upload.isEmpty ? handle(native, target) : acceptBody(upload, target)
     case .handling(let task): return proceed(task)
     case .responding: return .cut
@@ -63,35 +74,99 @@ final class ServerExchange {
     } catch {
       return refuse(.text(error.message, status: .badRequest))
     }
-    let length = headers["Content-Length"].flatMap { UInt64($0) } ?? 0
-    guard fits(Int(clamping: length), target) else { return refuse(tooLarge(target)) }
-    let extra = (length >> 16) * 1_000_000_000
-    connection.deadline.store(
-      UInt64(Clock.monotonicNanoseconds) &+ server.configuration.bodyTimeout.nanoseconds &+ extra, ordering: .relaxed)
     self.method = HTTPMethod(rawValue: method.map { String(cString: $0) } ?? "")
-    body.reserveCapacity(min(Int(length), 1 << 20))
+    // The library has refused a length that is no number, and ignores it beside an encoding.
+    length =
+      headers["Transfer-Encoding"] != nil
+      ? nil : headers["Content-Length"].map { Int($0, in: 0...Int.max) ?? .max } ?? 0
+    guard fits(length ?? 0, target) else { return refuse(tooLarge(target)) }
+    guard length != 0, let screen = server.configuration.screen else { return beginBody(.hold, target) }
+    let head = HTTPRequest(
+      method: self.method, target: target, headers: headers, remoteAddress: connection.remoteAddress)
+    switch screen(head, length) {
+    case .decided(let verdict): return beginBody(verdict, target)
+    case .pending(let decide):
+      guard let task = beginTask(native) else { return refuse(.shuttingDown) }
+      task.start(deciding: decide)
+      phase = .screening(target, task)
+      return awaitVerdict(of: task, target)
+    }
+  }
+
+  private func awaitVerdict(of task: HandlerTask, _ target: HTTPTarget) -> Step {
+    switch task.proceed() {
+    case nil: return .goOn
+    case .response(let response):
+      phase = .responding
+      return .respond(response)
+    case .verdict(let verdict):
+      endTask()
+      return beginBody(verdict, target)
+    }
+  }
+
+  private func beginBody(_ given: HTTPBodyVerdict, _ target: HTTPTarget) -> Step {
+    verdict = given
+    let announced: Int = length ?? 0
+    var allowance: UInt64 = server.configuration.bodyTimeout.nanoseconds
+    chargeBudget(announced)
+    switch verdict {
+    case .hold:
+      allowance &+= UInt64(announced >> 16) &* 1_000_000_000
+      body.reserveCapacity(min(announced, 1 << 20))
+    case .holdWithin: body.reserveCapacity(announced)
+    case .drop:
+      if announced > Self.droppedBytes { return refuse(.text("this request takes no body", status: .contentTooLarge)) }
+    case .refuse(let response):
+      if announced > Self.droppedBytes || headers["Expect"] != nil { return refuse(response) }
+    }
+    connection.deadline.store(UInt64(Clock.monotonicNanoseconds) &+ allowance, ordering: .relaxed)
     phase = .body(target)
     return .goOn
   }
 
   private func acceptBody(_ upload: UnsafeRawBufferPointer, _ target: HTTPTarget) -> Step {
-    if dropped > 0 || !fits(body.count + upload.count, target) {
-      // The library takes no answer in the middle of a body: what is too much is dropped until its end, within reason.
-      body = []
-      dropped += upload.count
-      return dropped <= 16 << 20 ? .goOn : .cut
+    if length == nil { chargeBudget(upload.count) }
+    switch verdict {
+    case .hold, .holdWithin:
+      if fits(body.count + upload.count, target) {
+        body.append(contentsOf: upload)
+        return .goOn
+      }
+      verdict = .refuse(tooLarge(target))
+    case .drop, .refuse: break
     }
-    body.append(contentsOf: upload)
-    return .goOn
+    // The library takes no answer in the middle of a body.
+    releaseBody()
+    dropped += upload.count
+    return dropped <= Self.droppedBytes ? .goOn : .cut
+  }
+
+  /// Turns the verdict into a refusal if its budget has no room.
+  private func chargeBudget(_ bytes: Int) {
+    guard case .holdWithin(let budget) = verdict else { return }
+    if let refusal = budget.take(bytes) { return verdict = .refuse(refusal) }
+    charge = (budget, (charge?.bytes ?? 0) + bytes)
+  }
+
+  private func releaseBody() {
+    body = []
+    if let (budget, bytes) = charge.take() { budget.giveBack(bytes) }
+  }
+
+  /// Nil if the server is stopping.
+  private func beginTask(_ native: OpaquePointer) -> HandlerTask? {
+    connection.deadline.store(0, ordering: .relaxed)
+    let task = HandlerTask(server: server, connection: MHDConnection(pointer: native))
+    guard server.exchanges.began(task) else { return nil }
+    self.task = task
+    if !connection.begin(task) { task.cancel() }
+    return task
   }
 
   private func handle(_ native: OpaquePointer, _ target: HTTPTarget) -> Step {
-    connection.deadline.store(0, ordering: .relaxed)
-    guard dropped == 0 else { return refuse(tooLarge(target)) }
-    let task = HandlerTask(server: server, connection: MHDConnection(pointer: native))
-    guard server.exchanges.began(task) else { return refuse(.shuttingDown) }
-    self.task = task
-    if !connection.begin(task) { task.cancel() }
+    if case .refuse(let response) = verdict { return refuse(response) }
+    guard let task = beginTask(native) else { return refuse(.shuttingDown) }
     task.start(
       HTTPRequest(method: method, target: target, headers: headers, body: body, remoteAddress: connection.remoteAddress)
     )
@@ -101,7 +176,7 @@ final class ServerExchange {
   }
 
   private func proceed(_ task: HandlerTask) -> Step {
-    guard let response = task.proceed() else { return .goOn }
+    guard case .response(let response) = task.proceed() else { return .goOn }
     phase = .responding
     return .respond(response)
   }
@@ -110,7 +185,12 @@ final class ServerExchange {
   func completed() {
     connection.deadline.store(
       UInt64(Clock.monotonicNanoseconds) &+ server.configuration.idleTimeout.nanoseconds, ordering: .relaxed)
-    guard let task else { return }
+    releaseBody()
+    endTask()
+  }
+
+  private func endTask() {
+    guard let task = task.take() else { return }
     task.completed()
     connection.end()
     server.exchanges.ended(task)
@@ -118,6 +198,8 @@ final class ServerExchange {
 
   /// Answers without running the handler; the rest of the request is not read and the connection closes.
   private func refuse(_ response: HTTPResponse) -> Step {
+    var response: HTTPResponse = response
+    for (name, value) in server.configuration.responseHeaders { response.headers[name] = value }
     phase = .responding
     return .respond(PreparedResponse(response))
   }

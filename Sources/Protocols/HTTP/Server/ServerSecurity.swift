@@ -1,5 +1,7 @@
 internal import CGnuTLS
 internal import CMicrohttpd
+internal import CNet
+internal import Glibc
 internal import Synchronization
 internal import TLS
 
@@ -20,6 +22,25 @@ final class ServerSecurity: Sendable {
   var current: ServedCertificate? { certificates.withLock { $0.last } }
 
   func replace(_ certificate: ServedCertificate) { certificates.withLock { $0.append(certificate) } }
+}
+
+/// Has GnuTLS read through a function that counts: by itself it collects a handshake message of any announced length.
+func meterHandshake(of connection: ServerConnection, _ native: OpaquePointer) {
+  guard let session = serai_mhd_tls_session(native).map(OpaquePointer.init) else { return }
+  gnutls_transport_set_ptr2(
+    session, Unmanaged.passUnretained(connection).toOpaque(),
+    UnsafeMutableRawPointer(bitPattern: Int(connection.descriptor)))
+  // The connection has a deadline of its own.
+  gnutls_handshake_set_timeout(session, 0)
+  gnutls_transport_set_pull_function(session) { pointer, target, room in
+    guard let pointer, let target else { return -1 }
+    let connection: ServerConnection = Unmanaged<ServerConnection>.fromOpaque(pointer).takeUnretainedValue()
+    let handshake: ServerConnection.Handshake = connection.handshake.load(ordering: .relaxed)
+    let count: Int = handshake == .evicted ? -Int(ECONNRESET) : serai_net_receive(connection.descriptor, target, room)
+    if count > 0, handshake == .pending { connection.table.received(count, inHandshakeOf: connection) }
+    if count < 0 { errno = Int32(-count) }
+    return max(count, -1)
+  }
 }
 
 /// GnuTLS asks, on one of the library's threads, during a handshake (gnutls_certificate_retrieve_function2).

@@ -59,8 +59,10 @@ public final class WebSocket: Sendable {
 
   /// Waits for the next text or binary message; nil when the peer has closed. Pings are answered on the way.
   ///
+  /// - Parameter limit: gives up once so many bytes have come without completing a message.
   /// - Throws: `WebSocketError` if the peer broke the protocol (it is told), `HTTPStreamClosed` if the connection broke.
-  public func receive() async throws -> WebSocketMessage? {
+  public func receive(within limit: Int = .max) async throws -> WebSocketMessage? {
+    var room: Int = limit
     while true {
       if let message = state.withLock({ $0.waiting.isEmpty ? nil : $0.waiting.removeFirst() }) {
         switch message {
@@ -77,7 +79,12 @@ public final class WebSocket: Sendable {
         }
         continue
       }
+      guard room > 0 else {
+        await close(code: 1009, reason: "the message is larger than \(limit) bytes")
+        return nil
+      }
       let bytes = try await socket.read()
+      room -= bytes.count
       guard !bytes.isEmpty else {
         state.withLock { $0.peerEnded = true }
         return nil

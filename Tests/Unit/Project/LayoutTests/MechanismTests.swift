@@ -119,6 +119,17 @@ struct Ban: Sendable, CustomTestStringConvertible {
       copies: [#"Files.readText("/proc/self/mountinfo")"#, #"process.open(beneath: "mountinfo")"#],
       lookalikes: ["let mounts: [Proc.MountInfo] = try Proc.mounts()"]),
     Ban(
+      name: "unbounded number",
+      advice:
+        "name the range: Int(text, in: 0...255) of HTTP, or integer(_:in:) or integer(_:clampedTo:) of APIRequest",
+      pattern: #"(headers|query)\[[^]]*\][?!]?\.(flatMap|map)[({ ]+(U?Int[0-9]*|Double)(\(\$0\)|\.init)"#
+        + #"|\b(U?Int[0-9]*|Double)\([a-z.]*(headers|query)\[[^]]*\]( \?\? "[^"]*")?\)"#
+        + #"|= [a-z.]*(headers|query)\[.*\b(U?Int[0-9]*|Double)\([a-z]+\)"#,
+      copies: [
+        "request.headers[Self.hopsHeader].flatMap { Int($0) }", #"query["file"].flatMap(UInt64.init)"#,
+        #"UInt64(request.query["index"] ?? "0")"#, #"guard let text = query["n"], let number = Int(text) else {"#,
+      ], lookalikes: [#"Int(headers["Age"], in: 0...255)"#, #"query["id"].flatMap { Identifier($0) }"#]),
+    Ban(
       name: "private word",
       advice: "say timeout for patience, runsInline for isHelped, trustedPrefix for firmPath, refresh for lookAgain, "
         + "and notify or finish for speak",
