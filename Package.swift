@@ -144,7 +144,7 @@ let modules: [Target] = [
     "Node/ClientConfig",
     [
       "Artifact", "Async", "CNI", "CNIPlugins", "Codec", "ConsulAPI", "HTTP", "Images", "Isolation", "Linux",
-      "LogForwarding", "Model", "Supervisor", "VaultAPI",
+      "LogForwarding", "Model", "Net", "Supervisor", "VaultAPI",
     ]),
   module("Node/TaskAccess", ["Async", "Codec", "Drivers", "HTTP", "Linux", "Model", "Supervisor", "Workload"]),
   module("Node/Hooks", ["Async", "Codec", "Drivers", "Lifecycle", "Log", "Model", "TaskAccess", "Workload"]),
@@ -184,7 +184,7 @@ let modules: [Target] = [
     "Node/Networking",
     [
       "Async", "CNI", "CNIPlugins", "ClientConfig", "Codec", "Drivers", "Hooks", "Lifecycle", "Linux", "Log", "Model",
-      "Net", "Services", "Workload",
+      "Net", "Netlink", "Services", "Workload",
     ]),
   module(
     "Node/Volumes",

@@ -280,14 +280,10 @@ public struct PlacementExplanation {
     for driver in requirement.drivers where !ClassFeasibility.offers(driver, node) {
       found.append(number(Kind.driver, "driver \"\(driver)\""))
     }
-    if let mode = requirement.network.mode, !requirement.network.isOffered(mode, by: node) {
+    for mode in requirement.network.missingModes(on: node) {
       found.append(number(Kind.network, "network mode \"\(mode)\""))
     }
-    for port in requirement.network.ports where port.hostNetwork != NetworkRequirement.defaultHostNetwork {
-      if NodeAddress.find(port.hostNetwork, on: node) == nil {
-        found.append(number(Kind.network, "host network \"\(port.hostNetwork)\" for port \"\(port.label)\""))
-      }
-    }
+    found += missingHostNetworks(on: node, isUnique: false)
     for volume in requirement.volumes where !requirement.finds(volume, on: node) {
       found.append(number(Kind.volume, requirement.missing(volume, on: node)))
     }
@@ -298,6 +294,12 @@ public struct PlacementExplanation {
     }
     obstaclesOfClass[place] = found
     return found
+  }
+
+  private mutating func missingHostNetworks(on node: Node, isUnique: Bool) -> [Int] {
+    requirement.network.portsWithoutNetwork(on: node, isUnique: isUnique).map {
+      number(Kind.network, "host network \"\($0.hostNetwork)\" for port \"\($0.label)\"")
+    }
   }
 
   private mutating func quantities(_ slot: Int, _ node: Node, _ found: inout [Int]) {
@@ -321,12 +323,12 @@ public struct PlacementExplanation {
 
   private mutating func namedThings(_ slot: Int, _ node: Node, _ found: inout [Int]) {
     let use = columns.ports[slot]
+    found += missingHostNetworks(on: node, isUnique: true)
     for request in requirement.network.ports {
-      guard let port = request.staticPort, !request.ignoresCollision,
-        let address = NodeAddress.find(request.hostNetwork, on: node)
-      else { continue }
+      let keys: [String] = request.addresses(on: node).map(\.key)
+      guard let port = request.staticPort, !request.ignoresCollision, !keys.isEmpty else { continue }
       if incumbents[node.id]?.ports.contains(where: { $0.value == Int(port) }) == true { continue }
-      if use.isUsed(port, on: PortAssignment.key(address.address)) {
+      if keys.allSatisfy({ use.isUsed(port, on: $0) }) {
         found.append(number(Kind.port, "static port \(port) (\"\(request.label)\")"))
       }
     }

@@ -5,10 +5,9 @@ extension Settings {
   /// The server of the catalog's Consul API, not yet started; nil unless `ports.consul_api` is set.
   func consulAPIServer(serving api: API) throws -> HTTPServer? {
     guard configuration.ports.consulAPI > 0 else { return nil }
-    let given = configuration.addresses.consulAPI.split(separator: " ").map(String.init)
     let port = UInt16(clamping: configuration.ports.consulAPI)
     var server = HTTPServerConfiguration(
-      addresses: (given.isEmpty ? ["127.0.0.1"] : given).map { .tcp(host: $0, port: port) })
+      addresses: consulAPIHosts.map { .tcp(host: $0, port: port) })
     server.security = try TLSFiles(configuration)?.http()
     // Monitoring systems hold a blocking query for each service, so `http_max_conns_per_client` does not apply.
     server.maxConnectionsPerClient = 0

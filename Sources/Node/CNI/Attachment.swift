@@ -19,6 +19,11 @@ public struct AttachmentRequest: Equatable, Sendable {
   public var mode: NetworkMode
   /// The host ports that lead into the namespace.
   public var ports: [PortMapping] = []
+  /// The host's addresses at which the ports are advertised. A port that another program holds there fails the request;
+  /// any other address is left to that program.
+  public var ownAddresses: Set<IPAddress> = []
+  /// The addresses that a CNI network is to give it; empty for any.
+  public var addresses: [IPAddress] = []
   /// Who the attachment belongs to, for `BridgeSettings.isolatesTenants`.
   public var tenant: String = ""
   /// `CNI_ARGS` for the plugins of a CNI network.
@@ -64,6 +69,8 @@ public struct Attachment: Equatable, Sendable {
   public let addressIPv6: IPAddress?
   /// The resolver settings that the plugins of a CNI network returned.
   public let dns: DNSSettings
+  /// The host ports that are left to another program on some address.
+  public let sharedPorts: [UInt16]
 }
 
 /// The name of the interface in every namespace.

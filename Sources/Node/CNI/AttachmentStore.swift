@@ -7,6 +7,8 @@ internal import Synchronization
 /// What is needed to check an attachment and to undo it. It is stored before anything is made.
 struct AttachmentRecord: Equatable, Sendable {
   var request: AttachmentRequest
+  /// The ports that were asked for, where `request` has fewer because of `HostListeners`; otherwise empty.
+  var askedPorts: [PortMapping] = []
   /// False while it is being made or removed.
   var isComplete: Bool = false
   var namespaceInode: UInt64 = 0
@@ -21,7 +23,11 @@ struct AttachmentRecord: Equatable, Sendable {
 
   var id: String { request.id }
 
-  init(_ request: AttachmentRequest) { self.request = request }
+  init(_ request: AttachmentRequest) {
+    self.request = request
+    // They are not stored: a connection that is mended under its tasks does without what has been taken meanwhile.
+    self.request.ownAddresses = []
+  }
 
   init(id: String, _ value: ConfigValue) throws(CNIError) {
     let network = try value["network"].string()
@@ -29,6 +35,8 @@ struct AttachmentRecord: Equatable, Sendable {
     let mode: NetworkMode = network.map(NetworkMode.cni) ?? (isBridge ? .bridge : .none)
     request = AttachmentRequest(id: id, mode: mode)
     request.ports = try value["ports"].map(PortMapping.init)
+    askedPorts = try value["askedPorts"].map(PortMapping.init)
+    request.addresses = try value["requested"].strings().compactMap { IPAddress($0) }
     request.tenant = value["tenant"].json.stringValue ?? ""
     for (key, text) in value["arguments"].json.objectValue?.members ?? [] { request.arguments[key] = text.stringValue }
     isComplete = try value["complete"].bool() ?? false
@@ -56,7 +64,8 @@ struct AttachmentRecord: Equatable, Sendable {
       "inode": .number(namespaceInode), "bridge": .text(endpoint?.bridge), "address": .text(endpoint?.address),
       "addressIPv6": .text(endpoint?.addressIPv6), "list": list?.json,
       "added": .list(addedPlugins.map { .int(Int64($0)) }), "result": result,
-      "masquerading": .bool(hasRestoredMasquerading),
+      "masquerading": .bool(hasRestoredMasquerading), "askedPorts": .list(askedPorts.map(\.json)),
+      "requested": .list(request.addresses.map { .string("\($0)") }),
     ])
   }
 
@@ -68,7 +77,8 @@ struct AttachmentRecord: Equatable, Sendable {
     let name = index.flatMap { parsed.interfaces.indices.contains($0) ? parsed.interfaces[$0].name : nil }
     return Attachment(
       id: id, namespacePath: namespacePath, interfaceName: name ?? (request.mode == .none ? "lo" : containerInterface),
-      address: addresses.first { !$0.isIPv6 }, addressIPv6: addresses.first(where: \.isIPv6), dns: parsed.dns)
+      address: addresses.first { !$0.isIPv6 }, addressIPv6: addresses.first(where: \.isIPv6), dns: parsed.dns,
+      sharedPorts: Set(askedPorts.filter { !request.ports.contains($0) }.map(\.hostPort)).sorted())
   }
 }
 

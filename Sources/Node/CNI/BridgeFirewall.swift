@@ -31,8 +31,13 @@ final class BridgeFirewall: Sendable {
 
   /// An invalid setting refuses new attachments. It must not open the blocked networks to those that exist.
   private var rules: BridgeRules {
-    BridgeRules(names: names, blocked: settings.blockedNetworks.compactMap { IPNetwork($0)?.subnet })
+    BridgeRules(
+      names: names, blocked: settings.blockedNetworks.compactMap { IPNetwork($0)?.subnet },
+      spared: settings.agentListeners)
   }
+
+  /// See `NetworkManager.isFirewallUntouched`.
+  var isUntouched: Bool { state.withLock { $0.verified.isCurrent } }
 
   /// Adds the rules of a new attachment, normally with one process for each address family.
   func add(_ record: AttachmentRecord) throws {
@@ -91,6 +96,7 @@ final class BridgeFirewall: Sendable {
   func synchronize(onlyOnce: Bool = false) throws -> Bool {
     let changed: Bool? = try state.withLock { state in
       if onlyOnce, state.isSynchronized { return nil }
+      state.verified.hasMissedChange = false
       let changed = try compare(including: nil)
       state.isSynchronized = true
       return changed

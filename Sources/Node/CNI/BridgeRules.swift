@@ -25,6 +25,7 @@ struct BridgeEndpoint: Equatable, Sendable {
 struct BridgeRules {
   let names: ChainNames
   let blocked: [IPNetwork]
+  var spared: [HostPort] = []
 
   /// The chain of an attachment's port mappings.
   func chainName(_ id: String) -> String {
@@ -38,7 +39,7 @@ struct BridgeRules {
     endpoint.addresses.map { address in
       var forwarding = PortForwarding(
         request.ports, to: address, chain: chainName(request.id), network: "nomad", containerID: request.id)
-      forwarding.hostInterface = endpoint.bridge
+      (forwarding.hostInterface, forwarding.spared) = (endpoint.bridge, spared)
       return forwarding
     }
   }

@@ -74,7 +74,7 @@ final class BuiltInBridge: Sendable {
   /// Puts an attachment's link back on the bridge, and the bridge back in order. Returns false if the link is gone.
   func mend(_ request: AttachmentRequest, _ endpoint: BridgeEndpoint, in namespace: NetworkNamespace) throws -> Bool {
     let host = try RouteSocket()
-    guard let port = try host.link(named: endpoint.portName), port.alias == owner.label(request.id) else {
+    guard let port = try host.link(named: endpoint.portName), owner.marks(port.alias, as: request.id) else {
       return false
     }
     let bridge = try ensureBridge(
@@ -93,7 +93,7 @@ final class BuiltInBridge: Sendable {
 
   /// Starts to delete an attachment's link. Dropping the namespace would do it too, unless a process is left in there.
   func disconnect(_ id: String, _ endpoint: BridgeEndpoint) throws {
-    if let port = try RouteSocket().link(named: endpoint.portName), port.alias == owner.label(id) {
+    if let port = try RouteSocket().link(named: endpoint.portName), owner.marks(port.alias, as: id) {
       cleanup.deleteLink(port.index)
     }
   }
@@ -174,10 +174,19 @@ struct Owner: Sendable {
 
   init(stateDirectory: String) { name = "serai:" + hexDigest(stateDirectory, digits: 16) }
 
-  func label(_ id: String) -> String { "\(name):\(id)" }
+  /// It has a digest of the ID, because whoever shares the host's network can read the labels of links.
+  func label(_ id: String) -> String { "\(name):\(hexDigest(id, digits: 16))" }
 
-  /// The ID in one of this agent's labels.
-  func id(inLabel label: String) -> String? {
-    label.hasPrefix(name + ":") ? String(label.dropFirst(name.count + 1)) : nil
+  /// The label that release 0.2 wrote.
+  func formerLabel(_ id: String) -> String { "\(name):\(id)" }
+
+  func marks(_ label: String?, as id: String) -> Bool { label == self.label(id) || label == formerLabel(id) }
+
+  /// Whether this agent wrote a label.
+  func owns(_ label: String) -> Bool { label.hasPrefix(name + ":") }
+
+  /// The IDs by both of their labels.
+  func index(_ ids: [String]) -> [String: String] {
+    Dictionary(ids.flatMap { [(label($0), $0), (formerLabel($0), $0)] }) { first, _ in first }
   }
 }

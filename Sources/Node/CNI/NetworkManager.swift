@@ -1,6 +1,7 @@
 public import CNIPlugins
 internal import Codec
 internal import Linux
+internal import Net
 internal import Netlink
 internal import Synchronization
 
@@ -15,6 +16,7 @@ public final class NetworkManager: Sendable {
   let bridge: BuiltInBridge
   let firewall: BridgeFirewall
   let runner: PluginRunner
+  let relays: PortRelays
   /// One for each attachment, and one for each CNI network that allows GC.
   let locks: NamedLocks = NamedLocks()
   let probed: Mutex<ProbeCache> = Mutex(ProbeCache())
@@ -28,6 +30,7 @@ public final class NetworkManager: Sendable {
     bridge = BuiltInBridge(settings: settings.bridge, owner: owner, cleanup: cleanup)
     firewall = BridgeFirewall(settings: settings, owner: owner, store: store, cleanup: cleanup)
     runner = PluginRunner(settings: settings)
+    relays = PortRelays(settings: settings)
   }
 
   /// Makes the requested namespace exist and be connected. What is intact is kept, and what a reboot or a crash has left
@@ -54,6 +57,15 @@ public final class NetworkManager: Sendable {
     return record.attachment(namespacePath: namespacePath(id))
   }
 
+  /// The host ports that attachments have on every address.
+  public func portsOnEveryAddress() -> Set<UInt16> {
+    let records: [AttachmentRecord] = ((try? store.all) ?? []).filter(\.mapsPorts)
+    return Set(records.flatMap(\.request.ports).filter { $0.specificAddress == nil }.map(\.hostPort))
+  }
+
+  /// Whether it is certain that nobody else has changed the firewall since the bridge's rules were last written.
+  public var isFirewallUntouched: Bool { firewall.isUntouched }
+
   /// Waits until the links and conntrack entries of earlier calls are gone.
   public func waitForCleanup() { cleanup.waitUntilIdle() }
 
@@ -63,8 +75,9 @@ public final class NetworkManager: Sendable {
     guard var old = try store.record(request.id) else { return try build(request, in: nil, previous: nil) }
     let namespace = try findNamespace(of: old)
     let isSame =
-      (old.request.mode, old.request.tenant) == (request.mode, request.tenant)
-      && Set(old.request.ports) == Set(request.ports)
+      (old.request.mode, old.request.tenant, old.request.addresses) == (request.mode, request.tenant, request.addresses)
+      && (Set(old.request.ports) == Set(request.ports)
+        || !old.askedPorts.isEmpty && Set(old.askedPorts) == Set(request.ports))
     if let namespace, old.isComplete, isSame, try mend(old, in: namespace) { return old }
     // Tasks may be running in the namespace, so it is kept and only its connection is made anew.
     try disconnect(&old, from: namespace)
@@ -116,6 +129,13 @@ public final class NetworkManager: Sendable {
         record.list = list
         record.addedPlugins = Array(list.plugins.indices)
       }
+      if record.mapsPorts, !request.ports.isEmpty {
+        let hasIPv6: Bool = request.mode != .bridge || !settings.bridge.subnetIPv6.isEmpty
+        record.request.ports = try HostListeners.free(
+          of: request, families: hasIPv6 ? [.ipv4, .ipv6] : [.ipv4],
+          besides: store.all.filter { $0.id != request.id && $0.mapsPorts }.flatMap(\.request.ports))
+        if record.request.ports != request.ports { record.askedPorts = request.ports }
+      }
       try store.save(record)
       let opened = try existing ?? createNamespace(request.id)
       namespace = opened
@@ -131,6 +151,8 @@ public final class NetworkManager: Sendable {
           try runner.add(&record, namespacePath: path) { try? store.save($0, durable: false) }
         }
       }
+      try requireAddresses(of: record)
+      try relays.ensure(record)
       record.isComplete = true
       try store.save(record)
       firewall.deleteStaleFlows(of: record)
@@ -144,6 +166,18 @@ public final class NetworkManager: Sendable {
       try? remove(made)
       throw error
     }
+  }
+
+  /// A plugin may ignore the request for an address.
+  private func requireAddresses(of record: AttachmentRecord) throws(CNIError) {
+    guard !record.request.addresses.isEmpty else { return }
+    let result: CNIResult? = record.result.flatMap { try? CNIResult(ConfigValue($0)) }
+    let given: [IPAddress] = result?.addresses.map(\.address.address) ?? []
+    guard let missing = record.request.addresses.first(where: { !given.contains($0) }) else { return }
+    throw CNIError(
+      .invalidConfiguration,
+      "the CNI network \"\(record.list?.name ?? "")\" did not give the address \(missing): use an IPAM plugin that "
+        + "takes requests for addresses, such as host-local")
   }
 
   private func createNamespace(_ id: String) throws -> NetworkNamespace {
@@ -168,7 +202,7 @@ public final class NetworkManager: Sendable {
       let file = "/proc/\(process.name)/ns/net"
       guard (try? FileStatus.of(file))?.inode == record.namespaceInode,
         let namespace = try? NetworkNamespace(path: file),
-        namespace.label == owner.label(record.id)
+        owner.marks(namespace.label, as: record.id)
       else { continue }
       try NetworkNamespace.remove(at: path)
       try namespace.persist(at: path)
@@ -179,7 +213,7 @@ public final class NetworkManager: Sendable {
 
   /// Removes a namespace without a record if it has this agent's label.
   func removeOrphanedNamespace(_ id: String) -> Bool {
-    (try? NetworkNamespace(path: namespacePath(id)))?.label == owner.label(id)
+    owner.marks((try? NetworkNamespace(path: namespacePath(id)))?.label, as: id)
       && (try? NetworkNamespace.remove(at: namespacePath(id))) != nil
   }
 
@@ -199,6 +233,7 @@ public final class NetworkManager: Sendable {
     record.isComplete = false
     try store.markIncomplete(record.id)
     do {
+      try relays.stop(record.id)
       if record.request.mode == .bridge {
         try firewall.remove(record)
       } else if let list = record.list {

@@ -1,6 +1,7 @@
 internal import CNIPlugins
 internal import Codec
 internal import Linux
+internal import Net
 
 /// Calls the plugins of a network, as section 3 of the CNI specification describes.
 struct PluginRunner: Sendable {
@@ -145,14 +146,34 @@ struct PluginRunner: Sendable {
     guard let list = record.list, list.plugins.indices.contains(index) else { return nil }
     let plugin = list.plugins[index]
     var config = plugin.config
-    if plugin.config["capabilities"]?["portMappings"] == true,
-      let ports = JSONValue.list(record.request.ports.map(\.json))
-    {
-      config = config.setting("runtimeConfig", to: ["portMappings": ports])
+    var runtime: [(String, JSONValue)] = []
+    if config["capabilities"]?["portMappings"] == true, let ports = JSONValue.list(record.request.ports.map(\.json)) {
+      runtime.append(("portMappings", ports))
+    }
+    if let addresses = JSONValue.list(record.request.addresses.map { .string(Self.text(of: $0, for: config)) }) {
+      // Both are conventions of CNI. Plugins read `args` without declaring anything.
+      if config["capabilities"]?["ips"] == true {
+        runtime.append(("ips", addresses))
+      } else {
+        let arguments: JSONValue = config["args"] ?? [:]
+        config = config.setting(
+          "args", to: arguments.setting("cni", to: (arguments["cni"] ?? [:]).setting("ips", to: addresses)))
+      }
+    }
+    if !runtime.isEmpty {
+      config = config.setting("runtimeConfig", to: runtime.reduce([:] as JSONValue) { $0.setting($1.0, to: $1.1) })
     }
     if command == .add || list.version >= .v040 { config = config.setting("prevResult", to: record.result) }
     return try run(
       command, plugin.type, config, of: list, variables: variables(record, namespacePath), timeout: timeout)
+  }
+
+  /// The IPAM plugin `static` needs a prefix length, which is taken from the addresses in its configuration.
+  private static func text(of address: IPAddress, for config: JSONValue) -> String {
+    let known: [IPNetwork] = (config["ipam"]?["addresses"]?.arrayValue ?? []).compactMap {
+      $0["address"]?.stringValue.flatMap { IPNetwork($0) }
+    }
+    return known.first { $0.contains(address) }.map { "\(address)/\($0.prefixLength)" } ?? "\(address)"
   }
 
   private func variables(_ record: AttachmentRecord, _ namespacePath: String) -> [String: String] {

@@ -69,6 +69,7 @@ extension NetworkManager {
       return
     }
     if try !hasInterface(record, namespace) { report.broken[id] = "its interface \(containerInterface) is gone" }
+    if try relays.ensure(record) { report.restored.append("started the port relay of \(id)") }
   }
 
   /// These exist when the state directory has been emptied.
@@ -94,11 +95,17 @@ extension NetworkManager {
     let links = Dictionary(try host.links().map { ($0.name, $0) }) { first, _ in first }
     let records = try store.all
     let byID = Dictionary(records.map { ($0.id, $0) }) { first, _ in first }
-    for link in links.values {
-      guard let id = owner.id(inLabel: link.alias), link.kind == "veth" else { continue }
-      if let record = byID[id], !record.isComplete || record.endpoint?.portName == link.name { continue }
+    let ids: [String: String] = owner.index(records.map(\.id))
+    for link in links.values where owner.owns(link.alias) && link.kind == "veth" {
+      if let record = ids[link.alias].flatMap({ byID[$0] }),
+        !record.isComplete || record.endpoint?.portName == link.name
+      {
+        // A link that is gone meanwhile needs no label.
+        if link.alias != owner.label(record.id) { try? host.setLink(link.index, alias: owner.label(record.id)) }
+        continue
+      }
       cleanup.deleteLink(link.index)
-      report.removed.append("removed the link \(link.name) of \(id)")
+      report.removed.append("removed the link \(link.name)" + (ids[link.alias].map { " of \($0)" } ?? ""))
     }
     var ensured: Set<String> = []
     for record in records where record.isComplete && report.broken[record.id] == nil {
@@ -110,7 +117,7 @@ extension NetworkManager {
           _ = try bridge.ensureBridge(named: endpoint.bridge, subnets: subnets, mtu: port?.mtu, host: host)
         }
         if let port, port.isUp, port.master != nil, port.master == links[endpoint.bridge]?.index,
-          port.alias == owner.label(record.id)
+          owner.marks(port.alias, as: record.id)
         {
           return
         }

@@ -17,6 +17,8 @@ public struct BridgeSettings: Sendable {
   public var isolatesTenants: Bool = false
   /// CIDRs that attachments cannot open connections to.
   public var blockedNetworks: [String] = []
+  /// The agent's own listeners, which no mapped port covers.
+  public var agentListeners: [HostPort] = []
 
   /// The defaults.
   public init() {}

@@ -1,5 +1,6 @@
 internal import CNIPlugins
 internal import Net
+internal import Netlink
 
 /// The shared rules that are known to exist because nobody else has changed the ruleset since they were last checked.
 ///
@@ -9,10 +10,15 @@ struct VerifiedRules: Sendable {
   private var rules: [IPAddress.Family: Set<Rule>] = [:]
   private var generation: UInt32?
 
+  /// Whether every transaction since the last `addGroups` or `remove` began was theirs, and none came unnoticed before.
+  var isCurrent: Bool { !hasMissedChange && generation != nil && generation == NftablesGeneration.current }
+  /// Somebody else's transaction came before an `addGroups`. Reset when all rules are compared.
+  var hasMissedChange: Bool = false
+
   /// As `Iptables.addGroups`, without the checks that are certain to pass.
   mutating func addGroups(of set: RuleSet, with iptables: Iptables) throws -> Bool {
     let before = iptables.generation
-    if before == nil || before != generation { rules = [:] }
+    if before == nil || before != generation { (rules, hasMissedChange) = ([:], true) }
     var unverified = set
     unverified.sharedRules.removeAll { rules[iptables.family]?.contains($0) == true }
     generation = nil

@@ -35,14 +35,20 @@ extension Client {
     for runner in users { await runner.waitUntilFinished() }
   }
 
-  /// Compares the host's namespaces, links, addresses and rules with the live allocations. Returns when to do it again.
+  /// Compares the host's namespaces, links, addresses and rules with the live allocations. Returns when it is due
+  /// again: after ten seconds, or as soon as firewall rules have been deleted.
   func reconcileNetworks() async -> Duration {
+    let start: ContinuousClock.Instant = .now
     // Tasks that only the supervisor knows of keep their networks until the servers have answered.
     var live: Set<String> = Set(unexplained.keys.map(\.description))
     for (id, runner) in runners where await !runner.isFinished { live.insert(id.description) }
     for (allocation, attachment, reason) in await features?.reconcileNetworks(keeping: live) ?? [] {
       await runners.first { $0.key.description == allocation }?.value.networkBroke(attachment, reason: reason)
     }
-    return .seconds(10)
+    // Where rules change all the time, comparing them takes at most a fifth of the time.
+    let earliest: ContinuousClock.Instant = .now + min(max((.now - start) * 4, .milliseconds(200)), .seconds(10))
+    guard let features else { return .seconds(10) }
+    await features.waitForFirewallFlush(limit: .seconds(10))
+    return max(earliest - .now, .zero)
   }
 }

@@ -1,5 +1,6 @@
 package import CNI
 internal import CNIPlugins
+public import Net
 
 /// The client's options for bridge and CNI networks.
 public struct NetworkConfiguration: Sendable, Equatable {
@@ -21,12 +22,24 @@ public struct NetworkConfiguration: Sendable, Equatable {
   public var blockedNetworks: [String] = []
   /// `bind_wildcard_default_host_network`: without a `host_network` block, mapped ports answer on every address.
   public var mapsEveryAddress: Bool = true
+  /// `bind_wildcard_container_ports`: the `ports` of a container with a network of its own are mapped like a group's.
+  public var mapsContainerPortsLikeGroups: Bool = false
+  /// `preferred_address_family`: `ipv4`, `ipv6`, or empty for `ipv4`.
+  public var preferredFamily: String = ""
+  /// Where the agent itself listens.
+  public var agentListeners: [HostPort] = []
+
+  /// The ports of `agentListeners`, in order. No allocation gets them, on any address.
+  package var agentPorts: [Int] { Set(agentListeners.map { Int($0.port) }).sorted() }
 
   /// Nomad's defaults.
   public init() {}
 
   /// Why the options cannot be used; nil when they can.
   public var problem: String? {
+    guard ["", "ipv4", "ipv6"].contains(preferredFamily) else {
+      return "preferred_address_family is \"\(preferredFamily)\": use \"ipv4\" or \"ipv6\""
+    }
     do throws(CNIError) {
       try bridge.validate()
       return nil
@@ -44,6 +57,7 @@ public struct NetworkConfiguration: Sendable, Equatable {
     bridge.hairpin = hairpin ?? true
     bridge.isolatesTenants = isolatesNamespaces
     bridge.blockedNetworks = blockedNetworks
+    bridge.agentListeners = agentListeners
     return bridge
   }
 

@@ -10,6 +10,8 @@ public struct TaskNetwork: Equatable, Sendable {
   public var hostname: String?
   /// A file of the host that the task sees as `/etc/hosts`; nil leaves what its root has.
   public var hostsFile: String?
+  /// A file with the lines of `hostsFile` that the containers of the group share and may edit; nil for a copy of the task's own.
+  public var sharedHostsFile: String?
   /// A file of the host that the task sees as `/etc/resolv.conf`; nil leaves what its root has.
   public var resolverFile: String?
   /// The name server in `resolverFile` that knows names which the others deny; nil when all answer alike.
@@ -56,6 +58,10 @@ public struct TaskNetworkRequest: Equatable, Sendable {
 
   /// Which network namespace the task runs in.
   public var mode: Mode = .group
+  /// Whether `mode` was given as the name of one of Docker's networks. Services then have the task's own address.
+  public var isNamed: Bool = false
+  /// The IP addresses that the task's own CNI network is to give it; empty for any.
+  public var addresses: [String] = []
   /// Labels of the ports that are mapped into a network of the task's own.
   public var ports: [String] = []
   /// Container ports by label, which replace the ports' `to`. These labels are mapped too.

@@ -17,7 +17,7 @@ extension NodeFeatures {
     let sockets: ConsulSocketsHook = ConsulSocketsHook(consul)
     let meshSources: MeshSources = MeshSources(consul: consul, services: consulServices, builtIn: mesh)
     let allocation: [any AllocationHook] = [
-      PortHook(),
+      PortHook(networks, configuration),
       CSIVolumeHook(csi),
       NetworkHook(networks, configuration),
       services,

@@ -157,6 +157,9 @@ package actor NodeFeatures {
     await networks.reconcile(keeping: allocations).map { (AttachmentPlanner.allocation(of: $0.key), $0.key, $0.value) }
   }
 
+  /// See `ClientNetworks.waitForFlush`.
+  package func waitForFirewallFlush(limit: Duration) async { await networks.waitForFlush(limit: limit) }
+
   package func waitForNetworkCleanup() async { await networks.waitForCleanup() }
 
   // MARK: - Volumes

@@ -81,15 +81,19 @@ package struct NodeFingerprint: Sendable {
   }
 
   /// The address that stands for the node: of the interface asked for, else of the default route's, else the first that
-  /// others can reach, else loopback. IPv4 before IPv6, global before link-local.
-  func mainAddress(interface: String) -> InterfaceAddress? {
+  /// others can reach, else loopback. Global before link-local, then the preferred family.
+  func mainAddress(interface: String, family: String = "") -> InterfaceAddress? {
     let wanted = interface.isEmpty ? (route?.interface ?? "") : interface
-    let ranked = addresses.sorted { Self.rank($0) < Self.rank($1) }
+    let ranked = ranked(preferring: family)
     return ranked.first { $0.interface == wanted } ?? ranked.first
   }
 
-  private static func rank(_ address: InterfaceAddress) -> Int {
-    (address.isLoopback ? 4 : 0) + (address.isLinkLocal ? 2 : 0) + (address.family == .ipv6 ? 1 : 0)
+  private func ranked(preferring family: String) -> [InterfaceAddress] {
+    func rank(_ address: InterfaceAddress) -> Int {
+      (address.isLoopback ? 4 : 0) + (address.isLinkLocal ? 2 : 0)
+        + ((address.family == .ipv6) == (family == "ipv6") ? 0 : 1)
+    }
+    return addresses.sorted { rank($0) < rank($1) }
   }
 
   /// Fills in everything about the node that the host and the configuration decide.
@@ -104,7 +108,7 @@ package struct NodeFingerprint: Sendable {
     node.hostVolumes = configuration.hostVolumes
     node.nodeMaxAllocs = configuration.nodeMaxAllocations
     node.hostNetworks = Dictionary(configuration.hostNetworks.map { ($0.name, $0) }) { first, _ in first }
-    let main = mainAddress(interface: configuration.networkInterface)
+    let main = mainAddress(interface: configuration.networkInterface, family: configuration.networks.preferredFamily)
     node.attributes = attributes(configuration: configuration, main: main)
     node.nodeResources = resources(configuration: configuration, main: main)
     node.reservedResources = reserved(configuration)
@@ -213,7 +217,7 @@ package struct NodeFingerprint: Sendable {
       network.device = interface
       network.macAddress = hardwareAddresses[interface] ?? ""
       network.speed = speed(of: interface, configuration)
-      for address in addresses where address.interface == interface {
+      for address in ranked(preferring: configuration.networks.preferredFamily) where address.interface == interface {
         for alias in aliases(of: address, main: main, configuration) {
           var entry = NodeNetworkAddress()
           entry.family = address.family.rawValue
@@ -229,11 +233,15 @@ package struct NodeFingerprint: Sendable {
     return networks
   }
 
-  /// The names under which jobs can ask for ports of an address: `default` for the node's own, and configured networks.
+  /// The names under which jobs can ask for ports of an address: `default` for the node's own and the others of its
+  /// interface and family, and configured networks.
   private func aliases(
     of address: InterfaceAddress, main: InterfaceAddress?, _ configuration: ClientConfiguration
   ) -> [(name: String, reservedPorts: String)] {
-    var names: [(String, String)] = address == main ? [("default", configuration.reserved.ports)] : []
+    let isDefault: Bool =
+      address == main
+      || address.interface == main?.interface && address.family == main?.family && !address.isLinkLocal
+    var names: [(String, String)] = isDefault ? [("default", configuration.reserved.ports)] : []
     for network in configuration.hostNetworks {
       let sameInterface = network.interface.isEmpty || network.interface == address.interface
       let sameNetwork =

@@ -11,6 +11,8 @@ package import Workload
 package struct AttachmentPlanner {
   package let plan: AllocationPlan
   package let configuration: ClientConfiguration
+  /// The first address of the node's default network; empty if it is not known.
+  var nodeAddress: String = ""
 
   /// The id of a task's own attachment. Task names may hold anything, so it has a digest of the name.
   package static func id(ofTask name: String, in allocation: Identifier) -> String {
@@ -44,7 +46,8 @@ package struct AttachmentPlanner {
 
   /// The request for the allocation's namespace, with every port mapped.
   func request(for network: NetworkResource) throws(ClientError) -> AttachmentRequest {
-    var request = try request(id: plan.allocation.id.description, mode: network.mode, ports: plan.ports)
+    var request = try request(
+      id: plan.allocation.id.description, mode: network.mode, ports: plan.ports, isOfGroup: true)
     request.arguments.merge(network.cni?.args ?? [:]) { own, _ in own }
     return request
   }
@@ -62,16 +65,20 @@ package struct AttachmentPlanner {
       port.to = asked.portMap[label] ?? port.to
       ports.append(port)
     }
-    return try request(
-      id: Self.id(ofTask: task.name, in: plan.allocation.id), mode: mode, ports: mode == "none" ? [] : ports)
+    var request: AttachmentRequest = try request(
+      id: Self.id(ofTask: task.name, in: plan.allocation.id), mode: mode, ports: mode == "none" ? [] : ports,
+      isOfGroup: false)
+    request.addresses = asked.addresses.compactMap { IPAddress($0) }
+    return request
   }
 
   private func request(
-    id: String, mode: String, ports: [TaskEnvironmentInput.Port]
+    id: String, mode: String, ports: [TaskEnvironmentInput.Port], isOfGroup: Bool
   ) throws(ClientError) -> AttachmentRequest {
     var request = AttachmentRequest(id: id, mode: try Self.mode(named: mode))
     request.tenant = plan.allocation.namespace
-    for port in ports { request.ports += try mappings(of: port) }
+    for port in ports { request.ports += try mappings(of: port, on: addresses(of: port, isOfGroup: isOfGroup)) }
+    request.ownAddresses = Set(ports.compactMap { IPAddress($0.hostIP) })
     // A name that `CNI_ARGS` cannot carry is left out: the job is valid, and most plugins never read it.
     request.arguments = [
       "NOMAD_REGION": configuration.region, "NOMAD_NAMESPACE": plan.allocation.namespace, "NOMAD_JOB_ID": plan.job.id,
@@ -87,13 +94,15 @@ package struct AttachmentPlanner {
     return .cni(String(name.dropFirst(4)))
   }
 
-  private func mappings(of port: TaskEnvironmentInput.Port) throws(ClientError) -> [CNIPlugins.PortMapping] {
+  private func mappings(of port: TaskEnvironmentInput.Port, on addresses: [IPAddress?]) throws(ClientError)
+    -> [CNIPlugins.PortMapping]
+  {
     guard let outside = UInt16(exactly: port.hostPort), let inside = UInt16(exactly: port.containerPort), inside > 0
     else {
       throw ClientError(
         .invalid, "port \"\(port.label)\" maps \(port.hostPort) to \(port.to): use ports from 1 to 65535")
     }
-    return addresses(of: port).flatMap { address in
+    return addresses.flatMap { address in
       [CNIPlugins.PortMapping.Transport.tcp, .udp].map {
         CNIPlugins.PortMapping(hostPort: outside, containerPort: inside, transport: $0, hostAddress: address)
       }
@@ -101,9 +110,23 @@ package struct AttachmentPlanner {
   }
 
   /// The host's addresses on which a port answers; nil stands for all of them.
-  private func addresses(of port: TaskEnvironmentInput.Port) -> [IPAddress?] {
-    let isWildcard = configuration.networks.mapsEveryAddress && configuration.hostNetworks.isEmpty
-    guard !isWildcard, let address = IPAddress(port.hostIP) else { return [nil] }
+  private func addresses(of port: TaskEnvironmentInput.Port, isOfGroup: Bool) -> [IPAddress?] {
+    let networks: NetworkConfiguration = configuration.networks
+    guard let address = IPAddress(port.hostIP), !address.isUnspecified else { return [nil] }
+    // The same port may be another allocation's on the node's first address, and with that on loopback.
+    let isFirst: Bool = nodeAddress.isEmpty || port.hostIP == nodeAddress
+    guard isOfGroup || networks.mapsContainerPortsLikeGroups && isFirst else {
+      // A development agent of Nomad has its ports on 127.0.0.1.
+      return configuration.isDevelopment && isFirst ? addressAndLoopback(of: port, address) : [address]
+    }
+    guard networks.mapsEveryAddress, configuration.hostNetworks.isEmpty else {
+      return isFirst ? addressAndLoopback(of: port, address) : [address]
+    }
+    // A bridge without IPv6 is reached by a relay, which listens only on addresses that are named.
+    return address.isIPv6 && (networks.subnetIPv6.isEmpty || address.isLoopback) ? [nil, address] : [nil]
+  }
+
+  private func addressAndLoopback(of port: TaskEnvironmentInput.Port, _ address: IPAddress) -> [IPAddress?] {
     // With a host network on loopback, the scheduler gives the ports of 127.0.0.1 to others.
     let isLoopbackTaken = configuration.hostNetworks.contains {
       $0.interface == "lo" || IPNetwork($0.cidr)?.contains(IPAddress(.ipv4, value: 0x7F00_0001)) == true

@@ -8,6 +8,7 @@ internal import Linux
 package import Log
 package import Model
 internal import Net
+internal import Netlink
 package import Services
 internal import Synchronization
 package import Workload
@@ -24,6 +25,9 @@ package final class ClientNetworks: Sendable {
     var probing: Task<Void, Never>?
     /// What the last reconciliation could not do, so that the log says it once.
     var problems: Set<String> = []
+    var watchesFirewall: Bool = false
+    /// Of `deletions`, when the last reconciliation began.
+    var reconciled: Signal.Mark?
   }
 
   private let manager: NetworkManager
@@ -32,6 +36,8 @@ package final class ClientNetworks: Sendable {
   package let dns: DNSServer = DNSServer()
   /// Threads of its own: a plugin that hangs must not hold up the set-up of other tasks.
   private let pool: BlockingPool = BlockingPool(named: "network", threads: 32)
+  /// Notified when firewall rules are deleted, by whomever.
+  private let deletions: Signal = Signal()
   private let state: Mutex<State> = Mutex(State())
 
   package init(_ client: ClientConfiguration, log: Logger) {
@@ -45,6 +51,7 @@ package final class ClientNetworks: Sendable {
   /// Sets up a network, or finds it intact. On failure nothing of it is left.
   func attach(_ request: AttachmentRequest, mode: String) async throws(HookFailure) -> OwnNetwork {
     let id = request.id
+    watchFirewall()
     state.withLock { state in
       state.held[id] = state.changes
       state.attaching.insert(id)
@@ -69,6 +76,7 @@ package final class ClientNetworks: Sendable {
       return nil
     }
     state.withLock { $0.held[id] = $0.held[id] ?? 0 }
+    watchFirewall()
     return OwnNetwork(attachment)
   }
 
@@ -90,7 +98,10 @@ package final class ClientNetworks: Sendable {
   /// - Parameter allocations: the ids of those that have not ended.
   /// - Returns: by attachment, why it cannot be repaired while its tasks run.
   package func reconcile(keeping allocations: Set<String>) async -> [String: String] {
-    let before = state.withLock { $0.changes }
+    let before = state.withLock { state in
+      state.reconciled = deletions.mark
+      return state.changes
+    }
     let report = await pool.run { [self] in
       manager.reconcile { id in
         allocations.contains(AttachmentPlanner.allocation(of: id)) || state.withLock { $0.held[id] != nil }
@@ -113,20 +124,55 @@ package final class ClientNetworks: Sendable {
     return broken
   }
 
+  /// Waits until another program has deleted firewall rules since the last reconciliation began, or for `limit`.
+  package func waitForFlush(limit: Duration) async {
+    let end: ContinuousClock.Instant = .now + limit
+    var mark: Signal.Mark = state.withLock { $0.reconciled } ?? deletions.mark
+    while ContinuousClock.now < end, await deletions.wait(after: mark, for: end - .now) {
+      mark = deletions.mark
+      guard await pool.run({ [manager] in manager.isFirewallUntouched }) else { return }
+    }
+  }
+
+  /// Begins with the first attachment. Legacy iptables sends no notifications, and is left to the periodic reconciliation.
+  private func watchFirewall() {
+    let wasWatching: Bool = state.withLock { state in
+      defer { state.watchesFirewall = true }
+      return state.watchesFirewall
+    }
+    guard !wasWatching, let source = try? NftablesDeletions() else { return }
+    try? DetachedThread.start(named: "firewall") { [deletions] in
+      while source.wait() { deletions.notify() }
+    }
+  }
+
+  /// See `NetworkManager.portsOnEveryAddress`.
+  func portsOnEveryAddress() async -> Set<UInt16> { await pool.run { [manager] in manager.portsOnEveryAddress() } }
+
   // MARK: - Resolver files
 
   /// Writes the files that a task needs into `folder`, and serves DNS in its namespace where it needs that.
-  package func write(_ files: ResolverFiles, into folder: String) async throws(ClientError) -> TaskNetwork {
+  /// - Parameter shared: the folder for the hosts file of the group's containers.
+  package func write(_ files: ResolverFiles, into folder: String, shared: String) async throws(ClientError)
+    -> TaskNetwork
+  {
     var result = TaskNetwork()
     result.namespacePath = files.network?.namespacePath
     result.hostname = files.hostname
-    guard files.dependsOnHostResolver || files.hostname != nil || !files.request.extraHosts.isEmpty else {
+    guard files.dependsOnHostResolver || files.hostname != nil || !files.extraHosts.isEmpty else {
       return result
     }
-    (result.hostsFile, result.resolverFile) = try await pool.run { [self] () throws(ClientError) in
+    (result.hostsFile, result.resolverFile, result.sharedHostsFile) = try await pool.run {
+      [self] () throws(ClientError) in
       let hosts = try files.hosts { (try? Files.readText("/etc/hosts")) ?? "127.0.0.1\tlocalhost\n" }
       let resolver = try resolver(files)
-      return (try Self.write(hosts, to: folder + "/hosts"), try Self.write(resolver, to: folder + "/resolv.conf"))
+      // After a reboot the allocation may have another address, of which the old file knows nothing.
+      let path: String = "\(shared)/hosts-\(files.network?.address ?? "")"
+      let isShared: Bool = files.sharesHosts ? try SharedHosts.add(hosts ?? "", to: path) : false
+      return (
+        try Self.write(hosts, to: folder + "/hosts"), try Self.write(resolver, to: folder + "/resolv.conf"),
+        isShared ? path : nil
+      )
     }
     if files.asksCatalog, let id = files.network?.id, dns.isServing(id) { result.catalogServer = DNSServer.address }
     return result
@@ -208,6 +254,10 @@ package final class ClientNetworks: Sendable {
   package func describe(_ node: inout Node) async {
     await state.withLock { $0.probing }?.value
     node.attributes[NetworkAttribute.dns] = "true"
+    node.attributes[NetworkAttribute.named] = "true"
+    let reserved: [String] =
+      [node.reservedResources?.networks.reservedHostPorts ?? ""] + configuration.agentPorts.map(String.init)
+    node.reservedResources?.networks.reservedHostPorts = reserved.filter { !$0.isEmpty }.joined(separator: ",")
     guard let support = state.withLock({ $0.support }) else { return }
     for (name, version) in support.pluginVersions { node.attributes["plugins.cni.version.\(name)"] = version }
     for (name, problem) in Self.problems(support) { node.attributes[NetworkAttribute.problemPrefix + name] = problem }
@@ -237,6 +287,7 @@ package final class ClientNetworks: Sendable {
 extension OwnNetwork {
   init(_ attachment: Attachment) {
     self.init(id: attachment.id, namespacePath: attachment.namespacePath)
+    sharedPorts = attachment.sharedPorts.map(Int.init)
     status.interfaceName = attachment.interfaceName
     status.address = attachment.address?.description ?? ""
     status.addressIPv6 = attachment.addressIPv6?.description ?? ""

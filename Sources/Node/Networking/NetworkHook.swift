@@ -2,6 +2,7 @@ internal import CNI
 package import ClientConfig
 internal import Codec
 package import Hooks
+internal import Lifecycle
 package import Model
 package import Workload
 
@@ -25,11 +26,13 @@ package final class NetworkHook: AllocationHook {
     do throws(ClientError) {
       try interpolateBlock(in: context)
       guard block.hasOwnNamespace else { return }
-      request = try AttachmentPlanner(plan: context.plan, configuration: configuration).request(for: block)
+      request = try context.planner(configuration).request(for: block)
     } catch {
       throw .setup(error.message)
     }
+    let isNew: Bool = network == nil
     network = try await networks.attach(request, mode: block.mode)
+    if isNew { context.reportSharedPorts(of: network, to: context.plan.group.tasks.map(\.name)) }
   }
 
   package func restore(in context: isolated any HookContext) async {
@@ -55,7 +58,24 @@ package final class NetworkHook: AllocationHook {
 
   private func interpolateBlock(in context: isolated any HookContext) throws(ClientError) {
     if context.plan.group.networks.isEmpty { return }
-    block = try AttachmentPlanner(plan: context.plan, configuration: configuration).network(
+    block = try context.planner(configuration).network(
       context.groupEnvironment.interpolation)
+  }
+}
+
+extension HookContext {
+  /// The first address of the node's default network.
+  var nodeAddress: String { nodeValues["attr.unique.network.ip-address"] ?? "" }
+
+  func planner(_ configuration: ClientConfiguration) -> AttachmentPlanner {
+    AttachmentPlanner(plan: plan, configuration: configuration, nodeAddress: nodeAddress)
+  }
+
+  func reportSharedPorts(of network: OwnNetwork?, to tasks: [String]) {
+    for port in network?.sharedPorts ?? [] {
+      let text: String =
+        "Another program of this node listens on port \(port) of some addresses: the port is mapped only on the others"
+      for task in tasks { report(.driverMessage(text, at: Moment.now.wall), of: task) }
+    }
   }
 }

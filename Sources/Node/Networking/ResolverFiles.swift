@@ -21,6 +21,16 @@ package struct ResolverFiles {
   /// Whether the client answers for the domain `consul`.
   var answersCatalog: Bool = false
 
+  /// Whether the task is in the group's namespace.
+  var isInGroup: Bool = false
+  /// The `extra_hosts` of the group's `sidecar_task` blocks.
+  var sidecarHosts: [String] = []
+
+  var extraHosts: [String] { request.extraHosts + (isInGroup ? sidecarHosts : []) }
+
+  /// Whether the task has the same `/etc/hosts` as the group's other containers.
+  var sharesHosts: Bool { isInGroup && request.hasImageRoot }
+
   /// nil leaves the host's.
   var hostname: String? {
     if !request.hostname.isEmpty { return request.hostname }
@@ -31,7 +41,7 @@ package struct ResolverFiles {
   /// The text of `/etc/hosts`; nil when the one in the task's root will do.
   /// - Parameter host: reads the host's file.
   func hosts(host: () -> String) throws(ClientError) -> String? {
-    guard request.hasImageRoot || hostname != nil || !request.extraHosts.isEmpty else { return nil }
+    guard request.hasImageRoot || hostname != nil || !extraHosts.isEmpty else { return nil }
     var lines: [String] = []
     if let hostname {
       guard NetworkResource.isHostname(hostname) else {
@@ -42,7 +52,7 @@ package struct ResolverFiles {
       let addresses = [network?.status.address ?? "", network?.status.addressIPv6 ?? ""].filter { !$0.isEmpty }
       lines += (addresses.isEmpty ? ["127.0.1.1"] : addresses).map { "\($0)\t\(hostname)" }
     }
-    for entry in request.extraHosts { lines.append(try line(ofExtraHost: entry)) }
+    for entry in extraHosts { lines.append(try line(ofExtraHost: entry)) }
     let own = lines.map { $0 + "\n" }.joined()
     // The task's own lines come first, because the first match wins.
     if isOnHost || !request.hasImageRoot { return own + host() }

@@ -18,8 +18,10 @@ package final class ResolverHook: TaskHook {
     let files = try files(of: task, in: context)
     // Beside the overlay layers, which only root can reach. No layer has a name with "%n" in it.
     let folder = context.directory.task(task.name).layers + "/%network"
+    // No task can be named after its allocation's id.
+    let shared: String = "\(context.directory.path)/\(AllocationDirectory.layersName)/.network-\(context.id)"
     do throws(ClientError) {
-      network = try await networks.write(files, into: folder)
+      network = try await networks.write(files, into: folder, shared: shared)
     } catch {
       throw .setup(error.message)
     }
@@ -49,7 +51,11 @@ package final class ResolverHook: TaskHook {
     files.network = own.networkOwner == .group ? shared.network : own.network
     files.isOnHost = own.networkOwner == .host
     files.shortID = String(context.id.description.prefix(8))
-    if !files.request.extraHosts.isEmpty { files.gateway = networks.gateway }
+    files.isInGroup = own.networkOwner == .group
+    let sidecarHosts: [String] = context.plan.group.services
+      .flatMap { $0.connect?.sidecarTask?.config["extra_hosts"]?.arrayValue ?? [] }.compactMap(\.stringValue)
+    if !sidecarHosts.isEmpty { files.sidecarHosts = context.interpolation(for: task)(sidecarHosts) }
+    if !files.extraHosts.isEmpty { files.gateway = networks.gateway }
     files.servesDNS = context.plan.ports.contains { files.network?.containerPort(of: $0) == 53 }
     files.answersCatalog = networks.dns.answersCatalog
     return files

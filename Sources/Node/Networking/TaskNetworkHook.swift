@@ -28,13 +28,15 @@ package final class TaskNetworkHook: TaskHook {
     guard case .task(let mode) = owner else { return }
     let request: AttachmentRequest
     do throws(ClientError) {
-      request = try AttachmentPlanner(plan: context.plan, configuration: configuration).request(
+      request = try context.planner(configuration).request(
         for: task.spec, mode: mode, asked)
     } catch {
       throw .setup(error.message)
     }
     own = try await networks.attach(request, mode: mode)
     own?.portMap = asked.portMap
+    own?.isAdvertised = asked.isNamed
+    context.reportSharedPorts(of: own, to: [task.name])
   }
 
   package func restore(_ task: HookTask, pid: Int, in context: isolated any HookContext) async {
@@ -43,6 +45,7 @@ package final class TaskNetworkHook: TaskHook {
     guard case .task = owner else { return }
     own = await networks.restore(AttachmentPlanner.id(ofTask: task.name, in: context.id))
     own?.portMap = asked.portMap
+    own?.isAdvertised = asked.isNamed
     context.updateHooks()
   }
 

@@ -123,7 +123,10 @@ package struct ServicePlanner {
         + "set bridge_network_subnet_ipv6 on the client, or use \"alloc\""
       return planned
     }
-    guard let place = place(of: planned.offered.portLabel, service.addressMode, address: text(service.address), task)
+    let isAdvertised: Bool =
+      ["", "auto"].contains(service.addressMode) && task.flatMap { networks[$0.name] }?.isAdvertised == true
+    let serviceMode: String = isAdvertised ? "driver" : service.addressMode
+    guard let place = place(of: planned.offered.portLabel, serviceMode, address: text(service.address), task)
     else {
       planned.problem = "service \"\(planned.offered.name)\": the group has no port \"\(planned.offered.portLabel)\""
       return planned
@@ -134,7 +137,7 @@ package struct ServicePlanner {
       // The service's own address holds for a check that does not choose another.
       let address = check.addressMode.isEmpty ? text(service.address) : ""
       // A check goes through the host's port by default. A number is not mapped, so it is where the service is.
-      let mode = check.addressMode.isEmpty && Int(label) != nil ? service.addressMode : check.addressMode
+      let mode = check.addressMode.isEmpty && Int(label) != nil ? serviceMode : check.addressMode
       let place = self.place(of: label, mode, address: address, task) ?? (address: "", port: 0)
       var result = self.planned(check, number, of: planned, service, at: place, task, text)
       if place.port == 0, check.type != "script" { result.kind = .invalid("there is no port \"\(label)\" to check") }

@@ -8,6 +8,10 @@ package struct OwnNetwork: Sendable, Equatable {
   package var status: AllocNetworkStatus = AllocNetworkStatus()
   /// Container ports by label that replace the ports' `to`.
   package var portMap: [String: Int] = [:]
+  /// Whether services with the address mode `auto` have its address instead of the host's.
+  package var isAdvertised: Bool = false
+  /// The host ports that are left to another program on some address.
+  package var sharedPorts: [Int] = []
 
   package init(id: String = "", namespacePath: String = "", portMap: [String: Int] = [:]) {
     (self.id, self.namespacePath, self.portMap) = (id, namespacePath, portMap)

@@ -96,6 +96,8 @@ struct ContainerNetworkTests {
       try await agent.submit("shared", Self.job("shared", network: "mode = \"bridge\"\n" + to, config: ""))
       for name in ["own", "old", "shared"] { #expect(try await answer(of: name) == "\(name) 80\n") }
 
+      #expect(try await host.fetch("http://127.0.0.1:5678/") == nil, "a container's port has one address")
+
       let own = try await agent.allocation(of: "own", being: "running")
       let seen: String = try await agent.succeeds(
         "alloc", "exec", "-t=false", own.id, "sh", "-c", "hostname; cat /etc/hostname; grep -c 10.213.0.9.db /etc/hosts"

@@ -24,6 +24,8 @@ package struct PortForwarding: Sendable {
   var conditions: [String] = []
   /// The host's interface towards the container, on which loopback addresses are routed.
   package var hostInterface: String?
+  /// Listeners of the host that keep their connections. A host that is no specific address stands for all.
+  package var spared: [HostPort] = []
 
   private static let entryChain: Chain = Chain(.nat, "CNI-HOSTPORT-DNAT")
   private static let markChain: Chain = Chain(.nat, "CNI-HOSTPORT-SETMARK")
@@ -77,6 +79,12 @@ package struct PortForwarding: Sendable {
     var rules: [[String]] = [
       (target.family == .ipv4 ? ["!", "-s", Self.loopback, "-d", Self.loopback] : ["-d", "::1/128"]) + ["-j", "RETURN"]
     ]
+    for listener in spared where mappings.contains(where: { $0.hostPort == listener.port }) {
+      let address: IPAddress? = IPAddress(listener.host).flatMap { $0.isUnspecified ? nil : $0 }
+      guard address?.family ?? target.family == target.family else { continue }
+      let destination: [String] = address.map { ["-d", "\(IPNetwork($0))"] } ?? []
+      rules += ["tcp", "udp"].map { destination + ["-p", $0, "-m", $0, "--dport", "\(listener.port)", "-j", "RETURN"] }
+    }
     var sources: [[String]] = []
     if masquerading == .always { sources = [[]] }
     if masquerading == .whereNeeded {

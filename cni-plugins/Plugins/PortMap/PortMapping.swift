@@ -43,7 +43,7 @@ public struct PortMapping: Hashable, Sendable {
   }
 
   /// `hostAddress` unless it is a wildcard.
-  var specificAddress: IPAddress? { hostAddress.flatMap { $0.isUnspecified ? nil : $0 } }
+  package var specificAddress: IPAddress? { hostAddress.flatMap { $0.isUnspecified ? nil : $0 } }
 
   func applies(to family: IPAddress.Family) -> Bool { hostAddress.map { $0.family == family } ?? true }
 }

@@ -47,12 +47,15 @@ public enum PluginProgram {
       report("CNI \(name) plugin \(version)\nCNI protocol versions supported: \(versions)")
       return 0
     }
-    guard arguments.count == 3, arguments[1] == "install" else {
+    let isRelay: Bool = arguments.count > 3 && arguments[1] == "relay"
+    guard isRelay || arguments.count == 3 && arguments[1] == "install" else {
       report(
         "Usage: serai-cni install DIRECTORY\n\nLinks \(names.joined(separator: ", ")) in DIRECTORY to this program.")
       return 2
     }
-    do { try install(in: arguments[2]) } catch {
+    do {
+      try isRelay ? PortRelay.run(lock: arguments[2], ports: Array(arguments[3...])) : install(in: arguments[2])
+    } catch {
       report("serai-cni: \(error)")
       return 1
     }

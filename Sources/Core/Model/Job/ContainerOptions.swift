@@ -10,14 +10,12 @@ public enum ContainerOptions {
   private static let refused: [String: String] = [
     "advertise_ipv6_address": "use the service's address_mode = \"alloc_ipv6\" with a group bridge",
     "cpuset_cpus": "use resources { cores }", "init_path": "init = true runs the built-in init",
-    "ipv4_address": "use a cni/ network with static addresses",
-    "ipv6_address": "use a cni/ network with static addresses",
     "isolation": "it applies to Windows only", "mac_address": "use a cni/ network that sets it",
     "network_aliases": "use a service to find the task", "storage_opt": "the writable layer has no size limit",
   ]
   private static let refusedInPodman: [String: String] = [
     "arch": "images are pulled for the node's platform", "os": "images are pulled for the node's platform",
-    "variant": "images are pulled for the node's platform", "static_ips": "use a cni/ network with static addresses",
+    "variant": "images are pulled for the node's platform", "static_ips": "use ipv4_address and ipv6_address",
     "static_macs": "use a cni/ network that sets them", "memory_swappiness": "swappiness is the host's",
   ]
 
@@ -39,7 +37,7 @@ public enum ContainerOptions {
 
   /// Every key of a driver's `config` block.
   static func keys(of driver: String) -> [String] {
-    common + (driver == "podman" ? ofPodman : []) + refusedKeys(of: driver)
+    common + addressKeys + (driver == "podman" ? ofPodman : []) + refusedKeys(of: driver)
   }
 
   private static func advice(of driver: String) -> [String: String] {
@@ -58,9 +56,13 @@ public enum ContainerOptions {
     for (key, advice) in advice(of: driver).sorted(by: { $0.key < $1.key }) where isSet(config[key]) {
       found.append("\(key) is not supported: \(advice)")
     }
-    check("network_mode", config["network_mode"], advice: "use bridge, host, none, cni/<name> or the group's network") {
-      ["bridge", "default", "host", "none", "pasta", "private", "slirp4netns"].contains($0) || $0.hasPrefix("cni/")
+    check(
+      "network_mode", config["network_mode"],
+      advice: "use bridge, host, none, a CNI network's name or the group's network"
+    ) {
+      $0.hasPrefix("cni/") || !$0.contains(":")
     }
+    found += addressRefusals(of: config, driver: driver)
     check("runtime", config["runtime"], advice: "only nvidia and the default (runc, crun) are built in") {
       ["crun", "nvidia", "runc"].contains($0)
     }

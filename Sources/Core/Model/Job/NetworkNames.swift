@@ -4,6 +4,8 @@ import Codec
 public enum NetworkAttribute {
   /// `true` on clients that act on a `dns` block. Older ones would ignore it, so they get no such group.
   public static let dns: String = "serai.network.dns"
+  /// `true` on clients that know a container's named network and its fixed addresses.
+  public static let named: String = "serai.network.named"
   /// Followed by a network mode or a file name: why the node does not offer it, and what to do.
   public static let problemPrefix: String = "unique.network.problem."
 }

@@ -52,6 +52,9 @@ struct ClassFeasibility {
     for constraint in nodeConstraints where !constraint.holds(on: node, comparing: &comparison) {
       return .filtered(constraint.text)
     }
+    if hasNodeConstraints, let obstacle = requirement.network.obstacle(on: node, isUnique: true) {
+      return .filtered(obstacle)
+    }
     return .feasible
   }
 
@@ -80,7 +83,7 @@ struct ClassFeasibility {
       return .filtered(constraint.text)
     }
     for driver in requirement.drivers where !Self.offers(driver, node) { return .filtered("missing drivers") }
-    if let obstacle = requirement.network.obstacle(on: node) { return .filtered(obstacle) }
+    if let obstacle = requirement.network.obstacle(on: node, isUnique: false) { return .filtered(obstacle) }
     for volume in requirement.volumes where !requirement.finds(volume, on: node) {
       return .filtered("missing compatible host volumes")
     }

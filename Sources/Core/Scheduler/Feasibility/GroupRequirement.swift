@@ -46,7 +46,7 @@ struct GroupRequirement: Sendable {
     groupName = group.name
     count = group.count ?? 1
     ask = Demand(of: group)
-    network = NetworkRequirement(group: group)
+    network = NetworkRequirement(group: group, region: job.region ?? "global")
     volumes = group.volumes.keys.sorted().compactMap { group.volumes[$0] }.filter { $0.type != "csi" }
     prefersPreviousNode = group.ephemeralDisk?.sticky ?? false
     drivers = Array(Set(group.tasks.map(\.driver))).sorted()
@@ -78,11 +78,18 @@ struct GroupRequirement: Sendable {
     // What a task's options need of the node's kernel.
     var needed = group.tasks.flatMap { DriverConfig.attributes(neededBy: $0.config, driver: $0.driver) }
     if group.networks.contains(where: { $0.dns != nil }) { needed.append(NetworkAttribute.dns) }
+    if group.tasks.contains(where: { ContainerOptions.usesNamedNetwork($0.config, driver: $0.driver) }) {
+      needed.append(NetworkAttribute.named)
+    }
     if group.needsConsulServices { needed.append(ServiceAttribute.consulServices) }
     if group.usesMesh { needed.append(MeshTask.attribute) }
     if group.runsCSIPlugin { needed.append(TaskCSIPluginConfig.nodeAttribute) }
     for attribute in Set(needed).sorted() {
       plain.append(NodeConstraint(left: "${attr.\(attribute)}", operand: "=", right: "true"))
+    }
+    // As a constraint, it has nodes examined one by one.
+    for port in network.ports where port.hostNetworkName.isUniqueToNode {
+      plain.append(NodeConstraint(left: port.hostNetwork, operand: "is_set", right: ""))
     }
     if group.tasks.contains(where: group.needsOwnBridge) {
       plain.append(

@@ -19,15 +19,32 @@ enum PortAssignment {
   /// Why the static ports can't be had; nil when they can.
   static func obstacle(_ requests: [NetworkRequirement.Request], on node: Node, beside use: PortUse) -> Obstacle? {
     for request in requests {
-      guard let address = NodeAddress.find(request.hostNetwork, on: node) else {
+      let addresses: [(address: String, key: String)] = request.addresses(on: node)
+      if addresses.isEmpty {
         return Obstacle(text: "network: no addresses available for \"\(request.hostNetwork)\" network")
       }
       guard let port = request.staticPort, !request.ignoresCollision else { continue }
-      if use.isUsed(port, on: key(address.address)) {
-        return Obstacle(text: "network: reserved port collision \(request.label)=\(port)")
-      }
+      if addresses.allSatisfy({ use.isUsed(port, on: $0.key) }) { return collision(request, port) }
     }
     return nil
+  }
+
+  private static func collision(_ request: NetworkRequirement.Request, _ port: UInt16) -> Obstacle {
+    Obstacle(text: "network: reserved port collision \(request.label)=\(port)")
+  }
+
+  /// The port on the first address of its host network that has it free.
+  private static func choose(
+    _ request: NetworkRequirement.Request, on node: Node, beside use: PortUse, _ random: inout RandomBits
+  ) throws(Obstacle) -> (address: String, port: UInt16) {
+    for (address, key) in request.addresses(on: node) {
+      if let port = request.staticPort {
+        if request.ignoresCollision || !use.isUsed(port, on: key) { return (address, port) }
+      } else if let port = randomFree(in: dynamicRange(of: node), on: key, beside: use, &random) {
+        return (address, port)
+      }
+    }
+    throw request.staticPort.map { collision(request, $0) } ?? Obstacle(text: "network: dynamic port selection failed")
   }
 
   /// Takes the ports for one allocation out of `use`; static ones first, so that no dynamic one is chosen in their place.
@@ -40,21 +57,14 @@ enum PortAssignment {
     var changed = use
     var mappings: [PortMapping] = []
     for request in requests.filter({ $0.staticPort != nil }) + requests.filter({ $0.staticPort == nil }) {
-      guard let address = NodeAddress.find(request.hostNetwork, on: node) else { continue }
-      let port: UInt16
-      if let wanted = request.staticPort {
-        port = wanted
-      } else {
-        guard let free = randomFree(in: dynamicRange(of: node), on: key(address.address), beside: changed, &random)
-        else { throw Obstacle(text: "network: dynamic port selection failed") }
-        port = free
-      }
-      changed.take(port, on: key(address.address))
+      // The group's own static ports may be the same: on networks that share an address, or in several tasks.
+      let (address, port) = try choose(request, on: node, beside: request.staticPort == nil ? changed : use, &random)
+      changed.take(port, on: key(address))
       var mapping = PortMapping()
       mapping.label = request.label
       mapping.value = Int(port)
       mapping.to = request.to == -1 ? Int(port) : request.to
-      mapping.hostIP = address.address
+      mapping.hostIP = address
       mapping.ignoreCollision = request.ignoresCollision
       mappings.append(mapping)
     }

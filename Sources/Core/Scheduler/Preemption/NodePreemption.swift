@@ -169,8 +169,9 @@ struct NodePreemption {
     let records = places.map { state.allocation($0.id)?.value }
     // Whoever holds a static port or the volume has to go, whatever else is short.
     var settled: [Int] = []
+    let wanted: [(port: UInt16, key: String)] = staticPorts(on: node, beside: holdings, candidates: records)
     for index in places.indices {
-      if let record = records[index], isInTheWay(record, node) { settled.append(index) }
+      if let record = records[index], isInTheWay(record, of: wanted, node) { settled.append(index) }
     }
     var left = holdings
     for index in settled { if let record = records[index] { left.give(record) } }
@@ -202,12 +203,25 @@ struct NodePreemption {
     return best
   }
 
-  private func isInTheWay(_ allocation: StoredAllocation, _ node: Node) -> Bool {
-    for request in requirement.network.ports {
-      guard let port = request.staticPort, !request.ignoresCollision,
-        let address = NodeAddress.find(request.hostNetwork, on: node)
-      else { continue }
-      let key = PortAssignment.key(address.address)
+  /// Each static port with the address to take it on: one where it is free, or else one where only candidates hold it.
+  private func staticPorts(on node: Node, beside holdings: Holdings, candidates: [StoredAllocation?])
+    -> [(port: UInt16, key: String)]
+  {
+    requirement.network.ports.compactMap { request in
+      guard let port = request.staticPort, !request.ignoresCollision else { return nil }
+      let keys: [String] = request.addresses(on: node).map(\.key)
+      guard keys.count > 1 else { return keys.first.map { (port, $0) } }
+      var emptied: Holdings = holdings
+      for case let record? in candidates { emptied.give(record) }
+      let key: String? =
+        keys.first { !holdings.ports.isUsed(port, on: $0) } ?? keys.first { !emptied.ports.isUsed(port, on: $0) }
+      return key.map { (port, $0) }
+    }
+  }
+
+  private func isInTheWay(_ allocation: StoredAllocation, of ports: [(port: UInt16, key: String)], _ node: Node) -> Bool
+  {
+    for (port, key) in ports {
       let isHolder = allocation.ports.contains { held in
         let other = PortAssignment.key(held.hostIP)
         return held.value == Int(port) && (other == key || other.isEmpty || key.isEmpty)

@@ -320,6 +320,8 @@ struct ClientSection: Record {
     v.field(56, "BridgeNetworkIsolateNamespaces", &networks.isolatesNamespaces)
     v.field(57, "BridgeNetworkBlockedCIDRs", &networks.blockedNetworks)
     v.field(58, "BindWildcardDefaultHostNetwork", &networks.mapsEveryAddress)
+    v.field(181, "BindWildcardContainerPorts", &networks.mapsContainerPortsLikeGroups)
+    v.field(182, "PreferredAddressFamily", &networks.preferredFamily)
     v.field(30, "CgroupParent", &cgroupParent)
     v.field(65, "IntroToken", &introductionToken)
     v.field(31, "Artifact", &artifact)

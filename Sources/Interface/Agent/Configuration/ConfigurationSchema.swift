@@ -230,6 +230,7 @@ let clientSchema = BlockSchema([
   bool("bridge_network_isolate_namespaces", "BridgeNetworkIsolateNamespaces"),
   strings("bridge_network_blocked_cidrs", "BridgeNetworkBlockedCIDRs"),
   bool("bind_wildcard_default_host_network", "BindWildcardDefaultHostNetwork"),
+  bool("bind_wildcard_container_ports", "BindWildcardContainerPorts"),
   bool("nomad_service_discovery", "NomadServiceDiscovery"),
   string("cgroup_parent", "CgroupParent"),
   one("reserved", "Reserved") {

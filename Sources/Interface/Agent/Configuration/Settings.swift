@@ -68,8 +68,7 @@ struct Settings {
   /// Where others reach a server besides RPC.
   private var listeners: ServerListeners {
     let (ports, advertise) = (configuration.ports, configuration.advertise)
-    let consulHosts: [String] = configuration.addresses.consulAPI.split(separator: " ").map(String.init)
-    let consulHost: String = consulHosts.first { IPAddress($0)?.isLoopback != true } ?? ""
+    let consulHost: String = consulAPIHosts.first { IPAddress($0)?.isLoopback != true } ?? ""
     return ServerListeners(
       http: advertised(advertise.http, listeningOn: httpHosts.first ?? "", UInt16(clamping: ports.http)),
       serf: advertised(advertise.serf, listeningOn: serfHost, UInt16(clamping: ports.serf)),

@@ -27,7 +27,7 @@ struct UnusedOptions {
     "client.no_host_uuid", "client.client_min_port", "client.client_max_port", "client.min_dynamic_user",
     "client.max_dynamic_user", "client.users", "client.alloc_mounts_dir",
     "client.common_plugin_dir",
-    "client.preferred_address_family", "client.gc_parallel_destroys",
+    "client.gc_parallel_destroys",
     "client.nomad_service_discovery", "client.artifact.hg_timeout",
   ]
 

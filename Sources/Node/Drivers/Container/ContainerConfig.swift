@@ -3,6 +3,7 @@ internal import Images
 internal import Isolation
 internal import Linux
 internal import Model
+internal import Net
 
 /// The `config` block of a `docker` or `podman` task, checked against the node's settings. Pure.
 struct ContainerConfig: Sendable {
@@ -76,11 +77,19 @@ struct ContainerConfig: Sendable {
 
   private mutating func readNetwork(_ decoder: inout ConfigDecoder, _ settings: ContainerSettings) {
     network.hasImageRoot = true
-    switch decoder.text("network_mode") {
+    switch decoder.text("network_mode").map(ContainerOptions.networkMode) {
     case nil: network.mode = .groupOrBridge
     case "host"?: network.mode = .host
-    case let mode? where mode == "none" || mode.hasPrefix("cni/"): network.mode = .own(mode)
-    default: network.mode = .own("bridge")
+    case let mode?:
+      network.mode = .own(mode)
+      network.isNamed = mode.hasPrefix("cni/") && mode != decoder.text("network_mode")
+    }
+    for (key, isIPv6) in zip(ContainerOptions.addressKeys, [false, true]) {
+      guard let text = decoder.text(key), !text.contains("${") else { continue }
+      network.addresses.append(text)
+      if IPAddress(text)?.isIPv6 != isIPv6 {
+        decoder.refuse("\(key) = \"\(text)\" must be an IPv\(isIPv6 ? 6 : 4) address")
+      }
     }
     network.ports = decoder.strings("ports") ?? []
     for (label, text) in decoder.map("port_map") ?? [:] {

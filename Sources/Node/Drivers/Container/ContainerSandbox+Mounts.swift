@@ -17,8 +17,10 @@ extension ContainerSandbox {
       // The host's root could replace the supervisor's files.
       own(directories.logs, at: "/alloc/logs", readOnly: !hasOwnIDs),
     ]
-    // Copies of the container's own, which entry scripts may edit.
-    var all: [Mount] = (network.map(\.target) + ["/etc/hostname"]).map { own(task.containerFile($0), at: $0) }
+    // Copies of the container's own or of its group, which entry scripts may edit.
+    var all: [Mount] = (network.map(\.target) + ["/etc/hostname"]).map {
+      own(($0 == "/etc/hosts" ? task.network.sharedHostsFile : nil) ?? task.containerFile($0), at: $0)
+    }
     if config.security.hostNamespaces.contains(.ipc) { all.append(.bind("/dev/shm", at: "/dev/shm")) }
     var parts: [Mount] = []
     var asked: [Mount] = task.volumes.map { $0.mount(hasTaskIDs: hasOwnIDs) }

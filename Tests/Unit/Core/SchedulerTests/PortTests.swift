@@ -11,7 +11,7 @@ import Testing
     network.reservedPorts = reserved.map { makePort($0.0, $0.1) }
     network.dynamicPorts = dynamic.map { makePort($0) }
     group.networks = [network]
-    return NetworkRequirement(group: group).ports
+    return NetworkRequirement(group: group, region: "global").ports
   }
 
   @Test func dynamicPortsComeFromTheRangeAndDiffer() throws {
@@ -89,9 +89,9 @@ import Testing
     var group = TaskGroup()
     group.networks = [network]
     var use = PortUse()
-    let asked = NetworkRequirement(group: group)
+    let asked = NetworkRequirement(group: group, region: "global")
     let found = try PortAssignment.assign(asked.ports, on: node, from: &use, random: &random)
     #expect(found.first?.hostIP == "192.0.2.9" && found.first?.to == 80)
-    #expect(asked.obstacle(on: makeNode(2)) == "missing host network \"public\" for port \"http\"")
+    #expect(asked.obstacle(on: makeNode(2), isUnique: false) == "missing host network \"public\" for port \"http\"")
   }
 }

@@ -110,10 +110,10 @@ final class Server {
       client.send([7])
       _ = udp.isReadable(within: 2000)
     }
-    var peer = sockaddr_in6()
-    var length = socklen_t(MemoryLayout<sockaddr_in6>.size)
+    var peer = [UInt8](repeating: 0, count: MemoryLayout<sockaddr_in6>.size)
+    var length = socklen_t(peer.count)
     var byte: UInt8 = 0
-    let bytes: [UInt8] = withUnsafeMutableBytes(of: &peer) { raw in
+    let bytes: [UInt8] = peer.withUnsafeMutableBytes { raw in
       let address = raw.baseAddress?.assumingMemoryBound(to: sockaddr.self)
       guard recvfrom(udp.number, &byte, 1, 0, address, &length) == 1 else { return [] }
       sendto(udp.number, &byte, 1, 0, address, length)

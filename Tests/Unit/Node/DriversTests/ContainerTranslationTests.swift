@@ -129,7 +129,9 @@ import Testing
 
   @Test func mistakesAndWhatNeedsADaemonAreRefusedByName() {
     let cases: [(JSONObject, String)] = [
-      (["network_mode": "backend"], "\"backend\" needs a container daemon"), (["runtime": "runsc"], "\"runsc\""),
+      (["network_mode": "container:a"], "\"container:a\" needs a container daemon"),
+      (["network_mode": "lan", "ipv6_address": "10.0.0.2"], "must be an IPv6 address"),
+      (["runtime": "runsc"], "\"runsc\""),
       (["logging": [["type": "fluentd"]]], "\"fluentd\""), (["ipv4_address": "10.0.0.2"], "ipv4_address"),
       (["mount": ["target": "/d", "volume_options": ["driver_config": ["name": "pxd"]]]], "\"pxd\""),
       (["volumes": ["a:/b:odd"]], "\"odd\""), (["volumes": ["../.layers:/l"]], "writable layers"),

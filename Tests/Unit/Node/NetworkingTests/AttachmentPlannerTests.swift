@@ -69,12 +69,25 @@ import Testing
     var asked = TaskNetworkRequest()
     asked.portMap = ["admin": 9000]
     let request = try planner.request(for: task, mode: "bridge", asked)
-    #expect(tcpPorts(request) == ["*:20002>9000"])
+    #expect(tcpPorts(request) == ["10.1.1.1:20002>9000"])
     #expect(AttachmentPlanner.allocation(of: request.id) == planner.plan.allocation.id.description)
     for wrong in [["admin": 70_000], ["unknown": 80]] {
       asked.portMap = wrong
       #expect(throws: ClientError.self) { try planner.request(for: task, mode: "bridge", asked) }
     }
+  }
+
+  @Test func aContainersPortsAreOnMoreAddressesOnlyWhereTheNodeSaysSo() throws {
+    func ports(_ planner: AttachmentPlanner) throws -> [String] {
+      var asked = TaskNetworkRequest()
+      asked.ports = ["http"]
+      return tcpPorts(try planner.request(for: planner.plan.group.tasks[0], mode: "bridge", asked))
+    }
+    var wide = try planner { $0.networks.mapsContainerPortsLikeGroups = true }
+    #expect(try ports(wide) == ["*:20001>80"])
+    wide.nodeAddress = "10.1.1.9"
+    #expect(try ports(wide) == ["10.1.1.1:20001>80"], "another allocation may have the port on the first address")
+    #expect(try ports(planner { $0.isDevelopment = true }) == ["10.1.1.1:20001>80", "127.0.0.1:20001>80"])
   }
 
   @Test func addressModeDriverMeansTheTasksOwnNetwork() throws {
@@ -90,6 +103,11 @@ import Testing
     ).services
     #expect(
       planned.prefix(2).map { "\($0.offered.address):\($0.offered.port)" } == ["172.26.64.9:8080", "10.1.1.1:20001"])
+    own.isAdvertised = true
+    let named = ServicePlanner(
+      plan: try planner(services: services).plan, nodeAddress: "10.0.0.1", interpolations: [:], networks: ["main": own]
+    ).services
+    #expect(named[1].offered.address == "172.26.64.9" && named[1].offered.port == 8080)
     #expect(planned.last?.problem?.contains("bridge_network_subnet_ipv6") == true)
   }
 }

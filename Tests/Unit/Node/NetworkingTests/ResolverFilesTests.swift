@@ -69,6 +69,16 @@ import Testing
     #expect(lines == ["172.26.64.2\t0123abcd", "fd00::1\tdb", "172.26.64.1\tnode"])
   }
 
+  @Test func theSharedHostsFileGainsWhatItLacks() throws {
+    var files = onBridge
+    (files.request.hasImageRoot, files.isInGroup, files.sidecarHosts) = (true, true, ["db:10.0.0.1"])
+    let own = try #require(try files.hosts { "" })
+    #expect(own.hasSuffix("10.0.0.1\tdb\n") && SharedHosts.addition(of: own, to: "") == own)
+    #expect(SharedHosts.addition(of: own, to: own + "10.4.4.4 edited") == "")
+    #expect(SharedHosts.addition(of: own + "fd00::1\tdb\n", to: own + "10.4.4.4 edited") == "\nfd00::1\tdb\n")
+    #expect(SharedHosts.addition(of: "10.0.0.2\tdb\n", to: own) == nil, "a task that disagrees keeps its own")
+  }
+
   @Test(arguments: ["db", ":10.0.0.1", "db:nowhere", "a\nb:10.0.0.1", ""])
   func aBadExtraHostIsRefused(_ entry: String) {
     var files = onBridge

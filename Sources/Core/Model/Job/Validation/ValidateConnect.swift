@@ -142,7 +142,7 @@ extension JobValidator {
     if isNative { return warn("a native service has no proxy, so the block has no effect; remove it") }
     if changes.bringsOwnProxy { return }
     let driver = changes.driver.isEmpty || changes.driver == MeshTask.driver ? [] : ["driver"]
-    for option in driver + changes.config.keys.sorted().map({ "config." + $0 }) {
+    for option in driver + changes.config.keys.sorted().filter({ $0 != "extra_hosts" }).map({ "config." + $0 }) {
       warn("\(option) has no effect, because Serai runs its own proxy and no container of Envoy; remove it")
     }
   }

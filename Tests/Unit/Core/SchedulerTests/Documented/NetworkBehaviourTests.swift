@@ -57,6 +57,19 @@ import Testing
     Row(
       "a host network that no node has is waited for", network("port \"http\" {\nhost_network = \"storage\"\n}"),
       placed: 0),
+    Row("a host network may be a variable", network("port \"http\" {\nhost_network = \"${meta.net}\"\n}")) {
+      $0.hostIP.hasPrefix("203.0.113.")
+    },
+    Row(
+      "the variable may differ within a class", network("port \"http\" {\nhost_network = \"${meta.unique.net}\"\n}")
+    ) { $0.hostIP == "203.0.113.2" },
+    Row(
+      "a variable without a value is waited for", network("port \"http\" {\nhost_network = \"${meta.no}\"\n}"),
+      placed: 0),
+    Row("each address has a static port once", network("port \"http\" {\nstatic = 8080\nhost_network = \"two\"\n}")),
+    Row(
+      "each address has its dynamic ports",
+      network(["a", "b", "c", "d"].map { "port \"\($0)\" {\nhost_network = \"two\"\n}" }.joined(separator: "\n"))),
     Row("a port may be another number inside", network("port \"http\" {\nto = 80\n}")) { $0.to == 80 },
     Row("a static port may be another number inside", network("port \"http\" {\nstatic = 8080\nto = 80\n}"), placed: 2)
     {
@@ -72,6 +85,11 @@ import Testing
       address.address = "203.0.113.\(number + 1)"
       if number == 0 { address.reservedPorts = "80" }
       node.nodeResources?.nodeNetworks[0].addresses.append(address)
+      for last in [1, 2] {
+        (address.alias, address.address) = ("two", "198.51.\(number).\(last)")
+        node.nodeResources?.nodeNetworks[0].addresses.append(address)
+      }
+      (node.meta["net"], node.meta["unique.net"]) = ("public", number == 1 ? "public" : "storage")
       var reserved = NodeReservedResources()
       reserved.networks.reservedHostPorts = "22"
       node.reservedResources = reserved

@@ -1,0 +1,40 @@
+public import Codec
+
+/// What servers know of a container's `network_mode` and its fixed addresses.
+extension ContainerOptions {
+  /// The keys that ask for an address.
+  public static let addressKeys: [String] = ["ipv4_address", "ipv6_address"]
+
+  /// The network mode that a `network_mode` stands for: `host`, `none`, `bridge` or `cni/<name>`. The name of one of Docker's
+  /// networks is taken as that of a CNI network.
+  public static func networkMode(named name: String) -> String {
+    if ["host", "none"].contains(name) || name.hasPrefix("cni/") { return name }
+    return ["bridge", "default", "pasta", "private", "slirp4netns"].contains(name) ? "bridge" : "cni/" + name
+  }
+
+  /// The mode `cni/<name>` of a container that names one without a variable.
+  public static func cniMode(of config: JSONObject, driver: String) -> String? {
+    guard drivers.contains(driver), let name = config["network_mode"]?.stringValue, !name.isEmpty, !name.contains("${")
+    else { return nil }
+    let mode: String = networkMode(named: name)
+    return mode.hasPrefix("cni/") ? mode : nil
+  }
+
+  /// Whether a container needs a node with `NetworkAttribute.named`.
+  public static func usesNamedNetwork(_ config: JSONObject, driver: String) -> Bool {
+    drivers.contains(driver) && !askedAddressKeys(config).isEmpty
+      || cniMode(of: config, driver: driver).map { $0 != config["network_mode"]?.stringValue } == true
+  }
+
+  /// One sentence for each address that is asked of a network that cannot give it.
+  static func addressRefusals(of config: JSONObject, driver: String) -> [String] {
+    guard config["network_mode"]?.stringValue?.contains("${") != true, cniMode(of: config, driver: driver) == nil else {
+      return []
+    }
+    return askedAddressKeys(config).map { "\($0) needs a named network: set network_mode to the name of a CNI network" }
+  }
+
+  private static func askedAddressKeys(_ config: JSONObject) -> [String] {
+    addressKeys.filter { config[$0]?.stringValue?.isEmpty == false }
+  }
+}
