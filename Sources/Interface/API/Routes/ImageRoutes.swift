@@ -25,7 +25,8 @@ let imageRoutes: [Route] = [
   },
   Route([.put, .post], "/v1/client/images/load", .node, changesWhatJobsRun) { request, context in
     let part: ArchivePart = ArchivePart(
-      upload: request.query["upload"] ?? "", offset: try request.integer("offset") ?? 0, bytes: request.http.body,
+      upload: request.query["upload"] ?? "", offset: try request.integer("offset", in: 0...(1 << 62)) ?? 0,
+      bytes: request.http.body,
       isLast: try !request.flag("more"))
     guard part.isLast || !part.upload.isEmpty else {
       throw APIError.badRequest("an archive in parts needs upload=<id>")

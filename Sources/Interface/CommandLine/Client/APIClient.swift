@@ -62,7 +62,7 @@ struct APIClient: Sendable {
     var request = try request(.get, path, query, namespace)
     request.timeout = nil
     let result = try perform(request)
-    let seen = result.headers["X-Nomad-Index"].flatMap { UInt64($0) } ?? 0
+    let seen = UInt64(result.headers["X-Nomad-Index"], in: 0...UInt64.max) ?? 0
     // An index that went back means that the servers' state was restored: begin again. One below 1 would not block.
     return (try JSON.decode(T.self, from: result.body), seen < index ? 1 : max(seen, 1))
   }

@@ -17,8 +17,8 @@ let variableList = Command(
   if output.format == "json", invocation.parsed.value("per-page") != nil {
     let meta: JSONValue = [
       "KnownLeader": .bool(headers["X-Nomad-KnownLeader"] != "false"),
-      "LastContact": .int(headers["X-Nomad-LastContact"].flatMap { Int64($0) } ?? 0),
-      "LastIndex": .int(headers["X-Nomad-Index"].flatMap { Int64($0) } ?? 0),
+      "LastContact": .int(Int64(headers["X-Nomad-LastContact"], in: 0...Int64.max) ?? 0),
+      "LastIndex": .int(Int64(headers["X-Nomad-Index"], in: 0...Int64.max) ?? 0),
       "NextToken": .string(nextPage ?? ""), "RequestTime": .int(invocation.clock() - began),
     ]
     output.print(["Data": try JSON.decode(JSONValue.self, from: bytes), "QueryMeta": meta])
