@@ -38,28 +38,6 @@ int serai_renew_descriptors(uint32_t first) {
   return result;
 }
 
-// "<number>" into `text`; returns its length. Not snprintf: it may take locks.
-static size_t put_number(char *text, uint64_t number) {
-  char digits[20];
-  size_t count = 0;
-  do digits[count++] = (char)('0' + number % 10);
-  while (number /= 10);
-  for (size_t i = 0; i < count; i++) text[i] = digits[count - 1 - i];
-  return count;
-}
-
-static int write_map(int directory, const char *name, uint32_t first, uint32_t count) {
-  char line[64] = "0 ";
-  size_t length = 2 + put_number(line + 2, first);
-  line[length++] = ' ';
-  length += put_number(line + length, count);
-  int file = openat(directory, name, O_WRONLY | O_CLOEXEC);
-  if (file < 0) return -errno;
-  int result = write(file, line, length) < 0 ? -errno : 0;
-  close(file);
-  return result;
-}
-
 // SECBIT_NO_SETUID_FIXUP of linux/securebits.h
 enum { NO_SETUID_FIXUP = 4 };
 
@@ -82,22 +60,6 @@ pid_t serai_user_namespace_hold(void **stack, uint32_t owner) {
   prctl(PR_SET_SECUREBITS, bits, 0, 0, 0);
   if (helper < 0) free(*stack);
   return helper;
-}
-
-int serai_user_namespace_map(int proc, pid_t helper, uint32_t first, uint32_t count) {
-  char path[24];
-  size_t length = put_number(path, (uint64_t)helper);
-  path[length] = 0;
-  int directory = openat(proc, path, O_PATH | O_DIRECTORY | O_CLOEXEC);
-  if (directory < 0) return -errno;
-  int result = write_map(directory, "uid_map", first, count);
-  if (result == 0) result = write_map(directory, "gid_map", first, count);
-  if (result == 0) {
-    result = openat(directory, "ns/user", O_RDONLY | O_CLOEXEC);
-    if (result < 0) result = -errno;
-  }
-  close(directory);
-  return result;
 }
 
 void serai_user_namespace_reap(pid_t helper, void *stack) {

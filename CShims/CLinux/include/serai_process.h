@@ -45,9 +45,6 @@ int serai_renew_descriptors(uint32_t first);
 /// What the kernel counts for each user (inotify instances, locked memory, queued signals, message queues) it counts for
 /// the namespace's `owner`, too, with what all others hold whose namespaces that user owns: so each gets one of its own.
 pid_t serai_user_namespace_hold(void *_Nullable *_Nonnull stack, uint32_t owner);
-/// Maps the ids 0 .. count-1 of the namespace that `helper` holds to the caller's from `first` on, and opens it. `proc` is
-/// a procfs in which the helper has that number.
-int serai_user_namespace_map(int proc, pid_t helper, uint32_t first, uint32_t count);
 /// Waits for the end of a helper that was killed, and frees its stack.
 void serai_user_namespace_reap(pid_t helper, void *_Nullable stack);
 /// setfsuid(2) and setfsgid(2) of this thread; -EPERM when they did not take.

@@ -1,18 +1,5 @@
 internal import CLinux
 
-/// User namespaces (user_namespaces(7)) and what this process does with ids of its own.
-public enum UserNamespaces {
-  /// A new user namespace in which the ids 0 ..< `count` are this namespace's ids from `first` on.
-  ///
-  /// - Parameter proc: a procfs of the caller's pid namespace.
-  /// - Throws: ENOSPC when the host's limit of user namespaces is reached, EPERM without CAP_SETUID and CAP_SETGID.
-  public static func make(first: UInt32, count: UInt32, proc: borrowing FileDescriptor) throws(SystemError)
-    -> FileDescriptor
-  {
-    try UserNamespaceHelper(owner: first).open(first: first, count: count, proc: proc)
-  }
-}
-
 /// A user namespace that maps no ids yet, held by a child of this process that shares its memory and does nothing.
 public final class UserNamespaceHelper: Sendable {
   private let pid: Int32
@@ -31,15 +18,22 @@ public final class UserNamespaceHelper: Sendable {
     self.stack = UInt(bitPattern: stack)
   }
 
-  /// Maps the ids 0 ..< `count` to this namespace's from `first` on, and opens the namespace. The child is then told to
-  /// end; whoever lets go of this value waits for that.
+  /// Gives the namespace its user and group ids, and opens it. The child is then told to end; whoever lets go of this value
+  /// waits for that.
   ///
-  /// - Parameter proc: a procfs of the caller's pid namespace.
-  public func open(first: UInt32, count: UInt32, proc: borrowing FileDescriptor) throws(SystemError) -> FileDescriptor {
-    let fd = try check(
-      serai_user_namespace_map(proc.number, pid, first, count), "map user namespace", "ids from \(first)")
+  /// - Parameters:
+  ///   - map: the lines of uid_map (user_namespaces(7)).
+  ///   - groups: those of gid_map; nil: the same.
+  ///   - proc: a procfs of the caller's pid namespace.
+  public func open(map: String, groups: String? = nil, proc: borrowing FileDescriptor) throws(SystemError)
+    -> FileDescriptor
+  {
+    for (name, map) in [("uid_map", map), ("gid_map", groups ?? map)] {
+      try proc.open(beneath: "\(pid)/\(name)", [.writeOnly]).writeAll(Array(map.utf8))
+    }
+    let namespace: FileDescriptor = try proc.open(beneath: "\(pid)/ns/user", [.readOnly], resolve: [])
     _ = serai_kill(pid, 9)
-    return FileDescriptor(adopting: fd)
+    return namespace
   }
 
   deinit {

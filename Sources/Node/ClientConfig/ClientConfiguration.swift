@@ -137,6 +137,8 @@ public struct ClientConfiguration: Sendable {
   public var supervisorCgroup = "serai"
   /// `host:port` under which this agent's HTTP API is reached.
   public var httpAddress = ""
+  /// The ports that this agent listens on.
+  public var agentPorts: [Int] = []
   /// Whether `httpAddress` speaks TLS.
   public var tlsEnabled = false
   /// This program's version.

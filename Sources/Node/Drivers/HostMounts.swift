@@ -32,6 +32,17 @@ extension Sandbox {
 }
 
 extension String {
+  /// Why an idmapped mount cannot show this path as a plain bind would; nil when it can. Blocks.
+  ///
+  /// - Parameter below: whether file systems below it count. Else one that cannot map ids is shown unmapped.
+  func mappingProblem(beside allocation: String, below: Bool) throws(SystemError) -> String? {
+    let status: FileStatus = try FileStatus.of(self)
+    if try status.mountID != FileStatus.of(allocation).mountID, UserNamespace.problem(below: self) != nil {
+      return "the file system of \(self) cannot map ids"
+    }
+    return below && status.kind == .directory ? try unmappableMountBelow() : nil
+  }
+
   /// Why a bind of this directory needs the host's ids for a mount below it; nil when none does. Blocks.
   func unmappableMountBelow() throws(SystemError) -> String? {
     let real: String = realPath

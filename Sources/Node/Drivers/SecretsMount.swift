@@ -13,8 +13,8 @@ public final class SecretsMount: Sendable, Equatable {
   public let isReusable: Bool
   /// Where it is if it is a directory of the host, which the task reaches by a link.
   public let hostPath: String?
-  /// The host id of the task's root, once the task has ids of its own.
-  private let first = Mutex<UInt32>(0)
+  /// The task's ids; empty while they are the host's.
+  private let map = Mutex<[UserNamespace.Extent]>([])
 
   /// A new one, empty, for root alone until `give`.
   ///
@@ -54,25 +54,19 @@ public final class SecretsMount: Sendable, Equatable {
     guard try found.fileSystem().type == 0x0102_1994, try found.status().mountID != task.status().mountID else {
       throw SystemError("open secrets", "/proc/\(pid)/root", .noSuchFile, advice: "the task has no such mount")
     }
-    let owner = try found.status().uid
+    let ids: [UserNamespace.Extent] = .init(map: try Files.readText("/proc/\(pid)/uid_map"))
     isReusable = false
     hostPath = nil
     root = found
-    if owner >= 65536 { first.withLock { $0 = owner & ~0xffff } }
+    map.withLock { $0 = ids }
   }
 
   /// Its root, as a path that only this process can use, while it holds this value.
   public var path: String { "/proc/self/fd/\(root.number)/." }
   /// Its root, to be handed over.
   public var number: Int32 { root.number }
-  /// What an id of the task's files is on the host.
-  public func hostID(_ id: UInt32) -> UInt32 { Self.shifted(id, from: 0, to: first.withLock { $0 }) }
-
-  /// An id above those that a task has is no user's there, and stays what it is: jobs may write any.
-  private static func shifted(_ id: UInt32, from before: UInt32, to first: UInt32) -> UInt32 {
-    guard id >= before, id - before < IDRangePool.rangeSize else { return id }
-    return id - before + first
-  }
+  /// What an id of the task's files is on the host. One that the task does not have stays what it is: jobs may write any.
+  public func hostID(_ id: UInt32) -> UInt32 { map.withLock { $0.hostID(id) } ?? id }
 
   /// Makes the root directory the task's user's.
   public func give(to uid: UInt32, gid: UInt32) throws(SystemError) {
@@ -85,27 +79,27 @@ public final class SecretsMount: Sendable, Equatable {
   }
 
   /// Gives everything in it to the task's own ids: what belongs to n belongs to n in the task afterwards.
-  public func shift(to firstID: UInt32) throws(SystemError) {
-    let before = first.withLock { first in
-      let before = first
-      first = firstID
-      return before
+  func shift(to ids: UserNamespace?) throws(SystemError) {
+    let new: [UserNamespace.Extent] = ids?.extents ?? []
+    let old: [UserNamespace.Extent] = map.withLock { exchange(&$0, with: new) }
+    guard old != new else { return }
+    try Self.shift(root, depth: 0) { host in
+      let id: UInt32 = old.id(ofHost: host) ?? host
+      return new.hostID(id) ?? id
     }
-    if before != firstID { try Self.shift(root, from: before, to: firstID, depth: 0) }
   }
 
   private static func shift(
-    _ object: borrowing FileDescriptor, from before: UInt32, to first: UInt32, depth: Int
+    _ object: borrowing FileDescriptor, depth: Int, by shifted: (UInt32) -> UInt32
   ) throws(SystemError) {
     let status = try object.status()
-    try object.setOwner(
-      uid: shifted(status.uid, from: before, to: first), gid: shifted(status.gid, from: before, to: first))
+    try object.setOwner(uid: shifted(status.uid), gid: shifted(status.gid))
     guard status.kind == .directory, depth < 64 else { return }
     let directory = try object.open(beneath: ".", [.readOnly, .directory])
     for entry in try directory.entries() {
       let inner = try directory.open(
         beneath: entry.exactName, [.path, .noFollow], resolve: [.beneath, .noMagicLinks])
-      try shift(inner, from: before, to: first, depth: depth + 1)
+      try shift(inner, depth: depth + 1, by: shifted)
     }
   }
 

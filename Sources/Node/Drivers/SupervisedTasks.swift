@@ -68,7 +68,7 @@ public struct SupervisedTasks: Sendable {
     spec.secretVariables = task.secretVariables
     let secrets = task.directories.secretsMount.flatMap { $0.hostPath == nil ? $0 : nil }
     do throws(SystemError) {
-      try secrets?.shift(to: sandbox.userNamespace?.firstID ?? 0)
+      try secrets?.shift(to: sandbox.userNamespace)
     } catch {
       throw DriverError(.system, "give the task its secrets: \(error)")
     }

@@ -170,6 +170,14 @@ public struct TaskStart: Sendable {
   public var userNamespace: UserNamespace?
   /// Why the task needs the host's own ids unless its job insists on others; nil when nothing it asks for does.
   public var hostIDsReason: String?
+  /// Ids above 65535 that own its templates or files in its volumes.
+  public var namedIDs: [UInt32] = []
+  /// The host ids that the node gives to allocations.
+  public var poolIDs: [Range<UInt64>] = []
+  /// A socket in its volumes that a program of the host serves.
+  var hostSocket: String?
+  /// What it may bind of the host's network with ids of its own; nil on a host that cannot grant that.
+  public var lowPorts: LowPorts?
   /// Whether the task has no network but a loopback interface that it shares with the other tasks of its allocation
   /// (network mode `none`).
   public var hasNoNetwork = false

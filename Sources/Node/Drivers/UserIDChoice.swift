@@ -14,6 +14,12 @@ struct UserIDChoice {
   var need: String?
   /// Why it would notice ids of its own. It keeps those, with an event, where the host's are refused.
   var wish: String?
+  /// Whether the node's deny lists would fail it with the host's ids. Then no wish brings those.
+  var isDeniedOnHost: Bool = false
+  /// The ids of its user and groups.
+  var accountIDs: [UInt32] = []
+  /// Ids that it may come to use, and that are mapped where there is room.
+  var possibleIDs: [UInt32] = []
 
   init(for task: TaskStart, hostProblem: String?, allowsHostIDs: Bool) {
     (self.task, self.hostProblem) = (task, hostProblem)
@@ -31,14 +37,40 @@ struct UserIDChoice {
   ///
   /// - Throws: `.unsupported` when the task needs the host's ids and the node refuses them.
   func decide() throws(DriverError) -> (range: UserNamespace?, notes: [String]) {
-    let required: String? = request ?? obstacle ?? need
-    guard let reason = required ?? wish else { return (task.userNamespace, []) }
-    guard let refusal else { return (nil, request == nil ? ["The task has the host's user ids: \(reason)"] : []) }
+    let named: [UInt32] = NamedIDs.all(inEnvironment: task.environment) + task.namedIDs
+    var own: UserNamespace? = task.userNamespace
+    own?.include(accountIDs + named + possibleIDs)
+    func lack(of ids: [UInt32]) -> String? {
+      ids.first { own?.hostID($0) == nil }.map { "its user namespace has no room for the id \($0)" }
+    }
+    let socket: String? = task.hostSocket.map { "the program behind the socket \($0) may ask who calls" }
+    // With a high range only a flood of ids finds no room, which any job can cause.
+    let isNarrow: Bool = own?.firstHighID == 0
+    let required: String? = request ?? obstacle ?? need ?? (isNarrow ? lack(of: accountIDs) : nil)
+    guard let reason = required ?? wish ?? socket ?? (isNarrow ? lack(of: named) : nil) else {
+      return (own, lack(of: named).map { ["The task cannot use all ids that it names: \($0)"] } ?? [])
+    }
+    let denial: String? = isDeniedOnHost && required == nil ? "which this node denies to such a user" : nil
+    guard let refusal = refusal ?? denial else {
+      return (nil, request == nil ? ["The task has the host's user ids: \(reason)"] : [])
+    }
     guard required != nil else {
       return (
-        task.userNamespace, ["The task keeps ids of its own although \(reason): that takes the host's, \(refusal)"]
+        own, ["The task keeps ids of its own although \(reason): that takes the host's, \(refusal)"]
       )
     }
     throw DriverError(.unsupported, "task \"\(task.taskName)\" needs the host's own user ids (\(reason)), \(refusal)")
   }
+}
+
+extension Capability {
+  /// The capabilities that work inside a user namespace. The others concern the host, or namespaces that it owns.
+  private static let namespaced: Set<String> = Set(defaultNames + ["dac_read_search", "sys_ptrace"])
+
+  /// The first of a job's added capabilities that does nothing without the host's ids.
+  static func overHost(_ added: [String], seesHostProcesses: Bool) -> String? {
+    added.first { !namespaced.contains($0) || ($0 == "sys_ptrace" && seesHostProcesses) }
+  }
+
+  static func reasonForHostIDs(_ name: String) -> String { "cap_add \(name) has no effect in a user namespace" }
 }

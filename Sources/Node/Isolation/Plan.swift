@@ -95,7 +95,7 @@ public struct Plan: Sendable, Equatable {
     let hasPrivateMounts = sandbox.mounts.allSatisfy { $0.propagation == .private }
     canBegin =
       sandbox.root != nil && sandbox.namespaces.isSuperset(of: [.mount, .pid]) && hasCommonFilter && hasCommonDevices
-      && hasPrivateMounts && sandbox.image == nil && sandbox.usesInit
+      && hasPrivateMounts && sandbox.image == nil && sandbox.usesInit && sandbox.lowPorts == nil
     hasOwnRoot = sandbox.root != nil
     hasImage = sandbox.image != nil
     hasOwnIDs = sandbox.userNamespace != nil
@@ -170,7 +170,8 @@ public struct Plan: Sendable, Equatable {
   }
 
   private static func hostCgroups(of sandbox: Sandbox) -> [Step] {
-    sandbox.cgroupOverride.map { [.hostCgroups($0)] } ?? []
+    if let ports = sandbox.lowPorts, let ids = sandbox.userNamespace { return [.lowPorts(ports, root: ids.firstID)] }
+    return sandbox.cgroupOverride.map { [.hostCgroups($0)] } ?? []
   }
 
   static var sysSteps: [Step] {
@@ -249,7 +250,10 @@ public struct Plan: Sendable, Equatable {
     if sandbox.seccomp == .standard || sandbox.seccomp == .container {
       steps.append(.seccomp(logging: sandbox.logsRefusedCalls))
     }
-    if sandbox.userNamespace != nil { steps.append(.enterUserNamespace) }
+    if sandbox.userNamespace != nil {
+      if sandbox.allowsRawSockets { steps.append(.rawSockets) }
+      steps.append(.enterUserNamespace(allowsOthers: sandbox.allowsUserNamespaces))
+    }
     let bounding = try sandbox.capabilities.map { names throws(SandboxError) in try Capability.mask(of: names) }
     if let bounding { steps.append(.boundingSet(bounding)) }
     if sandbox.user != nil { steps.append(.identity) }
@@ -386,6 +390,9 @@ public struct Plan: Sendable, Equatable {
     }
     if range.count < 65536 || UInt64(range.firstID) + UInt64(range.count) > UInt64(UInt32.max) {
       throw SandboxError("userNamespace", text, "a range has 65536 ids or more, below 4294967295")
+    }
+    if let high = range.hostRanges.dropFirst().first, high.lowerBound < 65536 || high.upperBound > UInt64(UInt32.max) {
+      throw SandboxError("userNamespace", "\(high)", "the high range must lie between 65536 and 4294967294")
     }
     if sandbox.root == nil {
       throw SandboxError("userNamespace", text, "a user namespace needs a root file system of the task's own")

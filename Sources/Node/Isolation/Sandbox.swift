@@ -17,6 +17,14 @@ public struct Sandbox: Sendable, Equatable {
   public var networkGroup: String?
   /// The ids that the task's users are on the host; nil: the same ones. See `UserNamespace`.
   public var userNamespace: UserNamespace?
+  /// To whom binds that belong to root appear to belong, in an image with ids of its own; nil: root.
+  public var keptOwner: KeptOwner?
+  /// Whether a task with ids of its own may make further user namespaces.
+  public var allowsUserNamespaces: Bool = false
+  /// The ports below 1024 of the host's network that a task with ids of its own may bind; nil: none.
+  public var lowPorts: LowPorts?
+  /// Whether CAP_NET_RAW gets a task with ids of its own raw sockets. See `RawSocketBroker`.
+  public var allowsRawSockets: Bool = false
   /// Its root file system; nil: the host's (then `mounts` must be empty).
   public var root: Root?
   /// Whether only /alloc, /local, /secrets, /tmp and the job's mounts can be written.
@@ -86,22 +94,6 @@ public struct Sandbox: Sendable, Equatable {
     sandbox.landlock = .off
     sandbox.limits.devices = nil
     return sandbox
-  }
-}
-
-/// A range of host ids for one allocation: the ids 0 ..< `count` in the task are the host's from `firstID` on, so that
-/// root in the task is nobody on the host. On disk, in the directories that are the task's own, the ids are those that
-/// the task sees (idmapped mounts).
-public struct UserNamespace: Sendable, Equatable, Hashable {
-  /// The host id of the task's root.
-  public var firstID: UInt32
-  /// How many ids there are.
-  public var count: UInt32
-
-  /// A range of ids.
-  public init(firstID: UInt32, count: UInt32 = 65536) {
-    self.firstID = firstID
-    self.count = count
   }
 }
 

@@ -107,6 +107,8 @@ package struct AllocationLocalState: Record {
   package var healthDeadline = Timestamp(nanoseconds: 0)
   /// The first of the host ids that the allocation's users are; 0 for none.
   package var firstUserID = 0
+  /// The first host id of its high range; 0 for none.
+  package var firstHighUserID: Int = 0
   /// It was stopped before its tasks had ended by themselves.
   package var wasBrokenOff = false
   /// When `max_run_duration` began to count, on the wall clock.
@@ -129,6 +131,7 @@ package struct AllocationLocalState: Record {
     v.field(9, "BegunAt", &begunAt)
     v.field(10, "RanOutOfTime", &ranOutOfTime)
     v.field(11, "HookStates", &hookStates)
+    v.field(20, "FirstHighUserID", &firstHighUserID)
   }
 }
 

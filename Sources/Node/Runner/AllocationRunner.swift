@@ -48,7 +48,7 @@ package actor AllocationRunner: HookContext {
   /// It was stopped before its tasks had ended by themselves.
   var wasBrokenOff = false
   /// The first of the host ids that the allocation's users are; 0 before it has any.
-  var firstUserID: UInt32 = 0
+  var userIDs: UserNamespace?
   /// What sets the allocation and its tasks up, and undoes that.
   var hooks: HookSet
   var diskWatch: Task<Void, Never>?
@@ -169,11 +169,10 @@ package actor AllocationRunner: HookContext {
       diskWatch = nil
       clockWatch?.cancel()
       // Tasks with ipc_mode = "host" may have left some. The next allocation with these ids must not find them.
-      if firstUserID > 0 {
-        let users = firstUserID..<firstUserID + IDRangePool.rangeSize
-
-        removingObjects = Task { await BlockingPool.node.run { SharedObjects.remove(madeBy: users) } }
+      if let ranges = userIDs?.hostRanges {
+        removingObjects = Task { await BlockingPool.node.run { SharedObjects.remove(madeBy: ranges) } }
       }
+      holdPorts()
       beginPostrun()
       log.info("the allocation has ended", ["status": machine.status.status.rawValue])
     }

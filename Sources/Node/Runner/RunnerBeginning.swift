@@ -24,6 +24,7 @@ extension AllocationRunner {
     let now = Moment.now
     storeAllocation()
     forwardLogs(isRestored: false)
+    holdPorts()
     if let reported = Stored(reportedOf: allocation) { return await restore(reported, found: found) }
     if !found.isEmpty { await restoreHooks(Stored(), found: found) }
     updateHooks()
@@ -116,8 +117,7 @@ extension AllocationRunner {
     machine.finished = stored.local.finished
     wasBrokenOff = stored.local.wasBrokenOff
     watchedDeployment = stored.local.deploymentID
-    firstUserID = UInt32(clamping: stored.local.firstUserID)
-    if firstUserID > 0 { context.identifiers.restore(firstUserID, for: id.description) }
+    restoreIDs(stored.local)
     begunAt = stored.local.begunAt
     machine.ranOutOfTime = stored.local.ranOutOfTime
     let found: [String: FoundTask] = await withStoredHandles(found, stored)

@@ -4,6 +4,7 @@ package import DriverManagement
 package import Drivers
 internal import Glibc
 package import Hooks
+internal import Isolation
 package import Log
 package import LogForwarding
 package import ServerConnection
@@ -29,6 +30,8 @@ package struct RunnerContext: Sendable {
   let hostEnvironment: [String: String]
   /// Which host ids each allocation's users are.
   let identifiers: UserIDRanges
+  /// The ports below 1024 that the agent and the allocations hold.
+  let closedPorts: ClosedPorts
   /// Which cores tasks without any of their own run on.
   let cores: SharedCores
   let devices: DeviceManager
@@ -50,6 +53,8 @@ package struct RunnerContext: Sendable {
     (self.logForwarder, devices, makeHooks) = (logForwarder, drivers.devices, hooks)
     hostEnvironment = HostVariables.ofAgent(denied: configuration.options["env.denylist"])
     identifiers = try UserIDRanges(configuration.options["userns.pool"])
+    closedPorts = ClosedPorts(directory: configuration.stateDirectory)
+    closedPorts.set(configuration.agentPorts, heldBy: "agent")
     cores = await SharedCores(
       below: configuration.supervisorCgroup + "/task", reserved: configuration.reserved.cores, log: log)
     (runs, transfer) = (RunReporter(servers: servers, log: log), AllocationDataTransfer(servers: servers))

@@ -1,6 +1,7 @@
 internal import Async
 internal import Codec
 internal import Hooks
+internal import Isolation
 internal import Lifecycle
 internal import Log
 package import Model
@@ -40,7 +41,8 @@ extension AllocationRunner {
     local.healthy = machine.health?.verdict
     local.healthDecidedAt = machine.health?.decidedAt ?? .zeroValue
     local.healthDeadline = machine.health?.deadline ?? .zeroValue
-    local.firstUserID = Int(firstUserID)
+    local.firstUserID = Int(userIDs?.firstID ?? 0)
+    local.firstHighUserID = Int(userIDs?.firstHighID ?? 0)
     local.wasBrokenOff = wasBrokenOff
     local.begunAt = begunAt
     local.ranOutOfTime = machine.ranOutOfTime

@@ -59,7 +59,7 @@ extension AllocationRunner {
       allocationID: id, taskName: name, attempt: attempt, config: environment.interpolation(task.config),
       environment: environment.block, user: environment.interpolation(task.user), resources: limits,
       directories: directories(of: name), logs: plan.logs(of: task, directory: directory))
-    request.userNamespace = context.identifiers.range(for: id.description)
+    addIDs(to: &request, task, isIsolated: driver.capabilities.isolation == .image)
     if driver.capabilities.isExternal { request.details = details(of: task) }
     if !task.secrets.isEmpty
       || hooks.of(name).contains(where: { $0.variableOrigin != .devices && !$0.variables.isEmpty })
@@ -73,9 +73,9 @@ extension AllocationRunner {
     } catch {
       return handle(.task(name, .setUpFailed(.setupFailure(error.message, at: Moment.now.wall))))
     }
-    if let first = request.userNamespace?.firstID, first != firstUserID {
+    if let range = request.userNamespace, range != userIDs {
       // In the database before anything of the task belongs to these ids.
-      firstUserID = first
+      userIDs = range
       store()
     }
     let attemptID = AttemptID(allocation: id, task: name, attempt: attempt).description

@@ -1,3 +1,4 @@
+internal import Isolation
 public import Linux
 
 /// The supervisor's files in a log directory, where tasks may keep files of their own.
@@ -6,7 +7,7 @@ public import Linux
 /// task's root can change, rename or remove them. The owner also tells them from files that a task has given such a name.
 public enum LogFiles {
   /// The user and group id of the supervisor's log files.
-  public static let owner: UInt32 = 0x7FFF_FFFE
+  public static let owner: UInt32 = UserNamespace.reservedID
 
   /// Marks a directory that holds no logs of an earlier release. Only the host's root can change a `trusted` attribute.
   private static let marker: String = "trusted.serai.logs"

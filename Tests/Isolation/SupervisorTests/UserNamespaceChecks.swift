@@ -207,7 +207,7 @@ import Testing
         _ = try await client.start(spec)
         Issue.record("started")
       } catch {
-        #expect(error.step == "user" && error.message.contains("70000") && error.message.contains("65536"))
+        #expect(error.step == "user" && error.message.contains("has no id 70000"))
       }
     }
   }

@@ -234,6 +234,7 @@ struct Settings {
     result.networks = section.networks
     if !configuration.addresses.dns.isEmpty { result.dnsAddress = configuration.addresses.dns }
     result.dnsPort = configuration.ports.dns.map { max($0, 0) } ?? (configuration.addresses.dns.isEmpty ? nil : 8600)
+    result.agentPorts = [Int(httpPort), configuration.ports.rpc, configuration.ports.serf, result.dnsPort ?? 0]
     result.networkInterface = section.networkInterface
     result.networkSpeed = section.networkSpeed
     result.cpuTotalCompute = section.cpuCompute

@@ -103,9 +103,13 @@ public struct ContainerDriver: SupervisedDriver {
   private static func makeSandbox(
     _ task: TaskStart, _ config: ContainerConfig, _ settings: ContainerSettings, _ image: Image
   ) throws(DriverError) -> (sandbox: Sandbox, notes: [String], volumes: [OpenFile]) {
+    var task: TaskStart = task
+    var host = try ContainerHost(for: task, config, settings)
+    host.imageIDs = ImageIDs(of: image)
+    try task.survey(config, settings)
     let translation = ContainerSandbox(
       task: task, config: config, settings: settings, image: image.configuration, layers: image.layers,
-      host: try ContainerHost(for: task, config, settings))
+      host: host)
     var made: (sandbox: Sandbox, notes: [String]) = try translation.make()
     translation.host.devices.grant(to: &made.sandbox)
     made.notes += translation.host.devices.notes

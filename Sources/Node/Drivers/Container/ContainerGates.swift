@@ -33,6 +33,11 @@ struct ContainerGates: Sendable {
     Self.modes.filter { shared.contains($0.namespace) && allowsHostMode[$0.key] == false }.map(\.key)
   }
 
+  /// Whether the deny lists have one of these ids.
+  func deniesAny(of ids: [UInt32]) -> Bool {
+    (deniedUserIDs + deniedGroupIDs).contains { ids.contains(where: $0.contains) }
+  }
+
   /// Why a task that shares these namespaces with the host cannot have the host's ids too, as the end of a sentence; nil when
   /// it can. With both it reaches the files, memory and processes of the host's users, as a job with a host path could.
   static func refusalOfHostIDs(sharing shared: Namespaces, _ settings: ContainerSettings) -> String? {

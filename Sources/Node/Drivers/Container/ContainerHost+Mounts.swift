@@ -57,13 +57,8 @@ extension ContainerHost {
   private mutating func examine(_ path: String, beside allocation: String, _ settings: ContainerSettings)
     throws(SystemError)
   {
-    let status: FileStatus = try FileDescriptor.open(path, [.path], advice: "the source of a mount must exist").status()
+    _ = try FileDescriptor.open(path, [.path], advice: "the source of a mount must exist")
     guard hostIDsReason == nil else { return }
-    if try status.mountID != FileStatus.of(allocation).mountID, UserNamespace.problem(below: path) != nil {
-      hostIDsReason = "the file system of \(path) cannot map ids"
-    } else if settings.allowsHostIDs, status.kind == .directory {
-      // Where the node gives no task the host's ids, such a file system is shown unmapped.
-      hostIDsReason = try path.unmappableMountBelow()
-    }
+    hostIDsReason = try path.mappingProblem(beside: allocation, below: settings.allowsHostIDs)
   }
 }

@@ -10,6 +10,8 @@ struct ContainerHost: Sendable {
   var seccompProfile: String?
   /// Why a mount or a device needs the host's user ids; nil when none does.
   var hostIDsReason: String?
+  /// The image's users and owners.
+  var imageIDs: ImageIDs = ImageIDs()
   /// The detached mounts of the volumes that are file systems, by their place in the task.
   var fileSystems: [String: OpenFile] = [:]
   /// The directories of the allocation that a mount of all of it shows.

@@ -4,10 +4,6 @@ internal import Linux
 
 // What a container's options mean for its user ids.
 extension ContainerSandbox {
-  /// The capabilities that work inside a user namespace. The others concern the host, or namespaces that it owns.
-  private static let namespacedCapabilities: Set<String> = Set(
-    Capability.defaultNames + ["dac_read_search", "sys_ptrace"])
-
   func userIDChoice(hasOwnNetwork: Bool) -> UserIDChoice {
     let security: ContainerSecurity = config.security
     var choice = UserIDChoice(
@@ -16,28 +12,62 @@ extension ContainerSandbox {
     if security.isPrivileged { choice.request = "privileged = true" }
     choice.refusal = choice.refusal ?? ContainerGates.refusalOfHostIDs(sharing: security.hostNamespaces, settings)
     choice.need = needOfHostIDs(hasOwnNetwork: hasOwnNetwork)
+    choice.accountIDs = host.imageIDs.ids(of: userText, groups: security.groups)
+    choice.accountIDs += security.keptOwner.map { [$0.uid, $0.gid] } ?? []
+    choice.isDeniedOnHost = settings.gates.deniesAny(of: choice.accountIDs)
+    let command: [String] = (config.entrypoint ?? image.entrypoint) + config.command + image.command
+    choice.possibleIDs =
+      NamedIDs.all(inEnvironment: image.environment) + host.imageIDs.all + command.flatMap(NamedIDs.all(in:))
+    if security.hostNamespaces.contains(.pid) && security.addedCapabilities.contains("kill") {
+      choice.wish = Capability.reasonForHostIDs("kill")
+    }
     if security.addedCapabilities.contains("mknod") {
-      choice.wish = choice.wish ?? "cap_add mknod has no effect in a user namespace"
+      choice.wish = choice.wish ?? Capability.reasonForHostIDs("mknod")
     }
     return choice
   }
 
   private func needOfHostIDs(hasOwnNetwork: Bool) -> String? {
     let security: ContainerSecurity = config.security
-    let needsHost: String? = security.addedCapabilities.first { name in
-      !Self.namespacedCapabilities.contains(name) || (name == "net_bind_service" && !hasOwnNetwork)
-        || (name == "sys_ptrace" && security.hostNamespaces.contains(.pid))
+    let added: [String] = security.addedCapabilities
+    if let name = Capability.overHost(added, seesHostProcesses: security.hostNamespaces.contains(.pid)) {
+      return Capability.reasonForHostIDs(name)
     }
-    if let needsHost { return "cap_add \(needsHost) has no effect in a user namespace" }
-    let ids: [UInt32] = (userText.split(separator: ":").map(String.init) + security.groups).compactMap { UInt32($0) }
-    if let range = task.userNamespace, let id = ids.first(where: { $0 >= range.count }) {
-      return "the id \(id) is above those of a user namespace"
-    }
-    if !hasOwnNetwork, let port = privilegedPortOfImage {
-      return "the image exposes the privileged port \(port) on the host's network"
+    if !hasOwnNetwork && task.lowPorts == nil {
+      if added.contains("net_bind_service") { return Capability.reasonForHostIDs("net_bind_service") }
+      if let port = privilegedPortOfImage {
+        return "the image exposes the privileged port \(port) on the host's network"
+      }
     }
     let shared: String? = config.mounts.first { $0.propagation != .private }?.target
     return task.hostIDsReason ?? shared.map { "\($0) shares its mounts with the host" } ?? host.hostIDsReason
+  }
+
+  /// Gives a container with ids of its own what its capabilities and its filter allow under Docker.
+  ///
+  /// - Returns: what users are told.
+  func grantRights(to sandbox: inout Sandbox) -> [String] {
+    let security: ContainerSecurity = config.security
+    let kept: KeptOwner? = security.keptOwner.flatMap { $0.uid == 0 && $0.gid == 0 ? nil : $0 }
+    guard sandbox.userNamespace != nil else {
+      return kept == nil ? [] : ["keep-id: with the host's user ids, root's files in volumes stay root's"]
+    }
+    sandbox.keptOwner = kept
+    sandbox.allowsRawSockets = security.capabilities.contains("net_raw")
+    // A profile of the job's decides for itself whether they can be made.
+    sandbox.allowsUserNamespaces = sandbox.seccomp != .container
+    // Landlock forbids mounting, also in them.
+    if sandbox.seccomp == .unconfined { sandbox.landlock = .off }
+    guard !sandbox.hasOwnNetwork, security.capabilities.contains("net_bind_service") else { return [] }
+    guard var ports = task.lowPorts else {
+      return [
+        "The task cannot bind ports below 1024 on this host, which lacks cgroup v2 or BPF, unless it declares one"
+      ]
+    }
+    // Other users get the capability from a program's file, which the kernel does not tell a bind's hook.
+    ports.isForAllUsers = security.addedCapabilities.contains("net_bind_service") || privilegedPortOfImage != nil
+    sandbox.lowPorts = ports
+    return []
   }
 
   /// A port below 1024 that the image will listen on, as far as can be told: it exposes it, and the job declares no ports
@@ -47,5 +77,23 @@ extension ContainerSandbox {
       return nil
     }
     return image.exposedPorts.compactMap { Int($0.prefix { $0 != "/" }) }.first { $0 < 1024 }
+  }
+}
+
+extension TaskStart {
+  /// Looks at everything that a container mounts. Blocks.
+  mutating func survey(_ config: ContainerConfig, _ settings: ContainerSettings) throws(DriverError) {
+    guard userNamespace != nil, !config.security.isPrivileged, !config.security.hostNamespaces.contains(.user) else {
+      return
+    }
+    for (index, entry) in config.mounts.enumerated() where entry.source != .anonymous {
+      let mount: Mount = try entry.mount(of: self, number: index, settings)
+      guard case .bind(let path) = mount.source, mount.trustedPrefix == nil else { continue }
+      survey(path, isHostPath: true)
+    }
+    for volume in volumes where volume.ids == .task { survey(volume.source) }
+    // Artifacts, and data of the allocation before.
+    survey(directories.task, seeksSockets: false)
+    survey(directories.shared, seeksSockets: false)
   }
 }

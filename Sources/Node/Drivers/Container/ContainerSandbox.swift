@@ -53,7 +53,7 @@ struct ContainerSandbox {
     let setsCore: Bool = config.resourceLimits.contains { $0.resource == .core }
     sandbox.resourceLimits = (setsCore ? [] : sandbox.resourceLimits) + config.resourceLimits
     sandbox.limits = try limits()
-    var notes: [String] = config.notes + ids.notes
+    var notes: [String] = config.notes + ids.notes + grantRights(to: &sandbox)
     if security.runtime == "nvidia" && task.devices.isEmpty {
       notes.append("runtime = \"nvidia\": the task has no GPU; request one with resources { device \"nvidia/gpu\" {} }")
     }
@@ -91,7 +91,9 @@ struct ContainerSandbox {
     return command
   }
 
-  var userText: String { [task.user, image.user].first { !$0.isEmpty } ?? "0" }
+  var userText: String {
+    [task.user, config.security.keptOwner.map { "\($0.uid):\($0.gid)" } ?? "", image.user].first { !$0.isEmpty } ?? "0"
+  }
 
   private func user() throws(DriverError) -> String {
     let name = String(userText.prefix { $0 != ":" })

@@ -12,6 +12,8 @@ struct ContainerSecurity: Sendable {
   var runtime: String?
   /// Namespaces that the task shares with the host.
   var hostNamespaces: Namespaces = []
+  /// The user of Podman's `keep-id`, who replaces the image's.
+  var keptOwner: KeptOwner?
   var noNewPrivileges: Bool = false
   var isUnconfined: Bool = false
   /// A seccomp profile on the host.
@@ -68,7 +70,9 @@ struct ContainerSecurity: Sendable {
     if settings.driver == "podman" { modes.append(("userns", .user, ["private", "auto"])) }
     for (key, namespace, own) in modes {
       guard let mode = decoder.text(key), !own.contains(mode) else { continue }
-      if mode == "host" {
+      if namespace == .user, settings.driver == "podman", let podman = PodmanUserMode(mode, key: key, &decoder) {
+        keptOwner = podman.owner ?? keptOwner
+      } else if mode == "host" {
         hostNamespaces.insert(namespace)
       } else if !mode.hasPrefix("${") {
         decoder.refuse("\(key) must be \"host\" or \"private\", not \"\(mode)\"")

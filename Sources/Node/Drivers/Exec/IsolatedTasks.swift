@@ -1,3 +1,4 @@
+internal import Codec
 internal import Isolation
 internal import Linux
 internal import Supervisor
@@ -38,6 +39,7 @@ struct IsolatedTasks: Sendable {
     sandbox.ambientCapabilities += config.addedCapabilities.filter { !sandbox.ambientCapabilities.contains($0) }
     sandbox.ambientCapabilities.removeAll { !config.capabilities.contains($0) }
     sandbox.seccomp = config.seccomp
+    grantRights(to: &sandbox, task, config)
     sandbox.logsRefusedCalls = config.logsRefusedCalls
     sandbox.allowsForeignABI = settings.allows32BitPrograms
     sandbox.noNewPrivileges = config.noNewPrivileges
@@ -78,6 +80,7 @@ struct IsolatedTasks: Sendable {
       if let obstacle = choice.obstacle {
         throw DriverError(.unsupported, "userns = \"require\" of task \"\(task.taskName)\": \(obstacle)")
       }
+      choice.refusal = "which userns = \"require\" rules out"
     case .auto:
       let writable: Mount? = config.mounts.first { mount in
         if case .bind = mount.source { return !mount.attributes.contains(.readOnly) }
@@ -86,7 +89,45 @@ struct IsolatedTasks: Sendable {
       choice.need =
         task.hostIDsReason ?? writable.map { "\($0.target) is a directory of the host that it may write to" }
     }
+    choice.accountIDs = Self.ids(of: task.user)
+    choice.possibleIDs = (task.config["args"]?.arrayValue ?? []).flatMap { NamedIDs.all(in: $0.stringValue ?? "") }
+    choice.wish = Self.hostCapability(in: config).map(Capability.reasonForHostIDs)
+    let accountIDs: [UInt32] = choice.accountIDs
+    choice.isDeniedOnHost =
+      (settings.deniedUsers.contains("root") && !Self.rightsOfRoot(in: config).isEmpty)
+      || (settings.deniedUserIDs + settings.deniedGroupIDs).contains { accountIDs.contains(where: $0.contains) }
     return try choice.decide()
+  }
+
+  /// The user and group ids of a task's user, as far as the host's files tell.
+  private static func ids(of user: String) -> [UInt32] {
+    if user.isEmpty || user == "nobody" { return [65534] }
+    let accounts = Accounts(
+      passwd: (try? Files.read("/etc/passwd")) ?? [], group: (try? Files.read("/etc/group")) ?? [])
+    return NamedIDs.all(in: user) + (accounts.account(user).map { [$0.uid, $0.gid] + $0.groups } ?? [])
+  }
+
+  private static func hostCapability(in config: IsolationConfig) -> String? {
+    Capability.overHost(config.addedCapabilities, seesHostProcesses: !config.privatePIDs)
+  }
+
+  /// Opens the walls that would leave the task's options without effect.
+  private func grantRights(to sandbox: inout Sandbox, _ task: TaskStart, _ config: IsolationConfig) {
+    guard sandbox.userNamespace != nil else {
+      let overHost: String? = Capability.overHost(config.addedCapabilities, seesHostProcesses: false)
+      // That filter has the calls and sockets of the capabilities.
+      if overHost != nil && sandbox.seccomp == .standard { sandbox.seccomp = .container }
+      // Landlock forbids mounting.
+      if config.addedCapabilities.contains("sys_admin") { sandbox.landlock = .off }
+      return
+    }
+    if config.seccomp == .standard && config.addedCapabilities.contains("sys_ptrace") { sandbox.seccomp = .container }
+    sandbox.allowsUserNamespaces = config.seccomp == .unconfined
+    guard !sandbox.hasOwnNetwork, config.capabilities.contains("net_bind_service") else { return }
+    if Self.ids(of: task.user).first == 0 || config.addedCapabilities.contains("net_bind_service") {
+      sandbox.lowPorts = task.lowPorts
+      sandbox.lowPorts?.isForAllUsers = true
+    }
   }
 
   /// What users are told when a task is started.

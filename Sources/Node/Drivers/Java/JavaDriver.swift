@@ -40,6 +40,7 @@ public struct JavaDriver: SupervisedDriver {
   /// See `TaskDriver`.
   public func start(_ task: TaskStart) async throws(DriverError) -> TaskHandle {
     let config = try Config(task.config, isolation.settings)
+    let task: TaskStart = await task.surveyed(config.isolation, allowsHostIDs: isolation.settings.allowsHostIDs)
     let sandbox = try sandbox(for: task, among: await runtimes.all())
     return try await tasks.start(task, sandbox: sandbox, notes: isolation.notes(of: task, config.isolation))
   }

@@ -241,6 +241,8 @@ public struct CgroupV1: CgroupDriver, Equatable {
     for point in points {
       for group in CgroupFile.subtree("\(point)/\(path)") { try Files.removeDirectory(group) }
     }
+    // Only tasks with `LowPorts` have one.
+    try? Files.removeDirectory("\(LowPorts.hybridMount)/\(path)")
   }
 
   /// The group in each hierarchy that tells of limits, see `CgroupDriver`.

@@ -66,9 +66,12 @@ public struct Child {
   var namespaceHelper: UserNamespaceHelper?
   /// The user namespace, from the mounts that need it until it is entered.
   var userNamespace: OpenFile?
-  /// The host id of the task's id 0; 0: the task has host ids.
-  var firstID: UInt32 = 0
-  var idCount: UInt32 = 0
+  /// The one whose ids binds of root's have; nil: the same.
+  var keptNamespace: OpenFile?
+  /// The task's ids; nil: the host's.
+  var ids: UserNamespace?
+  /// The host id of the task's id 0.
+  var firstID: UInt32 { ids?.firstID ?? 0 }
   var account: Account?
   /// The host's passwd and group files, for a task that has the host's ids and may have such files of its own.
   var hostAccounts: (passwd: OpenFile?, group: OpenFile?)
@@ -174,7 +177,14 @@ public struct Child {
         forgetUserNamespace()
       }
       try makeUserNamespace(range)
-    case .enterUserNamespace: try enterUserNamespace()
+    case .enterUserNamespace(let allowsOthers): try enterUserNamespace(allowingOthers: allowsOthers)
+    case .lowPorts(let ports, let root):
+      do { try allow(ports, root: root) } catch {
+        let what: String = "the task cannot bind ports below 1024 unless it has the host's ids (\(error.operation))"
+        send(Report(isFailure: false, step: .cgroup, errno: error.errno, object: what))
+      }
+    case .keptOwner(let owner): try makeNamespace(keeping: owner)
+    case .rawSockets: try allowRawSockets()
     case .rootDirectory(let path):
       keepHostAccounts()
       try openRoot(path)
@@ -208,8 +218,7 @@ public struct Child {
     case .user(let name, let users, let groups): try lookUp(name, deniedUsers: users, deniedGroups: groups)
     case .streams: try placeStreams()
     case .joinTask(let namespaces, let range):
-      firstID = range?.firstID ?? 0
-      idCount = range?.count ?? 0
+      ids = range
       try joinTask(namespaces)
     case .terminal:
       try Terminal.control(0)

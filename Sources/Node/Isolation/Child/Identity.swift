@@ -37,14 +37,16 @@ extension Child {
     guard let id = idOutsideOfNamespace(account) else { return }
     throw SystemError(
       "become user", account.name, .invalidArgument,
-      advice:
-        "the id \(id) is above the \(idCount) ids of the task's user namespace: use a lower one, or userns = \"host\"")
+      advice: "the task's user namespace has no id \(id): name it in the task's user, or set userns = \"host\"")
   }
 
   /// What of an account is no id of the task's own.
   func idOutsideOfNamespace(_ account: Account) -> UInt32? {
-    ([account.uid, account.gid] + account.groups).first { firstID != 0 && $0 >= idCount }
+    ([account.uid, account.gid] + account.groups).first { !hasID($0) }
   }
+
+  /// Whether the task has this id.
+  func hasID(_ id: UInt32) -> Bool { ids.map { $0.hostID(id) != nil } ?? true }
 
   /// While the host's files can be seen.
   mutating func keepHostAccounts() {
@@ -69,8 +71,8 @@ extension Child {
     return confirmed
   }
 
-  /// What an id of the task's own is on the host.
-  func hostID(_ id: UInt32) -> UInt32 { firstID + id }
+  /// What an id of the task's own is on the host. One that it does not have is its "nobody".
+  func hostID(_ id: UInt32) -> UInt32 { ids.map { $0.hostID(id) ?? $0.firstID + 65534 } ?? id }
 
   /// The text of a file that the task may have written: never a FIFO or device, never more than 1 MiB. A missing one is
   /// empty.

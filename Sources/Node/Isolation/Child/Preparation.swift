@@ -110,7 +110,7 @@ extension Child {
     prepared = nil
     namespaceHelper = nil
     userNamespace = nil
-    (firstID, idCount) = (0, 0)
+    ids = nil
   }
 
   private func prepare(_ entry: Preparation.Entry, number: Int, _ layersPrefix: String?) throws(SystemError)

@@ -98,8 +98,13 @@ public enum Step: Sendable, Equatable {
   case mountPropagation(slave: Bool)
   /// Make the user namespace, for the mounts; the child enters it later.
   case userNamespace(UserNamespace)
-  /// Enter it, and allow no others inside.
-  case enterUserNamespace
+  /// Make a second one, only for binds.
+  case keptOwner(KeptOwner)
+  /// Enter the first.
+  case enterUserNamespace(allowsOthers: Bool)
+  /// With the host id of the task's root.
+  case lowPorts(LowPorts, root: UInt32)
+  case rawSockets
   case loopback
   case unprivilegedPorts
   case rootDirectory(String)
@@ -147,13 +152,13 @@ public enum Step: Sendable, Equatable {
   public var name: StepName {
     switch self {
     case .signals: .signals
-    case .cgroup, .hostCgroups: .cgroup
+    case .cgroup, .hostCgroups, .lowPorts: .cgroup
     case .session: .session
     case .oomScore: .oomScore
     case .networkNamespace: .networkNamespace
     case .cgroupNamespace: .cgroupNamespace
     case .mountPropagation: .mountPropagation
-    case .userNamespace, .enterUserNamespace: .userNamespace
+    case .userNamespace, .keptOwner, .enterUserNamespace: .userNamespace
     case .loopback: .loopback
     case .unprivilegedPorts, .sysctl: .sysctl
     case .cgroupView: .cgroupView
@@ -184,7 +189,7 @@ public enum Step: Sendable, Equatable {
     case .command: .command
     case .gate: .gate
     case .descriptors: .descriptors
-    case .seccomp: .seccomp
+    case .seccomp, .rawSockets: .seccomp
     case .execute: .execute
     }
   }

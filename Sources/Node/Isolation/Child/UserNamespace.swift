@@ -10,12 +10,19 @@ extension Child {
     }
     let helper = try UserNamespaceHelper(owner: range.firstID)
     namespaceHelper = helper
-    userNamespace = OpenFile(try helper.open(first: range.firstID, count: range.count, proc: proc.descriptor))
+    userNamespace = OpenFile(try helper.open(map: range.extents.text, proc: proc.descriptor))
     userLimits = OpenFile(try settings.descriptor.open(beneath: "user", [.path, .directory]))
-    firstID = range.firstID
-    idCount = range.count
+    ids = range
     // Files are made as the task's root (see `asTaskRoot`), with the privileges of the host's.
     try CurrentProcess.keepCapabilitiesAcrossIDs(true)
+  }
+
+  mutating func makeNamespace(keeping owner: KeptOwner) throws(SystemError) {
+    guard let proc, let extents = ids?.extents else { return }
+    let namespace: FileDescriptor = try UserNamespaceHelper(owner: firstID).open(
+      map: extents.exchangingRoot(with: owner.uid).text, groups: extents.exchangingRoot(with: owner.gid).text,
+      proc: proc.descriptor)
+    keptNamespace = OpenFile(namespace)
   }
 
   /// Gives a mount the task's ids: what belongs to n on disk belongs to n in the task.
@@ -55,7 +62,7 @@ extension Child {
     try? settings?.descriptor.open(beneath: "kernel/ns_last_pid", [.writeOnly]).writeAll(Array("\(last)".utf8))
   }
 
-  mutating func enterUserNamespace() throws(SystemError) {
+  mutating func enterUserNamespace(allowingOthers: Bool) throws(SystemError) {
     if let number = resources.joined {
       // Its limits are set already.
       return try CurrentProcess.join(try FileDescriptor.duplicate(of: number), .user, key: SeccompFilter.entryKey)
@@ -66,6 +73,7 @@ extension Child {
     endNamespaceHelper()
     try CurrentProcess.join(namespace.descriptor, .user, key: SeccompFilter.entryKey)
     self.userNamespace = nil
+    if allowingOthers { return }
     // None inside: what a nested one opens up in the kernel is not the task's business. The setting is that of the
     // namespace we are in; whoever opens the file for writing must have its CAP_SYS_RESOURCE, as we do for a moment.
     let file = try userLimits.descriptor.open(beneath: "max_user_namespaces", [.writeOnly])

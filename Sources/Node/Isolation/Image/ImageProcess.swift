@@ -22,7 +22,8 @@ extension Child {
     if let id = idOutsideOfNamespace(account) {
       throw SystemError(
         "become user", user, .invalidArgument,
-        advice: "the id \(id) is above the \(idCount) ids of the task's user namespace: set userns_mode = \"host\"")
+        advice: "the task's user namespace has no id \(id): name it in user or group_add, or set userns_mode = \"host\""
+      )
     }
     self.account = account
   }

@@ -55,6 +55,7 @@ extension Plan {
       steps += MaskedPath.readOnlyInProc.map { .protectPath($0) } + sysSteps
     }
     if let range = sandbox.userNamespace { steps.append(.userNamespace(range)) }
+    if let owner = sandbox.keptOwner { steps.append(.keptOwner(owner)) }
     steps.append(.image(.root(layers: image.layers, directory: root.layersDirectory)))
     if sandbox.hasOwnNetwork {
       // Before the job's settings, which may change them. Ping works without CAP_NET_RAW.

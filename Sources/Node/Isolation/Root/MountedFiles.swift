@@ -27,7 +27,7 @@ extension Child {
       // Closed before the mount is made read-only.
       let copy = try memory.descriptor.open(beneath: "copy", [.writeOnly, .create, .exclusive])
       try copy.writeAll(try file.readAll(limit: Self.largestCopyInMemory))
-      let isMapped = firstID == 0 || max(status.uid, status.gid) < idCount
+      let isMapped = hasID(status.uid) && hasID(status.gid)
       if isMapped { try copy.setOwner(uid: hostID(status.uid), gid: hostID(status.gid)) }
       try copy.setPermissions(status.permissions & 0o777)
     }

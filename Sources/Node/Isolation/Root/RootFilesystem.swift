@@ -443,7 +443,11 @@ extension Child {
       let isDirectory = try object.status().kind == .directory
       let target = try openTarget(of: mount, isDirectory: isDirectory)
       var detached = try tree(of: object, for: mount)
-      if mount.hasTaskIDs { try mapIDs(of: detached, source, recursive: mount.recursive) }
+      // Data of any other owner was written by a Podman of that user's, and keeps its ids.
+      let isRoots: Bool = try object.status().uid == 0 && !mount.isGivenToUser && mount.overlayLayer == nil
+      if mount.hasTaskIDs {
+        try mapIDs(of: detached, source, recursive: mount.recursive, as: isRoots ? keptNamespace : nil)
+      }
       if mount.isGivenToUser && mount.overlayLayer == nil {
         let writable = try DetachedMount.clone(object, recursive: mount.recursive)
         if mount.hasTaskIDs { try mapIDs(of: writable, source, recursive: mount.recursive) }
@@ -509,11 +513,13 @@ extension Child {
   }
 
   /// The kernel maps all mounts of a tree or none. Where one below cannot map ids, the top is mapped alone.
-  private func mapIDs(of mount: borrowing DetachedMount, _ source: String, recursive: Bool) throws(SystemError) {
-    guard let userNamespace else { return }
+  private func mapIDs(
+    of mount: borrowing DetachedMount, _ source: String, recursive: Bool, as other: OpenFile? = nil
+  ) throws(SystemError) {
+    guard let userNamespace = other ?? userNamespace else { return }
     if recursive, (try? mount.mapIDs(as: userNamespace.descriptor, recursive: true)) != nil { return }
     do throws(SystemError) {
-      try mapIDs(of: mount)
+      try mount.mapIDs(as: userNamespace.descriptor)
     } catch {
       throw SystemError(
         error.operation, source, error.errno,

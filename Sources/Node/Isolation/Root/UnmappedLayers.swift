@@ -37,7 +37,7 @@ extension Child {
       try Self.overlay(lower: readable.descriptor, nil, upper: upper, work: work)
     }
     let status = try upper.status()
-    if max(status.uid, status.gid) < idCount {
+    if hasID(status.uid) && hasID(status.gid) {
       try mount.descriptor.setOwner(uid: hostID(status.uid), gid: hostID(status.gid))
     }
     return mount

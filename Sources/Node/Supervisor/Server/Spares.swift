@@ -64,10 +64,15 @@ struct WantedSpare {
     guard let range = preparation.userNamespace else { return }
     self.last = range
     let step = last.map { range.firstID &- $0.firstID } ?? range.count
-    let next = UserNamespace(firstID: range.firstID &+ step, count: range.count)
+    var next: UserNamespace = range
+    next.firstID &+= step
+    if range.firstHighID != 0 {
+      next.firstHighID &+= last.map { range.firstHighID &- $0.firstHighID } ?? UserNamespace.highCount
+    }
     // What cannot be a range is not expected either.
-    let end = UInt64(next.firstID) + UInt64(next.count)
-    if next.firstID >= 65536 && end <= UInt64(UInt32.max) { preparation.userNamespace = next }
+    if next.hostRanges.allSatisfy({ $0.lowerBound >= 65536 && $0.upperBound <= UInt64(UInt32.max) }) {
+      preparation.userNamespace = next
+    }
   }
 }
 

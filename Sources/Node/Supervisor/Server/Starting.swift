@@ -325,6 +325,7 @@ extension SupervisorServer {
         relayTerminal(of: task, message.descriptors.map { OpenFile(FileDescriptor(adopting: $0)) })
         continue
       }
+      if serveRawSockets(of: message) { continue }
       guard let record = Report(decoding: message.bytes) else { continue }
       if record.isFailure {
         task.failure = record
@@ -332,6 +333,13 @@ extension SupervisorServer {
         task.record.notes.append("\(record)")
       }
     }
+  }
+
+  /// Hands the listener that a child has sent to the broker; false for any other message.
+  func serveRawSockets(of message: UnixSocket.Message) -> Bool {
+    guard message.bytes == [Report.rawSocketsKind], let number = message.descriptors.first else { return false }
+    do { try rawSockets.serve(FileDescriptor(adopting: number)) } catch { log("serve raw sockets: \(error), ignoring") }
+    return true
   }
 
   /// The next message of a child; nil when none waits.

@@ -37,6 +37,10 @@ extension Sandbox: WireValue {
     w.field(18, usesInit)
     w.field(19, sharedMemoryBytes)
     if let userNamespace { w.field(21, userNamespace) }
+    if allowsUserNamespaces { w.field(70, true) }
+    if let lowPorts { w.field(71, lowPorts) }
+    if let keptOwner { w.field(73, keptOwner) }
+    if allowsRawSockets { w.field(72, true) }
     w.field(22, isRootReadOnly)
     for file in files { w.field(23, file) }
     for sysctl in sysctls { w.field(24, sysctl) }
@@ -85,6 +89,10 @@ extension Sandbox: WireValue {
     usesInit = try r.bool(18)
     sharedMemoryBytes = try r.number(19)
     userNamespace = try r.optionalValue(21)
+    allowsUserNamespaces = try r.bool(70)
+    lowPorts = try r.optionalValue(71)
+    keptOwner = try r.optionalValue(73)
+    allowsRawSockets = try r.bool(72)
     isRootReadOnly = try r.bool(22)
     files = try r.values(23)
     sysctls = try r.values(24)
@@ -120,8 +128,33 @@ extension UserNamespace: WireValue {
   func encode(to w: inout WireWriter) {
     w.field(1, UInt64(firstID))
     w.field(2, UInt64(count))
+    if firstHighID != 0 { w.field(3, UInt64(firstHighID)) }
+    for block in blocks { w.field(4, UInt64(block)) }
   }
-  init(from r: WireReader) throws(WireError) { self.init(firstID: try r.uint32(1), count: try r.uint32(2)) }
+  init(from r: WireReader) throws(WireError) {
+    self.init(firstID: try r.uint32(1), count: try r.uint32(2), firstHighID: try r.uint32(3))
+    include(r.numbers.filter { $0.tag == 4 }.compactMap { UInt32(exactly: $0.value) })
+  }
+}
+
+extension KeptOwner: WireValue {
+  func encode(to w: inout WireWriter) {
+    w.field(1, UInt64(uid))
+    w.field(2, UInt64(gid))
+  }
+  init(from r: WireReader) throws(WireError) { self.init(uid: try r.uint32(1), gid: try r.uint32(2)) }
+}
+
+extension LowPorts: WireValue {
+  func encode(to w: inout WireWriter) {
+    w.field(1, UInt64(closed))
+    for port in own { w.field(2, UInt64(port)) }
+    w.field(3, isForAllUsers)
+  }
+  init(from r: WireReader) throws(WireError) {
+    let own: [UInt16] = r.numbers.filter { $0.tag == 2 }.compactMap { UInt16(exactly: $0.value) }
+    self.init(closed: try r.uint32(1), own: own, isForAllUsers: try r.bool(3))
+  }
 }
 
 extension InitialFile: WireValue {

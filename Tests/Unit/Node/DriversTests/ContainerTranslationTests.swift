@@ -143,6 +143,43 @@ import Testing
     for (config, advice) in cases { #expect(refusal(config, plugin: Self.permissive).contains(advice), "\(config)") }
   }
 
+  @Test func whatATaskWouldOnlyNoticeNeverFailsIt() throws {
+    let closed: JSONObject = ["allow_host_userns": false]
+    #expect(try sandbox { $0.hostSocket = "/run/s" }.userNamespace == nil)
+    #expect(try sandbox(plugin: closed) { $0.hostSocket = "/run/s" }.userNamespace != nil)
+    // Without a high range.
+    #expect(try sandbox { $0.environment = ["PUID=297536"] }.userNamespace == nil)
+    #expect(try sandbox(plugin: closed) { $0.environment = ["PUID=297536"] }.userNamespace != nil)
+    #expect(try sandbox(["args": ["300000"]]) { $0.environment = ["TIMEOUT=297536"] }.userNamespace != nil)
+  }
+
+  @Test func noNumberOfNamedIDsBringsTheHosts() throws {
+    let ids: UserNamespace? = try sandbox(["args": ["gosu", "2000000:3000000"]]) {
+      $0.userNamespace?.firstHighID = 1 << 31
+      $0.user = "0:4000000000"
+      $0.namedIDs = (10..<500).map { $0 << 20 }
+    }.userNamespace
+    #expect(ids?.hostID(4_000_000_000) != nil && ids?.hostID(10 << 20) != nil && ids?.hostID(499 << 20) == nil)
+    let few = try sandbox(["args": ["gosu", "2000000:3000000"]]) { $0.userNamespace?.firstHighID = 1 << 31 }
+    #expect(few.userNamespace?.hostID(3_000_000) != nil)
+  }
+
+  @Test func podmansModesOfUserNamespaces() throws {
+    var image = ImageConfiguration()
+    (image.command, image.user) = (["run"], "app")
+    for (mode, user) in [
+      ("keep-id", "0:0"), ("keep-id:uid=5,gid=6", "5:6"), ("auto:size=8192", "app"), ("nomap", "app"),
+    ] {
+      let made: Sandbox = try sandbox(["userns": .string(mode)], driver: "podman", image: image)
+      #expect(made.user == user && made.userNamespace != nil, "\(mode)")
+    }
+    #expect(try sandbox(["userns": "keep-id:uid=5"], driver: "podman") { $0.user = "7" }.user == "7")
+    for mode in ["keep-id:uid=-1", "keep-id:uid", "auto:uidmapping=0:1:1", "nomap:size=1"] {
+      #expect(refusal(["userns": .string(mode)], driver: "podman").contains("not supported"), "\(mode)")
+    }
+    #expect(refusal(["userns_mode": "keep-id"]).contains("must be"))
+  }
+
   @Test func onlyWhatAUserNamespaceCannotDoGetsTheHostsIDs() throws {
     let needing: [JSONObject] = [
       ["privileged": true], ["userns_mode": "host"], ["cap_add": ["net_admin"]], ["group_add": ["70000"]],

@@ -34,7 +34,7 @@ import Testing
     sandbox.userNamespace = UserNamespace(firstID: 1 << 20, count: 1 << 16)
     let steps = try Plan(sandbox).steps
     let filter = try #require(steps.firstIndex { $0.name == .seccomp })
-    #expect(steps[filter + 1] == .enterUserNamespace)
+    #expect(steps[filter + 1] == .enterUserNamespace(allowsOthers: false))
     #expect(steps[..<filter].allSatisfy { ![.identity, .capabilities].contains($0.name) })
     // What a profile forbids is not known here: nothing but execve may follow.
     sandbox.seccomp = .profile(#"{"defaultAction": "SCMP_ACT_ALLOW"}"#)
@@ -266,6 +266,51 @@ import Testing
     #expect(again.range(for: "b")?.firstID == 165_536 && again.range(for: "e") == nil)
     again.release("nobody")
     #expect(again.taken == pool.taken)
+  }
+
+  private func drain(_ pool: inout IDRangePool) -> [UserNamespace] {
+    var all: [UserNamespace] = []
+    while let range = pool.range(for: "\(all.count)") { all.append(range) }
+    let ranges = pool.taken.values.flatMap(\.hostRanges).sorted { $0.lowerBound < $1.lowerBound }
+    #expect(zip(ranges, ranges.dropFirst()).allSatisfy { $0.upperBound <= $1.lowerBound })
+    return all
+  }
+
+  @Test func highRangesCostNoRangeOfThePoolWhereThereIsRoomOutside() throws {
+    var pool = try IDRangePool(count: 40)
+    pool.highIDs = IDRangePool.upperHalf
+    // An allocation of release 0.2 keeps its range, and gets a high one with its next start.
+    pool.taken["old"] = UserNamespace(firstID: IDRangePool.defaultFirstID)
+    #expect(pool.range(for: "old") == UserNamespace(firstID: IDRangePool.defaultFirstID, firstHighID: 1 << 31))
+    let all = drain(&pool)
+    #expect(all.count == 39 && all.allSatisfy { $0.firstHighID > 1 << 31 })
+  }
+
+  @Test func aConfiguredPoolIsNeverLeftAndHalfOfItStaysForOrdinaryRanges() throws {
+    var pool = try IDRangePool(firstID: 100_000, count: 100)
+    let all = drain(&pool)
+    #expect(all.count { $0.firstHighID != 0 } == 2 && all.count == 68)
+    #expect(all.flatMap(\.hostRanges).allSatisfy { $0.clamped(to: pool.ids) == $0 })
+  }
+
+  @Test func subordinateIDsOfTheHostsUsersAreAvoided() throws {
+    var pool = try IDRangePool(firstID: 100_000, count: 3)
+    pool.highIDs = IDRangePool.upperHalf
+    pool.foreignIDs = IDRangePool.subordinateIDs(
+      in: "ann:100000:65536\nserai:165536:65536\nbad\nx:1:99999999999\ncontainers:2147483647:2147483648\n")
+    let all = drain(&pool)
+    #expect(all.map(\.firstID) == [165_536, 231_072, 100_000] && all.allSatisfy { $0.firstHighID == 0 })
+  }
+
+  @Test func namedIDsAreMappedWithinTheHighRange() {
+    var ids = UserNamespace(firstID: 100_000, firstHighID: 1 << 31)
+    #expect(ids.hostID(1_000_000) != nil && ids.hostID(1_000_680_000) == nil)
+    let named: [UInt32] = [1_000_680_000, .max - 1, 0x7FFF_FFFF] + (1...125).map { 4_000_000_000 + $0 << 16 }
+    ids.include(named + [.max, UserNamespace.reservedID, 5_000_000])
+    for id in named { #expect(ids.hostID(id).flatMap(ids.extents.id(ofHost:)) == id) }
+    for id in [.max, UserNamespace.reservedID, 5_000_000] { #expect(ids.hostID(id) == nil) }
+    #expect(ids.extents.dropFirst().allSatisfy { $0.hostID >= 1 << 31 && $0.hostID + $0.count <= 1 << 31 + 1 << 20 })
+    #expect(ids.extents.text.utf8.count < 4096)
   }
 
   @Test func theHostsOwnIDsAreRefused() {

@@ -1,0 +1,188 @@
+import Glibc
+import Linux
+import TestKit
+import Testing
+
+/// What a program could notice of its user namespace.
+@Suite(.enabled(if: Registry.isAvailable, needsRegistry)) struct UserNamespaceJobTests {
+  /// Prints whose ids the task has.
+  private static let whose: String = "awk 'NR == 1 { print $2 ? \"own\" : \"host\" }' /proc/self/uid_map"
+  private static let volume: String = "volume \"v\" {\n type = \"host\"\n source = \"v\"\n}"
+  private static let mount: String = "volume_mount {\n volume = \"v\"\n destination = \"/v\"\n}\n"
+
+  /// An agent with the host volume `v`.
+  private static func agent(
+    _ scratch: Scratch, plugin: String = "", settings: String = "", client: String = "", launcher: [String] = []
+  ) async throws -> Agent {
+    try Files.makeDirectories(scratch.folder + "/v")
+    let agent = try Agent(
+      scratch, .both,
+      settings: "plugin \"docker\" {\n config {\n volumes {\n enabled = true\n}\n\(plugin)\n}\n}\n\(settings)",
+      clientSettings: "host_volume \"v\" {\n path = \"\(scratch.folder)/v\"\n}\n\(client)", launcher: launcher)
+    try await agent.start()
+    return agent
+  }
+
+  /// Runs a batch job to its end and returns the words that it printed.
+  private static func run(_ agent: Agent, _ name: String, _ job: String) async throws -> String {
+    try await agent.submit(name, job)
+    let allocation = try await agent.allocation(of: name, "it ends") { ["complete", "failed"].contains($0.status) }
+    let errors: String = (try? await agent.log(allocation, name, "stderr")) ?? ""
+    try #require(allocation.status == "complete", "\(allocation.task.messages) \(errors)")
+    return try await agent.log(allocation, name).split(whereSeparator: \.isWhitespace).joined(separator: " ")
+  }
+
+  private static func isTold(_ agent: Agent, _ job: String, _ text: String) async throws -> Bool {
+    try await agent.allocation(of: job, being: "complete").task.messages.contains { $0.contains(text) }
+  }
+
+  @Test func highIDsWorkInTheTasksOwnNamespace() async throws {
+    try await Scratch.with { scratch in
+      let image = try await BusyboxImage(
+        scratch,
+        layer: "mkdir -p deep/er; echo image > deep/er/f; chmod 600 deep/er/f; chown 718322462:454177323 deep/er/f")
+      let agent = try await Self.agent(scratch, settings: "plugin \"nomad-driver-podman\" {}")
+      let old: String = try scratch.write("v/old", "volume\n")
+      try FileDescriptor.open(old).setOwner(uid: 4_000_000_000, gid: 2_147_483_647)
+      try FileDescriptor.open(old).setPermissions(0o600)
+      let script: String = """
+        \(Self.whose); cat /deep/er/f /v/old; stat -c %u /secrets/key; touch /v/new; chown $((1000 * 1000)):$PUID /v/new
+        /bin/setpriv --reuid $PUID --regid 297536 --clear-groups id -u; stat -c %u /alloc/logs/high.stdout.0
+        """
+      let task: String = """
+        env {
+          PUID = "1000680000"
+        }
+        template {
+          data        = "key"
+          destination = "secrets/key"
+          uid         = 1500000000
+        }
+
+        """
+      #expect(
+        try await Self.run(agent, "high", image.job("high", script, task: task + Self.mount, group: Self.volume))
+          == "own image volume 1500000000 1000680000 65534")
+      let made: FileStatus = try FileStatus.of(scratch.folder + "/v/new")
+      #expect((made.uid, made.gid) == (1_000_000, 1_000_680_000))
+      let exec: String = shellJob("exec", type: "batch", script: "\(Self.whose); id -u", task: "user = \"1000680000\"")
+      #expect(try await Self.run(agent, "exec", exec) == "own 1000680000")
+
+      let kept: String = image.job(
+        "kept", "\(Self.whose); id -u; id -g; touch /v/kept; stat -c %u:%g /v/kept", driver: "podman",
+        config: "userns = \"keep-id:uid=1000,gid=50\"", task: Self.mount, group: Self.volume)
+      #expect(try await Self.run(agent, "kept", kept) == "own 1000 50 1000:50")
+      #expect(try FileStatus.of(scratch.folder + "/v/kept").uid == 0)
+    }
+  }
+
+  @Test func rootBindsLowPortsOfTheHostThatNobodyWasGiven() async throws {
+    try await Scratch.with { scratch in
+      let image = try await BusyboxImage(scratch)
+      let agent = try await Self.agent(scratch, settings: "ports {\n dns = 703\n}")
+      func bind(_ port: Int) -> String { "httpd -p 127.0.0.9:\(port) 2> /dev/null && echo \(port) || echo no\n" }
+      try await agent.submit("early", image.job("early", "\(Self.whose); sleep 600", type: "service"))
+      let early = try await agent.allocation(of: "early", being: "running")
+      // The ports that the next agent gives away are closed to a task of this one.
+      try await agent.restart()
+      let group: String = "network {\n port \"p\" {\n static = 702\n}\n}"
+      try await agent.submit("holder", image.job("holder", "sleep 600", type: "service", group: group))
+      let holder = try await agent.allocation(of: "holder", being: "running")
+      func inside(_ allocation: Allocation, _ script: String) async throws -> String {
+        try await agent.succeeds("alloc", "exec", "-t=false", allocation.id, "sh", "-c", script)
+      }
+      let asUser: String = "/bin/setpriv --reuid 1000 " + bind(704)
+      #expect(
+        try await inside(early, "\(Self.whose)\n" + bind(701) + bind(702) + bind(703) + asUser)
+          == "own\n701\nno\nno\nno\n")
+      #expect(try await inside(holder, "\(Self.whose)\n" + bind(702)) == "own\n702\n")
+      let dropped: String = image.job("dropped", bind(705), config: "cap_drop = [\"net_bind_service\"]")
+      #expect(try await Self.run(agent, "dropped", dropped) == "no")
+      try await agent.succeeds("alloc", "signal", "-s", "KILL", holder.id)
+      try await until("its port is free again") { try await inside(early, bind(702)) == "702\n" }
+    }
+  }
+
+  @Test func capabilitiesAndFiltersHaveTheirEffect() async throws {
+    try await Scratch.with { scratch in
+      let image = try await BusyboxImage(scratch)
+      let agent = try await Self.agent(
+        scratch, plugin: "allow_caps = [\"all\"]",
+        settings: "plugin \"exec\" {\n config {\n allow_caps = [\"net_raw\"]\n}\n}")
+      func tried(_ command: String) -> String { "\(command) > /dev/null 2>&1 && echo yes || echo no\n" }
+      let ping: String = "ping -c 1 127.0.0.1"
+      let asUser: String = "/bin/setpriv --reuid 1000 --regid 1000 --clear-groups "
+      let script: String =
+        "\(Self.whose)\n" + tried(ping) + tried(asUser + ping) + tried("unshare -rm mount -t tmpfs none /tmp")
+        + tried(asUser + "unshare -r " + ping)
+      for (name, config, words) in [
+        ("plain", "", "own yes no no no"), ("dropped", "cap_drop = [\"net_raw\"]", "own no no no no"),
+        ("open", "security_opt = [\"seccomp=unconfined\", \"no-new-privileges\"]", "own yes no yes no"),
+      ] {
+        #expect(try await Self.run(agent, name, image.job(name, script, config: config)) == words, "\(name)")
+      }
+      let packets: String = "python3 -c 'import socket; socket.socket(socket.AF_PACKET, socket.SOCK_RAW)'"
+      let exec: String = shellJob("exec", type: "batch", script: tried(packets))
+        .replacing("config {", with: "config {\n cap_add = [\"net_raw\"]")
+      #expect(try await Self.run(agent, "exec", exec) == "yes")
+      #expect(try await Self.isTold(agent, "exec", "host's user ids: cap_add net_raw"))
+      let monitor: String = image.job(
+        "monitor", Self.whose, network: "none", config: "pid_mode = \"host\"\n userns_mode = \"host\"")
+      #expect(try await Self.run(agent, "monitor", monitor) == "host")
+    }
+  }
+
+  @Test func rawSocketsOutliveTheAgentAndTheSupervisor() async throws {
+    try await Scratch.with { scratch in
+      let image = try await BusyboxImage(scratch)
+      let agent = try await Self.agent(scratch, plugin: "allow_caps = [\"net_raw\"]")
+      let script: String = "until [ -e /v/go ]; do sleep 0.05; done; ping -c 1 127.0.0.1 && touch /v/answered"
+      try await agent.submit("late", image.job("late", script, task: Self.mount, group: Self.volume))
+      _ = try await agent.allocation(of: "late", being: "running")
+      try await agent.kill()
+      Glibc.kill(try #require(agent.supervisor).pid, SIGKILL)
+      _ = try scratch.write("v/go", "")
+      try await until("the ping is answered") { Files.exists(scratch.folder + "/v/answered") }
+      try await agent.start()
+    }
+  }
+
+  @Test func onlyASocketOfTheHostsBringsTheHostsIDs() async throws {
+    try await Scratch.with { scratch in
+      let image = try await BusyboxImage(scratch)
+      let agent = try await Self.agent(scratch)
+      let folder: String = scratch.folder + "/v/run"
+      try Files.makeDirectories(folder)
+      try FileDescriptor.open(folder).setPermissions(0o777)
+      func whose(_ name: String) async throws -> String {
+        try await Self.run(agent, name, image.job(name, Self.whose, task: Self.mount, group: Self.volume))
+      }
+      let plant: String = """
+        python3 -c 'import socket, time
+        socket.socket(socket.AF_UNIX).bind("/v/run/stale")
+        live = socket.socket(socket.AF_UNIX); live.bind("/v/run/live"); live.listen(); time.sleep(600)'
+        """
+      try await agent.submit("planter", shellJob("planter", script: plant, group: Self.volume, task: Self.mount))
+      try await until("the task listens") { Files.exists(folder + "/live") }
+      #expect(try await whose("planted") == "own")
+      let daemon = try UnixSocket.listen(at: folder + "/daemon")
+      #expect(try await whose("served") == "host")
+      #expect(try await Self.isTold(agent, "served", "socket \(folder)/daemon"))
+      let exec: String = shellJob("exec", type: "batch", script: Self.whose, group: Self.volume, task: Self.mount)
+      #expect(try await Self.run(agent, "exec", exec) == "host")
+      _ = consume daemon
+    }
+  }
+
+  @Test func anExecTaskHasTheHostsIDsOnAVolumeThatCannotMapThem() async throws {
+    try await Scratch.with { scratch in
+      let mounting: String = "mount -t ramfs -o mode=777 none \"$0\" && exec \"$@\""
+      let agent = try await Self.agent(
+        scratch, launcher: ["/usr/bin/unshare", "--mount", "/bin/sh", "-c", mounting, scratch.folder + "/v"])
+      let job: String = shellJob(
+        "nas", type: "batch", script: "touch /v/f && \(Self.whose)", group: Self.volume, task: Self.mount)
+      #expect(try await Self.run(agent, "nas", job) == "host")
+      #expect(try await Self.isTold(agent, "nas", "cannot map ids"))
+    }
+  }
+}
