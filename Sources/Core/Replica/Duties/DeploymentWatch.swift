@@ -10,6 +10,8 @@ public struct DeploymentWatch: Sendable {
   /// No deployment runs out of time before this; nil when none can. Asked for at every turn of the server, so it is kept and
   /// not searched: what has ended meanwhile makes it too early, and `next` sets that right when the time has come.
   private(set) var nextDeadline: Timestamp?
+  /// When deployments that were paused or blocked began to run again.
+  private var resumed: [Identifier: Timestamp] = [:]
 
   mutating func begin(_ state: StateReader) {
     self = DeploymentWatch()
@@ -18,6 +20,9 @@ public struct DeploymentWatch: Sendable {
 
   mutating func note(_ deployment: Deployment) {
     guard deployment.isActive else { return forget(deployment.id) }
+    if deployment.status == .running, let before = active[deployment.id], before.status != .running {
+      resumed[deployment.id] = Timestamp(nanoseconds: deployment.modifyTime)
+    }
     active[deployment.id] = deployment
     if let deadline = deployment.deadline { nextDeadline = min(nextDeadline ?? deadline, deadline) }
     if !changed.contains(deployment.id) { changed.append(deployment.id) }
@@ -28,6 +33,7 @@ public struct DeploymentWatch: Sendable {
 
   mutating func forget(_ id: Identifier) {
     active[id] = nil
+    resumed[id] = nil
     changed.removeAll { $0 == id }
   }
 
@@ -39,12 +45,27 @@ public struct DeploymentWatch: Sendable {
       if let entry = step(deployment, state, random: &random) { return entry }
     }
     guard let nextDeadline, nextDeadline <= now else { return nil }
-    let late = active.values.filter { $0.deadline.map { $0 <= now } ?? false }
-    guard let deployment = late.min(by: { $0.id < $1.id }) else {
-      self.nextDeadline = active.values.compactMap(\.deadline).min()
+    let deadlines: [Identifier: Timestamp] = active.compactMapValues { deadline(of: $0, state, now: now) }
+    guard let id = deadlines.filter({ $0.value <= now }).keys.min(), let deployment = active[id] else {
+      self.nextDeadline = deadlines.values.min()
       return nil
     }
     return failed(deployment, state, "Failed due to progress deadline", random: &random)
+  }
+
+  /// Time spent waiting for an operator is no lack of progress. So a group gets its whole `progress_deadline` again when the
+  /// deployment is resumed, and when it loses an allocation that was healthy, such as a canary on a drained node.
+  private func deadline(of deployment: Deployment, _ state: StateReader, now: Timestamp) -> Timestamp? {
+    guard let stored = deployment.deadline, stored <= now else { return deployment.deadline }
+    var lost: [String: Timestamp] = [:]
+    for record in state.allocations(ofDeployment: deployment.id) {
+      guard record.value.isTerminal, record.value.deploymentStatus?.healthy == true else { continue }
+      lost[record.value.groupName] = max(lost[record.value.groupName] ?? .zeroValue, record.value.modifyTime)
+    }
+    return deployment.taskGroups.filter(\.value.needsProgress).map { name, group in
+      let restarts: [Timestamp] = [lost[name], resumed[deployment.id]].compactMap(\.self)
+      return restarts.reduce(group.requireProgressBy) { max($0, $1 + group.progressDeadline) }
+    }.min()
   }
 
   private func step(_ deployment: Deployment, _ state: StateReader, random: inout RandomBits) -> LogEntry? {

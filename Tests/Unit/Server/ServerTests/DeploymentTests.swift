@@ -273,6 +273,48 @@ import Testing
     try await server.remove()
   }
 
+  private func wait(seconds: Int, _ server: TestServer, _ node: FakeNode) async throws {
+    for _ in 0..<seconds / 10 {
+      try await node.beat()
+      try await server.pass(.seconds(10))
+    }
+  }
+
+  @Test(arguments: [true, false]) func aCanaryThatIsReplacedAfterTheDeadlineGetsANewOne(recovers: Bool) async throws {
+    let server = try await TestServer()
+    let node = try await deployed(server, rolling())
+    var next = rolling(150, progress: .minutes(6))
+    next.taskGroups[0].update?.canary = 1
+    try await server.run(next)
+    for _ in 0..<2 { try await node.runAll(server, healthy: true) }
+    try await wait(seconds: 400, server, node)
+    let canary = try #require(server.running("web").first { $0.job.value.version == 1 })
+    _ = try await server.server.allocations.stopAllocation(canary.id, noShutdownDelay: false)
+    try await wait(seconds: 300, server, node)
+    #expect(server.deployment("web")?.status == .running)
+    if recovers { for _ in 0..<2 { try await node.runAll(server, healthy: true) } }
+    try await wait(seconds: 400, server, node)
+    #expect(server.deployment("web")?.status == (recovers ? .running : .failed))
+    await node.close()
+    try await server.remove()
+  }
+
+  @Test func aPauseDoesNotUseUpTheDeadline() async throws {
+    let server = try await TestServer()
+    let node = try await deployed(server, rolling())
+    try await server.run(rolling(150, progress: .minutes(6)))
+    let id = try #require(server.deployment("web")?.id)
+    _ = try await server.server.deployments.setDeployment(id, .paused, "Deployment is paused")
+    try await wait(seconds: 400, server, node)
+    _ = try await server.server.deployments.setDeployment(id, .running, "Deployment is running")
+    try await wait(seconds: 300, server, node)
+    #expect(server.deployment("web")?.status == .running)
+    try await wait(seconds: 70, server, node)
+    #expect(server.deployment("web")?.status == .failed)
+    await node.close()
+    try await server.remove()
+  }
+
   @Test func canariesWaitForTheirPromotion() async throws {
     let server = try await TestServer()
     let node = try await deployed(server, rolling())
