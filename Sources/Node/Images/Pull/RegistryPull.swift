@@ -1,3 +1,4 @@
+internal import Async
 internal import HTTP
 internal import Synchronization
 
@@ -31,6 +32,9 @@ struct CachedName: Sendable {
 
 /// One pull: tries the mirrors and then the registry, and returns the id of the stored image.
 struct RegistryPull: Sendable {
+  /// How long a registry may take to say what a tag stands for, while the cached image could be used.
+  private static let refreshTimeout: Duration = .seconds(4)
+
   let request: PullRequest
   let assembly: ImageAssembly
   private let client: HTTPClient
@@ -60,7 +64,11 @@ struct RegistryPull: Sendable {
       }
     }
     let kind = failures.last?.kind ?? .notFound
-    if let fallback, kind == .temporary { return fallback }
+    if let fallback, kind == .temporary {
+      assembly.tracker.note(
+        "using the cached image, because the registry is unavailable: \(failures.last?.message ?? "")")
+      return fallback
+    }
     throw ImageError(kind, failures.reversed().map(\.message).joined(separator: "; "))
   }
 
@@ -110,23 +118,43 @@ struct RegistryPull: Sendable {
   private func fetch(
     from blobs: RegistryBlobs, _ cached: CachedName?, retries: Bool
   ) async throws -> (id: String, digest: String) {
-    let selector = request.reference.selector
-    if let cached {
-      do throws(ImageError) {
-        let current = try await blobs.digest(of: selector, retries: retries)
-        if current?.description == cached.digest { return (cached.id, cached.digest) }
-      } catch {
-        // Some registries have no HEAD, and the answer to a GET explains a refusal.
-        if [.temporary, .cancelled].contains(error.kind) { throw error }
-      }
+    let hasFallback: Bool = cached?.isAllowed == true && request.policy != .always
+    let lookUp: @Sendable () async throws -> Lookup = { try await self.lookUp(in: blobs, cached, retries: retries) }
+    guard let found = try await hasFallback ? withTimeout(Self.refreshTimeout, lookUp) : lookUp() else {
+      throw Task.isCancelled
+        ? ImageError.cancelled : ImageError(.temporary, "no answer within \(Self.refreshTimeout.components.seconds) s")
     }
-    let (bytes, digest) = try await blobs.manifest(selector, retries: retries)
-    if let cached, cached.digest == digest.description { return (cached.id, cached.digest) }
+    let (bytes, digest): ([UInt8], ContentDigest)
+    switch found {
+    case .unchanged(let cached): return (cached.id, cached.digest)
+    case .manifest(let content, let name): (bytes, digest) = (content, name)
+    }
     let manifest = try await ManifestDocument(parsing: bytes).resolve {
       try await blobs.manifest($0.digest.description).bytes
     }
     let document = try ConfigurationDocument(parsing: try await blobs.configuration(manifest.configuration))
     try await assembly.store(document, layers: manifest.layers, from: blobs)
     return (document.id.description, digest.description)
+  }
+
+  private enum Lookup: Sendable {
+    case unchanged(CachedName)
+    case manifest([UInt8], ContentDigest)
+  }
+
+  private func lookUp(in blobs: RegistryBlobs, _ cached: CachedName?, retries: Bool) async throws -> Lookup {
+    let selector: String = request.reference.selector
+    if let cached {
+      do throws(ImageError) {
+        let current: ContentDigest? = try await blobs.digest(of: selector, retries: retries)
+        if current?.description == cached.digest { return .unchanged(cached) }
+      } catch {
+        // Some registries have no HEAD, and the answer to a GET explains a refusal.
+        if [.temporary, .cancelled].contains(error.kind) { throw error }
+      }
+    }
+    let (bytes, digest) = try await blobs.manifest(selector, retries: retries)
+    if let cached, cached.digest == digest.description { return .unchanged(cached) }
+    return .manifest(bytes, digest)
   }
 }

@@ -164,6 +164,21 @@ import Testing
     await expectFailure(.corrupt, "the manifest") { try await setup.pull(try request("other")) }
   }
 
+  @Test func aSilentRegistryDelaysACachedLatestOnlyBriefly() async throws {
+    let setup = try Setup()
+    let request = try setup.registry.add("app", tag: "latest", layers: [layer])
+    let first = try await setup.pull(request)
+    let isOver = Locked(false)
+    defer { isOver.withLock { $0 = true } }
+    setup.registry.intercept { _, _ in
+      try? await until("the pull has ended") { isOver.withLock { $0 } }
+      return nil
+    }
+    let began = ContinuousClock.now
+    #expect(try await setup.pull(request) == first)
+    #expect(ContinuousClock.now - began < .seconds(25))
+  }
+
   @Test func theCacheIsUsedAsThePolicySays() async throws {
     let setup = try Setup()
     var request = try setup.registry.add("app", tag: "latest", layers: [layer])
