@@ -14,18 +14,21 @@ public struct DataDirectory: ~Copyable, Sendable {
   /// By folder, the file that an operator may put into a new directory before the first start.
   private static let providedFiles: [String: String] = ["server": "variables.key", "client": "intro_token.jwt"]
 
+  private static let logFile: String = "/server/raft.db"
+  private static let clientStateFile: String = "/client/state.db"
+
   /// The directory, as given.
   public let path: String
   private let lock: Files.Descriptor
 
   /// The server's Raft log: log, term and vote.
-  public var logPath: String { path + "/server/raft.db" }
+  public var logPath: String { path + Self.logFile }
   /// What only the server keeps: its identity, its gossip.
   public var serverPath: String { path + "/server" }
   /// The folder of the server's snapshots.
   public var snapshotsPath: String { path + "/server/snapshots" }
   /// The client's state.
-  public var clientStatePath: String { path + "/client/state.db" }
+  public var clientStatePath: String { path + Self.clientStateFile }
   /// The allocation directories.
   public var allocationsPath: String { path + "/alloc" }
 
@@ -46,6 +49,7 @@ public struct DataDirectory: ~Copyable, Sendable {
         advice: "stop that agent, or give this one a data_dir of its own")
     }
     try Self.checkVersion(of: path)
+    for store in [Self.clientStateFile, Self.logFile] { DiskReserve(ofStore: path + store).makeRoomForStart() }
     guard ftruncate(lock.number, 0) == 0 else { throw .errno(errno, "write", lock.path) }
     try lock.write(Array("\(getpid())\n".utf8))
     // Operators put peers.json into server/raft.

@@ -73,6 +73,10 @@ public struct StorageError: Error, Hashable, Sendable, CustomStringConvertible {
       number != 0
     {
       detail += ", \(Errno(rawValue: number).name)"
+      // SQLite reports a file that it cannot create or extend in advance as a fault of the disk.
+      if number == ENOSPC || number == EDQUOT, code != SQLITE_IOERR | 4 << 8 {
+        return StorageError(.full, operation, path, code: sqliteName(code), detail: detail, advice: Advice.full(path))
+      }
     }
     let (reason, advice) = meaning(ofSQLite: code)
     return StorageError(reason, operation, path, code: sqliteName(code), detail: detail, advice: advice(path))

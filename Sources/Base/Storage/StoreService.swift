@@ -25,6 +25,7 @@ enum StoreJob<Store: TransactionalStore & ~Copyable>: Sendable {
 ///
 /// What happens to a transaction that fails:
 /// - a job that was refused (`.conflict`) fails alone; it has changed nothing;
+/// - on a full disk it is tried again with a piece of the store's `DiskReserve`;
 /// - any other failure rolls everything of that transaction back, and each of its jobs gets the error;
 /// - after an input/output or corruption error the store refuses all further work (`.closed`): after a failed fsync
 ///   the kernel may have dropped the written pages, so a later success would prove nothing.
@@ -108,7 +109,7 @@ extension StorageError {
 
 /// Runs write jobs as one transaction and tells each how it ended. Returns what failed the transaction, if anything.
 private func commit<Store: TransactionalStore & ~Copyable>(
-  _ batch: ArraySlice<StoreJob<Store>>, to store: inout Store
+  _ batch: ArraySlice<StoreJob<Store>>, to store: inout Store, retries: Int = DiskReserve.piecesAtOnce
 ) -> StorageError? {
   var finishes: [StoreFinish] = []
   var refusals: [(@Sendable (StorageError) -> Void, StorageError)] = []
@@ -131,6 +132,11 @@ private func commit<Store: TransactionalStore & ~Copyable>(
   } catch {
     var failure = error
     do throws(StorageError) { try store.rollback() } catch { failure = error }
+    if failure.reason == .full, retries > 0, DiskReserve(ofStore: store.path).release() {
+      // The write-ahead log is then overwritten instead of growing.
+      try? store.checkpoint()
+      return commit(batch, to: &store, retries: retries - 1)
+    }
     for finish in finishes { finish(error) }
     for (refused, error) in refusals { refused(error) }
     for case .write(_, let refused) in unfinished { refused(error) }

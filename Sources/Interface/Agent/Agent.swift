@@ -136,7 +136,19 @@ final class Agent: Sendable {
     let scheme = settings.configuration.tls.enableHTTP ? "https" : "http"
     for warning in settings.exposureWarnings { logger.warn(warning) }
     for address in addresses { logger.info("agent is ready", [scheme: "\(address)"]) }
+    if !settings.isDevelopment { keepDiskReserves(paths, server: server != nil, client: client != nil) }
     giveBackMemoryLater()
+  }
+
+  /// Sets space aside for the stores, and again after a full disk has used it.
+  private func keepDiskReserves(_ paths: OwnedDirectory, server: Bool, client: Bool) {
+    let stores: [String] = (server ? [paths.directory.logPath] : []) + (client ? [paths.directory.clientStatePath] : [])
+    let task: Task<Void, Never> = Task {
+      repeat {
+        await BlockingPool.shared.run { for store in stores { DiskReserve(ofStore: store).replenish() } }
+      } while await sleep(for: .seconds(10))
+    }
+    parts.withLock { $0.joining.append(task) }
   }
 
   /// What only a start needs (reading the configuration, looking at the host, making tables) is half of the memory that an

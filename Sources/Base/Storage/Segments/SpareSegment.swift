@@ -87,6 +87,9 @@ final class SpareSegment: Sendable {
 
   private func make(_ bytes: Int) throws(StorageError) -> SegmentFile {
     let path = newPath
+    // Even for a moment, zeros must not take the room that the reserve has just made for others.
+    let status: FileSystemStatus? = try? FileDescriptor.open(folder, [.readOnly, .directory]).fileSystem()
+    if let status, status.totalBytes > 0, status.availableBytes < 2 * bytes { throw .errno(ENOSPC, "create", path) }
     do throws(StorageError) {
       let file = try SegmentFile(path, creating: true)
       // In pieces: what a disk has taken on at once, the next entries wait for.

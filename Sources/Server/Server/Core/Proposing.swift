@@ -52,7 +52,9 @@ extension ServerCore {
       return completion(self, .failure(refusal))
     }
     do throws(ServerError) {
-      enqueue(try look { replica throws(ServerError) in try make(replica.state.reader) }, completion)
+      let entry: LogEntry = try look { replica throws(ServerError) in try make(replica.state.reader) }
+      if let refusal = refusalForFullDisk(of: entry) { return completion(self, .failure(refusal)) }
+      enqueue(entry, completion)
     } catch {
       refuse(error, completion)
     }

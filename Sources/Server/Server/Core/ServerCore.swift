@@ -50,6 +50,8 @@ actor ServerCore {
   let variableKeys: VariableKeys?
   let logger: Logger
   let configuration: ServerConfiguration
+  /// Whether the log lives on its `DiskReserve`, and when that was last looked up (CLOCK_MONOTONIC).
+  var reserve: (isInUse: Bool, checkedAt: Int64) = (false, 0)
   let clock: @Sendable () -> Timestamp
   let monotonic: @Sendable () -> Int64
   var random: RandomBits
