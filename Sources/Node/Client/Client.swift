@@ -103,9 +103,9 @@ public actor Client {
     await drivers.start(node: identity.id, changed: changed) { [weak self] allocation, task, message in
       await self?.runners[allocation]?.reportDriverMessage(message, of: task)
     }
+    await drivers.onLostProcess { [weak self] in await self?.runners[$0]?.lostProcess(of: $1, count: $2) }
     try await cloud.start(configuration, log: log)
     let fingerprint = await fingerprint()
-    coreMHz = fingerprint.processor.frequencyMHz
     let node = await makeNode(fingerprint)
     registeredNode = node
     var context: RunnerContext = try await RunnerContext(
@@ -134,6 +134,10 @@ public actor Client {
         await $0.collectByThresholds()
         return .nanoseconds($0.configuration.garbageCollection.interval.count)
       },
+      chore(after: Self.diskInterval) {
+        await $0.refreshDisk()
+        return Self.diskInterval
+      },
       chore(after: Self.fingerprintInterval) { client in
         await features.refresh()
         await client.cloud.refresh()
@@ -149,6 +153,7 @@ public actor Client {
 
   /// How often the host is looked at for changes: drivers that got well or ill, addresses, memory.
   private static let fingerprintInterval: Duration = .seconds(60)
+  private static let diskInterval: Duration = .seconds(10)
 
   /// Repeats `step`, which says how long to pause or, with nil, that it is done. The task does not keep the client alive.
   func chore(after first: Duration, _ step: @escaping @Sendable (isolated Client) async -> Duration?) -> Task<
@@ -174,7 +179,20 @@ public actor Client {
 
   func fingerprint() async -> NodeFingerprint {
     let configuration = configuration
-    return await BlockingPool.node.run { NodeFingerprint(configuration: configuration) }
+    var found: NodeFingerprint = await BlockingPool.node.run { NodeFingerprint(configuration: configuration) }
+    found.allocatedBytesInUse = Int(clamping: context?.disk.bytesWithinLimits ?? 0)
+    coreMHz = found.processor.frequencyMHz
+    return found
+  }
+
+  /// Registers again when the disk has much more or much less room than the servers think.
+  private func refreshDisk() async {
+    let storage: StorageInfo? = await BlockingPool.node.run { [configuration] in
+      StorageInfo(ofDirectory: configuration.allocationDirectory)
+    }
+    let inUse: Int = Int(clamping: context?.disk.bytesWithinLimits ?? 0)
+    let capacity: Int64 = NodeFingerprint.diskMB(storage, allocatedBytesInUse: inUse, configuration)
+    if NodeFingerprint.differ(diskMB: capacity, registeredNode.nodeResources?.disk.diskMB ?? 0) { await refreshNode() }
   }
 
   private func makeNode(_ fingerprint: NodeFingerprint) async -> Node {
@@ -190,8 +208,7 @@ public actor Client {
     return node
   }
 
-  /// Registers again when something that placements depend on has changed. Free disk space moves all the time and alone
-  /// is no reason.
+  /// Registers again when something that placements depend on has changed.
   func refreshNode() async {
     // Before the node is registered for the first time there is nothing to correct.
     guard context != nil else { return }

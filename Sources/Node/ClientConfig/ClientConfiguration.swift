@@ -122,6 +122,10 @@ public struct ClientConfiguration: Sendable {
   public var logSinks: [LogSinkConfiguration] = []
   /// Whether nobody may run commands in this node's tasks (`disable_remote_exec`).
   public var disablesRemoteExec = false
+  /// Whether an allocation fails as soon as it exceeds its `ephemeral_disk` (`enforce_ephemeral_disk`).
+  public var enforcesEphemeralDisk: Bool = false
+  /// Whether a task ends when the kernel kills any of its processes for want of memory (`oom_kills_task`).
+  public var oomKillsTask: Bool = false
   /// The `config` of each `plugin "<driver>"` block.
   public var plugins: [String: JSONObject] = [:]
   /// The `args` of each `plugin` block.

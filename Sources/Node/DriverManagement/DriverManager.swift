@@ -27,6 +27,8 @@ package actor DriverManager {
   private let link: SupervisorLink
   private let plugins: PluginManager
   private let log: Logger
+  /// What the built-in drivers were made with.
+  private var basis: (host: HostIsolation, node: Identifier)?
 
   package init(_ configuration: ClientConfiguration, log: Logger) {
     (self.configuration, self.log) = (configuration, log.named("client"))
@@ -52,7 +54,7 @@ package actor DriverManager {
     node: Identifier, changed: @escaping @Sendable () async -> Void,
     event: @escaping @Sendable (Identifier, String, String) async -> Void
   ) async {
-    all = makeDrivers(await BlockingPool.node.run { [configuration] in HostIsolation(configuration) }, node: node)
+    await renewDrivers(node: node)
     await plugins.start(
       onChange: { [weak self] in
         await self?.addExternalDrivers()
@@ -70,7 +72,30 @@ package actor DriverManager {
   /// The statistics of all devices, as the API shows them.
   package var deviceStatistics: [JSONValue] { get async { await devices.statistics().map(NodeDevices.json) } }
 
-  package func refresh() async { await devices.refresh() }
+  /// Looks again at what the drivers and devices depend on.
+  package func refresh() async {
+    if let basis { await renewDrivers(node: basis.node) }
+    await devices.refresh()
+  }
+
+  /// Sets who is told when a task survives the loss of a process for want of memory, and how many it has lost.
+  package func onLostProcess(
+    _ handler: @escaping @Sendable (_ allocation: Identifier, _ attempt: String, UInt64) async -> Void
+  ) async {
+    await link.onLostProcess { id, count in
+      if let attempt = AttemptID(id) { await handler(attempt.allocation, id, count) }
+    }
+  }
+
+  /// Makes the built-in drivers, unless the host is as it was when they were made.
+  private func renewDrivers(node: Identifier) async {
+    let host: HostIsolation = await BlockingPool.node.run { [configuration, earlier = basis?.host] in
+      HostIsolation(configuration, after: earlier)
+    }
+    if host == basis?.host { return }
+    basis = (host, node)
+    all.merge(makeDrivers(host, node: node)) { old, new in old.capabilities.isExternal ? old : new }
+  }
 
   package func describe(_ node: inout Node) async {
     // The others are there for tasks of theirs that an earlier agent began.

@@ -86,6 +86,7 @@ package enum DriverSettings {
       settings.chroot = chroot.sorted { $0.value < $1.value }.map { ChrootEntry($0.key, $0.value) }
     }
     settings.deniedUsers = deniedUsers(of: driver, configuration)
+    settings.pidsLimit = settings.pidsLimit ?? host.processesOfTask
     settings.userNamespaceProblem = host.userNamespaceProblem
     return settings
   }
@@ -99,14 +100,23 @@ package enum DriverSettings {
 }
 
 /// What this host has for isolated tasks, found out once when the client starts. Blocks.
-struct HostIsolation: Sendable {
+struct HostIsolation: Equatable, Sendable {
   /// Why tasks cannot have ids of their own; nil when they can.
   let userNamespaceProblem: String?
   /// The files of each directory that a plugin block names as `seccomp_profile_dir`, by name.
   let seccompProfiles: [String: [String: String]]
+  /// Half of the threads that the host can have, so that one task cannot take all from the others.
+  let processesOfTask: UInt64?
 
-  init(_ configuration: ClientConfiguration) {
-    userNamespaceProblem = UserNamespace.problem(below: configuration.allocationDirectory)
+  /// - Parameter earlier: the last look. User namespaces that worked then are not tried again: a failure that passes must not give
+  ///   tasks the host's ids.
+  init(_ configuration: ClientConfiguration, after earlier: HostIsolation? = nil) {
+    let worked: Bool = earlier.map { $0.userNamespaceProblem == nil } ?? false
+    userNamespaceProblem = worked ? nil : UserNamespace.problem(below: configuration.allocationDirectory)
+    let threads: UInt64? = (try? Files.readText("/proc/sys/kernel/threads-max")).flatMap {
+      UInt64($0.prefix { $0.isNumber })
+    }
+    processesOfTask = threads.map { min(max($0 / 2, 4096), 1 << 21) }
     var profiles: [String: [String: String]] = [:]
     for plugin in configuration.plugins.values {
       guard let path = plugin["seccomp_profile_dir"]?.stringValue,

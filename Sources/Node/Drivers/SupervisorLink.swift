@@ -14,9 +14,15 @@ public actor SupervisorLink {
   private var known: Set<String> = []
   private var waiters: [String: [CheckedContinuation<Result<Supervisor.TaskExit?, SupervisorError>, Never>]] = [:]
   private var isClosed = false
+  private var lostProcess: (@Sendable (String, UInt64) async -> Void)?
 
   /// A link that connects when it is first needed.
   public init(launcher: SupervisorLauncher) { self.launcher = launcher }
+
+  /// Sets who is told of `SupervisorEvent.lostProcess`. The end of that task is delivered only after `handler` has returned.
+  public func onLostProcess(_ handler: @escaping @Sendable (_ id: String, _ count: UInt64) async -> Void) {
+    lostProcess = handler
+  }
 
   /// The connection, made first if there is none; starts a supervisor if none runs.
   public func connection() async throws(SupervisorError) -> SupervisorClient {
@@ -69,6 +75,7 @@ public actor SupervisorLink {
     switch event {
     case .started(let status): known.insert(status.id)
     case .exited(let id, let exit): finished(id, exit)
+    case .lostProcess(let id, let count): await lostProcess?(id, count)
     case .disconnected:
       client = nil
       known = []

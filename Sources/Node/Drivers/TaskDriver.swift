@@ -276,6 +276,8 @@ public struct TaskLimits: Equatable, Sendable {
   public var coreMHz = 0
   /// How many cores the task has for itself; 0 when it shares them.
   public var reservedCores: Int = 0
+  /// Whether the whole task ends when the kernel kills one of its processes for want of memory.
+  public var oomKillsTask: Bool = false
 
   /// Makes limits.
   public init(cpuMHz: Int, memoryBytes: Int, memoryReservationBytes: Int = 0, cores: String = "") {

@@ -28,7 +28,8 @@ extension NodeFeatures {
     return HookOrder(allocation: allocation) { [self] in
       let vault: VaultHook = VaultHook(vaults, servers: servers)
       let consulToken: ConsulTokenHook = ConsulTokenHook(consul, settings: configuration.templates)
-      let artifacts: ArtifactHook = ArtifactHook(limits: configuration.artifacts)
+      let artifacts: ArtifactHook = ArtifactHook(
+        limits: configuration.artifacts, enforcesDisk: configuration.enforcesEphemeralDisk)
       let catalogTemplates: CatalogTemplatesHook = CatalogTemplatesHook(catalog, settings: configuration.templates)
       return [
         PreconditionHook(),

@@ -6,11 +6,12 @@ package import Log
 package import Model
 package import Workload
 
-/// The node's cloud attributes. They are read once, before the node registers, or later if that fails.
+/// The node's cloud attributes. They are read before the node registers and from time to time, since addresses can change.
 package actor CloudPlatform {
   private let environment: CloudEnvironment = CloudEnvironment()
   private var fingerprint: CloudFingerprint?
-  private var isPending: Bool = false
+  /// Nil on a host whose attributes are not read at all.
+  private var nextRead: ContinuousClock.Instant?
 
   package init() {}
 
@@ -39,9 +40,9 @@ package actor CloudPlatform {
     }
   }
 
-  /// Tries again if the attributes are still missing.
+  /// Reads again after a failure, or when the attributes are ten minutes old. A failure keeps the last ones.
   package func refresh() async {
-    if isPending { _ = await read() }
+    if let nextRead, nextRead <= .now { _ = await read() }
   }
 
   package func describe(_ node: inout Node) {
@@ -52,10 +53,10 @@ package actor CloudPlatform {
 
   private func read() async -> CloudError? {
     do {
-      (fingerprint, isPending) = (try await CloudFingerprint(reading: environment), false)
+      (fingerprint, nextRead) = (try await CloudFingerprint(reading: environment), .now + .seconds(600))
       return nil
     } catch {
-      isPending = true
+      nextRead = .now
       return error
     }
   }

@@ -6,7 +6,7 @@ package import Model
 internal import Net
 internal import Workload
 
-/// What this host is, as constraints see it. Everything is read once, then `apply` makes a `Node` of it.
+/// What this host is, as constraints see it. `init` reads everything, then `apply` makes a `Node` of it.
 package struct NodeFingerprint: Sendable {
   package var processor: ProcessorInfo
   package var memory: MemoryInfo
@@ -23,6 +23,8 @@ package struct NodeFingerprint: Sendable {
   var linkSpeeds: [String: Int] = [:]
   var hardwareAddresses: [String: String] = [:]
   var topology = ProcessorTopology()
+  /// What allocations have written within their `ephemeral_disk`. It is not free, but the scheduler subtracts it already.
+  package var allocatedBytesInUse: Int = 0
 
   /// Reads the host. Blocks on /proc and /sys.
   package init(configuration: ClientConfiguration) {
@@ -67,6 +69,21 @@ package struct NodeFingerprint: Sendable {
       return node
     }
     return steady(one) != steady(other)
+      || differ(diskMB: one.nodeResources?.disk.diskMB ?? 0, other.nodeResources?.disk.diskMB ?? 0)
+  }
+
+  /// Free space moves all the time: only a change by a tenth, and by more than 16 MiB, is worth a registration.
+  package static func differ(diskMB one: Int64, _ other: Int64) -> Bool {
+    max(one, other) - min(one, other) > max(min(one, other) / 10, 16)
+  }
+
+  /// The disk capacity that the node offers.
+  package static func diskMB(_ storage: StorageInfo?, allocatedBytesInUse: Int, _ configuration: ClientConfiguration)
+    -> Int64
+  {
+    let usable: Int = min((storage?.freeBytes ?? 0) + allocatedBytesInUse, storage?.totalBytes ?? 0)
+    let free: Int = configuration.diskFreeMB > 0 ? configuration.diskFreeMB : usable >> 20
+    return Int64(configuration.diskTotalMB > 0 ? min(free, configuration.diskTotalMB) : free)
   }
 
   /// /proc/sys/kernel/arch is as young as Linux 6.1.
@@ -187,8 +204,7 @@ package struct NodeFingerprint: Sendable {
     resources.processors = processors
     resources.memory.memoryMB = Int64(
       configuration.memoryTotalMB > 0 ? configuration.memoryTotalMB : memory.total / (1 << 20))
-    let free = configuration.diskFreeMB > 0 ? configuration.diskFreeMB : (storage?.freeBytes ?? 0) / (1 << 20)
-    resources.disk.diskMB = Int64(configuration.diskTotalMB > 0 ? min(free, configuration.diskTotalMB) : free)
+    resources.disk.diskMB = Self.diskMB(storage, allocatedBytesInUse: allocatedBytesInUse, configuration)
     resources.minDynamicPort = configuration.minimumDynamicPort
     resources.maxDynamicPort = configuration.maximumDynamicPort
     if let main {

@@ -46,7 +46,9 @@ extension TaskMachine {
   /// The event of this run that says why it was ended; failing that, its last one.
   private var reasonForKill: String {
     let causes: [TaskEventType] = [.restartSignaled, .diskExceeded, .siblingFailed, .leaderDead, .mainTasksDead]
-    let sinceStart = state.events.filter { $0.time >= state.startedAt.nanoseconds }
+    let sinceStart = state.events.filter {
+      $0.time >= state.startedAt.nanoseconds && ($0.type != .diskExceeded || $0.details["fails_task"] != nil)
+    }
     return (sinceStart.last { causes.contains($0.type) } ?? sinceStart.last)?.displayMessage ?? ""
   }
 

@@ -80,7 +80,7 @@ package struct TaskMachine: Sendable {
   package var attempt = 0
   package var tracker: RestartTracker
   /// The task is to end for good; decided before or while it runs.
-  var killAsked = false
+  package internal(set) var killAsked = false
   var killFails = false
   /// The group's shutdown delay has passed, for this task or for one that was ended before it.
   var groupHasWaited = false

@@ -51,7 +51,8 @@ package actor AllocationRunner: HookContext {
   var userIDs: UserNamespace?
   /// What sets the allocation and its tasks up, and undoes that.
   var hooks: HookSet
-  var diskWatch: Task<Void, Never>?
+  /// What the allocation took of the disk when it was last measured.
+  var diskUse: DiskUse?
   /// When its tasks were first allowed to begin, on the wall clock; zero before that.
   var begunAt: Timestamp = .zeroValue
   /// Waits for the next change of a task's schedule, or for the end of `max_run_duration`.
@@ -104,7 +105,6 @@ package actor AllocationRunner: HookContext {
     for timer in timers.values { timer.cancel() }
     timers = [:]
     hooks.detach()
-    diskWatch?.cancel()
     clockWatch?.cancel()
     finishing.notify()
   }
@@ -117,7 +117,6 @@ package actor AllocationRunner: HookContext {
     if hooks.hasFailedToUndo { await runPostruns() }
     defer { keepCounters() }
     isDestroyed = true
-    diskWatch?.cancel()
     for timer in timers.values { timer.cancel() }
     timers = [:]
     let (directory, forwarder) = (directory, context.logForwarder)
@@ -139,6 +138,7 @@ package actor AllocationRunner: HookContext {
     }
     await removingObjects?.value
     context.identifiers.release(id.description)
+    context.disk.remove(id)
   }
 
   // MARK: - The machine
@@ -165,8 +165,6 @@ package actor AllocationRunner: HookContext {
     case .finished:
       for timer in timers.values { timer.cancel() }
       timers = [:]
-      diskWatch?.cancel()
-      diskWatch = nil
       clockWatch?.cancel()
       // Tasks with ipc_mode = "host" may have left some. The next allocation with these ids must not find them.
       if let ranges = userIDs?.hostRanges {

@@ -1,45 +1,112 @@
 internal import Async
-internal import ClientConfig
-internal import Drivers
-internal import Lifecycle
+internal import Codec
 internal import Linux
+internal import Synchronization
 internal import Workload
 
-// Kernels limit the disk that a directory takes only where file systems have project quotas, which many have not: so the
-// agent looks from time to time, and ends the tasks of an allocation that takes more than its `ephemeral_disk` says.
-extension AllocationRunner {
-  private var unlinkedFiles: UnlinkedFiles {
-    UnlinkedFiles(
-      tasks: handles.values.filter { $0.pid > 0 }.map { Int32(clamping: $0.pid) },
-      group: context.configuration.supervisorCgroup)
+/// Measures the allocations of a node from time to time, and stops the one that fills the file system. Kernels limit what a
+/// directory takes only with project quotas, which many file systems lack.
+package final class DiskWatch: Sendable {
+  private struct Entry {
+    weak var runner: AllocationRunner?
+    var due: Int64
+    /// When it is due while the file system is nearly full.
+    var urgentlyDue: Int64 = 0
+    var withinLimit: UInt64 = 0
+    var bytes: DiskPressure.Share = DiskPressure.Share()
+    var inodes: DiskPressure.Share = DiskPressure.Share()
+    /// When it was stopped for filling the file system.
+    var stoppedAt: Int64?
   }
 
-  /// Jobs written for Docker do not expect a container's writable layer to count.
-  private var containerLayers: [String] { machine.order.map { directory.task($0).containers } }
+  private struct State {
+    var entries: [Identifier: Entry] = [:]
+    var isRunning: Bool = false
+  }
 
-  /// Looks until the allocation has ended or has been found to take too much.
-  nonisolated func watchDisk(limitMB: Int) -> Task<Void, Never> {
-    Task { [weak self, path = directory.path] in
-      let limit = UInt64(clamping: limitMB) << 20
-      var pause = Duration.seconds(2)
-      while await sleep(for: pause) {
-        let unlinked = await self?.unlinkedFiles
-        let containers: [String] = await self?.containerLayers ?? []
-        let (used, took) = await BlockingPool.node.run { () -> (UInt64?, Int64) in
-          let began = Clock.monotonicNanoseconds
-          // One that is being deleted takes nothing.
-          let used: UInt64?
-          do throws(SystemError) {
-            used = try DiskUse.bytes(below: path, unlinked: unlinked, excluding: containers)
-          } catch { used = 0 }
-          return (used, Clock.monotonicNanoseconds - began)
-        }
-        if used.map({ $0 > limit }) ?? true {
-          await self?.diskExceeded(used: used, limitMB: limitMB)
-          return
-        }
-        pause = DiskUse.interval(afterNanoseconds: took)
+  private static let second: Int64 = 1_000_000_000
+  /// How long the files of a stopped allocation count as about to be collected.
+  private static let collectionNanoseconds: Int64 = 300 * second
+
+  private let directory: String
+  private let state: Mutex<State> = Mutex(State())
+
+  init(directory: String) { self.directory = directory }
+
+  /// What running allocations use of the space that the scheduler has set aside for them.
+  package var bytesWithinLimits: UInt64 { state.withLock { $0.entries.values.reduce(0) { $0 + $1.withinLimit } } }
+
+  /// Watches an allocation until it has ended.
+  /// - Parameter isNew: whether all that it has is new on the disk.
+  func add(_ runner: AllocationRunner, isNew: Bool) {
+    var entry: Entry = Entry(runner: runner, due: Clock.monotonicNanoseconds + Self.second)
+    if isNew, let (bytes, inodes) = pressure() {
+      entry.bytes.record(excess: 0, under: bytes)
+      entry.inodes.record(excess: 0, under: inodes)
+    }
+    let begins: Bool = state.withLock { state in
+      if state.entries[runner.id] == nil { state.entries[runner.id] = entry }
+      defer { state.isRunning = true }
+      return !state.isRunning
+    }
+    guard begins else { return }
+    Task { [weak self] in while await sleep(for: .seconds(2)), await self?.check() == true {} }
+  }
+
+  /// For an allocation whose files are deleted.
+  func remove(_ id: Identifier) { state.withLock { $0.entries[id] = nil } }
+
+  private func pressure() -> (bytes: DiskPressure, inodes: DiskPressure)? {
+    guard let status = try? FileDescriptor.open(directory, [.readOnly, .directory]).fileSystem() else { return nil }
+    return (DiskPressure(bytesOf: status), DiskPressure(inodesOf: status))
+  }
+
+  /// - Returns: whether anything is left to watch.
+  private func check() async -> Bool {
+    let before = await BlockingPool.node.run { self.pressure() }
+    let isUrgent: Bool = before.map { $0.bytes.isNearlyFull || $0.inodes.isNearlyFull } ?? false
+    let now: Int64 = Clock.monotonicNanoseconds
+    for (id, entry) in state.withLock({ $0.entries }) {
+      if let stoppedAt = entry.stoppedAt {
+        if now - stoppedAt > Self.collectionNanoseconds { remove(id) }
+      } else if now >= (isUrgent ? entry.urgentlyDue : entry.due) {
+        await measure(id, entry.runner)
       }
+    }
+    if isUrgent, let before { await chooseCulprit(before.bytes, before.inodes)?.stop(for: .nearlyFull) }
+    return state.withLock { state in
+      state.isRunning = !state.entries.isEmpty
+      return state.isRunning
+    }
+  }
+
+  private func measure(_ id: Identifier, _ runner: AllocationRunner?) async {
+    let began: Int64 = Clock.monotonicNanoseconds
+    guard let (use, limit) = await runner?.measureDisk() else { return remove(id) }
+    let ended: Int64 = Clock.monotonicNanoseconds
+    guard let (bytes, inodes) = await BlockingPool.node.run({ self.pressure() }) else { return }
+    state.withLock { state in
+      guard var entry = state.entries[id] else { return }
+      // A hundredth of a CPU at most, and a tenth while it is urgent.
+      entry.due = began + min(max((ended - began) * 100, 9 * Self.second), 600 * Self.second)
+      entry.urgentlyDue = began + min((ended - began) * 10, 60 * Self.second)
+      entry.withinLimit = min(use.bytes, limit)
+      entry.bytes.record(excess: use.bytes - entry.withinLimit, under: bytes)
+      entry.inodes.record(excess: use.inodes - min(use.inodes, limit / DiskUse.leastBytes), under: inodes)
+      state.entries[id] = entry
+    }
+  }
+
+  /// Marks the allocation that is to be stopped, if there is one.
+  private func chooseCulprit(_ bytes: DiskPressure, _ inodes: DiskPressure) -> AllocationRunner? {
+    state.withLock { state in
+      guard
+        let id = bytes.culprit(among: state.entries.mapValues(\.bytes))
+          ?? inodes.culprit(among: state.entries.mapValues(\.inodes)), var entry = state.entries[id]
+      else { return nil }
+      (entry.stoppedAt, entry.bytes.isStopped, entry.inodes.isStopped) = (Clock.monotonicNanoseconds, true, true)
+      state.entries[id] = entry
+      return entry.runner
     }
   }
 }

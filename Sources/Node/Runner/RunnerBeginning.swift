@@ -1,4 +1,5 @@
 internal import Async
+internal import ClientConfig
 internal import Codec
 package import DriverManagement
 internal import Drivers
@@ -71,7 +72,7 @@ extension AllocationRunner {
   func bringData() async {
     let previous = allocation.previousAllocation
     do throws(ClientError) {
-      let limit = plan.group.ephemeralDisk?.sizeMB ?? 0
+      let limit: Int = context.configuration.enforcesEphemeralDisk ? diskLimitMB : 0
       let bytes = try await context.transfer.fetch(
         previous, for: id, into: directory, tasks: machine.order,
         limit: limit > 0 ? Int64(clamping: limit) << 20 : .max)
@@ -220,7 +221,7 @@ extension AllocationRunner {
           let cores = task(name).map { plan.limits(of: $0).cores } ?? ""
           await context.cores.recovered(handle.id, cores: cores)
           watchExit(name, handle, driver)
-          beginDiskWatch()
+          beginDiskWatch(isNew: false)
         }
         if found == .unknown, mayRunElsewhere { await context.initialSync.wait() }
         if isDestroyed { return }

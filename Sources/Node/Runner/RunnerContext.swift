@@ -34,6 +34,8 @@ package struct RunnerContext: Sendable {
   let closedPorts: ClosedPorts
   /// Which cores tasks without any of their own run on.
   let cores: SharedCores
+  /// Measures what allocations take of the disk.
+  package let disk: DiskWatch
   let devices: DeviceManager
   let makeHooks: HookFactory
   /// Whether the servers have said what is to run here.
@@ -51,6 +53,7 @@ package struct RunnerContext: Sendable {
   ) async throws(ClientError) {
     (self.configuration, self.store, self.updates, self.log) = (configuration, store, updates, log)
     (self.logForwarder, devices, makeHooks) = (logForwarder, drivers.devices, hooks)
+    disk = DiskWatch(directory: configuration.allocationDirectory)
     hostEnvironment = HostVariables.ofAgent(denied: configuration.options["env.denylist"])
     identifiers = try UserIDRanges(configuration.options["userns.pool"])
     closedPorts = ClosedPorts(directory: configuration.stateDirectory)

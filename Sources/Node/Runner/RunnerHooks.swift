@@ -100,6 +100,7 @@ extension AllocationRunner {
 
   func taskIsRunning(_ name: String, isRecovered: Bool) {
     guard !isDestroyed, let task = hookTask(name), machine.members[name]?.machine.isRunning == true else { return }
+    if isRecovered { catchUpOnLostProcesses(of: name) }
     for hook in hooks.of(name) { hook.poststart(task, isRecovered: isRecovered, in: self) }
   }
 

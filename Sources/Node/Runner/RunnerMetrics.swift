@@ -95,6 +95,7 @@ extension AllocationRunner {
       }
     default: figures.gauges = ["allocations.terminal", "allocations." + status.rawValue]
     }
+    if options.publishesAllocations { addDiskUse(to: &figures.readings, options) }
     figures.gauges += machine.members.values.map { "tasks." + $0.machine.state.state.rawValue }
     for name in machine.order {
       let labels: MetricLabels = labels(of: name).including(meta: options.metaKeys)
@@ -118,13 +119,24 @@ extension AllocationRunner {
     return made
   }
 
-  private func labels(of name: String) -> TaskLabels {
+  private func addDiskUse(to readings: inout MetricReadings, _ options: TelemetryOptions) {
+    guard let diskUse, !machine.finished else { return }
+    let labels: MetricLabels = labels(of: nil).including(meta: options.metaKeys)
+    readings.gauge("client.allocs.disk.usage", count: diskUse.bytes, labels)
+    readings.gauge("client.allocs.disk.allocated", count: diskLimit, labels)
+    readings.gauge("client.allocs.disk.exceeded", exceedsDisk ? 1 : 0, labels)
+  }
+
+  /// - Parameter name: of a task; nil for the whole allocation.
+  private func labels(of name: String?) -> TaskLabels {
     var labels: MetricLabels = [
       "alloc_id": id.description, "job": plan.job.name ?? allocation.jobID, "namespace": allocation.namespace,
-      "task_group": allocation.taskGroup, "task": name,
+      "task_group": allocation.taskGroup,
     ]
+    if let name { labels["task"] = name }
     labels.addParent(plan.job.parentID, ofJob: allocation.jobID)
-    let meta: [String: String] = plan.job.meta.merging(plan.group.meta) { $1 }.merging(task(name)?.meta ?? [:]) { $1 }
+    let meta: [String: String] = plan.job.meta.merging(plan.group.meta) { $1 }.merging(name.flatMap(task)?.meta ?? [:])
+    { $1 }
     return TaskLabels(own: labels, meta: meta)
   }
 

@@ -78,6 +78,9 @@ extension AllocationRunner {
       (update.clientStatus, update.clientDescription) = (allocation.clientStatus, allocation.clientDescription)
       update.taskStates = allocation.taskStates
     }
+    if update.clientStatus == .running, exceedsDisk {
+      update.clientDescription += "; the allocation exceeds its ephemeral_disk of \(diskLimitMB) MiB"
+    }
     update.deploymentID = watchedDeployment
     for hook in hooks.all(with: machine.order) { hook.apply(to: &update) }
     if let watch = machine.health, let verdict = watch.verdict {

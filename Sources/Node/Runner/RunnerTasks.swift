@@ -55,6 +55,7 @@ extension AllocationRunner {
     let environment = environment(of: HookTask(spec: task, driver: driver), templates: true)
     var limits = plan.limits(of: task)
     limits.coreMHz = context.nodeValues["attr.cpu.frequency"].flatMap { Int($0) } ?? 0
+    limits.oomKillsTask = context.configuration.oomKillsTask
     var request = TaskStart(
       allocationID: id, taskName: name, attempt: attempt, config: environment.interpolation(task.config),
       environment: environment.block, user: environment.interpolation(task.user), resources: limits,
@@ -78,6 +79,7 @@ extension AllocationRunner {
       userIDs = range
       store()
     }
+    beginDiskWatch(isNew: true)
     let attemptID = AttemptID(allocation: id, task: name, attempt: attempt).description
     request.resources.cores = await context.cores.enter(attemptID, cores: limits.cores)
     do throws(DriverError) {
@@ -89,7 +91,6 @@ extension AllocationRunner {
         machine.members[name]?.machine.emit(.driverMessage(note, at: Moment.now.wall))
       }
       watchExit(name, handle, driver)
-      beginDiskWatch()
       self.handle(.task(name, .started))
       taskIsRunning(name, isRecovered: false)
     } catch {
@@ -117,22 +118,6 @@ extension AllocationRunner {
           await backoff.wait()
         }
       }
-    }
-  }
-
-  /// From the first task on; again after one has been found to take too much and others are started.
-  func beginDiskWatch() {
-    guard diskWatch == nil, let limit = plan.group.ephemeralDisk?.sizeMB, limit > 0 else { return }
-    diskWatch = watchDisk(limitMB: limit)
-  }
-
-  /// All tasks end as failed: they share what is taken, and whose it is cannot be told.
-  func diskExceeded(used: UInt64?, limitMB: Int) {
-    diskWatch = nil
-    guard !isDestroyed else { return }
-    log.warn("more disk is taken than ephemeral_disk allows", ["MiB": used.map { "\($0 >> 20)" } ?? "unknown"])
-    for name in machine.order where handles[name] != nil {
-      handle(.task(name, .kill(event: .diskExceeded(used: used, limitMB: limitMB, at: Moment.now.wall), fails: true)))
     }
   }
 

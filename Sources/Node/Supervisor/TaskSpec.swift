@@ -106,6 +106,8 @@ public enum SupervisorEvent: Sendable, Equatable {
   case started(TaskStatus)
   /// It has ended, and everything it held is free. Kept until `acknowledge`.
   case exited(id: String, TaskExit)
+  /// The kernel has killed a process of it for want of memory, and it has survived that. `count` is of all such kills so far.
+  case lostProcess(id: String, count: UInt64)
   /// The connection is lost: the tasks run on; connect again and `list`.
   case disconnected(String)
 }

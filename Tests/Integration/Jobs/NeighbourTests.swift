@@ -17,6 +17,8 @@ import Testing
     return try await Agent.development(
       scratch,
       clientSettings: """
+        enforce_ephemeral_disk = true
+        oom_kills_task = true
         chroot_env {
           \(entries.joined(separator: "\n"))
           "\(scratch.folder)/probe" = "/probe"
@@ -77,7 +79,7 @@ import Testing
   }
 
   private static let hogs: [Hog] = [
-    // Every process of the bomb is a bomb; the memory limit ends it where 4,096 do not fit.
+    // Every process of the bomb is a bomb; the memory limit ends it.
     Hog(name: "fork", words: ["/probe/hog", "fork"], prints: ["EAGAIN", "ENOMEM"], event: "OOM Killed"),
     Hog(name: "memory", words: ["/probe/hog", "memory"], event: "OOM Killed"),
     Hog(name: "files", words: ["/probe/hog", "files"], prints: ["EMFILE"]),

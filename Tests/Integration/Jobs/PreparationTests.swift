@@ -42,6 +42,19 @@ import Testing
     }
   }
 
+  @Test func anArtifactMayBeLargerThanTheAllocationsDisk() async throws {
+    try await Scratch.with { scratch in
+      let server = try FileServer(scratch, ["/large": [UInt8](repeating: 1, count: 12 << 20)])
+      let agent = try await Agent.development(scratch)
+      let task = "logs {\n max_files = 1\n max_file_size = 1\n}\nartifact {\n source = \"\(server.address)/large\"\n}"
+      try await agent.submit(
+        "large",
+        shellJob(
+          "large", type: "batch", script: "test -s /local/large", group: "ephemeral_disk {\n size = 10\n}", task: task))
+      _ = try await agent.allocation(of: "large", being: "complete")
+    }
+  }
+
   /// Before a task runs nobody looks at what its allocation takes.
   @Test func artifactsTakeNoMoreThanTheAllocationsDisk() async throws {
     try await Scratch.with { scratch in
@@ -50,7 +63,7 @@ import Testing
       _ = try await scratch.run("/bin/gzip", ["-1", source])
       let server = try FileServer(
         scratch, ["/zeros.gz": try Files.read(source + ".gz"), "/part": [UInt8](repeating: 1, count: 8 << 20)])
-      let agent = try await Agent.development(scratch)
+      let agent = try await Agent.development(scratch, clientSettings: "enforce_ephemeral_disk = true")
       let small = "ephemeral_disk {\n size = 15\n}\nrestart {\n attempts = 0\n mode = \"fail\"\n}"
       let logs = "logs {\n max_files = 1\n max_file_size = 1\n}\n"
       func refusal(_ name: String, _ files: [String]) async throws -> String {
@@ -62,7 +75,7 @@ import Testing
         return try await agent.allocation(of: name, being: "failed").task.messages.joined(separator: "\n")
       }
       let bomb = try await refusal("bomb", ["zeros.gz"])
-      #expect(bomb.contains("larger than the 15728640 bytes that it may have: raise ephemeral_disk"), "\(bomb)")
+      #expect(bomb.contains("larger than the 15728640 bytes that it may have"), "\(bomb)")
       let sum = try await refusal("sum", ["part", "part"])
       #expect(sum.contains("ephemeral_disk allows 15"), "\(sum)")
     }

@@ -196,9 +196,9 @@ import Testing
     }
   }
 
-  @Test func anAllocationThatTakesMoreDiskThanItAskedForFails() async throws {
+  @Test func whereTheNodeEnforcesItAnAllocationThatTakesTooMuchDiskFails() async throws {
     try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+      let agent = try await Agent.development(scratch, clientSettings: "enforce_ephemeral_disk = true")
       let disk = "ephemeral_disk {\n size = 25\n}"
       let logs = "logs {\n max_files = 1\n max_file_size = 1\n}"
       try await agent.submit(

@@ -138,10 +138,11 @@ import Testing
     }
   }
 
-  @Test func aTaskThatLosesOneProcessToItsMemoryLimitEndsWhole() async throws {
+  @Test func aTaskThatLosesOneProcessToItsMemoryLimitEndsWholeIfAskedTo() async throws {
     try await withSupervisor { fixture, client in
       let spec = try fixture.task("group", "trap '' TERM; (exec tail /dev/zero) & wait; echo survived; exec sleep 60") {
         $0.limits.memoryBytes = 16 << 20
+        $0.limits.oomKillsAll = true
       }
       _ = try await client.start(spec)
       let exit = try await client.exit(of: spec.id)

@@ -165,7 +165,9 @@ public struct TaskEventType: OpenText {
   public static let leaderDead: TaskEventType = "Leader Task Dead"
   /// The main tasks ended, so this sidecar is stopped.
   public static let mainTasksDead: TaskEventType = "Main Tasks Dead"
-  /// The task used more disk than it may.
+  /// The kernel killed a process of the task for want of memory, and the task went on.
+  public static let processOutOfMemory: TaskEventType = "Process OOM Killed"
+  /// The allocation takes more disk than its `ephemeral_disk`. The task is stopped for it only if `fails_task` is set.
   public static let diskExceeded: TaskEventType = "Disk Resources Exceeded"
   /// A template waits, was rendered or failed.
   public static let template: TaskEventType = "Template"

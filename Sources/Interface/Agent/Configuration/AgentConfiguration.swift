@@ -264,6 +264,8 @@ struct ClientSection: Record {
   var gcDiskUsageThreshold = 80
   var gcInodeUsageThreshold = 70
   var disableRemoteExec = false
+  var enforceEphemeralDisk: Bool = false
+  var oomKillsTask: Bool = false
   var reserved = ReservedSection()
   var hostVolumes: [String: HostVolumeSection] = [:]
   var dynamicHostVolumes: HostVolumeSettings = HostVolumeSettings()
@@ -305,6 +307,8 @@ struct ClientSection: Record {
     v.field(23, "GCDiskUsageThreshold", &gcDiskUsageThreshold)
     v.field(24, "GCInodeUsageThreshold", &gcInodeUsageThreshold)
     v.field(26, "DisableRemoteExec", &disableRemoteExec)
+    v.field(191, "EnforceEphemeralDisk", &enforceEphemeralDisk)
+    v.field(192, "OOMKillsTask", &oomKillsTask)
     v.field(27, "Reserved", &reserved)
     v.field(28, "HostVolumes", &hostVolumes)
     v.field(105, "HostVolumesDir", &dynamicHostVolumes.directory)

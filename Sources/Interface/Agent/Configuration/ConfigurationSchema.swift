@@ -221,6 +221,8 @@ let clientSchema = BlockSchema([
   bool("gc_volumes_on_node_gc", "GCVolumesOnNodeGC"),
   bool("no_host_uuid", "NoHostUUID"),
   bool("disable_remote_exec", "DisableRemoteExec"),
+  bool("enforce_ephemeral_disk", "EnforceEphemeralDisk"),
+  bool("oom_kills_task", "OOMKillsTask"),
   string("cni_path", "CNIPath"),
   string("cni_config_dir", "CNIConfigDir"),
   string("bridge_network_name", "BridgeNetworkName"),

@@ -285,6 +285,8 @@ struct Settings {
       return spec
     }
     result.disablesRemoteExec = section.disableRemoteExec
+    result.enforcesEphemeralDisk = section.enforceEphemeralDisk
+    result.oomKillsTask = section.oomKillsTask
     result.supervisorPath = supervisorPath
     result.supervisorCgroup = supervisorCgroup(stateDirectory: result.stateDirectory).group
     result.httpAddress = advertised(configuration.advertise.http, listeningOn: httpHosts.first ?? "", httpPort)

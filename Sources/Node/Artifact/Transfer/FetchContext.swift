@@ -18,8 +18,8 @@ struct FetchContext: Sendable {
 
   func tooLarge(_ limit: Int64, isUnpacked: Bool) -> ArtifactError {
     refusal(
-      "\(isUnpacked ? "unpacked " : "")it is larger than the \(limit) bytes that it may have: raise ephemeral_disk, "
-        + "or the node's limit")
+      "\(isUnpacked ? "unpacked " : "")it is larger than the \(limit) bytes that it may have: raise the node's limit, "
+        + "or ephemeral_disk where the node enforces it")
   }
 
   /// Runs system calls and names the artifact in their error.

@@ -62,6 +62,7 @@ struct IsolatedTasks: Sendable {
       sandbox.deniedUserIDs.append(LogFiles.owner...LogFiles.owner)
     }
     sandbox.limits = task.resources.cgroupLimits
+    sandbox.limits.pids = settings.pidsLimit
     sandbox.limits.ioWeight = config.ioWeight
     sandbox.limits.hugePages = config.hugePages
     if config.hasHardCPULimit { sandbox.limits.cpuQuotaMicroseconds = try task.cpuQuota() }
@@ -214,6 +215,7 @@ extension TaskLimits {
     limits.cpuShares = UInt64(clamping: min(max(cpuMHz, 2), 262_144))
     limits.memoryBytes = memoryBytes > 0 ? UInt64(memoryBytes) : nil
     limits.memoryReservationBytes = memoryReservationBytes > 0 ? UInt64(memoryReservationBytes) : nil
+    limits.oomKillsAll = oomKillsTask
     limits.cpus = cores.isEmpty ? nil : cores
     return limits
   }

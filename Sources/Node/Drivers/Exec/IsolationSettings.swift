@@ -25,6 +25,8 @@ public struct IsolationSettings: Sendable {
   public var allowsHostIDs = true
   /// Whether 32-bit programs may run (`allow_32bit_programs`); else their first system call kills them.
   public var allows32BitPrograms = false
+  /// The most processes and threads of one task (`pids_limit`); nil for no limit of its own.
+  public var pidsLimit: UInt64?
   /// Why this host cannot give tasks ids of their own; nil when it can.
   public var userNamespaceProblem: String?
   /// Seccomp profiles that a job may name, their JSON by file name (`seccomp_profile_dir`).
@@ -72,6 +74,10 @@ public struct IsolationSettings: Sendable {
     allowsNewPrivileges = decoder.bool("allow_new_privileges") ?? false
     allowsHostIDs = decoder.bool("allow_host_userns") ?? true
     allows32BitPrograms = decoder.bool("allow_32bit_programs") ?? false
+    if let limit = decoder.int("pids_limit") {
+      pidsLimit = UInt64(clamping: limit)
+      if !(1...1 << 22).contains(limit) { decoder.refuse("pids_limit must be between 1 and 4194304") }
+    }
     if let directory = decoder.string("seccomp_profile_dir") {
       if let found = profiles[directory] {
         seccompProfiles = found

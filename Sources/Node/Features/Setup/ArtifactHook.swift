@@ -11,8 +11,10 @@ final class ArtifactHook: TaskHook {
 
   var state: ArtifactState = ArtifactState()
   private let limits: ArtifactLimits
+  /// Whether the artifacts must fit into the group's `ephemeral_disk`.
+  private let enforcesDisk: Bool
 
-  init(limits: ArtifactLimits) { self.limits = limits }
+  init(limits: ArtifactLimits, enforcesDisk: Bool = false) { (self.limits, self.enforcesDisk) = (limits, enforcesDisk) }
 
   func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
     if task.spec.artifacts.isEmpty || state.isDownloaded { return }
@@ -49,7 +51,7 @@ final class ArtifactHook: TaskHook {
       isInsecure: artifact.getterInsecure ?? false, directory: place.base, destination: place.relative,
       owner: ArtifactOwner(uid: owner.uid, gid: owner.gid))
     var limits = limits
-    if let diskMB = context.plan.group.ephemeralDisk?.sizeMB {
+    if enforcesDisk, let diskMB = context.plan.group.ephemeralDisk?.sizeMB {
       limits.downloadBytes = min(limits.downloadBytes, Int64(diskMB) << 20)
       limits.unpackedBytes = min(limits.unpackedBytes, Int64(diskMB) << 20)
     }
@@ -63,11 +65,10 @@ final class ArtifactHook: TaskHook {
 
   /// The disk watch begins only when the first task has started.
   private func checkDisk(in context: isolated any HookContext) async throws(HookFailure) {
-    guard let diskMB = context.plan.group.ephemeralDisk?.sizeMB else { return }
-    let path = context.directory.path
-    // If it can't be measured now, the disk watch does it later.
-    let used = await BlockingPool.node.run { (try? DiskUse.bytes(below: path)) ?? 0 }
-    guard used > UInt64(clamping: diskMB) << 20 else { return }
-    throw HookFailure(event: .diskExceeded(used: used, limitMB: diskMB, at: Moment.now.wall), isTemporary: false)
+    guard enforcesDisk, let diskMB = context.plan.group.ephemeralDisk?.sizeMB else { return }
+    let (directory, tasks): (AllocationDirectory, [String]) = (context.directory, context.plan.group.tasks.map(\.name))
+    let use: DiskUse = await BlockingPool.node.run { DiskUse(of: directory, tasks: tasks) }
+    guard use.breaks(limit: UInt64(clamping: diskMB) << 20) else { return }
+    throw HookFailure(event: use.event(.enforced, limitMB: diskMB, at: Moment.now.wall), isTemporary: false)
   }
 }

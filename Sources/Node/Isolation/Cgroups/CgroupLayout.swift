@@ -98,9 +98,10 @@ public protocol CgroupDriver: Sendable {
   /// The same from open files; nil when the group has gone. Where nothing of the group has run since the last time, which two
   /// or three files tell, the others are not read.
   func usage(of files: UsageFiles, isThrottled: Bool) -> CgroupStatistics?
-  /// A counter that becomes readable when the group is at its memory limit; nil where the kernel ends the whole group
-  /// itself (v2), or cannot tell.
+  /// A descriptor that reports `memoryEventInterest` once the group has reached its memory limit; nil where the kernel cannot tell.
   func outOfMemoryEvents(_ path: String) throws(SystemError) -> FileDescriptor?
+  /// What to wait for on `outOfMemoryEvents`.
+  var memoryEventInterest: EventQueue.Interest { get }
   /// How many of its processes the kernel has killed for want of memory.
   func oomKills(_ path: String) -> UInt64
   /// The directories of a group that a task is shown below /sys/fs/cgroup, and their names there ("" for itself).

@@ -10,6 +10,8 @@ public struct CgroupLimits: Sendable, Equatable {
   public var memoryBytes: UInt64?
   /// Memory that reclaim spares, in bytes (soft limit); nil: none.
   public var memoryReservationBytes: UInt64?
+  /// Whether all processes are killed when the kernel kills one for want of memory.
+  public var oomKillsAll: Bool = false
   /// Swap in bytes on top of memory.
   public var swapBytes: UInt64 = 0
   /// Processes and threads; nil: no limit.

@@ -84,6 +84,9 @@ public struct CgroupV1: CgroupDriver, Equatable {
     return events
   }
 
+  /// See `CgroupDriver`.
+  public var memoryEventInterest: EventQueue.Interest { .readable }
+
   private static func inheritCPUSet(from above: String, to group: String) throws(SystemError) {
     // The last that is set: with it both are.
     if (CgroupFile.text("\(group)/cpuset.mems") ?? "").count > 1 { return }

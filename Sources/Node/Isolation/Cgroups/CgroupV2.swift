@@ -58,8 +58,16 @@ public struct CgroupV2: CgroupDriver, Equatable {
     return reasons
   }
 
-  /// None: memory.oom.group lets the kernel end all of the group.
-  public func outOfMemoryEvents(_ path: String) throws(SystemError) -> FileDescriptor? { nil }
+  /// memory.events, which reports a change of any counter since it was last read.
+  public func outOfMemoryEvents(_ path: String) throws(SystemError) -> FileDescriptor? {
+    guard Files.exists(file(path, "memory.events")) else { return nil }
+    let events: FileDescriptor = try FileDescriptor.open(file(path, "memory.events"))
+    _ = try events.read(upTo: 4096)
+    return events
+  }
+
+  /// See `CgroupDriver`. The file is always readable.
+  public var memoryEventInterest: EventQueue.Interest { .priority }
 
   /// Writes the limit files, see `CgroupDriver`.
   public func apply(_ limits: CgroupLimits, to path: String) throws(SystemError) {
@@ -77,8 +85,7 @@ public struct CgroupV2: CgroupDriver, Equatable {
     try CgroupFile.write(file(path, "memory.max"), memory ?? "max", optional: memory == nil)
     try CgroupFile.write(file(path, "memory.low"), "\(limits.memoryReservationBytes ?? 0)", optional: true)
     try CgroupFile.write(file(path, "memory.swap.max"), "\(limits.swapBytes)", optional: true)
-    // A task that loses one process to the OOM killer is restarted whole, not left half alive.
-    try CgroupFile.write(file(path, "memory.oom.group"), "1", optional: true)
+    try CgroupFile.write(file(path, "memory.oom.group"), limits.oomKillsAll ? "1" : "0", optional: true)
     let pids = limits.pids.map { "\($0)" }
     try CgroupFile.write(file(path, "pids.max"), pids ?? "max", optional: pids == nil)
   }

@@ -93,7 +93,7 @@ extension Child {
   /// host's, and which may be opened is the cgroup's rule.
   private func makeDevices(at target: borrowing FileDescriptor) throws(SystemError) -> OpenFile {
     let mount = try DetachedMount.create(
-      type: "tmpfs", options: [("mode", "755"), ("size", "65536"), ("nr_inodes", "256")] + taskOwner,
+      type: "tmpfs", options: [("mode", "755"), ("size", "64m")] + taskOwner,
       attributes: [.noSetuid, .noExecute])
     try mount.attach(to: target)
     try addStandardNodes(to: mount.descriptor, readOnly: false)
@@ -150,7 +150,7 @@ extension Child {
 /// root-only directory of the host, of which every task mounts its own read-only view: the host has no mount for them.
 public enum Templates {
   /// How many terminals a task may have open: the host's number of them (kernel.pty.max) is for all together.
-  public static let terminalsOfTask = 256
+  public static let terminalsOfTask = 3072
   static let devices = "dev"
   static let emptyFile = "empty"
   static let emptyDirectory = "void"

@@ -187,6 +187,8 @@ public final class SupervisorClient: Sendable {
           switch reply.body {
           case .started(let status): pending.deliver(.started(status))
           case .exited(let id, let exit): pending.deliver(.exited(id: id, exit))
+          case .usage(let all) where reply.number == 0:
+            for task in all { pending.deliver(.lostProcess(id: task.id, count: task.usage.oomKills)) }
           default: pending.complete(reply.number, .success(reply.body))
           }
         }

@@ -6,6 +6,8 @@ import Linux
 /// raises them where that is in its power, and never lowers them.
 struct HostNumbers {
   private static let terminals = "/proc/sys/kernel/pty"
+  /// The most that the kernel can have.
+  private static let mostTerminals: Int = 1 << 20
   /// What is enough for any number of tasks.
   private static let enough = [
     // Requests of io_setup(2), which databases need: a single call takes the 65,536 that there are by default.
@@ -31,7 +33,7 @@ struct HostNumbers {
     }
   }
 
-  /// Before there are `count` tasks: twelve that open all the terminals that each may have would leave none to the others, nor to
+  /// Before there are `count` tasks: one that opens all the terminals that it may have would leave none to the others, nor to
   /// commands that enter them (kernel.pty.max, 4,096 unless somebody says otherwise).
   ///
   /// - Throws: where the setting cannot be changed; not again after that.
@@ -43,8 +45,9 @@ struct HostNumbers {
       tasksWithTerminals = (try Self.number("\(Self.terminals)/max") - reserve) / Templates.terminalsOfTask
       if count <= tasksWithTerminals { return }
       // For as many again, so that this is rare.
-      try Files.writeControl("\(Self.terminals)/max", "\(reserve + 2 * count * Templates.terminalsOfTask)")
-      tasksWithTerminals = 2 * count
+      let wanted: Int = reserve + 2 * count * Templates.terminalsOfTask
+      try Files.writeControl("\(Self.terminals)/max", "\(min(wanted, Self.mostTerminals))")
+      tasksWithTerminals = wanted < Self.mostTerminals ? 2 * count : .max
     } catch {
       tasksWithTerminals = .max
       throw error

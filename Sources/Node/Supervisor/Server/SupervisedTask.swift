@@ -33,8 +33,10 @@ final class SupervisedTask {
   var error: LogStream?
   var oomKills: UInt64 = 0
   var oomEvents: UInt64 = 0
-  /// Readable when the task is out of memory, and since when it is (CLOCK_MONOTONIC): on cgroup v1 the kernel kills one
-  /// process of it, and we the rest.
+  /// How many of `oomKills` the agent was told, and when the last was noticed (CLOCK_MONOTONIC).
+  var announcedOOMKills: UInt64 = 0
+  var lastOOMKillAt: Int64?
+  /// Reports when the task is at its memory limit, and since when it is (CLOCK_MONOTONIC).
   var memoryEvents: OpenFile?
   var memoryToken: UInt64 = 0
   var outOfMemorySince: Int64?

@@ -156,7 +156,7 @@ final class SupervisorServer {
     case .process(let task): processEnded(task)
     case .keeper(let task): keeperEnded(task)
     case .log(_, let stream): pump(stream, token: event.token)
-    case .memory(let task): endIfKilledForMemory(task)
+    case .memory(let task): checkMemoryKills(of: task)
     case .spare(let spare): readReport(of: spare)
     case .mounts: if areSparesOutdated { replaceSpares() }
     case .sessionReport(let session): readReports(of: session)

@@ -326,6 +326,8 @@ extension CgroupLimits: WireValue {
     for device in devices ?? [] { w.field(9, device) }
     if let ioWeight { w.field(10, ioWeight) }
     for limit in hugePages { w.field(11, limit) }
+    // Inverted: an earlier release, which does not send it, kills all.
+    w.field(12, !oomKillsAll)
   }
   init(from r: WireReader) throws(WireError) {
     self.init()
@@ -339,6 +341,7 @@ extension CgroupLimits: WireValue {
     devices = try r.bool(8) ? try r.values(9) : nil
     ioWeight = try r.optionalNumber(10)
     hugePages = try r.values(11)
+    oomKillsAll = try !r.bool(12)
   }
 }
 

@@ -1,16 +1,26 @@
 package import Codec
-package import Linux
+internal import Drivers
+internal import Linux
 package import Model
+internal import Supervisor
 
-/// How much of a disk a directory takes, and when to look again.
-package enum DiskUse {
+/// How much of a disk an allocation takes. The logs that the node keeps for its tasks do not count.
+package struct DiskUse: Sendable {
   /// What a file, directory or link counts for at least: a file system has a number of inodes for all, and those of empty
   /// files are taken from others like blocks are. One inode for 16 KiB is what ext4 makes.
-  static let leastBytes: UInt64 = 4096
+  package static let leastBytes: UInt64 = 4096
 
   /// Most directories inside one another whose size is asked for. It takes a descriptor for each: on the way back by ".."
   /// a task could have moved them elsewhere.
-  static let mostLevels = 256
+  static let mostLevels: Int = 256
+
+  /// Bytes in blocks, of each inode `leastBytes` or more: a file with several names counts once, a hole not at all.
+  package private(set) var bytes: UInt64 = 0
+  /// Of these, in the writable layers and anonymous volumes of containers.
+  package private(set) var containerBytes: UInt64 = 0
+  package private(set) var inodes: UInt64 = 0
+  /// Whether something outside containers was not counted, for lying below more than `mostLevels` directories.
+  package private(set) var isTooDeep: Bool = false
 
   /// A directory that is being looked at, and what of it is still to be entered.
   private struct Level {
@@ -18,74 +28,99 @@ package enum DiskUse {
     var inner: [ExactPath] = []
   }
 
-  /// Bytes in blocks of everything below a directory on the same file system, of each inode `leastBytes` or more: a file
-  /// with several names counts once, a hole not at all. Tasks change the tree meanwhile: what goes while it is looked at
-  /// counts as nothing.
-  ///
-  /// - Parameters:
-  ///   - unlinked: who may hold files of this file system that have no name any more.
-  ///   - excluded: directories below it that do not count.
-  /// - Returns: nil when there are more than `mostLevels` directories inside one another.
-  /// - Throws: when the directory itself cannot be opened.
-  package static func bytes(below path: String, unlinked: UnlinkedFiles? = nil, excluding excluded: [String] = [])
-    throws(SystemError) -> UInt64?
-  {
-    // Inodes with several names that have been counted, and the excluded directories.
-    var known = Set<UInt64>(excluded.compactMap { try? FileStatus.of($0, followLink: false).inode })
-    var sum: UInt64 = 0
-    let top = OpenFile(try FileDescriptor.open(path, [.readOnly, .directory, .noFollow]))
-    if let unlinked { sum += unlinked.bytes(onDevice: try top.descriptor.status().device) }
-    var levels = [look(at: top, &sum, &known)]
+  /// Measures. Blocks. Tasks change the tree meanwhile: what goes while it is looked at counts as nothing.
+  /// - Parameter unlinked: who may hold files of this file system that have no name any more.
+  package init(of directory: AllocationDirectory, tasks: [String], unlinked: UnlinkedFiles? = nil) {
+    // Inodes with several names that have been counted, and directories that have.
+    var known: Set<UInt64> = []
+    for task in tasks { add(directory.task(task).containers, &known) }
+    (containerBytes, isTooDeep) = (bytes, false)
+    add(directory.task("").logs, &known, isLogs: true)
+    add(directory.path, &known)
+    if let unlinked, let status = try? FileStatus.of(directory.path) {
+      bytes += unlinked.bytes(onDevice: status.device)
+    }
+  }
+
+  /// Whether a node that enforces `ephemeral_disk` stops the allocation. Jobs written for Docker do not expect a container's own
+  /// files to count.
+  package func breaks(limit: UInt64) -> Bool { isTooDeep || bytes - containerBytes > limit }
+
+  /// Counts everything below a directory on the same file system.
+  private mutating func add(_ path: String, _ known: inout Set<UInt64>, isLogs: Bool = false) {
+    guard let top = try? OpenFile(FileDescriptor.open(path, [.readOnly, .directory, .noFollow])),
+      let status = try? top.descriptor.status(), known.insert(status.inode).inserted
+    else { return }
+    var levels: [Level] = [look(at: top, &known, isLogs: isLogs)]
     while let name = levels.last?.inner.last {
       levels[levels.count - 1].inner.removeLast()
-      // A name that has become a link or a mount point meanwhile is not entered.
-      if let inner = try? levels[levels.count - 1].directory.descriptor.open(
+      if levels.count == Self.mostLevels {
+        isTooDeep = true
+      } else if let inner = try? levels[levels.count - 1].directory.descriptor.open(
+        // A name that has become a link or a mount point meanwhile is not entered.
         beneath: name, [.readOnly, .directory, .noFollow], resolve: [.beneath, .noSymlinks, .noCrossDevice])
       {
-        if levels.count == mostLevels { return nil }
-        levels.append(look(at: OpenFile(inner), &sum, &known))
+        levels.append(look(at: OpenFile(inner), &known, isLogs: false))
       }
       while levels.last?.inner.isEmpty ?? false { levels.removeLast() }
     }
-    return sum
   }
 
-  private static func look(at directory: OpenFile, _ sum: inout UInt64, _ known: inout Set<UInt64>) -> Level {
-    var level = Level(directory: directory)
+  private mutating func look(at directory: OpenFile, _ known: inout Set<UInt64>, isLogs: Bool) -> Level {
+    var level: Level = Level(directory: directory)
     guard let own = try? directory.descriptor.status() else { return level }
-    sum += max(own.blocks * 512, leastBytes)
+    count(own)
     // One that cannot be read to its end has been removed.
     try? directory.descriptor.visitEntries { entry in
-      let name = entry.exactName
+      let name: ExactPath = entry.exactName
       guard let status = try? directory.descriptor.status(of: name), status.device == own.device else { return true }
       if status.kind == .directory {
         if !known.contains(status.inode) { level.inner.append(name) }
+      } else if isLogs, Self.isLog(entry.name, status, ownerOfDirectory: own.uid) {
+        return true
       } else if status.links < 2 || known.insert(status.inode).inserted {
-        sum += max(status.blocks * 512, leastBytes)
+        count(status)
       }
       return true
     }
     return level
   }
 
-  /// How long to wait after a look that took so long: a hundredth of a CPU at most, ten seconds at least.
-  package static func interval(afterNanoseconds took: Int64) -> Duration {
-    .nanoseconds(min(max(took.multipliedReportingOverflow(by: 100).partialValue, 10_000_000_000), 600_000_000_000))
+  private mutating func count(_ status: FileStatus) {
+    bytes += max(status.blocks * 512, Self.leastBytes)
+    inodes += 1
   }
-}
 
-extension TaskEvent {
-  /// The allocation takes more disk than its group's `ephemeral_disk` says.
-  /// - Parameter used: nil when that cannot be told.
-  package static func diskExceeded(used: UInt64?, limitMB: Int, at time: Timestamp) -> TaskEvent {
-    let text =
-      if let used {
-        "The allocation takes \(used >> 20) MiB of disk (every file 4 KiB or more); ephemeral_disk allows \(limitMB): "
-          + "raise its size"
-      } else {
-        "The allocation has more than \(DiskUse.mostLevels) directories inside one another: what they take of the disk "
+  /// Logs of an earlier release belong to the directory's owner.
+  private static func isLog(_ name: String, _ status: FileStatus, ownerOfDirectory: UInt32) -> Bool {
+    let stream: Substring? = name.split(separator: ".").dropLast().last
+    return status.uid == LogFiles.owner || status.uid == ownerOfDirectory && (stream == "stdout" || stream == "stderr")
+  }
+
+  /// What follows for an allocation that takes more than its `ephemeral_disk`.
+  package enum Consequence: Sendable {
+    case warning
+    /// It is stopped, because the node has `enforce_ephemeral_disk`.
+    case enforced
+    /// It is stopped, because it fills the file system.
+    case nearlyFull
+  }
+
+  package func event(_ consequence: Consequence, limitMB: Int, at time: Timestamp) -> TaskEvent {
+    let counted: UInt64 = consequence == .enforced ? bytes - containerBytes : bytes
+    let amount: String =
+      "The allocation takes \(counted >> 20) MiB of disk (every file 4 KiB or more); ephemeral_disk allows \(limitMB)"
+    let text: String =
+      switch consequence {
+      case .warning: "\(amount). It goes on, but is stopped if it fills the node's disk: raise its size"
+      case .nearlyFull: "\(amount). It is stopped because it has nearly filled the node's disk"
+      case .enforced where isTooDeep:
+        "The allocation has more than \(Self.mostLevels) directories inside one another: what they take of the disk "
           + "cannot be held to ephemeral_disk"
+      case .enforced: "\(amount): raise its size"
       }
-    return TaskEvent(.diskExceeded, time: time.nanoseconds, message: text, details: ["message": text])
+    var details: [String: String] = ["message": text, "disk_limit": String(limitMB)]
+    if consequence != .warning { details["fails_task"] = "true" }
+    return TaskEvent(.diskExceeded, time: time.nanoseconds, message: text, details: details)
   }
 }

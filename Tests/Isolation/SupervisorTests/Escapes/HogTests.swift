@@ -31,7 +31,7 @@ import Testing
     Hog(kind: "pipe", errors: ["EMFILE"], most: memory),
     Hog(kind: "socket", errors: ["EMFILE"], most: memory),
     Hog(kind: "datagram", errors: ["EMFILE"], most: memory),
-    Hog(kind: "terminal", errors: ["ENOSPC", "EMFILE"], most: 256),
+    Hog(kind: "terminal", errors: ["ENOSPC", "EMFILE"], most: 512),
     Hog(kind: "queue", errors: ["EMFILE", "ENOSPC"], most: 256),
     Hog(kind: "inotify", errors: ["EMFILE"], most: 512),
   ]
@@ -44,6 +44,7 @@ import Testing
         let spec = try fixture.spec(id, Command("/local/hog", arguments: arguments)) {
           $0.limits.memoryBytes = UInt64(Self.memory)
           $0.limits.pids = 100
+          $0.limits.oomKillsAll = true
           $0.sharedMemoryBytes = 16 << 20
           $0.resourceLimits.append(ResourceLimit(.openFiles, 512))
           $0.mounts = [.temporary(at: "/secrets", sizeBytes: 1 << 20)]
@@ -152,7 +153,9 @@ import Testing
     try await withSupervisor { fixture, client in
       let program = try Probe.tool("hog")
       for id in ["first", "second"] {
-        let spec = try fixture.spec(id, Command("/local/hog", arguments: [kind]))
+        let spec = try fixture.spec(id, Command("/local/hog", arguments: [kind])) {
+          $0.resourceLimits.append(ResourceLimit(.openFiles, 4000))
+        }
         try Files.replace("\(fixture.base)/\(id)/local/hog", with: program, permissions: 0o755)
         _ = try await client.start(spec)
         try await until { fixture.log(id).hasSuffix("\n") }
@@ -166,8 +169,8 @@ import Testing
     func number(_ name: String) throws -> Int {
       Int(try Files.readText("/proc/sys/kernel/pty/\(name)").filter(\.isNumber)) ?? 0
     }
-    let most = try number("reserve") + number("nr") + 300
-    try await with("kernel/pty/max", most) { try await expectBoth("terminal", toGet: "256 ENOSPC") }
+    let most = try number("reserve") + number("nr") + 3100
+    try await with("kernel/pty/max", most) { try await expectBoth("terminal", toGet: "3072 ENOSPC") }
   }
 
   /// So it has of asynchronous requests, and counts them for nobody.

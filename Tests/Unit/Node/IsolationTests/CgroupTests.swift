@@ -72,6 +72,9 @@ import Testing
       #expect(try text(group + "/memory.max") == "67108864")
       #expect(try text(group + "/memory.low") == "33554432")
       #expect(try text(group + "/memory.swap.max") == "0")
+      #expect(try text(group + "/memory.oom.group") == "0")
+      limits.oomKillsAll = true
+      try driver.apply(limits, to: "serai/task/x")
       #expect(try text(group + "/memory.oom.group") == "1")
       #expect(try text(group + "/pids.max") == "4096")
       #expect(try text(group + "/cpu.max") == "50000 100000")

@@ -1,3 +1,4 @@
+import Drivers
 import Glibc
 import Linux
 import Supervisor
@@ -77,17 +78,33 @@ import Testing
   /// Neither names that are no text nor depth hide anything.
   @Test func theDiskThatATreeTakesIsCountedWhateverItsNames() throws {
     try withDirectory { directory in
-      let before = try #require(try DiskUse.bytes(below: directory.path))
+      let before = DiskUse(of: directory, tasks: ["t"]).bytes
       var place = try FileDescriptor.open(directory.path + "/t/local", [.directory])
       for level in 0..<100 {
         let name = ExactPath(bytes: [0xFF, 0x80 + UInt8(level)])
         try place.open(beneath: name, [.writeOnly, .create]).writeAll([UInt8](repeating: 1, count: 20_000))
         place = try place.ensureDirectory(ExactPath("d\(level)"))
       }
-      let after = try #require(try DiskUse.bytes(below: directory.path))
+      let after = DiskUse(of: directory, tasks: ["t"]).bytes
       #expect(after - before >= 100 * (20_000 + DiskUse.leastBytes))
       for _ in 0..<5000 { place = try place.ensureDirectory("d") }
-      #expect(try DiskUse.bytes(below: directory.path) == nil)
+      let deep = DiskUse(of: directory, tasks: ["t"])
+      #expect(deep.isTooDeep && deep.bytes > after && deep.breaks(limit: .max))
+    }
+  }
+
+  @Test func logsNeverCountAndContainersOnlyWhereTheDiskIsAtStake() throws {
+    try withDirectory { directory in
+      let places = directory.task("t")
+      try Files.makeDirectories(places.containers + "/1")
+      let megabyte = [UInt8](repeating: 1, count: 1 << 20)
+      for path in [places.logs + "/t.stdout.0", places.logs + "/t.stderr.7", places.containers + "/1/file"] {
+        try Files.replace(path, with: megabyte)
+      }
+      let use = DiskUse(of: directory, tasks: ["t"])
+      #expect(use.bytes >> 20 == 1 && use.containerBytes >> 20 == 1 && !use.breaks(limit: 1 << 20))
+      try Files.replace(places.logs + "/database", with: megabyte)
+      #expect(DiskUse(of: directory, tasks: ["t"]).breaks(limit: 1 << 20))
     }
   }
 }

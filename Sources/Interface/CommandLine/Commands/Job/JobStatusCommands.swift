@@ -230,8 +230,13 @@ func allocationTable(_ allocations: [AllocationListStub], _ invocation: Invocati
     ] + times
   }
   let places = verbose ? ["Eval ID", "Node ID", "Node Name"] : ["Node ID"]
+  let marks: [Printed] = sorted.filter {
+    $0.clientStatus == .running && $0.clientDescription.contains("ephemeral_disk")
+  }
+  .map { "\nAllocation \(invocation.shown($0.id)) exceeds its ephemeral_disk" }
   return Table.columns(
     ["ID"] + places + ["Task Group", "Version", "Desired", "Status", "Created", "Modified"], rows)
+    + marks.reduce(marks.isEmpty ? "" : "\n", +)
 }
 
 let jobAllocs = Command(

@@ -1,0 +1,61 @@
+internal import Async
+internal import ClientConfig
+internal import Codec
+internal import Drivers
+internal import Hooks
+internal import Lifecycle
+internal import Log
+internal import Model
+internal import Workload
+
+/// What follows from an allocation's use of the disk: a mark and an event, or its end.
+extension AllocationRunner {
+  var diskLimitMB: Int { plan.group.ephemeralDisk?.sizeMB ?? JobLimits.defaultEphemeralDiskMB }
+  var diskLimit: UInt64 { UInt64(UInt32(clamping: diskLimitMB)) << 20 }
+  var exceedsDisk: Bool { (diskUse?.bytes ?? 0) > diskLimit }
+
+  /// - Parameter isNew: false when an earlier agent has started the task.
+  func beginDiskWatch(isNew: Bool) { context.disk.add(self, isNew: isNew) }
+
+  /// Measures the allocation and acts on the result. Nil once it has ended.
+  func measureDisk() async -> (use: DiskUse, limit: UInt64)? {
+    guard !isDestroyed, !machine.finished else { return nil }
+    let unlinked: UnlinkedFiles = UnlinkedFiles(
+      tasks: handles.values.filter { $0.pid > 0 }.map { Int32(clamping: $0.pid) },
+      group: context.configuration.supervisorCgroup)
+    let use: DiskUse = await BlockingPool.node.run { [directory, tasks = machine.order] in
+      DiskUse(of: directory, tasks: tasks, unlinked: unlinked)
+    }
+    guard !isDestroyed, !machine.finished else { return nil }
+    let (isFirst, exceeded): (Bool, Bool) = (diskUse == nil, exceedsDisk)
+    diskUse = use
+    if context.configuration.enforcesEphemeralDisk, use.breaks(limit: diskLimit) {
+      stop(for: .enforced)
+    } else if exceedsDisk, !exceeded {
+      warnOfDisk(use, isFirst: isFirst)
+    }
+    if exceedsDisk != exceeded { report() }
+    return (use, diskLimit)
+  }
+
+  /// All tasks end as failed: they share what is taken, and whose it is cannot be told.
+  func stop(for reason: DiskUse.Consequence) {
+    guard !isDestroyed, !machine.isStopping, let diskUse else { return }
+    let event: TaskEvent = diskUse.event(reason, limitMB: diskLimitMB, at: Moment.now.wall)
+    log.warn("stopping the allocation for its use of the disk", ["reason": event.displayMessage])
+    for name in machine.order {
+      guard let task = machine.members[name]?.machine, !task.isDead, !task.killAsked else { continue }
+      handle(.task(name, .kill(event: event, fails: true)))
+    }
+  }
+
+  private func warnOfDisk(_ use: DiskUse, isFirst: Bool) {
+    log.warn("the allocation exceeds its ephemeral_disk", ["MiB": String(use.bytes >> 20)])
+    for name in machine.order {
+      guard let state = machine.members[name]?.machine.state, state.state == .running else { continue }
+      // Neither a restart of the agent nor a use that hovers around the limit may push the other events out.
+      if state.events.suffix(isFirst ? .max : 1).contains(where: { $0.type == .diskExceeded }) { continue }
+      report(use.event(.warning, limitMB: diskLimitMB, at: Moment.now.wall), of: name)
+    }
+  }
+}

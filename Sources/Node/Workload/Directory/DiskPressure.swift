@@ -1,0 +1,59 @@
+package import Linux
+
+/// How full a file system is, in bytes or in inodes, and which allocation is the cause. Pure.
+package struct DiskPressure: Sendable {
+  /// What an allocation takes beyond its `ephemeral_disk`.
+  package struct Share: Sendable {
+    private(set) var excess: UInt64 = 0
+    /// Its excess, and what was free, when it was last measured on a file system that was not nearly full.
+    private(set) var calm: (excess: UInt64, free: UInt64)?
+    /// It was stopped, and its files will be collected.
+    package var isStopped: Bool = false
+
+    package init() {}
+
+    package mutating func record(excess: UInt64, under pressure: DiskPressure) {
+      self.excess = excess
+      if !pressure.isNearlyFull { calm = (excess, pressure.free) }
+    }
+
+    var growth: UInt64 { calm.map { excess - min(excess, $0.excess) } ?? 0 }
+  }
+
+  private let total: UInt64
+  private let free: UInt64
+  /// With less than this free, it is nearly full.
+  private let margin: UInt64
+
+  package init(total: UInt64, free: UInt64, largestMargin: UInt64) {
+    (self.total, self.free, margin) = (total, min(free, total), min(total / 20, largestMargin))
+  }
+
+  package init(bytesOf status: FileSystemStatus) {
+    self.init(total: status.totalBytes, free: status.availableBytes, largestMargin: 5 << 30)
+  }
+
+  /// A file system that makes inodes as it needs them reports none, and is never short of them.
+  package init(inodesOf status: FileSystemStatus) {
+    self.init(total: status.files, free: status.filesFree, largestMargin: 100_000)
+  }
+
+  package var isNearlyFull: Bool { free < margin }
+
+  /// The allocation to stop now. There is none unless deleting the excess would end the shortage, and the excess is its cause:
+  /// it is half of what was written since there was room, or half of all that is on the file system.
+  package func culprit<Key: Comparable>(among shares: [Key: Share]) -> Key? {
+    let running: [Key: Share] = shares.filter { !$0.value.isStopped && $0.value.excess > 0 }
+    let collectable: UInt64 = shares.values.filter(\.isStopped).reduce(0) { $0 &+ $1.excess }
+    let excess: UInt64 = running.values.reduce(0) { $0 &+ $1.excess }
+    guard free &+ collectable < margin, excess >= margin else { return nil }
+    let growth: UInt64 = running.values.reduce(0) { $0 &+ $1.growth }
+    if let (key, share) = running.max(by: { ($0.value.growth, $0.key) < ($1.value.growth, $1.key) }),
+      share.growth > 0, let calm = share.calm, growth >= (calm.free - min(calm.free, free)) / 2
+    {
+      return key
+    }
+    guard excess >= (total - free) / 2 else { return nil }
+    return running.max { ($0.value.excess, $0.key) < ($1.value.excess, $1.key) }?.key
+  }
+}
