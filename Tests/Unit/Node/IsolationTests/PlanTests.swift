@@ -310,7 +310,7 @@ import Testing
     for id in named { #expect(ids.hostID(id).flatMap(ids.extents.id(ofHost:)) == id) }
     for id in [.max, UserNamespace.reservedID, 5_000_000] { #expect(ids.hostID(id) == nil) }
     #expect(ids.extents.dropFirst().allSatisfy { $0.hostID >= 1 << 31 && $0.hostID + $0.count <= 1 << 31 + 1 << 20 })
-    #expect(ids.extents.text.utf8.count < 4096)
+    #expect(ids.extents.map { "\($0.id) \($0.hostID) \($0.count)\n" }.joined().utf8.count < 4096)
   }
 
   @Test func theHostsOwnIDsAreRefused() {
