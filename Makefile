@@ -101,7 +101,12 @@ test: build-tests test-tools ## build and run the tests, as root also those that
 	  --alone $(EXCLUSIVE_SUITES) --first $(SLOW_SUITES) --browser '$(UI_TESTS)'
 endif
 
-LONG_TESTS ?= sim failover chaos soak race test-mesh test-regions csi-crashes network-leaks test-far \
+.PHONY: test-numbers
+test-numbers: setup ## more extreme values in every number of every route and RPC method; as root
+	$(SWIFT) build --build-tests
+	SERAI_NUMERIC_ROUNDS=48 $(SWIFT) test --skip-build --no-parallel --filter NumericFieldTests
+
+LONG_TESTS ?= sim failover chaos soak race test-mesh test-regions test-numbers csi-crashes network-leaks test-far \
   test-jobs-nomad test-cni-nomad test-acl-nomad test-metrics-nomad test-regions-nomad test-plugins test-docker \
   test-v2 test-install test-terraform $(FUZZ_TARGETS)
 test-long: ## what takes too long for CI, each part to its end, then a list of what failed; LONG_TESTS selects parts; as root

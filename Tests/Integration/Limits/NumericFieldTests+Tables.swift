@@ -181,6 +181,10 @@ extension NumericFieldTests {
 
       func sweep<Request: Record>(_ type: Request.Type, _ method: String, isStream: Bool) async throws {
         let sample: Request = try target.sample(of: type, common: common, own: samples)
+        if [ClientRPC.register, ClientRPC.updateAllocations, ClientRPC.emitEvents].contains(method) {
+          // These store what they get, so their samples must get that far.
+          _ = try await connection.call(method: method, body: Binary.encode(sample), timeout: .seconds(60))
+        }
         for field in NumericFields.paths(in: sample) {
           for number in NumericTarget.extremes {
             let body: [UInt8] = Binary.encode(NumericFields.setting(field, to: number, in: sample))

@@ -4,13 +4,13 @@ import HTTP
 import Testing
 
 /// A seeded property test: whatever numbers a request holds, in whatever combination, the agent answers and lives on.
-/// `SERAI_NUMERIC_ROUNDS` makes it longer.
+/// `make test-numbers` sets `SERAI_NUMERIC_ROUNDS`, which makes it longer.
 @Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40))) struct NumericFieldTests {
   static let extremes: [Int64] = [
     .min, .min + 1, -(1 << 31) - 1, -2, -1, 0, 1, 2, 255, 256, 32_767, 65_535, 65_536, 1 << 31 - 1, 1 << 31, 1 << 32,
     1 << 44, 1 << 53, 1 << 62, .max - 2, .max - 1, .max, .max, .max,
   ]
-  static let rounds: UInt64 = getenv("SERAI_NUMERIC_ROUNDS").flatMap { UInt64(String(cString: $0)) } ?? 12
+  static let rounds: UInt64 = getenv("SERAI_NUMERIC_ROUNDS").flatMap { UInt64(String(cString: $0)) } ?? 6
 
   /// A job with every block that has numbers. Its tasks fail now and then, so that restart and reschedule policies apply.
   /// - Parameter isChecked: false leaves the tasks running although their check fails.

@@ -13,8 +13,10 @@ import Testing
 
 /// An agent with ACLs and a running job, and what the tables say can be sent to it.
 struct NumericTarget: Sendable {
-  /// -1 is also the largest unsigned number.
-  static let extremes: [Int64] = [0, -1, -(1 << 31), 1 << 31 - 1, 1 << 32, .min, .max]
+  /// -1 is also the largest unsigned number. What is too large for 32 bits is among the four that CI has time for.
+  static let extremes: [Int64] = getenv("SERAI_NUMERIC_ROUNDS") == nil ? quickExtremes : quickExtremes + endsOf32Bits
+  private static let quickExtremes: [Int64] = [0, -1, .min, .max]
+  private static let endsOf32Bits: [Int64] = [-0x8000_0000, 0x7FFF_FFFF, 0xFFFF_FFFF, 0x1_0000_0000]
 
   let agent: Agent
   let token: String
@@ -119,9 +121,7 @@ struct NumericTarget: Sendable {
           .filter { strstr($0, part) != nil }.flatMap { $0.matches(of: pattern).map { String($0.1) } }
       }
     }
-    let root: String = #filePath.split(separator: "/", omittingEmptySubsequences: false).dropLast(4).joined(
-      separator: "/")
-    return Set(try names(in: root + "/Sources/Interface/API"))
+    return Set(try names(in: Programs.packageFolder + "/Sources/Interface/API"))
   }
 
   /// What each route reads its body as: its handler is run on a server of this process, with a body that cannot be read.

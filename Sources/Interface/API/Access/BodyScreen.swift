@@ -1,4 +1,5 @@
 internal import ACL
+internal import Client
 internal import Codec
 public import HTTP
 internal import Model
@@ -36,8 +37,9 @@ extension API {
       guard await context.requiresRights else { return .hold }
       try await context.admit(&request, to: route.right.onHead)
     } catch {
-      // Only another region knows its local tokens.
-      if !requiresToken, !head.http.bearer.isEmpty, mayLeaveRegion(head, route) {
+      // Only another region knows its local tokens, and a client's servers may ask for none.
+      let serversAreOpen: Bool = context.server == nil ? await context.client?.serversEnforceACLs == false : false
+      if !requiresToken, serversAreOpen || (!head.http.bearer.isEmpty && mayLeaveRegion(head, route)) {
         return .holdWithin(context.anonymousBodies)
       }
       return .refuse(await refusal(of: request, route, APIError(error)))
