@@ -1,4 +1,5 @@
 import Codec
+import HTTP
 import Linux
 import Testing
 
@@ -45,6 +46,36 @@ import Testing
       try await until("the image is removed") {
         try await agent.succeeds("image", "prune", "-all").contains("Removed")
       }
+    }
+  }
+
+  @Test func loadingAndImportingNeedTheRightsOverNodesAndTheCluster() async throws {
+    try await Scratch.with { scratch in
+      let server = try Agent(scratch, .server, label: "server", settings: "acl { enabled = true }")
+      try await server.start()
+      let admin = try await Operator.bootstrapping(server)
+      let client = try Agent(
+        scratch, .clientOf([server]), label: "worker", settings: "acl { enabled = true }\n" + Self.plugin)
+      try await client.start()
+      try await until("the node is registered") { try await admin.succeeds("node", "status").contains("ready") }
+      let node: String = try #require(
+        try await admin.request(.get, "/v1/nodes").json.arrayValue?.first?["ID"]?.stringValue)
+      try await scratch.shell("mkdir old")
+      let order: String = "{\"Name\": \"db\", \"Source\": \"\(scratch.folder)/old\"}"
+      for scopes in [["node"], ["operator"], ["node", "operator"]] {
+        let name: String = scopes.joined()
+        let rules: String = scopes.map { "\($0) { policy = \"write\" }\n" }.joined()
+        try await admin.succeeds("acl", "policy", "apply", name, try scratch.write("policy.hcl", rules))
+        let made = try await admin.request(
+          .post, "/v1/acl/token", body: "{\"Type\": \"client\", \"Policies\": [\"\(name)\"]}")
+        let user = Operator(agent: server, token: made.json["SecretID"]?.stringValue ?? "")
+        for path in ["load?upload=1&more=true&", "import-volume?"] {
+          let answer = try await user.request(.put, "/v1/client/images/\(path)node_id=\(node)", body: order)
+          #expect(answer.status == (scopes.count == 2 ? .ok : .forbidden), "\(scopes) \(path)")
+        }
+      }
+      let gap = try await admin.request(.put, "/v1/client/images/load?upload=1&offset=1&node_id=\(node)", body: "x")
+      #expect(gap.status == .badRequest)
     }
   }
 }

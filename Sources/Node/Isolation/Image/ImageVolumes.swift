@@ -21,9 +21,14 @@ extension Child {
 
   /// Copies the image's directory into a volume, if that is empty.
   func fill(_ volume: borrowing FileDescriptor, for mount: Mount, from source: OpenFile?) throws(SystemError) {
-    guard let source, try volume.status().kind == .directory,
-      try volume.open(beneath: ".", [.readOnly, .directory]).entries(limit: 1).isEmpty
-    else { return }
+    guard let source, try volume.status().kind == .directory else { return }
+    let top: OpenFile = OpenFile(try volume.open(beneath: ".", [.readOnly, .directory]))
+    defer { withExtendedLifetime(top) {} }
+    guard try top.descriptor.entries(limit: 1).isEmpty else { return }
+    do throws(SystemError) { try top.descriptor.lock() } catch {
+      // Another task is filling it.
+      if error.errno == .wouldBlock { return }
+    }
     // A tmpfs has the mode that its options give it.
     let isMemory: Bool = if case .temporary = mount.source { true } else { false }
     do throws(SystemError) {

@@ -41,6 +41,7 @@ import Testing
       (["entrypoint": [""]], "names no program"), (["ports": ["missing"]], "no port \"missing\""),
       (["extra_hosts": ["nowhere"]], "extra_hosts"), (["hostname": "a b"], "hostname"), (["nonsense": 1], "nonsense"),
       (["mount": ["type": "bind", "source": "${x}"]], "target is required"),
+      (["dns_servers": ["a\nb"]], "control character"), (["devices": ["/dev/sda:/dev/pts/0"]], "the runtime's"),
       (local(["type": "nfs"]), "type and device"), (local(["type": "none", "device": "/d"]), "o = \"bind\""),
       (local(["type": "proc", "device": "proc"]), "cannot be a volume"),
       (local(["type": "tmpfs", "device": "tmpfs", "size": "1g"]), "options.size"),
