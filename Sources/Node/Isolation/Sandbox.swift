@@ -267,6 +267,8 @@ public struct Mount: Sendable, Equatable {
   public var allowsDevices: Bool = false
   /// Whether a directory that is empty first gets a copy of what the image has at `target`.
   public var isFilledFromImage: Bool = false
+  /// Whether set-user-id files in a bound directory work: for one that is as much the task's alone as its root.
+  public var allowsSetuid: Bool = false
   /// Whether all files of a bind are given to the container's user before it runs.
   public var isGivenToUser: Bool = false
   /// A directory of the host that takes what the task changes in a bound directory; nil: that directory itself does.

@@ -68,7 +68,7 @@ import Testing
         try await admin.succeeds("acl", "policy", "apply", name, try scratch.write("policy.hcl", rules))
         let made = try await admin.request(
           .post, "/v1/acl/token", body: "{\"Type\": \"client\", \"Policies\": [\"\(name)\"]}")
-        let user = Operator(agent: server, token: made.json["SecretID"]?.stringValue ?? "")
+        let user = Operator(agent: server, token: try made.json["SecretID"]?.stringValue ?? "")
         for path in ["load?upload=1&more=true&", "import-volume?"] {
           let answer = try await user.request(.put, "/v1/client/images/\(path)node_id=\(node)", body: order)
           #expect(answer.status == (scopes.count == 2 ? .ok : .forbidden), "\(scopes) \(path)")

@@ -100,7 +100,8 @@ import Testing
       let template: String = "template {\n data = \"key\\n\"\n destination = \"secrets/key\"\n}"
       let docker: String = """
         ls /.dockerenv; readlink /etc/mtab; cat /data/seed /app/secrets/key /app/modules/m /all/docker/secrets/key
-        [ $(stat -f -c %T /data) != overlayfs ] && [ $(stat -f -c %b /cache) -gt 0 ] && [ -p /kept/pipe ] && echo real
+        [ $(stat -f -c %T /data) != overlayfs ] && [ $(stat -f -c %b /cache) -gt 0 ] && [ -p /kept/pipe ] &&
+          ! grep -q ' /data .*nosuid' /proc/mounts && echo real
         stat -c '%h %u %Y' /kept/sub/two; stat -c %Y /kept/sub /kept
         ls -A /all/.layers; mv /all/alloc /all/a || mv /all/alloc/logs /all/alloc/l || touch /all/alloc/data/f /four/f
         ls /alloc/data /local/f

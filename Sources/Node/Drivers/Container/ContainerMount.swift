@@ -238,6 +238,8 @@ extension ContainerMount {
     case .anonymous:
       mount = .bind(scratch, at: target, hasTaskIDs: true)
       (mount.attributes, mount.isFilledFromImage) = (attributes, true)
+      // Like the container's root. The cgroup says which devices can be opened.
+      (mount.allowsSetuid, mount.allowsDevices) = (true, true)
       return mount
     case .fileSystem(let volume, let isFilled):
       try requireVolumes("the volume \"\(volume.name)\"")

@@ -26,7 +26,9 @@ public struct ImageRoot: Sendable, Equatable {
 
 extension Mount {
   /// The attributes that a bind gets.
-  var enforcedAttributes: MountAttributes { attributes.union(allowsDevices ? [.noSetuid] : [.noSetuid, .noDevices]) }
+  var enforcedAttributes: MountAttributes {
+    attributes.union(allowsDevices ? [] : .noDevices).union(allowsSetuid ? [] : .noSetuid)
+  }
 }
 
 extension Command {

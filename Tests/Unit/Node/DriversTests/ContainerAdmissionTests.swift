@@ -66,6 +66,7 @@ import Testing
       ["sysctl": ["net.core.somaxconn": "9"], "ports": ["http"], "extra_hosts": ["h:host-gateway"]],
       ["image": "${meta.image}", "entrypoint": [""], "args": ["${x}"], "shm_size": "${x}", "work_dir": "${x}"],
       ["volumes": ["${x}", "${x}:${y}", "a:/b:${x}"], "cap_add": ["${x}"], "ports": ["${x}"], "hostname": "${x}"],
+      ["network_mode": "${x}", "ipv4_address": "10.0.0.2"], ["network_mode": "lan", "ipv4_address": "${x}"],
       ["network_mode": "${x}", "ports": ["unused"], "sysctl": ["net.a": "${x}"], "labels": ["image": "${x}"]],
       ["mount": [["type": "${x}", "target": "/a"], ["type": "bind", "source": "${x}", "target": "${y}"]]],
       ["devices": [["host_path": "${x}"]], "extra_hosts": ["h:${x}"], "privileged": "${x}"],
