@@ -91,8 +91,17 @@ extension NumericFieldTests {
         "Variable": ["Items": ["a": "b"], "Path": "target"],
         "ScalingRequest": ["Target": ["Group": "a"], "Count": 1],
         "NodeUpdateDrainRequest": ["DrainSpec": ["Deadline": 3_600_000_000_000]],
-        "CSIVolumes": ["Volumes": [["ID": "target", "PluginID": "target", "RequestedCapabilities": capability]]],
-        "HostVolumeMessage": ["Volume": ["Name": "target", "PluginID": "mkdir", "RequestedCapabilities": capability]],
+        "CSIVolumes": [
+          "Volumes": [
+            ["ID": "target", "PluginID": "target", "ExternalID": "target", "RequestedCapabilities": capability]
+          ]
+        ],
+        "HostVolumeMessage": [
+          "Volume": [
+            "Name": "target", "PluginID": "mkdir", "NodeID": .string(target.ids["node"] ?? ""),
+            "RequestedCapabilities": capability,
+          ]
+        ],
       ]
       func sweep<Body: Record>(_ type: Body.Type, _ method: HTTPMethod, _ path: String) async throws {
         let sample: Body = try target.sample(of: type, common: ["Job": target.job], own: samples)
@@ -107,7 +116,12 @@ extension NumericFieldTests {
           }
         }
       }
-      for (method, route, type) in bodies { try await sweep(type, method, target.path(of: route)) }
+      // A node that drains takes no volumes.
+      for isDrain in [false, true] {
+        for (method, route, type) in bodies where (route.pattern.last == "drain") == isDrain {
+          try await sweep(type, method, target.path(of: route))
+        }
+      }
     }
   }
 
