@@ -239,7 +239,7 @@ let modules: [Target] = [
     "Interface/API",
     [
       "ACL", "Async", "Client", "Codec", "ConsulAPI", "Digests", "FilterExpression", "Gossip", "HCL", "HTTP", "Images",
-      "Jobspec", "Lifecycle", "Linux", "Log", "Login", "Membership", "Model", "Server", "Services", "State",
+      "Jobspec", "Lifecycle", "Linux", "Log", "Login", "Membership", "Model", "Net", "Server", "Services", "State",
       "TaskAccess", "Telemetry", "Transport", "Workload",
     ]),
   module(

@@ -72,6 +72,11 @@ public struct API: Sendable {
     }
   }
 
+  /// Records in the audit log that the HTTP server has refused a request itself.
+  public func noteRefusal(of head: HTTPRequest, _ answer: HTTPResponse) {
+    if let audit = context.audit { Task { await audit.recordRefusal(of: head, answer) } }
+  }
+
   /// Answers a request that another agent has handed on.
   public func respond(to request: HTTPRequest) async -> HTTPResponse {
     await respond(to: request, router.find(request.method, request.target.segments))

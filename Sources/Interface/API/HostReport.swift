@@ -5,6 +5,7 @@ internal import Glibc
 internal import Linux
 internal import Log
 internal import Model
+internal import Net
 
 /// What `agent/host` tells of the host that an agent runs on, for whoever looks for the cause of a problem.
 enum HostReport {
@@ -76,8 +77,8 @@ enum HostReport {
       var shown: String = isSecret ? "<redacted>" : URLCredentials.redacted(in: value)
       // A proxy may be written without a scheme, and its password with any character.
       if name.uppercased().hasSuffix("PROXY"), let end = shown.utf8.lastIndex(of: UInt8(ascii: "@")) {
-        let start: String.Index = shown[..<end].firstRange(of: "://")?.upperBound ?? shown.startIndex
-        shown.replaceSubrange(start..<end, with: "<redacted>")
+        let scheme: String = URLParts(shown).scheme.map { $0 + "://" } ?? ""
+        shown = scheme + "<redacted>" + shown[end...]
       }
       variables[name] = .string(shown)
     }

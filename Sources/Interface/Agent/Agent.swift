@@ -195,6 +195,9 @@ final class Agent: Sendable {
     configuration.maxConnectionsPerClient = settings.configuration.limits.httpMaxConnsPerClient
     configuration.security = try TLSFiles(settings.configuration)?.http()
     configuration.largeBodies = HTTPOverRPC.largeBodies
+    configuration.onRefusedBody = { [weak self] head, answer in
+      self?.parts.withLock { $0.api }?.noteRefusal(of: head, answer)
+    }
     configuration.screen = { [weak self] head, length in
       self?.parts.withLock { $0.api }?.screen(head, length: length) ?? .decided(.refuse(.agentIsStarting))
     }

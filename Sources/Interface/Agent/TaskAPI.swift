@@ -10,6 +10,7 @@ enum TaskAPI {
     configuration.threads = 1
     // These bound the memory that one task can make the agent use.
     (configuration.maxConnectionsPerClient, configuration.maxBodyBytes) = (64, 4 << 20)
+    configuration.onRefusedBody = { api()?.noteRefusal(of: $0, $1) }
     configuration.screen = { head, length in
       api()?.screen(head, length: length, requiresToken: true) ?? .decided(.refuse(.agentIsStarting))
     }

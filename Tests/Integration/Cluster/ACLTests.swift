@@ -107,6 +107,7 @@ private struct Shell {
   }
 
   /// The client's own configuration never mentions ACLs.
+  /// Advisories: CVE-2023-1782.
   @Test(.enabled(if: isRoot, needsRoot)) func turningACLsOnStopsNoTaskAndClientsCheckTokens() async throws {
     try await Scratch.with { scratch in
       let server = try Agent(scratch, .server, label: "server")
@@ -147,6 +148,21 @@ private struct Shell {
         try await root.shell.succeeds("acl token delete \(reader.accessor)")
         _ = try? await followed.bytes()
         #expect(try await agent.request(.get, logs, headers: ["X-Nomad-Token": reader.secret]).status == .forbidden)
+      }
+      // A client hands a request without a token on as such, and learns of changes long before `token_ttl` is over.
+      #expect(try await client.request(.get, "/v1/jobs").status == .forbidden)
+      for change in ["acl token delete", "acl token update -policy exec", "acl policy delete logs"] {
+        let known = try await root.shell.token(from: "acl token create -policy logs")
+        func status() async throws -> HTTPStatus {
+          try await client.request(
+            .get, "/v1/client/fs/logs/\(allocation.id)?type=none", headers: ["X-Nomad-Token": known.secret]
+          ).status
+        }
+        #expect(try await status() == .badRequest)
+        let began = ContinuousClock.now
+        try await root.shell.succeeds(change.contains("token") ? "\(change) \(known.accessor)" : change)
+        try await until("the client knows of \(change)") { try await status() == .forbidden }
+        #expect(began.duration(to: .now) < .seconds(25))
       }
       try await until("only the task is left, as it was") {
         HostProcess.tasks(cgroup: scratch.name).map(\.pid) == tasks

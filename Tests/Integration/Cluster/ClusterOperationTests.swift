@@ -373,6 +373,7 @@ import Testing
     }
   }
 
+  /// Advisories: Nomad 2.0.3.
   @Test func whatACommandGathersForOthersHasNoSecrets() async throws {
     try await Scratch.with { scratch in
       let agent = try Agent(scratch, .server, settings: "acl {\n replication_token = \"hunter2\"\n}")

@@ -35,6 +35,7 @@ import Testing
       task: "volume_mount {\n volume = \"v\"\n destination = \"/data\"\n}")
   }
 
+  /// Advisories: CVE-2026-7474.
   @Test func aVolumeIsCreatedUsedAndDeleted() async throws {
     try await Scratch.with { scratch in
       let agent = try await Agent.development(scratch)
@@ -55,6 +56,7 @@ import Testing
       for (text, problem) in [
         (specification, "with a volume of this name"), ("name = \"b\"", "plugin_id is missing"),
         ("name = \"b\"\nplugin_id = \"lvm\"", "without the plugin"),
+        ("name = \"b\"\nplugin_id = \"../../../../../bin/true\"", "without the plugin"),
         ("name = \"b\"\nplugin_id = \"mkdir\"\nparameters {\n mode = \"rwx\"\n}", "parameter mode"),
         (
           "name = \"b\"\nplugin_id = \"mkdir\"\nconstraint {\n attribute = \"${attr.kernel.name}\"\n value = \"plan9\"\n}",

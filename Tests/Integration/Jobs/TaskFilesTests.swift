@@ -16,6 +16,7 @@ import Testing
   }
 
   /// Of everything that is no file of the allocation's the answer is an error, at once, and never another file's content.
+  /// Advisories: CVE-2022-24683, Nomad 1.9.0, Nomad 1.9.4.
   @Test func theAPIStaysInsideTheAllocationAndWaitsForNothing() async throws {
     try await Scratch.with { scratch in
       try scratch.write("marker", "of-the-host\n")

@@ -24,6 +24,7 @@ import Testing
     }
   }
 
+  /// Advisories: CVE-2022-24685.
   @Test func costlyJobspecsAreRefusedAndOthersAreParsed() async throws {
     try await Scratch.with { scratch in
       let agent = try Agent(scratch, .server)

@@ -26,7 +26,12 @@ import Testing
       #expect(
         try await Operator(agent: server, token: guess).request(.delete, "/v1/job/web?purge=true").status == .forbidden)
 
+      let foreign = try await server.request(.put, "/v1/namespace/foreign", headers: ["Origin": "http://other.test"])
+      #expect(foreign.status == .forbidden)
+
       let path = server.dataFolder + "/audit/audit.log"
+      _ = try? await server.request(.put, "/v1/nothing", body: String(repeating: " ", count: 65 << 20))
+      try await until("the refusal of a body is recorded") { try Files.readText(path).contains(#""status_code":413"#) }
       let text = try Files.readText(path)
       #expect(try FileStatus.of(path).permissions == 0o600)
       #expect(![admin.token, guess, "hunter2", "/v1/system/gc"].contains { text.contains($0) })
@@ -37,6 +42,7 @@ import Testing
       let accessor = try await admin.request(.get, "/v1/acl/token/self").json["AccessorID"]
       #expect(found("/v1/acl/bootstrap").last?["response"]?["accessor_id"] == accessor)
       #expect(found("/v1/var/db").last?["request"]?["namespace"]?["id"] == "prod")
+      #expect(found("/v1/namespace/foreign").last?["response"]?["status_code"] == 403)
       let run = found("/v1/jobs")
       try #require(run.map { $0["stage"] } == ["OperationReceived", "OperationComplete"], "\(text)")
       #expect(run[0]["request"] == run[1]["request"] && run[0]["request"]?["object"] == "web")

@@ -170,6 +170,7 @@ import Testing
   }
 
   /// A volume that others write to, and a second one below it: a link that they leave there does not move it.
+  /// Advisories: CVE-2026-14896.
   @Test func nobodyElseDecidesWhereAMountGoes() async throws {
     try await withSupervisor { fixture, client in
       for name in ["volume/link", "volume/place", "inner"] { try Files.makeDirectories("\(fixture.base)/\(name)") }

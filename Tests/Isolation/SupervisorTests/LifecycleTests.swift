@@ -227,6 +227,7 @@ import Testing
     }
   }
 
+  /// Advisories: CVE-2026-6959.
   @Test func plantedLogNamesAreNotFollowed() async throws {
     try await withSupervisor { fixture, client in
       let spec = try fixture.task("planted", "echo secret")

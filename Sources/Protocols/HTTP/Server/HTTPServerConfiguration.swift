@@ -58,6 +58,8 @@ public struct HTTPServerConfiguration: Sendable {
   public var largeBodies: [String: Int] = [:]
   /// Decides on every body before it is read; without it all are held.
   public var screen: HTTPBodyScreening.Screen?
+  /// Is told of each request whose body is too large or finds no room, which no handler sees. It must not block.
+  public var onRefusedBody: (@Sendable (_ head: HTTPRequest, _ answer: HTTPResponse) -> Void)?
   /// Fields that every answer of the handler has, in the place of its own of the same name.
   public var responseHeaders: [String: String] = [:]
   /// From accepting a connection to the end of its first request's headers.

@@ -198,6 +198,11 @@ final class ServerExchange {
 
   /// Answers without running the handler; the rest of the request is not read and the connection closes.
   private func refuse(_ response: HTTPResponse) -> Step {
+    if [413, 429].contains(response.status.rawValue), let target = try? HTTPTarget(parsing: rawTarget ?? "") {
+      server.configuration.onRefusedBody?(
+        HTTPRequest(method: method, target: target, headers: headers, remoteAddress: connection.remoteAddress), response
+      )
+    }
     var response: HTTPResponse = response
     for (name, value) in server.configuration.responseHeaders { response.headers[name] = value }
     phase = .responding

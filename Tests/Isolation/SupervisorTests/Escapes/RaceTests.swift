@@ -157,6 +157,7 @@ import Testing
   }
 
   /// A working directory that is a descriptor of whoever builds the sandbox.
+  /// Advisories: CVE-2024-21626.
   @Test func noDescriptorIsAWorkingDirectory() async throws {
     try await withSupervisor { fixture, client in
       let running = try fixture.task("running", "sleep 1000")

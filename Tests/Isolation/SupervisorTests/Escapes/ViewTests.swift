@@ -66,6 +66,7 @@ import Testing
   }
 
   /// The supervisor was started by somebody with descriptors of the host's directories open.
+  /// Advisories: CVE-2024-21626.
   @Test func noDescriptorOfTheRuntimeIsThere() async throws {
     // Not close-on-exec: what a careless service manager leaves open.
     var leaked: [Int32] = []

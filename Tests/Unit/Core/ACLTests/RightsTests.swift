@@ -43,6 +43,7 @@ import Testing
     #expect(rights.allows(.readJob, on: "K") && !rights.allows(.readJob, on: "\u{212A}"))
   }
 
+  /// Advisories: CVE-2023-1296.
   @Test func aWorkloadReadsItsOwnVariablesUnlessARuleNamesThem() throws {
     var workload = Workload()
     (workload.namespace, workload.jobID, workload.group, workload.task) = ("a", "j", "g", "t")

@@ -81,6 +81,61 @@ import Testing
     }
   }
 
+  @Test func bidirectionalPropagationNeedsTheRightToWriteAndAVolumeThatCanBeWritten() async throws {
+    try await SecuredAPI.with { api in
+      let mounts = #""VolumeMounts": [{"Volume": "v", "Destination": "/v", "PropagationMode": "bidirectional"}]"#
+      func mounting(_ volume: String, group: String = "", task: String = mounts + ",") -> String {
+        job("x").replacing(#""Name": "main","#, with: #""Name": "main", \#(task)"#).replacing(
+          #""Name": "g","#,
+          with: #""Name": "g", \#(group) "Volumes": {"v": {"Type": "host", "Source": "data"\#(volume)}},"#)
+      }
+      func token(_ policy: String) async throws -> String {
+        try await api.token(policy, everything(in: "default") + #" host_volume "data" { policy = "\#(policy)" }"#)
+          .secret
+      }
+      let (reader, writer, readOnly) = (try await token("read"), try await token("write"), #", "ReadOnly": true"#)
+      let sidecar = #""Services": [{"Name": "s", "Connect": {"SidecarService": {}, "SidecarTask": {\#(mounts)}}}],"#
+      for path in ["/v1/jobs", "/v1/job/x", "/v1/job/x/plan"] {
+        for body in [mounting(readOnly), mounting(readOnly, group: sidecar, task: "")] {
+          #expect(try await api.ask(.put, path, body, as: reader).status == 403, "\(path)")
+        }
+        for volume in [readOnly, #", "AccessMode": "single-node-reader-only""#] {
+          #expect(try await api.ask(.put, path, mounting(volume), as: writer).text.contains("is read-only"), "\(path)")
+        }
+        #expect(try await api.ask(.put, path, mounting(""), as: writer).status == 200, "\(path)")
+      }
+      let more = #"{"Target": {"Group": "g"}, "Count": 2}"#
+      #expect(try await api.ask(.put, "/v1/job/x/scale", more, as: reader).status == 403)
+      #expect(try await api.ask(.put, "/v1/job/x/scale", more.replacing("2", with: "0"), as: reader).status != 403)
+      #expect(try await api.ask(.put, "/v1/job/x/scale", more, as: writer).status != 403)
+      let slave = mounting(readOnly).replacing("bidirectional", with: "host-to-task")
+      #expect(try await api.ask(.put, "/v1/jobs", slave, as: reader).status == 200)
+      #expect(try await api.ask(.put, "/v1/job/x/revert", #"{"JobID": "x"}"#, as: reader).status == 403)
+    }
+  }
+
+  @Test func aKnownCallerLosesItsRightsWithTheNextChange() async throws {
+    try await SecuredAPI.with { api in
+      let token = try await api.token("p", reader)
+      func statuses() async throws -> [Int] {
+        var all: [Int] = []
+        for name in ["prod", "dev", "prod"] {
+          all.append(try await api.ask(.get, "/v1/jobs?namespace=\(name)", as: token.secret).status)
+        }
+        return all
+      }
+      #expect(try await statuses() == [200, 403, 200])
+      try await api.policy("p", everything(in: "dev"))
+      try await api.policy("q", reader)
+      #expect(try await statuses() == [403, 200, 403])
+      try await api.manage(
+        .put, "/v1/acl/token", #"{"AccessorID": "\#(token.accessor)", "Type": "client", "Policies": ["q"]}"#)
+      #expect(try await statuses() == [200, 403, 200])
+      try await api.manage(.delete, "/v1/acl/token/\(token.accessor)")
+      #expect(try await statuses() == [403, 403, 403])
+    }
+  }
+
   @Test func aWriterLearnsNothingOfAVariableFromAConflictOrALock() async throws {
     try await SecuredAPI.with { api in
       let secret = try await api.token(
@@ -103,6 +158,7 @@ import Testing
     }
   }
 
+  /// Advisories: CVE-2022-3867, CVE-2025-0937.
   @Test(arguments: ["deleted", "narrowed", "expired"]) func anEventStreamIsFilteredAndEndsWithItsRight(how: String)
     async throws
   {

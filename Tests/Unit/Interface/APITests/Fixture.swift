@@ -36,7 +36,7 @@ final class TestAPI: Sendable {
   let server: Server
   let api: API
 
-  init(_ configure: (inout ServerConfiguration) -> Void = { _ in }) async throws {
+  init(audit: AuditLog? = nil, _ configure: (inout ServerConfiguration) -> Void = { _ in }) async throws {
     path = try TemporaryFolder.makePath("api")
     try Files.makeDirectories(path + "/snapshots", permissions: 0o700)
     var configuration = ServerConfiguration()
@@ -46,7 +46,7 @@ final class TestAPI: Sendable {
     configure(&configuration)
     server = try await Server.open(
       configuration, logger: .silent, clock: { Timestamp(nanoseconds: Clock.realtimeNanoseconds) })
-    api = API(context: APIContext(server: server, client: nil, agent: TestInformation(), logger: .silent))
+    api = API(context: APIContext(server: server, client: nil, agent: TestInformation(), logger: .silent, audit: audit))
   }
 
   func remove() async throws {

@@ -66,6 +66,7 @@ import Testing
     #expect(Set(API.routes.filter(\.right.isPublic).map { $0.pattern.joined(separator: "/") }) == Self.publicRoutes)
   }
 
+  /// Advisories: CVE-2022-24685.
   @Test func noRouteServesACallerWithoutItsRight() async throws {
     try await SecuredAPI.with { api in
       let expired = try await api.manage(.put, "/v1/acl/token", #"{"Type": "management", "ExpirationTTL": 1}"#)

@@ -15,8 +15,8 @@ struct SecuredAPI {
   var state: StateReader { test.server.reader }
   var allocation: StoredAllocation { get throws { try #require(state.allocations.first { _ in true }?.value.value) } }
 
-  static func with(_ body: (SecuredAPI) async throws -> Void) async throws {
-    let test = try await TestAPI { ($0.acl.isEnabled, $0.acl.minimumTokenLifetime) = (true, .zero) }
+  static func with(audit: AuditLog? = nil, _ body: (SecuredAPI) async throws -> Void) async throws {
+    let test = try await TestAPI(audit: audit) { ($0.acl.isEnabled, $0.acl.minimumTokenLifetime) = (true, .zero) }
     do {
       try await body(try await SecuredAPI(test))
     } catch {

@@ -52,6 +52,7 @@ import Testing
     }
   }
 
+  /// Advisories: CVE-2022-30324.
   @Test func nothingIsWrittenOutside() async throws {
     let archives = [
       Tar().file("../outside", "x").bytes, Tar().file("a/../../outside", "x").bytes,
@@ -73,6 +74,7 @@ import Testing
     }
   }
 
+  /// Advisories: CVE-2025-8959.
   @Test func linksThatATaskHasMadeAreNotFollowed() async throws {
     try await Scratch.with(["/hello": Array("hello\n".utf8)]) { scratch in
       let local = try FileDescriptor.open(scratch.folder + "/task/local", [.readOnly, .directory])
@@ -85,6 +87,18 @@ import Testing
     }
   }
 
+  @Test("CVE-2022-24686") func downloadsAtOneTimeKeepTheirDestinations() async throws {
+    try await Scratch.with(Dictionary(uniqueKeysWithValues: (0..<8).map { ("/\($0)", Array("\($0)".utf8)) })) {
+      scratch in
+      try await withThrowingTaskGroup(of: Void.self) { group in
+        for number in 0..<8 { group.addTask { try await scratch.fetch("/\(number)", destination: "\(number)/") } }
+        try await group.waitForAll()
+      }
+      for number in 0..<8 { #expect(try scratch.text("\(number)/\(number)") == "\(number)") }
+    }
+  }
+
+  /// Advisories: CVE-2023-0821.
   @Test func limitsHold() async throws {
     let zeros = [UInt8](repeating: 0, count: 100_000)
     try await Scratch.with([
@@ -102,6 +116,7 @@ import Testing
     }
   }
 
+  /// Advisories: CVE-2022-30324.
   @Test func filesOfTheHostNeedTheOperatorsLeave() async throws {
     try await Scratch.with([:]) { scratch in
       let path = scratch.folder + "/shared/note"

@@ -30,11 +30,13 @@ import Testing
     #expect(try ArtifactSource(url, options: [:]).packing == packing)
   }
 
+  /// Advisories: CVE-2022-41606, CVE-2024-3817.
   @Test(arguments: [
     "", "relative/path", "hg::https://example.org/x", "s3::https://s3.amazonaws.com", "git::ext://x",
     "git::https://h/x?ref=--help", "git::https://h/x?depth=many", "git::https://h/x?sshkey=!",
     "git::https://h/x?branch=a", "s3://b/k?region=a/b", "http://h/x?filename=a/%CC%81b", "http://h/a.zip//%2E%2E",
-    "http://h/a%00", "ftp://h/x",
+    "http://h/a%00", "ftp://h/x", "s3::", "s3://", "gcs::", "gcs::https://www.googleapis.com",
+    "git::ssh://-oX/x",
     "http://h/a.tar.gz//../x", "http://h/x?checksum=sha256:12", "http://h/x?checksum=crc32:00000000",
   ]) func whatIsNotUnderstoodIsRefused(_ url: String) {
     #expect(throws: ArtifactError.self) { try ArtifactSource(url, options: [:]) }

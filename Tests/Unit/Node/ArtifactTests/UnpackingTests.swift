@@ -43,6 +43,7 @@ import Testing
     }
   }
 
+  /// Advisories: CVE-2025-8959.
   @Test func absoluteLinksAreKeptAndNeverFollowed() async throws {
     try await Scratch.with([:]) { scratch in
       let outside = scratch.folder + "/outside"

@@ -21,6 +21,7 @@ import Testing
     #expect(podman(JSONObject(), docker: ["enabled": false]).problem == nil)
   }
 
+  /// Advisories: CVE-2026-14891.
   @Test func eachSharedNamespaceNeedsItsOwnMode() {
     func isAllowed(_ shared: Namespaces, _ plugin: JSONObject) -> Bool {
       ContainerGates.refusalOfHostIDs(sharing: shared, ContainerSettings(driver: "docker", plugin: plugin)) == nil

@@ -96,6 +96,7 @@ import Testing
     #expect(sandbox.mounts.contains { $0.source == .temporary(sizeBytes: 1 << 20, permissions: 0o1777) })
   }
 
+  /// Advisories: CVE-2026-14896.
   @Test func volumesAreRelativeAbsoluteOrNamed() throws {
     let relative: Mount = try mount(at: "/c", ["volumes": ["local/../local/c:/c/:ro,z"]])
     #expect(relative.source == .bind("/data/alloc/x/web/local/c") && relative.trustedPrefix == "/data/alloc/x")

@@ -55,6 +55,22 @@ import Testing
     #expect(try FileStatus.of(victim).links == 1 && Files.read(victim) == [1])
   }
 
+  @Test func theWorkOnALayerFollowsItsSize() async throws {
+    let setup = try Setup()
+    let deep = String(repeating: "d/", count: 200)
+    let lower = tar(Member(name: "a", type: "5", mode: 0o710, pax: ["path": deep]))
+    let image = try await setup.pull(layers: lower, tar(Member(name: "a", pax: ["path": deep + "new/f"])))
+    #expect(try FileStatus.of("\(image.layers[1])/\(deep)").permissions == 0o710)
+
+    // Each path through these links has 24,000 components.
+    let detour = String(repeating: "d/../", count: 400)
+    let links = (0..<30).map {
+      Member(name: "l\($0)", type: "2", target: "x", pax: ["linkpath": detour + "l\($0 + 1)"])
+    }
+    let layer = links.flatMap { tar($0).dropLast(1024) } + tar(.file("l0/f"))
+    await expectFailure(.refused, "detours") { try await setup.pull(layers: layer) }
+  }
+
   @Test func anArchiveCannotSetTheAttributesOfOverlayfs() async throws {
     let setup = try Setup()
     let names = ["trusted.overlay.redirect", "trusted.overlay.opaque", "user.overlay.opaque", "user.kept"]

@@ -56,6 +56,7 @@ import Testing
     }
   }
 
+  /// Advisories: CVE-2024-6717.
   @Test(arguments: ["../x", "alloc/logs/x", "alloc/data/../../x", "t/secrets/x", "other/local/x", "/etc/x"])
   func entriesThatLeadOutAreRefused(_ path: String) throws {
     try withDirectories { _, new in
@@ -68,6 +69,7 @@ import Testing
     }
   }
 
+  /// Advisories: CVE-2024-7625.
   @Test func aLinkThatCameBeforeIsNotFollowed() throws {
     try withDirectories { old, new in
       var writer = try DataArchiveWriter(new.directory, tasks: ["t"])

@@ -102,6 +102,12 @@ import Testing
     #expect(error?.message.contains("destination") == true)
   }
 
+  @Test func aReadOnlyVolumeDoesNotPropagateToTheHost() {
+    let asked = volumes { request, mount in (request.readOnly, mount.propagationMode) = (true, "bidirectional") }
+    let error = #expect(throws: ClientError.self) { try asked.resolve(plain, relativeTo: "") }
+    #expect(error?.message.contains("is read-only") == true)
+  }
+
   @Test(arguments: [("", 0), ("private", 0), ("host-to-task", 1), ("bidirectional", 2)]) func propagationModes(
     _ mode: String, _ number: UInt8
   ) throws {

@@ -26,6 +26,7 @@ import Testing
   ])
   func nothingElseOfTheHostIs(_ path: String) { #expect(TaskPath(path, directories) == nil) }
 
+  /// Advisories: CVE-2024-1329.
   @Test func filesAreWrittenAndLinksAreNotFollowed() throws {
     let folder = try TemporaryFolder()
     try Files.makeDirectories(folder.path + "/web/local", permissions: 0o777)

@@ -164,6 +164,7 @@ struct Fixture {
     #expect(plaintext.isEmpty && !server.isEstablished)
   }
 
+  /// Advisories: Nomad 1.8.2.
   @Test func onlyListedCipherSuitesAreTaken() throws {
     let fixture = try Fixture()
     let credentials = try fixture.credentials(["s"])

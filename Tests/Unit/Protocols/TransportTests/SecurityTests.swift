@@ -117,6 +117,7 @@ import Testing
     await server.close()
   }
 
+  /// Advisories: Nomad 1.3.0.
   @Test func strangersAndImpostorsAreRefused() async throws {
     let cluster = try Cluster()
     let stranger = try Cluster()

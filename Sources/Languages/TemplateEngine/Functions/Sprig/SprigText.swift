@@ -40,7 +40,7 @@ extension FunctionSets {
       try call.rendering.charge(bytes: overflow ? .max : size)
       var repeated: [UInt8] = size == 0 ? [] : text
       repeated.reserveCapacity(size)
-      while repeated.count < size { repeated += Array(repeated.prefix(min(size - repeated.count, text.count << 16))) }
+      while repeated.count < size { repeated += Array(repeated.prefix(size - repeated.count)) }
       return .string(ByteString(bytes: repeated))
     }
     table.add("substr", [.int, .int, .string], result: .string) { call in
