@@ -79,7 +79,7 @@ import Testing
       let agent = try await Self.agent(scratch)
       let defaults: String = """
         echo $$ $(id -u) $PWD $FROM_IMAGE $BOTH $HOME $NOMAD_TASK_DIR
-        awk '{ print ($2 > 65535) }' /proc/self/uid_map; awk '/^CapEff|^NoNewPrivs/ { print $2 }' /proc/self/status
+        awk '{ print ($2 > 65535); exit }' /proc/self/uid_map; awk '/^CapEff|^NoNewPrivs/ { print $2 }' /proc/self/status
         chown app /data && /bin/setpriv --reuid 1000 --regid 1000 --clear-groups sh -c 'cat /data/seed /secrets/key > /dev/stdout'
         """
       let template: String = "template {\n data = \"key\\n\"\n destination = \"secrets/key\"\n}"

@@ -126,7 +126,7 @@ import Testing
         clientSettings: "options = {\n \"user.denylist\" = \"Administrator\"\n}")
       try await agent.start()
       let script = """
-        tr -s ' ' < /proc/self/uid_map; id -u; echo mine > /local/mine; echo shared > /alloc/data/shared
+        head -1 /proc/self/uid_map | tr -s ' '; id -u; echo mine > /local/mine; echo shared > /alloc/data/shared
         cat /host/public /host/private 2>&1; cat /host/group 2>&1
         unshare --user true 2>&1; cat /proc/sys/user/max_user_namespaces
         echo ready; while :; do sleep 0.1; done

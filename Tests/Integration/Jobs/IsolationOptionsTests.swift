@@ -275,13 +275,14 @@ import Testing
   @Test func idsThatNoTaskCanHaveAreRefusedOrNobodys() async throws {
     try await Scratch.with { scratch in
       let agent = try await Agent.development(scratch)
-      let user = try await refusal(agent, "user", config: "", task: "user = \"4294967294\"")
-      #expect(user.contains("the id 4294967294 is above the 65536 ids of the task's user namespace"), "\(user)")
+      let user = try await refusal(agent, "user", config: "", task: "user = \"2147483646\"")
+      #expect(user.contains("the task's user namespace has no id 2147483646"), "\(user)")
+      #expect(try await output(agent, "last", script: "id -u", task: "user = \"4294967294\"") == "4294967294\n")
       let template = """
         template {
           data        = "x"
           destination = "secrets/file"
-          uid         = 4294967294
+          uid         = 2147483646
           gid         = 7
         }
         """
