@@ -1,3 +1,4 @@
+import Codec
 import Linux
 import Model
 import Testing
