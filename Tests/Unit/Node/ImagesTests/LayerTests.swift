@@ -68,7 +68,8 @@ import Testing
       Member(name: "l\($0)", type: "2", target: "x", pax: ["linkpath": detour + "l\($0 + 1)"])
     }
     let layer = links.flatMap { tar($0).dropLast(1024) } + tar(.file("l0/f"))
-    await expectFailure(.refused, "detours") { try await setup.pull(layers: layer) }
+    let other = try Setup()
+    await expectFailure(.refused, "detours") { try await other.pull(layers: layer) }
   }
 
   @Test func anArchiveCannotSetTheAttributesOfOverlayfs() async throws {
