@@ -26,12 +26,14 @@ public final class Rights: Sendable {
   private static let longestQuestion: Int = 256
 
   private struct Question: Hashable {
-    let capability: Capability
+    /// Nil asks for any capability of `scope`.
+    var capability: Capability?
+    var scope: Capability.Scope?
     let name: String
     let path: String
 
     static func == (left: Question, right: Question) -> Bool {
-      left.capability == right.capability && left.name.utf8.elementsEqual(right.name.utf8)
+      left.capability == right.capability && left.scope == right.scope && left.name.utf8.elementsEqual(right.name.utf8)
         && left.path.utf8.elementsEqual(right.path.utf8)
     }
   }
@@ -59,15 +61,19 @@ public final class Rights: Sendable {
   ///   - path: the variable's path, for the capabilities of variables.
   public func allows(_ capability: Capability, on name: String = "", path: String = "") -> Bool {
     if isManagement { return true }
-    let question: Question = Question(capability: capability, name: name, path: path)
-    if let known = decisions.withLock({ $0[question] }) { return known }
-    let isAllowed: Bool =
+    return remembered(Question(capability: capability, name: name, path: path)) {
       switch ground(for: capability, name, path) {
       case .rule(let rule): rule.capabilities.contains(capability)
       case .identity(let isAllowed): isAllowed
       case nil: false
       }
-    guard name.utf8.count + path.utf8.count <= Self.longestQuestion else { return isAllowed }
+    }
+  }
+
+  private func remembered(_ question: Question, decide: () -> Bool) -> Bool {
+    if let known = decisions.withLock({ $0[question] }) { return known }
+    let isAllowed: Bool = decide()
+    guard question.name.utf8.count + question.path.utf8.count <= Self.longestQuestion else { return isAllowed }
     decisions.withLock { decisions in
       if decisions.count >= Self.mostDecisions { decisions.removeAll(keepingCapacity: true) }
       decisions[question] = isAllowed
@@ -85,10 +91,12 @@ public final class Rights: Sendable {
   /// Whether the caller has any capability on a namespace or node pool, which lets it see that it exists.
   public func knows(_ scope: Capability.Scope, _ name: String) -> Bool {
     if isManagement { return true }
-    let rule: MergedRule? = rules[scope].flatMap {
-      $0.exactRule(name: name, path: "") ?? $0.closestGlob(name: name, path: "")
+    return remembered(Question(scope: scope, name: name, path: "")) {
+      let rule: MergedRule? = rules[scope].flatMap {
+        $0.exactRule(name: name, path: "") ?? $0.closestGlob(name: name, path: "")
+      }
+      return rule?.capabilities.isEmpty == false
     }
-    return rule?.capabilities.isEmpty == false
   }
 
   /// Whether any rule or the caller's identity may give it access to a variable of `namespace`.
