@@ -4,6 +4,9 @@
 // Without arguments the same program is a keeper: the parent of a task that has no init, outside of the task. It only leaves
 // the task's wait status in that file.
 //
+// Without a status file it is the init of a container, which has a keeper. Images log to /proc/1/fd/1 and read
+// /proc/1/environ, so that init lets the task look into it, once it holds nothing that the task does not have.
+//
 // It is freestanding: no libc, no static data, no call out of its section, so that serai_init_image can wrap the bytes
 // between the section's bounds into an ELF file. Everything it needs comes on the stack: argv is
 // { "serai-init", path, argv of the task… }; descriptors 3 and 4 are described in the header.
@@ -93,6 +96,8 @@ INLINE long call6(long n, long a, long b, long c, long d, long e) {
 #define CLD_EXITED_ 1
 #define CLD_DUMPED_ 3
 #define F_SETFD_ 2
+#define O_CLOEXEC_ 02000000
+#define TIOCSPGRP_ 0x5410
 #define PR_SET_DUMPABLE_ 4
 #define PR_SET_NAME_ 15
 
@@ -129,13 +134,9 @@ INLINE _Noreturn void keep(void) {
   __builtin_unreachable();
 }
 
-// Waits for the task, whose process `child` is, on the stack of its own. 0 stands for a keeper's task.
-__attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_attend(long child) {
+// Hands signals on to `child` and reaps, until it has ended.
+INLINE _Noreturn void attend(long child) {
   unsigned long all = ~0ul;
-  // The stack that execve made, with the task's environment in it, and the vDSO: nobody needs them any more, and without them
-  // three pages of page tables go too. There are as many of us as tasks.
-  call6(__NR_munmap, STACK_END, MEMORY_END - STACK_END, 0, 0, 0);
-  if (child == 0) keep();
   for (;;) {
     long signal = call6(__NR_rt_sigtimedwait, (long)&all, 0, 0, 8, 0);
     if (signal < 0) continue;
@@ -155,6 +156,15 @@ __attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_attend(long
   }
 }
 
+// Waits for the task, whose process `child` is, on the stack of its own. 0 stands for a keeper's task.
+__attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_attend(long child) {
+  // The stack that execve made, with the task's environment in it, and the vDSO: nobody needs them any more, and without them
+  // three pages of page tables go too. There are as many of us as tasks.
+  call6(__NR_munmap, STACK_END, MEMORY_END - STACK_END, 0, 0, 0);
+  if (child == 0) keep();
+  attend(child);
+}
+
 __attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_main(long *stack) {
   long count = stack[0];
   char **argv = (char **)(stack + 1);
@@ -172,13 +182,26 @@ __attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_main(long *
     for (long number = 0; number < 3; number++) call6(__NR_close, number, 0, 0, 0, 0);
     ATTEND(0l);
   }
-  call6(__NR_fcntl, SERAI_INIT_STATUS_FD, F_SETFD_, 1, 0, 0);
+  int inContainer = call6(__NR_fcntl, SERAI_INIT_STATUS_FD, F_SETFD_, 1, 0, 0) < 0;
   call6(__NR_fcntl, SERAI_INIT_REPORT_FD, F_SETFD_, 1, 0, 0);
+  // A container's task waits for the end of this pipe, so that its first instruction finds the init open.
+  volatile int gate[2];
+  gate[0] = gate[1] = -1;
+  if (inContainer) call6(__NR_pipe2, (long)gate, O_CLOEXEC_, 0, 0, 0);
 
   // Not as vfork(2), though that is quicker: the task would run before our arguments are gone, and see them in /proc/1.
   long child = call6(__NR_clone, SIGCHLD_, 0, 0, 0, 0);
   if (child == 0) {
-    call6(__NR_setsid, 0, 0, 0, 0, 0);
+    if (inContainer) {
+      // It stays in our session, whose terminal it takes over, if there is one.
+      volatile int own = (int)call6(__NR_getpid, 0, 0, 0, 0, 0);
+      call6(__NR_setpgid, 0, 0, 0, 0, 0);
+      call6(__NR_ioctl, 0, TIOCSPGRP_, (long)&own, 0, 0);
+      call6(__NR_close, gate[1], 0, 0, 0, 0);
+      call6(__NR_read, gate[0], (long)&own, 1, 0, 0);
+    } else {
+      call6(__NR_setsid, 0, 0, 0, 0, 0);
+    }
     call6(__NR_rt_sigprocmask, SIG_SETMASK_, (long)&none, 0, 8, 0);
     long error = call6(__NR_execve, (long)argv[1], (long)(argv + 2), (long)envp, 0, 0);
     struct report report;
@@ -203,6 +226,12 @@ __attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_main(long *
   // 1 and 2 stay open: while we live the log pipes have a reader, so a task never gets SIGPIPE from a restart of the
   // supervisor.
   call6(__NR_close, SERAI_INIT_REPORT_FD, 0, 0, 0, 0);
+  if (inContainer) {
+    call6(__NR_prctl, PR_SET_DUMPABLE_, 1, 0, 0, 0);
+    call6(__NR_close, gate[0], 0, 0, 0, 0);
+    call6(__NR_close, gate[1], 0, 0, 0, 0);
+    attend(child);
+  }
   call6(__NR_close, 0, 0, 0, 0, 0);
 
   ATTEND(child);

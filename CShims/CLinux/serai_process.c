@@ -202,7 +202,8 @@ int serai_spawn(const char *path, char *const *argv, char *const *envp, const in
     if (r == 0) r = posix_spawn_file_actions_addclosefrom_np(&actions, total);
     sigset_t none, all;
     sigemptyset(&none);
-    sigfillset(&all);
+    // sigfillset leaves out the C library's own two signals, and the child would inherit them as ignored.
+    memset(&all, 0xff, sizeof all);
     posix_spawnattr_setsigmask(&attributes, &none);
     posix_spawnattr_setsigdefault(&attributes, &all);
     short flags = POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | (session ? POSIX_SPAWN_SETSID : 0);

@@ -14,7 +14,7 @@ public struct Plan: Sendable, Equatable {
   public let cloneNamespaces: Namespaces
   /// Limits of the cgroup.
   public private(set) var limits: CgroupLimits
-  /// Whether the in-task init runs.
+  /// Whether the in-task init runs and records the task's status. That of a container does not: see `usesImageInit`.
   public let usesInit: Bool
   /// Whether a child that has taken the common steps of another such plan can go on with this one.
   public let canBegin: Bool
@@ -57,7 +57,7 @@ public struct Plan: Sendable, Equatable {
     // After the user: the pipes are given to it, so that it can open /dev/stdout.
     steps.append(.streams)
     // The init gives the command one. It needs none itself, and the kernel keeps 3 KB for each.
-    if !sandbox.usesInit { steps.append(.session) }
+    if !sandbox.usesInit || sandbox.image != nil { steps.append(.session) }
     if let image = sandbox.image {
       if image.keepsInputOpen { steps.append(.image(.openInput)) }
       if image.hasTerminal { steps.append(.image(.terminal)) }
@@ -85,7 +85,7 @@ public struct Plan: Sendable, Equatable {
     self.steps = steps
     cloneNamespaces = sandbox.namespaces.subtracting([.cgroup, .user])
     limits = sandbox.limits
-    usesInit = sandbox.usesInit
+    usesInit = sandbox.usesInit && sandbox.image == nil
     // The filters that every child has, and the device rules that its cgroup was made with.
     let hasCommonFilter =
       sandbox.seccomp == .unconfined || (sandbox.seccomp == .standard && !sandbox.allowsForeignABI)

@@ -250,7 +250,7 @@ public struct Mount: Sendable, Equatable {
   public var source: Source
   /// Absolute path inside.
   public var target: String
-  /// Attributes besides nosuid and nodev, which every mount has.
+  /// Attributes besides nosuid and nodev, which every mount has except the binds of a container.
   public var attributes: MountAttributes
   /// Whether the mounts below a bound directory come with it.
   public var recursive = true
@@ -267,8 +267,8 @@ public struct Mount: Sendable, Equatable {
   public var allowsDevices: Bool = false
   /// Whether a directory that is empty first gets a copy of what the image has at `target`.
   public var isFilledFromImage: Bool = false
-  /// Whether set-user-id files in a bound directory work: for one that is as much the task's alone as its root.
-  public var allowsSetuid: Bool = false
+  /// Whether a tmpfs gets the permissions of the directory at `target`, if there is one.
+  public var hasModeOfTarget: Bool = false
   /// Whether all files of a bind are given to the container's user before it runs.
   public var isGivenToUser: Bool = false
   /// A directory of the host that takes what the task changes in a bound directory; nil: that directory itself does.
@@ -368,6 +368,8 @@ extension Sandbox {
   /// Whether the network namespace is not the host's.
   public var hasOwnNetwork: Bool { networkNamespace != nil || namespaces.contains(.network) }
   /// Whether an isolated task sees the host's processes and is one of the host's users: then its user's processes are kept
-  /// from it by a read-only /proc and a filter of their own.
-  public var isAmongHostProcesses: Bool { root != nil && !namespaces.contains(.pid) && userNamespace == nil }
+  /// from it by a read-only /proc and a filter of their own. Not in a container, whose threads could not be named or pinned.
+  public var isAmongHostProcesses: Bool {
+    root != nil && image == nil && !namespaces.contains(.pid) && userNamespace == nil
+  }
 }

@@ -50,7 +50,9 @@ package struct ResolverFiles {
           "hostname is \(hostname.debugDescription): use at most 64 letters, digits, dots, hyphens and underscores")
       }
       let addresses = [network?.status.address ?? "", network?.status.addressIPv6 ?? ""].filter { !$0.isEmpty }
-      lines += (addresses.isEmpty ? ["127.0.1.1"] : addresses).map { "\($0)\t\(hostname)" }
+      // `hostname -s` must resolve too.
+      let names: String = hostname + (hostname.firstIndex(of: ".").map { " " + hostname[..<$0] } ?? "")
+      lines += (addresses.isEmpty ? ["127.0.1.1"] : addresses).map { "\($0)\t\(names)" }
     }
     for entry in extraHosts { lines.append(try line(ofExtraHost: entry)) }
     let own = lines.map { $0 + "\n" }.joined()

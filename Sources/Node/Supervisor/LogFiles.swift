@@ -9,7 +9,8 @@ public enum LogFiles {
   /// The user and group id of the supervisor's log files.
   public static let owner: UInt32 = UserNamespace.reservedID
 
-  /// Marks a directory that holds no logs of an earlier release. Only the host's root can change a `trusted` attribute.
+  /// Marks a directory that holds no logs of an earlier release, and each log file: a container with the host's ids may give
+  /// those to its user. Only the host's root can change a `trusted` attribute.
   private static let marker: String = "trusted.serai.logs"
 
   /// Holds, in decimal, how many bytes of the stream came before a file. It tells a reader how much the rotation has deleted.
@@ -72,7 +73,7 @@ public enum LogFiles {
     var (current, earlier): ([String: FileStatus], [String: FileStatus]) = ([:], [:])
     for name in names {
       guard let status = try? directory.status(of: name), status.kind == .regular else { continue }
-      if status.uid == owner {
+      if status.uid == owner || isMarked(name, in: directory) {
         current[name] = status
       } else if status.uid == earlierOwner {
         earlier[name] = status
@@ -80,6 +81,17 @@ public enum LogFiles {
     }
     let mayBeEarlier: Bool = current.isEmpty && (try? directory.extendedAttribute(marker)) == nil
     return mayBeEarlier ? earlier : current
+  }
+
+  private static func isMarked(_ name: String, in directory: borrowing FileDescriptor) -> Bool {
+    // By a descriptor that opens nothing: a task may have put a device there since the name was looked at.
+    guard let place = try? OpenFile(directory.open(beneath: name, [.path])),
+      (try? place.descriptor.status().kind) == .regular
+    else { return false }
+    return withExtendedLifetime(place) {
+      let path: String = "/proc/self/fd/\(place.descriptor.number)"
+      return (try? FileDescriptor.open(path, [.readOnly, .nonBlocking]).extendedAttribute(marker)) != nil
+    }
   }
 
   /// Whether a name has the form `<task>.stdout.<n>` or `<task>.stderr.<n>`.
@@ -131,6 +143,7 @@ public enum LogFiles {
     try file.descriptor.setPermissions(0o644)
     // Where owners cannot be changed no task has ids of its own, and the sticky directory protects the file.
     try? file.descriptor.setOwner(uid: owner, gid: owner)
+    try? file.descriptor.setExtendedAttribute(marker, to: [1])
     if unnamed != nil { try directory.link(file.descriptor, as: name) }
     return file
   }

@@ -21,6 +21,10 @@ extension ContainerHost {
     do throws(SystemError) {
       for (mount, isCreated) in sources {
         guard case .bind(let path) = mount.source else { continue }
+        if path == task.directories.task.normalizedPath {
+          // As /local: the entry point may change to any user.
+          try FileDescriptor.open(path, [.readOnly, .directory, .noFollow]).setPermissions(0o777)
+        }
         if path == allocation {
           allocationEntries = try FileDescriptor.open(path, [.readOnly, .directory]).entries()
             .filter { $0.kind == .directory && $0.name.utf8.first != UInt8(ascii: ".") }.map(\.name).sorted()

@@ -12,8 +12,9 @@ struct ContainerMount: Equatable, Sendable {
     case fileSystem(VolumeFileSystem, isFilled: Bool)
     /// A volume that lives as long as the container and begins with what the image has there.
     case anonymous
-    /// Size 0: half the host's memory. The task's memory limit applies too.
-    case memory(bytes: UInt64, permissions: UInt32)
+    /// Size 0: half the host's memory. The task's memory limit applies too. Without permissions it has those of the
+    /// image's directory.
+    case memory(bytes: UInt64, permissions: UInt32?)
   }
 
   var source: Source
@@ -126,7 +127,7 @@ struct ContainerMount: Equatable, Sendable {
   private static func memory(at path: String, options: Substring, isPodman: Bool, _ decoder: inout ConfigDecoder)
     -> ContainerMount
   {
-    var (bytes, permissions): (UInt64, UInt32) = (0, 0o1777)
+    var (bytes, permissions): (UInt64, UInt32?) = (0, nil)
     var mount = ContainerMount(.memory(bytes: bytes, permissions: permissions), at: path)
     // Podman's may hold programs, and begins with what the image has there.
     if isPodman { (mount.attributes, mount.copiesImage) = ([], true) }
@@ -154,7 +155,9 @@ struct ContainerMount: Equatable, Sendable {
     case "rw": attributes.remove(.readOnly)
     case "noexec": attributes.insert(.noExecute)
     case "exec": attributes.remove(.noExecute)
-    case "nosuid", "nodev": break
+    case "nosuid": attributes.insert(.noSetuid)
+    case "suid": attributes.remove(.noSetuid)
+    case "nodev": attributes.insert(.noDevices)
     case "private", "rprivate": propagation = .private
     case "slave", "rslave": propagation = .slave
     case "shared", "rshared": propagation = .shared
@@ -178,7 +181,7 @@ struct ContainerMount: Equatable, Sendable {
       }
       _ = options.map("labels")
     }
-    var (bytes, permissions): (UInt64, UInt32) = (0, 0o1777)
+    var (bytes, permissions): (UInt64, UInt32?) = (0, nil)
     decoder.eachBlock("tmpfs_options") { options in
       bytes = options.size("size") ?? 0
       // A number, as Docker's API takes it: 0o777 is 511.
@@ -246,7 +249,8 @@ extension ContainerMount {
       (mount.source, mount.isFilledFromImage) = (.handedOver, isFilled)
       return mount
     case .memory(let bytes, let permissions):
-      mount.source = .temporary(sizeBytes: bytes, permissions: permissions)
+      mount.source = .temporary(sizeBytes: bytes, permissions: permissions ?? 0o1777)
+      mount.hasModeOfTarget = permissions == nil
       return mount
     case .volume(let name, let isFilled):
       try requireVolumes("the volume \"\(name)\"")

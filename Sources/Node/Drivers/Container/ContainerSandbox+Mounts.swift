@@ -14,8 +14,8 @@ extension ContainerSandbox {
         ? own(directories.secrets, at: "/secrets")
         : Mount(source: .handedOver, target: "/secrets", attributes: [.noExecute]),
       own(directories.local, at: "/local"), own(directories.shared, at: "/alloc"),
-      // The host's root could replace the supervisor's files.
-      own(directories.logs, at: "/alloc/logs", readOnly: !hasOwnIDs),
+      // A mount point cannot be renamed.
+      own(directories.logs, at: "/alloc/logs"),
     ]
     // Copies of the container's own or of its group, which entry scripts may edit.
     var all: [Mount] = (network.map(\.target) + ["/etc/hostname"]).map {
@@ -30,7 +30,7 @@ extension ContainerSandbox {
       case .bind, .handedOver: mount.hasTaskIDs = hasOwnIDs
       case .temporary, .rootPath: break
       }
-      parts += self.parts(of: &mount, hasOwnIDs: hasOwnIDs)
+      parts += self.parts(of: &mount)
       asked.append(mount)
     }
     all += try imageVolumes(beside: fixed + all + asked) + parts + asked
@@ -60,7 +60,7 @@ extension ContainerSandbox {
 
   /// What must be mounted inside a bind of a part of the allocation's directory: the secrets, which are mounted only in the
   /// task, and what protects the node's own files.
-  private func parts(of mount: inout Mount, hasOwnIDs: Bool) -> [Mount] {
+  private func parts(of mount: inout Mount) -> [Mount] {
     let directories: TaskDirectories = task.directories
     guard case .bind(let source) = mount.source, source.path(below: directories.allocation.normalizedPath) != nil
     else { return [] }
@@ -84,12 +84,8 @@ extension ContainerSandbox {
     if directories.secretsMount != nil, let secrets = place(of: directories.secrets) {
       parts.append(Mount(source: .rootPath("/secrets"), target: secrets, attributes: whole.attributes))
     }
-    if whole.overlayLayer == nil, let logs = place(of: directories.logs) {
-      if logs != whole.target {
-        parts.append(own(directories.logs, at: logs, readOnly: !hasOwnIDs || whole.attributes.contains(.readOnly)))
-      } else if !hasOwnIDs {
-        mount.attributes.insert(.readOnly)
-      }
+    if whole.overlayLayer == nil, let logs = place(of: directories.logs), logs != whole.target {
+      parts.append(own(directories.logs, at: logs, readOnly: whole.attributes.contains(.readOnly)))
     }
     return parts
   }

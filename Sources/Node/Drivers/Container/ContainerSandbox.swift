@@ -44,14 +44,13 @@ struct ContainerSandbox {
     sandbox.seccomp = host.seccompProfile.map { .profile($0) } ?? .container
     if security.isUnconfined || (security.isPrivileged && host.seccompProfile == nil) { sandbox.seccomp = .unconfined }
     sandbox.noNewPrivileges = security.noNewPrivileges || host.seccompProfile != nil
-    // Landlock forbids mounting.
-    if security.capabilities.contains("sys_admin") { sandbox.landlock = .off }
+    // Landlock would forbid mounting, the host's abstract sockets, and looking into the task from `alloc exec`.
+    sandbox.landlock = .off
     sandbox.allowsForeignABI = settings.allows32BitPrograms
     // Among the host's processes the host's init reaps orphans.
     sandbox.usesInit = config.usesInit && sandbox.namespaces.contains(.pid)
     sandbox.oomScoreAdjustment = config.oomScoreAdjustment
-    let setsCore: Bool = config.resourceLimits.contains { $0.resource == .core }
-    sandbox.resourceLimits = (setsCore ? [] : sandbox.resourceLimits) + config.resourceLimits
+    sandbox.resourceLimits = config.resourceLimits
     sandbox.limits = try limits()
     var notes: [String] = config.notes + ids.notes + grantRights(to: &sandbox)
     if security.runtime == "nvidia" && task.devices.isEmpty {

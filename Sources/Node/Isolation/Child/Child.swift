@@ -245,7 +245,7 @@ public struct Child {
     case .gate: try waitForSupervisor()
     case .descriptors:
       // 3 and 4 are the init's; it closes them before the task runs. 5 is the init itself, gone with execve.
-      try CurrentProcess.closeDescriptors(from: plan.usesInit ? 6 : 5)
+      try CurrentProcess.closeDescriptors(from: plan.usesInit || plan.usesImageInit ? 6 : 5)
     case .seccomp(let logging):
       if isFiltered { return }
       guard let filter = resources.filter else {

@@ -103,9 +103,14 @@ extension Child {
       sources.append(try FileDescriptor.duplicate(of: number, lowest: Int32(numbers.count)).release())
     }
     for (target, number) in sources.enumerated() { try CurrentProcess.place(number, at: Int32(target)) }
+    if plan.usesImageInit {
+      // The task can reach the file of its init through /proc/1, so it must not be the one that all tasks share.
+      let own: OpenFile = OpenFile(try FileDescriptor.inTaskInit())
+      try withExtendedLifetime(own) { () throws(SystemError) in try CurrentProcess.place(own.descriptor.number, at: 5) }
+    }
     try CurrentProcess.setCloseOnExec(5)
     if !plan.usesInit {
-      try CurrentProcess.setCloseOnExec(InTaskInit.reportDescriptor)
+      if !plan.usesImageInit { try CurrentProcess.setCloseOnExec(InTaskInit.reportDescriptor) }
       try CurrentProcess.setCloseOnExec(InTaskInit.statusDescriptor)
     }
     streamsPlaced = true

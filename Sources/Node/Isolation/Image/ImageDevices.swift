@@ -8,9 +8,16 @@ extension Child {
       type: "tmpfs", options: [("mode", "755"), ("size", "\(64 << 20)")] + taskOwner, attributes: [.noSetuid])
     try mount.attach(to: try openTarget("/dev", directory: true, followLinks: false))
     let dev = OpenFile(mount.intoDescriptor())
-    try addStandardNodes(to: dev.descriptor, readOnly: true)
+    try addStandardNodes(to: dev.descriptor)
     for device in own { try copy(device, to: dev.descriptor) }
-    try mountParts(of: dev, sharedMemoryBytes: sharedMemoryBytes, ipc: ipc)
+    if plan.hasConsole && !dev.descriptor.has("console") {
+      try dev.descriptor.open(beneath: ".", [.readOnly, .directory]).makeSymbolicLink("console", to: "pts/0")
+    }
+    // With the host's IPC namespace, /dev/mqueue shows the host's queues.
+    try mountParts(of: dev, sharedMemoryBytes: sharedMemoryBytes, ipc: true)
+    for name in ["pts", "pts/ptmx"] + (ipc ? ["mqueue"] : []) where userNamespace != nil {
+      try dev.descriptor.open(beneath: name, [.path]).setOwner(uid: hostID(0), gid: hostID(0))
+    }
     guard all else { return try showDriverState(for: own) }
     try copyNodes(of: try FileDescriptor.open("/dev", [.readOnly, .directory]), to: dev.descriptor, isTop: true)
   }
@@ -49,7 +56,7 @@ extension Child {
   }
 
   /// Creates a node with the number, owner and mode of one of the host's.
-  private func makeNode(_ name: String, like status: FileStatus, in directory: borrowing FileDescriptor)
+  func makeNode(_ name: String, like status: FileStatus, in directory: borrowing FileDescriptor)
     throws(SystemError)
   {
     let (major, minor) = (dev_t(status.deviceMajor), dev_t(status.deviceMinor))

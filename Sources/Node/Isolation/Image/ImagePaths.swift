@@ -16,10 +16,15 @@ extension Child {
     return target
   }
 
+  /// The status of what a path leads to in the root.
+  func statusInImage(_ path: String) throws(SystemError) -> FileStatus {
+    try rootFile().descriptor.open(beneath: path, [.path], resolve: [.inRoot, .noMagicLinks]).status()
+  }
+
   /// Creates a directory unless the path leads somewhere already.
   func ensureInImage(directory path: String) throws(SystemError) {
     do throws(SystemError) {
-      _ = try rootFile().descriptor.open(beneath: path, [.path], resolve: [.inRoot, .noMagicLinks])
+      _ = try statusInImage(path)
     } catch {
       // Entering the directory reports other errors.
       if error.errno == .noSuchFile { _ = try resolve(path, creatingFile: false) }
@@ -31,7 +36,7 @@ extension Child {
     let object = try resolve(source, creatingFile: false)
     let target = try openInImage(mount.target, directory: try object.status().kind == .directory)
     let copy = try DetachedMount.clone(object, recursive: true)
-    try copy.set(mount.enforcedAttributes)
+    try copy.set(attributes(of: mount))
     try copy.attach(to: target)
   }
 

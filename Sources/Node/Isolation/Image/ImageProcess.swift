@@ -1,5 +1,16 @@
 import Linux
 
+extension Plan {
+  /// Whether a container has an init. The task can look into it, so a keeper records the status, as for a task without one.
+  var usesImageInit: Bool { if case .execute(_, useInit: true)? = steps.last { hasImage } else { false } }
+
+  /// Whether /dev/console, to which init systems write, is the container's terminal.
+  var hasConsole: Bool {
+    steps.contains(.image(.terminal))
+      && !steps.contains { if case .mount(let mount) = $0 { mount.target == "/dev/console" } else { false } }
+  }
+}
+
 // The user and the standard streams of a container's process.
 extension Child {
   mutating func lookUpInImage(_ user: String, groups: [String]) throws(SystemError) {
@@ -35,6 +46,7 @@ extension Child {
     defer { withExtendedLifetime((read, write)) {} }
     let both = try FileDescriptor.open("/proc/self/fd/\(ends.read)", [.readWrite])
     try both.setPermissions(0o666)
+    if let account { try both.setOwner(uid: hostID(account.uid), gid: hostID(account.gid)) }
     try CurrentProcess.place(both.number, at: 0)
   }
 
@@ -50,7 +62,6 @@ extension Child {
     _ = try socket.send([Report.terminalKind], descriptors: [ends.master, 1], blocking: true)
     if let account { try peer.descriptor.setOwner(uid: hostID(account.uid), gid: hostID(5)) }
     for number: Int32 in 0...2 { try CurrentProcess.place(ends.peer, at: number) }
-    // The init's child begins a session of its own, which has no controlling terminal.
-    if !plan.usesInit { try Terminal.control(0) }
+    try Terminal.control(0)
   }
 }

@@ -24,10 +24,11 @@ public struct ImageRoot: Sendable, Equatable {
   public init(layers: [String]) { self.layers = layers }
 }
 
-extension Mount {
-  /// The attributes that a bind gets.
-  var enforcedAttributes: MountAttributes {
-    attributes.union(allowsDevices ? [] : .noDevices).union(allowsSetuid ? [] : .noSetuid)
+extension Child {
+  /// The attributes that a bind gets. In a container, set-user-id files and device nodes work on volumes as in the image.
+  func attributes(of mount: Mount) -> MountAttributes {
+    let allowsDevices: Bool = mount.allowsDevices || (plan.hasImage && userNamespace == nil)
+    return mount.attributes.union(plan.hasImage ? [] : .noSetuid).union(allowsDevices ? [] : .noDevices)
   }
 }
 

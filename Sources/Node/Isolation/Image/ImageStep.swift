@@ -42,6 +42,14 @@ public enum ImageStep: Sendable, Equatable {
   }
 }
 
+extension MaskedPath {
+  /// What no container sees. Monitoring agents and start scripts read the rest of `all`, and /sys/fs and /sys/kernel have the
+  /// mount points for the host's bpf and debug file systems.
+  static let ofImage: [MaskedPath] =
+    all.filter { !["bus", "cmdline", "config.gz", "pressure", "schedstat"].contains($0.path) }
+    + [MaskedPath(path: "kernel/notes", inSys: true, isDirectory: false)]
+}
+
 extension Plan {
   /// The steps that build a container's root and enter it. They follow joining the network, which /sys shows.
   static func imageSteps(of sandbox: Sandbox, _ root: Root, _ image: ImageRoot) -> [Step] {
@@ -50,9 +58,9 @@ extension Plan {
       steps += [.image(.wholeSys(isWritable: image.isPrivileged))]
       steps.append(image.isPrivileged ? .image(.writableCgroups) : .cgroupView)
     } else {
-      let masked: [MaskedPath] = MaskedPath.all + (sandbox.userNamespace == nil ? MaskedPath.ofRoot : [])
-      steps += masked.filter { !$0.inSys }.map { .maskPath($0) }
-      steps += MaskedPath.readOnlyInProc.map { .protectPath($0) } + sysSteps
+      let masked: [MaskedPath] = MaskedPath.ofImage + (sandbox.userNamespace == nil ? MaskedPath.ofRoot : [])
+      steps += [.image(.wholeSys(isWritable: false)), .cgroupView] + masked.map { .maskPath($0) }
+      steps += (MaskedPath.readOnlyInProc + ["bus"]).map { .protectPath($0) }
     }
     if let range = sandbox.userNamespace { steps.append(.userNamespace(range)) }
     if let owner = sandbox.keptOwner { steps.append(.keptOwner(owner)) }
@@ -64,7 +72,7 @@ extension Plan {
     steps += sandbox.sysctls.map { .sysctl($0) }
     // After the settings, which are written through it.
     if let marker = image.marker { steps.append(.image(.marker(marker))) }
-    steps.append(.placeProc(readOnly: sandbox.isAmongHostProcesses && !image.isPrivileged))
+    steps.append(.placeProc(readOnly: false))
     steps.append(.placeSys)
     let devices = ImageStep.devices(
       sharedMemoryBytes: sandbox.sharedMemoryBytes, ipc: sandbox.namespaces.contains(.ipc), own: sandbox.devices,

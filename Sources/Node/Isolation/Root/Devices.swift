@@ -96,19 +96,20 @@ extension Child {
       type: "tmpfs", options: [("mode", "755"), ("size", "64m")] + taskOwner,
       attributes: [.noSetuid, .noExecute])
     try mount.attach(to: target)
-    try addStandardNodes(to: mount.descriptor, readOnly: false)
+    try addStandardNodes(to: mount.descriptor)
     return OpenFile(mount.intoDescriptor())
   }
 
-  /// Binds the standard nodes into the attached tmpfs that is or becomes /dev.
-  ///
-  /// - Parameter readOnly: whether every bind is read-only, which prevents chmod and chown but not writing to a device.
-  func addStandardNodes(to dev: borrowing FileDescriptor, readOnly: Bool) throws(SystemError) {
+  /// Binds the standard nodes into the attached tmpfs that is or becomes /dev. A container gets copies, which start scripts
+  /// may touch, chown and replace.
+  func addStandardNodes(to dev: borrowing FileDescriptor) throws(SystemError) {
     let template = try FileDescriptor.open("\(resources.templates)/\(Templates.devices)", [.readOnly, .directory])
     for entry in try template.entries() {
       switch entry.kind {
+      case .characterDevice where plan.hasImage:
+        try makeNode(entry.name, like: try template.status(of: entry.name), in: dev)
       case .characterDevice:
-        try bind(device: try template.open(beneath: entry.name, [.path]), at: [entry.name], in: dev, readOnly: readOnly)
+        try bind(device: try template.open(beneath: entry.name, [.path]), at: [entry.name], in: dev, readOnly: false)
       case .symbolicLink:
         try dev.open(beneath: ".", [.readOnly, .directory])
           .makeSymbolicLink(entry.name, to: try template.readSymbolicLink(entry.name))

@@ -460,7 +460,7 @@ extension Child {
           volumesOfUser.append((mount.target, OpenFile(try FileDescriptor.duplicate(of: detached.descriptor.number))))
         }
       }
-      try detached.set(mount.enforcedAttributes, recursive: mount.recursive)
+      try detached.set(attributes(of: mount), recursive: mount.recursive)
       try detached.attach(to: target)
     case .rootPath(let source): try bind(rootPath: source, as: mount)
     case .handedOver:
@@ -469,7 +469,8 @@ extension Child {
       }
       resources.mounts.removeFirst()
       try attach(handedOver: try FileDescriptor.duplicate(of: number), mount, content: content)
-    case .temporary(let size, let permissions):
+    case .temporary(let size, var permissions):
+      if mount.hasModeOfTarget, let covered = try? statusInImage(mount.target) { permissions = covered.permissions }
       let target = try openTarget(mount.target, directory: true, followLinks: followsLinks(to: mount.target))
       let limit: [(String, String?)] = size == 0 ? [] : [("size", "\(size)")]
       let options: [(String, String?)] = limit + [("mode", String(permissions, radix: 8))] + taskOwner
@@ -508,7 +509,7 @@ extension Child {
     }
     if mount.hasTaskIDs { try mapIDs(of: detached, mount.target, recursive: false) }
     try fill(detached.descriptor, for: mount, from: content)
-    try detached.set(mount.attributes.union([.noSetuid, .noDevices]))
+    try detached.set(attributes(of: mount))
     try detached.attach(to: target)
   }
 

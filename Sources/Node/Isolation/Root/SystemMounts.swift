@@ -47,16 +47,19 @@ extension Child {
     try DetachedMount.attach(mountOf: mount.descriptor, to: try openTarget(path, directory: true, followLinks: false))
   }
 
-  /// /sys/fs shows nothing but the task's own cgroup, read-only: runtimes look there for their limits.
+  /// /sys/fs shows nothing but the task's own cgroup, read-only: runtimes look there for their limits. A container keeps
+  /// the rest of /sys/fs.
   func showCgroup() throws(SystemError) {
-    guard let target = try existing("fs", in: sys) else { return }
-    let cover = try DetachedMount.clone(path: "\(resources.templates)/\(Templates.fileSystems)", recursive: false)
+    let (covered, below): (String, String) = plan.hasImage ? ("/cgroup", ".") : ("", "cgroup")
+    guard let target = try existing("fs" + covered, in: sys) else { return }
+    let cover = try DetachedMount.clone(
+      path: "\(resources.templates)/\(Templates.fileSystems)\(covered)", recursive: false)
     try cover.set([.readOnly, .noSetuid, .noDevices, .noExecute])
     try cover.attach(to: target)
     for view in cgroups.views(resources.cgroup) {
       let mount = try DetachedMount.clone(path: view.directory, recursive: false)
       try mount.set([.readOnly, .noSetuid, .noDevices, .noExecute])
-      let place = view.name.isEmpty ? "cgroup" : "cgroup/\(view.name)"
+      let place = view.name.isEmpty ? below : "\(below)/\(view.name)"
       try mount.attach(to: try cover.descriptor.open(beneath: place, [.path, .directory]))
     }
   }

@@ -4,9 +4,11 @@ struct ContainerCalls {
   private(set) var names: Set<String> = []
   /// Whether namespaces may be created and entered.
   private(set) var allowsNamespaces: Bool = false
-  /// Whether all netlink sockets and packet sockets are left to the kernel's own checks. `su` and `useradd` give up when
-  /// they cannot open the audit socket.
-  private(set) var allowsNetlinkAndPackets: Bool = false
+  /// The socket domains that are left to the kernel's own checks. `su` and `useradd` give up when they cannot open the audit
+  /// socket.
+  private(set) var domains: [UInt64] = [1, 2, 10]
+  /// Whether a terminal may get a line discipline, as PPP and CAN over a serial line need.
+  private(set) var allowsLineDisciplines: Bool = false
 
   /// Nothing: the standard filter.
   static let none: ContainerCalls = ContainerCalls()
@@ -14,7 +16,7 @@ struct ContainerCalls {
   /// The calls that a capability would be useless without.
   private static let byCapability: [String: [String]] = [
     "sys_admin": [
-      "bpf", "fanotify_init", "fanotify_mark", "fsconfig", "fsmount", "fsopen", "fspick", "mount", "mount_setattr",
+      "bpf", "fanotify_init", "fsconfig", "fsmount", "fsopen", "fspick", "mount", "mount_setattr",
       "move_mount", "open_tree", "perf_event_open", "pivot_root", "quotactl", "quotactl_fd", "setdomainname",
       "sethostname", "syslog", "umount", "umount2", "unshare",
     ],
@@ -32,8 +34,12 @@ struct ContainerCalls {
     func has(_ name: String) -> Bool {
       Capability.number(of: name).map { capabilities >> UInt64($0) & 1 == 1 } ?? false
     }
-    names = Set(["name_to_handle_at", "vmsplice"] + Self.byCapability.filter { has($0.key) }.values.joined())
+    names = Set(
+      ["fanotify_mark", "memfd_secret", "modify_ldt", "name_to_handle_at", "vmsplice"]
+        + Self.byCapability.filter { has($0.key) }.values.joined())
     allowsNamespaces = has("sys_admin")
-    allowsNetlinkAndPackets = true
+    // AF_KEY, AF_NETLINK, AF_PACKET, AF_CAN, AF_BLUETOOTH and AF_XDP.
+    domains += [15, 16, 17, 29, 31, 44]
+    allowsLineDisciplines = has("net_admin")
   }
 }

@@ -106,17 +106,16 @@ public struct SeccompFilter: Sendable {
     }
     for call in SystemCalls.newerAllowed { try rules.add(.allow, number: call.number) }
     // The domains a program can expect; netlink only for routes and addresses.
-    for domain in [1, 2, 10] as [UInt64] { try rules.add(.allow, "socket", [.equal(0, domain)]) }
-    if more.allowsNetlinkAndPackets {
-      for domain in [16, 17] as [UInt64] { try rules.add(.allow, "socket", [.equal(0, domain)]) }
-    } else {
+    for domain in more.domains { try rules.add(.allow, "socket", [.equal(0, domain)]) }
+    if !more.domains.contains(16) {
       try rules.add(.allow, "socket", [.equal(0, 16), .equal(2, 0)])
       try rules.add(.error(1), "socket", [.equal(0, 16), .above(2, 0)])
     }
-    for domain in [0, 3, 4, 5, 6, 7, 8, 9, 11, 12, 13, 14, 15] as [UInt64] {
+    let last: UInt64 = max(16, more.domains.max() ?? 0)
+    for domain in 0...last where domain != 16 && !more.domains.contains(domain) {
       try rules.add(.error(97), "socket", [.equal(0, domain)])  // EAFNOSUPPORT
     }
-    try rules.add(.error(97), "socket", [.above(0, more.allowsNetlinkAndPackets ? 17 : 16)])
+    try rules.add(.error(97), "socket", [.above(0, last)])
     return try rules.compiled()
   }
 
@@ -124,7 +123,7 @@ public struct SeccompFilter: Sendable {
     let rules = try RuleSet(otherwise: .allow, abi: abi)
     // TIOCSTI types into somebody's terminal, TIOCLINUX pastes, TIOCSETD has the kernel load a line discipline, of which
     // few were written with strangers in mind; the kernel looks at the low 32 bits only.
-    for request in [0x5412, 0x541c, 0x5423] as [UInt64] {
+    for request in [0x5412, 0x541c] + (more.allowsLineDisciplines ? [] : [0x5423]) as [UInt64] {
       try rules.add(.error(1), "ioctl", [.masked(1, mask: 0xffff_ffff, equals: request)])
     }
     if abi != .foreign && !more.allowsNamespaces {

@@ -273,6 +273,7 @@ extension Mount: WireValue {
     w.field(9, UInt64(propagation.rawValue))
     if allowsDevices { w.field(21, true) }
     if isFilledFromImage { w.field(22, true) }
+    if hasModeOfTarget { w.field(45, true) }
   }
   init(from r: WireReader) throws(WireError) {
     let source: Source
@@ -300,6 +301,7 @@ extension Mount: WireValue {
     self.propagation = propagation
     allowsDevices = try r.bool(21)
     isFilledFromImage = try r.bool(22)
+    hasModeOfTarget = try r.bool(45)
   }
 }
 

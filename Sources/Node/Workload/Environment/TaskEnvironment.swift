@@ -142,11 +142,11 @@ package struct TaskEnvironment: Sendable {
       ("NOMAD_DC", input.datacenter),
       ("NOMAD_REGION", input.region),
       ("NOMAD_NAMESPACE", input.namespace),
+      ("NOMAD_CPU_CORES", input.cpuCores),
     ]
     let optional = [
       ("NOMAD_JOB_PARENT_ID", input.jobParentID),
       ("NOMAD_PARENT_CGROUP", input.parentCgroup),
-      ("NOMAD_CPU_CORES", input.cpuCores),
       ("NOMAD_CPU_LIMIT", input.cpuMHz > 0 ? String(input.cpuMHz) : ""),
       ("NOMAD_MEMORY_LIMIT", input.memoryMB > 0 ? String(input.memoryMB) : ""),
       ("NOMAD_MEMORY_MAX_LIMIT", input.memoryMaxMB > 0 ? String(input.memoryMaxMB) : ""),

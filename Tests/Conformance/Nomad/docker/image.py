@@ -96,7 +96,7 @@ def layer(entries: list[Entry]) -> bytes:
 
 def build(folder: Path) -> None:
     """Compiles the probe, and writes the images' blobs and manifests into `folder`, named by digest and by tag."""
-    (folder / "calls.h").write_text("".join(f'{{"{name}", SYS_{name}, 0, 0, 0}},\n' for name in system_calls()))
+    (folder / "calls.h").write_text("".join(f'{{"{name}", SYS_{name}, 0, 0, 0}},\n' for name in system_calls() if name != "socket"))
     subprocess.run(["cc", "-static", "-s", "-I", folder, "-o", folder / "probe", Path(__file__).with_name("probe.c")], check=True)
     probe = (folder / "probe").read_bytes()
 

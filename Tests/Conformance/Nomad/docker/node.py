@@ -17,7 +17,7 @@ from typing import Any
 
 import image
 import options
-from agents import ENVIRONMENT, Agent, running_agent
+from agents import ENVIRONMENT, Agent, running_agent, wait_until
 from containers import running_dockerd
 from options import NODE_FOLDER, Case
 
@@ -152,7 +152,8 @@ def observe(agent: Agent, name: str, case: Case) -> Answers:
         def has_printed() -> bool:
             return word in output().splitlines()
 
-        agent.require(f"{name} prints {word}", lambda: has_printed() or state().get("State") == "dead", interval=0.1)
+        # The file is cheap to read, and the API is not.
+        agent.require(f"{name} prints {word}", lambda: wait_until(has_printed, 1, 0.03) or state().get("State") == "dead")
         return has_printed()
 
     answers: Answers = {}
@@ -163,7 +164,10 @@ def observe(agent: Agent, name: str, case: Case) -> Answers:
             answers |= {f"tcp.{host} to {address}": peer for (host, address), peer in zip(PATHS, seen)}
         agent.require(f"{name} is known to run", lambda: state().get("State") in ("running", "dead"), interval=0.1)
         command: list[str | Path] = [agent.program, "alloc", "exec", "-i=false", "-t=false", identifier, "/bin/probe", "exec"]
-        answers |= parse(subprocess.run(command, env=ENVIRONMENT, capture_output=True, text=True, check=False).stdout)
+        # Nomad sometimes loses the end of the output.
+        for _ in range(5 if agent.is_nomad else 1):
+            if "exec.ends" not in answers:
+                answers |= parse(subprocess.run(command, env=ENVIRONMENT, capture_output=True, text=True, check=False).stdout)
         agent.call("PUT", f"/v1/client/allocation/{identifier}/signal", {"Task": "task", "Signal": "SIGHUP"})
         answers["memory.the task survives"] = "yes" if prints("survived") else "no"
     answers |= parse(output())
@@ -217,7 +221,8 @@ def normalise(answers: Answers, job: str, allocation: str) -> Answers:
         if "env.KERNEL_" in key:
             continue
         value = re.sub(pattern, lambda found: words[found[0]], of_this_machine(key, value))
-        value = re.sub(r"\b172\.\d+\.\d+\.1\b", "<gateway>", value)
+        value = re.sub(r"\b(172\.\d+\.\d+\.1|fd28::1)\b", "<gateway>", value)
+        value = re.sub(r"\bfd28::[0-9a-f:]*[0-9a-f]", "<own6>", value)
         value = re.sub(r"\b[0-9a-f]{12}\b", "<container>", value)
         if key.endswith(("CapInh", "CapPrm", "CapEff", "CapBnd", "CapAmb", "SigBlk", "SigIgn")):
             value = f"{int(value, 16):x}"

@@ -33,7 +33,8 @@ NODES: dict[str, tuple[str, str, str]] = {
     "plain": ("", "", "10.99.0.2"),
     "open": ("", VOLUMES + 'allow_privileged = true\nallow_caps = ["all"]', "10.99.0.2"),
     "tuned": (
-        'bridge_network_subnet = "172.28.0.0/24"\nbridge_network_hairpin_mode = true',
+        'bridge_network_subnet = "172.28.0.0/24"\nbridge_network_subnet_ipv6 = "fd28::/64"\nbridge_network_hairpin_mode = true\n'
+        'preferred_address_family = "ipv6"',
         VOLUMES + 'pids_limit = 500\nallow_caps = ["chown", "dac_override", "fowner", "kill", "net_raw", "setgid", "setuid"]',
         "127.0.0.53",
     ),
@@ -101,7 +102,6 @@ OPTIONS: dict[str, dict[str, dict[str, dict[str, Any]]]] = {
     "shares": {"nothing": {}} | {name: {"config": {f"{name}_mode": "host"}} for name in ("pid", "ipc", "uts", "userns")},
     "process": {
         "default": {},
-        "init": {"config": {"init": True}},
         "terminal": {"config": {"tty": True, "interactive": True}},
         "input": {"config": {"interactive": True, "work_dir": "/work/new", "args": ["task", "${NOMAD_TASK_NAME}"]}},
         "entrypoint": {
@@ -109,6 +109,7 @@ OPTIONS: dict[str, dict[str, dict[str, dict[str, Any]]]] = {
             "task": {"KillSignal": "SIGUSR1", "Env": {"HOME": "/local", "FROM_IMAGE": "", "dotted.name": "1"}},
         },
     },
+    "init": {"no": {}, "yes": {"config": {"init": True}}},
     "limits": {
         "default": {},
         "ulimit": {"config": {"ulimit": [{"nofile": "1000:2000", "nproc": "4000", "memlock": "32768", "core": "0"}]}},
@@ -119,7 +120,12 @@ OPTIONS: dict[str, dict[str, dict[str, dict[str, Any]]]] = {
     },
     "storage": {
         "none": {},
-        "task": {"config": {"volumes": ["local/new:/mnt/a", "secrets/key:/etc/key:ro"], "mount": [bind("local", "/mnt/b")]}},
+        "task": {
+            "config": {
+                "volumes": ["local/new:/mnt/a", "secrets/key:/etc/key:ro", "../alloc/data:/mnt/c:rw:z", ".:/app"],
+                "mount": [bind("local", "/mnt/b")],
+            }
+        },
         "host": {"config": {"volumes": [f"{NODE_FOLDER}/files:/mnt/a", f"{NODE_FOLDER}/node.sock:/var/run/node.sock"]}},
         "read-only": {"config": {"mount": [bind(f"{NODE_FOLDER}/files", "/mnt/a", readonly=True)]}},
         "volume": {"group": FILES, "task": {"VolumeMounts": [{"Volume": "files", "Destination": "/mnt/a"}]}},
@@ -128,7 +134,8 @@ OPTIONS: dict[str, dict[str, dict[str, dict[str, Any]]]] = {
             "config": {
                 "mount": [
                     {"type": "tmpfs", "target": "/run"},
-                    {"type": "tmpfs", "target": "/tmp", "tmpfs_options": [{"size": 4 << 20, "mode": 0o750}]},
+                    {"type": "tmpfs", "target": "/mnt/c", "tmpfs_options": [{"size": 4 << 20, "mode": 0o750}]},
+                    {"type": "tmpfs", "target": "/tmp"},
                     {"type": "tmpfs", "target": "/mnt/b"},
                 ]
             }

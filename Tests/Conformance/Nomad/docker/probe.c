@@ -164,6 +164,8 @@ static void process(void) {
   for (unsigned resource = 0; resource < COUNT(limits); resource++) {
     struct rlimit limit;
     getrlimit(resource, &limit);
+    // runc leaves it to chance whether a command keeps a soft limit of open files that is below the hard one.
+    if (*prefix && resource == RLIMIT_NOFILE) limit.rlim_cur = limit.rlim_max;
     say(text("ulimit.%s", limits[resource]), "%ld:%ld", (long)limit.rlim_cur, (long)limit.rlim_max);
   }
   for (char **line = environ; *line; line++)
@@ -300,6 +302,7 @@ static void filter(void) {
 #if __has_include("calls.h")
 #include "calls.h"
 #endif
+      {"socket(AF_INET)", SYS_socket, AF_INET, 0, 0},
       {"clone(CLONE_NEWUSER)", SYS_clone, CLONE_NEWUSER, 0, 0},
       {"ioctl(TIOCSTI)", SYS_ioctl, 0, TIOCSTI, 0},
       {"ioctl(TIOCSETD)", SYS_ioctl, 0, TIOCSETD, 0},
@@ -396,7 +399,7 @@ static void files(void) {
       if (strncmp(name, "probe-", 6)) describe(text("%s%s", parent, name));
   }
   EACH(path, "/ /work /work/new /dev/pts/ptmx") describe(path);
-  EACH(path, "/etc/hosts /etc/hostname /etc/resolv.conf /secrets/key /local/private /owned/large /data/seed /mnt/b/seed")
+  EACH(path, "/etc/hosts /etc/hostname /etc/resolv.conf /secrets/key /local/private /owned/large /data/seed /mnt/b/seed /app/secrets/key")
     say(text("text.%s", path), "%s", oneLine(contents(path)));
   EACH(path, "/etc/hosts /etc/hostname /etc/resolv.conf /secrets/key /local/private /etc/key") {
     ATTEMPT(text("can.append to %s", path), reopens(path));
@@ -415,7 +418,7 @@ static void files(void) {
             struct vfs_cap_data data = {VFS_CAP_REVISION_2 | VFS_CAP_FLAGS_EFFECTIVE, {{1 << CAP_NET_BIND_SERVICE, 0}}};
             !setxattr("/owned/program", "security.capability", &data, sizeof data, 0);
           }));
-  EACH(path, "/ /tmp /run /data /dev /dev/shm /local /secrets /alloc /alloc/data /alloc/logs /alloc/tmp /mnt/a /mnt/b /mnt/a/below")
+  EACH(path, "/ /tmp /run /data /dev /dev/shm /local /secrets /alloc /alloc/logs /mnt/a /mnt/b /mnt/c /mnt/a/below")
     directory(path);
   if (start && chdir(start)) say("process.directory", "%s", failure());
   char *table = strdup(contents("/proc/self/mounts")), *points = "";
@@ -602,7 +605,7 @@ int main(int count, char **arguments) {
   const char *mode = count > 1 ? arguments[1] : "";
   if (!strcmp(mode, "rights")) return say(arguments[2], "user %u, %s", geteuid(), statusField("CapEff")) < 0;
   if (!strcmp(mode, "pause")) return signal(SIGTERM, _exit), pause();
-  if (!strcmp(mode, "exec")) return prefix = "exec.", process(), 0;
+  if (!strcmp(mode, "exec")) return prefix = "exec.", process(), say("ends", "yes") < 0;
   process();
   task(count, arguments);
   ATTEMPT("filter.answers", (filter(), 0));

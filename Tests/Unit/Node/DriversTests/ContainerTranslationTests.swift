@@ -189,7 +189,7 @@ import Testing
     for config in needing {
       let sandbox: Sandbox = try sandbox(config, plugin: Self.permissive)
       #expect(sandbox.userNamespace == nil, "\(config)")
-      #expect(sandbox.mounts.first { $0.target == "/alloc/logs" }?.attributes == [.readOnly])
+      #expect(sandbox.mounts.first { $0.target == "/alloc/logs" }?.attributes == [])
     }
     let others: [JSONObject] = [
       ["cap_add": ["sys_ptrace", "chown"]], ["pid_mode": "host"], ["volumes": ["/srv:/srv"]],

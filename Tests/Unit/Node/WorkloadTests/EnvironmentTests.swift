@@ -41,7 +41,7 @@ import Testing
       "NOMAD_ALLOC_NAME": "hello.example[3]", "NOMAD_ALLOC_INDEX": "3", "NOMAD_TASK_NAME": "hello",
       "NOMAD_GROUP_NAME": "example", "NOMAD_JOB_ID": "hello", "NOMAD_JOB_NAME": "hello", "NOMAD_DC": "dc1",
       "NOMAD_REGION": "global", "NOMAD_NAMESPACE": "default", "NOMAD_CPU_LIMIT": "100", "NOMAD_MEMORY_LIMIT": "64",
-      "PATH": "/bin",
+      "NOMAD_CPU_CORES": "", "PATH": "/bin",
     ]
     #expect(variables == expected)
   }
