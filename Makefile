@@ -17,7 +17,7 @@ COMPUTING_SUITES := RaftTests.ClusterSimulationTests GossipTests.DetectionTests 
 EXCLUSIVE_SUITES := SupervisorTests.HogTests IntegrationTests.NeighbourTests SupervisorTests.CycleTests \
   IntegrationTests.AgentCycleTests
 # The longest of the others start first.
-SLOW_SUITES := $(addprefix IntegrationTests.,AutoscalingTests OutageTests ClusterOperationTests ClusterTests ChaosTests DrainCommandTests ManualTests \
+SLOW_SUITES := $(addprefix IntegrationTests.,DockerConformanceTests AutoscalingTests OutageTests ClusterOperationTests ClusterTests ChaosTests DrainCommandTests ManualTests \
   NumericFieldTests MeshExampleTests HookCrashTests ImageJobTests ContainerJobTests VaultTests WorkloadIdentityTests) \
   ServerTests OracleTests HCLTests ClientTests CNITests TemplateEngineTests SupervisorTests.RaceTests
 

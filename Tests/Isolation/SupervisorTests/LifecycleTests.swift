@@ -258,6 +258,12 @@ import Testing
       #expect(try await client.exit(of: spec.id).exitCode == 0)
       #expect((0...3).map { fixture.log("t", "stdout", $0) } == ["old\naaaa", "bbbbbbbb", "cccccccc", "dd"])
       for number in 0...3 { #expect(try FileStatus.of("\(logs)/t.stdout.\(number)").uid == LogFiles.owner) }
+      // A container with the host's ids may give the logs to its user. Its own file of such a name is no log.
+      let directory = try FileDescriptor.open(logs, [.readOnly, .directory])
+      try directory.open(beneath: "t.stdout.3", [.path]).setOwner(uid: 1000, gid: 1000)
+      try directory.open(beneath: "t.stdout.9", [.writeOnly, .create]).setOwner(uid: 1000, gid: 1000)
+      let listed = try LogFiles.sizes(in: directory, prefix: "t.stdout")
+      #expect(listed["t.stdout.3"] != nil && listed["t.stdout.9"] == nil)
       #expect(!Files.exists(fixture.base + "/marker"))
     }
   }

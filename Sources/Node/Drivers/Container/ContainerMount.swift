@@ -242,7 +242,7 @@ extension ContainerMount {
       mount = .bind(scratch, at: target, hasTaskIDs: true)
       (mount.attributes, mount.isFilledFromImage) = (attributes, true)
       // Like the container's root. The cgroup says which devices can be opened.
-      (mount.allowsSetuid, mount.allowsDevices) = (true, true)
+      mount.allowsDevices = true
       return mount
     case .fileSystem(let volume, let isFilled):
       try requireVolumes("the volume \"\(volume.name)\"")

@@ -263,7 +263,6 @@ extension Mount: WireValue {
     w.field(6, recursive && !hasTaskIDs)
     if recursive && hasTaskIDs { w.field(30, true) }
     if isGivenToUser { w.field(31, true) }
-    if allowsSetuid { w.field(34, true) }
     if let overlayLayer {
       w.field(32, overlayLayer)
       w.field(33, attributes.rawValue)
@@ -289,7 +288,6 @@ extension Mount: WireValue {
     self.init(source: source, target: try r.string(4), attributes: MountAttributes(rawValue: try r.number(5)))
     recursive = try r.bool(30, default: try r.bool(6))
     isGivenToUser = try r.bool(31)
-    allowsSetuid = try r.bool(34)
     overlayLayer = try r.optionalString(32)
     if overlayLayer != nil { attributes = MountAttributes(rawValue: try r.number(33)) }
     hasTaskIDs = try r.bool(7)

@@ -1,7 +1,6 @@
 """The file of Docker's answers, the list of known differences, and the comparison."""
 
 import fnmatch
-import itertools
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -85,7 +84,8 @@ def compare(cases: list[Case], docker: Views, serai: Views, calls: list[str], is
         theirs, case = docker[number], cases[number]
         for key in ["failure"] if "failure" in ours or "failure" in theirs else {*ours, *theirs}:
             values = theirs.get(key, ABSENT), ours.get(key, ABSENT)
-            is_unknown = UNKNOWN in values or (key.startswith("call.") and key[5:].partition("(")[0] not in calls)
+            is_unasked = key[5:].partition("(")[0] not in calls or ours.get("filter.answers") != "yes"
+            is_unknown = UNKNOWN in values or (key.startswith("call.") and is_unasked)
             if (values[0] == values[1] or set(values) <= REFUSALS) and not is_unknown:
                 continue
             # What differs for a task's process differs for a command that is run in it.
@@ -96,10 +96,13 @@ def compare(cases: list[Case], docker: Views, serai: Views, calls: list[str], is
                 found.setdefault((key, *values), []).append(number)
     problems: list[str] = []
     # Keys that differ in the same way in the same cases make one line.
-    for (numbers, *both), keys in itertools.groupby(sorted(found, key=lambda each: (found[each], each[1:], each)), lambda each: (found[each], *each[1:])):
+    lines: dict[tuple[tuple[int, ...], str, str], list[str]] = {}
+    for (key, theirs_value, ours_value), each in sorted(found.items()):
+        lines.setdefault((tuple(sorted(each)), theirs_value, ours_value), []).append(key)
+    for (numbers, *both), keys in sorted(lines.items()):
         shared = [value for value in cases[numbers[0]] if all(value in cases[number] for number in numbers)]
         where = f"{len(numbers)} cases, first {numbers[0]}" + f", all with {' '.join(shared)}" * bool(shared)
-        problems.append(f"{', '.join(key for key, *_ in keys)}\n    Docker: {both[0]}\n    Serai:  {both[1]}\n    in {where}")
+        problems.append(f"{', '.join(keys)}\n    Docker: {both[0]}\n    Serai:  {both[1]}\n    in {where}")
     if is_complete:
         problems += [f"{KNOWN.name}:{rule.line}: {rule.key} no longer differs in this way" for rule in rules if rule in unused]
     return problems

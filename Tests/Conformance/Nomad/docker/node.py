@@ -2,6 +2,7 @@
 
 import contextlib
 import ctypes
+import functools
 import os
 import re
 import resource
@@ -120,8 +121,8 @@ def call(host: str, address: str, port: int) -> str:
     with new_socket(host, family, socket.SOCK_DGRAM) as datagrams, contextlib.suppress(OSError):
         datagrams.sendto(f"{host} to {address}".encode(), (address, port))
     with new_socket(host, family, socket.SOCK_STREAM) as stream, contextlib.suppress(OSError):
-        # The kernel shakes hands at once, however busy the machine is. The probe's answer may take longer.
-        stream.settimeout(2)
+        # Only a packet that is dropped takes this long. The probe's answer may, on a busy machine.
+        stream.settimeout(10)
         stream.connect((address, port))
         stream.settimeout(120)
         return stream.recv(100).decode() or "no"
@@ -177,13 +178,15 @@ def observe(agent: Agent, name: str, case: Case) -> Answers:
     answers["exit"] = " ".join(str(event["ExitCode"]) for event in events if event["Type"] == "Terminated")
     if "task.arguments" not in answers:
         return {"failure": " | ".join(event["DisplayMessage"] for event in events[2:]).replace("\n", " ")}
-    for place, folder in (("/local", directory / "task/local"), ("files", Path(NODE_FOLDER, "files")), ("below", Path(NODE_FOLDER, "files/below"))):
+    files = Path(NODE_FOLDER, "files")
+    for place, folder in (("/local", directory / "task/local"), ("files", files), ("below", files / "below")):
         with contextlib.suppress(FileNotFoundError):
             status = (folder / f"probe-{identifier[:8]}").stat()
             answers[f"node.owner in {place}"] = f"{status.st_uid}:{status.st_gid}"
     return normalise(answers, name, identifier)
 
 
+@functools.cache
 def of_this_machine(key: str, value: str) -> str:
     """Replaces a value that the node passes on, and returns "?" where this machine has nothing to pass on."""
     kind, _, name = key.removeprefix("exec.").partition(".")
@@ -191,8 +194,10 @@ def of_this_machine(key: str, value: str) -> str:
         return "the node's" if value == "%d:%d" % resource.getrlimit(LIMITS.index(name)) else value
     if kind == "kernel":
         with contextlib.suppress(OSError):
-            if os.listdir(name) if os.path.isdir(name) else Path(name).read_bytes():
-                return value
+            if os.path.isdir(name):
+                return value if os.listdir(name) else "?"
+            with open(name, "rb", buffering=0) as file:
+                return value if file.read(1) else "?"
         return "?"
     if kind == "sysctl":
         path = Path("/proc/sys", name)
@@ -253,5 +258,5 @@ def run(program: Path, peers: Path | None, images: Path, node: str, cases: dict[
             stack.enter_context(running_dockerd(peers))
         agent = stack.enter_context(running_agent(program, options.configuration(node), drivers="docker"))
         agent.require("its docker driver is healthy", lambda: agent.call("GET", "/v1/nodes")[0]["Drivers"]["docker"]["Healthy"])
-        with ThreadPoolExecutor(3) as pool:
+        with ThreadPoolExecutor(4) as pool:
             return dict(zip(cases, pool.map(lambda number: observe(agent, f"job-{number}", cases[number]), cases)))

@@ -518,7 +518,7 @@ static int sets(int level, int option, int value) {
 static int connected(const char *host, int port) {
   int file = socket(AF_INET6, SOCK_STREAM, 0);
   struct sockaddr_in6 address = addressOf(host, port);
-  setsockopt(file, SOL_SOCKET, SO_SNDTIMEO, &(struct timeval){2, 0}, sizeof(struct timeval));
+  setsockopt(file, SOL_SOCKET, SO_SNDTIMEO, &(struct timeval){10, 0}, sizeof(struct timeval));
   return connect(file, (struct sockaddr *)&address, sizeof address) ? -1 : file;
 }
 
@@ -543,7 +543,8 @@ static void network(void) {
   say("network.interfaces", "%s", oneLine(interfaces));
   struct sockaddr_in6 own = addressOf(OUTSIDE, ECHO_PORT);
   int routed = socket(AF_INET6, SOCK_DGRAM, 0);
-  int hasRoute = !connect(routed, (struct sockaddr *)&own, sizeof own) && !getsockname(routed, (struct sockaddr *)&own, &(socklen_t){sizeof own});
+  int hasRoute = !connect(routed, (struct sockaddr *)&own, sizeof own) &&
+                 !getsockname(routed, (struct sockaddr *)&own, &(socklen_t){sizeof own});
   say("network.address", "%s", hasRoute ? nameOf(&own) : "none");
   ask("reach.outside", connected(OUTSIDE, ECHO_PORT));
   ask("reach.outside by IPv6", connected("fd99::2", ECHO_PORT));
