@@ -18,12 +18,12 @@ EXCLUSIVE_SUITES := SupervisorTests.HogTests IntegrationTests.NeighbourTests Sup
   IntegrationTests.AgentCycleTests
 # The longest of the others start first.
 SLOW_SUITES := $(addprefix IntegrationTests.,DockerConformanceTests AutoscalingTests OutageTests ClusterOperationTests ClusterTests ChaosTests DrainCommandTests ManualTests \
-  NumericFieldTests MeshExampleTests HookCrashTests ImageJobTests ContainerJobTests VaultTests WorkloadIdentityTests) \
+  NumericFieldTests MeshExampleTests HookCrashTests PowerCutTests BatchChaosTests ImageJobTests ContainerJobTests VaultTests WorkloadIdentityTests) \
   ServerTests OracleTests HCLTests ClientTests CNITests TemplateEngineTests SupervisorTests.RaceTests
 
 PACKAGES := pkg-config make tzdata libseccomp-dev libcap-dev libnl-3-dev libsqlite3-dev libgnutls28-dev \
   libmicrohttpd-dev libcurl4-gnutls-dev libarchive-dev libnghttp2-dev libyaml-dev libcrypt-dev zlib1g-dev libjemalloc-dev \
-  iproute2 iptables curl python3 zsh default-jdk-headless gcc libc6-dev libcap2-bin stress-ng e2fsprogs libfaketime \
+  iproute2 iptables curl python3 zsh default-jdk-headless gcc libc6-dev libcap2-bin stress-ng e2fsprogs xfsprogs libfaketime \
   fiu-utils openssl jq git shellcheck python3-pip python3-venv xz-utils
 # Either busybox will do, and installing one of the two packages removes the other.
 PACKAGES += $(if $(wildcard /bin/busybox),,busybox-static)
@@ -155,7 +155,7 @@ failover: setup peers ## kill the leader of three and of five servers, and of et
 CHAOS_SECONDS ?= 300
 chaos: setup ## three and five servers as processes in network namespaces, harmed for CHAOS_SECONDS each, failing disks, wrong clocks; as root
 	$(SWIFT) build --build-tests
-	SERAI_CHAOS_SECONDS=$(CHAOS_SECONDS) $(SWIFT) test --skip-build --no-parallel --filter 'ChaosTests|DiskFaultTests|ClockFaultTests'
+	SERAI_CHAOS_SECONDS=$(CHAOS_SECONDS) $(SWIFT) test --skip-build --no-parallel --filter 'ChaosTests|PowerCutTests|DiskFaultTests|ClockFaultTests'
 
 SOAK_SECONDS ?= 600
 soak: setup ## three servers that write for SOAK_SECONDS while every core is busy: there must be no election

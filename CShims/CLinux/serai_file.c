@@ -123,6 +123,7 @@ int serai_faccessat(int dirfd, const char *path, int mode, int flags) {
 int serai_ftruncate(int fd, int64_t size) { return RETRIED(ftruncate(fd, size)); }
 int serai_fdatasync(int fd) { return RETRIED(fdatasync(fd)); }
 int serai_fsync(int fd) { return RETRIED(fsync(fd)); }
+int serai_syncfs(int fd) { return RETRIED(syncfs(fd)); }
 ssize_t serai_fgetxattr(int fd, const char *name, void *value, size_t size) {
   return RETRIED(fgetxattr(fd, name, value, size));
 }

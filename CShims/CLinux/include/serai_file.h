@@ -51,10 +51,11 @@ ssize_t serai_readlinkat(int dirfd, const char *_Nonnull path, char *_Nonnull bu
 int serai_fchownat(int dirfd, const char *_Nonnull path, uint32_t uid, uint32_t gid, int flags);
 int serai_fchmod(int fd, uint32_t mode);
 int serai_faccessat(int dirfd, const char *_Nonnull path, int mode, int flags);
-/// ftruncate(2), fdatasync(2), fsync(2).
+/// ftruncate(2), fdatasync(2), fsync(2), syncfs(2).
 int serai_ftruncate(int fd, int64_t size);
 int serai_fdatasync(int fd);
 int serai_fsync(int fd);
+int serai_syncfs(int fd);
 /// flock(2): `exclusive` or shared; never blocks (-EWOULDBLOCK when another holds it).
 int serai_flock(int fd, int exclusive);
 /// fgetxattr(2), fsetxattr(2).

@@ -335,6 +335,11 @@ extension FileDescriptor {
     try check(serai_fsync(number), "fsync", "fd \(number)")
   }
 
+  /// syncfs(2): writes all of this file's file system to disk.
+  public borrowing func synchronizeFileSystem() throws(SystemError) {
+    try check(serai_syncfs(number), "syncfs", "fd \(number)")
+  }
+
   /// flock(2) without waiting.
   ///
   /// - Throws: EAGAIN when somebody else holds the lock.

@@ -1,5 +1,10 @@
 /// Readers of /proc.
 public enum Proc {
+  /// Names this start of the host.
+  public static func bootID() throws(SystemError) -> String {
+    String(try Files.readText("/proc/sys/kernel/random/boot_id").prefix { $0 != "\n" })
+  }
+
   /// The calling process's id in the pid namespace that /proc shows.
   public static func ownPID() throws(SystemError) -> Int32 {
     let text = try FileDescriptor.open("/proc", [.readOnly, .directory]).readSymbolicLink("self")

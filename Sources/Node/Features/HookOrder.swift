@@ -33,6 +33,7 @@ extension NodeFeatures {
       let catalogTemplates: CatalogTemplatesHook = CatalogTemplatesHook(catalog, settings: configuration.templates)
       return [
         PreconditionHook(),
+        FileSyncHook(diskSync),
         HostVolumeHook(hostVolumes, configured: configuration.hostVolumes, bindablePaths: bindablePaths),
         CSIPluginHook(csi),
         SecretsDirectoryHook(onEmptied: artifacts.secretsWereEmptied),

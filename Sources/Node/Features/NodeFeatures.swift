@@ -34,6 +34,7 @@ package actor NodeFeatures {
   let csi: CSIManager
   let vaults: VaultClusters
   let templates: NodeTemplates
+  let diskSync: DiskSync
   let probe: ServiceProbe = ServiceProbe()
   let consul: NodeConsul
   /// What stands in for Consul; nil on a client that uses a real one.
@@ -54,6 +55,7 @@ package actor NodeFeatures {
     (self.configuration, self.servers, devices, self.log) = (configuration, servers, drivers.devices, log)
     networks = ClientNetworks(configuration, log: log)
     networks.beginProbe()
+    diskSync = DiskSync(directory: configuration.allocationDirectory, log: log)
     hostVolumes = DynamicHostVolumes(configuration, store: store, log: log)
     try await hostVolumes.start()
     bindablePaths = DriverSettings.bindablePaths(configuration)

@@ -24,6 +24,8 @@ package struct TaskResults {
   package var secrets: SecretsMount?
   /// The previous attempt's, if it could not be attached again; until the task runs.
   package var replacedSecrets: SecretsMount?
+  /// The host stopped before the task's files had reached the disk: they may be empty or missing, and are to be made again.
+  package var hasLostFiles: Bool = false
   /// The values of its `secret` blocks, which no event may show.
   package var secretValues: [String: String] = [:]
   package var networkOwner: NetworkOwner = .host

@@ -43,7 +43,7 @@ package final class TemplateHook: TaskHook {
     let machine = context.machine.members[task.name]?.machine
     let rendersAnew = context.plan.rendersTemplatesOnRestart(task.spec)
     var earlier: TaskTemplates.Earlier?
-    if (machine?.attempt ?? 0) > 0 {
+    if (machine?.attempt ?? 0) > 0, !context.results(of: task.name).hasLostFiles {
       earlier = TaskTemplates.Earlier(
         digests: rendersAnew ? [:] : state.digests, secrets: context.results(of: task.name).replacedSecrets)
     }

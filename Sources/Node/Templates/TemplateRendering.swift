@@ -168,7 +168,7 @@ struct TemplateRendering: Sendable {
   func isWritten(_ text: [UInt8]) throws(ClientError) -> Bool { try destination().holds(text) }
 
   /// Writes the result, unless the file has it.
-  func write(_ text: [UInt8]) throws(ClientError) {
+  func write(_ text: [UInt8], durable: Bool = false) throws(ClientError) {
     let place = try destination()
     let permissions = UInt32(template.perms ?? "", radix: 8) ?? 0o644
     let owner = (uid: template.uid ?? -1, gid: template.gid ?? -1)
@@ -176,7 +176,8 @@ struct TemplateRendering: Sendable {
     _ = try ClientError.wrapping("write template \"\(name)\"") {
       try place.write(
         text, permissions: permissions,
-        owner: hasOwner ? (UInt32(clamping: max(owner.uid, 0)), UInt32(clamping: max(owner.gid, 0))) : nil)
+        owner: hasOwner ? (UInt32(clamping: max(owner.uid, 0)), UInt32(clamping: max(owner.gid, 0))) : nil,
+        durable: durable)
     }
   }
 }

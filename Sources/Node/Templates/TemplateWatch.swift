@@ -165,7 +165,7 @@ struct TemplateWatch: Sendable {
     guard result.missing.isEmpty, result.inputDigest != digests[String(index)] else { return false }
     let differs = try await BlockingPool.node.run { () throws(ClientError) in
       if try rendering.isWritten(result.text) { return false }
-      if writes { try rendering.write(result.text) }
+      if writes { try rendering.write(result.text, durable: true) }
       return true
     }
     if writes || !differs { digests[String(index)] = result.inputDigest }

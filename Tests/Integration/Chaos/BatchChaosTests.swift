@@ -1,4 +1,3 @@
-import Async
 import Codec
 import Glibc
 import HTTP
@@ -16,37 +15,14 @@ import Testing
     case supervisorKilled, agentAndSupervisorKilled, collectionWithoutServers, recordsLost, hostRestarted
   }
 
-  /// Counts what tasks say, and holds each at its beginning until it is let go.
-  private struct Witness {
-    let address: String
-    let heard = Locked<[String: Int]>([:])
-    let isHolding = Locked(true)
-
-    init(_ scratch: Scratch) throws {
-      let server = try HTTPServer(configuration: .init(addresses: [.tcp(host: "127.0.0.1", port: 0)])) {
-        [heard, isHolding] request in
-        heard.withLock { $0[request.target.path, default: 0] += 1 }
-        _ = await waitUntil(within: .seconds(300), every: .milliseconds(5)) { !isHolding.withLock { $0 } }
-        return .text("")
-      }
-      guard case .tcp(_, let port)? = try server.start().first else { throw Failure("the witness has no port") }
-      address = "http://127.0.0.1:\(port)"
-      scratch.atEnd { [isHolding] in
-        isHolding.withLock { $0 = false }
-        await server.stop()
-      }
-    }
-
-    func count(_ step: String, of job: String) -> Int { heard.withLock { $0["/\(step)/\(job)"] ?? 0 } }
-  }
-
   @Test func aTaskRunsOnceAndIsCompleteOnlyAfterItsSuccess() async throws {
     try await Scratch.with { scratch in
       let (witness, image) = (try Witness(scratch), try await BusyboxImage(scratch))
       let server = try Agent(scratch, .server, label: "server")
       let client = try Agent(
         scratch, .clientOf([server]), label: "client",
-        settings: "plugin \"raw_exec\" {\n config { enabled = true }\n}")
+        settings: "plugin \"raw_exec\" {\n config { enabled = true }\n}\n"
+          + "plugin \"docker\" {\n config {\n volumes { enabled = true }\n}\n}")
       try await server.start()
       try await client.start()
       var random = SeededGenerator(seed: 45)

@@ -8,7 +8,8 @@ import Testing
 @Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(10))) struct HookCrashTests {
   /// Preloaded into the agent: kills it in the write of a "finished a hook" trace line, once for each hook and step.
   /// After every other hook the queued database writes get time to reach the disk first.
-  private static let killer: String = """
+  /// `KILL_ONLY` names the hooks and steps, if not all.
+  static let killer: String = """
     #define _GNU_SOURCE
     #include <signal.h>
     #include <stdio.h>
@@ -25,6 +26,8 @@ import Testing
       const char *fields = strstr(line, "hook=");
       if (!fields || sscanf(fields, "hook=%63s step=%63s", hook, step) != 2) abort();
       snprintf(path, sizeof path, "%s/%s.%s", getenv("KILLED_AFTER"), step, hook);
+      const char *only = getenv("KILL_ONLY");
+      if (only && !strstr(only, strrchr(path, '/') + 1)) return written;
       if (mkdir(path, 0700) != 0) return written;
       struct stat folder;
       if (stat(getenv("KILLED_AFTER"), &folder) == 0 && folder.st_nlink % 2) usleep(30000);

@@ -151,6 +151,9 @@ final class Agent: Sendable {
 
   var pid: Int32 { get throws { try #require(process.withLock { $0 }, "the agent \(label) does not run") } }
 
+  /// Nil when it has ended, also by itself.
+  func runningPID() throws -> Int32? { try hasEnded() == nil ? process.withLock { $0 } : nil }
+
   func waitUntilHealthy() async throws {
     try await until("the agent \(label) is healthy", orSay: { self.logTail }) {
       if try hasEnded() != nil { throw Failure("the agent \(label) has ended:\n\(logTail)") }

@@ -21,12 +21,14 @@ struct LeaseStore {
       guard let address = IPAddress(entry.name) else { continue }
       let words = try Files.readText("\(directory)/\(entry.name)").split(whereSeparator: \.isWhitespace).map(
         String.init)
-      leases[address] = AttachmentKey(containerID: words.first ?? "", interfaceName: words.dropFirst().first ?? "")
+      // A power cut can leave the file without its content. Its owner ended with the host.
+      guard let owner = words.first, !owner.hasPrefix("\0") else { continue }
+      leases[address] = AttachmentKey(containerID: owner, interfaceName: words.dropFirst().first ?? "")
     }
     return leases
   }
 
-  /// The file appears with its content or not at all, so a crash cannot leave a lease without an owner.
+  /// The file appears with its content or not at all, so a killed plugin cannot leave a lease without an owner.
   func reserve(_ address: IPAddress, for key: AttachmentKey) throws {
     let temporary = directory + "/lease.new"
     try write("\(key.containerID)\r\n\(key.interfaceName)", to: temporary)

@@ -17,6 +17,7 @@ final class ArtifactHook: TaskHook {
   init(limits: ArtifactLimits, enforcesDisk: Bool = false) { (self.limits, self.enforcesDisk) = (limits, enforcesDisk) }
 
   func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
+    if context.results(of: task.name).hasLostFiles { state.isDownloaded = false }
     if task.spec.artifacts.isEmpty || state.isDownloaded { return }
     context.report(.downloadingArtifacts(at: Moment.now.wall), of: task.name)
     for artifact in task.spec.artifacts {

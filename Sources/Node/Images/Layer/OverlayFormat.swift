@@ -103,9 +103,6 @@ extension OpenFile {
     throw SystemError("write", "the image store", .noSpace)
   }
 
-  /// Writes all of this file's file system to disk.
-  public func synchronizeFileSystem() throws(SystemError) { try call("syncfs", []) { number, _ in syncfs(number) } }
-
   private func setTime(_ time: timespec) throws(SystemError) {
     try call("futimens", []) { number, _ in futimens(number, [time, time]) }
   }

@@ -20,7 +20,7 @@ final class Catalog: Sendable {
   /// Opens or creates a store and removes what an earlier agent left unfinished.
   init(directory: String) throws {
     self.directory = directory
-    bootID = try Files.readText("/proc/sys/kernel/random/boot_id").byteSplit("\n")[0]
+    bootID = try Proc.bootID()
     // Layers hold setuid programs and devices, which no user of the host may reach.
     try Files.makeDirectories(directory, permissions: 0o700)
     try FileDescriptor.open(directory, .directory).setPermissions(0o700)
@@ -185,7 +185,7 @@ final class Catalog: Sendable {
     guard let first = pending.first else { return }
     // On any failure the layers stay unmarked, and the next pull tries again.
     BlockingPool.shared.submit {
-      guard (try? first.synchronizeFileSystem()) != nil else { return }
+      guard (try? first.descriptor.synchronizeFileSystem()) != nil else { return }
       for layer in pending { _ = try? layer.open(Array(StoreIndex.syncedMarker.utf8), [.writeOnly, .create]) }
     }
   }

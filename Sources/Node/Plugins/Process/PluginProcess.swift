@@ -15,7 +15,7 @@ struct PluginProcess: ProtoMessage {
     v.field(3, &bootID)
   }
 
-  private static var currentBootID: String { (try? Files.readText("/proc/sys/kernel/random/boot_id")) ?? "" }
+  private static var currentBootID: String { (try? Proc.bootID() + "\n") ?? "" }
 
   /// Starts a program in a session of its own. It writes to files, because a pipe would break when the agent ends. Blocks.
   static func start(_ request: SpawnRequest, output: String, errors: String) throws(SystemError) -> PluginProcess {

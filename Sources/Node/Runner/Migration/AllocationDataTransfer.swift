@@ -68,6 +68,10 @@ struct AllocationDataTransfer: Sendable {
         }
       }
       guard writer.isComplete else { throw RPCError(.unavailable, "the data of allocation \(previous) was cut off") }
+      // It cannot be fetched again once a task has started.
+      try await BlockingPool.shared.run { () throws(SystemError) in
+        try FileDescriptor.open(directory.path, .directory).synchronizeFileSystem()
+      }
       return writer.bytes
     } catch {
       stream.cancel()

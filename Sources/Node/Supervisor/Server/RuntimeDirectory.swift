@@ -39,7 +39,7 @@ struct RuntimeDirectory {
 
   /// Whether what is here is of this start of the host; from now on it is.
   func noteBoot() throws(SystemError) -> Bool {
-    let id = try Files.readText("/proc/sys/kernel/random/boot_id")
+    let id = try Proc.bootID() + "\n"
     let before = try? Files.readText(path + "/boot")
     if before != id { try Files.replace(path + "/boot", with: Array(id.utf8)) }
     return before == nil || before == id

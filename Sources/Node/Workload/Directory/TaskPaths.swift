@@ -104,10 +104,11 @@ package struct TaskPath: Equatable, Sendable {
 
   /// Puts a file there, in the place of any that is there, making directories; no link is followed.
   /// - Parameter owner: whom the file belongs to; nil for the task's user, who also gets the directories that are made.
+  /// - Parameter durable: whether to wait until it is on the disk.
   /// - Returns: whether the file has changed.
   @discardableResult
   package func write(
-    _ bytes: [UInt8], permissions: UInt32, owner: (uid: UInt32, gid: UInt32)?
+    _ bytes: [UInt8], permissions: UInt32, owner: (uid: UInt32, gid: UInt32)?, durable: Bool = false
   ) throws(SystemError) -> Bool {
     var parts = relative.pathSegments.map(String.init)
     guard let name = parts.popLast() else {
@@ -134,7 +135,9 @@ package struct TaskPath: Equatable, Sendable {
     // Never set-user-id: on the host the file may be root's.
     try file.setPermissions(permissions & 0o777)
     try give(file, at: relative, to: owner)
+    if durable { try file.synchronizeData() }
     try place.rename(temporary, to: name)
+    if durable { try place.open(beneath: ".", [.readOnly, .directory]).synchronize() }
     return true
   }
 }
