@@ -36,6 +36,8 @@ public struct DirectoryCopy {
     for entry in try source.entries() {
       let name: ExactPath = entry.exactName
       let status: FileStatus = try source.status(of: name)
+      // What an interrupted copy has left.
+      if status.kind != .directory { try? target.remove(name) }
       switch status.kind {
       case .directory:
         let from: FileDescriptor = try source.open(beneath: name, [.readOnly, .directory])

@@ -9,6 +9,7 @@ import Testing
 /// After a power cut, what an agent wrote is whole or is made again. `make chaos` cuts more often, and after every hook.
 @Suite(.timeLimit(.minutes(60)), .enabled(if: isRoot, needsRoot)) struct PowerCutTests {
   private static let seconds = getenv("SERAI_CHAOS_SECONDS").flatMap { Int64(String(cString: $0)) } ?? 0
+  private static let volumes = "plugin \"docker\" {\n config {\n volumes { enabled = true }\n}\n}"
 
   /// Jobs whose script is a template, and tells the witness what it finds in all the other files.
   private struct Workload {
@@ -23,8 +24,10 @@ import Testing
 
     func dispatch(_ name: String, driver: String, on agent: Agent) async throws -> String {
       let tell = "busybox wget -q -O /dev/null \(witness.address)"
-      let found = "$(cat /local/input)-$(cat /local/file)-$GREETING-$(cat /alloc/data/made)"
       let isContainer = driver == "docker"
+      let found =
+        (isContainer ? "$(cat /data/seed)" : "seed")
+        + "-$(cat /local/input)-$(cat /local/file)-$GREETING-$(cat /alloc/data/made)"
       try await agent.submit(
         name,
         """
@@ -49,7 +52,7 @@ import Testing
             task "work" {
               driver = "\(driver)"
               config {
-                \(isContainer ? "load = \"image.tar\"\n image = \"test:v1\"\n network_mode = \"host\"" : "")
+                \(isContainer ? "load = \"image.tar\"\n image = \"test:v1\"\n volumes = [\"\(name):/data\"]\n network_mode = \"host\"" : "")
                 command = "/bin/sh"
                 args    = ["/local/run.sh"]
               }
@@ -76,7 +79,7 @@ import Testing
 
     func check(_ name: String) {
       let said = witness.heard.withLock { $0.keys.filter { $0.hasPrefix("/found/\(name)-") } }
-      #expect(said == ["/found/\(name)-input-fetched-hello-made"])
+      #expect(said == ["/found/\(name)-seed-input-fetched-hello-made"])
     }
   }
 
@@ -85,7 +88,8 @@ import Testing
     try await Scratch.with { scratch in
       let (disk, workload) = (try await LoopDisk(scratch, type: type), try await Workload(scratch))
       let agent = try Agent(
-        scratch, .both, clientSettings: "disk_free_mb = 100000", dataFolder: disk.folder + "/data",
+        scratch, .both, settings: Self.volumes, clientSettings: "disk_free_mb = 100000",
+        dataFolder: disk.folder + "/data",
         launcher: disk.launcher)
       try await agent.start()
       var random = SeededGenerator(seed: 15)
@@ -126,7 +130,8 @@ import Testing
       let killer = try await scratch.library("killer", HookCrashTests.killer)
       let only = Self.seconds > 0 ? "" : "KILL_ONLY='prerun.template postrun.ports'"
       let client = try Agent(
-        scratch, .client(server: server.rpcPort), label: "client", clientSettings: "disk_free_mb = 100000",
+        scratch, .client(server: server.rpcPort), label: "client", settings: Self.volumes,
+        clientSettings: "disk_free_mb = 100000",
         dataFolder: disk.folder + "/data", environment: ["KILLED_AFTER": marks],
         launcher: disk.launcher + ["/bin/sh", "-c", "LD_PRELOAD=\(killer) \(only) exec \"$@\" -log-level=trace", "sh"])
       try await client.start()

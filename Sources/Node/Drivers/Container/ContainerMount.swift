@@ -246,7 +246,7 @@ extension ContainerMount {
       return mount
     case .fileSystem(let volume, let isFilled):
       try requireVolumes("the volume \"\(volume.name)\"")
-      (mount.source, mount.isFilledFromImage) = (.handedOver, isFilled)
+      (mount.source, mount.isFilledFromImage, mount.isPersistent) = (.handedOver, isFilled, true)
       return mount
     case .memory(let bytes, let permissions):
       mount.source = .temporary(sizeBytes: bytes, permissions: permissions ?? 0o1777)
@@ -255,7 +255,7 @@ extension ContainerMount {
     case .volume(let name, let isFilled):
       try requireVolumes("the volume \"\(name)\"")
       mount.source = .bind(settings.volumesDirectory + "/" + name)
-      mount.isFilledFromImage = isFilled
+      (mount.isFilledFromImage, mount.isPersistent) = (isFilled, true)
     case .path(let text, _):
       let path: String = (text.isAbsolutePath ? text : directories.task + "/" + text).normalizedPath
       if directories.secretsMount != nil, let secret = path.path(below: directories.secrets.normalizedPath) {

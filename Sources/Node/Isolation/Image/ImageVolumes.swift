@@ -3,6 +3,8 @@ import Linux
 // What container runtimes do with volumes besides mounting them.
 extension Child {
   private static let mostLevels: Int = 256
+  /// On a volume's directory: 1 from before its first file is copied until all are on the disk.
+  private static let fillingMark: String = "trusted.serai.filling"
 
   /// The image's own directory at a path, also where a mount covers it; nil if it has none.
   func directoryOfImage(at path: String) throws(SystemError) -> OpenFile? {
@@ -19,21 +21,37 @@ extension Child {
     return open(in: image.descriptor)
   }
 
-  /// Copies the image's directory into a volume, if that is empty.
+  /// Copies the image's directory into a volume that is empty, or whose filling was cut off.
   func fill(_ volume: borrowing FileDescriptor, for mount: Mount, from source: OpenFile?) throws(SystemError) {
     guard let source, try volume.status().kind == .directory else { return }
     let top: OpenFile = OpenFile(try volume.open(beneath: ".", [.readOnly, .directory]))
     defer { withExtendedLifetime(top) {} }
-    guard try top.descriptor.entries(limit: 1).isEmpty else { return }
-    do throws(SystemError) { try top.descriptor.lock() } catch {
-      // Another task is filling it.
-      if error.errno == .wouldBlock { return }
+    func needsFilling() throws(SystemError) -> Bool {
+      try top.descriptor.entries(limit: 1).isEmpty || (try? top.descriptor.extendedAttribute(Self.fillingMark)) == [1]
     }
+    guard try needsFilling() else { return }
+    let hasFiles: Bool = try !source.descriptor.open(beneath: ".", [.readOnly, .directory]).entries(limit: 1).isEmpty
+    let isGuarded: Bool = mount.isPersistent && hasFiles
+    if isGuarded {
+      // Another task may be filling it. A program may keep such a lock for good, so the wait is bounded.
+      for _ in 0..<3000 {
+        if (try? top.descriptor.lock()) != nil { break }
+        Clock.sleep(nanoseconds: 10_000_000)
+      }
+      guard try needsFilling() else { return }
+    }
+    // Not every file system has such attributes.
+    let isMarked: Bool = isGuarded && (try? top.descriptor.setExtendedAttribute(Self.fillingMark, to: [1])) != nil
     // A tmpfs has the mode that its options give it.
     let isMemory: Bool = if case .temporary = mount.source { true } else { false }
     do throws(SystemError) {
       try asTaskRoot { () throws(SystemError) in
         try DirectoryCopy.copy(source.descriptor, to: volume, includingTop: !isMemory)
+      }
+      if isGuarded { try top.descriptor.synchronizeFileSystem() }
+      if isMarked {
+        try top.descriptor.setExtendedAttribute(Self.fillingMark, to: [0])
+        try top.descriptor.synchronize()
       }
     } catch {
       throw SystemError("copy the image's files to", mount.target, error.errno, advice: "\(error)")

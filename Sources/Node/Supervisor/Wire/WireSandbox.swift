@@ -273,6 +273,7 @@ extension Mount: WireValue {
     if allowsDevices { w.field(21, true) }
     if isFilledFromImage { w.field(22, true) }
     if hasModeOfTarget { w.field(45, true) }
+    if isPersistent { w.field(40, true) }
   }
   init(from r: WireReader) throws(WireError) {
     let source: Source
@@ -300,6 +301,7 @@ extension Mount: WireValue {
     allowsDevices = try r.bool(21)
     isFilledFromImage = try r.bool(22)
     hasModeOfTarget = try r.bool(45)
+    isPersistent = try r.bool(40)
   }
 }
 
