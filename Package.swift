@@ -171,9 +171,9 @@ let modules: [Target] = [
   module(
     "Node/Services",
     [
-      "Async", "ClientConfig", "Codec", "ConsulAPI", "DNS", "GRPC", "HTTP", "Hooks", "Lifecycle", "Linux", "Log",
-      "Model", "Net", "Netlink", "Secrets", "ServerConnection", "Storage", "TaskAccess", "Templates", "Transport",
-      "Workload",
+      "Async", "ClientConfig", "Codec", "ConsulAPI", "DNS", "GRPC", "HTTP", "Hooks", "Isolation", "Lifecycle", "Linux",
+      "Log", "Model", "Net", "Netlink", "Secrets", "ServerConnection", "Storage", "TaskAccess", "Templates",
+      "Transport", "Workload",
     ]),
   module(
     "Node/Mesh",
@@ -247,8 +247,8 @@ let modules: [Target] = [
     [
       "API", "Artifact", "Async", "Autoscaling", "BaseEncoding", "CCommit", "CNet", "Client", "ClientConfig", "Cloud",
       "Codec", "ConsulAPI", "Digests", "Doctor", "Drivers", "Fingerprint", "HCL", "HCLSchema", "HTTP", "Images", "JWT",
-      "Linux", "Log", "LogForwarding", "Membership", "Model", "Net", "Replica", "Server", "Sockaddr", "Storage", "TLS",
-      "Telemetry", "Transport", "VaultAPI", "WebUI",
+      "Linux", "Log", "LogForwarding", "Membership", "Model", "Net", "Replica", "Server", "Services", "Sockaddr",
+      "Storage", "TLS", "Telemetry", "Transport", "VaultAPI", "WebUI",
     ]),
   module(
     "Interface/CommandLine",

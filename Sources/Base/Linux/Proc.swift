@@ -1,5 +1,13 @@
 /// Readers of /proc.
 public enum Proc {
+  /// Moves a process, or with 0 this one, into a control group, in every hierarchy that has one of that path.
+  public static func move(pid: Int32, toCgroup cgroup: String) throws(SystemError) {
+    for mount in try mounts() where mount.type.hasPrefix("cgroup") {
+      let file: String = "\(mount.target)/\(cgroup)/cgroup.procs"
+      if Files.exists(file) { try Files.writeControl(file, "\(pid)") }
+    }
+  }
+
   /// Names this start of the host.
   public static func bootID() throws(SystemError) -> String {
     String(try Files.readText("/proc/sys/kernel/random/boot_id").prefix { $0 != "\n" })

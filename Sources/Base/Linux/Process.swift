@@ -39,6 +39,13 @@ public struct ProcessHandle: ~Copyable, Sendable {
     return done == 1 ? WaitStatus(rawValue: status) : nil
   }
 
+  /// Ends a child, which may have ended already, and waits a second at most for that.
+  public borrowing func killAndReap() {
+    try? signal(9)
+    _ = try? poll(descriptor, .readable, timeoutMilliseconds: 1000)
+    _ = try? reap()
+  }
+
   /// PIDFD_GET_INFO (Linux 6.15): the status of a process that is no child of ours and has been reaped by its parent.
   /// The handle must have been opened before it ended. nil while it has not been reaped.
   public borrowing func statusOfStranger() throws(SystemError) -> WaitStatus? {

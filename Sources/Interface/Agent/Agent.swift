@@ -232,6 +232,7 @@ final class Agent: Sendable {
     var configuration = settings.client(
       stateDirectory: folder, allocationDirectory: allocations, servers: servers, httpPort: httpPort,
       supervisorPath: try SupervisorLocation.find())
+    configuration.agentProgram = "/proc/self/exe"
     configuration.networks.agentListeners = settings.listeners(
       of: configuration, http: httpPort, rpc: rpcPort, serf: parts.withLock { $0.membership?.port })
     let cgroup = settings.supervisorCgroup(stateDirectory: configuration.stateDirectory)

@@ -5,6 +5,7 @@ internal import HTTP
 internal import Linux
 internal import Log
 internal import Model
+internal import Services
 internal import TLS
 
 /// The `serai agent` command.
@@ -78,10 +79,11 @@ public enum AgentCommand {
     }
   }
 
-  /// Runs the child process in which an agent parses a jobspec, if the program's arguments ask for that.
+  /// Runs a child process of an agent, a jobspec's parser or the DNS standby, if the program's arguments ask for that.
   /// - Returns: its exit status; nil for other arguments.
-  public static func runParser(arguments: [String]) -> Int32? {
-    arguments.first == ParserProcess.argument ? ParserProcess.run(arguments: arguments) : nil
+  public static func runChild(arguments: [String]) -> Int32? {
+    if arguments.count == 2, arguments[0] == StandbyProcess.argument { return StandbyProcess.run(cgroup: arguments[1]) }
+    return arguments.first == ParserProcess.argument ? ParserProcess.run(arguments: arguments) : nil
   }
 
   /// Each client, connection and followed log takes a descriptor, and the usual soft limit is 1,024.

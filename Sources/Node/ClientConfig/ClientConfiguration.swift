@@ -137,6 +137,12 @@ public struct ClientConfiguration: Sendable {
   /// Where the supervisor keeps its socket and journal, root-only and best on a tmpfs such as /run/serai; "" for
   /// `<stateDirectory>/supervisor`. A socket's path has at most 107 bytes.
   public var supervisorDirectory = ""
+  /// `supervisorDirectory`, or its default.
+  package var runtimeDirectory: String {
+    supervisorDirectory.isEmpty ? stateDirectory + "/supervisor" : supervisorDirectory
+  }
+  /// The `serai` that answers tasks' DNS queries while the agent is away; "" for none.
+  public var agentProgram: String = ""
   /// The control group that holds the supervisor's and the tasks' groups; one per agent on a host.
   public var supervisorCgroup = "serai"
   /// `host:port` under which this agent's HTTP API is reached.

@@ -35,12 +35,9 @@ package actor DriverManager {
     images = ImageStore(
       directory: configuration.stateDirectory + "/images", settings: DriverSettings.images(configuration))
     devices = NodeDevices.makeManager(configuration, log: log)
-    let directory =
-      configuration.supervisorDirectory.isEmpty
-      ? configuration.stateDirectory + "/supervisor" : configuration.supervisorDirectory
     link = SupervisorLink(
       launcher: SupervisorLauncher(
-        executable: configuration.supervisorPath, runtimeDirectory: directory,
+        executable: configuration.supervisorPath, runtimeDirectory: configuration.runtimeDirectory,
         cgroup: configuration.supervisorCgroup, logFile: configuration.stateDirectory + "/supervisor.log"))
     plugins = Self.makePluginManager(configuration, link: link, devices: devices, log: log)
     tasks = SupervisorTasks(link: link, log: self.log) { [plugins] in await plugins.endOrphan($0) }

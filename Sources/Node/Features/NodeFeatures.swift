@@ -41,6 +41,7 @@ package actor NodeFeatures {
   let catalog: BuiltInCatalog?
   /// Present along with the catalog.
   let mesh: BuiltInMesh?
+  private let dnsStandby: DNSStandby?
   private let configuration: ClientConfiguration
   private let log: Logger
   private var watches: [Task<Void, Never>] = []
@@ -64,7 +65,10 @@ package actor NodeFeatures {
     let vault: String = configuration.vaults.first { $0.name == "default" }?.address ?? ""
     catalog =
       configuration.usesConsul
-      ? nil : BuiltInCatalog(servers: servers, region: configuration.region, vaultAddress: vault)
+      ? nil
+      : BuiltInCatalog(
+        servers: servers, region: configuration.region, vaultAddress: vault, observer: networks.dns.changes)
+    dnsStandby = DNSStandby(for: networks.dns, configuration, log: log.named("dns"))
     mesh = catalog.map { BuiltInMesh(servers: servers, catalog: $0) }
     logForwarder = await BlockingPool.node.run { LogForwarder.make(configuration, log: log) }
     csi = CSIManager(
@@ -72,7 +76,7 @@ package actor NodeFeatures {
       store: store,
       servers: servers, log: log.named("csi"), report: reportCSIPlugins)
     try await ClientError.wrapping("read the CSI claims of an earlier agent") { try await csi.loadMounts() }
-    if let catalog { try serveDNS(from: catalog) }
+    try await serveDNS()
   }
 
   /// Begins the background work, when the allocations of an earlier agent are restored.
@@ -89,12 +93,14 @@ package actor NodeFeatures {
     await csi.release { !allocations.contains($0) }
     watches =
       consul.start(region: configuration.region, changed: changed) + [
-        Task { [vaults, log] in await vaults.watch(log: log, changed: changed) }
+        Task { [vaults, log] in await vaults.watch(log: log, changed: changed) },
+        Task { [dnsStandby] in await dnsStandby?.run() },
       ]
   }
 
   /// Ends the background work and undoes nothing.
   package func stop() async {
+    await BlockingPool.shared.run { [dnsStandby] in dnsStandby?.stop() }
     networks.dns.stopServing(DNSServer.host)
     catalog?.stop()
     mesh?.stop()
@@ -125,10 +131,18 @@ package actor NodeFeatures {
   }
 
   /// - Throws: when a port or address that the configuration names cannot be used.
-  private func serveDNS(from catalog: BuiltInCatalog) throws(ClientError) {
-    networks.dns.answer(from: catalog)
+  private func serveDNS() async throws(ClientError) {
+    if let catalog { networks.dns.answer(from: catalog) }
+    await BlockingPool.shared.run { [dnsStandby] in dnsStandby?.takeOver() }
+    let served: Result<Void, ClientError> = Result(catching: serveHostDNS)
+    // At once, since this agent may yet fail to start.
+    await BlockingPool.shared.run { [dnsStandby] in _ = dnsStandby?.update() }
+    try served.get()
+  }
+
+  private func serveHostDNS() throws(ClientError) {
     let port = configuration.dnsPort ?? Self.usualDNSPort
-    guard port != 0 else { return }
+    guard port != 0, catalog != nil else { return networks.dns.stopServing(DNSServer.host) }
     do throws(SystemError) {
       try networks.dns.serveHost(address: configuration.dnsAddress, port: port)
       log.info("answering DNS for the catalog", ["address": hostPort(configuration.dnsAddress, port)])

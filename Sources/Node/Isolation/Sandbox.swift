@@ -269,8 +269,6 @@ public struct Mount: Sendable, Equatable {
   public var isFilledFromImage: Bool = false
   /// Whether a tmpfs gets the permissions of the directory at `target`, if there is one.
   public var hasModeOfTarget: Bool = false
-  /// Whether set-user-id files in a bound directory work: for one that is as much the task's alone as its root.
-  public var allowsSetuid: Bool = false
   /// The source outlives the task, so it must never be left half filled.
   public var isPersistent: Bool = false
   /// Whether all files of a bind are given to the container's user before it runs.

@@ -107,6 +107,11 @@ package final class ClientNetworks: Sendable {
         allocations.contains(AttachmentPlanner.allocation(of: id)) || state.withLock { $0.held[id] != nil }
       }
     }
+    // Listeners that were taken over, in namespaces of which this agent knows nothing.
+    dns.stopServing { id in
+      id != DNSServer.host && !allocations.contains(AttachmentPlanner.allocation(of: id))
+        && state.withLock { $0.held[id] == nil }
+    }
     for sentence in report.removed { log.info("removed an orphan", ["what": sentence]) }
     for sentence in report.restored { log.warn("restored what was missing", ["what": sentence]) }
     let known = state.withLock { state in

@@ -1,4 +1,4 @@
-internal import Async
+package import Async
 internal import Synchronization
 package import Workload
 
@@ -34,10 +34,17 @@ package final class ServerMirror<Contents: MirroredContents>: Sendable {
   private let fetch: Fetch
   private let pause: Duration
   private let changes: Signal = Signal()
+  private let observer: Signal?
   private let state: Mutex<State> = Mutex(State())
 
   /// - Parameter pause: between two queries, so that a burst of changes costs the servers few answers.
-  package init(pause: Duration, fetch: @escaping Fetch) { (self.pause, self.fetch) = (pause, fetch) }
+  /// - Parameter observer: is notified after each answer.
+  package init(pause: Duration, observer: Signal? = nil, fetch: @escaping Fetch) {
+    (self.pause, self.observer, self.fetch) = (pause, observer, fetch)
+  }
+
+  /// As `contents`, but it does not begin to follow the servers.
+  package var current: Contents? { state.withLock { $0.contents } }
 
   /// Nil until the servers have answered for the first time.
   package var contents: Contents? {
@@ -95,5 +102,6 @@ package final class ServerMirror<Contents: MirroredContents>: Sendable {
   private func publish(_ change: (inout State) -> Void) {
     state.withLock { change(&$0) }
     changes.notify()
+    observer?.notify()
   }
 }

@@ -74,7 +74,7 @@ private func arguments() -> [String] {
   return Array(all.dropFirst())
 }
 
-if let status = AgentCommand.runParser(arguments: arguments()) { exit(status) }
+if let status = AgentCommand.runChild(arguments: arguments()) { exit(status) }
 
 exit(
   CommandLineTool.run(

@@ -107,11 +107,19 @@ import Testing
       try await client.kill()
       kill(supervisor, SIGKILL)
       // Those who write down a status go first.
-      let all = HostProcess.inside(cgroup: client.cgroup)
-      let parents = all.filter { $0.arguments[0].hasPrefix("serai-") }
-      for process in parents { kill(process.pid, SIGKILL) }
-      try await AgentCgroups(name: client.cgroup).remove()
-      try await until("the host has forgotten them") { all.allSatisfy { !Files.exists("/proc/\($0.pid)") } }
+      let killed = try await client.scratch.run(
+        "/bin/sh",
+        [
+          "-c",
+          """
+          all=$(find /sys/fs/cgroup/*/\(client.cgroup) /sys/fs/cgroup/\(client.cgroup) -name cgroup.procs -exec cat {} + | sort -u)
+          for pid in $all; do grep -q ^serai- /proc/$pid/comm && kill -KILL $pid; done; kill -KILL $all; echo $all
+          """,
+        ])
+      let pids = killed.output.split(whereSeparator: \.isWhitespace)
+      try await until("the host has forgotten them", orSay: { "\(killed)" }) {
+        !pids.isEmpty && pids.allSatisfy { !Files.exists("/proc/\($0)") }
+      }
       try await client.start()
     }
   }

@@ -52,7 +52,7 @@ import Testing
             task "work" {
               driver = "\(driver)"
               config {
-                \(isContainer ? "load = \"image.tar\"\n image = \"test:v1\"\n volumes = [\"\(name):/data\"]\n network_mode = \"host\"" : "")
+                \(isContainer ? "load = \"image.tar\"\n image = \"test:v1\"\n volume_driver = \"local\"\n volumes = [\"\(name):/data\"]\n network_mode = \"host\"" : "")
                 command = "/bin/sh"
                 args    = ["/local/run.sh"]
               }

@@ -1,4 +1,5 @@
 import Codec
+import Glibc
 import Linux
 import Testing
 
@@ -30,22 +31,58 @@ import Testing
       }
       #expect(try await agent.inside(own, task: "own", "cat /local/found").output == host.managementAddress)
 
-      // A refusal sends resolvers on to their next server at once.
-      try await agent.kill()
-      let ask = """
-        import socket
-        for kind in socket.SOCK_DGRAM, socket.SOCK_STREAM:
-            s = socket.socket(type=kind)
-            s.settimeout(20)
-            try: s.connect(("127.0.0.11", 53)); s.send(b"x"); s.recv(1)
-            except ConnectionRefusedError: print("refused")
-        """
-      let refused = try await scratch.run(
-        "/usr/bin/nsenter", ["--net=/run/netns/\(own.id)", "/usr/bin/python3", "-c", ask])
-      #expect(refused.output == "refused\nrefused\n", "\(refused)")
-      try await agent.start()
       try await agent.stop("own")
       try await host.expectNothingLeft(of: agent)
+    }
+  }
+
+  /// No query may fail, not even at the moment when the agent ends or comes back.
+  @Test func namesResolveWhileTheAgentOrTheServersAreAway() async throws {
+    try await Scratch.with { scratch in
+      let host = try await NetworkHost(scratch)
+      let server = try host.agent(.server, label: "server", serverSettings: "heartbeat_grace = \"10m\"")
+      try await server.start()
+      let client = try host.agent(.clientOf([server]), label: "client")
+      try await client.start()
+      try await server.succeeds("job", "run", try scratch.write("web.hcl", discoveredJob("web", mode: "bridge")))
+      let script = """
+        until getent ahostsv4 web.service.consul. >/dev/null; do sleep 0.05; done
+        while sleep 0.02; do getent ahostsv4 web.service.consul. >/dev/null; echo $?; done
+        """
+      try await server.submit("asks", shellJob("asks", script: script, group: networkBlock()))
+      let asks = try await server.allocation(of: "asks", being: "running")
+      func answers() -> [Substring] {
+        HostProcess.text("\(client.dataFolder)/alloc/\(asks.id)/alloc/logs/asks.stdout.0").split(separator: "\n")
+      }
+      func goesOn(_ when: String) async throws {
+        let before = answers().count
+        try await until("the task goes on asking \(when)") { answers().count > before + 10 }
+        try #require(Set(answers()) == ["0"], "\(when)")
+      }
+      func standbys() -> [HostProcess] {
+        HostProcess.inside(cgroup: client.cgroup).filter { $0.arguments.contains("-dns-standby") }
+      }
+      try await goesOn("at first")
+      let first = try await eventually("a standby runs") { standbys().first }
+      kill(first.pid, SIGKILL)
+      try await until("another standby runs") { standbys().contains { $0 != first } }
+      try await goesOn("with another standby")
+      try await server.kill()
+      try await client.kill()
+      try await goesOn("without an agent")
+      try client.launch()
+      try await until("the next agent runs") {
+        client.logText.split(separator: "\n").count { $0.contains("agent is ready") } == 2
+      }
+      try await goesOn("without servers")
+      try await client.terminate()
+      try await goesOn("after an orderly end")
+      try await server.start()
+      try await client.start()
+      try await goesOn("in the end")
+      for job in ["asks", "web"] { try await server.stop(job) }
+      try await until("no standby is left") { standbys().isEmpty }
+      try await host.expectNothingLeft(of: client)
     }
   }
 

@@ -78,13 +78,14 @@ struct NetworkHost: Sendable {
 
   /// An agent on this host that has not begun.
   func agent(
-    _ role: Agent.Role = .both, settings: String = "", clientSettings: String = "", serverSettings: String = "",
+    _ role: Agent.Role = .both, label: String = "agent", settings: String = "", clientSettings: String = "",
+    serverSettings: String = "",
     environment: [String: String] = [:], launcher: [String] = []
   ) throws -> Agent {
     var host = Agent.Host()
     (host.ip, host.namespace) = (managementAddress, namespace)
     return try Agent(
-      scratch, role, settings: settings, clientSettings: clientSettings, serverSettings: serverSettings,
+      scratch, role, label: label, settings: settings, clientSettings: clientSettings, serverSettings: serverSettings,
       environment: environment, on: host,
       launcher: launcher)
   }

@@ -170,7 +170,7 @@ actor PluginKeeper {
     do {
       // The supervisor makes the group.
       _ = try await link.connection()
-      try await BlockingPool.shared.run { [settings] in try process.join(cgroup: settings.cgroup) }
+      try await BlockingPool.shared.run { [settings] in try Proc.move(pid: process.pid, toCgroup: settings.cgroup) }
     } catch {
       log.warn("a plugin stays in the agent's control group", ["plugin": name, "error": "\(error)"])
     }

@@ -31,14 +31,6 @@ struct PluginProcess: ProtoMessage {
     return PluginProcess(pid: pid, startTime: try Proc.startTime(pid: pid), bootID: currentBootID)
   }
 
-  /// Moves it into a control group, in every hierarchy that has one of that path. Blocks.
-  func join(cgroup: String) throws(SystemError) {
-    for mount in try Proc.mounts() where mount.type.hasPrefix("cgroup") {
-      let file: String = "\(mount.target)/\(cgroup)/cgroup.procs"
-      if Files.exists(file) { try Files.writeControl(file, "\(pid)") }
-    }
-  }
-
   private var exists: Bool { pid > 1 && (try? Proc.startTime(pid: pid)) == startTime && bootID == Self.currentBootID }
 
   /// How it has ended; nil while it runs.

@@ -1,4 +1,4 @@
-internal import Async
+package import Async
 package import Codec
 package import Model
 package import ServerConnection
@@ -19,19 +19,20 @@ package final class BuiltInCatalog: Sendable {
   private let local: Mutex<LocalServices>
 
   /// - Parameter vaultAddress: the URL of the client's default Vault; empty for none.
-  package init(servers: ServerLink, region: String, vaultAddress: String) {
+  /// - Parameter observer: is notified when a copy may have changed.
+  package init(servers: ServerLink, region: String, vaultAddress: String, observer: Signal? = nil) {
     (self.servers, self.region) = (servers, region)
     local = Mutex(LocalServices(vaultAddress: vaultAddress))
-    serverAgents = CatalogMirror(pause: .seconds(1)) { index, wait throws(ClientError) in
+    serverAgents = CatalogMirror(pause: .seconds(1), observer: observer) { index, wait throws(ClientError) in
       try await servers.readAgents(ClientRPC.catalogServers, after: index, wait: wait)
     }
-    clientAgents = CatalogMirror(pause: .seconds(2)) { index, wait throws(ClientError) in
+    clientAgents = CatalogMirror(pause: .seconds(2), observer: observer) { index, wait throws(ClientError) in
       try await servers.readAgents(ClientRPC.catalogClients, after: index, wait: wait)
     }
-    services = CatalogMirror(pause: .milliseconds(100)) { index, wait throws(ClientError) in
+    services = CatalogMirror(pause: .milliseconds(100), observer: observer) { index, wait throws(ClientError) in
       try await servers.readCatalog(ClientRPC.catalogServices, after: index, wait: wait)
     }
-    nodes = CatalogMirror(pause: .seconds(2)) { index, wait throws(ClientError) in
+    nodes = CatalogMirror(pause: .seconds(2), observer: observer) { index, wait throws(ClientError) in
       try await servers.readCatalog(ClientRPC.catalogNodes, after: index, wait: wait)
     }
   }
@@ -45,11 +46,14 @@ package final class BuiltInCatalog: Sendable {
   var localServices: LocalServices { local.withLock { $0 } }
 
   /// The copy that has the agents that are the service `name`; nil for any other service.
-  func agents(named name: String) -> CatalogMirror? {
-    switch AgentService(rawValue: name) {
-    case .servers, .consul: serverAgents
-    case .clients: clientAgents
-    case .vault, nil: nil
+  func agents(named name: String) -> CatalogMirror? { DNSCatalog.Part(agentsOf: name).map(mirror) }
+
+  func mirror(of part: DNSCatalog.Part) -> CatalogMirror {
+    switch part {
+    case .services: services
+    case .nodes: nodes
+    case .serverAgents: serverAgents
+    case .clientAgents: clientAgents
     }
   }
 

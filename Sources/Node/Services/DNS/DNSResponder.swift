@@ -1,6 +1,4 @@
 internal import DNS
-internal import Linux
-internal import ServerConnection
 internal import Synchronization
 
 /// Decides what a DNS query is answered with: from the catalog, by another name server, or with a refusal.
@@ -13,11 +11,8 @@ final class DNSResponder: Sendable {
     case later(@Sendable () -> [UInt8])
   }
 
-  /// How long the first query waits for the catalog.
-  private static let catalogWait: Duration = .seconds(3)
-
-  private let catalog: BuiltInCatalog?
-  private let isOnHost: Bool
+  private let catalog: DNSCatalog?
+  let isOnHost: Bool
   /// The one that answered last comes first.
   private let servers: Mutex<[String]>
 
@@ -25,7 +20,7 @@ final class DNSResponder: Sendable {
   ///   - catalog: nil passes the domain `consul` on like any other.
   ///   - servers: where other names are asked for; without any they are refused.
   ///   - isOnHost: whether the askers have the host's network.
-  init(catalog: BuiltInCatalog?, forwardingTo servers: [String], isOnHost: Bool) {
+  init(catalog: DNSCatalog?, forwardingTo servers: [String], isOnHost: Bool) {
     (self.catalog, self.isOnHost) = (catalog, isOnHost)
     self.servers = Mutex(servers)
   }
@@ -50,11 +45,12 @@ final class DNSResponder: Sendable {
       return .ready(query.response(.refused).encoded())
     }
     let limit = isStream ? DNSMessage.maximumBytes : query.datagramLimit
-    if let response = response(to: query, for: name, in: catalog, reading: \.contents), alias(in: response) == nil {
+    if let response = response(to: query, for: name, in: catalog, reading: catalog.contents), alias(in: response) == nil
+    {
       return .ready(response.encoded(limit: limit))
     }
     return .later { [self] in
-      guard var response = response(to: query, for: name, in: catalog, reading: Self.firstContents) else {
+      guard var response = response(to: query, for: name, in: catalog, reading: catalog.firstContents) else {
         return query.response(.serverFailure).encoded()
       }
       if let alias = alias(in: response) { response.answers += resolve(alias) }
@@ -64,16 +60,16 @@ final class DNSResponder: Sendable {
 
   /// Nil if `read` has no contents of a copy that the name needs.
   private func response(
-    to query: DNSMessage, for name: CatalogName, in catalog: BuiltInCatalog,
-    reading read: (CatalogMirror) -> CatalogContents?
+    to query: DNSMessage, for name: CatalogName, in catalog: DNSCatalog,
+    reading read: (DNSCatalog.Part) -> CatalogContents?
   ) -> DNSMessage? {
-    let mirror = if case .node = name { catalog.nodes } else { catalog.services }
-    guard let contents = read(mirror) else { return nil }
+    let part: DNSCatalog.Part = if case .node = name { .nodes } else { .services }
+    guard let contents = read(part) else { return nil }
     var zone: CatalogZone = CatalogZone(region: catalog.region, contents: contents)
     if let service = zone.agentService(askedBy: name) {
       var agents: CatalogContents?
-      if let mirror = catalog.agents(named: service) {
-        agents = read(mirror)
+      if let part = DNSCatalog.Part(agentsOf: service) {
+        agents = read(part)
         if agents == nil { return nil }
       }
       zone.agents = catalog.localServices.instances(of: service, agents: agents, isOnHost: isOnHost)
@@ -82,19 +78,6 @@ final class DNSResponder: Sendable {
     var response = zone.response(to: query, for: name, using: &random)
     if forwards { response.flags.insert(.recursionAvailable) }
     return response
-  }
-
-  /// Blocks until the mirror has been filled; nil if that takes too long.
-  private static func firstContents(of mirror: CatalogMirror) -> CatalogContents? {
-    if let contents = mirror.contents { return contents }
-    let done = Semaphore()
-    Task {
-      // What counts is the copy, which is read below.
-      _ = try? await mirror.contents(after: 0, wait: catalogWait)
-      done.signal()
-    }
-    done.wait()
-    return mirror.contents
   }
 
   /// The question that is left when a service's address is a host name. Stub resolvers do not ask it themselves.
@@ -111,7 +94,7 @@ final class DNSResponder: Sendable {
     (query.id, query.flags, query.questions) = (.random(in: 0...UInt16.max), .recursionDesired, [question])
     if let catalog, let name = CatalogName(question.name) {
       // Only one step, because services may name each other.
-      let answers = response(to: query, for: name, in: catalog, reading: Self.firstContents)?.answers
+      let answers = response(to: query, for: name, in: catalog, reading: catalog.firstContents)?.answers
       return answers?.filter { $0.type == question.type } ?? []
     }
     guard let bytes = exchange(query.encoded(), isStream: false), let response = try? DNSMessage(parsing: bytes),

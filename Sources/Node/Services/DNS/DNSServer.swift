@@ -1,3 +1,4 @@
+package import Async
 internal import DNS
 internal import Glibc
 package import Linux
@@ -33,10 +34,8 @@ package final class DNSServer: Sendable {
     let responder: DNSResponder
     let exchanges: Atomic<Int> = Atomic(0)
 
-    init(address: String, port: Int, responder: DNSResponder) throws(SystemError) {
-      datagrams = try DNSSocket(listeningOn: address, port: port, isStream: false)
-      connections = try DNSSocket(listeningOn: address, port: port, isStream: true)
-      self.responder = responder
+    init(_ sockets: DNSListening, responder: DNSResponder) {
+      (datagrams, connections, self.responder) = (sockets.datagrams, sockets.connections, responder)
     }
   }
 
@@ -48,14 +47,24 @@ package final class DNSServer: Sendable {
 
   private struct State {
     var poller: Poller?
-    var catalog: BuiltInCatalog?
+    var catalog: DNSCatalog?
     /// By attachment.
     var listeners: [String: Listener] = [:]
+    /// The same, as another process would get them.
+    var listening: [String: DNSListening] = [:]
+    var isHostAsked: Bool = false
     /// By the numbers of their sockets.
     var sources: [UInt64: Listener] = [:]
   }
 
   private let state: Mutex<State> = Mutex(State())
+
+  /// Notified when what a standby needs may have changed.
+  package let changes: Signal = Signal()
+  var listening: [String: DNSListening] { state.withLock { $0.listening } }
+  var catalog: DNSCatalog? { state.withLock { $0.catalog } }
+  /// Whether the listener on the host has had a query.
+  var isHostAsked: Bool { state.withLock { $0.isHostAsked } }
 
   /// Whether names in the domain `consul` are answered here.
   package var answersCatalog: Bool { state.withLock { $0.catalog != nil } }
@@ -64,28 +73,67 @@ package final class DNSServer: Sendable {
   package func isServing(_ id: String) -> Bool { state.withLock { $0.listeners[id] != nil } }
 
   /// Listeners that begin after this answer from `catalog`.
-  package func answer(from catalog: BuiltInCatalog) { state.withLock { $0.catalog = catalog } }
+  package func answer(from catalog: BuiltInCatalog) { state.withLock { $0.catalog = DNSCatalog(live: catalog) } }
+
+  /// Goes on with the listeners of another process, and with its catalog until this one's is filled.
+  func adopt(_ held: DNSHandover, isStandby: Bool) {
+    state.withLock { state in
+      if let snapshot = held.snapshot, state.catalog != nil || isStandby {
+        state.catalog = DNSCatalog(live: state.catalog?.live, earlier: snapshot)
+      }
+      state.isHostAsked = held.listeners[Self.host] != nil
+    }
+    catalog?.live?.services.start()
+    // One that cannot be watched is closed, and made anew for its task.
+    for (id, sockets) in held.listeners { try? add(sockets, as: id) }
+  }
+
+  /// Closes all listeners, and returns when the queries that were begun are answered, or after some seconds.
+  func finish() {
+    var busy: [Listener] = state.withLock { Array($0.listeners.values) }
+    stopServing { _ in true }
+    for _ in 0..<DNSSocket.timeoutSeconds * 100 {
+      busy.removeAll { $0.exchanges.load(ordering: .relaxed) == 0 }
+      if busy.isEmpty { return }
+      Clock.sleep(nanoseconds: 10_000_000)
+    }
+  }
 
   /// Answers the queries of a namespace from now on. Blocks.
   /// - Parameters:
   ///   - servers: are asked for what is not in the catalog.
   ///   - mayHoldPort: whether it may take port 53 itself on a kernel without nftables.
   package func serve(_ network: OwnNetwork, forwardingTo servers: [String], mayHoldPort: Bool) throws(ClientError) {
-    if let known = state.withLock({ $0.listeners[network.id] }) { return known.responder.forward(to: servers) }
-    let catalog = state.withLock { $0.catalog }
+    let place: String = String((try? FileStatus.of(network.namespacePath).inode) ?? 0)
+    if keep(network.id, at: place, forwardingTo: servers) { return }
     // Some resolvers ask all their servers at once and take the first answer, so this one must not have to wait.
-    catalog?.services.start()
-    let responder = DNSResponder(catalog: catalog, forwardingTo: servers, isOnHost: false)
+    catalog?.live?.services.start()
     do {
-      let listener = try NetworkNamespace(path: network.namespacePath).run { () throws(SystemError) in
-        try Listener(address: Self.address, port: Self.portInNamespace(mayHoldPort: mayHoldPort), responder: responder)
+      let sockets: DNSListening = try NetworkNamespace(path: network.namespacePath).run { () throws(SystemError) in
+        let port: Int = try Self.portInNamespace(mayHoldPort: mayHoldPort)
+        return try DNSListening(address: Self.address, port: port, place: place, servers: servers)
       }
-      try add(listener, as: network.id)
+      try add(sockets, as: network.id)
     } catch {
       // Another task of the allocation has been faster.
       if state.withLock({ $0.listeners[network.id] != nil }) { return }
       throw ClientError(.system, "serve DNS in the task's network: \(error)")
     }
+  }
+
+  /// Whether the listener of this id is at `place`. One that is elsewhere is closed.
+  private func keep(_ id: String, at place: String, forwardingTo servers: [String]) -> Bool {
+    guard let known = state.withLock({ $0.listening[id] }) else { return false }
+    guard known.place == place else {
+      stopServing(id)
+      return false
+    }
+    state.withLock { state in
+      state.listening[id]?.servers = servers
+      state.listeners[id]?.responder.forward(to: servers)
+    }
+    if known.servers != servers { changes.notify() }
+    return true
   }
 
   /// The port to listen on in the calling thread's namespace.
@@ -102,26 +150,37 @@ package final class DNSServer: Sendable {
 
   /// Answers for the catalog on an address of the host, and refuses every other name.
   package func serveHost(address: String, port: Int) throws(SystemError) {
-    let responder = DNSResponder(catalog: state.withLock { $0.catalog }, forwardingTo: [], isOnHost: true)
-    try add(Listener(address: address, port: port, responder: responder), as: Self.host)
+    let place: String = hostPort(address, port)
+    if keep(Self.host, at: place, forwardingTo: []) { return }
+    try add(DNSListening(address: address, port: port, place: place, servers: []), as: Self.host)
   }
 
-  private func add(_ listener: Listener, as id: String) throws(SystemError) {
+  private func add(_ sockets: DNSListening, as id: String) throws(SystemError) {
+    defer { changes.notify() }
     try state.withLock { state throws(SystemError) in
       guard state.listeners[id] == nil else { return }
+      let responder = DNSResponder(catalog: state.catalog, forwardingTo: sockets.servers, isOnHost: id == Self.host)
+      let listener: Listener = Listener(sockets, responder: responder)
       let poller = if let running = state.poller { running } else { try startPolling() }
       state.poller = poller
       for socket in [listener.datagrams, listener.connections] {
         try poller.queue.add(socket.number, .readable, token: UInt64(socket.number))
         state.sources[UInt64(socket.number)] = listener
       }
-      state.listeners[id] = listener
+      (state.listeners[id], state.listening[id]) = (listener, sockets)
     }
   }
 
   /// Closes the sockets in a namespace, which would keep it alive.
+  package func stopServing(where isOver: (_ id: String) -> Bool) {
+    for id in listening.keys where isOver(id) { stopServing(id) }
+  }
+
+  /// The same for one.
   package func stopServing(_ id: String) {
+    defer { changes.notify() }
     state.withLock { state in
+      state.listening[id] = nil
       guard let listener = state.listeners.removeValue(forKey: id) else { return }
       for socket in [listener.datagrams, listener.connections] {
         // Closing the socket removes it too.
@@ -137,6 +196,10 @@ package final class DNSServer: Sendable {
       while let events = try? poller.queue.wait(timeoutMilliseconds: nil) {
         for event in events {
           guard let listener = state.withLock({ $0.sources[event.token] }) else { continue }
+          if listener.responder.isOnHost, !isHostAsked {
+            state.withLock { $0.isHostAsked = true }
+            changes.notify()
+          }
           if event.token == UInt64(listener.datagrams.number) {
             Self.takeQuery(listener)
           } else {

@@ -9,7 +9,7 @@ final class DNSSocket: Sendable {
 
   var number: Int32 { descriptor.number }
 
-  private init(adopting number: Int32, timeoutSeconds: Int = DNSSocket.timeoutSeconds) {
+  init(adopting number: Int32, timeoutSeconds: Int = DNSSocket.timeoutSeconds) {
     descriptor = FileDescriptor(adopting: number)
     var limit = timeval(tv_sec: timeoutSeconds, tv_usec: 0)
     for option in [SO_RCVTIMEO, SO_SNDTIMEO] {

@@ -202,7 +202,7 @@ extension SupervisorServer {
       // It ended while nobody looked. A keeper writes the status before it lets the process go.
       forgetLogs(of: task)
       task.process = nil
-      task.keeper?.killAndReap()
+      task.keeper?.handle.killAndReap()
       task.keeper = nil
       task.phase = .ending(isSameBoot ? task.directory.readStatus() : nil, since: Clock.monotonicNanoseconds)
       wake(inMilliseconds: 0)

@@ -45,7 +45,7 @@ enum Keeper {
         return Pair(keeper: (try Identity(pid: pid), keeper), task: try receiveTask(from: ours))
       } catch {
         // A first process, if there is one, ends at the gate.
-        keeper.killAndReap()
+        keeper.handle.killAndReap()
         throw error
       }
     }

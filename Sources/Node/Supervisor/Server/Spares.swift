@@ -261,7 +261,7 @@ extension SupervisorServer {
   func discard(_ spare: Spare) {
     spares.removeAll { $0 === spare }
     unwatch(spare.socket.socket.descriptor.number, token: spare.token)
-    spare.process.killAndReap()
+    spare.process.handle.killAndReap()
     spare.directory.discard()
     if let prefix = spare.preparation.layersPrefix { staging.remove(prefix) }
     removeLater(spare.cgroup)

@@ -255,8 +255,8 @@ extension SupervisorServer {
       try letGo(task)
     } catch {
       // The child waits at the gate or works on its sandbox: it must not become a task that nobody knows of.
-      task.process?.killAndReap()
-      task.keeper?.killAndReap()
+      task.process?.handle.killAndReap()
+      task.keeper?.handle.killAndReap()
       throw error
     }
   }

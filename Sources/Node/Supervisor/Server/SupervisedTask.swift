@@ -84,13 +84,6 @@ final class OpenProcess {
     guard try Proc.startTime(pid: pid) == startTime else { throw SystemError("adopt", "\(pid)", .noSuchProcess) }
     self.init(handle)
   }
-
-  /// Ends a child that has not become a task. It may have ended already.
-  func killAndReap() {
-    try? handle.signal(9)
-    _ = try? poll(handle.descriptor, .readable, timeoutMilliseconds: 1000)
-    _ = try? handle.reap()
-  }
 }
 
 /// A socket that lives in a class.

@@ -1,0 +1,111 @@
+internal import Codec
+internal import Linux
+
+/// One message between an agent and a DNS standby. An agent reads those of an earlier release's standby.
+struct StandbyMessage: Record {
+  enum Kind: String {
+    /// Comes with the listener's UDP and TCP sockets.
+    case listener
+    /// The listener is closed.
+    case release
+    /// Comes with a file that holds a `DNSCatalog.Snapshot`.
+    case catalog
+  }
+
+  var kind: String = ""
+  /// The listener's attachment, or `DNSServer.host`.
+  var id: String = ""
+  /// Tells the listener from an earlier one of that id: its namespace's inode, or its address on the host.
+  var place: String = ""
+  /// Where it forwards to.
+  var servers: [String] = []
+
+  mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Kind", &kind)
+    v.field(2, "ID", &id)
+    v.field(3, "Place", &place)
+    v.field(4, "Servers", &servers)
+  }
+}
+
+/// A listener as it goes from one process to another.
+struct DNSListening: Sendable {
+  var place: String
+  var servers: [String]
+  let datagrams: DNSSocket
+  let connections: DNSSocket
+}
+
+extension DNSListening {
+  /// Listens in the calling thread's namespace.
+  init(address: String, port: Int, place: String, servers: [String]) throws(SystemError) {
+    self.init(
+      place: place, servers: servers, datagrams: try DNSSocket(listeningOn: address, port: port, isStream: false),
+      connections: try DNSSocket(listeningOn: address, port: port, isStream: true))
+  }
+}
+
+/// All that it takes to go on answering.
+struct DNSHandover: Sendable {
+  /// By id.
+  var listeners: [String: DNSListening] = [:]
+  var catalogFile: OpenFile?
+
+  var snapshot: DNSCatalog.Snapshot? {
+    guard let file = catalogFile, let size = try? file.descriptor.status().size,
+      let bytes = try? file.descriptor.read(upTo: Int(clamping: size), at: 0)
+    else { return nil }
+    return try? Binary.decode(DNSCatalog.Snapshot.self, from: bytes)
+  }
+
+  /// Takes in one message, if one comes in time. Returns false when the peer has closed or stays silent.
+  mutating func receive(from socket: borrowing UnixSocket, timeoutMilliseconds: Int32) -> Bool {
+    guard (try? poll(socket.descriptor, .readable, timeoutMilliseconds: timeoutMilliseconds))?.isEmpty == false,
+      let received = try? socket.receive(capacity: 1 << 16, blocking: false), !received.bytes.isEmpty
+    else { return false }
+    let message: StandbyMessage = (try? Binary.decode(StandbyMessage.self, from: received.bytes)) ?? StandbyMessage()
+    let numbers: [Int32] = received.descriptors
+    switch (StandbyMessage.Kind(rawValue: message.kind), numbers.count) {
+    case (.listener, 2):
+      listeners[message.id] = DNSListening(
+        place: message.place, servers: message.servers, datagrams: DNSSocket(adopting: numbers[0]),
+        connections: DNSSocket(adopting: numbers[1]))
+    case (.release, 0): listeners[message.id] = nil
+    case (.catalog, 1): catalogFile = OpenFile(FileDescriptor(adopting: numbers[0]))
+    default: for number in numbers { _ = FileDescriptor(adopting: number) }
+    }
+    return true
+  }
+
+  /// Sends a peer what it lacks of this.
+  /// - Parameter known: what the peer has; it is kept current, also when a message cannot be sent.
+  func send(over socket: borrowing UnixSocket, known: inout DNSHandover) throws(SystemError) {
+    if let file = catalogFile, file !== known.catalogFile {
+      try Self.send(.catalog, StandbyMessage(), [file.descriptor.number], over: socket)
+      known.catalogFile = file
+    }
+    for id in known.listeners.keys where listeners[id] == nil {
+      try Self.send(.release, StandbyMessage(id: id), [], over: socket)
+      known.listeners[id] = nil
+    }
+    for (id, listener) in listeners
+    where known.listeners[id]?.datagrams !== listener.datagrams || known.listeners[id]?.servers != listener.servers {
+      try Self.send(
+        .listener, StandbyMessage(id: id, place: listener.place, servers: listener.servers),
+        [listener.datagrams.number, listener.connections.number], over: socket)
+      known.listeners[id] = listener
+    }
+  }
+
+  private static func send(
+    _ kind: StandbyMessage.Kind, _ message: StandbyMessage, _ descriptors: [Int32],
+    over socket: borrowing UnixSocket
+  ) throws(SystemError) {
+    var message: StandbyMessage = message
+    message.kind = kind.rawValue
+    _ = try poll(socket.descriptor, .writable, timeoutMilliseconds: 2000)
+    guard try socket.send(Binary.encode(message), descriptors: descriptors, blocking: false) else {
+      throw SystemError("send", "a DNS listener", .timedOut, advice: "the other process does not read")
+    }
+  }
+}
