@@ -139,6 +139,23 @@ import Testing
     }
   }
 
+  @Test func theInitIsOpenToTheTaskAndHoldsNothingShared() async throws {
+    try await withSupervisor { fixture, client in
+      let layers = try await Layers(
+        fixture, client, script: "echo '#!/absent' > base/bin/broken; chmod 755 base/bin/broken")
+      let script: String = "echo $(ls /proc/1/fd) > /proc/1/fd/1; chmod 0 /proc/1/exe; true"
+      for name in ["first", "second"] {
+        #expect(try await layers.run(name, script) { ($0.usesInit, $0.userNamespace) = (true, nil) } == ["0 1 2"])
+      }
+      let killed = try layers.spec("killed", "kill -9 $$") { $0.usesInit = true }
+      _ = try await client.start(killed)
+      #expect(try await client.exit(of: killed.id).exitCode == 137)
+      let broken = try layers.spec("broken", "") { ($0.usesInit, $0.command.name) = (true, "/bin/broken") }
+      let error = await #expect(throws: SupervisorError.self) { try await client.start(broken) }
+      #expect(error?.message.contains("/bin/broken") == true, "\(String(describing: error))")
+    }
+  }
+
   @Test func theStreamsCanBeATerminalAndInputCanStayOpen() async throws {
     try await withSupervisor { fixture, client in
       let layers = try await Layers(fixture, client)

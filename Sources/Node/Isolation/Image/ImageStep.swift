@@ -47,7 +47,8 @@ extension MaskedPath {
   /// mount points for the host's bpf and debug file systems.
   static let ofImage: [MaskedPath] =
     all.filter { !["bus", "cmdline", "config.gz", "pressure", "schedstat"].contains($0.path) }
-    + [MaskedPath(path: "kernel/notes", inSys: true, isDirectory: false)]
+    + ["kernel/notes", "kernel/vmcoreinfo"].map { MaskedPath(path: $0, inSys: true, isDirectory: false) }
+    + ["kernel/boot_params", "kernel/irq"].map { MaskedPath(path: $0, inSys: true, isDirectory: true) }
 }
 
 extension Plan {

@@ -190,6 +190,8 @@ def observe(agent: Agent, name: str, case: Case) -> Answers:
 def of_this_machine(key: str, value: str) -> str:
     """Replaces a value that the node passes on, and returns "?" where this machine has nothing to pass on."""
     kind, _, name = key.removeprefix("exec.").partition(".")
+    if kind == "ulimit" and name == "core" and not resource.getrlimit(resource.RLIMIT_CORE)[1]:
+        return "?"
     if kind == "ulimit":
         return "the node's" if value == "%d:%d" % resource.getrlimit(LIMITS.index(name)) else value
     if kind == "kernel":
