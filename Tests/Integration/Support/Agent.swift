@@ -28,6 +28,15 @@ final class Agent: Sendable {
   /// Where it takes HTTP, RPC and gossip.
   let host: Host
 
+  /// Nil for an agent without TLS and ACLs.
+  private let access: Access?
+
+  /// What requests and commands need for an agent with HTTPS and ACLs.
+  struct Access: Sendable {
+    let caFile: String
+    let token: String
+  }
+
   /// A host of the test's.
   struct Host: Sendable {
     var ip = "127.0.0.1"
@@ -42,7 +51,7 @@ final class Agent: Sendable {
     }
   }
 
-  var address: String { "http://\(host.ip):\(httpPort)" }
+  var address: String { "\(access == nil ? "http" : "https")://\(host.ip):\(httpPort)" }
   var rpcAddress: String { "\(host.ip):\(rpcPort)" }
   var serfAddress: String { "\(host.ip):\(serfPort)" }
   var logPath: String { "\(scratch.folder)/\(label).log" }
@@ -57,8 +66,9 @@ final class Agent: Sendable {
     serverSettings: String = "",
     dataFolder: String? = nil, ports: (http: UInt16, rpc: UInt16)? = nil, ownCgroup: Bool = false,
     namesCgroup: Bool = true, expect: Int = 1, environment: [String: String] = [:], on host: Host = Host(),
-    launcher: [String] = []
+    launcher: [String] = [], access: Access? = nil
   ) throws {
+    self.access = access
     self.launcher = launcher
     self.scratch = scratch
     self.environment = environment
@@ -128,14 +138,15 @@ final class Agent: Sendable {
     try await waitUntilHealthy()
   }
 
-  /// Chooses the program for the next start; nil for the one that was built with the tests.
+  /// Chooses the program for the next start and for commands; nil for the one that was built with the tests.
   func use(program: String?) { otherProgram.withLock { $0 = program } }
+
+  private var program: String { get throws { try otherProgram.withLock { $0 } ?? Programs.path("serai") } }
 
   /// Starts the process.
   func launch() throws {
     let log = try FileDescriptor.open(logPath, [.writeOnly, .create, .append], permissions: 0o644)
-    let program = try otherProgram.withLock { $0 } ?? Programs.path("serai")
-    var command = launcher + [program] + arguments
+    var command = try launcher + [program] + arguments
     if let namespace = host.namespace {
       command = ["/usr/bin/nsenter", "--net=/run/netns/\(namespace)", "--"] + command
     }
@@ -213,9 +224,13 @@ final class Agent: Sendable {
     _ method: HTTPMethod, _ path: String, body: String? = nil, headers: HTTPHeaders = [:],
     timeout: Duration = .seconds(60)
   ) async throws -> Answer {
+    var (headers, tls) = (headers, HTTPClientConfiguration.TLS())
+    if headers["X-Nomad-Token"] == nil { headers["X-Nomad-Token"] = access?.token }
+    tls.caFile = access?.caFile
     let response = try await scratch.http.request(
       HTTPClientRequest(
-        method: method, url: address + path, headers: headers, body: body.map { Array($0.utf8) }, timeout: timeout))
+        method: method, url: address + path, headers: headers, body: body.map { Array($0.utf8) }, timeout: timeout),
+      tls: tls)
     return Answer(status: response.status, headers: response.headers, bytes: try await response.bytes())
   }
 
@@ -238,16 +253,21 @@ final class Agent: Sendable {
 
   // MARK: - The command line
 
+  private func command(_ arguments: [String], in folder: String?) async throws -> Outcome {
+    var environment = ["NOMAD_ADDR": address]
+    (environment["NOMAD_CACERT"], environment["NOMAD_TOKEN"]) = (access?.caFile, access?.token)
+    return try await scratch.run(try program, arguments, environment: environment, in: folder)
+  }
+
   /// Runs `serai` against this agent.
   func serai(_ arguments: String..., in folder: String? = nil) async throws -> Outcome {
-    try await scratch.run(try Programs.path("serai"), arguments, environment: ["NOMAD_ADDR": address], in: folder)
+    try await command(arguments, in: folder)
   }
 
   /// Runs `serai` and returns what it prints; throws when it fails, as `get` does.
   @discardableResult
   func succeeds(_ arguments: String..., in folder: String? = nil) async throws -> String {
-    let outcome = try await scratch.run(
-      try Programs.path("serai"), arguments, environment: ["NOMAD_ADDR": address], in: folder)
+    let outcome = try await command(arguments, in: folder)
     guard outcome.code == 0 else { throw Failure("serai \(arguments.joined(separator: " ")): \(outcome)") }
     return outcome.output
   }

@@ -16,9 +16,9 @@ struct CSICluster: Sendable {
 
   static let secret = "correct-horse-battery"
 
-  /// - Parameter names: of the clients. Each is also the client's zone.
-  init(_ scratch: Scratch, clients names: [String], serverSettings: String = "") async throws {
-    self.scratch = scratch
+  /// Prepares the plugin for agents that the caller starts.
+  init(_ scratch: Scratch, server: Agent, clients: [Agent]) async throws {
+    (self.scratch, self.server, self.clients) = (scratch, server, clients)
     let store = "\(scratch.folder)/store"
     self.store = store
     try Files.makeDirectories(store)
@@ -31,9 +31,11 @@ struct CSICluster: Sendable {
       _ = try await scratch.run(
         "/bin/sh", ["-c", "for v in \(store)/*.volume; do losetup -nO NAME -j $v | xargs -r losetup -d; done"])
     }
+  }
+
+  /// - Parameter names: of the clients. Each is also the client's zone.
+  init(_ scratch: Scratch, clients names: [String], serverSettings: String = "") async throws {
     let server = try Agent(scratch, .server, label: "server", serverSettings: serverSettings)
-    self.server = server
-    try await server.start()
     let settings = """
       plugin "raw_exec" {
         config { enabled = true }
@@ -45,10 +47,11 @@ struct CSICluster: Sendable {
         }
       }
       """
-    clients = try names.map {
+    let clients = try names.map {
       try Agent(scratch, .client(server: server.rpcPort), label: $0, settings: settings, ownCgroup: true)
     }
-    for client in clients { try await client.start() }
+    try await self.init(scratch, server: server, clients: clients)
+    for agent in [server] + clients { try await agent.start() }
   }
 
   private static func mounts(below folder: String) -> [String] {

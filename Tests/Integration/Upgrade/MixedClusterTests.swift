@@ -1,16 +1,13 @@
 import Codec
-import Glibc
 import HTTP
 import Linux
 import Testing
 
-/// The folder with the `serai` and `serai-supervisor` of the previous release.
-private let releasedPrograms: String? = getenv("SERAI_RELEASED").map { String(cString: $0) }
-
+/// Agents of the previous release together with this version's.
 @Suite(
   .enabled(if: isRoot, needsRoot),
-  .enabled(if: releasedPrograms != nil, "set SERAI_RELEASED to the folder with the previous release's programs"),
-  .timeLimit(.minutes(10)))
+  .enabled(if: releasedPrograms != nil, "part of `make test-upgrade`"),
+  .timeLimit(.minutes(30)))
 struct MixedClusterTests {
   /// Upgrades one server after the other. At each step, both versions lead once and every server takes writes.
   @Test func aRollingUpgradeKeepsAllServersInStep() async throws {
@@ -53,8 +50,8 @@ struct MixedClusterTests {
     }
   }
 
-  /// A server of the release neither keeps a stopped job's source nor marks a drained batch allocation as finished. The others
-  /// must not do so either until it is upgraded.
+  /// A server of release 0.1 neither keeps a stopped job's source nor marks a drained batch allocation as finished. The others
+  /// must not do so either until it is upgraded. With a later release all do both.
   @Test func whatTheReleaseAppliesDifferentlyWaitsForTheLastServer() async throws {
     try await Scratch.with { scratch in
       let group = try ServerGroup(scratch, 3)
@@ -63,7 +60,10 @@ struct MixedClusterTests {
       try await group.start()
       let client = try Agent(scratch, .clientOf(group.servers), label: "client")
       try await client.start()
+      let members = try await old.get("/v1/agent/members")["Members"]?.arrayValue ?? []
+      let oldestFormat = members.map { Int($0["Tags"]?["log_format"]?.stringValue ?? "") ?? 1 }.min() ?? 1
       for isUpgraded in [false, true] {
+        let allDoBoth = isUpgraded || oldestFormat >= 3
         try await lead(group, by: leader)
         let (stopped, drained) = ("stopped-\(isUpgraded)", "drained-\(isUpgraded)")
         try await leader.submit(stopped, shellJob(stopped, script: "exec sleep 1000"))
@@ -76,8 +76,8 @@ struct MixedClusterTests {
         for server in group.servers {
           let source = try await server.request(.get, "/v1/job/\(stopped)/submission?version=1&stale")
           let transition = try await server.get("/v1/allocation/\(allocation.id)?stale")["DesiredTransition"]
-          #expect((source.status == .ok) == isUpgraded, "\(server.label)")
-          #expect((transition?["MigrateDisablePlacement"] == true) == isUpgraded, "\(server.label)")
+          #expect((source.status == .ok) == allDoBoth, "\(server.label)")
+          #expect((transition?["MigrateDisablePlacement"] == true) == allDoBoth, "\(server.label)")
         }
         if isUpgraded { break }
         try await client.succeeds("node", "drain", "-self", "-disable", "-yes")
@@ -91,7 +91,7 @@ struct MixedClusterTests {
     }
   }
 
-  private func lead(_ group: ServerGroup, by wanted: Agent) async throws {
+  func lead(_ group: ServerGroup, by wanted: Agent) async throws {
     try await until("\(wanted.label) leads", every: .milliseconds(200), orSay: { group.logs }) {
       let leader = try await group.leader()
       if leader === wanted { return true }
@@ -113,7 +113,7 @@ struct MixedClusterTests {
   }
 
   /// Waits until each server's own state has the same records at the same indexes.
-  private func expectAgreement(
+  func expectAgreement(
     _ group: ServerGroup,
     on tables: [String] = ["namespaces", "vars", "jobs", "allocations", "evaluations", "deployments", "nodes"]
   ) async throws {
