@@ -67,7 +67,7 @@ package final class TaskNetworkHook: TaskHook {
     throws(ClientError)
   {
     start.hasNoNetwork = owner == .isolatedGroup
-    if start.lowPorts != nil && task.driver.capabilities.runsImages { return }
+    if start.lowPorts != nil { return }
     guard owner == .host, let port = context.plan.ports.first(where: { $0.hostPort < 1024 }) else { return }
     start.hostIDsReason = "port \(port.hostPort) of the host's network is a privileged one"
   }

@@ -125,7 +125,9 @@ struct IsolatedTasks: Sendable {
     if config.seccomp == .standard && config.addedCapabilities.contains("sys_ptrace") { sandbox.seccomp = .container }
     sandbox.allowsUserNamespaces = config.seccomp == .unconfined
     guard !sandbox.hasOwnNetwork, config.capabilities.contains("net_bind_service") else { return }
-    if Self.ids(of: task.user).first == 0 || config.addedCapabilities.contains("net_bind_service") {
+    // Not for all others, because a task with the program cannot take a spare child.
+    let declaresOne: Bool = task.lowPorts?.own.isEmpty == false
+    if declaresOne || Self.ids(of: task.user).first == 0 || config.addedCapabilities.contains("net_bind_service") {
       sandbox.lowPorts = task.lowPorts
       sandbox.lowPorts?.isForAllUsers = true
     }
