@@ -48,6 +48,8 @@ extension SupervisedDriver {
 public struct SupervisedTasks: Sendable {
   let driver: String
   let link: SupervisorLink
+  /// Whether the tasks' filter kills 32-bit programs.
+  var refuses32BitPrograms: Bool = false
 
   /// - Parameter notes: what users are told beside what the supervisor finds worth telling.
   /// - Parameter volumes: detached mounts for those of the sandbox that are handed over after the secrets.
@@ -88,7 +90,7 @@ public struct SupervisedTasks: Sendable {
       guard let exit = try await link.wait(for: handle.id) else {
         throw SupervisorError(.notFound, "the supervisor knows no task \(handle.id)")
       }
-      return Self.outcome(exit, memoryBytes: handle.memoryBytes)
+      return outcome(exit, memoryBytes: handle.memoryBytes)
     } catch {
       throw Self.error(error)
     }
@@ -110,7 +112,7 @@ public struct SupervisedTasks: Sendable {
       let exit = try await client.execute(
         Command(command.name, arguments: command.arguments, environment: command.environment), in: handle.id,
         streams: command.streams, terminal: command.isTerminal)
-      return Self.outcome(exit, memoryBytes: handle.memoryBytes)
+      return outcome(exit, memoryBytes: handle.memoryBytes)
     } catch {
       throw Self.startError(error)
     }
@@ -129,7 +131,7 @@ public struct SupervisedTasks: Sendable {
       guard let status = try await link.list().first(where: { $0.id == handle.id }) else { return .unknown }
       switch status.state {
       case .starting, .running: return .running
-      case .exited(let exit) where exit.isKnown: return .exited(Self.outcome(exit, memoryBytes: handle.memoryBytes))
+      case .exited(let exit) where exit.isKnown: return .exited(outcome(exit, memoryBytes: handle.memoryBytes))
       case .exited:
         // It did not end by itself: the host was restarted, or its supervisor was killed with it.
         try await link.acknowledge(handle.id)
@@ -144,7 +146,9 @@ public struct SupervisedTasks: Sendable {
     do throws(SupervisorError) { try await link.acknowledge(handle.id) } catch { throw Self.error(error) }
   }
 
-  static func outcome(_ exit: Supervisor.TaskExit, memoryBytes: Int) -> TaskOutcome {
+  private static let badSystemCall: Int32 = 31
+
+  private func outcome(_ exit: Supervisor.TaskExit, memoryBytes: Int) -> TaskOutcome {
     var parts: [String] = []
     let limit = exit.memoryLimitBytes > 0 ? Int(clamping: exit.memoryLimitBytes) : memoryBytes
     if exit.oomKilled {
@@ -153,6 +157,12 @@ public struct SupervisedTasks: Sendable {
         limit > 0 && !exit.wasHostShortOfMemory
           ? "OOM Killed: the task needed more than its memory limit of \(limit >> 20) MiB\(peak); raise resources.memory"
           : "OOM Killed: the host ran short of memory\(peak)")
+    }
+    // Also as a shell reports it of its command.
+    if refuses32BitPrograms && exit.exitCode == 128 + Self.badSystemCall {
+      parts.append(
+        "SIGSYS: the system call filter kills 32-bit programs, unless the node's \(driver) plugin has "
+          + "allow_32bit_programs = true")
     }
     if exit.dumpedCore { parts.append("core dumped") }
     if !exit.isKnown { parts.append("The exit status is unknown: the task's parent was killed") }

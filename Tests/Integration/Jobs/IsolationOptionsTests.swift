@@ -253,7 +253,9 @@ import Testing
         #expect(try await agent.log(done, "small") == "thirty-two\n")
       } else {
         let failed = try await agent.allocation(of: "small", being: "failed")
-        #expect(failed.task.messages.contains { $0.contains("Signal: 31") }, "\(failed.task.messages)")
+        #expect(
+          failed.task.messages.contains { $0.contains("Signal: 31") && $0.contains("allow_32bit_programs") },
+          "\(failed.task.messages)")
       }
     }
   }

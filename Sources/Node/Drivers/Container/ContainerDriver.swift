@@ -22,7 +22,7 @@ public struct ContainerDriver: SupervisedDriver {
 
   /// A driver that starts its tasks through `link`.
   public init(link: SupervisorLink, settings: ContainerSettings, images: ImageStore) {
-    tasks = SupervisedTasks(driver: settings.driver, link: link)
+    tasks = SupervisedTasks(driver: settings.driver, link: link, refuses32BitPrograms: !settings.allows32BitPrograms)
     self.settings = settings
     self.images = images
   }
