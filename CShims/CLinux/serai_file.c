@@ -28,12 +28,15 @@
     r_ < 0 ? -errno : r_; \
   })
 
+// A task can leave the node of a terminal where a file is expected. openat2(2) refuses the flag together with O_PATH.
+#define ALWAYS(flags) ((flags) | O_CLOEXEC | ((flags) & O_PATH ? 0 : O_NOCTTY))
+
 int serai_openat(int dirfd, const char *path, int flags, uint32_t mode) {
-  return RETRIED(openat(dirfd, path, flags | O_CLOEXEC, mode));
+  return RETRIED(openat(dirfd, path, ALWAYS(flags), mode));
 }
 
 int serai_openat2(int dirfd, const char *path, uint64_t flags, uint32_t mode, uint64_t resolve) {
-  struct open_how how = {.flags = flags | O_CLOEXEC, .mode = flags & O_CREAT ? mode : 0, .resolve = resolve};
+  struct open_how how = {.flags = ALWAYS(flags), .mode = flags & O_CREAT ? mode : 0, .resolve = resolve};
   for (int attempt = 0; attempt < 128; attempt++) {
     long r = syscall(SYS_openat2, dirfd, path, &how, sizeof how);
     if (r >= 0) return r;
@@ -51,7 +54,7 @@ ssize_t serai_read_below(int dirfd, const char *directory, const char *name, voi
   memcpy(path, directory, length);
   path[length] = '/';
   memcpy(path + length + 1, name, rest + 1);
-  int fd = openat(dirfd, path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+  int fd = openat(dirfd, path, ALWAYS(O_RDONLY | O_NOFOLLOW));
   if (fd < 0) return -errno;
   ssize_t count = serai_read(fd, buffer, capacity);
   close(fd);

@@ -251,7 +251,10 @@ public struct Plan: Sendable, Equatable {
       steps.append(.seccomp(logging: sandbox.logsRefusedCalls))
     }
     if sandbox.userNamespace != nil {
-      if sandbox.allowsRawSockets { steps.append(.rawSockets) }
+      let nodes: [DeviceRule] = sandbox.brokeredDevices
+      if sandbox.allowsRawSockets || !nodes.isEmpty {
+        steps.append(.broker(rawSockets: sandbox.allowsRawSockets, nodes: nodes))
+      }
       steps.append(.enterUserNamespace(allowsOthers: sandbox.allowsUserNamespaces))
     }
     let bounding = try sandbox.capabilities.map { names throws(SandboxError) in try Capability.mask(of: names) }
@@ -485,8 +488,9 @@ public struct Plan: Sendable, Equatable {
       guard device.source.hasPrefix("/dev/") || isTheDrivers, device.target.hasPrefix("/dev/") else {
         throw SandboxError("devices[\(index)]", device.source, "devices lie below /dev, on the host and in the task")
       }
-      let name = device.target.dropFirst(5).pathSegments.first.map(String.init) ?? ""
-      if Templates.deviceNames.contains(name) || name.isEmpty {
+      let path: [String] = device.target.dropFirst(5).pathSegments.map(String.init)
+      if path.count == 1 && Templates.nodeNames.contains(path[0]) { continue }
+      if path.first.map(Templates.deviceNames.contains) ?? true {
         throw SandboxError("devices[\(index)].target", device.target, "is the runtime's: choose another name")
       }
     }

@@ -23,8 +23,10 @@ public struct Sandbox: Sendable, Equatable {
   public var allowsUserNamespaces: Bool = false
   /// The ports below 1024 of the host's network that a task with ids of its own may bind; nil: none.
   public var lowPorts: LowPorts?
-  /// Whether CAP_NET_RAW gets a task with ids of its own raw sockets. See `RawSocketBroker`.
+  /// Whether CAP_NET_RAW gets a task with ids of its own raw sockets. See `CallBroker`.
   public var allowsRawSockets: Bool = false
+  /// Whether CAP_MKNOD gets such a task nodes of the devices that it may open.
+  public var allowsNewNodes: Bool = false
   /// Its root file system; nil: the host's (then `mounts` must be empty).
   public var root: Root?
   /// Whether only /alloc, /local, /secrets, /tmp and the job's mounts can be written.

@@ -96,6 +96,7 @@ import Testing
         try await inside(early, "\(Self.whose)\n" + bind(701) + bind(702) + bind(703) + asUser)
           == "own\n701\nno\nno\nno\n")
       #expect(try await inside(holder, "\(Self.whose)\n" + bind(702)) == "own\n702\n")
+      #expect(try await inside(holder, "mknod /tmp/z c 1 5; head -c 1 /tmp/z | wc -c") == "1\n")
       let dropped: String = image.job("dropped", bind(705), config: "cap_drop = [\"net_bind_service\"]")
       #expect(try await Self.run(agent, "dropped", dropped) == "no")
       try await agent.succeeds("alloc", "signal", "-s", "KILL", holder.id)
@@ -132,11 +133,87 @@ import Testing
     }
   }
 
-  @Test func rawSocketsOutliveTheAgentAndTheSupervisor() async throws {
+  @Test func anExecTaskBindsItsDeclaredLowPortWithItsOwnIDs() async throws {
+    try await Scratch.with { scratch in
+      let agent = try await Self.agent(scratch, settings: "ports {\n dns = 713\n}")
+      let script: String = """
+        \(Self.whose); id -un
+        for port in 711 712 713; do
+          python3 -c "import socket; socket.socket().bind(('127.0.0.9', $port))" 2> /dev/null && echo $port || echo no
+        done
+        """
+      let group: String = "network {\n port \"p\" {\n static = 711\n}\n}"
+      let job: String = shellJob("low", type: "batch", script: script, group: group)
+      #expect(try await Self.run(agent, "low", job) == "own nobody 711 712 no")
+    }
+  }
+
+  @Test func aContainerMakesNodesOfItsDevicesWhereItMayWrite() async throws {
     try await Scratch.with { scratch in
       let image = try await BusyboxImage(scratch)
-      let agent = try await Self.agent(scratch, plugin: "allow_caps = [\"net_raw\"]")
-      let script: String = "until [ -e /v/go ]; do sleep 0.05; done; ping -c 1 127.0.0.1 && touch /v/answered"
+      let agent = try await Self.agent(scratch)
+      try await scratch.shell("cd \(scratch.folder)/v; mkdir ../outside; ln -s \(scratch.folder)/outside link")
+      let script: String = """
+        \(Self.whose)
+        make() { "$@" 2>&1 | sed 's/.*: //; s/ /-/g' | grep . || echo made; }
+        mkdir -p /jail/dev /dev/net; chown 1000 /jail/dev; cd /jail
+        for node in /tmp/z dev/z /dev/net/z /v/z /local/z; do mknod $node c 1 5 && head -c 3 $node | wc -c; done
+        (umask 027; mknod /tmp/m c 1 3; stat -c %a:%u:%g:%t:%T /tmp/m)
+        ln -s /jail /tmp/up; mknod /tmp/up/../../../top c 1 3; ls /top
+        make mknod /tmp/z c 1 5
+        make mknod /tmp/odd c 60 1
+        make mknod /tmp/block b 1 5
+        make mknod /v/link/z c 1 5
+        make mknod /sys/z c 1 5
+        make /bin/setpriv --reuid 1000 mknod /jail/dev/user c 1 5
+        """
+      #expect(
+        try await Self.run(agent, "nodes", image.job("nodes", script, task: Self.mount, group: Self.volume))
+          == "own 3 3 3 3 3 640:0:0:1:3 /top File-exists Operation-not-permitted Operation-not-permitted "
+          + "No-such-file-or-directory Read-only-file-system Operation-not-permitted")
+      #expect(try FileStatus.of(scratch.folder + "/v/z").uid == 0)
+      #expect(!Files.exists(scratch.folder + "/outside/z"))
+
+      // Root's capabilities do not reach the files of an owner who has no id in the task.
+      let foreign: String = "/dev/shm/nodes-\(UInt32.random(in: .min ... .max))"
+      scratch.atEnd { try Files.removeTree(foreign) }
+      try await scratch.shell(
+        "mkdir -m 755 \(foreign); mkdir -m 700 \(foreign)/shut; mkdir -m 777 \(foreign)/open \(foreign)/shut/open")
+      let limited: String = """
+        mkdir /theirs; chown 1000 /theirs
+        for place in /tmp /theirs \(foreign) \(foreign)/shut/open \(foreign)/open; do
+          mknod $place/$NOMAD_JOB_NAME c 1 3 2> /dev/null && echo yes || echo no
+        done
+        """
+      for (name, dropped, words) in [
+        ("all", "kill", "yes yes no no yes"), ("meek", "dac_override", "yes no no no yes"),
+        ("none", "mknod", "no no no no no"),
+      ] {
+        let config: String = "ipc_mode = \"host\"\n cap_drop = [\"\(dropped)\"]"
+        #expect(try await Self.run(agent, name, image.job(name, limited, config: config)) == words, "\(name)")
+      }
+    }
+  }
+
+  @Test func aDeviceTakesThePlaceOfAStandardOne() async throws {
+    try await Scratch.with { scratch in
+      let image = try await BusyboxImage(scratch)
+      let agent = try await Self.agent(scratch)
+      let script: String = "\(Self.whose); stat -c %t:%T /dev/random /dev/urandom; head -c 3 /dev/random | wc -c"
+      for (name, config) in [
+        ("device", "devices = [{ host_path = \"/dev/urandom\", container_path = \"/dev/random\" }]"),
+        ("volume", "volumes = [\"/dev/urandom:/dev/random\"]"),
+      ] {
+        #expect(try await Self.run(agent, name, image.job(name, script, config: config)) == "own 1:9 1:9 3", "\(name)")
+      }
+    }
+  }
+
+  @Test func rawSocketsAndNodesOutliveTheAgentAndTheSupervisor() async throws {
+    try await Scratch.with { scratch in
+      let image = try await BusyboxImage(scratch)
+      let agent = try await Self.agent(scratch, plugin: "allow_caps = [\"net_raw\", \"mknod\"]")
+      let script: String = "until [ -e /v/go ]; do sleep 0.05; done; ping -c 1 127.0.0.1 && mknod /v/answered c 1 3"
       try await agent.submit("late", image.job("late", script, task: Self.mount, group: Self.volume))
       _ = try await agent.allocation(of: "late", being: "running")
       try await agent.kill()

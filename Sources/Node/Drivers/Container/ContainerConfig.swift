@@ -52,6 +52,8 @@ struct ContainerConfig: Sendable {
     readLogging(&decoder)
     mounts = ContainerMount.all(&decoder, isPodman: isPodman)
     notes += mounts.compactMap(\.note)
+    devices += mounts.compactMap(\.standardDevice)
+    mounts.removeAll { $0.standardDevice != nil }
     // Images' health checks are never run, container names cannot clash, and there is no daemon to choose.
     for key in ["healthchecks", "container_exists_attempts"] + (isPodman ? ["socket"] : []) { decoder.ignore(key) }
     try decoder.finish()

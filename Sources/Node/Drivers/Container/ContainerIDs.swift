@@ -21,9 +21,6 @@ extension ContainerSandbox {
     if security.hostNamespaces.contains(.pid) && security.addedCapabilities.contains("kill") {
       choice.wish = Capability.reasonForHostIDs("kill")
     }
-    if security.addedCapabilities.contains("mknod") {
-      choice.wish = choice.wish ?? Capability.reasonForHostIDs("mknod")
-    }
     return choice
   }
 
@@ -54,6 +51,7 @@ extension ContainerSandbox {
     }
     sandbox.keptOwner = kept
     sandbox.allowsRawSockets = security.capabilities.contains("net_raw")
+    sandbox.allowsNewNodes = security.capabilities.contains("mknod")
     // A profile of the job's decides for itself whether they can be made.
     sandbox.allowsUserNamespaces = sandbox.seccomp != .container
     // Landlock forbids mounting, also in them.

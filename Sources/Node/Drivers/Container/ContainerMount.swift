@@ -30,6 +30,16 @@ struct ContainerMount: Equatable, Sendable {
   /// What users are told about it.
   var note: String?
 
+  /// A bind of one standard node onto another, as a device: that needs nothing of the host's file system, nor its ids.
+  var standardDevice: DeviceNode? {
+    guard case .path(let text, _) = source, text.isAbsolutePath else { return nil }
+    let node: DeviceNode = DeviceNode(text.normalizedPath, at: target)
+    let areStandard: Bool = [node.source, node.target].allSatisfy {
+      $0.path(below: "/dev").map(Templates.nodeNames.contains) == true
+    }
+    return areStandard ? node : nil
+  }
+
   /// The supervisor takes a few descriptors with one request.
   private static let mostFileSystems: Int = UnixSocket.maximumDescriptors - 2
   /// The host would not survive the option `U` on these.

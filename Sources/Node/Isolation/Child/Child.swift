@@ -184,7 +184,7 @@ public struct Child {
         send(Report(isFailure: false, step: .cgroup, errno: error.errno, object: what))
       }
     case .keptOwner(let owner): try makeNamespace(keeping: owner)
-    case .rawSockets: try allowRawSockets()
+    case .broker(let rawSockets, let nodes): try handCallsToBroker(rawSockets: rawSockets, nodes: nodes)
     case .rootDirectory(let path):
       keepHostAccounts()
       try openRoot(path)

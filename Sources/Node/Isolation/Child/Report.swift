@@ -28,8 +28,8 @@ public struct Report: Sendable, Equatable, CustomStringConvertible {
   /// The only byte of a message that carries the master of the task's terminal and the pipe that its output goes to.
   public static let terminalKind: UInt8 = 4
 
-  /// The only byte of a message that carries a listener for the `RawSocketBroker`.
-  public static let rawSocketsKind: UInt8 = 5
+  /// The only byte of a message that carries a listener for the `CallBroker`.
+  public static let listenerKind: UInt8 = 5
 
   /// The record: kind, step, 2 bytes reserved, errno, at most 1,500 bytes of object. serai_init.c writes the same.
   public var encoded: [UInt8] {

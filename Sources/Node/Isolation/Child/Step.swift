@@ -104,7 +104,7 @@ public enum Step: Sendable, Equatable {
   case enterUserNamespace(allowsOthers: Bool)
   /// With the host id of the task's root.
   case lowPorts(LowPorts, root: UInt32)
-  case rawSockets
+  case broker(rawSockets: Bool, nodes: [DeviceRule])
   case loopback
   case unprivilegedPorts
   case rootDirectory(String)
@@ -189,7 +189,7 @@ public enum Step: Sendable, Equatable {
     case .command: .command
     case .gate: .gate
     case .descriptors: .descriptors
-    case .seccomp, .rawSockets: .seccomp
+    case .seccomp, .broker: .seccomp
     case .execute: .execute
     }
   }

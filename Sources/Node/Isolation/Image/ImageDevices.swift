@@ -8,7 +8,7 @@ extension Child {
       type: "tmpfs", options: [("mode", "755"), ("size", "\(64 << 20)")] + taskOwner, attributes: [.noSetuid])
     try mount.attach(to: try openTarget("/dev", directory: true, followLinks: false))
     let dev = OpenFile(mount.intoDescriptor())
-    try addStandardNodes(to: dev.descriptor)
+    try addStandardNodes(to: dev.descriptor, except: own)
     for device in own { try copy(device, to: dev.descriptor) }
     if plan.hasConsole && !dev.descriptor.has("console") {
       try dev.descriptor.open(beneath: ".", [.readOnly, .directory]).makeSymbolicLink("console", to: "pts/0")

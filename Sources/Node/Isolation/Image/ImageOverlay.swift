@@ -22,8 +22,7 @@ extension Child {
       "upperdir=\(upper.descriptor.number)", "workdir=\(work.descriptor.number)", "index=off", "metacopy=off",
       "volatile",
     ]
-    // With the host's ids a task can make nodes, and the cgroup says which it may open.
-    let flags: UInt = userNamespace == nil ? 0 : UInt(MS_NODEV)
+    let flags: UInt = plan.opensNodes ? 0 : UInt(MS_NODEV)
     try CurrentProcess.changeDirectory("/proc/self/fd")
     // As the task's root: an overlay writes its upper layer as whoever mounted it.
     let failure: Int32 = try asTaskRoot { () throws(SystemError) in

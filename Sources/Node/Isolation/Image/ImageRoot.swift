@@ -27,7 +27,7 @@ public struct ImageRoot: Sendable, Equatable {
 extension Child {
   /// The attributes that a bind gets. In a container, set-user-id files and device nodes work on volumes as in the image.
   func attributes(of mount: Mount) -> MountAttributes {
-    let allowsDevices: Bool = mount.allowsDevices || (plan.hasImage && userNamespace == nil)
+    let allowsDevices: Bool = mount.allowsDevices || plan.opensNodes
     return mount.attributes.union(plan.hasImage ? [] : .noSetuid).union(allowsDevices ? [] : .noDevices)
   }
 }

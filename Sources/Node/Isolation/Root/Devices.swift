@@ -102,9 +102,10 @@ extension Child {
 
   /// Binds the standard nodes into the attached tmpfs that is or becomes /dev. A container gets copies, which start scripts
   /// may touch, chown and replace.
-  func addStandardNodes(to dev: borrowing FileDescriptor) throws(SystemError) {
+  func addStandardNodes(to dev: borrowing FileDescriptor, except replaced: [DeviceNode] = []) throws(SystemError) {
     let template = try FileDescriptor.open("\(resources.templates)/\(Templates.devices)", [.readOnly, .directory])
-    for entry in try template.entries() {
+    let taken: [String] = replaced.map { $0.target.pathSegments.dropFirst().joined(separator: "/") }
+    for entry in try template.entries() where !taken.contains(entry.name) {
       switch entry.kind {
       case .characterDevice where plan.hasImage:
         try makeNode(entry.name, like: try template.status(of: entry.name), in: dev)
@@ -179,8 +180,10 @@ public enum Templates {
     ("ptmx", "pts/ptmx"), ("fd", "/proc/self/fd"), ("stdin", "/proc/self/fd/0"), ("stdout", "/proc/self/fd/1"),
     ("stderr", "/proc/self/fd/2"),
   ]
+  /// The standard nodes. A job may put another device in the place of one.
+  public static let nodeNames: Set<String> = Set(nodes.map(\.0))
   /// What every task has in /dev.
-  public static let deviceNames: Set<String> = Set(nodes.map(\.0) + links.map(\.0) + ["pts", "shm", "mqueue"])
+  public static let deviceNames: Set<String> = nodeNames.union(links.map(\.0) + ["pts", "shm", "mqueue"])
   /// What the names of the agent's own directories in the host's /run or /dev begin with.
   public static let agentPrefix: String = "serai-"
 

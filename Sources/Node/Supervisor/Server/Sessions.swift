@@ -105,7 +105,7 @@ extension SupervisorServer {
         session.report = nil
         return
       }
-      if serveRawSockets(of: message) { continue }
+      if serveListener(of: message) { continue }
       if message.bytes.first == Report.processKind, let number = message.descriptors.first {
         takeOver(session, ProcessHandle(adopting: FileDescriptor(adopting: number)))
       } else if let record = Report(decoding: message.bytes), record.isFailure {

@@ -325,7 +325,7 @@ extension SupervisorServer {
         relayTerminal(of: task, message.descriptors.map { OpenFile(FileDescriptor(adopting: $0)) })
         continue
       }
-      if serveRawSockets(of: message) { continue }
+      if serveListener(of: message) { continue }
       guard let record = Report(decoding: message.bytes) else { continue }
       if record.isFailure {
         task.failure = record
@@ -336,9 +336,11 @@ extension SupervisorServer {
   }
 
   /// Hands the listener that a child has sent to the broker; false for any other message.
-  func serveRawSockets(of message: UnixSocket.Message) -> Bool {
-    guard message.bytes == [Report.rawSocketsKind], let number = message.descriptors.first else { return false }
-    do { try rawSockets.serve(FileDescriptor(adopting: number)) } catch { log("serve raw sockets: \(error), ignoring") }
+  func serveListener(of message: UnixSocket.Message) -> Bool {
+    guard message.bytes == [Report.listenerKind], let number = message.descriptors.first else { return false }
+    do { try broker.serve(FileDescriptor(adopting: number)) } catch {
+      log("serve raw sockets and mknod: \(error), ignoring")
+    }
     return true
   }
 

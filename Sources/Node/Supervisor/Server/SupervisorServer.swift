@@ -34,7 +34,7 @@ final class SupervisorServer {
   let initProgram: OpenFile
   let null: OpenFile
   let filters: FilterCache
-  let rawSockets: RawSocketBroker = RawSocketBroker()
+  let broker: CallBroker = CallBroker()
   let queue: EventQueue
   let listener: OpenSocket
   let lock: OpenFile

@@ -41,6 +41,7 @@ extension Sandbox: WireValue {
     if let lowPorts { w.field(71, lowPorts) }
     if let keptOwner { w.field(73, keptOwner) }
     if allowsRawSockets { w.field(72, true) }
+    if allowsNewNodes { w.field(74, true) }
     w.field(22, isRootReadOnly)
     for file in files { w.field(23, file) }
     for sysctl in sysctls { w.field(24, sysctl) }
@@ -93,6 +94,7 @@ extension Sandbox: WireValue {
     lowPorts = try r.optionalValue(71)
     keptOwner = try r.optionalValue(73)
     allowsRawSockets = try r.bool(72)
+    allowsNewNodes = try r.bool(74)
     isRootReadOnly = try r.bool(22)
     files = try r.values(23)
     sysctls = try r.values(24)

@@ -84,7 +84,9 @@ def compare(cases: list[Case], docker: Views, serai: Views, calls: list[str], is
         theirs, case = docker[number], cases[number]
         for key in ["failure"] if "failure" in ours or "failure" in theirs else {*ours, *theirs}:
             values = theirs.get(key, ABSENT), ours.get(key, ABSENT)
-            is_unasked = key[5:].partition("(")[0] not in calls or ours.get("filter.answers") != "yes"
+            is_unasked = key[5:].partition("(")[0] not in calls or ours.get("filter.answers") not in ("yes", "EBUSY")
+            # With NET_RAW, Serai's listener gets this call before the probe's tracer.
+            is_unasked |= key == "call.socket(AF_PACKET)" and "node=plain" not in case
             is_unknown = UNKNOWN in values or (key.startswith("call.") and is_unasked)
             if (values[0] == values[1] or set(values) <= REFUSALS) and not is_unknown:
                 continue

@@ -10,6 +10,7 @@
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <dirent.h>
+#include <elf.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
@@ -43,6 +44,7 @@
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <sys/un.h>
+#include <sys/user.h>
 #include <sys/utsname.h>
 #include <sys/vfs.h>
 #include <sys/wait.h>
@@ -292,8 +294,22 @@ static void task(int count, char **arguments) {
 
 // System calls
 
-// What the container's filter answers to a call. A second filter hands marked calls that the first lets pass to the parent,
-// so the kernel runs none of them.
+// Has the call at which a traced process is stopped fail with ECANCELED.
+static int cancels(pid_t child) {
+  struct user_regs_struct registers;
+  struct iovec all = {&registers, sizeof registers};
+  if (ptrace(PTRACE_GETREGSET, child, NT_PRSTATUS, &all)) return 0;
+#ifdef __x86_64__
+  registers.orig_rax = -1, registers.rax = -ECANCELED;
+#else
+  registers.regs[0] = -ECANCELED;
+  if (ptrace(PTRACE_SETREGSET, child, NT_ARM_SYSTEM_CALL, &(struct iovec){&(int){-1}, sizeof(int)})) return 0;
+#endif
+  return !ptrace(PTRACE_SETREGSET, child, NT_PRSTATUS, &all);
+}
+
+// What the container's filter answers to a call. A second filter stops marked calls that the first lets pass, and the parent,
+// which traces them, has the kernel run none of them.
 static void filter(void) {
   static const struct {
     const char *name;
@@ -321,16 +337,14 @@ static void filter(void) {
   struct sock_filter code[] = {
       BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, args[5])),
       BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, MARK, 0, 1),
-      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_USER_NOTIF),
+      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_TRACE),
       BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
   };
+  struct sock_fprog program = {COUNT(code), code};
   prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
-  int listener = syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_NEW_LISTENER,
-                         &(struct sock_fprog){COUNT(code), code}, 0, 0, 0);
-  int alive[2];
-  if (listener < 0 || pipe(alive)) _exit(errno);
   pid_t child = fork();
   if (child == 0) {
+    if (ptrace(PTRACE_TRACEME, 0, 0, 0) || raise(SIGSTOP) || prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program, 0L, 0L, 0L)) _exit(1);
     for (unsigned index = 0; index < COUNT(calls); index++) {
       syscall(calls[index].number, calls[index].first, calls[index].second, calls[index].third, 0L, 0L, (long)MARK);
       int error = errno;
@@ -340,14 +354,15 @@ static void filter(void) {
     }
     _exit(0);
   }
-  close(alive[1]);
-  struct pollfd waiting[] = {{listener, POLLIN, 0}, {alive[0], POLLIN, 0}};
-  while (poll(waiting, 2, -1) > 0 && !waiting[1].revents) {
-    struct seccomp_notif request = {0};
-    if (ioctl(listener, SECCOMP_IOCTL_NOTIF_RECV, &request)) continue;
-    ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, &(struct seccomp_notif_resp){.id = request.id, .error = -ECANCELED});
+  int status = -1;
+  while (waitpid(child, &status, 0) == child && WIFSTOPPED(status)) {
+    int is_ready = WSTOPSIG(status) == SIGSTOP ? !ptrace(PTRACE_SETOPTIONS, child, 0, PTRACE_O_TRACESECCOMP | PTRACE_O_EXITKILL)
+                                               : status >> 16 == PTRACE_EVENT_SECCOMP && cancels(child);
+    if (!is_ready || ptrace(PTRACE_CONT, child, 0, 0)) kill(child, SIGKILL);
   }
-  _exit(strcmp(outcome(child), "yes") ? EDOM : 0);
+  if (status) _exit(EDOM);
+  // A process can have only one listener.
+  _exit(syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_NEW_LISTENER, &program, 0L, 0L, 0L) < 0 ? errno : 0);
 }
 
 // Files
