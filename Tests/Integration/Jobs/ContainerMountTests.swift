@@ -94,6 +94,7 @@ import Testing
       let layer: String = """
         mkdir -p app/modules kept/sub; echo module > app/modules/m; echo one > kept/one; ln kept/one kept/sub/two
         mkfifo kept/pipe; chown 1000 kept/one; touch -d @1000000 kept/one kept/sub kept
+        mkdir -p run; chmod 1777 run
         """
       let image = try await BusyboxImage(scratch, layer: layer)
       let agent = try await Self.agent(scratch)
