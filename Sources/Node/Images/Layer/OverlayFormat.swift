@@ -1,6 +1,6 @@
 internal import CArchive
 internal import Glibc
-public import Linux
+internal import Linux
 
 // How overlayfs marks removed files and directories, and the metadata that layers may give their files.
 
