@@ -72,7 +72,7 @@ struct RPCMethod: Sendable {
     ClientRPC.variables: local(by: .node) { (server, request: NodeVariablesRequest) in
       try await server.nodeQueries.variables(request)
     }.measured("variables.read", "variables.read"),
-    ClientRPC.resolveCaller: local(by: .node) { await $0.acl.resolveCaller($1) },
+    ClientRPC.resolveCaller: local(by: .node) { try await $0.acl.resolveCaller($1) },
     ClientRPC.signIdentity: onLeader { (server, request: NodeSignIdentityRequest) in
       try await server.identities.signIdentity(request)
     }.measured("alloc.sign_identities", "alloc.write"),

@@ -41,6 +41,32 @@ private struct Shell {
 @Suite(.timeLimit(.minutes(10))) struct ACLClusterTests {
   private let enabled = "acl { enabled = true }\n"
 
+  @Test func aServerThatHasNotCaughtUpRefusesNoToken() async throws {
+    try await Scratch.with { scratch in
+      let group = try ServerGroup(scratch, 2, settings: enabled)
+      let (first, other) = (group.servers[0], group.servers[1])
+      for server in group.servers { try server.launch() }
+      let token = try await Operator.bootstrapping(first).token
+      let known = Operator(agent: other, token: token)
+      let unknown = Operator(agent: other, token: "00000000-0000-4000-8000-000000000001")
+      for server in group.servers { try await server.kill() }
+      try other.launch()
+      let alone = try await eventually("the server has started") {
+        (try? await known.request(.get, "/v1/agent/members")).flatMap { $0.text.contains("is starting") ? nil : $0 }
+      }
+      #expect(alone.status.rawValue >= 500 && alone.text.contains("No cluster leader"), "\(alone)")
+      try first.launch()
+      let answer = try await eventually("the server has a leader") {
+        let answer = try await known.request(.get, "/v1/agent/members")
+        return answer.status.rawValue < 500 ? answer : nil
+      }
+      #expect(answer.status == .ok, "\(answer)")
+      try await until("a wrong token is refused") {
+        try await unknown.request(.get, "/v1/agent/members").status == .forbidden
+      }
+    }
+  }
+
   @Test func threeServersGoFromCertificatesToABootstrapAndItsReset() async throws {
     try await Scratch.with { scratch in
       let local = Shell(scratch: scratch, environment: [:])

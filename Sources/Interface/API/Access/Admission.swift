@@ -30,7 +30,12 @@ extension APIContext {
       try await right.check(&request, self)
     } catch let error as APIError where error.status == .forbidden {
       // The token or the policy may be newer than what this agent knows.
-      guard await server?.catchUpWithLeader() ?? request.caller.isChecked else { throw error }
+      guard server != nil || request.caller.isChecked else { throw error }
+      do throws(ServerError) { try await server?.catchUpBeforeRefusal() } catch let noLeader {
+        if request.caller.isChecked { throw error }
+        guard case .anyone = right.kind else { throw APIError(noLeader) }
+        return request.caller = Caller(.anonymous, rights: .none)
+      }
       request.caller = .unknown
       request.caller = try await caller(withBearer: request.http.bearer, isFresh: true)
       try await right.check(&request, self)
@@ -66,7 +71,8 @@ extension APIContext {
     do throws(APIError) {
       _ = try await caller(withBearer: request.bearer, isFresh: false)
     } catch {
-      guard await server?.catchUpWithLeader() == true else { throw error }
+      guard let server else { throw error }
+      do throws(ServerError) { try await server.catchUpBeforeRefusal() } catch { throw APIError(error) }
       _ = try await caller(withBearer: request.bearer, isFresh: true)
     }
   }

@@ -92,12 +92,14 @@ public struct ACLEndpoints: Subsystem {
   }
 
   /// Tells a client whose token it was shown, and the policies that apply.
-  func resolveCaller(_ request: ResolveCallerRequest) async -> ResolveCallerResponse {
+  func resolveCaller(_ request: ResolveCallerRequest) async throws(ServerError) -> ResolveCallerResponse {
     if request.index > 0, let before = try? await caller(withBearer: request.bearer) {
       _ = await waitForChange(of: before, after: request.index)
     }
     // The client keeps the answer for a while.
-    _ = await catchUpWithLeader()
+    if await !catchUpWithLeader(), (try? await caller(withBearer: request.bearer)) == nil {
+      try await catchUpBeforeRefusal()
+    }
     var response = ResolveCallerResponse()
     response.index = reader.index
     do throws(ServerError) {

@@ -69,6 +69,13 @@ extension Subsystem {
     return (try? await core.confirmRead(.lease)) != nil
   }
 
+  /// Makes sure of the same before a token is refused, and waits for a leader if need be: a server that has just started knows
+  /// no token that is newer than its snapshot.
+  /// - Throws: `.notLeader` when there is no leader for a while.
+  public func catchUpBeforeRefusal() async throws(ServerError) {
+    if !raftStatus.isLeading { try await confirmRead(isConsistent: false) }
+  }
+
   /// Waits until this server's state has an index that the leader answered with, so that who has written reads what it
   /// wrote, whichever server it asks. Gives up after a second: the write is made all the same.
   public func catchUp(to index: UInt64) async {
