@@ -16,6 +16,6 @@ $(RELEASED): | setup
 
 test-upgrade: setup $(BUILD)/vault $(RELEASED) ## build the last release, and upgrade a busy cluster of it one agent at a time; as root
 	$(SWIFT) build --build-tests
-	SERAI_RELEASED=$(abspath $(RELEASED)) $(SWIFT) test --skip-build --no-parallel --filter MixedClusterTests
+	SERAI_RELEASED=$(abspath $(RELEASED)) $(SWIFT) test --skip-build --no-parallel --filter 'MixedClusterTests|RollingUpgradeTests'
 
 .PHONY: test-upgrade

@@ -11,10 +11,10 @@ struct LoopDisk {
   private let bootFile: String
 
   /// - Parameter type: ext4 or xfs.
-  init(_ scratch: Scratch, type: String) async throws {
+  init(_ scratch: Scratch, type: String, size: String = "400M") async throws {
     self.scratch = scratch
     (folder, image, bootFile) = ("\(scratch.folder)/disk", "\(scratch.folder)/disk.img", "\(scratch.folder)/boot_id")
-    try await scratch.shell("truncate -s 400M \(image); mkfs.\(type) -q \(image); mkdir \(folder)")
+    try await scratch.shell("truncate -s \(size) \(image); mkfs.\(type) -q \(image); mkdir \(folder)")
     try await boot()
     scratch.atEnd { [folder] in umount2(folder, Int32(MNT_DETACH)) }
   }

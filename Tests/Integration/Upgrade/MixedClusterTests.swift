@@ -29,17 +29,17 @@ struct MixedClusterTests {
         try await server.restart()
         for leader in server === last ? [last] : [first, last] {
           round += 1
-          try await lead(group, by: leader)
+          try await group.lead(by: leader)
           try await write(round, through: group, client)
         }
         // A snapshot of this version is restored by all servers, those of the release included.
         guard server === first else { continue }
-        try await lead(group, by: first)
+        try await group.lead(by: first)
         let path = "\(scratch.folder)/mixed.snap"
         try await first.succeeds("operator", "snapshot", "save", path)
         try await first.make(namespace: "undone")
         try await first.succeeds("operator", "snapshot", "restore", path)
-        try await expectAgreement(group)
+        try await group.expectAgreement()
         for server in group.servers { #expect(try await !server.ownNamespaces().contains("undone")) }
       }
       #expect(try await client.allocations(of: "steady").filter { $0.status == "running" }.map(\.id) == [steady.id])
@@ -64,7 +64,7 @@ struct MixedClusterTests {
       let oldestFormat = members.map { Int($0["Tags"]?["log_format"]?.stringValue ?? "") ?? 1 }.min() ?? 1
       for isUpgraded in [false, true] {
         let allDoBoth = isUpgraded || oldestFormat >= 3
-        try await lead(group, by: leader)
+        try await group.lead(by: leader)
         let (stopped, drained) = ("stopped-\(isUpgraded)", "drained-\(isUpgraded)")
         try await leader.submit(stopped, shellJob(stopped, script: "exec sleep 1000"))
         try await leader.succeeds("job", "stop", "-detach", stopped)
@@ -72,7 +72,7 @@ struct MixedClusterTests {
         let allocation = try await leader.allocation(of: drained, being: "running")
         try await client.succeeds("node", "drain", "-self", "-enable", "-force", "-yes", "-detach")
         _ = try await leader.allocation(of: drained, being: "complete")
-        try await expectAgreement(group, on: ["jobs", "allocations"])
+        try await group.expectAgreement(on: ["jobs", "allocations"])
         for server in group.servers {
           let source = try await server.request(.get, "/v1/job/\(stopped)/submission?version=1&stale")
           let transition = try await server.get("/v1/allocation/\(allocation.id)?stale")["DesiredTransition"]
@@ -91,15 +91,6 @@ struct MixedClusterTests {
     }
   }
 
-  func lead(_ group: ServerGroup, by wanted: Agent) async throws {
-    try await until("\(wanted.label) leads", every: .milliseconds(200), orSay: { group.logs }) {
-      let leader = try await group.leader()
-      if leader === wanted { return true }
-      _ = try? await leader.request(.put, "/v1/operator/raft/transfer-leadership?address=\(wanted.rpcAddress)")
-      return false
-    }
-  }
-
   private func write(_ round: Int, through group: ServerGroup, _ client: Agent) async throws {
     for server in group.servers {
       try await server.make(namespace: "n\(round)-\(server.label)")
@@ -109,19 +100,30 @@ struct MixedClusterTests {
     for name in [job, purged] { try await client.submit(name, shellJob(name, type: "batch", script: "true")) }
     for name in [job, purged] { _ = try await client.allocation(of: name, being: "complete") }
     try await client.succeeds("job", "stop", "-detach", "-purge", purged)
-    try await expectAgreement(group)
+    try await group.expectAgreement()
+  }
+}
+
+extension ServerGroup {
+  /// Transfers the leadership.
+  func lead(by wanted: Agent) async throws {
+    try await until("\(wanted.label) leads", every: .milliseconds(200), orSay: { logs }) {
+      let leader = try await self.leader()
+      if leader === wanted { return true }
+      _ = try? await leader.request(.put, "/v1/operator/raft/transfer-leadership?address=\(wanted.rpcAddress)")
+      return false
+    }
   }
 
   /// Waits until each server's own state has the same records at the same indexes.
   func expectAgreement(
-    _ group: ServerGroup,
     on tables: [String] = ["namespaces", "vars", "jobs", "allocations", "evaluations", "deployments", "nodes"]
   ) async throws {
     for table in tables {
       var states: [Set<String>] = []
       try await until("all servers have the same \(table)", orSay: { "\(states)" }) {
         states = []
-        for server in group.servers {
+        for server in servers {
           let rows = try await server.get("/v1/\(table)?stale").arrayValue ?? []
           states.append(
             Set(rows.map { "\($0["ID"] ?? $0["Path"] ?? $0["Name"] ?? .null) at \($0["ModifyIndex"] ?? .null)" }))

@@ -22,7 +22,8 @@ struct ReleasedCluster: Sendable {
   var server: Agent { group.servers[2] }
   var clients: [Agent] { [near, far] }
 
-  init(_ scratch: Scratch) async throws {
+  /// - Parameter disk: for `far`, which can then be booted again.
+  init(_ scratch: Scratch, disk: LoopDisk? = nil) async throws {
     let released = "\(try #require(releasedPrograms))/serai"
     let host = try await NetworkHost(scratch)
     (self.scratch, self.host) = (scratch, host)
@@ -40,7 +41,7 @@ struct ReleasedCluster: Sendable {
     try await scratch.shell(
       """
       \(released) tls ca create
-      for kind in server client; do \(released) tls cert create -$kind -additional-ipaddress \(here.ip); done
+      for kind in server client; do \(released) tls cert create -$kind -additional-ipaddress \(here.ip) -additional-ipaddress \(there.ip); done
       """)
     let access = Agent.Access(
       caFile: "\(scratch.folder)/nomad-agent-ca.pem", token: "5e7a1000-0000-4000-8000-000000000001")
@@ -54,7 +55,10 @@ struct ReleasedCluster: Sendable {
         key_file               = "\(scratch.folder)/global-\(kind)-nomad-key.pem"
         verify_server_hostname = true
       }
-      acl { enabled = true }
+      acl {
+        enabled   = true
+        token_ttl = "2s"
+      }
       vault {
         enabled = true
         address = "http://\(vault)"
@@ -84,12 +88,13 @@ struct ReleasedCluster: Sendable {
           on: here, access: access))
     }
     group = ServerGroup(servers)
-    func client(_ label: String, on place: Agent.Host) throws -> Agent {
+    func client(_ label: String, on place: Agent.Host, disk: LoopDisk? = nil) throws -> Agent {
       try Agent(
-        scratch, .clientOf(servers), label: label, settings: settings("client"), ownCgroup: true, on: place,
+        scratch, .clientOf(servers), label: label, settings: settings("client"),
+        dataFolder: disk.map { "\($0.folder)/\(label)" }, ownCgroup: true, on: place, launcher: disk?.launcher ?? [],
         access: access)
     }
-    (near, far) = (try client("near", on: here), try client("far", on: there))
+    (near, far) = (try client("near", on: here), try client("far", on: there, disk: disk))
     csi = try await CSICluster(scratch, server: servers[2], clients: [near, far])
     // Only an agent removes its tasks' secrets, and after a failure there is none.
     let secrets = ["/run", "/dev", "/dev/shm"].map { $0 + "/serai-*-0/${path##*/}*" }.joined(separator: " ")
@@ -133,8 +138,9 @@ struct ReleasedCluster: Sendable {
   }
 
   /// Restarts an agent with the programs that were built with the tests.
-  func upgrade(_ agent: Agent) async throws {
+  func upgrade(_ agent: Agent, meanwhile: () async throws -> Void = {}) async throws {
     #expect(try await agent.terminate().exitCode == 0)
+    try await meanwhile()
     agent.use(program: nil)
     try agent.launch()
     // The test has no route to `far`.
@@ -149,7 +155,7 @@ struct ReleasedCluster: Sendable {
   }
 
   /// Waits until the cluster can lose a server, and both clients answer through it.
-  private func waitUntilSettled() async throws {
+  func waitUntilSettled() async throws {
     try await until("all agents are healthy", every: .milliseconds(200), orSay: { group.logs }) {
       guard let health = try? await server.get("/v1/operator/autopilot/health"), health["FailureTolerance"] == 1,
         let nodes = try? await server.get("/v1/nodes").arrayValue, nodes.count == clients.count
@@ -160,6 +166,13 @@ struct ReleasedCluster: Sendable {
       }
       return true
     }
+  }
+
+  /// The status with which a client answers a token's request about the client itself.
+  func status(of token: String, at client: Agent) async throws -> String {
+    try await host.output(
+      "curl -s --cacert nomad-agent-ca.pem -H 'X-Nomad-Token: \(token)' -o /dev/null -w '%{http_code}' "
+        + client.address + "/v1/client/stats")
   }
 
   /// The address of a client's published ports.

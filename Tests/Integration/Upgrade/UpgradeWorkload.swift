@@ -16,20 +16,34 @@ struct UpgradeWorkload: Sendable {
   var web: String { "web-" + suffix }
   /// An `exec` task in a bridge group, with a sidecar.
   var api: String { "api-" + suffix }
-  /// A container that publishes a port without a bridge group.
+  /// A container with a user id above 65535 that publishes a port without a bridge group.
   var lone: String { "lone-" + suffix }
+  /// A container with a low port of the host's network.
+  var low: String { "low-" + suffix }
   /// An `exec` task on the host's network.
   var plain: String { "plain-" + suffix }
-  var services: [String] { [web, api, lone, plain] }
+  var services: [String] { [web, api, lone, low, plain] }
+  /// The jobs with sticky data.
+  var stateful: [String] { [web, lone, low, plain] }
+  /// The jobs that also have both kinds of volume, and templates.
+  var withVolumes: [String] { [web, plain] }
+
+  /// When batch jobs end: while their client has no agent, or when all is upgraded.
+  enum Ending: String, CaseIterable { case unattended, late }
+
   /// One for each driver. They end with 0 once `alloc/data/end` exists.
-  var batches: [String] { ["docker", "exec", "raw_exec"].map { "batch-\($0.prefix(3))-\(suffix)" } }
+  func batches(_ ending: Ending) -> [String] { ["docker", "exec", "raw_exec"].map { "\($0)-\(ending)-\(suffix)" } }
 
-  /// The jobs with sticky data, both kinds of volume, and templates.
-  var stateful: [String] { [web, plain] }
-  static let folders = "/alloc/data /local /host /csi"
+  /// Where a job keeps files.
+  func folders(of job: String) -> [String] {
+    ["/alloc/data", "/local"] + (withVolumes.contains(job) ? ["/host", "/csi"] : [])
+      + ([web, low].contains(job) ? ["/data"] : [])
+  }
 
-  /// What another host can ask: the containers' published ports, the mesh, and the port on the host's network.
-  var urls: [String] { (port..<port + 4).map { "http://\(cluster.address(of: client)):\($0)/" } }
+  private var lowPort: Int { port % 1024 }
+
+  /// What another host can ask: the containers' published ports, the mesh, and the ports on the host's network.
+  var urls: [String] { ([lowPort] + (port..<port + 4)).map { "http://\(cluster.address(of: client)):\($0)/" } }
 
   private var server: Agent { cluster.server }
 
@@ -46,18 +60,19 @@ struct UpgradeWorkload: Sendable {
 
   /// Makes a directory with a file, both for their owner alone, in each of the folders, and adds a line at each start.
   /// Root gives the file to another user.
-  private static let storing = """
+  private func storing(in job: String) -> String {
+    """
     umask 077
-    for folder in \(folders); do
+    for folder in \(folders(of: job).joined(separator: " ")); do
       [ -d $folder/own ] || { mkdir $folder/own; touch $folder/own/starts; chown 1000:50 $folder/own/starts 2>/dev/null; }
       echo start >>$folder/own/starts || exit 1
     done
 
     """
+  }
 
   private func storage(of job: String) -> String {
     """
-    ephemeral_disk { sticky = true }
     volume "host" {
       type   = "host"
       source = "\(job)"
@@ -82,6 +97,8 @@ struct UpgradeWorkload: Sendable {
   /// - Parameter version: another one replaces the allocation.
   func text(of job: String, version: Int = 0) -> String {
     let task = "env { VERSION = \(version) }\n"
+    let sticky = constraint + "ephemeral_disk { sticky = true }\n"
+    let named = "mount {\n type = \"volume\"\n source = \"\(job)\"\n target = \"/data\"\n}"
     switch job {
     case web:
       let group = """
@@ -109,24 +126,29 @@ struct UpgradeWorkload: Sendable {
         }
         """
       return image.job(
-        job, Self.storing + Self.serving(8000), type: "service", network: nil,
-        task: task + Self.mountsAndTemplates, group: constraint + storage(of: job) + group)
+        job, storing(in: job) + Self.serving(8000), type: "service", network: nil, config: named,
+        task: task + Self.mountsAndTemplates, group: sticky + storage(of: job) + group)
     case api:
       return meshServerJob(job).replacing("type = ", with: constraint + "type = ", maxReplacements: 1)
     case lone:
       return image.job(
-        job, Self.serving(80), type: "service", network: nil, config: "ports = [\"http\"]", task: task,
-        group: constraint + networkBlock("host", "port \"http\" {\n static = \(port + 2)\n to = 80\n}"))
+        job, storing(in: job) + Self.serving(8000), type: "service", network: nil, config: "ports = [\"http\"]",
+        task: task + "user = \"100000:100000\"",
+        group: sticky + networkBlock("host", "port \"http\" {\n static = \(port + 2)\n to = 8000\n}"))
+    case low:
+      return image.job(
+        job, storing(in: job) + Self.serving(lowPort), type: "service", config: named, task: task,
+        group: sticky + networkBlock("host", "port \"http\" { static = \(lowPort) }"))
     case plain:
       return shellJob(
-        job, script: Self.storing + Self.serving(port + 3),
-        group: constraint + withoutRetries + storage(of: job)
+        job, script: storing(in: job) + Self.serving(port + 3),
+        group: sticky + withoutRetries + storage(of: job)
           + networkBlock("host", "port \"http\" { static = \(port + 3) }"), task: task + Self.mountsAndTemplates)
     default:
-      let script = "until [ -e $NOMAD_ALLOC_DIR/data/end ]; do sleep 1; done; echo done"
-      if job == batches[0] { return image.job(job, script, group: constraint) }
+      let script = "until [ -e $NOMAD_ALLOC_DIR/data/end ]; do sleep 1; done; echo done # \(job)"
+      if job.hasPrefix("docker") { return image.job(job, script, group: constraint) }
       return shellJob(
-        job, type: "batch", script: script, driver: job == batches[1] ? "exec" : "raw_exec",
+        job, type: "batch", script: script, driver: job.hasPrefix("exec") ? "exec" : "raw_exec",
         group: constraint + withoutRetries)
     }
   }
@@ -135,7 +157,7 @@ struct UpgradeWorkload: Sendable {
   func start() async throws {
     let node = try #require(
       try await server.get("/v1/nodes").arrayValue?.first { $0["Name"]?.stringValue == client.label }?["ID"])
-    for (job, user) in zip(stateful, [1000, 65534]) {
+    for (job, user) in zip(withVolumes, [1000, 65534]) {
       let volume = """
         type      = "host"
         name      = "\(job)"
@@ -148,8 +170,9 @@ struct UpgradeWorkload: Sendable {
       try await server.succeeds("volume", "create", try cluster.csi.specification(job))
     }
     try await server.succeeds("intention", "create", web, api)
-    for job in services + batches { try await server.submit(job, text(of: job)) }
-    for job in services + batches { _ = try await allocation(of: job) }
+    let jobs = services + Ending.allCases.flatMap(batches)
+    for job in jobs { try await server.submit(job, text(of: job)) }
+    for job in jobs { _ = try await allocation(of: job) }
     try await waitForAnswers()
   }
 
@@ -175,8 +198,10 @@ struct UpgradeWorkload: Sendable {
   func owners() async throws -> String {
     var text = ""
     for job in stateful {
-      text += try await output(
-        in: job, "id -u; for f in \(Self.folders); do stat -c '%n %u:%g %a' $f/own $f/own/*; done")
+      let paths = folders(of: job).map { "\($0)/own \($0)/own/*" }.joined(separator: " ")
+      text += try await output(in: job, "id -u; stat -c '%n %u:%g %a' \(paths)")
+    }
+    for job in withVolumes {
       let volumes = try await server.get("/v1/volumes?type=host").arrayValue
       let path = try #require(volumes?.first { $0["Name"]?.stringValue == job }?["HostPath"]?.stringValue)
       text += try await cluster.host.output("cd \(path); stat -c '%n %u:%g %a' . own own/*")
@@ -184,16 +209,47 @@ struct UpgradeWorkload: Sendable {
     return text
   }
 
-  /// Lets the batch jobs end, and checks that each has run once, with success.
-  func finishBatches() async throws {
-    for job in batches {
-      let data = "\(client.dataFolder)/alloc/\(try await allocation(of: job).id)/alloc/data"
-      try Files.replace(data + "/end", with: [], permissions: 0o644)
+  /// Checks that every folder has a line for each start of its task.
+  func expectStarts(_ count: Int) async throws {
+    for job in stateful {
+      for folder in folders(of: job) {
+        #expect(try await output(in: job, "wc -l <\(folder)/own/starts") == "\(count)\n", "\(job) \(folder)")
+      }
     }
-    for job in batches {
+  }
+
+  /// Lets batch tasks end, and waits until their processes are gone.
+  func endBatches(_ ending: Ending) async throws {
+    for job in batches(ending) {
+      let id = try #require(try await server.allocations(of: job).first).id
+      try Files.replace("\(client.dataFolder)/alloc/\(id)/alloc/data/end", with: [], permissions: 0o644)
+    }
+    try await until("the batch tasks have ended") {
+      !HostProcess.tasks(cgroup: client.cgroup).contains { $0.description.contains("-\(ending)-\(suffix)") }
+    }
+  }
+
+  /// Ends all batch jobs, and checks that each has run once, with success.
+  func finishBatches() async throws {
+    for ending in Ending.allCases { try await endBatches(ending) }
+    for job in Ending.allCases.flatMap(batches) {
       let ended = try await server.allocation(of: job, "it has ended") { $0.status != "running" }
       #expect(ended.status == "complete" && ended.task.restarts == 0, "\(job): \(ended.task.messages)")
       #expect(try await server.log(ended, job) == "done\n")
+    }
+  }
+
+  /// Moves the job `moving` to this client. It takes its data along and adds the client's name.
+  /// - Returns: the names that it has collected.
+  func takeMovingJob() async throws -> String {
+    let script = "umask 077; echo \(client.label) >>/alloc/data/nodes; cat /alloc/data/nodes; exec sleep 3600"
+    let group = constraint + "update { max_parallel = 0 }\nephemeral_disk {\n sticky = true\n migrate = true\n}"
+    try await server.submit("moving", shellJob("moving", script: script, group: group))
+    let allocation = try await server.allocation(of: "moving", "it runs on \(client.label)") {
+      $0.status == "running" && $0.json["NodeName"]?.stringValue == client.label && $0.json["DesiredStatus"] == "run"
+    }
+    return try await eventually("the task prints") {
+      (try? await server.log(allocation, "moving")).flatMap { $0.isEmpty ? nil : $0 }
     }
   }
 }
