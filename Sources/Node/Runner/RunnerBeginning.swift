@@ -63,8 +63,7 @@ extension AllocationRunner {
 
   /// Whether the data of an allocation on another node comes here first.
   var bringsData: Bool {
-    let disk = plan.group.ephemeralDisk
-    return disk?.sticky == true && disk?.migrate == true && !allocation.previousAllocation.isNone
+    plan.group.ephemeralDisk?.migrate == true && !allocation.previousAllocation.isNone
       && allocation.desiredStatus == .run
   }
 
@@ -93,7 +92,7 @@ extension AllocationRunner {
     let isOver = await previous.isFinished
     if wanted && !isOver { return true }
     guard await previous.waitUntilFinished() else { return false }
-    guard plan.group.ephemeralDisk?.sticky == true, !isDestroyed else { return true }
+    guard plan.group.ephemeralDisk?.keepsData == true, !isDestroyed else { return true }
     let tasks = machine.order
     let (old, new) = (previous.directory, directory)
     do throws(SystemError) {

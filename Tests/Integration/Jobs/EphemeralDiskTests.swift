@@ -31,13 +31,14 @@ import Testing
         """, task: "env { VERSION = \"\(version)\" }\nkill_timeout = \"2s\"")
   }
 
-  @Test func theNewVersionFindsTheDataOfTheOldOneOnTheSameNode() async throws {
+  @Test(arguments: ["sticky = true", "migrate = true"])
+  func theNewVersionFindsTheDataOfTheOldOneOnTheSameNode(disk: String) async throws {
     try await Scratch.with { scratch in
       let agent = try await Agent.development(scratch)
-      try await agent.submit("keeps", job("sticky = true", version: "1"))
+      try await agent.submit("keeps", job(disk, version: "1"))
       let first = try await agent.allocation(of: "keeps", being: "running")
       try await until("the first has written") { try haveWritten([first.id], agent, first) }
-      try await agent.submit("keeps", job("sticky = true", version: "2"))
+      try await agent.submit("keeps", job(disk, version: "2"))
       let second = try await agent.allocation(of: "keeps", "the second version runs") {
         $0.id != first.id && $0.status == "running"
       }
@@ -60,7 +61,7 @@ import Testing
         try Agent(scratch, .client(server: server.rpcPort), label: $0, ownCgroup: true)
       }
       try await clients[0].start()
-      try await server.submit("keeps", job("sticky = true\n migrate = true\n", version: "1"))
+      try await server.submit("keeps", job("migrate = true", version: "1"))
       let old = try await server.allocation(of: "keeps", being: "running")
       let oldData = "\(clients[0].dataFolder)/alloc/\(old.id)"
       try await until("it has written") { Files.exists(oldData + "/alloc/data/deep/link") }

@@ -89,6 +89,9 @@ public struct EphemeralDisk: Record {
   /// MiB reserved on the node, 300 by default; not enforced as a limit.
   public var sizeMB: Int?
 
+  /// `migrate` implies `sticky`.
+  public var keepsData: Bool { sticky == true || migrate == true }
+
   /// Every field at its default: zero, empty or absent.
   public init() {}
 

@@ -48,7 +48,7 @@ struct GroupRequirement: Sendable {
     ask = Demand(of: group)
     network = NetworkRequirement(group: group, region: job.region ?? "global")
     volumes = group.volumes.keys.sorted().compactMap { group.volumes[$0] }.filter { $0.type != "csi" }
-    prefersPreviousNode = group.ephemeralDisk?.sticky ?? false
+    prefersPreviousNode = group.ephemeralDisk?.keepsData ?? false
     drivers = Array(Set(group.tasks.map(\.driver))).sorted()
     writtenVolumes = volumes.filter { VolumeClaim($0, index: 0) != nil }
     volumesPerAllocation = volumes.filter { $0.perAlloc || $0.sticky }
