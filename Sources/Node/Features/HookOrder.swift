@@ -31,9 +31,10 @@ extension NodeFeatures {
       let artifacts: ArtifactHook = ArtifactHook(
         limits: configuration.artifacts, enforcesDisk: configuration.enforcesEphemeralDisk)
       let catalogTemplates: CatalogTemplatesHook = CatalogTemplatesHook(catalog, settings: configuration.templates)
+      let files: FileSyncHook = FileSyncHook(diskSync)
       return [
         PreconditionHook(),
-        FileSyncHook(diskSync),
+        files,
         HostVolumeHook(hostVolumes, configured: configuration.hostVolumes, bindablePaths: bindablePaths),
         CSIPluginHook(csi),
         SecretsDirectoryHook(onEmptied: artifacts.secretsWereEmptied),
@@ -58,6 +59,7 @@ extension NodeFeatures {
         BuiltInProxyHook(meshSources),
         TaskServicesHook(services),
         JournalHook(),
+        SyncedVolumesHook(files, namedVolumes: configuration.stateDirectory + "/volumes"),
       ]
     }
   }

@@ -119,6 +119,39 @@ import Testing
     }
   }
 
+  @Test func whatAPrestartTaskWritesToAVolumeOnAnotherDiskIsSynced() async throws {
+    try await Scratch.with { scratch in
+      let disk = try await LoopDisk(scratch, type: "ext4")
+      try await scratch.shell("chmod 777 \(disk.folder)")
+      let agent = try Agent(scratch, .both, clientSettings: "host_volume \"data\" { path = \"\(disk.folder)\" }")
+      try await agent.start()
+      let group = """
+        volume "data" {
+          type   = "host"
+          source = "data"
+        }
+        task "prepare" {
+          driver = "exec"
+          lifecycle { hook = "prestart" }
+          config {
+            command = "/bin/sh"
+            args    = ["-c", "echo the-schema >/data/made"]
+          }
+          volume_mount {
+            volume      = "data"
+            destination = "/data"
+          }
+          resources { cpu = 20 }
+        }
+        """
+      try await agent.submit("keeps", shellJob("keeps", script: "exec sleep 86400", group: group))
+      try await until("the file is written") { Files.exists(disk.folder + "/made") }
+      // The kernel would write it by itself after 30 s.
+      try await until("it is on the disk", within: 25) { try await disk.holds("the-schema") }
+      try await agent.stop("keeps")
+    }
+  }
+
   @Test(arguments: ["ext4", "xfs"]) func workIsDoneWhateverHookThePowerFailsAfter(type: String) async throws {
     try await Scratch.with { scratch in
       let (disk, workload) = (try await LoopDisk(scratch, type: type), try await Workload(scratch))

@@ -43,6 +43,11 @@ struct LoopDisk {
     try await boot()
   }
 
+  /// Whether the device has this word, and not only the page cache above it.
+  func holds(_ word: String) async throws -> Bool {
+    try await scratch.run("/bin/grep", ["-qF", word, image]).code == 0
+  }
+
   private func boot() async throws {
     try await scratch.shell(
       """

@@ -30,12 +30,32 @@ actor DiskSync {
     return await sync.value
   }
 
+  /// Syncs the other file systems that these paths lie on. One that hangs holds up only those who have written to it.
+  func flush(volumes paths: [String]) async -> Bool {
+    if paths.isEmpty { return true }
+    return await attempt { [directory] () throws(SystemError) in
+      var done: Set<UInt64> = [try FileStatus.of(directory).device]
+      for path in paths {
+        // A volume can be a single file.
+        guard let file = try? FileDescriptor.open(path, .path), let kind = try? file.status().kind,
+          kind == .directory || kind == .regular, done.insert(try file.status().device).inserted
+        else { continue }
+        try FileDescriptor.open("/proc/self/fd/\(file.number)", .readOnly).synchronizeFileSystem()
+        _ = consume file
+      }
+    }
+  }
+
   private func run() async -> Bool {
     next = nil
+    return await attempt { [directory] () throws(SystemError) in
+      try FileDescriptor.open(directory, .directory).synchronizeFileSystem()
+    }
+  }
+
+  private func attempt(_ sync: @escaping @Sendable () throws(SystemError) -> Void) async -> Bool {
     do throws(SystemError) {
-      try await BlockingPool.shared.run { [directory] () throws(SystemError) in
-        try FileDescriptor.open(directory, .directory).synchronizeFileSystem()
-      }
+      try await BlockingPool.shared.run(sync)
       return true
     } catch {
       log.warn("failed to sync the files of tasks: they are made again after a reboot", ["error": "\(error)"])

@@ -13,8 +13,13 @@ final class FileSyncHook: TaskHook {
   struct State: Record {
     /// The boot during which files were written that are not synced yet; empty when all are.
     var unsyncedBoot: String = ""
+    /// The volumes that a prestart task could write to.
+    var volumes: [String] = []
 
-    mutating func visit<V: FieldVisitor>(_ v: inout V) { v.field(1, "UnsyncedBoot", &unsyncedBoot) }
+    mutating func visit<V: FieldVisitor>(_ v: inout V) {
+      v.field(1, "UnsyncedBoot", &unsyncedBoot)
+      v.field(2, "Volumes", &volumes)
+    }
   }
 
   static let name: String = "file_sync"
@@ -62,9 +67,9 @@ final class FileSyncHook: TaskHook {
 
   private func beginSync(in context: isolated any HookContext) {
     guard state.unsyncedBoot == Self.boot, syncing == nil else { return }
-    syncing = Task { [disk, hook = HookReference(self, in: context)] in
+    syncing = Task { [disk, volumes = state.volumes, hook = HookReference(self, in: context)] in
       // Most short allocations end before this, and cost no sync.
-      guard await sleep(for: .milliseconds(500)), await disk.flush() else { return }
+      guard await sleep(for: .milliseconds(500)), await disk.flush(volumes: volumes), await disk.flush() else { return }
       await hook { hook, context in
         if Task.isCancelled { return }
         hook.state.unsyncedBoot = ""
@@ -90,6 +95,21 @@ final class FileSyncHook: TaskHook {
       if context.prestartTasks.allSatisfy({ context.machine.members[$0]?.machine.isDead == true }) { return }
       guard await taskChanges.wait(after: mark) else { throw .setup("the set-up was cancelled") }
     }
+  }
+}
+
+/// Tells a `FileSyncHook` the volumes of a prestart task, once all other hooks have added theirs.
+final class SyncedVolumesHook: TaskHook {
+  static let name: String = "synced_volumes"
+
+  private let files: FileSyncHook
+  private let namedVolumes: String
+
+  init(_ files: FileSyncHook, namedVolumes: String) { (self.files, self.namedVolumes) = (files, namedVolumes) }
+
+  func apply(to start: inout TaskStart, _ task: HookTask, in context: isolated any HookContext) throws(ClientError) {
+    guard context.prestartTasks.contains(task.name) else { return }
+    files.state.volumes = start.writablePaths(driver: task.spec.driver, namedVolumes: namedVolumes)
   }
 }
 
