@@ -130,6 +130,7 @@ int serai_syncfs(int fd) { return RETRIED(syncfs(fd)); }
 ssize_t serai_fgetxattr(int fd, const char *name, void *value, size_t size) {
   return RETRIED(fgetxattr(fd, name, value, size));
 }
+ssize_t serai_flistxattr(int fd, char *names, size_t size) { return RETRIED(flistxattr(fd, names, size)); }
 int serai_fsetxattr(int fd, const char *name, const void *value, size_t size) {
   return RETRIED(fsetxattr(fd, name, value, size, 0));
 }

@@ -58,7 +58,8 @@ int serai_fsync(int fd);
 int serai_syncfs(int fd);
 /// flock(2): `exclusive` or shared; never blocks (-EWOULDBLOCK when another holds it).
 int serai_flock(int fd, int exclusive);
-/// fgetxattr(2), fsetxattr(2).
+/// flistxattr(2), fgetxattr(2), fsetxattr(2).
+ssize_t serai_flistxattr(int fd, char *_Nullable names, size_t size);
 ssize_t serai_fgetxattr(int fd, const char *_Nonnull name, void *_Nullable value, size_t size);
 int serai_fsetxattr(int fd, const char *_Nonnull name, const void *_Nullable value, size_t size);
 /// chdir(2), fchdir(2), getcwd(2) (raw: "(unreachable)" is visible).

@@ -1,14 +1,11 @@
 internal import Glibc
 public import Linux
 
-/// Copies what is in a directory, with owners, modes, times, hard links, holes, file capabilities and ACLs. No symbolic link
-/// is followed. Blocks.
+/// Copies what is in a directory, with owners, modes, times, hard links, holes, file capabilities, ACLs and `user.`
+/// attributes. No symbolic link is followed. Blocks.
 public struct DirectoryCopy {
   private static let mostLevels: Int = 128
   private static let hole: [UInt8] = Array(repeating: 0, count: 1 << 17)
-  private static let attributes: [String] = [
-    "security.capability", "system.posix_acl_access", "system.posix_acl_default",
-  ]
 
   private let top: OpenFile
   /// The first copy of each file that has several names, relative to `top`, by device and inode.
@@ -98,7 +95,7 @@ public struct DirectoryCopy {
     try setOwner(of: target, like: status)
     try target.setPermissions(status.permissions)
     // Not every file system has them.
-    for name in attributes {
+    for name in (try? source.extendedAttributeNames()) ?? [] where FileDescriptor.isPortable(attribute: name) {
       if let value = try? source.extendedAttribute(name) { try? target.setExtendedAttribute(name, to: value) }
     }
   }

@@ -26,7 +26,15 @@ import Testing
       let junk = try await agent.serai("image", "load", try scratch.write("junk", "no archive"))
       #expect(junk.code == 1 && junk.errors.contains("load the image archive"), "\(junk)")
 
+      for name in ["user.id", "user.overlay.opaque"] {
+        try FileDescriptor.open(scratch.folder + "/old/f", [.readOnly]).setExtendedAttribute(name, to: [1, 0, 2])
+      }
       try await agent.succeeds("image", "import-volume", "db", scratch.folder + "/old")
+      let copy: FileDescriptor = try FileDescriptor.open(agent.dataFolder + "/client/volumes/db/f", [.readOnly])
+      let attributes: [[UInt8]?] = [
+        try copy.extendedAttribute("user.id"), try copy.extendedAttribute("user.overlay.opaque"),
+      ]
+      #expect(attributes == [[1, 0, 2], nil])
       for (volume, source, advice) in [
         ("db", "/old", "not empty"), ("../up", "/old", "volume name"), ("new", "/none", "name the directory"),
         ("new", "", "contains the node's volumes"),

@@ -63,7 +63,7 @@ extension OpenFile {
   func apply(_ metadata: FileMetadata) throws {
     try descriptor.setOwner(uid: metadata.uid, gid: metadata.gid)
     try descriptor.setPermissions(metadata.permissions)
-    for (name, value) in metadata.attributes where Self.isAllowed(attribute: name) {
+    for (name, value) in metadata.attributes where FileDescriptor.isPortable(attribute: name) {
       do throws(SystemError) {
         try descriptor.setExtendedAttribute(name, to: value)
       } catch {
@@ -105,11 +105,5 @@ extension OpenFile {
 
   private func setTime(_ time: timespec) throws(SystemError) {
     try call("futimens", []) { number, _ in futimens(number, [time, time]) }
-  }
-
-  /// Attributes of overlayfs could redirect lookups, and security labels belong to the host.
-  private static func isAllowed(attribute name: String) -> Bool {
-    ["security.capability", "system.posix_acl_access", "system.posix_acl_default"].contains(name)
-      || (name.after("user.") != nil && name.after("user.overlay.") == nil)
   }
 }
