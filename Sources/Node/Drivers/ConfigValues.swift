@@ -22,8 +22,11 @@ extension ConfigDecoder {
   }
 
   /// A number of bytes, also with a unit such as "64m".
-  mutating func size(_ key: String) -> UInt64? {
+  ///
+  /// - Parameter orUnlimited: whether -1 stands for more than any host has.
+  mutating func size(_ key: String, orUnlimited: Bool = false) -> UInt64? {
     guard let text = string(key), !text.isEmpty else { return nil }
+    if orUnlimited && text == "-1" { return 1 << 62 }
     if let bytes = Self.size(parsing: text) { return bytes }
     refuse("\(key) = \"\(text)\" must be a number of bytes, or a number with k, m or g")
     return nil

@@ -58,7 +58,8 @@ package struct AttachmentPlanner {
     // Ports inside a task's `resources` are mapped without being named.
     let own = (task.resources?.networks ?? []).flatMap { $0.reservedPorts + $0.dynamicPorts }.map(\.label)
     var ports: [TaskEnvironmentInput.Port] = []
-    for label in Set(asked.ports + asked.portMap.keys + own).sorted() {
+    let mapped: [String] = visible.map(\.label).filter { asked.portMap[$0] != nil }
+    for label in Set(asked.ports + mapped + own).sorted() {
       guard var port = visible.first(where: { $0.label == label }) else {
         throw ClientError(.invalid, TaskNetworkRequest.problem(ofUnknownPort: label))
       }

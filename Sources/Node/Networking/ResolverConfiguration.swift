@@ -47,7 +47,8 @@ struct ResolverConfiguration: Sendable, Equatable {
       dns.servers.filter { !$0.isEmpty }, dns.searches.filter { !$0.isEmpty }, dns.options.filter { !$0.isEmpty }
     )
     if !servers.isEmpty { result.servers = servers }
-    if !searches.isEmpty { result.searches = searches }
+    // "." stands for no domains.
+    if !searches.isEmpty { result.searches = searches.filter { $0 != "." } }
     if !options.isEmpty { result.options = options }
     return result
   }

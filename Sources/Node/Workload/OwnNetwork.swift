@@ -25,6 +25,7 @@ package struct OwnNetwork: Sendable, Equatable {
 
   /// Makes the `NOMAD_ALLOC_*` and `NOMAD_PORT_*` variables describe this network.
   package func apply(to input: inout TaskEnvironmentInput) {
+    input.portMap = portMap
     for (index, port) in input.ports.enumerated() {
       input.ports[index].to = containerPort(of: port)
       input.ports[index].allocationIP = address

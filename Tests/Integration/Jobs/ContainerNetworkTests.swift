@@ -92,10 +92,14 @@ struct ContainerNetworkTests {
       let names: String = "ports = [\"http\"]\n hostname = \"box\"\n extra_hosts = [\"db:10.213.0.9\"]"
       let to: String = "port \"http\" {\n to = 80\n}"
       try await agent.submit("own", Self.job("own", network: to, config: names, service: service))
-      try await agent.submit("old", Self.job("old", network: "port \"http\" {}", config: "port_map {\n http = 80\n}"))
+      try await agent.submit(
+        "old", Self.job("old", network: "port \"http\" {}", config: "port_map {\n http = 80\n spare = 81\n}"))
       try await agent.submit("shared", Self.job("shared", network: "mode = \"bridge\"\n" + to, config: ""))
       for name in ["own", "old", "shared"] { #expect(try await answer(of: name) == "\(name) 80\n") }
 
+      let old = try await agent.allocation(of: "old", being: "running")
+      #expect(
+        try await agent.succeeds("alloc", "exec", "-t=false", old.id, "sh", "-c", "echo $NOMAD_PORT_spare") == "81\n")
       #expect(try await host.fetch("http://127.0.0.1:5678/") == nil, "a container's port has one address")
 
       let own = try await agent.allocation(of: "own", being: "running")

@@ -137,7 +137,7 @@ struct ContainerConfig: Sendable {
     oomScoreAdjustment = decoder.oomScoreAdjustment() ?? settings.oomScoreAdjustment
     guard settings.driver == "podman" else { return }
     memoryReservationBytes = decoder.size("memory_reservation")
-    memoryAndSwapBytes = decoder.size("memory_swap")
+    memoryAndSwapBytes = decoder.size("memory_swap", orUnlimited: true)
   }
 
   /// Docker's blocks or Podman's `host[:container][:permissions]`.

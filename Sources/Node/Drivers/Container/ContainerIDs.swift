@@ -63,7 +63,7 @@ extension ContainerSandbox {
       ]
     }
     // Other users get the capability from a program's file, which the kernel does not tell a bind's hook.
-    ports.isForAllUsers = security.addedCapabilities.contains("net_bind_service") || privilegedPortOfImage != nil
+    ports.isForAllUsers = security.addedCapabilities.contains("net_bind_service") || exposedLowPort != nil
     sandbox.lowPorts = ports
     return []
   }
@@ -71,9 +71,12 @@ extension ContainerSandbox {
   /// A port below 1024 that the image will listen on, as far as can be told: it exposes it, and the job declares no ports
   /// that it could have been moved to.
   private var privilegedPortOfImage: Int? {
-    guard settings.allowsHostIDs, !task.environment.contains(where: { $0.hasPrefix("NOMAD_HOST_PORT_") }) else {
-      return nil
-    }
+    task.environment.contains { $0.hasPrefix("NOMAD_HOST_PORT_") } ? nil : exposedLowPort
+  }
+
+  /// The first port below 1024 that the image exposes, on a node that allows what Docker does.
+  private var exposedLowPort: Int? {
+    guard settings.allowsHostIDs else { return nil }
     return image.exposedPorts.compactMap { Int($0.prefix { $0 != "/" }) }.first { $0 < 1024 }
   }
 }

@@ -51,6 +51,8 @@ package struct TaskEnvironmentInput: Sendable {
   package var taskDirectory = "/local"
   package var secretsDirectory = "/secrets"
   package var ports: [Port] = []
+  /// A container's `port_map`, whose labels need not be those of `ports`.
+  package var portMap: [String: Int] = [:]
   /// Those of all the group's sidecars.
   package var upstreams: [ConsulUpstream] = []
   /// The job's, group's and task's meta, the more specific winning.
@@ -79,6 +81,7 @@ package struct TaskEnvironment: Sendable {
   package init(_ input: TaskEnvironmentInput, node nodeValues: [String: String]) {
     var own: [String: String] = [:]
     for (name, value) in Self.fixed(input) { own[name] = value }
+    for (label, port) in input.portMap { own["NOMAD_PORT_" + Self.cleaned(label)] = String(port) }
     for port in input.ports { Self.add(port, to: &own) }
     // Whoever dispatches a job chooses its meta, so meta can't name the job's `env` or the host's variables.
     let runtime = nodeValues.merging(own) { _, variable in variable }

@@ -205,12 +205,23 @@ import Testing
     #expect(try sandbox(image: image) { $0.environment = ["NOMAD_HOST_PORT_http=20000"] }.userNamespace != nil)
   }
 
+  @Test(arguments: [("53/udp", true), ("8080/tcp", false)])
+  func allUsersOfAnImageThatExposesALowPortBindOneBesideTheGroupsPorts(port: String, isForAll: Bool) throws {
+    var image: ImageConfiguration = ImageConfiguration()
+    (image.command, image.exposedPorts) = (["run"], [port])
+    let made: Sandbox = try sandbox(image: image) {
+      ($0.environment, $0.lowPorts) = (["NOMAD_HOST_PORT_metrics=9153"], LowPorts(closed: 1, own: []))
+    }
+    #expect(made.userNamespace != nil && made.lowPorts?.isForAllUsers == isForAll)
+  }
+
   @Test func limitsAreTheJobs() throws {
     let limits: CgroupLimits = try sandbox(["cpu_hard_limit": true, "memory_hard_limit": 100, "pids_limit": 7]).limits
     #expect(limits.cpuQuotaMicroseconds == 25_000 && limits.pids == 7)
     #expect(limits.memoryBytes == 100 << 20 && limits.memoryReservationBytes == 64 << 20)
     let podman: CgroupLimits = try sandbox(["memory_reservation": "32m", "memory_swap": "96m"], driver: "podman").limits
     #expect(podman.memoryReservationBytes == 32 << 20 && podman.swapBytes == 32 << 20)
+    #expect(try sandbox(["memory_swap": "-1"], driver: "podman").limits.swapBytes > 1 << 60)
   }
 
   @Test func stopSignalsAreNamesOrNumbers() {

@@ -67,12 +67,12 @@ import Testing
     let planner = try planner()
     let task = planner.plan.group.tasks[0]
     var asked = TaskNetworkRequest()
-    asked.portMap = ["admin": 9000]
+    asked.portMap = ["admin": 9000, "unknown": 80]
     let request = try planner.request(for: task, mode: "bridge", asked)
     #expect(tcpPorts(request) == ["10.1.1.1:20002>9000"])
     #expect(AttachmentPlanner.allocation(of: request.id) == planner.plan.allocation.id.description)
-    for wrong in [["admin": 70_000], ["unknown": 80]] {
-      asked.portMap = wrong
+    for wrong in [(["admin": 70_000], []), ([:], ["unknown"])] {
+      (asked.portMap, asked.ports) = wrong
       #expect(throws: ClientError.self) { try planner.request(for: task, mode: "bridge", asked) }
     }
   }

@@ -23,6 +23,12 @@ import Testing
     #expect(try ResolverFiles().resolver(host: stub, relay: nil, upstream: []) == nil)
   }
 
+  @Test func aDotStandsForNoSearchDomains() {
+    var dns: DNSConfig = DNSConfig()
+    dns.searches = ["."]
+    #expect(!stub.overridden(by: dns).text.contains("search"))
+  }
+
   @Test func aLoopbackServerIsReplacedByTheRelayAndItsUpstreamServers() throws {
     let upstream = ["127.0.0.1", "fe80::1%eth0", "10.0.0.1", "10.0.0.2", "10.0.0.3"]
     #expect(onBridge.needsRelay(to: stub))
