@@ -60,6 +60,9 @@ extension AllocationRunner {
       allocationID: id, taskName: name, attempt: attempt, config: environment.interpolation(task.config),
       environment: environment.block, user: environment.interpolation(task.user), resources: limits,
       directories: directories(of: name), logs: plan.logs(of: task, directory: directory))
+    if let problem = environment.interpolation.budget.problem {
+      return handle(.task(name, .setUpFailed(.setupFailure(problem, at: Moment.now.wall))))
+    }
     addIDs(to: &request, task, isIsolated: driver.capabilities.isolation == .image)
     if driver.capabilities.isExternal { request.details = details(of: task) }
     if !task.secrets.isEmpty

@@ -143,6 +143,7 @@ package struct ServicePlanner {
       if place.port == 0, check.type != "script" { result.kind = .invalid("there is no port \"\(label)\" to check") }
       planned.checks.append(result)
     }
+    planned.problem = text.budget.problem.map { "service \"\(planned.offered.name)\": \($0)" }
     return planned
   }
 

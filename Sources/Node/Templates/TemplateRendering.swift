@@ -138,7 +138,7 @@ struct TemplateRendering: Sendable {
 
   /// - Throws: `.notFound` if the source file can't be read.
   private func source(_ files: inout [TaskPath]) throws(ClientError) -> [UInt8] {
-    let path = interpolation(template.sourcePath ?? "")
+    let path = try interpolated(template.sourcePath)
     if path.isEmpty { return Array((template.embeddedTmpl ?? "").utf8) }
     guard let place = TaskPath(path, directories) else {
       throw ClientError(.notFound, "template \"\(name)\": source \"\(path)\" leads out of the task's directories")
@@ -151,9 +151,14 @@ struct TemplateRendering: Sendable {
     }
   }
 
+  private func interpolated(_ path: String?) throws(ClientError) -> String {
+    if let result = interpolation.path(path ?? "") { return result }
+    throw ClientError(.invalid, "template \"\(name)\": its variables make \"\(path ?? "")\" longer than a path can be")
+  }
+
   /// Where the result goes.
   func destination() throws(ClientError) -> TaskPath {
-    let path = interpolation(template.destPath ?? "")
+    let path = try interpolated(template.destPath)
     guard let place = TaskPath(path, directories), !place.relative.isEmpty else {
       throw ClientError(
         .invalid, "template destination \"\(path)\" is no file in the task's directories (local/, secrets/, alloc/)")

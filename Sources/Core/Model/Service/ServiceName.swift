@@ -27,11 +27,15 @@ extension Job {
     ]
   }
 
-  /// Replaces each `${name}` that has a value.
+  /// Replaces each `${name}` that has a value, up to a length that no usable name reaches.
   static func filling(_ text: String, with values: [String: String]) -> String {
     let pieces = text.split(separator: "${", omittingEmptySubsequences: false)
+    var room: Int = 4 * JobLimits.longestName
     let filled = pieces.dropFirst().map { piece -> String in
-      guard let (name, rest) = piece.cut(atFirst: "}"), let value = values[name] else { return "${" + piece }
+      guard let (name, rest) = piece.cut(atFirst: "}"), let value = values[name], value.utf8.count <= room else {
+        return "${" + piece
+      }
+      room -= value.utf8.count
       return value + rest
     }
     return (pieces.first ?? "") + filled.joined()

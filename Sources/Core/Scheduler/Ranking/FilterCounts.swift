@@ -49,7 +49,13 @@ struct FilterCounts {
     }
     metric.nodesEvaluated = evaluated
     metric.nodesFiltered = filtered
-    metric.constraintFiltered = filteredByReason
+    // A reason quotes its constraint, and every allocation keeps these figures.
+    for (reason, count) in filteredByReason {
+      let isLong: Bool = reason.utf8.count > JobLimits.longestName
+      let kept: String =
+        isLong ? String(decoding: reason.utf8.prefix(JobLimits.longestName), as: UTF8.self) + "…" : reason
+      metric.constraintFiltered[kept, default: 0] += count
+    }
     metric.classFiltered = filteredByClass
     metric.nodesExhausted = exhaustedSlots.count
     metric.dimensionExhausted = exhaustedByText

@@ -9,8 +9,13 @@ final class ConfigHook: TaskHook {
   static let name: String = "validate"
 
   func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
+    let interpolation: Interpolation = context.interpolation(for: task)
+    let config = interpolation(task.spec.config)
+    if let problem = interpolation.budget.problem {
+      throw HookFailure(event: .validationFailure(problem, at: Moment.now.wall), isTemporary: false)
+    }
     do throws(DriverError) {
-      try task.driver.validate(context.interpolation(for: task)(task.spec.config))
+      try task.driver.validate(config)
     } catch {
       throw HookFailure(event: .validationFailure(error.message, at: Moment.now.wall), isTemporary: false)
     }

@@ -7,8 +7,20 @@ package struct Interpolation: Sendable {
   /// Values by full name: `attr.kernel.name`, `meta.rack`, `node.class`, `NOMAD_ALLOC_ID`, …
   package var values: [String: String]
 
+  /// Shared by all copies. Once it is spent, names stay as they are written and it has a `problem`.
+  package let budget: InterpolationBudget
+
   /// Makes one from values by full name.
-  package init(values: [String: String]) { self.values = values }
+  package init(values: [String: String], budget: InterpolationBudget = InterpolationBudget()) {
+    (self.values, self.budget) = (values, budget)
+  }
+
+  /// Interpolates a path without using up `budget`, for whoever does so again and again. Nil if no file can have so long a path.
+  package func path(_ text: String) -> String? {
+    let own: Interpolation = Interpolation(values: values, budget: InterpolationBudget(bytes: 4096))
+    let path: String = own(text)
+    return own.budget.problem == nil ? path : nil
+  }
 
   /// `text` with every known `${name}` replaced. Replacements are not looked into again: a value cannot inject names.
   package func callAsFunction(_ text: String) -> String {
@@ -18,21 +30,28 @@ package struct Interpolation: Sendable {
     while let dollar = rest.firstIndex(of: UInt8(ascii: "$")) {
       result += rest[..<dollar]
       rest = rest[(dollar + 1)...]
-      if rest.first == UInt8(ascii: "{") {
-        guard let end = rest.firstIndex(of: UInt8(ascii: "}")) else {
-          result.append(UInt8(ascii: "$"))
-          break
-        }
-        if let value = values[Self.normalized(Substring(String(decoding: rest[..<end].dropFirst(), as: UTF8.self)))] {
-          result += value.utf8
-          rest = rest[(end + 1)...]
-          continue
-        }
+      if let name = Self.name(atStartOf: rest),
+        let value = values[Self.normalized(Substring(String(decoding: name, as: UTF8.self)))],
+        budget.take(value.utf8.count)
+      {
+        result += value.utf8
+        rest = rest[(name.endIndex + 1)...]
+        continue
       }
       // An unknown name may itself hold a `${`, so the search goes on right after this dollar sign.
       result.append(UInt8(ascii: "$"))
     }
     return String(decoding: result + rest, as: UTF8.self)
+  }
+
+  /// What stands between the braces that `text` begins with. The search ends at the next `${`, so no byte is read twice.
+  private static func name(atStartOf text: ArraySlice<UInt8>) -> ArraySlice<UInt8>? {
+    guard text.first == UInt8(ascii: "{") else { return nil }
+    for index in text.indices.dropFirst() {
+      if text[index] == UInt8(ascii: "}") { return text[(text.startIndex + 1)..<index] }
+      if text[index] == UInt8(ascii: "{") && text[index - 1] == UInt8(ascii: "$") { return nil }
+    }
+    return nil
   }
 
   /// `env["X"]`, the older spelling of a task's variable, means `X`; `attr["x"]` and `meta["x"]` mean `attr.x`, `meta.x`.

@@ -79,28 +79,29 @@ package struct TaskEnvironment: Sendable {
   /// own, interpolated with the node's values and with those variables.
   /// - Parameter node: values by full name, as `NodeValues` makes them.
   package init(_ input: TaskEnvironmentInput, node nodeValues: [String: String]) {
+    let budget: InterpolationBudget = InterpolationBudget()
     var own: [String: String] = [:]
     for (name, value) in Self.fixed(input) { own[name] = value }
     for (label, port) in input.portMap { own["NOMAD_PORT_" + Self.cleaned(label)] = String(port) }
     for port in input.ports { Self.add(port, to: &own) }
     // Whoever dispatches a job chooses its meta, so meta can't name the job's `env` or the host's variables.
     let runtime = nodeValues.merging(own) { _, variable in variable }
-    let withMeta = runtime.merging(Self.meta(input.meta, runtime)) { _, meta in meta }
-    own.merge(Self.meta(input.meta, withMeta)) { _, meta in meta }
+    let withMeta = runtime.merging(Self.meta(input.meta, runtime, budget)) { _, meta in meta }
+    own.merge(Self.meta(input.meta, withMeta, budget)) { _, meta in meta }
     if !input.upstreams.isEmpty {
-      let text = Interpolation(values: nodeValues.merging(own) { _, variable in variable })
+      let text = Interpolation(values: nodeValues.merging(own) { _, variable in variable }, budget: budget)
       for upstream in input.upstreams { Self.add(upstream, text, to: &own) }
     }
     var all = input.base.merging(own) { _, variable in variable }
     // Nor can meta name a secret.
     let node = nodeValues.merging(input.secrets) { _, secret in secret }
-    let first = Interpolation(values: node.merging(all) { _, variable in variable })
+    let first = Interpolation(values: node.merging(all) { _, variable in variable }, budget: budget)
     // A name such as `my-var` is passed as written, and also as `my_var`, which a shell can read.
     let named = input.user.sorted { $0.key < $1.key }.map { (name: first($0.key), value: first($0.value)) }
     for (name, value) in named where !name.isEmpty { all[Self.cleaned(name)] = value }
     for (name, value) in named where JobTask.isVariableName(name) { all[name] = value }
     variables = all
-    interpolation = Interpolation(values: node.merging(all) { _, variable in variable })
+    interpolation = Interpolation(values: node.merging(all) { _, variable in variable }, budget: budget)
   }
 
   /// The same with more variables, which stand above those of the same name.
@@ -119,8 +120,10 @@ package struct TaskEnvironment: Sendable {
   }
 
   /// The `NOMAD_META_*` variables: each key as it is written, and in upper case unless another key is written so.
-  private static func meta(_ meta: [String: String], _ values: [String: String]) -> [String: String] {
-    let interpolation = Interpolation(values: values)
+  private static func meta(_ meta: [String: String], _ values: [String: String], _ budget: InterpolationBudget)
+    -> [String: String]
+  {
+    let interpolation = Interpolation(values: values, budget: budget)
     let pairs = meta.sorted { $0.key < $1.key }.map { (key: $0.key, value: interpolation($0.value)) }
     var variables: [String: String] = [:]
     for (key, value) in pairs { variables["NOMAD_META_" + cleaned(key.uppercased())] = value }

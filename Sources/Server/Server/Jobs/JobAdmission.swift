@@ -124,6 +124,7 @@ public final class JobAdmission: Subsystem {
     // "global" is what a job says that names none; the region of this server is what tasks and constraints see.
     if job.region?.isEmpty ?? true || job.region == "global" { job.region = configuration.region }
     if job.priority == nil || job.priority == 0 { job.priority = configuration.jobDefaultPriority }
+    if let problem = job.oversizedPart() { throw ServerError(.invalid, problem) }
     job.canonicalize()
     job.addMeshTasks()
     job.addConsulRequirements(configuration.consulIdentities)

@@ -14,6 +14,32 @@ import Testing
     #expect(interpolate("plain") == "plain")
   }
 
+  @Test func valuesThatAreNamedManyTimesShareOneBudget() {
+    var input = input
+    input.meta = ["long": String(repeating: "x", count: 100_000)]
+    input.user = ["A": "${NOMAD_META_long}"]
+    let modest = TaskEnvironment(input, node: [:])
+    #expect(modest.variables["A"]?.utf8.count == 100_000)
+    #expect(modest.interpolation.path("${NOMAD_META_long}") == nil)
+    #expect(modest.interpolation.path("${NOMAD_TASK_DIR}/a") == "/local/a")
+    #expect(modest.interpolation.budget.problem == nil)
+
+    let arguments = modest.interpolation(Array(repeating: "${A}", count: 1000))
+    #expect(arguments.reduce(0) { $0 + $1.utf8.count } < 9 << 20)
+    #expect(modest.interpolation.budget.problem?.contains("8 MiB") == true)
+
+    for number in 0..<1000 { input.user["A\(number)"] = "${NOMAD_META_long}" }
+    #expect(TaskEnvironment(input, node: [:]).interpolation.budget.problem != nil)
+    input.user = [:]
+    input.meta["many"] = String(repeating: "${NOMAD_META_long}", count: 1000)
+    #expect(TaskEnvironment(input, node: [:]).interpolation.budget.problem != nil)
+  }
+
+  @Test func unclosedNamesAreReadOnce() {
+    let text = String(repeating: "${", count: 100_000)
+    #expect(Interpolation(values: ["a": "b"])(text + "${a}") == text + "b")
+  }
+
   private var input: TaskEnvironmentInput {
     var input = TaskEnvironmentInput()
     input.allocationID = "0123abcd-0000-4000-8000-000000000001"
