@@ -62,15 +62,17 @@ public struct LogLine: Sendable {
 }
 
 private func escapingControls(_ text: String) -> String {
-  guard text.unicodeScalars.contains(where: { $0.value < 0x20 || $0.value == 0x7f }) else { return text }
+  guard text.utf8.contains(where: { $0 < 0x20 || $0 >= 0x7f }) else { return text }
   var result = ""
   for scalar in text.unicodeScalars {
     switch scalar {
     case "\n": result += "\\n"
     case "\r": result += "\\r"
     case "\t": result += "\\t"
-    case _ where scalar.value < 0x20 || scalar.value == 0x7f:
+    case "\u{0}"..."\u{1f}", "\u{7f}"..."\u{9f}":
       result += "\\x" + String(scalar.value + 0x100, radix: 16).dropFirst()
+    case "\u{2028}"..."\u{202e}", "\u{2066}"..."\u{2069}":  // separate lines, or turn the direction of writing
+      result += "\\u" + String(scalar.value, radix: 16)
     default: result.unicodeScalars.append(scalar)
     }
   }
@@ -81,7 +83,7 @@ private func quotedIfNeeded(_ value: String) -> String {
   let plain =
     !value.isEmpty
     && value.unicodeScalars.allSatisfy { $0.value > 0x20 && $0.value != 0x7f && $0 != "\"" && $0 != "=" }
-  if plain { return value }
+  if plain { return escapingControls(value) }
   var quoted = "\""
   for character in escapingControls(value) { quoted += character == "\"" ? "\\\"" : String(character) }
   return quoted + "\""

@@ -76,6 +76,7 @@ public enum PrometheusText {
       // The format has no escape for the other control characters: the value spells them out.
       case _ where scalar.properties.generalCategory == .control:
         text += "\\\\x" + String(scalar.value + 0x100, radix: 16).dropFirst()
+      case "\u{2028}"..."\u{202e}", "\u{2066}"..."\u{2069}": text += "\\\\u" + String(scalar.value, radix: 16)
       default: text.unicodeScalars.append(scalar)
       }
     }

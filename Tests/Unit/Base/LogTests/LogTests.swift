@@ -41,6 +41,12 @@ private final class MemorySink: LogSink {
     #expect(SyslogSink(facility: "LOCAL8") == nil)
   }
 
+  @Test func controlsBeyondASCIIAreEscapedToo() {
+    let record = LogLine(
+      seconds: 0, milliseconds: 0, level: .error, module: "m", message: "\u{9b}\u{202e}", fields: [("k", "é\u{9b}")])
+    #expect(record.renderedAsText().hasSuffix("m: \\x9b\\u202e: k=é\\x9b"))
+  }
+
   @Test func aNewlineInAMessageCannotForgeASecondLine() {
     let record = LogLine(
       seconds: 0, milliseconds: 0, level: .error, module: "m", message: "a\nb", fields: [("k", "c\r\u{1b}[31m\"")])

@@ -39,7 +39,7 @@ enum VariableSpecification {
 
   /// A text as HCL writes it, with nothing in it that would be evaluated: as JSON does, but for the beginnings of templates.
   private static func quoted(_ text: String) -> String {
-    JSONText.quoted(text, escapingHTML: false).replacing("${", with: "$${").replacing("%{", with: "%%{")
+    Printed(JSONText.quoted(text, escapingHTML: false)).text.replacing("${", with: "$${").replacing("%{", with: "%%{")
   }
 
   /// What `var init` writes.
