@@ -51,6 +51,14 @@ import Testing
     try await api.remove()
   }
 
+  @Test func aNameThatEveryAllocationWouldCopyHasALimit() async throws {
+    let api = try await TestAPI()
+    #expect(try await api.register(String(repeating: "a", count: 1024)).status == 200)
+    let answer = try await api.register(String(repeating: "a", count: 1025))
+    #expect(answer.status == 400 && answer.text.contains("longer than 1024 bytes"))
+    try await api.remove()
+  }
+
   @Test(arguments: [false, true]) func pagesPassEveryName(isReversed: Bool) async throws {
     let api = try await TestAPI()
     // In the order of their bytes.
