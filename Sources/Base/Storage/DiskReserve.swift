@@ -4,7 +4,7 @@ import Linux
 /// Space that is set aside for a store, in files beside it. A write that finds the disk full deletes one and tries again, so that
 /// an agent still starts, answers, and records that jobs are stopped.
 ///
-/// The space is given up in pieces, because whatever has filled the disk takes what the write leaves. Every call blocks.
+/// The space is given up in pieces, because whatever has filled the disk may take what the write leaves. Every call blocks.
 public struct DiskReserve: Sendable {
   private static let pieceBytes: UInt64 = 512 << 10
   private static let mostPieces: UInt64 = 32
@@ -12,6 +12,10 @@ public struct DiskReserve: Sendable {
   static let piecesAtOnce: Int = 4
   /// With less than this free, a disk counts as full.
   private static let leastFreeBytes: UInt64 = 2 << 20
+
+  /// The name of the piece that `takeBackRest` makes.
+  private static let rest: String = "rest"
+  private static let restStep: UInt64 = 16 << 10
 
   private let folder: String
 
@@ -21,7 +25,7 @@ public struct DiskReserve: Sendable {
   /// Whether the disk is full and the store lives on its reserve.
   public var isInUse: Bool {
     guard let status = fileSystem, Self.isFull(status, below: 2 * Self.leastFreeBytes) else { return false }
-    return pieces.count < Self.wantedPieces(status)
+    return pieces.count { $0 != Self.rest } < Self.wantedPieces(status)
   }
 
   /// Sets aside what is missing, as far as the disk has room to spare.
@@ -31,13 +35,27 @@ public struct DiskReserve: Sendable {
     let present: Set<String> = Set(pieces)
     for number in 0..<Self.wantedPieces(status) where !present.contains(String(number)) {
       guard let status = fileSystem, !Self.isFull(status, below: 4 * Self.leastFreeBytes),
-        let file = try? Files.create(anew: "\(folder)/\(number)")
+        setAside(Self.pieceBytes, as: String(number))
       else { return }
-      guard posix_fallocate(file.number, 0, off_t(Self.pieceBytes)) == 0 else {
-        try? Files.remove(file.path)
-        return
-      }
     }
+    if present.contains(Self.rest), !Self.isFull(status, below: 4 * Self.leastFreeBytes) {
+      try? Files.remove("\(folder)/\(Self.rest)")
+    }
+  }
+
+  /// Sets aside again what a write has left of a piece. New tasks would otherwise start on it, and use the reserve up.
+  func takeBackRest() {
+    guard !pieces.contains(Self.rest), let status = fileSystem else { return }
+    // File systems keep some of what they call free for themselves.
+    var bytes: UInt64 = min(status.availableBytes, Self.pieceBytes)
+    while bytes >= Self.restStep, !setAside(bytes, as: Self.rest) { bytes -= Self.restStep }
+  }
+
+  private func setAside(_ bytes: UInt64, as name: String) -> Bool {
+    guard let file = try? Files.create(anew: "\(folder)/\(name)") else { return false }
+    if posix_fallocate(file.number, 0, off_t(bytes)) == 0 { return true }
+    try? Files.remove(file.path)
+    return false
   }
 
   /// Makes room on a full disk for the small files that a start writes.
@@ -49,7 +67,10 @@ public struct DiskReserve: Sendable {
 
   /// Gives up one piece; false when none is left.
   func release() -> Bool {
-    guard let name = pieces.last, unlink("\(folder)/\(name)") == 0 else { return false }
+    let present: [String] = pieces
+    guard let name = present.contains(Self.rest) ? Self.rest : present.last, unlink("\(folder)/\(name)") == 0 else {
+      return false
+    }
     // Journalling file systems use freed blocks again only once their release is committed.
     try? Files.syncDirectory(folder)
     return true

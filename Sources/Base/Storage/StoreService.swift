@@ -135,7 +135,9 @@ private func commit<Store: TransactionalStore & ~Copyable>(
     if failure.reason == .full, retries > 0, DiskReserve(ofStore: store.path).release() {
       // The write-ahead log is then overwritten instead of growing.
       try? store.checkpoint()
-      return commit(batch, to: &store, retries: retries - 1)
+      let outcome: StorageError? = commit(batch, to: &store, retries: retries - 1)
+      DiskReserve(ofStore: store.path).takeBackRest()
+      return outcome
     }
     for finish in finishes { finish(error) }
     for (refused, error) in refusals { refused(error) }

@@ -77,6 +77,30 @@ import Testing
     }
   }
 
+  @Test func allocationsThatAFullDiskFailsDoNotRunOnTheReserveAndStayFailed() async throws {
+    try await Scratch.with { scratch in
+      let (agent, disk) = try await agent(scratch, megabytes: 100)
+      let template =
+        "template {\n destination = \"local/big\"\n data = \"{{ range loop 20000 }}0123456789{{ end }}\"\n}"
+      func job(_ name: String) -> String {
+        shellJob(
+          name, type: "batch", script: "true", group: Self.once + "ephemeral_disk {\n size = 10\n}",
+          task: template + "\nlogs {\n max_files = 2\n max_file_size = 1\n}")
+      }
+      try fill(disk)
+      for name in ["first", "second"] {
+        try await agent.submit(name, job(name))
+        _ = try await agent.allocation(of: name, being: "failed")
+      }
+      try await agent.kill()
+      unlink(disk + "/filler")
+      try await agent.start()
+      try await agent.submit("new", job("new"))
+      _ = try await agent.allocation(of: "new", being: "complete")
+      for name in ["first", "second"] { #expect(try await agent.allocations(of: name).map(\.status) == ["failed"]) }
+    }
+  }
+
   @Test func onAFullDiskAnAgentStartsAndStopsJobsAndLaterTakesWorkAgain() async throws {
     try await Scratch.with { scratch in
       let (agent, disk) = try await agent(scratch, megabytes: 100)
