@@ -64,7 +64,7 @@ extension NumericFieldTests {
       let before = (agent: try agent.pid, supervisor: agent.supervisor?.pid)
       var generator = SeededGenerator(seed: 2)
       var statuses: Set<String> = []
-      for round in 0..<Self.rounds / 4 {
+      for round in 0..<max(Self.rounds / 4, 6) {
         let groups: [String] = Self.driverOptions.enumerated().map { number, option in
           """
           group "g\(number)" {
@@ -100,7 +100,7 @@ extension NumericFieldTests {
   @Test func noCombinationOfNumbersInTheConfigurationCrashesAnAgent() async throws {
     try await Scratch.with { scratch in
       var started = 0
-      for seed in 0..<Self.rounds / 4 {
+      for seed in 0..<max(Self.rounds / 4, 6) {
         var generator = SeededGenerator(seed: seed)
         var settings: [String] = []
         for (block, options) in [
