@@ -72,7 +72,7 @@ struct ImageAssembly: Sendable {
     }
     try await fill(slots, from: source)
     let keys = slots.compactMap { slot in slot.result.withLock { $0?.key } }
-    try await blocking { try catalog.addImage(document, layers: keys) }
+    try await blocking { try catalog.addImage(document, layers: keys, for: scratch) }
   }
 
   /// Layers start lowest first, so one that waits for lower layers never keeps them from starting.

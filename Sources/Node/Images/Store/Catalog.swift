@@ -82,10 +82,11 @@ final class Catalog: Sendable {
     }
   }
 
-  /// Records an image whose layers are pinned.
-  func addImage(_ document: ConfigurationDocument, layers: [String]) throws {
+  /// Records an image whose layers are pinned. It stays until the pull ends.
+  func addImage(_ document: ConfigurationDocument, layers: [String], for pull: String) throws {
     try index.withLock { index in
       let id = document.id.description
+      index.pins[pull, default: []].insert(id)
       guard index.images[id] == nil else { return }
       try save(ImageRecord(id: id, layers: layers, configuration: document.configuration), in: &index)
     }

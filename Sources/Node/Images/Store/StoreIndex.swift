@@ -21,7 +21,7 @@ struct StoreIndex: Sendable {
   var images: [String: Entry] = [:]
   /// By holder.
   var leases: [String: Lease] = [:]
-  /// The layers that each pull under way has used so far.
+  /// The keys of the layers and the ids of the images that each pull under way has used so far.
   var pins: [String: Set<String>] = [:]
 
   func image(named name: String) -> (id: String, name: NameRecord)? {
@@ -44,9 +44,9 @@ struct StoreIndex: Sendable {
     return nil
   }
 
-  /// The images without a lease, least recently used first.
+  /// The images that no holder and no pull needs, least recently used first.
   var unusedImages: [Entry] {
-    let used = Set(leases.values.map(\.image))
+    let used: Set<String> = Set(leases.values.map(\.image)).union(pins.values.joined())
     return images.values.filter { !used.contains($0.record.id) }.sorted { $0.lastUsed < $1.lastUsed }
   }
 

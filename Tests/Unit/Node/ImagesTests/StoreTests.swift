@@ -134,6 +134,17 @@ import Testing
     }
   }
 
+  @Test func garbageCollectionSparesAnImageUntilItsPullEnds() throws {
+    let setup = try Setup()
+    let catalog = try Catalog(directory: setup.folder.path + "/other")
+    let document = try ConfigurationDocument(parsing: Array(#"{"rootfs": {"diff_ids": []}}"#.utf8))
+    let pull = try catalog.beginPull()
+    try catalog.addImage(document, layers: [], for: pull)
+    #expect(try catalog.prune(includingLoaded: true).images == [])
+    catalog.endPull(pull)
+    #expect(try catalog.prune(includingLoaded: true).images.map(\.id) == [document.id.description])
+  }
+
   @Test func whatACrashLeftIsRemovedAndPulledAgain() async throws {
     var setup = try Setup()
     let requests = try ["synced", "unsynced", "torn"].map { try setup.registry.add($0, layers: [tar(.file($0))]) }
