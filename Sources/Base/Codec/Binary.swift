@@ -24,6 +24,17 @@ public enum Binary {
     _ type: R.Type, from bytes: [UInt8], range: Range<Int>
   ) throws(CodecError) -> R {
     var reader = BinaryReader(bytes, range: range)
+    return try decode(type, with: &reader)
+  }
+
+  /// The same for what another agent asks, within `RequestNumbers`.
+  public static func decode<R: Record>(_ type: R.Type, fromRequest bytes: [UInt8]) throws(CodecError) -> R {
+    var reader: BinaryReader = BinaryReader(bytes, range: bytes.indices)
+    reader.boundsNumbers = true
+    return try decode(type, with: &reader)
+  }
+
+  private static func decode<R: Record>(_ type: R.Type, with reader: inout BinaryReader) throws(CodecError) -> R {
     var value = R()
     reader.advance()
     value.visitFields(&reader)

@@ -19,6 +19,8 @@ public struct BinaryReader: FieldVisitor, Sendable {
   @usableFromInline var tag = 0
   @usableFromInline var wire = WireType.varint
   private var depth = 0
+  /// Whether `RequestNumbers` applies.
+  var boundsNumbers: Bool = false
 
   /// Reads the record in `range` of `bytes`; a range beyond the end is cut.
   public init(_ bytes: [UInt8], range: Range<Int>) {

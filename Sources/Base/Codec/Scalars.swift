@@ -90,7 +90,7 @@ extension UInt64: FieldValue {
       default: return reader.fail(at: index, expected: "a number")
       }
     }
-    self = value
+    self = reader.document.limits.boundsNumbers ? RequestNumbers.bounded(value) : value
   }
   /// A base-128 number.
   public static var wire: WireType { .varint }
