@@ -213,7 +213,9 @@ extension Server {
     switch caller {
     case .server: try requireServer(request, of: configuration.region)
     case .federatedServer: try requireServer(request, of: request.connection.peer?.region ?? "")
-    case .node: try await nodeRPC.requireNode(request)
+    case .node:
+      try await nodeRPC.requireNode(request)
+      request.connection.markProven()
     case .joiningNode: break
     }
   }
@@ -253,7 +255,7 @@ extension RPCRequest {
   var metrics: RequestMetrics? { RPCMethod.all[method]?.metrics }
 
   func decoded<Body: Record>() throws(RPCError) -> Body {
-    do throws(CodecError) { return try Binary.decode(Body.self, from: body) } catch {
+    do throws(CodecError) { return try Binary.decode(Body.self, fromRequest: body) } catch {
       throw RPCError(.invalid, "\(method): \(error)")
     }
   }

@@ -60,6 +60,9 @@ public enum ClientRPC {
     /// For a stream of which nothing has been read.
     public init(maximumBytes: Int = 1 << 30) { self.maximumBytes = maximumBytes }
 
+    /// Bytes of the message that is not whole yet.
+    public var heldBytes: Int { bytes.count - taken }
+
     /// Adds what was read from the stream.
     public mutating func append(_ more: [UInt8]) {
       if taken > 0 {

@@ -295,6 +295,9 @@ struct ConnectionCore {
 
   var streamCount: Int { streams.count }
 
+  /// Bytes of messages whose end has not come, and of frames that the peer has not taken.
+  var heldBytes: Int { messageBytes + outbox.count }
+
   // MARK: Output
 
   /// Appends encoded bytes until `output` holds about `limit`. Events tell of writers that have room again.
@@ -614,6 +617,7 @@ struct ConnectionCore {
     partial = []
     for stream in streams.keys.sorted() { events.append(.reset(stream: stream, error)) }
     streams = [:]
+    messageBytes = 0
     round = []
     roundStart = 0
     events.append(.closed(error))

@@ -7,6 +7,10 @@ public struct RPCLimits: Sendable {
   public var maxMessageBytes = 64 << 20
   /// Bytes of requests and responses on one connection whose end has not come yet.
   public var maxBufferedBytes = 256 << 20
+  /// Bytes that are held for all peers that have proved nothing; see `RPCConnection.markProven`. One message fits.
+  public var unprovenBytes: Int = 64 << 20
+  /// The same for those of them that say they are servers, which without TLS cannot prove it.
+  public var unprovenServerBytes: Int = 128 << 20
   /// Bytes of a stream that the peer may send ahead of the reader.
   public var windowBytes = 256 << 10
   /// Bytes of a stream that a writer may have unsent before `RPCStream.write` waits.

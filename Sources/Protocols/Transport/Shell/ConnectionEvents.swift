@@ -5,6 +5,9 @@ internal import Synchronization
 
 /// What the protocol says has happened, and what is done about it.
 extension RPCConnection {
+  /// About what a handler's task takes.
+  private static let handlerBytes: Int = 2 << 10
+
   func perform(_ events: [ConnectionCore.Event]) {
     for event in events { perform(event) }
     endpoint.reactor.schedule(alarm)
@@ -21,6 +24,7 @@ extension RPCConnection {
       }
       let waiter = state.withLock { state in
         defer { state.established = nil }
+        isUnproven.store(state.core.side == .acceptor && !state.security.isEncrypted, ordering: .relaxed)
         return state.established
       }
       endpoint.established(self)
@@ -41,7 +45,7 @@ extension RPCConnection {
 
   /// Runs the ordinary handler.
   func serve(_ id: UInt64, _ request: RPCRequest) {
-    start(id) { [self] in
+    start(id, holding: request.body.count) { [self] in
       do {
         let response = try await endpoint.handler(request)
         state.withLock { $0.core.send(id, response, end: true) }
@@ -55,7 +59,7 @@ extension RPCConnection {
   private func serveStream(_ id: UInt64, _ request: RPCRequest) {
     let stream = RPCStream(connection: self, id: id)
     state.withLock { $0.streams[id] = stream }
-    start(id) { [self] in
+    start(id, holding: request.body.count) { [self] in
       do {
         try await endpoint.streamHandler(request, stream)
         stream.finish()
@@ -67,10 +71,12 @@ extension RPCConnection {
   }
 
   /// Runs a handler in a task that is known as long as it runs.
-  private func start(_ id: UInt64, _ body: @escaping @Sendable () async -> Void) {
+  private func start(_ id: UInt64, holding bytes: Int, _ body: @escaping @Sendable () async -> Void) {
+    bytesInHandlers.add(bytes + Self.handlerBytes, ordering: .relaxed)
     state.withLock { $0.serving[id] = .some(nil) }
     let task = Task {
       await body()
+      bytesInHandlers.subtract(bytes + Self.handlerBytes, ordering: .relaxed)
       state.withLock { _ = $0.serving.removeValue(forKey: id) }
     }
     state.withLock { state in
@@ -125,6 +131,7 @@ extension RPCConnection {
     }
     for task in tasks { task.cancel() }
     waiter?.resume(returning: .failure(error))
+    isUnproven.store(false, ordering: .relaxed)
     endpoint.closed(self)
     for action in actions { action(error) }
     flush()

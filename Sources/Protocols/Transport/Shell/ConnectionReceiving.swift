@@ -74,6 +74,10 @@ extension RPCConnection: Pollable {
     perform(events)
     flush()
     if isShakingHands { endpoint.received(bytes.count, inHandshakeOf: self) }
+    guard isUnproven.load(ordering: .relaxed) else { return }
+    let (held, role): (Int, RPCRole?) = state.withLock { ($0.core.heldBytes, $0.core.peer?.role) }
+    bytesInCore.store(held, ordering: .relaxed)
+    endpoint.unprovenPeers(role).makeRoom(for: self)
   }
 
   func lost(_ reason: RPCError) {

@@ -55,6 +55,12 @@ public final class RPCConnection: Sendable {
   let endpoint: EndpointCore
   let state: Mutex<State>
   package let alarm: Alarm
+  /// Whether it was accepted without TLS and is open, and its peer has proved nothing; see `UnprovenPeers`.
+  let isUnproven: Atomic<Bool> = Atomic(false)
+  /// `ConnectionCore.heldBytes` after the last input.
+  let bytesInCore: Atomic<Int> = Atomic(0)
+  /// Bytes of requests that are being served, and of streams that have not been read.
+  let bytesInHandlers: Atomic<Int> = Atomic(0)
 
   /// Whether the caller runs on the thread that serves this connection, and what `RPCEndpoint.followUp` was given runs on it
   /// when it is through with what there is to read.

@@ -161,6 +161,7 @@ final class EndpointCore: Sendable {
   let streamHandler: RPCEndpoint.StreamHandler
   private let onConnection: @Sendable (RPCConnection) -> Void
   private let state: Mutex<State>
+  private let unproven: (servers: UnprovenPeers, others: UnprovenPeers)
 
   init(
     configuration: RPCConfiguration, reactor: Reactor, handler: @escaping RPCEndpoint.Handler,
@@ -173,6 +174,10 @@ final class EndpointCore: Sendable {
     self.directHandler = directHandler
     self.streamHandler = streamHandler
     self.onConnection = onConnection
+    unproven = (
+      UnprovenPeers(budget: configuration.limits.unprovenServerBytes),
+      UnprovenPeers(budget: configuration.limits.unprovenBytes)
+    )
     state = Mutex(
       State(
         handshakes: PendingHandshakes(capacity: configuration.limits.maxHandshakes), security: configuration.security))
@@ -310,7 +315,10 @@ final class EndpointCore: Sendable {
     onConnection(connection)
   }
 
+  func unprovenPeers(_ role: RPCRole?) -> UnprovenPeers { role == .server ? unproven.servers : unproven.others }
+
   func closed(_ connection: RPCConnection) {
+    for peers in [unproven.servers, unproven.others] { peers.forget(connection) }
     state.withLock { state in
       state.connections[ObjectIdentifier(connection)] = nil
       guard state.acceptedIDs.remove(ObjectIdentifier(connection)) != nil else { return }

@@ -21,10 +21,24 @@ public final class RPCStream: Sendable {
   public let connection: RPCConnection
   private let id: UInt64
   private let state = Mutex(State())
+  /// What the inbox, or the receiver, holds. It is part of the connection's `bytesInHandlers`.
+  private let held: Atomic<Int> = Atomic(0)
 
   init(connection: RPCConnection, id: UInt64) {
     self.connection = connection
     self.id = id
+  }
+
+  deinit { noteHeld(0) }
+
+  /// Says how many bytes a `Receiver` keeps, such as those of an unfinished message. It may call this.
+  public func noteHeld(_ bytes: Int) {
+    connection.bytesInHandlers.add(bytes - held.exchange(bytes, ordering: .relaxed), ordering: .relaxed)
+  }
+
+  /// Counts a part of the inbox in or out, with the array around it. Call it under the lock.
+  private func countInbox(_ bytes: [UInt8], sign: Int) {
+    noteHeld(held.load(ordering: .relaxed) + sign * (bytes.count + 64))
   }
 
   /// Waits for the next bytes; nil when the other side has finished and all was read.
@@ -36,6 +50,8 @@ public final class RPCStream: Sendable {
       let (bytes, ended) = try state.withLock { state -> ([UInt8]?, Bool) in
         if state.taken < state.inbox.count {
           let bytes = state.inbox[state.taken]
+          state.inbox[state.taken] = []
+          countInbox(bytes, sign: -1)
           state.taken += 1
           if state.taken == state.inbox.count {
             state.inbox.removeAll(keepingCapacity: true)
@@ -77,6 +93,7 @@ public final class RPCStream: Sendable {
     let (count, refusal) = state.withLock { state in
       var count = 0
       var refusal: RPCError?
+      noteHeld(0)
       for bytes in state.inbox[state.taken...] where refusal == nil {
         refusal = receiver(bytes)
         count += bytes.count
@@ -142,6 +159,7 @@ public final class RPCStream: Sendable {
         return ([CheckedContinuation<Void, Never>](), state.failure == nil ? receiver(bytes) : nil, true)
       }
       state.inbox.append(bytes)
+      countInbox(bytes, sign: 1)
       return (state.takeReaders(), nil, false)
     }
     if isTaken { connection.consumedDirectly(id, bytes.count) }

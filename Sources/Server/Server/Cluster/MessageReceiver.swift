@@ -13,8 +13,9 @@ extension RPCStream {
       var hasFirst = false
     }
     let reader = Mutex(Reader())
-    setReceiver { [connection] bytes in
+    setReceiver { [connection, weak self] bytes in
       reader.withLock { reader in
+        defer { self?.noteHeld(reader.frames.heldBytes) }
         do throws(CodecError) {
           reader.frames.append(bytes)
           while let frame = try reader.frames.next() {

@@ -25,6 +25,7 @@ public final class ConnectedClients: Subsystem {
   func remember(_ connection: RPCConnection, for node: Identifier, process: Identifier? = nil) {
     // The node has shown its secret on this connection; forwarded API requests rely on that.
     connection.tag = node
+    connection.markProven()
     let isNew = clients.withLock { known in
       let isNew = known[node]?.connection !== connection
       if isNew { known[node] = ConnectedClient(connection: connection, process: .none) }
