@@ -91,7 +91,7 @@ public struct API: Sendable {
     }
     outcome.id = Identifier.random()
     if case .route(let route, let parameters) = found {
-      outcome.route = "/" + route.pattern.joined(separator: "/")
+      outcome.route = route.path
       outcome.isReading = APIRequest(http: request, parameters: parameters, onlyReads: route.onlyReads).isReading
     }
     let response: HTTPResponse = await attempt(request, found, requiresToken: requiresToken, &outcome)
@@ -120,9 +120,13 @@ public struct API: Sendable {
       // Whoever handed it on asks again, many times a second, and says so itself when it gives up.
       let isAskedAgain = (error as? ServerError)?.kind == .notLeader && request.headers[Self.forwardedHeader] != nil
       if failure.status.rawValue >= 500, !isAskedAgain {
+        let filter: SecretFilter = SecretFilter(outcome, isComplete: true, context.secrets)
         context.logger.warn(
           "request failed",
-          ["method": request.method.rawValue, "path": request.target.rawPath, "error": failure.message])
+          [
+            "method": request.method.rawValue, "path": filter.name(request.target.path),
+            "error": filter.text(failure.message),
+          ])
       }
       var response = failure.response
       if isAskedAgain { response.headers[Self.notLeaderHeader] = "1" }
@@ -144,6 +148,11 @@ public struct API: Sendable {
       response.headers["Allow"] = allowed.map(\.rawValue).joined(separator: ", ")
       return response
     case .route(let route, let parameters):
+      // The length of a chunked body is not known from its head.
+      if request.body.count > Self.smallBodyBytes, request.body.count > route.bodyLimit {
+        outcome.wasRefused = true
+        throw route.bodyIsTooLarge
+      }
       var request = APIRequest(http: request, parameters: parameters, onlyReads: route.onlyReads)
       let region: String = route.region(of: &request, context)
       if region != context.agent.region {

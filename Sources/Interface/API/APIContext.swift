@@ -31,6 +31,10 @@ public struct APIContext: Sendable {
   let encodedEvents = EncodedEvents()
   /// Shared by the bodies of all callers who have shown no right, whichever way they come.
   let anonymousBodies: HTTPBodyBudget = HTTPBodyBudget(bytes: API.anonymousBodyBytes)
+  /// Shared by the bodies of callers who have a right, and of everybody while ACLs are off.
+  let bodies: HTTPBodyQueue = HTTPBodyQueue(bytes: API.queuedBodyBytes, timeout: API.queuedBodyTimeout)
+  /// Apart from those, so that no other caller can hold up an operator.
+  let managementBodies: HTTPBodyQueue = HTTPBodyQueue(bytes: API.queuedBodyBytes, timeout: API.queuedBodyTimeout)
   /// Keeps what identity providers publish.
   let authenticator: Authenticator = Authenticator()
 
@@ -52,7 +56,11 @@ public struct APIContext: Sendable {
     self.enforcesACLs = server?.configuration.acl.isEnabled ?? enforcesACLs
     self.audit = audit
     resolver = CallerResolver(lifetime: tokenCacheLifetime)
+    audit?.hide(secrets)
   }
+
+  /// What must not be logged.
+  var secrets: SecretFilter.Source { SecretFilter.Source(server: server, enforcesACLs: enforcesACLs) }
 
   /// Whether the server knows who leads, as answers say it.
   var knowsLeader: Bool { server?.raftStatus.leader != nil }

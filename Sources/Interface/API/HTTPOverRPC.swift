@@ -14,6 +14,9 @@ public enum HTTPOverRPC {
   /// Paths whose requests may have more than 64 MB, with their limits in bytes: a saved state is as large as it is.
   public static let largeBodies = ["/v1/operator/snapshot": 2 << 30]
 
+  /// Bytes that the body of a request for a path may have at most.
+  static func bodyLimit(of path: String) -> Int { largeBodies[path] ?? 64 << 20 }
+
   /// Longest head of an answer.
   private static let maximumHeadBytes = 1 << 20
 
@@ -156,15 +159,18 @@ public enum HTTPOverRPC {
     var first: [UInt8] = []
     while first.count < 4 { first += try await read() }
     let length: Int = size(first)
-    guard length <= largeBodies[head.target.path] ?? 64 << 20 else {
+    guard length <= bodyLimit(of: head.target.path) else {
       throw RPCError(.resourceExhausted, "a body of \(length) bytes")
     }
     var verdict: HTTPBodyVerdict = length == 0 ? .hold : await api.screen(head, length: length).verdict
     if case .holdWithin(let budget) = verdict, let refusal = budget.take(length) { verdict = .refuse(refusal) }
-    defer { if case .holdWithin(let budget) = verdict { budget.giveBack(length) } }
+    defer {
+      if case .holdWithin(let budget) = verdict { budget.giveBack(length) }
+      withExtendedLifetime(verdict) {}
+    }
     let isHeld: Bool =
       switch verdict {
-      case .hold, .holdWithin: true
+      case .hold, .holdWithin, .holdIn: true
       case .drop, .refuse: false
       }
     // The other agent reads no answer before it has sent everything.

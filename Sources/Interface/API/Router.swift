@@ -82,6 +82,9 @@ struct Route: Sendable {
     self.handle = handle
   }
 
+  /// The pattern as it was written.
+  var path: String { "/" + pattern.joined(separator: "/") }
+
   /// The same route, under the names that Nomad has for the timer and the rate of its RPC, and for a client's timer.
   func measured(_ timer: String?, _ rate: String, onClient clientTimer: String? = nil) -> Route {
     var route = self

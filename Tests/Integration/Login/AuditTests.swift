@@ -54,6 +54,26 @@ import Testing
     }
   }
 
+  @Test func aSecretInPlaceOfAnAccessorIsInNoLog() async throws {
+    try await Scratch.with { scratch in
+      let settings = "acl { enabled = true }\naudit { enabled = true }"
+      let server = try Agent(scratch, .server, label: "server", settings: settings)
+      try await server.start()
+      let admin = try await Operator.bootstrapping(server)
+      let client = try Agent(scratch, .client(server: server.rpcPort), label: "client", settings: settings)
+      try await client.start()
+      let path = "/v1/acl/token/\(admin.token)"
+      try await until("the client hands requests on") { try await client.request(.get, path).status == .forbidden }
+      for agent in [server, client] {
+        #expect(try await Operator(agent: agent, token: admin.token).request(.delete, path).status == .badRequest)
+        #expect(try await agent.request(.get, path + "?region=\(admin.token)").status.rawValue >= 500)
+        try await until("the failure is logged") { server.logText.contains("request failed") }
+        let text = try Files.readText(agent.dataFolder + "/audit/audit.log")
+        #expect(text.contains("/v1/acl/token/") && !(text + agent.logText).contains(admin.token))
+      }
+    }
+  }
+
   @Test(arguments: [("enforced", 503), ("best-effort", 200)])
   func aFullDiskStopsChangesOnlyIfTheLogIsEnforced(guarantee: String, status: Int) async throws {
     try await Scratch.with { scratch in

@@ -12,6 +12,10 @@ extension API {
   static let smallBodyBytes: Int = 16 << 10
   /// What the larger bodies of callers who have shown no right may have together.
   static let anonymousBodyBytes: Int = 32 << 20
+  /// The same for those of all other callers, who wait for room instead. Management tokens have as much again.
+  static let queuedBodyBytes: Int = 256 << 20
+  /// How long a body waits for room. Agents that hand bodies to each other could otherwise wait for ever.
+  static let queuedBodyTimeout: Duration = .seconds(300)
 
   /// For a request that has a body.
   /// - Parameters:
@@ -26,15 +30,18 @@ extension API {
       guard route.takesBodyWithGET else { return .decided(.drop) }
     }
     if isSmall { return .decided(.hold) }
+    if let length, length > route.bodyLimit { return .decided(.refuse(route.bodyIsTooLarge.response)) }
     let request = APIRequest(http: head, parameters: parameters, onlyReads: route.onlyReads)
-    return .pending { await verdict(on: request, route, requiresToken: requiresToken) }
+    return .pending { await verdict(on: request, route, upTo: length ?? route.bodyLimit, requiresToken: requiresToken) }
   }
 
-  private func verdict(on head: APIRequest, _ route: Route, requiresToken: Bool) async -> HTTPBodyVerdict {
+  private func verdict(on head: APIRequest, _ route: Route, upTo bytes: Int, requiresToken: Bool) async
+    -> HTTPBodyVerdict
+  {
     var request: APIRequest = head
     do {
       if requiresToken { try await context.requireToken(head.http) }
-      guard await context.requiresRights else { return .hold }
+      guard await context.requiresRights else { return await context.bodies.verdict(forUpTo: bytes) }
       try await context.admit(&request, to: route.right.onHead)
     } catch {
       // Only another region knows its local tokens, and a client's servers may ask for none.
@@ -45,8 +52,9 @@ extension API {
       return .refuse(await refusal(of: request, route, APIError(error)))
     }
     let caller: Caller = request.caller
-    let hasRight: Bool = caller.rights.isManagement || (caller.isIdentified && !route.right.capabilities.isEmpty)
-    return hasRight ? .hold : .holdWithin(context.anonymousBodies)
+    if caller.rights.isManagement { return await context.managementBodies.verdict(forUpTo: bytes) }
+    guard caller.isIdentified, !route.right.capabilities.isEmpty else { return .holdWithin(context.anonymousBodies) }
+    return await context.bodies.verdict(forUpTo: bytes)
   }
 
   private func mayLeaveRegion(_ head: APIRequest, _ route: Route) -> Bool {
@@ -58,7 +66,7 @@ extension API {
 
   private func refusal(of request: APIRequest, _ route: Route, _ error: APIError) async -> HTTPResponse {
     var outcome = RequestOutcome(request: request.http)
-    (outcome.id, outcome.route) = (Identifier.random(), "/" + route.pattern.joined(separator: "/"))
+    (outcome.id, outcome.route) = (Identifier.random(), route.path)
     (outcome.isReading, outcome.status, outcome.error) = (request.isReading, error.status, error.message)
     outcome.caller = request.caller.isChecked ? request.caller : nil
     if context.audit != nil {
@@ -68,6 +76,21 @@ extension API {
     await context.audit?.recordCompletion(of: outcome)
     return error.response
   }
+}
+
+extension Route {
+  /// The body of a route that asks for no right: a search, or a login with a token that lists many groups.
+  static let openBodyBytes: Int = 256 << 10
+
+  /// Bytes that a request's body may have. It follows from the right, so that no route lets strangers have much parsed.
+  var bodyLimit: Int {
+    switch right.kind {
+    case .public, .anyone, .anyToken: Self.openBodyBytes
+    case .cluster, .namespace, .listing, .checked: HTTPOverRPC.bodyLimit(of: path)
+    }
+  }
+
+  var bodyIsTooLarge: APIError { APIError(.contentTooLarge, "the request body is larger than \(bodyLimit) bytes") }
 }
 
 extension Right {

@@ -21,6 +21,13 @@ struct AuditEvent {
   let outcome: RequestOutcome
   /// The body of a successful answer.
   var answer: [UInt8] = []
+  /// All text that a caller has chosen goes through it.
+  private let filter: SecretFilter
+
+  init(_ stage: Stage, _ outcome: RequestOutcome, _ secrets: SecretFilter.Source) {
+    (self.stage, self.outcome) = (stage, outcome)
+    filter = SecretFilter(outcome, isComplete: stage == .complete, secrets)
+  }
 
   /// Whether the request is meant to change something.
   static func isChange(_ outcome: RequestOutcome) -> Bool {
@@ -75,23 +82,23 @@ struct AuditEvent {
     let isWhole: Bool = !Self.isRefusal(outcome) || outcome.caller?.isIdentified == true
     let items: [HTTPQuery.Item] = http.query.filter { item in
       !["token", "secret"].contains { item.name.lowercased().contains($0) }
-    }
+    }.map { HTTPQuery.Item(name: filter.text($0.name), value: filter.text($0.value)) }
     var request: JSONObject = [
-      "id": .string("\(outcome.id)"), "operation": .string(http.method.rawValue),
-      "endpoint": isWhole ? .string(endpoint) : Self.text(endpoint),
-      "namespace": ["id": Self.text(subjects.first?.namespace ?? asked)],
+      "id": .string("\(outcome.id)"), "operation": text(http.method.rawValue),
+      "endpoint": isWhole ? .string(filter.name(endpoint)) : name(endpoint),
+      "namespace": ["id": text(subjects.first?.namespace ?? asked)],
       "request_meta": [
-        "remote_address": .string(http.remoteAddress), "user_agent": Self.text(http.headers["User-Agent"] ?? ""),
+        "remote_address": .string(http.remoteAddress), "user_agent": text(http.headers["User-Agent"] ?? ""),
       ],
       "node_meta": ["name": .string(agent)],
     ]
     let query: String = HTTPQuery(items).encoded
-    if !items.isEmpty { request["query"] = isWhole ? .string(query) : Self.text(query) }
-    if let name = subjects.first?.name, !name.isEmpty { request["object"] = Self.text(name) }
+    if !items.isEmpty { request["query"] = isWhole ? .string(query) : Self.shortened(query) }
+    if let first = subjects.first?.name, !first.isEmpty { request["object"] = name(first) }
     if subjects.count > 1 {
       request["objects"] = .array(
         subjects.prefix(Self.isRefusal(outcome) ? Self.mostRefusedSubjects : .max).map {
-          ["name": Self.text($0.name), "namespace": Self.text($0.namespace ?? asked)]
+          ["name": name($0.name), "namespace": text($0.namespace ?? asked)]
         })
     }
     if outcome.wasHandedOn { request["forwarded"] = true }
@@ -101,7 +108,7 @@ struct AuditEvent {
   private var response: JSONValue {
     var response: JSONObject = ["status_code": .int(Int64(outcome.status.rawValue))]
     // Other errors may quote the body.
-    if Self.isRefusal(outcome), let error = outcome.error { response["error"] = Self.text(error) }
+    if Self.isRefusal(outcome), let error = outcome.error { response["error"] = text(error) }
     if outcome.route?.hasPrefix("/v1/acl/") == true,
       let value = try? JSON.decode(JSONValue.self, from: answer),
       let accessor = value["AccessorID"] ?? value["Token"]?["AccessorID"]
@@ -111,7 +118,11 @@ struct AuditEvent {
     return .object(response)
   }
 
-  private static func text(_ text: String) -> JSONValue {
+  private func name(_ name: String) -> JSONValue { Self.shortened(filter.name(name)) }
+
+  private func text(_ text: String) -> JSONValue { Self.shortened(filter.text(text)) }
+
+  private static func shortened(_ text: String) -> JSONValue {
     .string(String(decoding: text.utf8.prefix(longestText), as: UTF8.self))
   }
 }

@@ -23,6 +23,7 @@ public final class AuditLog: Sendable {
   /// Nil once the log is closed.
   private let queue = Mutex<[Pending]?>([])
   private let wakeUp = Semaphore()
+  private let secrets: Mutex<SecretFilter.Source> = Mutex(SecretFilter.Source())
   private let lost = Atomic<Int>(0)
 
   /// Starts the log's thread, which runs until `close`.
@@ -46,11 +47,14 @@ public final class AuditLog: Sendable {
     }
   }
 
+  /// Says which secrets later lines leave out.
+  func hide(_ source: SecretFilter.Source) { secrets.withLock { $0 = source } }
+
   /// Records a change before it is made.
   /// - Throws: `APIError` if the log is enforced and cannot be written.
   func recordReceipt(of outcome: RequestOutcome) async throws(APIError) {
     guard AuditEvent.isChange(outcome) else { return }
-    guard await record(AuditEvent(stage: .received, outcome: outcome)) else {
+    guard await record(AuditEvent(.received, outcome, secrets.withLock { $0 })) else {
       throw APIError(
         .serviceUnavailable, "the audit log of \(agent) cannot be written, so nothing was changed: see its log")
     }
@@ -59,7 +63,7 @@ public final class AuditLog: Sendable {
   /// Records the outcome of a change, or a refusal.
   func recordCompletion(of outcome: RequestOutcome, _ response: HTTPResponse? = nil) async {
     guard outcome.isAudited else { return }
-    var event = AuditEvent(stage: .complete, outcome: outcome)
+    var event = AuditEvent(.complete, outcome, secrets.withLock { $0 })
     if outcome.status.isSuccess, case .bytes(let bytes)? = response?.body { event.answer = bytes }
     _ = await record(event)
   }

@@ -6,6 +6,8 @@ public enum HTTPBodyVerdict: Sendable {
   case hold
   /// The same, and it counts against a budget until the request is answered.
   case holdWithin(HTTPBodyBudget)
+  /// It is held, up to the limit of a room that was made for it, until the request is answered.
+  case holdIn(HTTPBodyQueue.Room)
   /// The handler gets the request without it.
   case drop
   /// This is the answer; the handler does not run.

@@ -111,7 +111,7 @@ final class ServerExchange {
     var allowance: UInt64 = server.configuration.bodyTimeout.nanoseconds
     chargeBudget(announced)
     switch verdict {
-    case .hold:
+    case .hold, .holdIn:
       allowance &+= UInt64(announced >> 16) &* 1_000_000_000
       body.reserveCapacity(min(announced, 1 << 20))
     case .holdWithin: body.reserveCapacity(announced)
@@ -128,7 +128,7 @@ final class ServerExchange {
   private func acceptBody(_ upload: UnsafeRawBufferPointer, _ target: HTTPTarget) -> Step {
     if length == nil { chargeBudget(upload.count) }
     switch verdict {
-    case .hold, .holdWithin:
+    case .hold, .holdWithin, .holdIn:
       if fits(body.count + upload.count, target) {
         body.append(contentsOf: upload)
         return .goOn
@@ -151,6 +151,7 @@ final class ServerExchange {
 
   private func releaseBody() {
     body = []
+    if case .holdIn = verdict { verdict = .drop }
     if let (budget, bytes) = charge.take() { budget.giveBack(bytes) }
   }
 
@@ -166,6 +167,7 @@ final class ServerExchange {
 
   private func handle(_ native: OpaquePointer, _ target: HTTPTarget) -> Step {
     if case .refuse(let response) = verdict { return refuse(response) }
+    if case .holdIn(let room) = verdict { room.shrink(to: body.count) }
     guard let task = beginTask(native) else { return refuse(.shuttingDown) }
     task.start(
       HTTPRequest(method: method, target: target, headers: headers, body: body, remoteAddress: connection.remoteAddress)
@@ -210,12 +212,14 @@ final class ServerExchange {
   }
 
   private func fits(_ bytes: Int, _ target: HTTPTarget) -> Bool {
+    if case .holdIn(let room) = verdict, bytes > room.limit { return false }
     // Few are so large that it matters what is asked for.
-    bytes <= server.configuration.maxBodyBytes || bytes <= bodyLimit(of: target)
+    return bytes <= server.configuration.maxBodyBytes || bytes <= bodyLimit(of: target)
   }
 
   private func bodyLimit(of target: HTTPTarget) -> Int {
-    server.configuration.largeBodies[target.path] ?? server.configuration.maxBodyBytes
+    let limit: Int = server.configuration.largeBodies[target.path] ?? server.configuration.maxBodyBytes
+    return if case .holdIn(let room) = verdict { min(limit, room.limit) } else { limit }
   }
 
   private func tooLarge(_ target: HTTPTarget) -> HTTPResponse {

@@ -86,6 +86,50 @@ import Testing
     }
   }
 
+  @Test func aSecretIsInNoLineWhereverItIsGiven() async throws {
+    try await withLog { api, last in
+      let token = try await api.token("dev", everything(in: "dev"))
+      let oneTime = try await api.manage(.put, "/v1/acl/token/onetime").json["OneTimeToken"]?["OneTimeSecretID"]
+      let signature = String(repeating: "aB3_-", count: 9)
+      let secrets = [api.root, api.root.uppercased(), try #require(oneTime?.stringValue), "eyJh.eyJz.\(signature)"]
+      for (secret, caller) in secrets.flatMap({ [($0, ""), ($0, token.secret), ($0, api.root)] }) {
+        for (method, target, body) in [
+          (HTTPMethod.delete, "/v1/acl/token/\(secret)", ""),
+          (.delete, "/v1/acl/token/\(secret.replacing("-", with: "%2d"))", ""),
+          (.put, "/v1/acl/login", #"{"AuthMethodName": "\#(secret)"}"#),
+          (.put, "/v1/allocation/\(secret)/stop?ott=\(secret)&\(secret)&command=a%3D\(secret)b", ""),
+          (.delete, "/v1/job/x?namespace=\(secret)", ""),
+        ] {
+          _ = try await api.test.ask(method, target, body, headers: ["X-Nomad-Token": caller, "User-Agent": secret])
+          let line: String = JSON.text(try last())
+          #expect(line.contains("redacted") && !line.contains(secret.suffix(12)), "\(target)")
+        }
+      }
+      // It may be another region's secret. An accessor and other ids stay whole.
+      let unknown = "12345678-2222-4333-8444-555555555555"
+      for (target, expected) in [
+        ("acl/token/\(unknown)", "acl/token/12345678..."), ("job/\(unknown)", nil),
+        ("acl/token/\(token.accessor)", nil),
+      ] {
+        for caller in ["", api.root] {
+          _ = try await api.ask(.delete, "/v1/" + target, as: caller)
+          #expect(try last()["request"]?["endpoint"]?.stringValue == "/v1/" + (expected ?? target))
+        }
+      }
+    }
+  }
+
+  @Test func aClientShortensWhatItCannotTellFromASecret() throws {
+    let (id, own) = ("12345678-2222-4333-8444-555555555555", "87654321-2222-4333-8444-555555555555")
+    var outcome = RequestOutcome(
+      request: HTTPRequest(method: .put, target: try HTTPTarget(parsing: "/v1/x"), headers: ["X-Nomad-Token": own]))
+    for (status, name) in [(HTTPStatus.ok, id), (.notFound, "12345678...")] {
+      outcome.status = status
+      let filter = SecretFilter(outcome, isComplete: true, SecretFilter.Source(enforcesACLs: true))
+      #expect(filter.name(id) == name && filter.text("a\(id)b") == "a12345678...b" && filter.name(own) == "<redacted>")
+    }
+  }
+
   /// A new route whose path does not name its object says what its body is about, or is listed here.
   @Test func everyChangeNamesItsObject() {
     let unnamed = API.routes.filter { route in

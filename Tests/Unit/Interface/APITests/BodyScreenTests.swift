@@ -14,6 +14,7 @@ import Testing
     let head = HTTPRequest(method: method, target: try HTTPTarget(parsing: target), headers: ["X-Nomad-Token": token])
     switch await api.screen(head, length: length, requiresToken: requiresToken).verdict {
     case .hold: return "hold"
+    case .holdIn: return "queue"
     case .holdWithin: return "budget"
     case .drop: return "drop"
     case .refuse(let response): return "\(response.status.rawValue)"
@@ -29,15 +30,16 @@ import Testing
           let path: String = route.pattern.map { "/" + ($0.hasPrefix(":") ? "x" : $0) }.joined()
           for method in route.methods {
             for token in ["", "11111111-2222-3333-4444-555555555555"] {
-              #expect(try await verdict(api, method, path, token, length: length) != "hold", "\(method) \(path)")
+              let found: String = try await verdict(api, method, path, token, length: length)
+              #expect(found != "hold" && found != "queue", "\(method) \(path)")
             }
           }
         }
         #expect(try await verdict(api, .put, "/v1/operator/snapshot", writer, length: length) == "403")
-        #expect(try await verdict(api, .put, "/v1/operator/snapshot", secured.root, length: length) == "hold")
-        #expect(try await verdict(api, .put, "/v1/jobs", writer, length: length) == "hold")
+        #expect(try await verdict(api, .put, "/v1/operator/snapshot", secured.root, length: length) == "queue")
+        #expect(try await verdict(api, .put, "/v1/jobs", writer, length: length) == "queue")
         #expect(try await verdict(api, .put, "/v1/jobs", length: length) == "403")
-        #expect(try await verdict(api, .put, "/v1/acl/login", length: length) == "budget")
+        #expect(try await verdict(api, .put, "/v1/acl/login", length: length.map { $0 / 4 }) == "budget")
       }
       #expect(try await verdict(api, .put, "/v1/acl/login", length: 1000) == "hold")
       try await secured.policy("anonymous", #"namespace "default" { policy = "write" }"#)
@@ -47,11 +49,29 @@ import Testing
 
   @Test func withoutACLsOnlyWhatARouteReadsIsHeld() async throws {
     let test = try await TestAPI()
-    #expect(try await verdict(test.api, .put, "/v1/operator/snapshot") == "hold")
+    #expect(try await verdict(test.api, .put, "/v1/operator/snapshot", length: 2 << 30) == "queue")
+    #expect(try await verdict(test.api, .put, "/v1/jobs", length: nil) == "queue")
     #expect(try await verdict(test.api, .put, "/v1/jobs", requiresToken: true) == "401")
     #expect(try await verdict(test.api, .get, "/v1/status/leader", length: 1) == "drop")
     #expect(try await verdict(test.api, .put, "/v1/nothing") == "drop")
     #expect(try await verdict(test.api, .get, "/v1/jobs/statuses", length: 100) == "hold")
+    try await test.remove()
+  }
+
+  @Test func aRouteThatAsksForNoRightTakesOnlyASmallBody() async throws {
+    let open = API.routes.filter { $0.methods.contains(.put) && $0.bodyLimit == Route.openBodyBytes }
+    #expect(
+      Set(open.map { $0.path.dropFirst(4) }) == [
+        "search", "search/fuzzy", "acl/bootstrap", "acl/login", "acl/oidc/auth-url", "acl/oidc/complete-auth",
+        "acl/token/onetime", "acl/token/onetime/exchange", "acl/:path*",
+      ])
+    let test = try await TestAPI()
+    let body: String = #"{"Prefix": "a"}"# + String(repeating: " ", count: Route.openBodyBytes - 15)
+    for route in open {
+      #expect(try await verdict(test.api, .put, route.path, length: Route.openBodyBytes + 1) == "413")
+      #expect(try await test.ask(.put, route.path, body + " ").status == 413)
+    }
+    #expect(try await test.ask(.put, "/v1/search", body).status == 200)
     try await test.remove()
   }
 
