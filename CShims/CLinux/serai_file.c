@@ -72,6 +72,14 @@ ssize_t serai_pwrite(int fd, const void *buffer, size_t count, int64_t offset) {
 #define STATX_MNT_ID 0x1000u
 #endif
 
+// An image's layer, or a task, can give a file any time. Those that do not fit are cut to the ends of the range.
+static int64_t nanoseconds_of(struct statx_timestamp time) {
+  const int64_t limit = INT64_MAX / 1000000000 - 1;
+  if (time.tv_sec > limit) return limit * 1000000000;
+  if (time.tv_sec < -limit) return -limit * 1000000000;
+  return time.tv_sec * 1000000000LL + time.tv_nsec;
+}
+
 int serai_stat(int dirfd, const char *path, int flags, struct serai_stat *out) {
   struct statx s;
   if (statx(dirfd, path, flags, STATX_BASIC_STATS | STATX_MNT_ID, &s) < 0) return -errno;
@@ -84,8 +92,8 @@ int serai_stat(int dirfd, const char *path, int flags, struct serai_stat *out) {
   out->blocks = s.stx_blocks;
   out->device = makedev(s.stx_dev_major, s.stx_dev_minor);
   out->rdev = (uint64_t)s.stx_rdev_major << 32 | s.stx_rdev_minor;
-  out->modified_ns = s.stx_mtime.tv_sec * 1000000000LL + s.stx_mtime.tv_nsec;
-  out->changed_ns = s.stx_ctime.tv_sec * 1000000000LL + s.stx_ctime.tv_nsec;
+  out->modified_ns = nanoseconds_of(s.stx_mtime);
+  out->changed_ns = nanoseconds_of(s.stx_ctime);
   out->mount_id = s.stx_mnt_id;
   return 0;
 }

@@ -48,12 +48,13 @@ func bytesText(_ bytes: Int) -> String {
   let units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"]
   var value = Double(bytes)
   var unit = 0
-  while value >= 1024, unit < units.count - 1 {
+  while abs(value) >= 1024, unit < units.count - 1 {
     value /= 1024
     unit += 1
   }
   let tenths = Int((value * 10).rounded())
   let number =
-    value >= 10 || unit == 0 || tenths % 10 == 0 ? "\(Int(value.rounded()))" : "\(tenths / 10).\(tenths % 10)"
+    value >= 10 || value < 0 || unit == 0 || tenths % 10 == 0
+    ? "\(Int(value.rounded()))" : "\(tenths / 10).\(tenths % 10)"
   return "\(number) \(units[unit])"
 }

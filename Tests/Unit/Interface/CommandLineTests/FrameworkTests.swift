@@ -53,6 +53,6 @@ import Testing
 
   @Test func bytesUseBinaryUnits() {
     #expect(bytesText(0) == "0 B" && bytesText(806_912) == "788 KiB" && bytesText(134_217_728) == "128 MiB")
-    #expect(bytesText(1_610_612_736) == "1.5 GiB")
+    #expect(bytesText(1_610_612_736) == "1.5 GiB" && bytesText(.max) == "8 EiB" && bytesText(.min) == "-8 EiB")
   }
 }
