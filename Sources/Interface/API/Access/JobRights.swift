@@ -5,7 +5,8 @@ internal import Model
 internal import Server
 internal import State
 
-/// Rights that depend on a job's contents.
+/// Rights that depend on a job's contents. Those to its volumes are asked of whoever decides what the job does, not of those who
+/// dispatch, scale or evaluate it afterwards.
 extension Right {
   /// Registering the job in the body.
   static let registration: Right = checked(.submitJob, .registerJob) { request, _ in
@@ -21,7 +22,6 @@ extension Right {
     let body = try request.keptBody(JobPlanRequest.self)
     guard let job = body.job.map({ request.placed($0, body.namespace) }) else { return }
     try request.require(.submitJob, .planJob, on: request.namespace(of: job))
-    for group in job.taskGroups { try request.requirePropagation(of: group) }
   }
 
   /// Validating the job in the body.
@@ -37,15 +37,6 @@ extension Right {
     let body = try request.keptBody(JobRevertRequest.self)
     guard let target = try context.theServer().reader.job(request.jobKey)?.version(toRevertTo: body) else { return }
     try request.requireVolumes(of: target, in: request.singleNamespace)
-  }
-
-  /// Changing a group's count. More instances are more mounts on hosts.
-  static let scaling: Right = checked(.scaleJob, .submitJob) { request, context in
-    try request.require(.scaleJob, .submitJob, on: request.singleNamespace)
-    let body: ScalingRequest = try request.keptBody(ScalingRequest.self)
-    let job: Job? = try context.theServer().reader.job(request.jobKey)?.spec.value
-    guard let group = job?.group(named: body.target["Group"] ?? ""), body.count ?? 0 > group.count ?? 1 else { return }
-    try request.requirePropagation(of: group)
   }
 
   /// Stopping a job, or purging it.
@@ -98,14 +89,10 @@ extension APIRequest {
             anyOf: volume.readOnly ? [.mountReadOnly, .mountReadWrite] : [.mountReadWrite], on: volume.source)
         }
       }
-      try requirePropagation(of: group)
+      // A mount that propagates to the host changes what the host sees in the volume, as writing does.
+      for volume in group.bidirectionalVolumes { try require(.mountReadWrite, on: volume.source) }
       if group.tasks.contains(where: { $0.csiPluginConfig != nil }) { try require(.csiRegisterPlugin, on: namespace) }
     }
-  }
-
-  /// A mount that propagates to the host changes what the host sees in the volume, as writing does.
-  fileprivate func requirePropagation(of group: TaskGroup) throws(APIError) {
-    for volume in group.bidirectionalVolumes { try require(.mountReadWrite, on: volume.source) }
   }
 }
 

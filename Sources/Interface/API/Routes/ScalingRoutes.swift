@@ -6,7 +6,7 @@ internal import Server
 internal import State
 
 let scalingRoutes: [Route] = [
-  Route([.put, .post], "/v1/job/:id*/scale", .server, .scaling) { request, context in
+  Route([.put, .post], "/v1/job/:id*/scale", .server, .namespace(.scaleJob, .submitJob)) { request, context in
     let body = try request.requiredBody(ScalingRequest.self)
     let response = try await context.theServer().jobs.scale(
       request.jobKey, body, namespace: request.namespace, asManagement: request.caller.hasManagementToken)

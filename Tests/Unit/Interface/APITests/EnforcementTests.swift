@@ -95,7 +95,7 @@ import Testing
       }
       let (reader, writer, readOnly) = (try await token("read"), try await token("write"), #", "ReadOnly": true"#)
       let sidecar = #""Services": [{"Name": "s", "Connect": {"SidecarService": {}, "SidecarTask": {\#(mounts)}}}],"#
-      for path in ["/v1/jobs", "/v1/job/x", "/v1/job/x/plan"] {
+      for path in ["/v1/jobs", "/v1/job/x"] {
         for body in [mounting(readOnly), mounting(readOnly, group: sidecar, task: "")] {
           #expect(try await api.ask(.put, path, body, as: reader).status == 403, "\(path)")
         }
@@ -104,10 +104,19 @@ import Testing
         }
         #expect(try await api.ask(.put, path, mounting(""), as: writer).status == 200, "\(path)")
       }
-      let more = #"{"Target": {"Group": "g"}, "Count": 2}"#
-      #expect(try await api.ask(.put, "/v1/job/x/scale", more, as: reader).status == 403)
-      #expect(try await api.ask(.put, "/v1/job/x/scale", more.replacing("2", with: "0"), as: reader).status != 403)
-      #expect(try await api.ask(.put, "/v1/job/x/scale", more, as: writer).status != 403)
+      // As in Nomad, what runs a job without changing what it does needs no right to its volumes.
+      for (id, block) in [("a", #""ParameterizedJob": {}"#), ("b", #""Periodic": {"Spec": "0 0 1 1 *"}"#)] {
+        let parent = mounting("").replacing(#""x""#, with: #""\#(id)""#).replacing(#""service""#, with: #""batch""#)
+          .replacing(#""TaskGroups""#, with: #"\#(block), "TaskGroups""#)
+        #expect(try await api.ask(.put, "/v1/jobs", parent, as: writer).status == 200, "\(parent)")
+      }
+      for (path, body) in [
+        ("x/plan", mounting("")), ("x/evaluate", "{}"), ("a/dispatch", "{}"), ("b/periodic/force", "{}"),
+        ("x/scale", #"{"Target": {"Group": "g"}, "Count": 2}"#),
+      ] {
+        let answer = try await api.ask(.put, "/v1/job/" + path, body, as: reader)
+        #expect(answer.status == 200 || answer.text.contains("active deployment"), "\(path): \(answer.text)")
+      }
       let slave = mounting(readOnly).replacing("bidirectional", with: "host-to-task")
       #expect(try await api.ask(.put, "/v1/jobs", slave, as: reader).status == 200)
       #expect(try await api.ask(.put, "/v1/job/x/revert", #"{"JobID": "x"}"#, as: reader).status == 403)
