@@ -16,6 +16,8 @@ struct UserIDChoice {
   var wish: String?
   /// Whether the node's deny lists would fail it with the host's ids. Then no wish brings those.
   var isDeniedOnHost: Bool = false
+  /// What else it would lose with them, as the end of a sentence. Then no wish brings them either.
+  var objection: String?
   /// The ids of its user and groups.
   var accountIDs: [UInt32] = []
   /// Ids that it may come to use, and that are mapped where there is room.
@@ -50,8 +52,8 @@ struct UserIDChoice {
     guard let reason = required ?? wish ?? socket ?? (isNarrow ? lack(of: named) : nil) else {
       return (own, lack(of: named).map { ["The task cannot use all ids that it names: \($0)"] } ?? [])
     }
-    let denial: String? = isDeniedOnHost && required == nil ? "which this node denies to such a user" : nil
-    guard let refusal = refusal ?? denial else {
+    let denial: String? = isDeniedOnHost ? "which this node denies to such a user" : objection
+    guard let refusal = refusal ?? (required == nil ? denial : nil) else {
       return (nil, request == nil ? ["The task has the host's user ids: \(reason)"] : [])
     }
     guard required != nil else {

@@ -261,8 +261,9 @@ import Testing
         try await agent.submit(name, job(name, task("t", config: config, script: script)))
         let done = try await agent.allocation(of: name, being: "complete")
         let lines = try await agent.log(done, "t").split(separator: "\n").map(String.init)
-        #expect(lines.first == "seen" || name == "own", "\(name): \(lines)")
-        #expect(lines.count == (name == "own" ? 2 : 3) && lines.last == "end", "\(name): \(lines)")
+        let sees: Bool = name == "auto" || (name == "ids" && Landlock.version ?? 0 >= 6)
+        #expect((lines.first == "seen") == sees, "\(name): \(lines)")
+        #expect(lines.count == (sees ? 3 : 2) && lines.last == "end", "\(name): \(lines)")
         let limits = HostProcess.text("/proc/\(victim)/limits").split(separator: "\n").first {
           $0.contains("open files")
         }

@@ -4,13 +4,7 @@ internal import Linux
 /// The node's rules for a container's namespaces and host ids. They look at the finished sandbox, so they hold however the task
 /// came by its ids. Pure.
 struct ContainerGates: Sendable {
-  /// The keys of `allowed_modes`. A task's option is the key with `_mode`.
-  private static let modes: [(key: String, namespace: Namespaces)] = [
-    ("pid", .pid), ("ipc", .ipc), ("userns", .user), ("uts", .uts),
-  ]
-
-  /// For each key that `allowed_modes` has, whether its list matches `host`.
-  private var allowsHostMode: [String: Bool] = [:]
+  private var modes: AllowedModes = AllowedModes()
   private var deniedUserIDs: [ClosedRange<UInt32>] = []
   private var deniedGroupIDs: [ClosedRange<UInt32>] = []
 
@@ -18,19 +12,14 @@ struct ContainerGates: Sendable {
 
   /// Reads its options from a `plugin` block.
   init(_ decoder: inout ConfigDecoder) {
-    decoder.eachBlock("allowed_modes") { block in
-      for (key, _) in Self.modes {
-        guard let patterns = block.strings(key) else { continue }
-        allowsHostMode[key] = patterns.contains { RawExecDriver.matches("host", pattern: $0[...]) }
-      }
-    }
+    modes = AllowedModes(&decoder, of: [.pid, .ipc, .user, .uts])
     deniedUserIDs = decoder.idRanges("denied_host_uids")
     deniedGroupIDs = decoder.idRanges("denied_host_gids")
   }
 
   /// Of the host's namespaces that a job asks for, the keys of those that a list in `allowed_modes` leaves out.
   func unlisted(among shared: Namespaces) -> [String] {
-    Self.modes.filter { shared.contains($0.namespace) && allowsHostMode[$0.key] == false }.map(\.key)
+    AllowedModes.keys(of: shared.intersection(modes.refused))
   }
 
   /// Whether the deny lists have one of these ids.
@@ -42,12 +31,8 @@ struct ContainerGates: Sendable {
   /// it can. With both it reaches the files, memory and processes of the host's users, as a job with a host path could.
   static func refusalOfHostIDs(sharing shared: Namespaces, _ settings: ContainerSettings) -> String? {
     if settings.allowsPrivileged || settings.allowsVolumes { return nil }
-    let gated: Namespaces = shared.intersection([.pid, .ipc])
-    let key: String? = modes.first { gated.contains($0.namespace) && settings.gates.allowsHostMode[$0.key] != true }?
-      .key
-    return key.map {
-      "which this node does not give together with \($0)_mode = \"host\" (plugin option allowed_modes { \($0) = [\"host\"] })"
-    }
+    let gated: Namespaces = shared.intersection([.pid, .ipc]).subtracting(settings.gates.modes.allowed)
+    return AllowedModes.keys(of: gated).first.map(AllowedModes.refusalOfHostIDs(with:))
   }
 
   /// Refuses what the node does not allow, and adds the ids that it denies.

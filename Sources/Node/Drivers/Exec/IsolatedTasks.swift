@@ -33,8 +33,7 @@ struct IsolatedTasks: Sendable {
       sandbox.mounts.insert(Mount(source: .handedOver, target: "/secrets", attributes: [.noExecute]), at: 0)
     }
     sandbox.sysctls = config.sysctls
-    if !config.privateIPC { sandbox.namespaces.remove(.ipc) }
-    if !config.privatePIDs { sandbox.namespaces.remove(.pid) }
+    sandbox.namespaces.subtract(config.hostNamespaces)
     sandbox.capabilities = config.capabilities
     sandbox.ambientCapabilities += config.addedCapabilities.filter { !sandbox.ambientCapabilities.contains($0) }
     sandbox.ambientCapabilities.removeAll { !config.capabilities.contains($0) }
@@ -54,6 +53,7 @@ struct IsolatedTasks: Sendable {
       sandbox.deniedUserIDs = settings.deniedUserIDs
       sandbox.deniedGroupIDs = settings.deniedGroupIDs
       try refuseRightsOfRoot(to: task, config)
+      gate(of: task, config).enforce(on: &sandbox)
     }
     sandbox.deniedUserIDs += try idsOfDeniedUsers()
     if writesLogs && sandbox.userNamespace == nil {
@@ -97,15 +97,22 @@ struct IsolatedTasks: Sendable {
     choice.isDeniedOnHost =
       (settings.deniedUsers.contains("root") && !Self.rightsOfRoot(in: config).isEmpty)
       || (settings.deniedUserIDs + settings.deniedGroupIDs).contains { accountIDs.contains(where: $0.contains) }
-    return try choice.decide()
+    let gate: HostNamespaceGate = gate(of: task, config)
+    choice.objection = AllowedModes.keys(of: gate.withheld).first.map(AllowedModes.refusalOfHostIDs(with:))
+    let (range, notes): (UserNamespace?, [String]) = try choice.decide()
+    return (range, range == nil ? notes + gate.notes : notes)
+  }
+
+  private func gate(of task: TaskStart, _ config: IsolationConfig) -> HostNamespaceGate {
+    let isNobody: Bool =
+      ["", "nobody", "65534"].contains(task.user) && config.noNewPrivileges && Self.rightsOfRoot(in: config).isEmpty
+    return HostNamespaceGate(config, settings, isNobody: isNobody)
   }
 
   /// The user and group ids of a task's user, as far as the host's files tell.
   private static func ids(of user: String) -> [UInt32] {
     if user.isEmpty || user == "nobody" { return [65534] }
-    let accounts = Accounts(
-      passwd: (try? Files.read("/etc/passwd")) ?? [], group: (try? Files.read("/etc/group")) ?? [])
-    return NamedIDs.all(in: user) + (accounts.account(user).map { [$0.uid, $0.gid] + $0.groups } ?? [])
+    return NamedIDs.all(in: user) + (Accounts.ofHost.account(user).map { [$0.uid, $0.gid] + $0.groups } ?? [])
   }
 
   private static func hostCapability(in config: IsolationConfig) -> String? {

@@ -38,6 +38,9 @@ struct IsolationConfig {
   var mounts: [Mount] = []
   var resourceLimits: [ResourceLimit] = []
 
+  /// The namespaces that the task asks to share with the host.
+  var hostNamespaces: Namespaces { [privatePIDs ? [] : .pid, privateIPC ? [] : .ipc] }
+
   /// Reads the keys; mistakes are left with the decoder.
   init(_ decoder: inout ConfigDecoder, _ settings: IsolationSettings) {
     workingDirectory = decoder.string("work_dir")
@@ -47,6 +50,9 @@ struct IsolationConfig {
     privateIPC = settings.privateIPC
     privatePIDs = settings.privatePIDs
     namespaces(&decoder)
+    for key in AllowedModes.keys(of: hostNamespaces.intersection(settings.allowedModes.refused)) {
+      decoder.refuse("\(key)_mode = \"host\" is not allowed on this node (plugin option allowed_modes)")
+    }
     capabilities(&decoder, settings)
     privileges(&decoder, settings)
     usesInit = decoder.bool("init") ?? privatePIDs

@@ -1,5 +1,6 @@
 public import Codec
 public import Isolation
+internal import Linux
 
 /// What the node's configuration says about tasks with a root of their own (`exec`, `java`, `qemu`): defaults, and what a job may
 /// ask for.
@@ -12,6 +13,10 @@ public struct IsolationSettings: Sendable {
   public var privateIPC = true
   /// Whether tasks have a pid namespace of their own unless they say otherwise (`default_pid_mode`).
   public var privatePIDs = true
+  /// Which of the host's namespaces jobs may ask for, also with the host's ids (`allowed_modes`).
+  var allowedModes: AllowedModes = AllowedModes()
+  /// The version of this host's Landlock; nil without one.
+  var landlockVersion: Int32? = Landlock.version
   /// Host directories below which a job may bind (`allow_host_paths`); none unless the node says so.
   public var allowedHostPaths: [String] = []
   /// Whether a job may switch off the system call filter (`allow_unconfined_seccomp`).
@@ -63,6 +68,11 @@ public struct IsolationSettings: Sendable {
     case "private": break
     case "host": privatePIDs = false
     case let mode: decoder.refuse("default_pid_mode must be \"private\" or \"host\", not \"\(mode)\"")
+    }
+    allowedModes = AllowedModes(&decoder, of: [.pid, .ipc])
+    let shared: Namespaces = [privatePIDs ? [] : .pid, privateIPC ? [] : .ipc]
+    for key in AllowedModes.keys(of: shared.intersection(allowedModes.refused)) {
+      decoder.refuse("default_\(key)_mode is \"host\", which allowed_modes does not have")
     }
     if decoder.bool("no_pivot_root") == true { decoder.refuse("no_pivot_root is not run by this version") }
     allowedHostPaths = decoder.strings("allow_host_paths") ?? []

@@ -38,6 +38,36 @@ import Testing
     }
   }
 
+  @Test func theHostsNamespacesComeWithItsIDsOnlyWhereAWallOrTheNodeAllowsIt() throws {
+    func shared(_ plugin: JSONObject = [:], landlock: Int32?, user: String = "4242", ids: JSONValue = "host") throws
+      -> Namespaces
+    {
+      var settings = IsolationSettings(driver: "exec", plugin: plugin, profiles: [:])
+      try #require(settings.problem == nil)
+      settings.landlockVersion = landlock
+      let made = try sandbox(["pid_mode": "host", "ipc_mode": "host", "userns": ids], settings) { $0.user = user }
+      #expect(made.usesInit == made.namespaces.contains(.pid))
+      return Namespaces([.pid, .ipc]).subtracting(made.namespaces)
+    }
+    #expect(try shared(landlock: 6) == .pid && shared(landlock: 6, user: "") == [.pid, .ipc])
+    for old: Int32? in [nil, 5] {
+      #expect(try shared(landlock: old) == [] && shared(landlock: old, user: "nobody") == .ipc)
+      #expect(try shared(landlock: old, ids: "auto") == [.pid, .ipc])
+    }
+    let plugins: [(JSONObject, Namespaces)] = [
+      (["allowed_modes": ["pid": ["host"]]], .pid), (["default_pid_mode": "host"], .pid),
+      (["allowed_modes": ["ipc": ["*"]]], .ipc), (["default_ipc_mode": "host"], .ipc),
+      (["allow_host_paths": ["/srv"]], []),
+      (["allow_host_paths": ["/"]], [.pid, .ipc]), (["allow_caps": ["all"]], [.pid, .ipc]),
+    ]
+    for (plugin, expected) in plugins { #expect(try shared(plugin, landlock: nil) == expected, "\(plugin)") }
+    for plugin: JSONObject in [
+      ["allowed_modes": ["uts": []]], ["allowed_modes": ["pid": []], "default_pid_mode": "host"],
+    ] {
+      #expect(IsolationSettings(driver: "exec", plugin: plugin, profiles: [:]).problem != nil)
+    }
+  }
+
   @Test func ulimits() throws {
     let made = try sandbox(["ulimit": ["nofile": "1024:4096", "nproc": "unlimited", "core": 0]])
     #expect(made.resourceLimits.contains(ResourceLimit(.openFiles, soft: 1024, hard: 4096)))
