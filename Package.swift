@@ -220,7 +220,8 @@ let modules: [Target] = [
       "Log", "Model", "Runner", "ServerConnection", "Storage", "Supervisor", "TaskAccess", "Telemetry", "Transport",
       "Workload",
     ]),
-  module("Node/Doctor", ["CNI", "CTimex", "ClientConfig", "Codec", "Drivers", "Isolation", "Linux", "TLS"]),
+  module(
+    "Node/Doctor", ["CNI", "CTimex", "ClientConfig", "Codec", "Drivers", "Isolation", "Linux", "Supervisor", "TLS"]),
 
   module(
     "Integrations/Login",

@@ -4,6 +4,7 @@ internal import Autoscaling
 internal import Client
 internal import ClientConfig
 internal import Codec
+internal import Doctor
 internal import Drivers
 internal import Glibc
 internal import HTTP
@@ -61,7 +62,13 @@ final class Agent: Sendable {
       try await startParts()
     } catch {
       await stop()
-      throw error
+      // Each kind of listener has an error type of its own.
+      guard "\(error)".contains(Errno.addressInUse.name) else { throw error }
+      let holders: [Finding] = await BlockingPool.shared.run { [settings] in
+        DoctorCommand.installation(settings.configuration).tasksOnPorts()
+      }
+      if holders.isEmpty { throw error }
+      throw ConfigurationError((["\(error)"] + holders.map { "\($0.message): \($0.fix)" }).joined(separator: "; "))
     }
   }
 

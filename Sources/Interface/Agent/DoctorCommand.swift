@@ -62,7 +62,7 @@ public struct DoctorCommand {
     }
   }
 
-  private static func installation(_ configuration: AgentConfiguration) -> Installation {
+  static func installation(_ configuration: AgentConfiguration) -> Installation {
     let settings = Settings(configuration, isDevelopment: false, version: SeraiVersion.text)
     var installation = Installation(dataDirectory: configuration.dataDir)
     installation.listeners = settings.httpHosts.map { .init(name: "http", host: $0, port: configuration.ports.http) }
@@ -71,6 +71,11 @@ public struct DoctorCommand {
         .init(name: "rpc", host: settings.rpcHost, port: configuration.ports.rpc),
         .init(name: "serf", host: settings.serfHost, port: configuration.ports.serf),
       ]
+    }
+    if configuration.ports.consulAPI > 0 {
+      installation.listeners += settings.consulAPIHosts.map {
+        .init(name: "consul_api", host: $0, port: configuration.ports.consulAPI)
+      }
     }
     if configuration.client.enabled {
       installation.client = settings.client(

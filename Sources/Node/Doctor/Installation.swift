@@ -48,7 +48,8 @@ public struct Installation: Sendable {
       findings.append(NetworkChecks.forwarding(hostText("/proc/sys/net/ipv4/ip_forward")))
     }
     findings +=
-      isRunning ? [.ok("ports", "an agent is running on \(dataDirectory)")] : listeners.map(NetworkChecks.port)
+      isRunning
+      ? [.ok("ports", "an agent is running on \(dataDirectory)")] : listeners.map(NetworkChecks.port) + tasksOnPorts()
     if let client {
       findings.append(
         NetworkChecks.ephemeralPorts(
