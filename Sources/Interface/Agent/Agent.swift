@@ -93,7 +93,7 @@ final class Agent: Sendable {
         logPath: paths.directory.logPath, snapshotsPath: paths.directory.snapshotsPath, rpcPort: rpcPort)
       let identity = try ServerIdentity.loadOrMake(in: paths.directory.serverPath)
       serverConfiguration.id = identity
-      serverConfiguration.driverFindings = { ContainerAdmission.findings(in: $0) }
+      serverConfiguration.driverFindings = { DriverAdmission.findings(in: $0) }
       serverConfiguration.acl = configuration.acl.configuration(serverPath: paths.directory.serverPath)
       let keyFile = configuration.server.variablesKeyFile
       if !keyFile.isEmpty {

@@ -211,11 +211,18 @@ import Testing
         ("privileges", "no_new_privileges = false\nseccomp = \"unconfined\"", "allow_new_privileges = true"),
         ("capability", "cap_add = [\"net_admin\"]", "allow_caps"),
         ("ids", "userns = \"host\"", "allow_host_userns = false"),
-        ("pids", "pid_mode = \"host\"\ninit = true", "init = true needs pid_mode"),
-        ("sysctl", "sysctl = { \"kernel.core_pattern\" = \"x\" }", "is the whole host's"),
       ] {
         let refused = try await refusal(agent, name, config: config)
         #expect(refused.contains(words), "\(name): \(refused)")
+      }
+      // What no node allows is not registered.
+      for (name, config, words) in [
+        ("pids", "pid_mode = \"host\"\ninit = true", "init = true needs pid_mode"),
+        ("sysctl", "sysctl = { \"kernel.core_pattern\" = \"x\" }", "is the whole host's"),
+      ] {
+        let file = try scratch.write("\(name).nomad.hcl", job(name, script: "true", config: config))
+        let refused = try await agent.serai("job", "run", file)
+        #expect(refused.code == 1 && refused.errors.contains(words), "\(refused)")
       }
       let root = try await refusal(agent, "root", config: "", task: "user = \"root\"")
       #expect(root.contains("user.denylist"), "\(root)")

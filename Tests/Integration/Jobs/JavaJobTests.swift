@@ -168,14 +168,11 @@ import Testing
     try await Scratch.with { scratch in
       let server = try FileServer(scratch, ["/app.jar": [0]])
       let agent = try await Agent.development(scratch)
-      for (name, config, words) in [
-        ("both", "class = \"Main\"\njar_path = \"x\"", "give either class or jar_path"),
-        ("version", "jar_path = \"x\"\njava_version = \"1234\"", "needs Java 1234"),
-      ] {
-        try await agent.submit(name, job(name, config, server: server))
-        let failed = try await agent.allocation(of: name, being: "failed")
-        try #require(failed.task.messages.contains { $0.contains(words) }, "\(failed.task.messages)")
-      }
+      let both = try scratch.write("both.nomad.hcl", job("both", "class = \"Main\"\njar_path = \"x\"", server: server))
+      #expect(try await agent.serai("job", "run", both).errors.contains("give either class or jar_path"))
+      try await agent.submit("version", job("version", "jar_path = \"x\"\njava_version = \"1234\"", server: server))
+      let failed = try await agent.allocation(of: "version", being: "failed")
+      try #require(failed.task.messages.contains { $0.contains("needs Java 1234") }, "\(failed.task.messages)")
     }
   }
 }

@@ -65,24 +65,34 @@ extension NumericFieldTests {
       var generator = SeededGenerator(seed: 2)
       var statuses: Set<String> = []
       for round in 0..<max(Self.rounds / 4, 6) {
-        let groups: [String] = Self.driverOptions.enumerated().map { number, option in
-          """
-          group "g\(number)" {
-            restart { attempts = 0 }
-            reschedule { attempts = 0 }
-            task "t" {
-              driver = "exec"
-              resources { memory = 16 }
-              config {
-                command = "/bin/true"
-                \(filled(option, &generator))
+        let groups: [String] = (Self.driverOptions + [""]).enumerated().map { number, option in
+          // Registration cannot check a variable, so in every other round the node gets all numbers.
+          let isLate: Bool = round % 2 == 0
+          let late: String = option.replacing("\"#\"", with: "#").replacing("\"#:#\"", with: "#")
+          let config: String = isLate ? late.replacing("#", with: "\"${NOMAD_META_n}\"") : filled(option, &generator)
+          return """
+            group "g\(number)" {
+              restart { attempts = 0 }
+              reschedule { attempts = 0 }
+              task "t" {
+                driver = "exec"
+                resources { memory = 16 }
+                config {
+                  command = "/bin/true"
+                  \(config)
+                }
+                meta { n = "\(filled("#", &generator))" }
               }
             }
-          }
-          """
+            """
         }
         let id = "round-\(round)"
-        try await agent.submit(id, "job \"\(id)\" {\ntype = \"batch\"\n\(groups.joined(separator: "\n"))\n}\n")
+        func job(_ groups: [String]) -> String {
+          "job \"\(id)\" {\ntype = \"batch\"\n\(groups.joined(separator: "\n"))\n}\n"
+        }
+        let checked = try await agent.serai("job", "validate", try scratch.write("all.nomad.hcl", job(groups)))
+        let accepted = groups.indices.filter { !(checked.output + checked.errors).contains("group \"g\($0)\" > task") }
+        try await agent.submit(id, job(accepted.map { groups[$0] }))
         try await until("all tasks of \(id) have ended", orSay: { String(agent.logText.suffix(3000)) }) {
           // Groups that need a cgroup controller which this host lacks are not placed.
           let all = try await agent.allocations(of: id).map(\.status)

@@ -71,8 +71,10 @@ public struct RawExecDriver: SupervisedDriver {
     return try await tasks.start(task, sandbox: sandbox(for: task))
   }
 
+  func sandbox(for task: TaskStart) throws(DriverError) -> Sandbox { try Self.sandbox(for: task, settings) }
+
   /// A cgroup with CPU shares, and nothing else: memory is not limited, as Nomad documents for this driver.
-  func sandbox(for task: TaskStart) throws(DriverError) -> Sandbox {
+  static func sandbox(for task: TaskStart, _ settings: Settings) throws(DriverError) -> Sandbox {
     let config = try Config(task.config)
     let environment = task.environment.filter { line in
       !(config.deniedVariables + settings.deniedVariables).contains {

@@ -138,13 +138,7 @@ extension CgroupDriver {
     for (name, value) in asked {
       if let value, let reason = missing[name] { throw SandboxError("limits.\(name)", value, reason) }
     }
-    if let weight = limits.ioWeight, !(1...10_000).contains(weight) {
-      throw SandboxError("limits.ioWeight", "\(weight)", "must be between 1 and 10000")
-    }
-    for limit in limits.hugePages
-    where !limit.size.utf8.allSatisfy({ ($0 >= 48 && $0 <= 57) || ($0 >= 65 && $0 <= 90) }) {
-      throw SandboxError("limits.hugePages", limit.size, "must be a size as the kernel writes it, e.g. 2MB")
-    }
+    try limits.checkValues()
   }
 }
 

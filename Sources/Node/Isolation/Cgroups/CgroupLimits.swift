@@ -43,6 +43,22 @@ public struct CgroupLimits: Sendable, Equatable {
     }
     return left
   }
+
+  /// Refuses values that no kernel takes.
+  public func checkValues() throws(SandboxError) {
+    if let ioWeight, !(1...10_000).contains(ioWeight) {
+      throw SandboxError("limits.ioWeight", "\(ioWeight)", "must be between 1 and 10000")
+    }
+    if let pids, pids > 1 << 22 { throw SandboxError("limits.pids", "\(pids)", "no kernel takes more than 4194304") }
+    for size in hugePages.map(\.size) {
+      let digits: Substring = size.prefix { $0.isASCII && $0.isNumber }
+      guard digits.first != "0", UInt32(digits)?.nonzeroBitCount == 1,
+        ["KB", "MB", "GB"].contains(size.dropFirst(digits.count))
+      else {
+        throw SandboxError("limits.hugePages", size, "must be a size as the kernel writes it, e.g. 2MB or 1GB")
+      }
+    }
+  }
 }
 
 /// Most bytes in huge pages of one size.

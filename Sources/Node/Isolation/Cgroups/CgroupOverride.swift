@@ -16,16 +16,29 @@ public enum CgroupOverride: Sendable, Equatable, CustomStringConvertible {
     }
   }
 
+  /// Refuses paths that name a group on no host.
+  public func checkNames() throws(SandboxError) {
+    switch self {
+    case .below(let path): _ = try Self.segments(of: path, "cgroupOverride")
+    case .controllers(let groups):
+      for (controller, path) in groups { _ = try Self.segments(of: path, "cgroupOverride.\(controller)") }
+    }
+  }
+
+  private static func segments(of path: String, _ field: String) throws(SandboxError) -> [Substring] {
+    let parts: [Substring] = path.pathSegments
+    guard !parts.isEmpty, !parts.contains(".."), !parts.contains("."), !path.utf8.contains(0) else {
+      throw SandboxError(field, path, "must be the path of a group below the hierarchy's root, without \"..\"")
+    }
+    return parts
+  }
+
   /// A group's path relative to its hierarchy, from one that may begin with where that is mounted.
   ///
   /// - Throws: when there is no such group, or the path leads elsewhere.
   static func existing(_ path: String, below mount: String, _ field: String) throws(SandboxError) -> String {
     let inside = path.hasPrefix(mount + "/") ? path.dropFirst(mount.utf8.count) : path[...]
-    let parts = inside.pathSegments
-    guard !parts.isEmpty, !parts.contains(".."), !parts.contains("."), !inside.utf8.contains(0) else {
-      throw SandboxError(field, path, "must be the path of a group below \(mount), without \"..\"")
-    }
-    let relative = parts.joined(separator: "/")
+    let relative: String = try segments(of: String(inside), field).joined(separator: "/")
     guard Files.exists("\(mount)/\(relative)/cgroup.procs") else {
       throw SandboxError(field, path, "there is no such group below \(mount): make it before the task starts")
     }

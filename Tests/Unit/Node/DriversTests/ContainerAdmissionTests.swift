@@ -22,7 +22,7 @@ import Testing
     network.dynamicPorts = [port]
     (group.networks, group.tasks) = ([network], [task])
     job.taskGroups = [group]
-    return ContainerAdmission.findings(in: job)
+    return DriverAdmission.findings(in: job)
   }
 
   private func local(_ options: JSONObject) -> JSONObject {

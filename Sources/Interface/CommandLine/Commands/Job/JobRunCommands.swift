@@ -207,9 +207,9 @@ private func validated(_ request: JobValidateRequest, _ invocation: Invocation) 
     // Servers add the ports of the mesh, which tasks may name.
     var whole: Job = job
     whole.addMeshTasks()
-    let containers: (problems: [String], warnings: [String]) = ContainerAdmission.findings(in: whole)
-    response.validationErrors = job.validate().map(\.description) + containers.problems
-    response.warnings = Printed(list: job.warnings().map(\.description) + containers.warnings).text
+    let drivers: (problems: [String], warnings: [String]) = DriverAdmission.findings(in: whole)
+    response.validationErrors = job.validate().map(\.description) + drivers.problems
+    response.warnings = Printed(list: job.warnings().map(\.description) + drivers.warnings).text
     return response
   }
 }
