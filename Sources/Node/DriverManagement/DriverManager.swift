@@ -151,6 +151,7 @@ package actor DriverManager {
     let containers: [any TaskDriver] = ContainerOptions.drivers.map { name in
       var settings: ContainerSettings = DriverSettings.container(name, configuration)
       settings.userNamespaceProblem = host.userNamespaceProblem
+      settings.host = host.containerNode
       settings.node = (configuration.nodeName, node.description)
       return ContainerDriver(link: link, settings: settings, images: images)
     }

@@ -107,6 +107,7 @@ struct HostIsolation: Equatable, Sendable {
   let seccompProfiles: [String: [String: String]]
   /// Half of the threads that the host can have, so that one task cannot take all from the others.
   let processesOfTask: UInt64?
+  let containerNode: ContainerNode = .ofThisHost()
 
   /// - Parameter earlier: the last look. User namespaces that worked then are not tried again: a failure that passes must not give
   ///   tasks the host's ids.

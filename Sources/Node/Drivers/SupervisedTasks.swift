@@ -48,7 +48,7 @@ extension SupervisedDriver {
 public struct SupervisedTasks: Sendable {
   let driver: String
   let link: SupervisorLink
-  /// Whether the tasks' filter kills 32-bit programs.
+  /// Whether the tasks' filter may kill 32-bit programs.
   var refuses32BitPrograms: Bool = false
 
   /// - Parameter notes: what users are told beside what the supervisor finds worth telling.
@@ -161,7 +161,7 @@ public struct SupervisedTasks: Sendable {
     // Also as a shell reports it of its command.
     if refuses32BitPrograms && exit.exitCode == 128 + Self.badSystemCall {
       parts.append(
-        "SIGSYS: the system call filter kills 32-bit programs, unless the node's \(driver) plugin has "
+        "SIGSYS: killed by a system call filter. If it is a 32-bit program, the node's \(driver) plugin needs "
           + "allow_32bit_programs = true")
     }
     if exit.dumpedCore { parts.append("core dumped") }

@@ -21,7 +21,8 @@ extension TaskStart {
     if status.kind == .socket, seeksSockets { hostSocket = hostSocket ?? path }
     // Daemons keep their sockets there, and one may be restarting.
     let countsUnserved: Bool = isHostPath && ["/run", "/var/run"].contains { path.path(below: $0) != nil }
-    var bound: BoundSockets?
+    lazy var bound: BoundSockets = BoundSockets()
+    lazy var elsewhere: BoundSockets = .ofOtherNetworks()
     var (queue, left): (ArraySlice<String>, Int) = (["."], Self.mostEntries)
     let deadline: ContinuousClock.Instant = .now + .seconds(1)
     while left > 0, ContinuousClock.now < deadline, let relative = queue.popFirst() {
@@ -36,11 +37,9 @@ extension TaskStart {
         guard status.kind == .socket, seeksSockets, hostSocket == nil,
           let file = try? OpenFile(folder.descriptor.open(beneath: entry.exactName, [.path, .noFollow]))
         else { continue }
-        bound = bound ?? BoundSockets()
+        let server: UInt32? = bound.server(of: file.descriptor) ?? elsewhere.server(of: file.descriptor)
         // A socket that a task has made must not get it the host's ids.
-        let isHosts: Bool? = bound?.server(of: file.descriptor).map { id in
-          !poolIDs.contains { $0.contains(UInt64(id)) }
-        }
+        let isHosts: Bool? = server.map { id in !poolIDs.contains { $0.contains(UInt64(id)) } }
         if isHosts ?? countsUnserved { hostSocket = "\(path)/\(relative)/\(entry.name)".normalizedPath }
       }
     }

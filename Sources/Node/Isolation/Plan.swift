@@ -28,6 +28,8 @@ public struct Plan: Sendable, Equatable {
   public let hasOwnDevices: Bool
   /// The step that installs the standard filter for system calls; nil: the task does not have that one.
   let filtering: Step?
+  /// Whether its filter is one of the built-in ones and lets 32-bit programs run.
+  public let filtersForeignABI: Bool
 
   /// Checks a sandbox and lists its steps.
   ///
@@ -87,8 +89,7 @@ public struct Plan: Sendable, Equatable {
     limits = sandbox.limits
     usesInit = sandbox.usesInit && sandbox.image == nil
     // The filters that every child has, and the device rules that its cgroup was made with.
-    let hasCommonFilter =
-      sandbox.seccomp == .unconfined || (sandbox.seccomp == .standard && !sandbox.allowsForeignABI)
+    let hasCommonFilter = sandbox.seccomp == .unconfined || sandbox.seccomp == .standard
     let hasCommonDevices = sandbox.limits.devices == DeviceRule.standard
     hasOwnDevices = !sandbox.devices.isEmpty
     // Mounts that the host shares are taken from its tree before a child leaves it.
@@ -100,6 +101,7 @@ public struct Plan: Sendable, Equatable {
     hasImage = sandbox.image != nil
     hasOwnIDs = sandbox.userNamespace != nil
     filtering = sandbox.seccomp == .standard ? .seccomp(logging: sandbox.logsRefusedCalls) : nil
+    filtersForeignABI = sandbox.allowsForeignABI && [.standard, .container].contains(sandbox.seccomp)
   }
 
   /// What a child does that is to become a task later: the common steps alone.
@@ -139,13 +141,14 @@ public struct Plan: Sendable, Equatable {
     hasOwnIDs = plan.hasOwnIDs
     hasOwnDevices = plan.hasOwnDevices
     filtering = plan.filtering
+    filtersForeignABI = plan.filtersForeignABI
   }
 
   /// Whether a child that has taken another plan's common steps has taken this one's, and makes ahead what this one's task can use.
   public func canGoOn(from beginning: Plan) -> Bool {
     canBegin && cloneNamespaces == beginning.cloneNamespaces && hasOwnIDs == beginning.hasOwnIDs
       && filtering == beginning.filtering && hasOwnDevices == beginning.hasOwnDevices
-      && steps.prefix(commonCount).elementsEqual(beginning.steps)
+      && filtersForeignABI == beginning.filtersForeignABI && steps.prefix(commonCount).elementsEqual(beginning.steps)
   }
 
   /// What does not depend on whose task it is. /proc and /sys are built where nothing of the task is, and moved later.
@@ -325,6 +328,7 @@ public struct Plan: Sendable, Equatable {
     hasImage = sandbox.image != nil
     hasOwnIDs = sandbox.userNamespace != nil
     filtering = nil
+    filtersForeignABI = false
   }
 
   private static func workingDirectory(of sandbox: Sandbox) -> String {
@@ -517,7 +521,7 @@ public struct Plan: Sendable, Equatable {
     if path.utf8.count > 3000 { throw SandboxError(field(), path, "is too long") }
   }
 
-  /// - Parameter inImage: containers may have mounts in /sys and /dev.
+  /// - Parameter inImage: containers may have mounts in /sys and /dev, and on some files of /proc.
   private static func checkTarget(
     _ field: @autoclosure () -> String, _ path: String, inImage: Bool = false
   ) throws(SandboxError) {
@@ -529,6 +533,7 @@ public struct Plan: Sendable, Equatable {
     guard let first = components.first else {
       throw SandboxError(field(), path, "the root itself cannot be mounted over")
     }
+    if inImage && ImageRoot.replaceableInProc.contains(path) { return }
     if (inImage ? ["proc"] : ["proc", "sys", "dev"]).contains(where: { first.elementsEqual($0.utf8) }) {
       throw SandboxError(field(), path, "/proc, /sys and /dev are the runtime's: choose another place")
     }

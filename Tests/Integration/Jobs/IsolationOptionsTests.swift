@@ -229,8 +229,8 @@ import Testing
     }
   }
 
-  /// A 32-bit program writes its line where the node allows such programs, and dies of its first system call elsewhere.
-  @Test(arguments: [true, false]) func programsOf32BitsRunWhereTheNodeAllowsThem(_ isAllowed: Bool) async throws {
+  /// A 32-bit program writes its line, or dies of its first system call where the node forbids such programs.
+  @Test(arguments: [true, false]) func programsOf32BitsRunUnlessTheNodeForbidsThem(_ isAllowed: Bool) async throws {
     try await Scratch.with { scratch in
       let source = """
         void _start(void) {
@@ -250,7 +250,7 @@ import Testing
       let server = try FileServer(scratch, ["/program": try Files.read("\(scratch.folder)/program")])
       let agent = try Agent(
         scratch, .development,
-        settings: "plugin \"exec\" {\n config {\n allow_32bit_programs = \(isAllowed)\n }\n}")
+        settings: isAllowed ? "" : "plugin \"exec\" {\n config {\n allow_32bit_programs = false\n }\n}")
       try await agent.start()
       let artifact = "artifact {\n source = \"\(server.address)/program\"\n destination = \"local/\"\n}"
       let text = job("small", script: "cp /local/program /tmp/p && chmod 755 /tmp/p && exec /tmp/p", task: artifact)
@@ -258,6 +258,12 @@ import Testing
       if isAllowed {
         let done = try await agent.allocation(of: "small", being: "complete")
         #expect(try await agent.log(done, "small") == "thirty-two\n")
+        #expect(!done.task.messages.contains { $0.contains("socketcall") })
+        let direct: String = job("direct", script: "", task: artifact)
+          .replacing(/command\s*= "[^"]*"/, with: "command = \"program\"")
+        try await agent.submit("direct", direct)
+        let told = try await agent.allocation(of: "direct", being: "complete")
+        #expect(told.task.messages.contains { $0.contains("socketcall") }, "\(told.task.messages)")
       } else {
         let failed = try await agent.allocation(of: "small", being: "failed")
         #expect(

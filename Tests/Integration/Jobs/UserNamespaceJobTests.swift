@@ -104,6 +104,48 @@ import Testing
     }
   }
 
+  @Test func aFileCapabilityAndRootBindLowPortsAsUnderDocker() async throws {
+    try await Scratch.with { scratch in
+      let layer: String = """
+        mkdir opt; cp bin/busybox opt/httpd
+        python3 -c 'import os; os.setxattr("opt/httpd", "security.capability", bytes([1, 0, 0, 2, 0, 4]) + bytes(14))'
+        """
+      let image = try await BusyboxImage(scratch, layer: layer)
+      let agent = try await Self.agent(scratch, settings: "ports {\n dns = 723\n}")
+      let script: String =
+        "\(Self.whose); for port in 721 723; do /opt/httpd -p 127.0.0.9:$port 2> /dev/null && echo $port || echo no; done"
+      let restricted: String = "sysctl = { \"net.ipv4.ip_unprivileged_port_start\" = \"1024\" }\n"
+      let plain: String = "security_opt = [\"no-new-privileges\"]"
+      for (name, network, user, config, words) in [
+        ("file", "host", "1000", "", "own 721 no"), ("plain", "host", "1000", plain, "own no no"),
+        ("root", "none", "0", restricted + plain, "own 721 723"),
+        ("user", "none", "1000", restricted + plain, "own no no"),
+      ] {
+        let job: String = image.job(name, script, network: network, config: config, task: "user = \"\(user)\"")
+        #expect(try await Self.run(agent, name, job) == words, "\(name)")
+      }
+    }
+  }
+
+  @Test func filesOfProcDevicesOutsideDevAndAShareOfTheMemory() async throws {
+    try await Scratch.with { scratch in
+      let image = try await BusyboxImage(scratch)
+      let agent = try await Self.agent(scratch)
+      let script: String = """
+        \(Self.whose); head -c 5 /proc/cpuinfo; echo; head -c 3 /opt/my/zero | wc -c
+        awk -v size=$(($(stat -f -c '%b * %S' /t))) '/MemTotal/ { print int(size / $2 / 10.24 + 0.5) }' /proc/meminfo
+        """
+      // Like lxcfs, procfs cannot map ids.
+      let config: String = """
+        volumes = ["/proc/version:/proc/cpuinfo:ro"]
+        devices = ["/dev/zero:/opt/my/zero"]
+        tmpfs   = ["/t:size=10%"]
+        """
+      let job: String = image.job("odd", script, driver: "podman", network: "podman", config: config)
+      #expect(try await Self.run(agent, "odd", job) == "own Linux 3 10")
+    }
+  }
+
   @Test func capabilitiesAndFiltersHaveTheirEffect() async throws {
     try await Scratch.with { scratch in
       let image = try await BusyboxImage(scratch)
@@ -242,6 +284,21 @@ import Testing
       try await agent.submit("planter", shellJob("planter", script: plant, group: Self.volume, task: Self.mount))
       try await until("the task listens") { Files.exists(folder + "/live") }
       #expect(try await whose("planted") == "own")
+      var request = SpawnRequest(
+        path: "/usr/bin/unshare",
+        arguments: [
+          "unshare", "--net", "/usr/bin/python3", "-c",
+          "import socket, time; s = socket.socket(socket.AF_UNIX); s.bind('\(folder)/apart'); time.sleep(600)",
+        ], environment: [])
+      request.newSession = true
+      let apart = try request.start()
+      scratch.atEnd {
+        kill(apart, SIGKILL)
+        waitpid(apart, nil, 0)
+      }
+      try await until("a daemon of another network listens") { Files.exists(folder + "/apart") }
+      #expect(try await whose("apart") == "host")
+      try Files.remove(folder + "/apart")
       let daemon = try UnixSocket.listen(at: folder + "/daemon")
       #expect(try await whose("served") == "host")
       #expect(try await Self.isTold(agent, "served", "socket \(folder)/daemon"))

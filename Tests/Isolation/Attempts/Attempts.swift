@@ -68,7 +68,8 @@ public enum Attempts {
       "G09", [.filter, .userNamespace], also: ["ENOSPC"],
       "unshare-user unshare-user-then-mount clone-user clone3-user")
     + group("G09", [.filter], also: ["EINVAL"], "unshare-high-bits")
-    + group("G09", [.filter], also: ["SIGSYS"], "ia32-unshare-user ia32-getpid x32-unshare-user x32-getpid")
+    + group("G09", [.filter], also: ["SIGSYS"], "ia32-unshare-user x32-unshare-user x32-getpid")
+    + group("G09", [.filter], also: ["SIGSYS", "EAFNOSUPPORT"], "ia32-socketcall")
     + group(
       "G10", [.filter, .identity],
       "setns-own-mount setns-own-net setns-own-uts setns-own-pid setns-parent-pidfd")

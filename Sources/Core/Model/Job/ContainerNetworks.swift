@@ -7,7 +7,8 @@ extension ContainerOptions {
 
   /// The network mode that a `network_mode` stands for: `host`, `none`, `bridge` or `cni/<name>`. The name of one of Docker's
   /// networks is taken as that of a CNI network.
-  public static func networkMode(named name: String) -> String {
+  public static func networkMode(named name: String, driver: String) -> String {
+    if isPodmansDefault(name, driver: driver) { return "bridge" }
     if ["host", "none"].contains(name) || name.hasPrefix("cni/") { return name }
     return ["bridge", "default", "pasta", "private", "slirp4netns"].contains(name) ? "bridge" : "cni/" + name
   }
@@ -16,13 +17,14 @@ extension ContainerOptions {
   public static func cniMode(of config: JSONObject, driver: String) -> String? {
     guard drivers.contains(driver), let name = config["network_mode"]?.stringValue, !name.isEmpty, !name.contains("${")
     else { return nil }
-    let mode: String = networkMode(named: name)
+    let mode: String = networkMode(named: name, driver: driver)
     return mode.hasPrefix("cni/") ? mode : nil
   }
 
   /// Whether a container needs a node with `NetworkAttribute.named`.
   public static func usesNamedNetwork(_ config: JSONObject, driver: String) -> Bool {
     drivers.contains(driver) && !askedAddressKeys(config).isEmpty
+      || isPodmansDefault(config["network_mode"]?.stringValue, driver: driver)
       || cniMode(of: config, driver: driver).map { $0 != config["network_mode"]?.stringValue } == true
   }
 
@@ -32,6 +34,10 @@ extension ContainerOptions {
       return []
     }
     return askedAddressKeys(config).map { "\($0) needs a named network: set network_mode to the name of a CNI network" }
+  }
+
+  private static func isPodmansDefault(_ name: String?, driver: String) -> Bool {
+    driver == "podman" && name == "podman"
   }
 
   private static func askedAddressKeys(_ config: JSONObject) -> [String] {

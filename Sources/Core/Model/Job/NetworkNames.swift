@@ -65,6 +65,7 @@ extension TaskGroup {
   public func needsOwnBridge(_ task: JobTask) -> Bool {
     guard ContainerOptions.drivers.contains(task.driver) else { return false }
     let mode: String = task.config["network_mode"]?.stringValue ?? ""
-    return mode.isEmpty ? ["", "host"].contains(networks.first?.mode ?? "") : ["bridge", "default"].contains(mode)
+    if mode.isEmpty { return ["", "host"].contains(networks.first?.mode ?? "") }
+    return ContainerOptions.networkMode(named: mode, driver: task.driver) == "bridge"
   }
 }

@@ -48,9 +48,9 @@ struct ContainerConfig: Sendable {
     readProcess(&decoder, config, isPodman: isPodman)
     readNetwork(&decoder, settings)
     readLimits(&decoder, settings)
-    readDevices(&decoder)
     readLogging(&decoder)
     mounts = ContainerMount.all(&decoder, isPodman: isPodman)
+    readDevices(&decoder)
     notes += mounts.compactMap(\.note)
     devices += mounts.compactMap(\.standardDevice)
     mounts.removeAll { $0.standardDevice != nil }
@@ -79,7 +79,7 @@ struct ContainerConfig: Sendable {
 
   private mutating func readNetwork(_ decoder: inout ConfigDecoder, _ settings: ContainerSettings) {
     network.hasImageRoot = true
-    switch decoder.text("network_mode").map(ContainerOptions.networkMode) {
+    switch decoder.text("network_mode").map({ ContainerOptions.networkMode(named: $0, driver: settings.driver) }) {
     case nil: network.mode = .groupOrBridge
     case "host"?: network.mode = .host
     case let mode?:
@@ -160,11 +160,18 @@ struct ContainerConfig: Sendable {
       if !permissions.allSatisfy("rwm".contains) {
         decoder.refuse("devices: the permissions \"\(permissions)\" of \(host) must consist of r, w and m")
       }
-      let paths: [String] = [host, target ?? host].map { $0.isAbsolutePath ? $0.normalizedPath : $0 }
-      if !paths.allSatisfy({ $0 == "/dev" || $0.hasPrefix("/dev/") || $0.hasPrefix("${") }) {
-        decoder.refuse("devices: \"\(host)\" must lie below /dev, on the host and in the task")
+      let paths: [String] = [host, target ?? host].map { $0.hasPrefix("${") ? $0 : $0.normalizedPath }
+      func isInDev(_ path: String) -> Bool { path.hasPrefix("${") || path.path(below: "/dev") != nil }
+      var node: DeviceNode = DeviceNode(paths[0], at: paths[1], readOnly: !permissions.contains("w"))
+      if !isInDev(node.source) || !(host.isAbsolutePath || host.hasPrefix("${")) {
+        decoder.refuse("devices: \"\(host)\" must lie below /dev on the host")
+      } else if !isInDev(node.target) {
+        node.target = "/dev/.devices/\(devices.count)"
+        let mount: ContainerMount = ContainerMount(.device(node.target), at: paths[1])
+        mount.check(&decoder)
+        mounts.append(mount)
       }
-      devices.append(DeviceNode(paths[0], at: paths[1], readOnly: !permissions.contains("w")))
+      devices.append(node)
     }
   }
 

@@ -31,7 +31,7 @@ extension ContainerHost {
         } else if isCreated {
           try Self.create(path, below: mount.trustedPrefix, settings)
         }
-        if mount.trustedPrefix == nil { try examine(path, beside: allocation, settings) }
+        if mount.trustedPrefix == nil && !mount.replacesProcFile { try examine(path, beside: allocation, settings) }
       }
       for volume in task.volumes where volume.ids == .task { try examine(volume.source, beside: allocation, settings) }
     } catch {

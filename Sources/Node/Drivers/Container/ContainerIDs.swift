@@ -56,16 +56,34 @@ extension ContainerSandbox {
     sandbox.allowsUserNamespaces = sandbox.seccomp != .container
     // Landlock forbids mounting, also in them.
     if sandbox.seccomp == .unconfined { sandbox.landlock = .off }
-    guard !sandbox.hasOwnNetwork, security.capabilities.contains("net_bind_service") else { return [] }
-    guard var ports = task.lowPorts else {
-      return [
-        "The task cannot bind ports below 1024 on this host, which lacks cgroup v2 or BPF, unless it declares one"
-      ]
+    return security.capabilities.contains("net_bind_service") ? grantLowPorts(to: &sandbox) : []
+  }
+
+  /// Gives CAP_NET_BIND_SERVICE effect: every network belongs to the host's user namespace.
+  ///
+  /// - Returns: what users are told.
+  private func grantLowPorts(to sandbox: inout Sandbox) -> [String] {
+    let isOwn: Bool = sandbox.hasOwnNetwork
+    let isRestricted: Bool = config.sysctls.contains {
+      $0.name == "net.ipv4.ip_unprivileged_port_start" && $0.value != "0"
     }
+    guard !isOwn || isRestricted else { return [] }
+    guard var ports = task.lowPorts else {
+      let remedy: String = isOwn ? "with its ip_unprivileged_port_start" : "unless it declares one"
+      return ["The task cannot bind ports below 1024 on this host, which lacks cgroup v2 or BPF, \(remedy)"]
+    }
+    if isOwn { ports = LowPorts(closed: LowPorts.noneClosed, own: []) }
     // Other users get the capability from a program's file, which the kernel does not tell a bind's hook.
-    ports.isForAllUsers = security.addedCapabilities.contains("net_bind_service") || exposedLowPort != nil
+    let hasFile: Bool = host.imageIDs.bindsLowPorts && !sandbox.noNewPrivileges
+    ports.isForAllUsers =
+      config.security.addedCapabilities.contains("net_bind_service")
+      || (isOwn ? hasFile : exposedLowPort != nil || (hasFile && settings.allowsHostIDs))
     sandbox.lowPorts = ports
-    return []
+    guard hasFile, !ports.isForAllUsers else { return [] }
+    return [
+      "A program of the image has the file capability net_bind_service, but on this node users other than root bind only "
+        + "the group's ports below 1024: declare the port, or add the capability with cap_add"
+    ]
   }
 
   /// A port below 1024 that the image will listen on, as far as can be told: it exposes it, and the job declares no ports

@@ -15,6 +15,8 @@ struct ContainerMount: Equatable, Sendable {
     /// Size 0: half the host's memory. The task's memory limit applies too. Without permissions it has those of the
     /// image's directory.
     case memory(bytes: UInt64, permissions: UInt32?)
+    /// A device, or a directory of them, that the task has at this path of its /dev and wants outside of it.
+    case device(String)
   }
 
   var source: Source
@@ -27,6 +29,10 @@ struct ContainerMount: Equatable, Sendable {
   var isGivenToUser: Bool = false
   /// Podman's option `O`: what the task changes goes with the container.
   var isOverlay: Bool = false
+  /// Podman's option `dev`: device nodes in it open, as far as the cgroup allows.
+  var allowsDevices: Bool = false
+  /// The size of a tmpfs in percent of the host's memory, if it is given so.
+  var percentOfMemory: UInt16?
   /// What users are told about it.
   var note: String?
 
@@ -84,8 +90,15 @@ struct ContainerMount: Equatable, Sendable {
     return mounts
   }
 
-  private func check(_ decoder: inout ConfigDecoder) {
-    if target == "/" || target.path(below: "/proc") != nil { decoder.refuse("nothing can be mounted at \(target)") }
+  /// Refuses what cannot be mounted.
+  func check(_ decoder: inout ConfigDecoder) {
+    if target == "/" { decoder.refuse("nothing can be mounted at /") }
+    let isPath: Bool = if case .path = source { true } else { false }
+    if target.path(below: "/proc") != nil && !(isPath && ImageRoot.replaceableInProc.contains(target)) {
+      decoder.refuse(
+        "this cannot be mounted at \(target): in /proc a file can be bound only onto "
+          + ImageRoot.replaceableInProc.joined(separator: ", "))
+    }
     if isGivenToUser, case .path(let path, _) = source, path.isAbsolutePath,
       Self.systemPaths.contains(path.normalizedPath)
     {
@@ -125,9 +138,11 @@ struct ContainerMount: Equatable, Sendable {
       mount.note = "volumes: what follows the third colon of \"\(text)\" is ignored: separate options with commas"
     }
     if isPodman { (mount.isGivenToUser, mount.isOverlay) = (options.contains("U"), options.contains("O")) }
-    // Labels for SELinux and hints for other systems need no action.
+    mount.allowsDevices = isPodman && options.contains("dev")
+    // Labels for SELinux and hints for other systems need no action, nor does `idmap`: volumes always show the task's ids.
     let harmless: [Substring] =
-      ["z", "Z", "nocopy", "cached", "delegated", "consistent", "bind", "rbind"] + (isPodman ? ["U", "O", "copy"] : [])
+      ["z", "Z", "nocopy", "cached", "delegated", "consistent", "bind", "rbind"]
+      + (isPodman ? ["U", "O", "copy", "dev", "idmap"] : [])
     for option in options where !harmless.contains(option) && !mount.apply(option) {
       decoder.refuse("volumes: \"\(text)\" has the unknown option \"\(option)\"")
     }
@@ -145,7 +160,9 @@ struct ContainerMount: Equatable, Sendable {
       if option == "tmpcopyup" || option == "notmpcopyup" {
         mount.copiesImage = option == "tmpcopyup"
       } else if option.hasPrefix("size="), let size = ConfigDecoder.size(parsing: String(option.dropFirst(5))) {
-        bytes = size
+        (bytes, mount.percentOfMemory) = (size, nil)
+      } else if option.hasPrefix("size="), option.hasSuffix("%"), let share = UInt16(option.dropFirst(5).dropLast()) {
+        mount.percentOfMemory = share
       } else if option.hasPrefix("mode="), let mode = UInt32(option.dropFirst(5), radix: 8), mode <= 0o7777 {
         permissions = mode
       } else {
@@ -231,6 +248,12 @@ struct ContainerMount: Equatable, Sendable {
   }
 }
 
+extension Mount {
+  /// Whether this binds a file of the host onto one of /proc. All may read those, so their owner does not matter, and
+  /// lxcfs cannot map ids.
+  var replacesProcFile: Bool { trustedPrefix == nil && !isGivenToUser && ImageRoot.replaceableInProc.contains(target) }
+}
+
 extension ContainerMount {
   /// The mount of the sandbox.
   ///
@@ -246,8 +269,11 @@ extension ContainerMount {
         "volumes are not enabled on this node; cannot mount \(what) (plugin option volumes { enabled = true })")
     }
     var mount = Mount(source: .rootPath(target), target: target, attributes: attributes)
-    mount.isFilledFromImage = copiesImage
+    (mount.isFilledFromImage, mount.allowsDevices) = (copiesImage, allowsDevices)
     switch source {
+    case .device(let node):
+      (mount.source, mount.allowsDevices) = (.rootPath(node), true)
+      return mount
     case .anonymous:
       mount = .bind(scratch, at: target, hasTaskIDs: true)
       (mount.attributes, mount.isFilledFromImage) = (attributes, true)
@@ -259,7 +285,8 @@ extension ContainerMount {
       (mount.source, mount.isFilledFromImage, mount.isPersistent) = (.handedOver, isFilled, true)
       return mount
     case .memory(let bytes, let permissions):
-      mount.source = .temporary(sizeBytes: bytes, permissions: permissions ?? 0o1777)
+      let size: UInt64 = percentOfMemory.map { settings.host.memoryBytes / 100 * UInt64($0) } ?? bytes
+      mount.source = .temporary(sizeBytes: size, permissions: permissions ?? 0o1777)
       mount.hasModeOfTarget = permissions == nil
       return mount
     case .volume(let name, let isFilled):
@@ -287,7 +314,7 @@ extension ContainerMount {
       } else {
         try requireVolumes("the host path \"\(text)\"")
         mount.propagation = propagation
-        mount.allowsDevices = path.path(below: "/dev") != nil || path == "/"
+        mount.allowsDevices = allowsDevices || path.path(below: "/dev") != nil || path == "/"
       }
     }
     (mount.isGivenToUser, mount.overlayLayer) = (isGivenToUser, isOverlay ? scratch : nil)

@@ -27,11 +27,17 @@ extension ContainerSandbox {
     for (index, entry) in config.mounts.enumerated() {
       var mount: Mount = try entry.mount(of: task, number: index, settings)
       switch mount.source {
-      case .bind, .handedOver: mount.hasTaskIDs = hasOwnIDs
+      case .bind, .handedOver: mount.hasTaskIDs = hasOwnIDs && !mount.replacesProcFile
       case .temporary, .rootPath: break
       }
       parts += self.parts(of: &mount)
       asked.append(mount)
+    }
+    if asked.contains(where: { $0.target == "/dev" }) {
+      for entry in config.mounts {
+        guard case .device = entry.source else { continue }
+        throw DriverError(.configuration, "devices: \(entry.target) must lie below /dev in a task with a mount at /dev")
+      }
     }
     all += try imageVolumes(beside: fixed + all + asked) + parts + asked
     var seen: Set<String> = []

@@ -40,7 +40,7 @@ struct ContainerSecurity: Sendable {
       options += (decoder.strings("selinux_opts") ?? []).map { "label=" + $0 }
       if let profile = decoder.text("apparmor_profile") { options.append("apparmor=" + profile) }
     }
-    for option in options { read(option: option, &decoder) }
+    for option in options { read(option: option, on: settings.host, &decoder) }
     // With the host's ids root could then write the kernel's settings.
     if showsSystemPaths && !settings.allowsPrivileged {
       decoder.refuse("security_opt systempaths=unconfined is not allowed on this node (plugin option allow_privileged)")
@@ -84,7 +84,7 @@ struct ContainerSecurity: Sendable {
   }
 
   /// One entry of `security_opt`: `name`, `name=value` or `name:value`.
-  private mutating func read(option: String, _ decoder: inout ConfigDecoder) {
+  private mutating func read(option: String, on host: ContainerNode, _ decoder: inout ConfigDecoder) {
     let name: Substring = option.prefix { $0 != "=" && $0 != ":" }
     let value = String(option.dropFirst(name.count + 1))
     switch (name, value) {
@@ -95,11 +95,18 @@ struct ContainerSecurity: Sendable {
     case ("seccomp", _) where value.isAbsolutePath: profilePath = value
     case ("systempaths", "unconfined"), ("unmask", "ALL"): showsSystemPaths = true
     // No task has an AppArmor profile or an SELinux label.
-    case ("apparmor", "unconfined"), ("label", "disable"), ("disable", ""): break
+    case ("apparmor", "unconfined"), ("apparmor", "docker-default"), ("disable", ""): break
+    case ("label", "disable"), ("label", "nested"), ("label", "type:spc_t"): break
+    // Docker ignores the others, too, on a host without that module.
+    case ("apparmor", _) where !value.isEmpty, ("label", _) where !value.isEmpty:
+      guard name == "label" ? host.hasSELinux : host.hasAppArmor else { break }
+      decoder.refuse(
+        "security_opt \"\(option)\" would confine the task on this node, but tasks get no AppArmor profile or SELinux "
+          + "label: remove it")
     default:
       decoder.refuse(
         "security_opt \"\(option)\" is not supported: use no-new-privileges, seccomp=unconfined, seccomp=/path, "
-          + "systempaths=unconfined, apparmor=unconfined or label=disable")
+          + "systempaths=unconfined, apparmor=<profile> or label=<option>")
     }
   }
 }

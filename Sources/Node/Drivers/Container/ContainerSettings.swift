@@ -18,6 +18,8 @@ public struct ContainerSettings: Sendable {
   public var bridgeAddress: String = ""
   /// The node's name and id, for `extra_labels`.
   public var node: (name: String, id: String) = ("", "")
+  /// What the host has.
+  public var host: ContainerNode = ContainerNode()
 
   var allowsPrivileged: Bool = false
   var allowedCapabilities: [String] = Capability.defaultNames

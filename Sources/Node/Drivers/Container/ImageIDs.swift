@@ -8,6 +8,8 @@ struct ImageIDs: Sendable {
   var group: [UInt8] = []
   /// The owners of its files that are above 65535.
   var owners: [UInt32] = []
+  /// Whether a program's file capability lets users other than root bind ports below 1024.
+  var bindsLowPorts: Bool = false
 
   /// The ids above 65535 of all its accounts and owners.
   var all: [UInt32] { NamedIDs.all(in: String(decoding: passwd + [10] + group, as: UTF8.self)) + owners }
@@ -35,6 +37,7 @@ extension ImageIDs {
       }
       return []
     }
-    self.init(passwd: read("etc/passwd"), group: read("etc/group"), owners: image.highOwners())
+    self.init(passwd: read("etc/passwd"), group: read("etc/group"))
+    (owners, bindsLowPorts) = image.rightsOfFiles()
   }
 }

@@ -13,7 +13,7 @@ public struct ExecDriver: SupervisedDriver {
 
   /// A driver that starts its tasks through `link`.
   public init(link: SupervisorLink, settings: IsolationSettings = IsolationSettings()) {
-    tasks = SupervisedTasks(driver: "exec", link: link, refuses32BitPrograms: !settings.allows32BitPrograms)
+    tasks = SupervisedTasks(driver: "exec", link: link, refuses32BitPrograms: settings.allows32BitPrograms != true)
     isolation = IsolatedTasks(settings: settings)
   }
 

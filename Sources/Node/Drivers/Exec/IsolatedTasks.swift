@@ -40,7 +40,8 @@ struct IsolatedTasks: Sendable {
     sandbox.seccomp = config.seccomp
     grantRights(to: &sandbox, task, config)
     sandbox.logsRefusedCalls = config.logsRefusedCalls
-    sandbox.allowsForeignABI = settings.allows32BitPrograms
+    let hasProfile: Bool = if case .profile = sandbox.seccomp { true } else { false }
+    sandbox.allowsForeignABI = settings.allows32BitPrograms ?? !hasProfile
     sandbox.noNewPrivileges = config.noNewPrivileges
     sandbox.usesInit = config.usesInit
     sandbox.oomScoreAdjustment = config.oomScoreAdjustment

@@ -28,8 +28,9 @@ public struct IsolationSettings: Sendable {
   public var allowsNewPrivileges = false
   /// Whether a job may let its tasks have host ids (`allow_host_userns`).
   public var allowsHostIDs = true
-  /// Whether 32-bit programs may run (`allow_32bit_programs`); else their first system call kills them.
-  public var allows32BitPrograms = false
+  /// Whether 32-bit programs may run (`allow_32bit_programs`); else their first system call kills them. nil: they may,
+  /// but not under a profile, whose rules may not name their calls.
+  public var allows32BitPrograms: Bool?
   /// The most processes and threads of one task (`pids_limit`); nil for no limit of its own.
   public var pidsLimit: UInt64?
   /// Why this host cannot give tasks ids of their own; nil when it can.
@@ -83,7 +84,7 @@ public struct IsolationSettings: Sendable {
     allowsSeccompLog = decoder.bool("allow_seccomp_log") ?? false
     allowsNewPrivileges = decoder.bool("allow_new_privileges") ?? false
     allowsHostIDs = decoder.bool("allow_host_userns") ?? true
-    allows32BitPrograms = decoder.bool("allow_32bit_programs") ?? false
+    allows32BitPrograms = decoder.bool("allow_32bit_programs")
     if let limit = decoder.int("pids_limit") {
       pidsLimit = UInt64(clamping: limit)
       if !(1...1 << 22).contains(limit) { decoder.refuse("pids_limit must be between 1 and 4194304") }

@@ -16,7 +16,7 @@ public struct JavaDriver: SupervisedDriver {
   /// A driver that starts its tasks through `link`.
   /// - Parameter homes: directories of Java runtimes beside those in PATH and /usr/lib/jvm; the first is the default.
   public init(link: SupervisorLink, settings: IsolationSettings = IsolationSettings(), homes: [String] = []) {
-    tasks = SupervisedTasks(driver: "java", link: link, refuses32BitPrograms: !settings.allows32BitPrograms)
+    tasks = SupervisedTasks(driver: "java", link: link, refuses32BitPrograms: settings.allows32BitPrograms != true)
     isolation = IsolatedTasks(settings: settings)
     runtimes = JavaRuntimes(homes: homes)
   }

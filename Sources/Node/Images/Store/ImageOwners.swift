@@ -1,20 +1,25 @@
 internal import Linux
 
 extension Image {
-  /// The user and group ids above 65535 that own files of the image, at most a few hundred for each layer. Blocks.
+  /// The user and group ids above 65535 that own files of the image, at most a few hundred for each layer, and whether one
+  /// of its programs has CAP_NET_BIND_SERVICE as a file capability. Blocks.
   ///
   /// A layer is searched once; the result lies beside it.
-  public func highOwners() -> [UInt32] { layers.reversed().flatMap(Self.highOwners(ofLayer:)) }
+  public func rightsOfFiles() -> (highOwners: [UInt32], bindsLowPorts: Bool) {
+    let words: [String] = layers.reversed().flatMap(Self.findings(inLayer:))
+    return (words.compactMap { UInt32($0) }, words.contains(Self.binding))
+  }
 
   private static let end: String = "end"
+  private static let binding: String = "net_bind_service"
 
-  private static func highOwners(ofLayer layer: String) -> [UInt32] {
+  private static func findings(inLayer layer: String) -> [String] {
     let record: String = layer + ".owners"
     // One that a power cut has shortened lacks its last word.
     if let words = try? Files.readText(record).split(separator: "\n"), words.last == end[...] {
-      return words.compactMap { UInt32($0) }
+      return words.dropLast().map(String.init)
     }
-    var found: Set<UInt32> = []
+    var found: Set<String> = []
     do throws(SystemError) {
       try collect(in: try FileDescriptor.open(layer, [.readOnly, .directory]), level: 0, into: &found)
       let text: String = found.sorted().map { "\($0)\n" }.joined() + end
@@ -25,16 +30,26 @@ extension Image {
     return found.sorted()
   }
 
+  private static func bindsLowPorts(_ entry: DirectoryEntry, in directory: borrowing FileDescriptor) -> Bool {
+    let value: [UInt8]? = try? directory.open(beneath: entry.exactName, [.readOnly, .noFollow])
+      .extendedAttribute("security.capability")
+    // The permitted set follows four bytes of flags, in little-endian order. The capability is number 10.
+    return value?.dropFirst(5).first.map { $0 & 4 != 0 } ?? false
+  }
+
   private static func collect(
-    in directory: borrowing FileDescriptor, level: Int, into found: inout Set<UInt32>
+    in directory: borrowing FileDescriptor, level: Int, into found: inout Set<String>
   ) throws(SystemError) {
-    func note(_ status: FileStatus, _ found: inout Set<UInt32>) {
-      for id in [status.uid, status.gid] where id > 65535 && found.count < 512 { found.insert(id) }
+    func note(_ status: FileStatus, _ found: inout Set<String>) {
+      for id in [status.uid, status.gid] where id > 65535 && found.count < 512 { found.insert("\(id)") }
     }
     if level == 0 { note(try directory.status(), &found) }
     for entry in try directory.entries() {
       let status: FileStatus = try directory.status(of: entry.exactName)
       note(status, &found)
+      if status.kind == .regular, status.permissions & 0o111 != 0, bindsLowPorts(entry, in: directory) {
+        found.insert(binding)
+      }
       guard status.kind == .directory, level < 64 else { continue }
       try collect(
         in: try directory.open(beneath: entry.exactName, [.readOnly, .directory]), level: level + 1, into: &found)

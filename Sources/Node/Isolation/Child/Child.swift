@@ -241,7 +241,9 @@ public struct Child {
     case .noNewPrivileges:
       try CurrentProcess.setNoNewPrivileges()
     case .landlock(let policy, let signals): try restrictFiles(policy, signals: signals)
-    case .command(let command): program = try findProgram(command)
+    case .command(let command):
+      program = try findProgram(command)
+      if plan.filtersForeignABI { note32BitPrograms() }
     case .gate: try waitForSupervisor()
     case .descriptors:
       // 3 and 4 are the init's; it closes them before the task runs. 5 is the init itself, gone with execve.

@@ -59,6 +59,20 @@ extension Child {
       advice: "\(refusal.reason)looked for \(candidates.joined(separator: ", ")) \(place)")
   }
 
+  /// Tells of the one thing that the filter takes from 32-bit programs, if the command is one or its image has their loader.
+  func note32BitPrograms() {
+    guard ForeignCalls.areFiltered else { return }
+    let start: [UInt8]? = try? FileDescriptor.open(program, [.readOnly, .nonBlocking, .noControllingTerminal])
+      .read(upTo: 5, at: 0)
+    // ELFCLASS32 follows the magic number.
+    guard start == [0x7f, 0x45, 0x4c, 0x46, 1] || (plan.hasImage && Files.exists("/lib/ld-linux.so.2")) else { return }
+    let option: String = plan.hasImage ? "security_opt = [\"seccomp=unconfined\"]" : "seccomp = \"unconfined\""
+    let what: String =
+      "32-bit programs that create sockets by socketcall(2), as those of glibc and Go do, get none: a filter cannot tell "
+      + "their kind. If the task needs them, set \(option) or a profile"
+    send(Report(isFailure: false, step: .seccomp, errno: Errno(rawValue: 0), object: what))
+  }
+
   /// With what programs expect to know of their user.
   func environment(of command: Command) -> [String] {
     var environment = command.environment

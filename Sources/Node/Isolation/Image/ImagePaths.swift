@@ -7,7 +7,12 @@ extension Child {
 
   /// Opens (O_PATH) a mount point, creating what is missing, also behind dangling links.
   func openInImage(_ path: String, directory: Bool) throws(SystemError) -> FileDescriptor {
-    let target = try resolve(path, creatingFile: !directory)
+    let target: FileDescriptor
+    if ImageRoot.replaceableInProc.contains(path) {
+      target = try rootFile().descriptor.open(beneath: path, [.path], resolve: [.inRoot, .noSymlinks])
+    } else {
+      target = try resolve(path, creatingFile: !directory)
+    }
     guard (try target.status().kind == .directory) == directory else {
       throw SystemError(
         "open mount point", path, directory ? .notDirectory : .isDirectory,

@@ -20,6 +20,11 @@ public struct ImageRoot: Sendable, Equatable {
   /// An empty file that tells programs which runtime they are in, such as /.dockerenv. /etc/mtab comes with it.
   public var marker: String?
 
+  /// The files of /proc that a bind may cover, as runc allows for lxcfs and its like. The runtime relies on none of them.
+  public static let replaceableInProc: [String] = [
+    "cpuinfo", "diskstats", "loadavg", "meminfo", "slabinfo", "stat", "swaps", "sys/kernel/ns_last_pid", "uptime",
+  ].map { "/proc/" + $0 }
+
   /// An image root with the default settings.
   public init(layers: [String]) { self.layers = layers }
 }

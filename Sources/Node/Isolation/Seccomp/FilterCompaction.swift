@@ -74,7 +74,7 @@ struct FilterCompaction {
   }
   private enum Value {
     case known(UInt32)
-    /// An architecture that is not this one; which one is not known.
+    /// An architecture that is none of `architectures`; which one is not known.
     case otherArchitecture
     case word(offset: UInt32, mask: UInt32)
   }
@@ -89,9 +89,9 @@ struct FilterCompaction {
   private struct NotUnderstood: Error {}
 
   #if arch(x86_64)
-    private static let thisArchitecture: UInt32 = 0xc000_003e  // AUDIT_ARCH_X86_64
+    private static let architectures: [UInt32] = [0xc000_003e, 0x4000_0003]  // AUDIT_ARCH_X86_64, AUDIT_ARCH_I386
   #elseif arch(arm64)
-    private static let thisArchitecture: UInt32 = 0xc000_00b7  // AUDIT_ARCH_AARCH64
+    private static let architectures: [UInt32] = [0xc000_00b7]  // AUDIT_ARCH_AARCH64
   #else
     #error("seccomp filters need this processor's AUDIT_ARCH value")
   #endif
@@ -101,7 +101,7 @@ struct FilterCompaction {
   private let programs: [[FilterInstruction]]
 
   /// One program that gives the answers of all; nil when they cannot be brought into one. Other architectures than
-  /// this one must get one answer for every call.
+  /// this processor's must get one answer for every call.
   static func compact(_ programs: [[UInt8]]) -> [UInt8]? {
     let decoded = programs.compactMap { FilterInstruction.decode($0) }
     guard !decoded.isEmpty, decoded.count == programs.count else { return nil }
@@ -112,27 +112,31 @@ struct FilterCompaction {
     // A program can tell two numbers apart only at one that it names.
     let named = Set(programs.joined().filter { FilterInstruction.Code.comparisons.contains($0.code) }.map(\.value))
     let borders = named.union(named.map { $0 &+ 1 }).union([0]).sorted()
-    var ranges: [(first: UInt32, verdict: Verdict)] = []
-    var other: Verdict?
-    for first in borders {
-      let elsewhere = try verdict(number: first, isForeign: true)
-      guard case .answer = elsewhere, other == nil || other == elsewhere else { throw NotUnderstood() }
-      other = elsewhere
-      let verdict = try verdict(number: first, isForeign: false)
-      if ranges.last?.verdict != verdict { ranges.append((first, verdict)) }
+    func ranges(of architecture: Value) throws(NotUnderstood) -> [(first: UInt32, verdict: Verdict)] {
+      var found: [(first: UInt32, verdict: Verdict)] = []
+      for first in borders {
+        let verdict: Verdict = try verdict(number: first, architecture)
+        if found.last?.verdict != verdict { found.append((first, verdict)) }
+      }
+      return found
     }
-    guard let other else { throw NotUnderstood() }
-    let calls =
-      [FilterInstruction(code: FilterInstruction.Code.load, value: Self.numberOffset)] + Self.search(ranges[...])
-    let isThis = FilterInstruction(code: FilterInstruction.Code.jumpIfEqual, value: Self.thisArchitecture)
-    return [FilterInstruction(code: FilterInstruction.Code.load, value: Self.architectureOffset)]
-      + Self.branch(isThis, yes: calls, no: Self.instructions(for: other))
+    let others: [Verdict] = try ranges(of: .otherArchitecture).map(\.verdict)
+    guard others.count == 1, case .answer = others[0] else { throw NotUnderstood() }
+    var code: [FilterInstruction] = Self.instructions(for: others[0])
+    for architecture in Self.architectures.reversed() {
+      let own: [(first: UInt32, verdict: Verdict)] = try ranges(of: .known(architecture))
+      if own.map(\.verdict) == others { continue }
+      let calls: [FilterInstruction] =
+        [FilterInstruction(code: FilterInstruction.Code.load, value: Self.numberOffset)] + Self.search(own[...])
+      code = Self.branch(
+        FilterInstruction(code: FilterInstruction.Code.jumpIfEqual, value: architecture), yes: calls, no: code)
+    }
+    return [FilterInstruction(code: FilterInstruction.Code.load, value: Self.architectureOffset)] + code
   }
 
   // MARK: Reading
 
-  private func verdict(number: UInt32, isForeign: Bool) throws(NotUnderstood) -> Verdict {
-    let architecture = isForeign ? Value.otherArchitecture : .known(Self.thisArchitecture)
+  private func verdict(number: UInt32, _ architecture: Value) throws(NotUnderstood) -> Verdict {
     var result = Verdict.answer(0x7fff_0000)
     for program in programs {
       var budget = 4096
@@ -173,7 +177,7 @@ struct FilterCompaction {
           if code == FilterInstruction.Code.jumpIfBits { throw NotUnderstood() }
           at = instruction.holds(for: known) ? yes : no
         case .otherArchitecture:
-          guard code == FilterInstruction.Code.jumpIfEqual, instruction.value == thisArchitecture else {
+          guard code == FilterInstruction.Code.jumpIfEqual, architectures.contains(instruction.value) else {
             throw NotUnderstood()
           }
           at = no

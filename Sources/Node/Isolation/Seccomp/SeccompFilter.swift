@@ -35,13 +35,16 @@ public struct SeccompFilter: Sendable {
   }
 
   private static func filter(allowsForeignABI: Bool, _ more: ContainerCalls) throws(SandboxError) -> SeccompFilter {
-    if !allowsForeignABI || !ForeignCalls.areFiltered { return SeccompFilter(compacting: try ownPrograms(more)) }
-    // Programs that judge one ABI each and let the other pass, and one that kills for every ABI that none of them judges.
-    return SeccompFilter(
-      programs: [
-        ForeignCalls.guardProgram, try refusals(.ownBesideForeign, more), try allowList(.ownBesideForeign, more),
-        try refusals(.foreign, .none), try allowList(.foreign, .none),
-      ])
+    let isMixed: Bool = allowsForeignABI && ForeignCalls.areFiltered
+    return SeccompFilter(compacting: isMixed ? try mixedPrograms(more) : try ownPrograms(more))
+  }
+
+  /// Programs that judge one ABI each and let the other pass, and one that kills for every ABI that none of them judges.
+  static func mixedPrograms(_ more: ContainerCalls = .none) throws(SandboxError) -> [[UInt8]] {
+    [
+      ForeignCalls.guardProgram, try refusals(.ownBesideForeign, more), try allowList(.ownBesideForeign, more),
+      try refusals(.foreign, .none), try allowList(.foreign, .none),
+    ]
   }
 
   /// Two programs: a rule without conditions would swallow the conditional ones of the same call.
@@ -65,13 +68,16 @@ public struct SeccompFilter: Sendable {
     case .profile(let text):
       filter = try SeccompProfile(json: text).compiled(allowsForeignABI: allowsForeignABI, capabilities: capabilities)
     }
-    return guardsProcesses ? SeccompFilter(programs: filter.programs + [try changesOfOthers()]) : filter
+    guard guardsProcesses else { return filter }
+    var programs: [[UInt8]] = filter.programs + [try changesOfOthers(.ownBesideForeign)]
+    if allowsForeignABI && ForeignCalls.areFiltered { programs.append(try changesOfOthers(.foreign)) }
+    return SeccompFilter(programs: programs)
   }
 
   /// Refuses to change the limits and the scheduling of any process that is named by its number: the kernel asks only
   /// whether it has the same user.
-  private static func changesOfOthers() throws(SandboxError) -> [UInt8] {
-    let rules = try RuleSet(otherwise: .allow, abi: .ownBesideForeign)
+  private static func changesOfOthers(_ abi: RuleSet.ABI) throws(SandboxError) -> [UInt8] {
+    let rules = try RuleSet(otherwise: .allow, abi: abi)
     for name in [
       "prlimit64", "sched_setaffinity", "sched_setattr", "sched_setparam", "sched_setscheduler",
     ] {
@@ -155,8 +161,7 @@ enum ForeignCalls {
   #endif
 
   /// Kills for x32 and for every ABI but x86-64 and ia32; gives ia32's sockets the domains that all tasks have. What
-  /// socketcall(2) is to make cannot be seen, because it lies in memory: no socket comes out of it. C libraries have used
-  /// socket(2) since Linux 4.3.
+  /// socketcall(2) is to make cannot be seen, because it lies in memory: no socket comes out of it.
   static var guardProgram: [UInt8] {
     // struct seccomp_data: number, architecture, instruction pointer, six arguments.
     let number: UInt32 = 0
@@ -164,8 +169,9 @@ enum ForeignCalls {
     func argument(_ index: UInt32) -> UInt32 { 16 + 8 * index }
     let program: [Instruction] = [
       .load(architecture),
-      .skip(3, ifNotEqual: 0xc000_003e),  // AUDIT_ARCH_X86_64
-      .load(number), .next(ifAtLeast: 0x4000_0000), .answer(kill),
+      .skip(4, ifNotEqual: 0xc000_003e),  // AUDIT_ARCH_X86_64
+      // A tracer skips a call by giving it the number -1.
+      .load(number), .skip(2, ifEqual: .max), .next(ifAtLeast: 0x4000_0000), .answer(kill),
       // Lands here from above only when it is x86-64 and not x32, or when it is another architecture.
       .load(architecture), .next(ifEqual: 0xc000_003e), .answer(allow),
       .skip(1, ifEqual: 0x4000_0003), .answer(kill),  // AUDIT_ARCH_I386

@@ -80,7 +80,7 @@ enum SystemCalls {
     rt_sigtimedwait_time64 sched_rr_get_interval_time64 semtimedop_time64 sendfile64 set_thread_area setfsgid32
     setfsuid32 setgid32 setgroups32 setregid32 setresgid32 setresuid32 setreuid32 setuid32 sigaction signal sigpending
     sigprocmask sigreturn sigsuspend stat64 statfs64 timer_gettime64 timer_settime64 timerfd_gettime64
-    timerfd_settime64 truncate64 ugetrlimit utimensat_time64 waitpid
+    timerfd_settime64 truncate64 ugetrlimit utimensat_time64 waitpid clock_adjtime64 fadvise64_64 lchown32 recv send
     """)
 
   /// Known and refused: EPERM says more than "this kernel has no such call".

@@ -6,7 +6,7 @@ internal import Linux
 /// A BPF program on the task's cgroup has the kernel skip its check. No process takes part, so it works while neither agent nor
 /// supervisor runs.
 public struct LowPorts: Sendable, Equatable {
-  /// The id of the node's `ClosedPorts`, which the task cannot bind.
+  /// The id of the node's `ClosedPorts`, which the task cannot bind; `noneClosed` in a network of its own.
   public var closed: UInt32
   /// The ports of the task's allocation, which all its users may bind.
   public var own: [UInt16]
@@ -17,6 +17,9 @@ public struct LowPorts: Sendable, Equatable {
   public init(closed: UInt32, own: [UInt16], isForAllUsers: Bool = false) {
     (self.closed, self.own, self.isForAllUsers) = (closed, own, isForAllUsers)
   }
+
+  /// No map has this id.
+  public static let noneClosed: UInt32 = 0
 
   /// The first port that needs no privilege.
   public static let limit: Int = 1024
@@ -52,6 +55,7 @@ public struct LowPorts: Sendable, Equatable {
       // bpf_get_current_uid_gid
       code += [call(15)] + answer(1, unless: equalIn32Bits, 0, Int32(bitPattern: root))
     }
+    if closed == Self.noneClosed { return code + [.set(0, 3), .exit] }
     // bpf_map_lookup_elem(map, &port), with the port on the stack.
     code += [
       Instruction(code: 0x63, destination: 10, source: 6, offset: -4), .move(2, from: 10),
@@ -80,10 +84,14 @@ extension Child {
     } else {
       group = try FileDescriptor.open(hybrid, [.readOnly, .directory])
     }
-    let map = FileDescriptor(adopting: try SocketRights.check(serai_port_map_by_id(ports.closed), "open closed ports"))
-    let code: [DeviceProgram.Instruction] = ports.program(root: root, map: map.number)
+    var map: OpenFile?
+    if ports.closed != LowPorts.noneClosed {
+      let number: Int32 = try SocketRights.check(serai_port_map_by_id(ports.closed), "open closed ports")
+      map = OpenFile(FileDescriptor(adopting: number))
+    }
+    defer { withExtendedLifetime(map) {} }
+    let code: [DeviceProgram.Instruction] = ports.program(root: root, map: map?.descriptor.number ?? -1)
     let result: Int32 = serai_attach_bind_program(group.number, code.flatMap(\.bytes), UInt32(code.count))
-    _ = consume map
     _ = consume group
     _ = try SocketRights.check(result, "allow ports below 1024")
   }

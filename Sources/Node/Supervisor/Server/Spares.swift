@@ -125,6 +125,10 @@ extension SupervisorServer {
 
   private func makeSpare(_ wanted: WantedSpare) throws(SystemError) {
     let beginning = wanted.beginning
+    let filter: SeccompFilter
+    do throws(SandboxError) { filter = try filters.standard(allowsForeignABI: beginning.filtersForeignABI) } catch {
+      throw SystemError("compile the system call filter", "", .invalidArgument, advice: "\(error)")
+    }
     // No task's id begins with a dot, and the clock never says the same twice.
     let name = ".spare-\(Clock.monotonicNanoseconds)"
     let directory = runtime.task(name)
@@ -148,7 +152,7 @@ extension SupervisorServer {
           null.descriptor.number, out.number, err.number, theirs.number, status.number, initProgram.descriptor.number,
         ])
         let resources = ChildResources(
-          kept, cgroup: cgroup, isInCgroup: group != nil, templates: runtime.templatesPath, filter: filters.standard)
+          kept, cgroup: cgroup, isInCgroup: group != nil, templates: runtime.templatesPath, filter: filter)
         let child = Child.begin(beginning, resources, cgroups: cgroups, preparing: preparation)
         // Moved, not copied: what it holds for a while must go when it lets go of it.
         SpareChild.waitForTask(consume child, on: resources.report)

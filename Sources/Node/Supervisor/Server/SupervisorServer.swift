@@ -245,12 +245,15 @@ final class FilterCache {
   /// Profiles are few; a client that sends ever new ones does not make us grow.
   private static let limit = 32
 
-  /// What tasks have that ask for nothing else.
-  let standard: SeccompFilter
+  init() throws(SandboxError) { _ = try standard(allowsForeignABI: true) }
 
-  init() throws(SandboxError) {
-    standard = try SeccompFilter.standard()
-    filters[Key(policy: .standard, allowsForeignABI: false)] = standard
+  /// What tasks have that ask for nothing else.
+  func standard(allowsForeignABI: Bool) throws(SandboxError) -> SeccompFilter {
+    let key: Key = Key(policy: .standard, allowsForeignABI: allowsForeignABI)
+    if let known = filters[key] { return known }
+    let filter: SeccompFilter = try SeccompFilter.standard(allowsForeignABI: allowsForeignABI)
+    filters[key] = filter
+    return filter
   }
 
   /// The filter for a task; nil when it has none.

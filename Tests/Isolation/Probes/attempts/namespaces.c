@@ -2,6 +2,8 @@
 #include "attempt.h"
 
 #include <linux/sched.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
 
 #ifndef CLONE_NEWTIME
 #define CLONE_NEWTIME 0x80
@@ -56,9 +58,14 @@ ATTEMPT(ia32_unshare_user) {
   if (result < 0) return (int)-result;
   return 0;
 }
-ATTEMPT(ia32_getpid) {
+// A filter cannot read the arguments of socketcall(2), so not even a Unix socket may come out of it.
+ATTEMPT(ia32_socketcall) {
+  int *words = mmap(0, 4096, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_32BIT, -1, 0);
+  if (words == MAP_FAILED) return errno;
+  words[0] = AF_UNIX;
+  words[1] = SOCK_STREAM;
   long result;
-  __asm__ volatile("int $0x80" : "=a"(result) : "a"(20L) : "memory", "r8", "r9", "r10", "r11");
+  __asm__ volatile("int $0x80" : "=a"(result) : "a"(102L), "b"(1L), "c"(words) : "memory", "r8", "r9", "r10", "r11");
   return result < 0 ? (int)-result : 0;
 }
 ATTEMPT(x32_unshare_user) { return tried(syscall(0x40000000 | SYS_unshare, CLONE_NEWUSER)); }

@@ -136,10 +136,13 @@ import Testing
       (["logging": [["type": "fluentd"]]], "\"fluentd\""), (["ipv4_address": "10.0.0.2"], "ipv4_address"),
       (["mount": ["target": "/d", "volume_options": ["driver_config": ["name": "pxd"]]]], "\"pxd\""),
       (["volumes": ["a:/b:odd"]], "\"odd\""), (["volumes": ["../.layers:/l"]], "writable layers"),
+      (["tmpfs": ["/proc/meminfo"]], "/proc/meminfo"), (["devices": ["/dev/zero:/proc/stat"]], "/proc/stat"),
+      (["devices": ["/dev/zero:/z"], "volumes": ["/dev:/dev"]], "a mount at /dev"),
+      (["devices": ["/etc:/z"]], "below /dev"),
       (["volumes": ["a:/proc/sys"]], "/proc/sys"), (["shm_size": "99999999999999999999"], "shm_size"),
       (["memory_hard_limit": -1], "memory_hard_limit"), (["port_map": ["a": 70000]], "port_map.a"),
       (["mount": ["source": "../up", "target": "/d"]], "volume name"), (["devices": [""]], "below /dev"),
-      (["security_opt": ["apparmor=strict"]], "apparmor=strict"), (["working_dir": "/"], "unknown key"),
+      (["security_opt": ["selinux=x"]], "selinux=x"), (["working_dir": "/"], "unknown key"),
     ]
     for (config, advice) in cases { #expect(refusal(config, plugin: Self.permissive).contains(advice), "\(config)") }
   }
@@ -213,6 +216,31 @@ import Testing
       ($0.environment, $0.lowPorts) = (["NOMAD_HOST_PORT_metrics=9153"], LowPorts(closed: 1, own: []))
     }
     #expect(made.userNamespace != nil && made.lowPorts?.isForAllUsers == isForAll)
+  }
+
+  @Test func profilesAndLabelsAreRefusedOnlyWhereTheyWouldConfine() throws {
+    var settings: ContainerSettings = ContainerSettings(driver: "docker", plugin: nil)
+    func isAccepted(_ option: String) -> Bool {
+      (try? ContainerConfig(["image": "app", "security_opt": [.string(option)]], settings)) != nil
+    }
+    let options: [String] = ["apparmor=docker-default", "apparmor:own", "label=type:spc_t", "label:level:s0:c1,c2"]
+    #expect(options.map(isAccepted) == [true, true, true, true])
+    settings.host.hasAppArmor = true
+    #expect(options.map(isAccepted) == [true, false, true, true])
+    settings.host.hasSELinux = true
+    #expect(options.map(isAccepted) == [true, false, true, false])
+  }
+
+  @Test func podmansOwnSpellings() throws {
+    func mode(_ driver: String) throws -> TaskNetworkRequest.Mode {
+      try ContainerConfig(["image": "app", "network_mode": "podman"], ContainerSettings(driver: driver, plugin: nil))
+        .network.mode
+    }
+    #expect(try mode("podman") == .own("bridge") && mode("docker") == .own("cni/podman"))
+    #expect(try mount(at: "/v", ["volumes": ["/srv:/v:dev,idmap"]], driver: "podman").allowsDevices)
+    #expect(try !mount(at: "/v", ["volumes": ["/srv:/v:idmap"]], driver: "podman").allowsDevices)
+    #expect(refusal(["volumes": ["a:/v:idmap=uids=0-1-10"]], driver: "podman").contains("idmap=uids"))
+    #expect(refusal(["tmpfs": ["/t:size=-1%"]], driver: "podman").contains("size=-1%"))
   }
 
   @Test func limitsAreTheJobs() throws {

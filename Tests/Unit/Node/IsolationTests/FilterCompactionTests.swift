@@ -47,17 +47,20 @@ private struct FilterMachine {
     0x1_0000_5412, 0xffff_ffff_ffff_ffff,
   ]
 
-  private func compare(_ programs: [[UInt8]], _ compact: [[UInt8]]) {
+  private func compare(
+    _ programs: [[UInt8]], _ compact: [[UInt8]], architectures: [UInt32] = [0xc000_003e, 0x4000_0003, 0xc000_00b7, 0],
+    thirds: [UInt64] = [0, 1, 0x1_0000_0000]
+  ) {
     let (long, short) = (FilterMachine(programs: programs), FilterMachine(programs: compact))
     let numbers =
       Array(0...700 as ClosedRange<UInt32>) + [
         0x3fff_ffff, 0x4000_0000, 0x4000_0010, 0x4000_0208, 0x8000_0000, 0xffff_ffff,
       ]
-    for architecture in [0xc000_003e, 0x4000_0003, 0xc000_00b7, 0] as [UInt32] {
+    for architecture in architectures {
       for number in numbers {
         // The third argument is that of socket(2) which counts; the others take turns.
         for (index, value) in Self.values.enumerated() {
-          for third in [0, 1, 0x1_0000_0000] as [UInt64] {
+          for third in thirds {
             let next = Self.values[(index + 1) % Self.values.count]
             for arguments in [[value, next, third, 0, 0, 0], [next, value, third, 0, 0, 0]] {
               let expected = long.answer(number: number, architecture: architecture, arguments: arguments)
@@ -81,8 +84,29 @@ private struct FilterMachine {
     compare(programs, compact)
   }
 
-  @Test func onesThatLookAtOtherArchitecturesStayAsTheyAre() throws {
-    #expect(try SeccompFilter.standard(allowsForeignABI: true).programs.count == 5)
+  #if arch(x86_64)
+    @Test func theFilterFor32BitProgramsIsShortTooAndGivesOthersNothingMore() throws {
+      let compact: [[UInt8]] = try SeccompFilter.standard(allowsForeignABI: true).programs
+      #expect(compact.count == 1)
+      compare(try SeccompFilter.mixedPrograms(), compact, architectures: [0x4000_0003], thirds: [0])
+      compare(try SeccompFilter.standard().programs, compact, architectures: [0xc000_003e, 0], thirds: [1])
+    }
+
+    @Test func theHostsProcessesAreGuardedFrom32BitCallsToo() throws {
+      let filter: SeccompFilter? = try SeccompFilter.compile(
+        .standard, allowsForeignABI: true, capabilities: 0, guardsProcesses: true)
+      let machine = FilterMachine(programs: try #require(filter).programs)
+      // prlimit64 and sched_setaffinity, of the caller and of another process.
+      for number in [340, 241] as [UInt32] {
+        let answers: [UInt32] = [0, 77].map {
+          machine.answer(number: number, architecture: 0x4000_0003, arguments: [$0, 0, 0, 0, 0, 0])
+        }
+        #expect(answers == [0x7fff_0000, 0x5_0001])
+      }
+    }
+  #endif
+
+  @Test func whatIsNotUnderstoodStaysAsItIs() {
     #expect(FilterCompaction.compact([[0x20, 0, 0]]) == nil)
     #expect(FilterCompaction.compact([]) == nil)
     // Ends without an answer.
