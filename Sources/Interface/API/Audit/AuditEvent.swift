@@ -59,7 +59,8 @@ struct AuditEvent {
     case .token(let stored)?:
       let token: ACLToken = stored.value
       return [
-        "accessor_id": .string("\(token.accessorID)"), "name": .string(token.name), "type": .string(token.type),
+        "accessor_id": .string("\(token.accessorID)"), "name": .string(filter.stored(token.name)),
+        "type": .string(token.type),
         "policies": .array(token.policies.map(JSONValue.string)), "roles": .array(token.roles.map { .string($0.name) }),
         "global": .bool(token.global), "create_time": .string("\(token.createTime)"),
       ]

@@ -43,6 +43,9 @@ struct SecretFilter {
   /// For the path, and for the names of what the request acts on.
   func name(_ text: String) -> String { filtered(text, shortens: mayMissSecrets && !namesExist) }
 
+  /// For what the servers have stored.
+  func stored(_ text: String) -> String { filtered(text, shortens: false) }
+
   /// For anything else.
   func text(_ text: String) -> String { filtered(text, shortens: mayMissSecrets) }
 
