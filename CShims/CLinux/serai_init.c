@@ -1,8 +1,9 @@
 // The in-task init: PID 1 of a task's pid namespace. It starts the task, hands signals on to it, reaps orphans, leaves
-// the task's wait status in a file that outlives every supervisor, and ends with the task's status.
+// the task's wait status in a file that outlives every supervisor, and ends with the task's status when its last output
+// has been read.
 //
 // Without arguments the same program is a keeper: the parent of a task that has no init, outside of the task. It only leaves
-// the task's wait status in that file.
+// the task's wait status in that file, and stays for the last output.
 //
 // Without a status file it is the init of a container, which has a keeper. Images log to /proc/1/fd/1 and read
 // /proc/1/environ, so that init lets the task look into it, once it holds nothing that the task does not have.
@@ -98,6 +99,7 @@ INLINE long call6(long n, long a, long b, long c, long d, long e) {
 #define F_SETFD_ 2
 #define O_CLOEXEC_ 02000000
 #define TIOCSPGRP_ 0x5410
+#define FIONREAD_ 0x541B
 #define PR_SET_DUMPABLE_ 4
 #define PR_SET_NAME_ 15
 
@@ -118,6 +120,28 @@ INLINE void write_status(int status) {
   call6(__NR_pwrite64, SERAI_INIT_STATUS_FD, (long)record, 8, 0, 0);
 }
 
+// Returns when the log pipes at `first` and the next number are empty. A pipe forgets its bytes when the last process closes
+// it, so while no supervisor runs this one has to stay. A supervisor that cannot empty them kills it.
+static HERE void await_reader(long first) {
+  unsigned long none = 0;
+  volatile long pause[2];
+  volatile int unread;
+  pause[0] = 0;
+  pause[1] = 20000;
+  for (long number = first; number < first + 2;) {
+    unread = 0;
+    call6(__NR_ioctl, number, FIONREAD_, (long)&unread, 0, 0);
+    if (unread == 0) {
+      number++;
+      continue;
+    }
+    // What the task has left behind must not outlive it, as it would not if the init ended now.
+    if (call6(__NR_getpid, 0, 0, 0, 0, 0) == 1) call6(__NR_kill, -1, SIGKILL_, 0, 0, 0);
+    call6(__NR_rt_sigtimedwait, (long)&none, 0, (long)pause, 8, 0);
+    if (pause[1] < 100000000) pause[1] += pause[1] >> 1;
+  }
+}
+
 // The task is reaped only after its status is written: whoever finds the task gone finds the status.
 INLINE _Noreturn void keep(void) {
   // siginfo_t: si_code is the third number, si_status the seventh.
@@ -128,14 +152,15 @@ INLINE _Noreturn void keep(void) {
   if (result == 0) {
     int code = info[2], value = info[6];
     write_status(code == CLD_EXITED_ ? (value & 0xff) << 8 : (value & 0x7f) | (code == CLD_DUMPED_ ? 0x80 : 0));
+    await_reader(SERAI_KEEPER_OUTPUT_FD);
     call6(__NR_waitid, P_PIDFD_, SERAI_KEEPER_TASK_FD, (long)info, WEXITED_, 0);
   }
   call6(__NR_exit_group, 0, 0, 0, 0, 0);
   __builtin_unreachable();
 }
 
-// Hands signals on to `child` and reaps, until it has ended.
-INLINE _Noreturn void attend(long child) {
+// Hands signals on to `child` and reaps, until it has ended. A container's keeper holds its output.
+INLINE _Noreturn void attend(long child, int holdsOutput) {
   unsigned long all = ~0ul;
   for (;;) {
     long signal = call6(__NR_rt_sigtimedwait, (long)&all, 0, 0, 8, 0);
@@ -150,6 +175,7 @@ INLINE _Noreturn void attend(long child) {
       if (pid <= 0) break;
       if (pid != child) continue;
       write_status(status);
+      if (holdsOutput) await_reader(1);
       int ended = status & 0x7f;
       call6(__NR_exit_group, ended ? 128 + ended : (status >> 8) & 0xff, 0, 0, 0, 0);
     }
@@ -162,7 +188,7 @@ __attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_attend(long
   // three pages of page tables go too. There are as many of us as tasks.
   call6(__NR_munmap, STACK_END, MEMORY_END - STACK_END, 0, 0, 0);
   if (child == 0) keep();
-  attend(child);
+  attend(child, 1);
 }
 
 __attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_main(long *stack) {
@@ -230,7 +256,7 @@ __attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_main(long *
     call6(__NR_prctl, PR_SET_DUMPABLE_, 1, 0, 0, 0);
     call6(__NR_close, gate[0], 0, 0, 0, 0);
     call6(__NR_close, gate[1], 0, 0, 0, 0);
-    attend(child);
+    attend(child, 0);
   }
   call6(__NR_close, 0, 0, 0, 0, 0);
 

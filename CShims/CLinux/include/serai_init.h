@@ -7,8 +7,8 @@
 
 /// Descriptors the init expects: where it leaves the task's wait status, and the socket on which a failed exec is told.
 enum { SERAI_INIT_STATUS_FD = 3, SERAI_INIT_REPORT_FD = 4 };
-/// A keeper has the status file too, and here the pidfd of its task.
-enum { SERAI_KEEPER_TASK_FD = 4 };
+/// A keeper has the status file too, and here the pidfd of its task and the first of its two log pipes.
+enum { SERAI_KEEPER_TASK_FD = 4, SERAI_KEEPER_OUTPUT_FD = 5 };
 /// First four bytes of the status file once the task has ended; the next four are the wait(2) status.
 enum { SERAI_INIT_MAGIC = 0x53455241 };
 /// The step number the init puts into the report of a failed execve (see Isolation's Report).

@@ -17,7 +17,7 @@ import Testing
       (self.fixture, self.client) = (fixture, client)
       let setUp: String = """
         set -e; mkdir -p \(folder)/base/bin \(folder)/base/etc; cd \(folder)
-        programs=$(for name in sh cat chown grep id ls setpriv stat tty timeout; do command -v $name; done)
+        programs=$(for name in sh cat chown grep id ls setpriv sleep stat tty timeout; do command -v $name; done)
         cp $programs base/bin
         cp -L --parents $(ldd $programs | grep -o '[[:space:]]/[^ ]*' | sort -u) base
         printf 'root:x:0:0::/root:/bin/sh\\napp:x:1000:1001::/home/app:/bin/sh\\n' > base/etc/passwd
@@ -153,6 +153,48 @@ import Testing
       let broken = try layers.spec("broken", "") { ($0.usesInit, $0.command.name) = (true, "/bin/broken") }
       let error = await #expect(throws: SupervisorError.self) { try await client.start(broken) }
       #expect(error?.message.contains("/bin/broken") == true, "\(String(describing: error))")
+    }
+  }
+
+  @Test func theLastOutputOfTasksThatEndWithoutASupervisorIsKept() async throws {
+    try await withSupervisor { fixture, client in
+      let layers = try await Layers(fixture, client)
+      func script(_ folder: String) -> String {
+        "echo first; until [ -e \(folder)/go ]; do sleep 0.02; done; echo last; echo why >&2; exit 3"
+      }
+      let specs: [String: TaskSpec] = [
+        "init": try fixture.task("init", "sleep 1000 & " + script("/local")),
+        "raw": try fixture.task("raw", script(fixture.base + "/raw/local")) { $0 = .unconfined($0.command) },
+        "image": try layers.spec("image", script("/local")) {
+          $0.usesInit = true
+          $0.mounts = [.bind(fixture.base + "/image/local", at: "/local")]
+        },
+        "tty": try layers.spec("tty", script("/local")) {
+          $0.root?.image?.hasTerminal = true
+          $0.mounts = [.bind(fixture.base + "/tty/local", at: "/local")]
+        },
+      ]
+      for (name, spec) in specs {
+        _ = try await client.start(spec)
+        try await until { fixture.log(name).hasPrefix("first") }
+      }
+      kill(client.pid, SIGKILL)
+      try await until { !Files.exists("/proc/\(client.pid)") }
+      let cgroups = try CgroupLayout.ofThisHost().driver
+      for (name, spec) in specs {
+        try Files.replace("\(fixture.base)/\(name)/local/go", with: [])
+        try await until("\(name) has ended, and left nothing but its init") {
+          try Files.read("\(fixture.launcher.runtimeDirectory)/tasks/\(spec.id)/status").contains { $0 != 0 }
+            && cgroups.processes("\(fixture.name)/task/\(spec.id)").count <= (name == "init" ? 1 : 0)
+        }
+      }
+      let next = try await fixture.launcher.connect()
+      for (name, spec) in specs {
+        #expect(try await next.exit(of: spec.id).exitCode == 3, "\(name)")
+        let expected = name == "tty" ? ["first\r\nlast\r\nwhy\r\n", ""] : ["first\nlast\n", "why\n"]
+        #expect([fixture.log(name), fixture.log(name, "stderr")] == expected, "\(name)")
+      }
+      next.close()
     }
   }
 

@@ -358,6 +358,21 @@ import Testing
     }
   }
 
+  @Test func aTaskEndsThoughItsOutputCannotBeRead() async throws {
+    try await withSupervisor { fixture, client in
+      let script = "until [ -e /local/go ]; do sleep 0.01; done; echo unread; exit 7"
+      let specs = [try fixture.task("init", script), try fixture.task("keeper", script) { $0.usesInit = false }]
+      for spec in specs { _ = try await client.start(spec) }
+      kill(client.pid, SIGKILL)
+      try await until { !Files.exists("/proc/\(client.pid)") }
+      try Files.removeTree(fixture.base + "/alloc/logs")
+      let next = try await fixture.launcher.connect()
+      for name in ["init", "keeper"] { try Files.replace("\(fixture.base)/\(name)/local/go", with: []) }
+      for spec in specs { #expect(try await next.exit(of: spec.id).exitCode == 7) }
+      next.close()
+    }
+  }
+
   @Test func anUpgradeInPlaceKeepsTasksAndTheirStatuses() async throws {
     try await withSupervisor { fixture, client in
       let spec = try fixture.task("stay", "while ! [ -e /local/go ]; do sleep 0.01; done; exit 9")

@@ -179,28 +179,38 @@ extension SupervisorServer {
     }
   }
 
+  private func resumeLogs(of task: SupervisedTask) {
+    expectUnreadOutput()
+    do {
+      try task.openLogs()
+      try watchLogs(of: task)
+    } catch {
+      log("task \(task.id): open its output again: \(error)")
+      return forgetLogs(of: task)
+    }
+    // A pipe that had no writer left when it was opened never says so to who waits for it: it has to be read.
+    for stream in [task.output, task.error] {
+      guard let stream else { continue }
+      pump(stream, token: stream.token)
+      stream.begin()
+    }
+  }
+
   private func adopt(_ task: SupervisedTask, _ isSameBoot: Bool) {
     // Start times count from the boot, so they recur.
     if isSameBoot, let keeper = task.record.keeper {
       task.keeper = try? OpenProcess(pid: keeper.pid, startTime: keeper.startTime)
     }
+    // Also of a task that has ended: the relay of its terminal may hold the last output.
+    if isSameBoot { resumeLogs(of: task) }
     do {
       guard isSameBoot else { throw SystemError("adopt", task.id, .noSuchProcess) }
       task.process = try OpenProcess(pid: task.record.pid, startTime: task.record.startTime)
-      logFailure(of: "task \(task.id): open its output again") { try task.openLogs() }
       task.phase = .running
       try watchProcess(of: task)
-      try watchLogs(of: task)
-      // A pipe that had no writer left when it was opened never says so to who waits for it: it has to be read.
-      for stream in [task.output, task.error] {
-        if let stream { pump(stream, token: stream.token) }
-      }
-      task.output?.begin()
-      task.error?.begin()
       resumeMemoryWatch(of: task)
     } catch {
       // It ended while nobody looked. A keeper writes the status before it lets the process go.
-      forgetLogs(of: task)
       task.process = nil
       task.keeper?.handle.killAndReap()
       task.keeper = nil

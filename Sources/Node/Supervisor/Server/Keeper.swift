@@ -2,6 +2,7 @@ import Linux
 
 /// The parent of a task that has no init. Only a parent learns an exit status on every kernel, and a supervisor that is killed
 /// stops being one. The keeper leaves the status in the task's directory, as the init does for other tasks.
+/// Both then stay until the task's last output has been read.
 ///
 /// It runs the init's program (`serai_init.c`) in the supervisor's namespaces and control group, where the task cannot see it.
 enum Keeper {
@@ -27,15 +28,17 @@ enum Keeper {
   }
 
   /// Clones a keeper, which clones the task's first process. Returns nil in that process.
+  /// - Parameter pipes: the task's output and error.
   static func clone(
-    namespaces: Namespaces, cgroup: Int32?, status: Int32, program: Int32
+    namespaces: Namespaces, cgroup: Int32?, status: Int32, pipes: [Int32], program: Int32
   ) throws(SystemError) -> Pair? {
     let ends: (first: Int32, second: Int32) = try UnixSocket.pair()
     let ours: UnixSocket = UnixSocket(adopting: FileDescriptor(adopting: ends.first))
     let theirs: FileDescriptor = FileDescriptor(adopting: ends.second)
     switch try cloneProcess(namespaces: []) {
     case .child:
-      becomeKeeper(namespaces: namespaces, cgroup: cgroup, status: status, program: program, link: theirs.number)
+      becomeKeeper(
+        namespaces: namespaces, cgroup: cgroup, status: status, pipes: pipes, program: program, link: theirs.number)
       _ = theirs.release()
       return nil
     case .parent(let pid, let handle):
@@ -63,17 +66,19 @@ enum Keeper {
   }
 
   /// Returns only in the task's first process.
-  private static func becomeKeeper(namespaces: Namespaces, cgroup: Int32?, status: Int32, program: Int32, link: Int32) {
+  private static func becomeKeeper(
+    namespaces: Namespaces, cgroup: Int32?, status: Int32, pipes: [Int32], program: Int32, link: Int32
+  ) {
     var link: Int32 = link
     do throws(SystemError) {
       switch try cloneProcess(namespaces: namespaces, cgroup: cgroup) {
       case .child: return
       case .parent(let pid, let handle):
-        let kept: [Int32] = try ChildDescriptors.place([status, handle.descriptor.number, program, link])
-        link = kept[3]
+        let kept: [Int32] = try ChildDescriptors.place([status, handle.descriptor.number] + pipes + [program, link])
+        link = kept[5]
         _ = try UnixSocket.send(try Identity(pid: pid).encoded, descriptors: [kept[1]], over: link, blocking: true)
-        for number in kept[2...] { try CurrentProcess.setCloseOnExec(number) }
-        try CurrentProcess.execute(.file(kept[2]), arguments: ["serai-keeper"], environment: [])
+        for number in kept[4...] { try CurrentProcess.setCloseOnExec(number) }
+        try CurrentProcess.execute(.file(kept[4]), arguments: ["serai-keeper"], environment: [])
       }
     } catch {
       _ = try? UnixSocket.send([UInt8(truncatingIfNeeded: error.errno.rawValue)], over: link, blocking: true)
@@ -83,6 +88,23 @@ enum Keeper {
 }
 
 extension SupervisorServer {
+  /// Has `releaseEndedTasks` called soon.
+  func expectUnreadOutput() {
+    if releaseAt == nil { releaseAt = Clock.monotonicNanoseconds + 500_000_000 }
+  }
+
+  /// Kills the keepers and inits whose task has ended and whose pipes do not become empty: the disk hangs, the logs could not be
+  /// opened, or a process that the task has left keeps writing.
+  func releaseEndedTasks() {
+    releaseAt = nil
+    for task in tasks.values where task.record.spec.logs != nil {
+      guard case .running = task.phase, task.output?.isBusy != false || task.error?.isBusy != false else { continue }
+      expectUnreadOutput()
+      // ESRCH: it has ended by itself.
+      if task.directory.readStatus() != nil { try? (task.keeper ?? task.process)?.handle.signal(9) }
+    }
+  }
+
   /// The keeper has written the status, or was killed: then the task goes on as one that was adopted.
   func keeperEnded(_ task: SupervisedTask) {
     guard let keeper = task.keeper else { return }

@@ -236,7 +236,9 @@ extension SupervisorServer {
     let ours = UnixSocket(adopting: FileDescriptor(adopting: pair.first))
     let theirs = FileDescriptor(adopting: pair.second)
     let group = try openCgroup(task.record.cgroup, limits: plan.limits)
-    guard try clone(task, plan, cgroup: group?.descriptor.number, status: status.number) else {
+    guard
+      try clone(task, plan, cgroup: group?.descriptor.number, status: status.number, pipes: [out.number, err.number])
+    else {
       // Not our end of the socket: with it open the gate would never see that the supervisor is gone, and the child would
       // wait for ever, with the lock of the runtime directory, which no other supervisor could then take.
       let kept = ChildDescriptors.keep(
@@ -262,7 +264,9 @@ extension SupervisorServer {
   }
 
   /// Clones the task's first process. Returns true in the supervisor and false in that process.
-  private func clone(_ task: SupervisedTask, _ plan: Plan, cgroup: Int32?, status: Int32) throws(SystemError) -> Bool {
+  private func clone(_ task: SupervisedTask, _ plan: Plan, cgroup: Int32?, status: Int32, pipes: [Int32])
+    throws(SystemError) -> Bool
+  {
     if plan.usesInit {
       switch try cloneProcess(namespaces: plan.cloneNamespaces, cgroup: cgroup) {
       case .child: return false
@@ -272,7 +276,8 @@ extension SupervisorServer {
     }
     guard
       let pair = try Keeper.clone(
-        namespaces: plan.cloneNamespaces, cgroup: cgroup, status: status, program: initProgram.descriptor.number)
+        namespaces: plan.cloneNamespaces, cgroup: cgroup, status: status, pipes: pipes,
+        program: initProgram.descriptor.number)
     else { return false }
     (task.record.keeper, task.keeper) = pair.keeper
     (task.record.pid, task.record.startTime) = (pair.task.identity.pid, pair.task.identity.startTime)
@@ -385,6 +390,7 @@ extension SupervisorServer {
     }
     task.starter = nil
     watchMemory(of: task)
+    if task.output?.isBusy == true || task.error?.isBusy == true { expectUnreadOutput() }
     broadcast(.started(task.status))
   }
 }

@@ -63,6 +63,8 @@ final class SupervisorServer {
   var strayGroups: Set<String> = []
   /// When the loop must look at ending tasks again (CLOCK_MONOTONIC); nil: nothing to look at.
   var wakeAt: Int64?
+  /// When `releaseEndedTasks` is due.
+  var releaseAt: Int64?
   /// How long this process stays when nobody needs it, and since when nobody does; see Idling.swift.
   let idleLimitNanoseconds: Int64
   var idleSince: Int64?
@@ -123,7 +125,7 @@ final class SupervisorServer {
     while !isStopping && upgradeTo == nil {
       let now = Clock.monotonicNanoseconds
       let idleUntil = idleDeadline(now)
-      let next = [wakeAt, idleUntil].compactMap(\.self).min()
+      let next = [wakeAt, releaseAt, idleUntil].compactMap(\.self).min()
       let timeout = next.map { Int32(clamping: max(0, ($0 - now + 999_999) / 1_000_000)) }
       for event in try queue.wait(timeoutMilliseconds: timeout) { handle(event) }
       if let due = wakeAt, Clock.monotonicNanoseconds >= due {
@@ -132,6 +134,7 @@ final class SupervisorServer {
         makeSpares()
         removeStrayGroups()
       }
+      if let releaseAt, Clock.monotonicNanoseconds >= releaseAt { releaseEndedTasks() }
       if let idleUntil, Clock.monotonicNanoseconds >= idleUntil { endUnlessNeeded() }
     }
     discardSpares()
@@ -198,6 +201,7 @@ final class SupervisorServer {
     guard !stream.isBusy, !stream.isFinished else { return }
     let job = stream.nextJob(now: Clock.monotonicNanoseconds)
     stream.isBusy = true
+    expectUnreadOutput()
     do {
       try writer.submit(
         token: token, pipe: stream.pipe.number, file: job.file, offset: job.offset, count: job.count,

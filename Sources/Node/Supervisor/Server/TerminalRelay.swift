@@ -4,7 +4,7 @@ import Linux
 // The output of a container with a terminal. A process of its own copies it into the task's log pipe: if the supervisor
 // held the terminal's master, its death or upgrade would hang up on the task.
 extension SupervisorServer {
-  /// Starts the relay, which ends when the task has closed its terminal.
+  /// Starts the relay, which ends when the task has closed its terminal and the output has been read.
   ///
   /// - Parameter files: the terminal's master and the pipe.
   func relayTerminal(of task: SupervisedTask, _ files: [OpenFile]) {
@@ -37,13 +37,17 @@ extension SupervisorServer {
       try CurrentProcess.blockSignals([])
       let input = FileDescriptor(adopting: 0)
       let output = FileDescriptor(adopting: 1)
-      while true {
-        let bytes: [UInt8] = try input.read(upTo: 16384)
-        if bytes.isEmpty { break }
-        try output.writeAll(bytes)
+      // EIO: the task has ended.
+      while let bytes: [UInt8] = try? input.read(upTo: 16384), !bytes.isEmpty { try output.writeAll(bytes) }
+      // The pipe forgets its bytes when the last process closes it. Nobody reads one that has lost its name.
+      while try poll(output, .readable, timeoutMilliseconds: 0).contains(.readable),
+        case let status = try output.status(),
+        status.kind == .fifo, status.links > 0
+      {
+        Clock.sleep(nanoseconds: 20_000_000)
       }
     } catch {
-      // EIO: the task has ended.
+      // Nobody is left to tell.
     }
     exitNow(0)
   }
