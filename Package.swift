@@ -405,8 +405,8 @@ let testTargets: [Target] = [
   tests(
     "Node/ServicesTests",
     [
-      "Codec", "ConsulAPI", "DNS", "Lifecycle", "Linux", "Model", "Net", "Netlink", "ServerConnection", "Services",
-      "TemplateEngine", "Templates", "TestJobfiles", "TestKit", "Workload",
+      "Codec", "ConsulAPI", "DNS", "Lifecycle", "Linux", "Log", "Model", "Net", "Netlink", "ServerConnection",
+      "Services", "TemplateEngine", "Templates", "TestJobfiles", "TestKit", "Workload",
     ]),
   tests("Node/ClientConfigTests", ["Async", "ClientConfig", "Codec", "Isolation", "Linux", "Model", "Supervisor"]),
   tests("Node/RunnerTests", ["Codec", "Linux", "Model", "Runner", "Storage", "TestKit", "Workload"]),

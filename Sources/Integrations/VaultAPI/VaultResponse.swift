@@ -15,6 +15,8 @@ public struct VaultResponse: Record {
   public var data: JSONObject { json["data"]?.objectValue ?? JSONObject() }
   /// The token that a login or its like has made.
   public var token: String? { json["auth"]?["client_token"]?.stringValue.flatMap { $0.isEmpty ? nil : $0 } }
+  /// The name by which `token` can be revoked; nil for a batch token.
+  public var accessor: String? { json["auth"]?["accessor"]?.stringValue.flatMap { $0.isEmpty ? nil : $0 } }
   /// Nil for a secret without a lease.
   public var leaseID: String? { json["lease_id"]?.stringValue.flatMap { $0.isEmpty ? nil : $0 } }
   /// How long the token or the lease lasts; zero for no limit. Without either it is a hint when to read again.

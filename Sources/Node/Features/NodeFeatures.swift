@@ -42,6 +42,7 @@ package actor NodeFeatures {
   /// Present along with the catalog.
   let mesh: BuiltInMesh?
   private let dnsStandby: DNSStandby?
+  private let dnsFile: DNSCatalogFile
   private let configuration: ClientConfiguration
   private let log: Logger
   private var watches: [Task<Void, Never>] = []
@@ -60,7 +61,10 @@ package actor NodeFeatures {
     hostVolumes = DynamicHostVolumes(configuration, store: store, log: log)
     try await hostVolumes.start()
     bindablePaths = DriverSettings.bindablePaths(configuration)
-    (vaults, templates) = (VaultClusters(configuration.vaults), NodeTemplates(configuration, servers: servers))
+    vaults = await BlockingPool.node.run {
+      VaultClusters(configuration.vaults, stateDirectory: configuration.stateDirectory, log: log)
+    }
+    templates = NodeTemplates(configuration, servers: servers)
     consul = try await NodeConsul(configuration, servers: servers, store: store, log: log)
     let vault: String = configuration.vaults.first { $0.name == "default" }?.address ?? ""
     catalog =
@@ -69,6 +73,7 @@ package actor NodeFeatures {
       : BuiltInCatalog(
         servers: servers, region: configuration.region, vaultAddress: vault, observer: networks.dns.changes)
     dnsStandby = DNSStandby(for: networks.dns, configuration, log: log.named("dns"))
+    dnsFile = DNSCatalogFile(directory: configuration.stateDirectory, log: log.named("dns"))
     mesh = catalog.map { BuiltInMesh(servers: servers, catalog: $0) }
     logForwarder = await BlockingPool.node.run { LogForwarder.make(configuration, log: log) }
     csi = CSIManager(
@@ -95,6 +100,7 @@ package actor NodeFeatures {
       consul.start(region: configuration.region, changed: changed) + [
         Task { [vaults, log] in await vaults.watch(log: log, changed: changed) },
         Task { [dnsStandby] in await dnsStandby?.run() },
+        Task { [dnsFile, dns = networks.dns] in await dnsFile.run(for: dns) },
       ]
   }
 
@@ -102,6 +108,7 @@ package actor NodeFeatures {
   package func stop() async {
     await BlockingPool.shared.run { [dnsStandby] in dnsStandby?.stop() }
     networks.dns.stopServing(DNSServer.host)
+    await BlockingPool.shared.run { [dnsFile, dns = networks.dns] in dnsFile.stop(for: dns) }
     catalog?.stop()
     mesh?.stop()
     if let logForwarder { await BlockingPool.node.run { logForwarder.stop(within: 2_000_000_000) } }
@@ -132,8 +139,10 @@ package actor NodeFeatures {
 
   /// - Throws: when a port or address that the configuration names cannot be used.
   private func serveDNS() async throws(ClientError) {
-    if let catalog { networks.dns.answer(from: catalog) }
-    await BlockingPool.shared.run { [dnsStandby] in dnsStandby?.takeOver() }
+    await BlockingPool.shared.run { [catalog, dnsFile, dnsStandby, dns = networks.dns] in
+      if let catalog { dns.answer(from: catalog, or: dnsFile) }
+      dnsStandby?.takeOver()
+    }
     let served: Result<Void, ClientError> = Result(catching: serveHostDNS)
     // At once, since this agent may yet fail to start.
     await BlockingPool.shared.run { [dnsStandby] in _ = dnsStandby?.update() }

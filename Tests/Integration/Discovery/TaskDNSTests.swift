@@ -47,7 +47,13 @@ import Testing
       try await server.succeeds("job", "run", try scratch.write("web.hcl", discoveredJob("web", mode: "bridge")))
       let script = """
         until getent ahostsv4 web.service.consul. >/dev/null; do sleep 0.05; done
-        while sleep 0.02; do getent ahostsv4 web.service.consul. >/dev/null; echo $?; done
+        while sleep 0.02; do
+          failed=0
+          for name in web.service $(cat /local/names 2>/dev/null); do
+            getent ahostsv4 $name.consul. >/dev/null || failed=$name
+          done
+          echo $failed
+        done
         """
       try await server.submit("asks", shellJob("asks", script: script, group: networkBlock()))
       let asks = try await server.allocation(of: "asks", being: "running")
@@ -67,19 +73,53 @@ import Testing
       kill(first.pid, SIGKILL)
       try await until("another standby runs") { standbys().contains { $0 != first } }
       try await goesOn("with another standby")
+      // A service manager kills by control group, and spares the supervisor's.
+      let standby = try #require(standbys().first)
+      let supervisor = try #require(
+        HostProcess.inside(cgroup: client.cgroup).first { $0.arguments.contains("-runtime") })
+      try await until("the standby is in the supervisor's groups") {
+        HostProcess.text("/proc/\(standby.pid)/cgroup") == HostProcess.text("/proc/\(supervisor.pid)/cgroup")
+      }
+      try client.signal(SIGSTOP)
+      try await goesOn("while the agent is frozen")
+      try client.signal(SIGCONT)
+      try await goesOn("after that")
+      func launch(_ count: Int) async throws {
+        try client.launch()
+        try await until("the next agent runs") {
+          client.logText.split(separator: "\n").count { $0.contains("agent is ready") } == count
+        }
+      }
+      let name = try #require(try await client.node()["Name"]?.stringValue)
+      try await until("the servers are on disk") {
+        HostProcess.text(client.dataFolder + "/client/dns-catalog").contains("knownServers")
+      }
       try await server.kill()
       try await client.kill()
       try await goesOn("without an agent")
-      try client.launch()
-      try await until("the next agent runs") {
-        client.logText.split(separator: "\n").count { $0.contains("agent is ready") } == 2
-      }
+      try await launch(2)
       try await goesOn("without servers")
       try await client.terminate()
       try await goesOn("after an orderly end")
+
+      // Only the disk is left, and nobody has asked for the nodes or the agents before.
+      for standby in standbys() { kill(standby.pid, SIGKILL) }
+      try await until("the standby is dead") { standbys().isEmpty }
+      try await launch(3)
+      try Files.replace(
+        "\(client.dataFolder)/alloc/\(asks.id)/asks/local/names",
+        with: Array("\(name).node server.node nomad.service nomad-client.service".utf8), permissions: 0o644)
+      func resolves(_ when: String) async throws {
+        let before = answers().count
+        try await until("names resolve \(when)", orSay: { "\(answers().suffix(3))" }) {
+          answers().count > before + 3 && answers().last == "0"
+        }
+      }
+      try await resolves("from the disk")
+      try await client.terminate()
       try await server.start()
       try await client.start()
-      try await goesOn("in the end")
+      try await resolves("in the end")
       for job in ["asks", "web"] { try await server.stop(job) }
       try await until("no standby is left") { standbys().isEmpty }
       try await host.expectNothingLeft(of: client)

@@ -8,6 +8,38 @@ import Testing
 struct VaultTests {
   private static let counter = "trap 'echo x >>/local/signals' HUP; while :; do sleep 0.1; done"
 
+  @Test func tokensOfAnEarlierBootAreRevokedByARoleThatMay() async throws {
+    try await Scratch.with { scratch in
+      let vault = try await RealVault(scratch)
+      let (agent, folder) = (vault.agent, vault.agent.dataFolder + "/client/vault-accessors")
+      try await vault.role("all", ["token_period": "1h"])
+      func token(of name: String, role: String) async throws -> String {
+        try await agent.submit(name, shellJob(name, script: Self.counter, task: "vault { role = \"\(role)\" }"))
+        return try await RunningTask(name, on: agent).output("cat /secrets/vault_token")
+      }
+      func files() throws -> [String] {
+        try FileDescriptor.open(folder, [.readOnly, .directory]).entries().map(\.name)
+      }
+      let lost = try await token(of: "lost", role: "all")
+      let file = try await eventually("the accessor is on disk") { (try? files())?.first { !$0.hasSuffix(".new") } }
+      #expect(!HostProcess.text("\(folder)/\(file)").contains(lost))
+      let kept = try await token(of: "kept", role: "all")
+      try await agent.kill()
+      try Files.rename("\(folder)/\(file)", to: folder + "/earlier")
+      try Files.replace(folder + "/damaged", with: [0xFF, 0xFF])
+      try await agent.start()
+
+      _ = try await token(of: "plain", role: "nomad-workloads")
+      try await until("the refusal is logged") { agent.logText.contains("stay valid until they expire") }
+      #expect(try await vault.isValid(lost))
+      _ = try await token(of: "mighty", role: "all")
+      try await until("the lost token is revoked") { try await !vault.isValid(lost) }
+      #expect(try await vault.isValid(kept))
+      for job in ["lost", "kept", "plain", "mighty"] { try await agent.stop(job) }
+      try await until("no accessor is left") { try files().isEmpty }
+    }
+  }
+
   @Test func aTaskReadsWritesAndIsIssuedSecrets() async throws {
     try await Scratch.with { scratch in
       let vault = try await RealVault(scratch)

@@ -10,10 +10,12 @@ package import VaultAPI
 package final class VaultClusters: Sendable {
   /// By the cluster's name.
   let clients: [String: VaultClient]
+  let accessors: VaultAccessors
   private let observed: Mutex<[String: String]> = Mutex([:])
 
-  /// The agent has checked the addresses.
-  package init(_ configurations: [VaultConfiguration]) {
+  /// The agent has checked the addresses. Blocks.
+  package init(_ configurations: [VaultConfiguration], stateDirectory: String, log: Logger) {
+    accessors = VaultAccessors(directory: stateDirectory + "/vault-accessors", log: log)
     clients = Dictionary(configurations.compactMap { try? VaultClient($0) }.map { ($0.configuration.name, $0) }) { $1 }
   }
 
@@ -29,6 +31,7 @@ package final class VaultClusters: Sendable {
   /// goes away would stop the system jobs that are constrained by it.
   package func watch(log: Logger, changed: @escaping @Sendable () async -> Void) async {
     await withDiscardingTaskGroup { group in
+      group.addTask { await self.accessors.forgetExpired() }
       for (name, client) in clients { group.addTask { await self.watch(name, client, log, changed) } }
     }
   }

@@ -72,7 +72,7 @@ package final class VaultHook: TaskHook, TemplateSourceProvider {
       session = VaultSession(
         client, block: block, jobNamespace: context.plan.job.vaultNamespace, task: task.name,
         identities: AllocationIdentities(allocation: context.id, servers: servers), memory: context.memory,
-        owner: Files.parent(of: context.directory.path))
+        accessors: clusters.accessors, owner: Files.parent(of: context.directory.path))
     }
     return session
   }
@@ -101,6 +101,7 @@ package final class VaultHook: TaskHook, TemplateSourceProvider {
   private static func writeToken(
     _ session: VaultSession, _ task: HookTask, _ context: isolated any HookContext
   ) async throws(HookFailure) {
+    await session.accessors.note(session)
     if session.block.disableFile == true { return }
     try await context.write(token: session.state.token, to: "secrets/vault_token", of: task)
   }

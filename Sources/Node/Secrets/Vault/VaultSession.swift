@@ -23,8 +23,11 @@ final class VaultSession: Sendable {
     var owner: String = ""
     var cluster: String = ""
     var namespace: String = ""
+    /// Of `previousToken`.
+    var previousAccessor: String = ""
 
     var token: String { login.response?.token ?? "" }
+    var accessor: String { login.response?.accessor ?? "" }
 
     mutating func visit<V: FieldVisitor>(_ v: inout V) {
       v.field(1, "Login", &login)
@@ -34,6 +37,7 @@ final class VaultSession: Sendable {
       v.field(5, "Owner", &owner)
       v.field(6, "Cluster", &cluster)
       v.field(7, "Namespace", &namespace)
+      v.field(8, "PreviousAccessor", &previousAccessor)
     }
   }
 
@@ -48,6 +52,7 @@ final class VaultSession: Sendable {
   let namespace: String
   /// Unique on the node.
   let name: String
+  let accessors: VaultAccessors
   private let task: String
   private let owner: String
   private let identities: AllocationIdentities
@@ -60,9 +65,9 @@ final class VaultSession: Sendable {
   /// - Parameter jobNamespace: the job's `vault_namespace`.
   init(
     _ client: VaultClient, block: Vault, jobNamespace: String?, task: String, identities: AllocationIdentities,
-    memory: MemoryStore, owner: String
+    memory: MemoryStore, accessors: VaultAccessors, owner: String
   ) {
-    self.owner = owner
+    (self.accessors, self.owner) = (accessors, owner)
     (self.client, self.block, self.task, self.identities, self.memory) = (client, block, task, identities, memory)
     namespace = [block.namespace ?? "", jobNamespace ?? ""].first { !$0.isEmpty } ?? client.configuration.namespace
     name = "\(identities.allocation)/\(task)"
@@ -71,6 +76,9 @@ final class VaultSession: Sendable {
   }
 
   var state: State { shared.withLock { $0.state } }
+
+  /// Empty for the auth method's default role.
+  var role: String { block.role.isEmpty ? client.configuration.role : block.role }
 
   func change(_ body: (inout State) -> Void) {
     shared.withLock { shared in
@@ -98,7 +106,6 @@ final class VaultSession: Sendable {
     } catch {
       throw VaultError(error.message)
     }
-    let role = block.role.isEmpty ? client.configuration.role : block.role
     if !role.isEmpty { body["role"] = .string(role) }
     let request = VaultRequest(.post, "auth/\(client.configuration.authPath)/login", body: body, namespace: namespace)
     let start = Moment.now
@@ -109,7 +116,11 @@ final class VaultSession: Sendable {
   }
 
   func adopt(_ login: VaultGrant) {
-    change { $0 = State(login: login, previousToken: $0.token, secrets: $0.secrets.filter { !$0.value.isLeased }) }
+    change {
+      $0 = State(
+        login: login, previousToken: $0.token, secrets: $0.secrets.filter { !$0.value.isLeased },
+        previousAccessor: $0.accessor)
+    }
   }
 
   /// Renews the token, or replaces it when it cannot be renewed any further.
@@ -161,7 +172,12 @@ final class VaultSession: Sendable {
       return shared.state
     }
     try await client.revoke([state.token, state.previousToken], namespace: namespace, timeout: timeout)
+    await forget()
+  }
+
+  private func forget() async {
     memory.remove(key)
+    await accessors.forget(self)
   }
 
   /// Repeats `end` in the background. Gives up when the token has expired by itself, or after a day.
@@ -172,7 +188,7 @@ final class VaultSession: Sendable {
       while !state.login.lease.hasExpired, ContinuousClock.now < deadline, await backoff.wait() {
         if (try? await end(timeout: .seconds(30))) != nil { return }
       }
-      memory.remove(key)
+      await forget()
     }
   }
 }

@@ -16,6 +16,8 @@ package final class BuiltInCatalog: Sendable {
   private let serverAgents: CatalogMirror
   /// The service `nomad-client`.
   private let clientAgents: CatalogMirror
+  /// As `serverAgents`, for an outage before anybody has asked for those. It is read once a minute and keeps no query open.
+  private let knownServers: CatalogMirror
   private let local: Mutex<LocalServices>
 
   /// - Parameter vaultAddress: the URL of the client's default Vault; empty for none.
@@ -25,6 +27,9 @@ package final class BuiltInCatalog: Sendable {
     local = Mutex(LocalServices(vaultAddress: vaultAddress))
     serverAgents = CatalogMirror(pause: .seconds(1), observer: observer) { index, wait throws(ClientError) in
       try await servers.readAgents(ClientRPC.catalogServers, after: index, wait: wait)
+    }
+    knownServers = CatalogMirror(pause: .seconds(60), observer: observer) { _, _ throws(ClientError) in
+      try await servers.readAgents(ClientRPC.catalogServers, after: 0, wait: .zero)
     }
     clientAgents = CatalogMirror(pause: .seconds(2), observer: observer) { index, wait throws(ClientError) in
       try await servers.readAgents(ClientRPC.catalogClients, after: index, wait: wait)
@@ -41,7 +46,9 @@ package final class BuiltInCatalog: Sendable {
   package var node: Identifier { servers.identity.id }
 
   /// Takes the name, datacenter and address of this client's node.
-  package func describe(_ node: Node) { local.withLock { $0.node = CatalogNode(node) } }
+  package func describe(_ node: Node) {
+    local.withLock { ($0.node, $0.httpAddress) = (CatalogNode(node), node.httpAddr) }
+  }
 
   var localServices: LocalServices { local.withLock { $0 } }
 
@@ -54,6 +61,7 @@ package final class BuiltInCatalog: Sendable {
     case .nodes: nodes
     case .serverAgents: serverAgents
     case .clientAgents: clientAgents
+    case .knownServers: knownServers
     }
   }
 
@@ -67,7 +75,7 @@ package final class BuiltInCatalog: Sendable {
   }
 
   package func stop() {
-    for mirror in [services, nodes, serverAgents, clientAgents] { mirror.stop() }
+    for part in DNSCatalog.Part.allCases { mirror(of: part).stop() }
   }
 }
 

@@ -6,6 +6,18 @@ struct LocalServices: Sendable {
   /// A URL; empty without Vault.
   let vaultAddress: String
   var node: CatalogNode = CatalogNode()
+  /// `host:port` of this agent's HTTP API.
+  var httpAddress: String = ""
+
+  /// The service `nomad-client` with this client alone.
+  var ownAgent: CatalogContents? {
+    guard let place = HostPort(httpAddress) else { return nil }
+    var contents: CatalogContents = CatalogContents()
+    contents.services[AgentService.clients.rawValue] = [
+      AgentService.clients.instance(on: node, address: place.host, port: Int(place.port), tags: ["http"])
+    ]
+    return contents
+  }
 
   /// The instances of a service that no job offers.
   /// - Parameters:

@@ -45,12 +45,11 @@ final class DNSResponder: Sendable {
       return .ready(query.response(.refused).encoded())
     }
     let limit = isStream ? DNSMessage.maximumBytes : query.datagramLimit
-    if let response = response(to: query, for: name, in: catalog, reading: catalog.contents), alias(in: response) == nil
-    {
+    if let response = response(to: query, for: name, in: catalog, mayWait: false), alias(in: response) == nil {
       return .ready(response.encoded(limit: limit))
     }
     return .later { [self] in
-      guard var response = response(to: query, for: name, in: catalog, reading: catalog.firstContents) else {
+      guard var response = response(to: query, for: name, in: catalog, mayWait: true) else {
         return query.response(.serverFailure).encoded()
       }
       if let alias = alias(in: response) { response.answers += resolve(alias) }
@@ -58,18 +57,22 @@ final class DNSResponder: Sendable {
     }
   }
 
-  /// Nil if `read` has no contents of a copy that the name needs.
+  /// Nil if the catalog does not have what the name needs.
   private func response(
-    to query: DNSMessage, for name: CatalogName, in catalog: DNSCatalog,
-    reading read: (DNSCatalog.Part) -> CatalogContents?
+    to query: DNSMessage, for name: CatalogName, in catalog: DNSCatalog, mayWait: Bool
   ) -> DNSMessage? {
-    let part: DNSCatalog.Part = if case .node = name { .nodes } else { .services }
-    guard let contents = read(part) else { return nil }
+    let contents: CatalogContents? =
+      switch name {
+      case .node(let node, _): catalog.nodes(named: node, mayWait: mayWait)
+      case .service(let service, _, _): catalog.services(for: service, mayWait: mayWait)
+      case .address, .interior, .unknown: catalog.services(for: nil, mayWait: mayWait)
+      }
+    guard let contents else { return nil }
     var zone: CatalogZone = CatalogZone(region: catalog.region, contents: contents)
     if let service = zone.agentService(askedBy: name) {
       var agents: CatalogContents?
       if let part = DNSCatalog.Part(agentsOf: service) {
-        agents = read(part)
+        agents = catalog.agents(part, mayWait: mayWait)
         if agents == nil { return nil }
       }
       zone.agents = catalog.localServices.instances(of: service, agents: agents, isOnHost: isOnHost)
@@ -94,7 +97,7 @@ final class DNSResponder: Sendable {
     (query.id, query.flags, query.questions) = (.random(in: 0...UInt16.max), .recursionDesired, [question])
     if let catalog, let name = CatalogName(question.name) {
       // Only one step, because services may name each other.
-      let answers = response(to: query, for: name, in: catalog, reading: catalog.firstContents)?.answers
+      let answers = response(to: query, for: name, in: catalog, mayWait: true)?.answers
       return answers?.filter { $0.type == question.type } ?? []
     }
     guard let bytes = exchange(query.encoded(), isStream: false), let response = try? DNSMessage(parsing: bytes),

@@ -40,9 +40,15 @@ package final class DNSServer: Sendable {
   }
 
   private final class Poller: Sendable {
+    static let pulseToken: UInt64 = .max
     let queue: EventQueue
+    let pulse: DNSPulse
 
-    init() throws(SystemError) { queue = try EventQueue() }
+    init() throws(SystemError) {
+      pulse = try DNSPulse()
+      queue = try EventQueue()
+      try queue.add(pulse.numbers[0], .readable, token: Self.pulseToken)
+    }
   }
 
   private struct State {
@@ -63,6 +69,8 @@ package final class DNSServer: Sendable {
   package let changes: Signal = Signal()
   var listening: [String: DNSListening] { state.withLock { $0.listening } }
   var catalog: DNSCatalog? { state.withLock { $0.catalog } }
+  /// Nil before the first listener.
+  var pulse: DNSPulse? { state.withLock { $0.poller?.pulse } }
   /// Whether the listener on the host has had a query.
   var isHostAsked: Bool { state.withLock { $0.isHostAsked } }
 
@@ -72,14 +80,17 @@ package final class DNSServer: Sendable {
   /// Whether it listens in the namespace of an attachment.
   package func isServing(_ id: String) -> Bool { state.withLock { $0.listeners[id] != nil } }
 
-  /// Listeners that begin after this answer from `catalog`.
-  package func answer(from catalog: BuiltInCatalog) { state.withLock { $0.catalog = DNSCatalog(live: catalog) } }
+  /// Listeners that begin after this answer from `catalog`, and from `file` until that is filled. Blocks.
+  package func answer(from catalog: BuiltInCatalog, or file: DNSCatalogFile) {
+    let made: DNSCatalog = DNSCatalog(live: catalog, earlier: file.load())
+    state.withLock { $0.catalog = made }
+  }
 
   /// Goes on with the listeners of another process, and with its catalog until this one's is filled.
   func adopt(_ held: DNSHandover, isStandby: Bool) {
     state.withLock { state in
-      if let snapshot = held.snapshot, state.catalog != nil || isStandby {
-        state.catalog = DNSCatalog(live: state.catalog?.live, earlier: snapshot)
+      if let snapshot = held.snapshot {
+        if isStandby { state.catalog = DNSCatalog(snapshot) } else { state.catalog?.adopt(snapshot) }
       }
       state.isHostAsked = held.listeners[Self.host] != nil
     }
@@ -195,6 +206,7 @@ package final class DNSServer: Sendable {
     try DetachedThread.start(named: "dns") { [self] in
       while let events = try? poller.queue.wait(timeoutMilliseconds: nil) {
         for event in events {
+          if event.token == Poller.pulseToken { poller.pulse.take() }
           guard let listener = state.withLock({ $0.sources[event.token] }) else { continue }
           if listener.responder.isOnHost, !isHostAsked {
             state.withLock { $0.isHostAsked = true }

@@ -111,7 +111,9 @@ package final class DNSStandby: Sendable {
     let theirs: FileDescriptor = FileDescriptor(adopting: ends.second)
     var request: SpawnRequest = SpawnRequest(
       path: program, arguments: ["serai", StandbyProcess.argument, cgroup], environment: [])
-    (request.extra, request.newSession) = ([theirs.number, door.descriptor.number], true)
+    (request.extra, request.newSession) = (
+      [theirs.number, door.descriptor.number] + (server.pulse?.numbers ?? []), true
+    )
     return Child(process: try ProcessHandle.open(pid: try request.start()), socket: ours)
   }
 

@@ -1,0 +1,73 @@
+import Linux
+import Log
+import Model
+import TestKit
+import Testing
+
+@testable import Services
+
+@Suite struct DNSCatalogFileTests {
+  private struct Silence: LogSink {
+    func write(line: String) {}
+  }
+
+  private let folder: TemporaryFolder
+  private var path: String { folder.path + "/dns-catalog" }
+
+  init() throws { folder = try TemporaryFolder() }
+
+  private func file() -> DNSCatalogFile {
+    DNSCatalogFile(directory: folder.path, log: Logger(module: "dns", level: .error, sink: Silence()))
+  }
+
+  private func parts(_ ports: [String: Int]) -> DNSCatalogFile.Parts {
+    var contents = CatalogContents()
+    for (name, port) in ports {
+      var instance = CatalogInstance()
+      (instance.service.name, instance.service.port, instance.service.meta) = (name, port, ["key": "private"])
+      contents.services[name] = [instance]
+    }
+    return [.services: contents]
+  }
+
+  private func ports(in file: DNSCatalogFile) -> [String: Int]? {
+    file.load()[.services]?.services.compactMapValues { $0.first?.service.port }
+  }
+
+  @Test func aChangeCostsItsOwnSizeAndTheFileStaysSmall() throws {
+    var wanted = Dictionary(uniqueKeysWithValues: (0..<20).map { ("s\($0)", 1) })
+    let writer = file()
+    #expect(ports(in: writer) == nil)
+    let whole = try #require(writer.save(parts(wanted)))
+    #expect(writer.save(parts(wanted)) == 0)
+    (wanted["s0"], wanted["s1"]) = (nil, 2)
+    #expect(try #require(writer.save(parts(wanted))) < whole / 5)
+    #expect(ports(in: file()) == wanted)
+    #expect(try !Files.readText(path).contains("private"))
+    for port in 0..<200 {
+      wanted = wanted.mapValues { _ in port }
+      writer.save(parts(wanted))
+    }
+    #expect(try FileStatus.of(path).size < 70_000)
+    #expect(ports(in: file()) == wanted)
+  }
+
+  @Test func damageLosesOnlyWhatFollowsIt() throws {
+    let writer = file()
+    let first = try #require(writer.save(parts(["web": 1])))
+    writer.save(parts(["web": 2]))
+    let bytes = try Files.read(path)
+    for place in bytes.indices {
+      var changed = bytes
+      changed[place] ^= 0x80
+      for damaged in [changed, Array(bytes.prefix(place))] {
+        try FileDescriptor.open(path, [.writeOnly, .truncate]).writeAll(damaged)
+        #expect(ports(in: file()) == (place < first ? nil : ["web": 1]))
+      }
+    }
+    let next = file()
+    _ = next.load()
+    next.save(parts(["web": 3]))
+    #expect(ports(in: file()) == ["web": 3])
+  }
+}
