@@ -13,9 +13,9 @@ SPLIT_TARGETS := IntegrationTests SupervisorTests
 COMPUTING_SUITES := RaftTests.ClusterSimulationTests GossipTests.DetectionTests ReplicaTests.HistoryTests RaftTests.SimulationTests \
   SchedulerTests.PreemptionSearchTests SchedulerTests.HistoryPropertyTests StateTests.PropertyTests SchedulerTests.PropertyTests \
   IsolationTests.FilterCompactionTests RaftTests.VolumeSimulationTests AutoscalerTests.AutoscalerSimulationTests RaftTests.HistoryTests
-# These measure the host or use it up, so no other agent or task runs beside them.
+# These measure the host, use it up or need its mounts to stay as they are, so no other agent or task runs beside them.
 EXCLUSIVE_SUITES := SupervisorTests.HogTests IntegrationTests.NeighbourTests SupervisorTests.CycleTests \
-  IntegrationTests.AgentCycleTests
+  IntegrationTests.AgentCycleTests SupervisorTests.SpareTests
 # The longest of the others start first.
 SLOW_SUITES := $(addprefix IntegrationTests.,DockerConformanceTests AutoscalingTests OutageTests ClusterOperationTests ClusterTests ChaosTests DrainCommandTests ManualTests \
   NumericFieldTests MeshExampleTests HookCrashTests PowerCutTests BatchChaosTests ImageJobTests ContainerJobTests VaultTests WorkloadIdentityTests) \
