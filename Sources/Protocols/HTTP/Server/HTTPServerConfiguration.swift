@@ -64,8 +64,7 @@ public struct HTTPServerConfiguration: Sendable {
   public var responseHeaders: [String: String] = [:]
   /// From accepting a connection to the end of its first request's headers.
   public var headerTimeout: Duration = .seconds(10)
-  /// From the end of the headers to the end of the body, for bodies of up to a megabyte; more have a second more for
-  /// every 64 KiB.
+  /// From the end of the headers to the end of the body, and a second more for every 64 KiB.
   public var bodyTimeout: Duration = .seconds(30)
   /// How long a connection may stay open without a request, and how long a client may accept no byte of a response.
   /// Whole seconds. A request that is being handled is not idle.

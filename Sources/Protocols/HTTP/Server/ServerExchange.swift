@@ -31,6 +31,8 @@ final class ServerExchange {
   /// What the head says of the body; nil if it is chunked.
   private var length: Int?
   private var verdict: HTTPBodyVerdict = .hold
+  /// When the body began to be read, on the monotonic clock.
+  private var bodyStart: UInt64 = 0
   /// Bytes of the body that were read and not held.
   private var dropped = 0
   /// What the body has taken from a budget.
@@ -108,21 +110,29 @@ final class ServerExchange {
   private func beginBody(_ given: HTTPBodyVerdict, _ target: HTTPTarget) -> Step {
     verdict = given
     let announced: Int = length ?? 0
-    var allowance: UInt64 = server.configuration.bodyTimeout.nanoseconds
+    bodyStart = UInt64(Clock.monotonicNanoseconds)
     chargeBudget(announced)
     switch verdict {
-    case .hold, .holdIn:
-      allowance &+= UInt64(announced >> 16) &* 1_000_000_000
-      body.reserveCapacity(min(announced, 1 << 20))
+    case .hold, .holdIn: body.reserveCapacity(min(announced, 1 << 20))
     case .holdWithin: body.reserveCapacity(announced)
     case .drop:
       if announced > Self.droppedBytes { return refuse(.text("this request takes no body", status: .contentTooLarge)) }
     case .refuse(let response):
       if announced > Self.droppedBytes || headers["Expect"] != nil { return refuse(response) }
     }
-    connection.deadline.store(UInt64(Clock.monotonicNanoseconds) &+ allowance, ordering: .relaxed)
+    setBodyDeadline()
     phase = .body(target)
     return .goOn
+  }
+
+  /// A large body gets more time for what it has announced, or if it is chunked for what has arrived.
+  private func setBodyDeadline() {
+    var deadline: UInt64 = bodyStart &+ server.configuration.bodyTimeout.nanoseconds
+    switch verdict {
+    case .hold, .holdIn: deadline &+= UInt64((length ?? body.count) >> 16) &* 1_000_000_000
+    case .holdWithin, .drop, .refuse: break
+    }
+    connection.deadline.store(deadline, ordering: .relaxed)
   }
 
   private func acceptBody(_ upload: UnsafeRawBufferPointer, _ target: HTTPTarget) -> Step {
@@ -131,6 +141,7 @@ final class ServerExchange {
     case .hold, .holdWithin, .holdIn:
       if fits(body.count + upload.count, target) {
         body.append(contentsOf: upload)
+        if length == nil { setBodyDeadline() }
         return .goOn
       }
       verdict = .refuse(tooLarge(target))

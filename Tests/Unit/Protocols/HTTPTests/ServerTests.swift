@@ -304,6 +304,19 @@ import Testing
     }
   }
 
+  @Test func aChunkedBodyGetsMoreTimeForWhatHasArrived() async throws {
+    try await withServer({ $0.bodyTimeout = .seconds(2) }, handler: { .text("\($0.body.count)") }) { _, port in
+      let head = "PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n"
+      let large = try RawClient(port: port)
+      large.send(head + "400000\r\n" + String(repeating: "x", count: 4 << 20) + "\r\n")
+      let small = try RawClient(port: port)
+      small.send(head + "1\r\nx\r\n")
+      // It began later, so the first one's own two seconds are over when it is cut.
+      #expect(await small.readToEnd().isEmpty)
+      #expect(await large.exchange("0\r\n\r\n").text == "4194304")
+    }
+  }
+
   @Test func oneClientCannotTakeAllConnections() async throws {
     try await withServer({ $0.maxConnectionsPerClient = 3 }, handler: { _ in .text("ok") }) { server, port in
       let clients = try (0..<3).map { _ in try RawClient(port: port) }
