@@ -229,8 +229,7 @@ public struct API: Sendable {
   {
     var request: APIRequest = request
     var refusal: (any Error)?
-    if route.takesHandshake, request.http.bearer.isEmpty, try request.flag("ws_handshake"), await context.requiresRights
-    {
+    if route.takesHandshake, try await sendsTokenLater(request) {
       request.deferredRight = route.right
     } else {
       do { try await context.admit(&request, to: route.right) } catch { refusal = error }
@@ -243,6 +242,13 @@ public struct API: Sendable {
     }
     if let refusal { throw refusal }
     return request
+  }
+
+  /// Whether the token comes in a WebSocket's first message. Not inlined: Swift 6.3's optimiser can crash on an asynchronous
+  /// function that both boxes a typed error and throws another.
+  @inline(never) private func sendsTokenLater(_ request: APIRequest) async throws -> Bool {
+    guard request.http.bearer.isEmpty, try request.flag("ws_handshake") else { return false }
+    return await context.requiresRights
   }
 
   /// A request whose token is still to come goes only to a client that will check it.
