@@ -97,6 +97,7 @@ import Testing
     try await Scratch.with { scratch in
       let agent = try Agent(scratch, .both)
       try await agent.start()
+      // It tries until the agent lets go of the port, and then holds it until it is killed.
       let program: String = """
         import socket, time
         s = socket.socket()

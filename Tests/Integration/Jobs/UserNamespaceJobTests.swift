@@ -276,6 +276,7 @@ import Testing
       func whose(_ name: String) async throws -> String {
         try await Self.run(agent, name, image.job(name, Self.whose, task: Self.mount, group: Self.volume))
       }
+      // The sleeps only keep the sockets open until the test kills their processes.
       let plant: String = """
         python3 -c 'import socket, time
         socket.socket(socket.AF_UNIX).bind("/v/run/stale")

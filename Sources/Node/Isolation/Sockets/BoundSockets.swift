@@ -12,6 +12,7 @@ public struct BoundSockets {
 
   /// Those of the other network namespaces that processes are in, as many as a second allows. Blocks.
   public static func ofOtherNetworks() -> BoundSockets {
+    // Only the thread writes it, and it is read after the join.
     nonisolated(unsafe) var found: [serai_bound_socket] = []
     // The thread ends in the last namespace that it has entered.
     let thread: JoinableThread? = try? JoinableThread(named: "sockets") {

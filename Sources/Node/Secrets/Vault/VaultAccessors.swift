@@ -87,6 +87,7 @@ actor VaultAccessors {
   func forgetExpired() async {
     let began: ContinuousClock.Instant = .now
     for (path, entry) in lost.sorted(by: { $0.value.lifetime < $1.value.lifetime }) where entry.lifetime > .zero {
+      // Vault tells nobody of an expiry, and a lost token cannot be asked about.
       guard await sleep(for: max(.zero, .nanoseconds(entry.lifetime.count) - (.now - began))) else { return }
       remove(path)
     }

@@ -57,6 +57,7 @@ package final class DNSCatalogFile: Sendable {
     while !Task.isCancelled {
       let mark: Signal.Mark = server.changes.mark
       let written: Int? = await BlockingPool.shared.run { self.save(Self.parts(of: catalog)) }
+      // The pause keeps writes to `bytesPerSecond`. After a failure it is longer, because a full disk says nothing when it has room.
       await sleep(for: .seconds(written.map { 1 + $0 / Self.bytesPerSecond } ?? 30))
       if written != nil { await server.changes.wait(after: mark, for: nil) }
     }

@@ -44,6 +44,7 @@ extension SupervisorServer {
         case let status = try output.status(),
         status.kind == .fifo, status.links > 0
       {
+        // No event says that a pipe has become empty.
         Clock.sleep(nanoseconds: 20_000_000)
       }
     } catch {

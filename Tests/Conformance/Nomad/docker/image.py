@@ -58,7 +58,7 @@ CONFIGURATIONS: dict[str, dict[str, Any]] = {
         "Entrypoint": ["probe"],
         "Cmd": ["serve"],
         "User": "app",
-        "WorkingDir": "/work",
+        "WorkingDir": "/site",
         "StopSignal": "SIGQUIT",
         "Env": [*VARIABLES, "PATH=/opt/bin:/bin", "FROM_IMAGE=1", "LANG=en_US.utf8"],
         "ExposedPorts": {"8080/tcp": {}},

@@ -103,7 +103,7 @@ OPTIONS: dict[str, dict[str, dict[str, dict[str, Any]]]] = {
     "process": {
         "default": {},
         "terminal": {"config": {"tty": True, "interactive": True}},
-        "input": {"config": {"interactive": True, "work_dir": "/work/new", "args": ["task", "${NOMAD_TASK_NAME}"]}},
+        "input": {"config": {"interactive": True, "work_dir": "/site/new", "args": ["task", "${NOMAD_TASK_NAME}"]}},
         "entrypoint": {
             "config": {"entrypoint": ["/bin/probe", "other"], "command": "word"},
             "task": {"KillSignal": "SIGUSR1", "Env": {"HOME": "/local", "FROM_IMAGE": "", "dotted.name": "1"}},

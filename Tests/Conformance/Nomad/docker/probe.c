@@ -413,7 +413,7 @@ static void files(void) {
     EACH(name, names(parent))
       if (strncmp(name, "probe-", 6)) describe(text("%s%s", parent, name));
   }
-  EACH(path, "/ /work /work/new /dev/pts/ptmx") describe(path);
+  EACH(path, "/ /site /site/new /dev/pts/ptmx") describe(path);
   EACH(path, "/etc/hosts /etc/hostname /etc/resolv.conf /secrets/key /local/private /owned/large /data/seed /mnt/b/seed /app/secrets/key")
     say(text("text.%s", path), "%s", oneLine(contents(path)));
   EACH(path, "/etc/hosts /etc/hostname /etc/resolv.conf /secrets/key /local/private /etc/key") {

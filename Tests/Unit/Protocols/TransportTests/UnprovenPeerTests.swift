@@ -13,6 +13,7 @@ import Testing
   {
     var limits = RPCLimits()
     (limits.unprovenBytes, limits.unprovenServerBytes) = (Self.budget, Self.budget)
+    // The sleeps stand for handlers that never answer. Closing the connection cancels them.
     let server = try endpoint(
       limits: limits,
       handler: { request in
