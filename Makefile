@@ -173,16 +173,6 @@ RELEASE_FLAGS := -c release --static-swift-stdlib -Xlinker -no-pie -Xlinker --no
 # The optimiser runs an eighth faster on jemalloc with huge pages.
 RELEASE_BUILD := LD_PRELOAD=libjemalloc.so.2 MALLOC_CONF=thp:always,metadata_thp:always $(SWIFT) build $(RELEASE_FLAGS)
 
-release: setup ## optimised and stripped serai (Swift library linked statically) and serai-supervisor and serai-cni (fully static) in .build/dist
-	$(RELEASE_BUILD) --product serai
-	$(RELEASE_BUILD) --product serai-device-nvidia
-	$(RELEASE_BUILD) --product serai-proxy
-	$(RELEASE_BUILD) --product serai-supervisor
-	$(RELEASE_BUILD) --product serai-cni
-	mkdir -p $(BUILD)/dist
-	install -s $(BUILD)/release/serai-device-nvidia $(BUILD)/release/serai-proxy $(BUILD)/dist/
-	install -s $(BUILD)/release/serai $(BUILD)/release/serai-supervisor $(BUILD)/release/serai-cni $(BUILD)/dist/
-
 format: ## rewrite the sources in the project's format
 	$(SWIFT) format format --in-place --recursive --parallel Package.swift Sources cni-plugins Tests
 
@@ -192,7 +182,7 @@ $(BUILD)/ruff: | setup
 
 lint: setup $(BUILD)/ruff ## check Swift (format and documentation), C, TypeScript, shell and Python
 	$(SWIFT) format lint --strict --recursive --parallel Package.swift Sources cni-plugins Tests
-	find CShims Tests -name '*.c' | while read -r file; do \
+	find CShims Tests debian -name '*.c' | while read -r file; do \
 	  clang -fsyntax-only -Wall -Wextra -Werror -I"$$(dirname "$$file")/include" "$$file" || exit 1; done
 	shellcheck .ci/run Tests/Isolation/V2/init $$(find Tests debian docs -name '*.sh')
 	$(BUILD)/ruff/bin/ruff check --no-cache --select E4,E7,E9,F Tests Sources
@@ -207,10 +197,12 @@ clean: ## remove what was built
 	rm -rf $(BUILD)
 
 .PHONY: help help-all setup peers test-tools build build-tests test test-long test-nomad test-jobs-nomad docs unit sim sim-bugs
-.PHONY: failover chaos soak run release format lint clean bench-isolation
+.PHONY: failover chaos soak run format lint clean bench-isolation
 
 include Tests/Isolation/Probes/isolation.mk
 include Tests/Isolation/V2/v2.mk
+include debian/build/release.mk
+include debian/build/arm64.mk
 include debian/packaging.mk
 include Tests/Install/install.mk
 include Tests/Cloud/cloud.mk

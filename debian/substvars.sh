@@ -1,21 +1,15 @@
 #!/bin/sh
-# substvars.sh CHECKOUT: the dependencies that dpkg-shlibdeps cannot see, as substitution variables of debian/control.
+# substvars.sh PROGRAMS [SYSROOT]: the substitution variables of debian/control.
 set -eu
-
-# Libraries that are loaded on first use are named in the shims. NVML comes with NVIDIA's driver and is optional.
-packages=""
-libraries=$(grep -rhoE '"lib[^" ]+\.so\.[0-9]+"' "$1/CShims" | tr -d '"' | grep -v libnvidia | sort -u)
-for library in $libraries; do
-  owner=$(dpkg-query --search "*/$(dpkg-architecture --query DEB_HOST_MULTIARCH)/$library")
-  package=${owner%%:*}
-  # The shims look up every function at once, so the library must be as new as the headers were.
-  version=$(dpkg-query --show --showformat='${source:Upstream-Version}' "${owner%%: *}")
-  epoch=$(dpkg-query --show --showformat='${Version}' "${owner%%: *}" | sed -n 's/^\([0-9]*:\).*/\1/p')
-  packages="$packages$package (>= $epoch$version), "
-done
-echo "loaded:Depends=${packages%, }"
+libraries=$("$(dirname "$0")/build/dependencies.sh" deb "$1")
+echo "libraries:Depends=$libraries"
 
 # What is linked statically or bundled into the web UI.
-dpkg-query --show --showformat='${source:Package} (= ${source:Version})\n' \
-  libc6-dev libseccomp-dev libcap-dev libnl-3-dev node-preact node-xterm node-chart.js libjs-codemirror |
-  sort -u | paste -sd, | sed 's/,/, /g; s/^/embedded:Built-Using=/'
+sources() { dpkg-query --show --showformat='${source:Package} (= ${source:Version})\n' "$@"; }
+static="libc6-dev libstdc++6 libseccomp-dev libcap-dev libnl-3-dev libjemalloc-dev"
+{
+  sources node-preact node-xterm node-chart.js libjs-codemirror
+  for package in $static; do
+    if [ -n "${2:-}" ]; then sed -n "s/^$package //p" "$2/packages.txt"; else sources "$package"; fi
+  done
+} | sort -u | paste -sd, | sed 's/,/, /g; s/^/embedded:Built-Using=/'

@@ -14,6 +14,13 @@
 #include <time.h>
 #include <unistd.h>
 
+// On x86-64, glibc also has an older pthread_cond_init, for another structure. On arm64 its versions begin with 2.17.
+#if defined(__x86_64__)
+#define CONDITION_VERSION "GLIBC_2.3.2"
+#else
+#define CONDITION_VERSION "GLIBC_2.17"
+#endif
+
 void *mmap(void *place, size_t size, int protection, int flags, int file, off_t offset) {
   return (void *)syscall(SYS_mmap, place, size, (long)protection, (long)flags, (long)file, offset);
 }
@@ -42,8 +49,7 @@ int pthread_cond_init(pthread_cond_t *condition, const pthread_condattr_t *attri
     *condition = (pthread_cond_t)PTHREAD_COND_INITIALIZER;
     return 0;
   }
-  // By its version: glibc has an older function of this name, for another structure.
-  __typeof__(pthread_cond_init) *next = dlvsym(RTLD_NEXT, "pthread_cond_init", "GLIBC_2.3.2");
+  __typeof__(pthread_cond_init) *next = dlvsym(RTLD_NEXT, "pthread_cond_init", CONDITION_VERSION);
   return next(condition, attributes);
 }
 

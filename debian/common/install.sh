@@ -1,8 +1,8 @@
 #!/bin/sh
-# Installs Serai. The Debian package, `make install` and the tarball all use this script.
+# Installs Serai. The packages, `make install` and the tarball all use this script.
 #   install.sh [DIRECTORY_OF_THE_PROGRAMS]      default: the script's own directory
 #   install.sh --uninstall                      keeps the configuration and the data
-# Variables: PREFIX, DESTDIR, CONFDIR, DATADIR, UNITDIR.
+# Variables: PREFIX, DESTDIR, CONFDIR, DATADIR, UNITDIR, ZSHDIR; EMULATOR starts a program of another architecture.
 set -eu
 umask 022
 here=$(dirname "$0")
@@ -28,8 +28,9 @@ link=$root$PREFIX/bin/serai
 unit=$root$UNITDIR/serai.service
 manual=$root$PREFIX/share/man/man1/serai.1
 bash_completion=$root$PREFIX/share/bash-completion/completions/serai
-zsh_completion=$root$PREFIX/share/zsh/site-functions/_serai
-[ "$PREFIX" != /usr ] || zsh_completion=$root/usr/share/zsh/vendor-completions/_serai
+# Debian's zsh does not look in /usr/share/zsh/site-functions.
+[ "$PREFIX" != /usr ] || [ ! -e /etc/debian_version ] || ZSHDIR=${ZSHDIR:-/usr/share/zsh/vendor-completions}
+zsh_completion=$root${ZSHDIR:-$PREFIX/share/zsh/site-functions}/_serai
 
 if [ "${1:-}" = --uninstall ]; then
   rm -f "$link" "$unit" "$manual" "$bash_completion" "$zsh_completion"
@@ -42,8 +43,9 @@ from=${1:-$here}
 for program in $programs; do
   [ -x "$from/$program" ] || { echo "$from/$program is missing: run 'make release'" >&2; exit 1; }
 done
+serai() { ${EMULATOR:+"$EMULATOR"} "$from/serai" "$@"; }
 # A program that cannot start here must not replace one that can.
-"$from/serai" version >/dev/null
+serai version >/dev/null
 
 # Writes standard input to a file, with this installation's paths filled in.
 write() {
@@ -63,11 +65,11 @@ for plugin in $plugins; do ln -sfn ../serai-cni "$lib/cni/$plugin"; done
 write "$unit" <"$here/serai.service"
 # Any file in the directory is part of the configuration, so nothing is added to one that has some.
 [ -n "$(ls -A "$root$CONFDIR" 2>/dev/null)" ] || write "$root$CONFDIR/serai.hcl" <"$here/serai.hcl"
-"$from/serai" completion bash | write "$bash_completion"
-"$from/serai" completion zsh | write "$zsh_completion"
+serai completion bash | write "$bash_completion"
+serai completion zsh | write "$zsh_completion"
 {
   sed '/^@COMMANDS@$/,$d' "$here/serai.1"
-  "$from/serai" -help | sed -n 's/-/\\-/g; s/^    \([^ ]*\)  *\(.*\)/.TP\n.B \1\n\2./p'
+  serai -help | sed -n 's/-/\\-/g; s/^    \([^ ]*\)  *\(.*\)/.TP\n.B \1\n\2./p'
   sed '1,/^@COMMANDS@$/d' "$here/serai.1"
 } | write "$manual"
 echo "Installed Serai in $root$PREFIX. Its unit is $UNITDIR/serai.service, and its configuration is in $CONFDIR."
