@@ -221,7 +221,11 @@ let modules: [Target] = [
       "Workload",
     ]),
   module(
-    "Node/Doctor", ["CNI", "CTimex", "ClientConfig", "Codec", "Drivers", "Isolation", "Linux", "Supervisor", "TLS"]),
+    "Node/Doctor",
+    [
+      "CArchive", "CCrypt", "CCurl", "CGnuTLS", "CMicrohttpd", "CNI", "CNghttp2", "CTimex", "CYAML", "ClientConfig",
+      "Codec", "Drivers", "Isolation", "Linux", "Supervisor", "TLS",
+    ]),
 
   module(
     "Integrations/Login",

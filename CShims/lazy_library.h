@@ -1,6 +1,6 @@
 // A shared library that is loaded when the first of its functions is called, without a change for the callers: for
 // libraries that few runs of the program need and that would cost every run their loading (libarchive brings libxml2 and
-// ICU). Included by one C file of a target, which defines LAZY_LIBRARY, LAZY_PACKAGE and LAZY_FUNCTIONS(DO) before and does
+// ICU). Included by one C file of a target, which first defines LAZY_FUNCTIONS(DO) and what find_library.h needs. It does
 // not include the library's own headers, because it gives each function a body of another type:
 //
 //     call → jump through the function's slot → the library
@@ -12,6 +12,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
+
+#include "find_library.h"
 
 #define LAZY_HIDDEN __attribute__((visibility("hidden")))
 
@@ -54,25 +56,15 @@
     __asm__(LAZY_KEEP LAZY_CALL LAZY_LOADER "\n" LAZY_RESTORE LAZY_JUMP(name));                                       \
   }
 
-#define LAZY_FIND(name)                                                                                               \
-  if (!dlsym(library, #name)) {                                                                                       \
-    snprintf(lazy_problem, sizeof lazy_problem, LAZY_LIBRARY " has no " #name ": install a newer " LAZY_PACKAGE);     \
-    return;                                                                                                           \
-  }
 #define LAZY_FILL(name) lazy_slot_##name = dlsym(library, #name);
 
 static pthread_once_t lazy_once = PTHREAD_ONCE_INIT;
 static void *lazy_handle;
-static char lazy_problem[512];
 LAZY_FUNCTIONS(LAZY_FUNCTION)
 
 static void lazy_load_once(void) {
-  void *library = dlopen(LAZY_LIBRARY, RTLD_NOW | RTLD_LOCAL);
-  if (!library) {
-    snprintf(lazy_problem, sizeof lazy_problem, "%.400s: install the package " LAZY_PACKAGE, dlerror());
-    return;
-  }
-  LAZY_FUNCTIONS(LAZY_FIND)
+  void *library = find_library((const char *const[]){LAZY_FUNCTIONS(FUNCTION_NAME) NULL});
+  if (!library) return;
   LAZY_FUNCTIONS(LAZY_FILL)
   lazy_handle = library;
 }
@@ -81,7 +73,7 @@ static void lazy_load_once(void) {
 // this before the library's first function, so that a missing library fails one task or request.
 static const char *lazy_try_load(void) {
   pthread_once(&lazy_once, lazy_load_once);
-  return lazy_problem[0] ? lazy_problem : NULL;
+  return library_problem[0] ? library_problem : NULL;
 }
 
 // For a function that was called without that check: it has no way to return an error, so the program exits.

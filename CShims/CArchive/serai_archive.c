@@ -1,5 +1,6 @@
-#define LAZY_LIBRARY "libarchive.so.13"
-#define LAZY_PACKAGE "libarchive13"
+#define LIBRARY_NAMES "libarchive.so.13"
+#define LIBRARY_PACKAGE "libarchive13"
+#define LIBRARY_RHEL_PACKAGE "libarchive"
 #define LAZY_LOADER "serai_archive_load"
 #define LAZY_FUNCTIONS(DO)                                                                                            \
   DO(archive_entry_filetype)                                                                                          \

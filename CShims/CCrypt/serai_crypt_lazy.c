@@ -1,5 +1,6 @@
-#define LAZY_LIBRARY "libcrypt.so.1"
-#define LAZY_PACKAGE "libcrypt1"
+#define LIBRARY_NAMES "libcrypt.so.1", "libcrypt.so.2"
+#define LIBRARY_PACKAGE "libcrypt1"
+#define LIBRARY_RHEL_PACKAGE "libxcrypt"
 #define LAZY_LOADER "serai_crypt_load"
 #define LAZY_FUNCTIONS(DO) DO(crypt_rn)
 #include "../lazy_library.h"

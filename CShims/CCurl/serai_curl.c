@@ -2,10 +2,15 @@
 #define CURL_DISABLE_DEPRECATION
 #include "include/CCurl.h"
 
-#include <dlfcn.h>
 #include <pthread.h>
 #include <signal.h>
-#include <stdio.h>
+#include <string.h>
+
+// The GnuTLS flavour first, so that one process has one TLS library. Only Debian and its relatives have it.
+#define LIBRARY_NAMES "libcurl-gnutls.so.4", "libcurl.so.4"
+#define LIBRARY_PACKAGE "libcurl3-gnutls"
+#define LIBRARY_RHEL_PACKAGE "libcurl"
+#include "../find_library.h"
 
 // Every function that is used, with the type that curl.h declares for it.
 #define EACH_FUNCTION(DO)                                                                                             \
@@ -41,7 +46,6 @@ static struct {
 } loaded;
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
-static char problem[256];
 
 static void do_nothing(int number) { (void)number; }
 
@@ -55,29 +59,26 @@ static void survive_broken_pipes(void) {
 }
 
 static void load(void) {
-  // Its ABI has not changed since 2006; the GnuTLS flavour, so that one process has one TLS library.
-  void *library = dlopen("libcurl-gnutls.so.4", RTLD_NOW | RTLD_LOCAL);
-  if (!library) {
-    snprintf(problem, sizeof problem, "%s: install the package libcurl3-gnutls", dlerror());
-    return;
-  }
-#define FIND(name)                                                                                                    \
-  if (!(loaded.name = (__typeof__(loaded.name))dlsym(library, #name))) {                                               \
-    snprintf(problem, sizeof problem, "libcurl-gnutls.so.4 has no %s: version 7.68 or later is needed", #name);      \
-    return;                                                                                                           \
-  }
-  EACH_FUNCTION(FIND)
+  void *library = find_library((const char *const[]){EACH_FUNCTION(FUNCTION_NAME) NULL});
+  if (!library) return;
+#define FILL(name) loaded.name = (__typeof__(loaded.name))dlsym(library, #name);
+  EACH_FUNCTION(FILL)
   survive_broken_pipes();
   if (loaded.curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
-    snprintf(problem, sizeof problem, "libcurl could not be initialised: is there memory left?");
+    snprintf(library_problem, sizeof library_problem, "libcurl could not be initialised: is there memory left?");
 }
 
 const char *serai_curl_load(void) {
   pthread_once(&once, load);
-  return problem[0] ? problem : NULL;
+  return library_problem[0] ? library_problem : NULL;
 }
 
 unsigned int serai_curl_version(void) { return loaded.curl_version_info(CURLVERSION_FIRST)->version_num; }
+
+int serai_curl_uses_gnutls(void) {
+  const char *library = loaded.curl_version_info(CURLVERSION_FIRST)->ssl_version;
+  return library && strncmp(library, "GnuTLS", 6) == 0;
+}
 
 CURL *serai_curl_easy_init(void) { return loaded.curl_easy_init(); }
 void serai_curl_easy_cleanup(CURL *handle) { loaded.curl_easy_cleanup(handle); }

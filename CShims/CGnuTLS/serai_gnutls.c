@@ -1,5 +1,6 @@
-#define LAZY_LIBRARY "libgnutls.so.30"
-#define LAZY_PACKAGE "libgnutls30"
+#define LIBRARY_NAMES "libgnutls.so.30"
+#define LIBRARY_PACKAGE "libgnutls30"
+#define LIBRARY_RHEL_PACKAGE "gnutls"
 #define LAZY_LOADER "serai_gnutls_load"
 #define LAZY_FUNCTIONS(DO)                                                                                            \
   DO(gnutls_aead_cipher_decrypt)                                                                                      \

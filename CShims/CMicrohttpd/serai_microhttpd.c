@@ -1,9 +1,12 @@
 #include "include/CMicrohttpd.h"
 
-#include <dlfcn.h>
 #include <pthread.h>
-#include <stdio.h>
 #include <string.h>
+
+#define LIBRARY_NAMES "libmicrohttpd.so.12"
+#define LIBRARY_PACKAGE "libmicrohttpd12"
+#define LIBRARY_RHEL_PACKAGE "libmicrohttpd"
+#include "../find_library.h"
 
 // Every function that is used, with the type that microhttpd.h declares for it.
 #define EACH_FUNCTION(DO)                                                                                             \
@@ -29,25 +32,17 @@ static struct {
 } loaded;
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
-static char problem[256];
 
 static void load(void) {
-  void *library = dlopen("libmicrohttpd.so.12", RTLD_NOW | RTLD_LOCAL);
-  if (!library) {
-    snprintf(problem, sizeof problem, "%s: install the package libmicrohttpd12", dlerror());
-    return;
-  }
-#define FIND(name)                                                                                                    \
-  if (!(loaded.name = (__typeof__(loaded.name))dlsym(library, #name))) {                                               \
-    snprintf(problem, sizeof problem, "libmicrohttpd.so.12 has no %s: version 0.9.72 or later is needed", #name);    \
-    return;                                                                                                           \
-  }
-  EACH_FUNCTION(FIND)
+  void *library = find_library((const char *const[]){EACH_FUNCTION(FUNCTION_NAME) NULL});
+  if (!library) return;
+#define FILL(name) loaded.name = (__typeof__(loaded.name))dlsym(library, #name);
+  EACH_FUNCTION(FILL)
 }
 
 const char *serai_mhd_load(void) {
   pthread_once(&once, load);
-  return problem[0] ? problem : NULL;
+  return library_problem[0] ? library_problem : NULL;
 }
 
 // The path and query are decoded by us, so that an encoded slash stays distinguishable: the library leaves them alone.

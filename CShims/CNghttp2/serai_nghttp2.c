@@ -1,5 +1,6 @@
-#define LAZY_LIBRARY "libnghttp2.so.14"
-#define LAZY_PACKAGE "libnghttp2-14"
+#define LIBRARY_NAMES "libnghttp2.so.14"
+#define LIBRARY_PACKAGE "libnghttp2-14"
+#define LIBRARY_RHEL_PACKAGE "libnghttp2"
 #define LAZY_LOADER "serai_nghttp2_load"
 #define LAZY_FUNCTIONS(DO)                                                                                            \
   DO(nghttp2_hd_inflate_del)                                                                                          \

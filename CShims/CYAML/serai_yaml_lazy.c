@@ -1,5 +1,6 @@
-#define LAZY_LIBRARY "libyaml-0.so.2"
-#define LAZY_PACKAGE "libyaml-0-2"
+#define LIBRARY_NAMES "libyaml-0.so.2"
+#define LIBRARY_PACKAGE "libyaml-0-2"
+#define LIBRARY_RHEL_PACKAGE "libyaml"
 #define LAZY_LOADER "serai_yaml_load"
 #define LAZY_FUNCTIONS(DO)                                                                                            \
   DO(yaml_event_delete)                                                                                               \

@@ -15,6 +15,9 @@ const char *_Nullable serai_curl_load(void);
 /// The version of the loaded library, as 0xXXYYZZ.
 unsigned int serai_curl_version(void);
 
+/// Whether the loaded library's TLS is GnuTLS.
+int serai_curl_uses_gnutls(void);
+
 CURL *_Nullable serai_curl_easy_init(void);
 void serai_curl_easy_cleanup(CURL *_Nonnull handle);
 CURLcode serai_curl_easy_perform(CURL *_Nonnull handle);

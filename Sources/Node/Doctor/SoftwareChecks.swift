@@ -1,3 +1,10 @@
+internal import CArchive
+internal import CCrypt
+internal import CCurl
+internal import CGnuTLS
+internal import CMicrohttpd
+internal import CNghttp2
+internal import CYAML
 internal import ClientConfig
 internal import Codec
 internal import Drivers
@@ -6,24 +13,25 @@ internal import Linux
 
 /// Libraries, programs and drivers that the agent loads or starts.
 enum SoftwareChecks {
-  /// The libraries that are loaded on first use. A test compares the list with CShims.
-  static let loadedLibraries: [(file: String, package: String, use: String)] = [
-    ("libmicrohttpd.so.12", "libmicrohttpd12", "the HTTP API"),
-    ("libgnutls.so.30", "libgnutls30", "TLS and encryption"),
-    ("libcurl-gnutls.so.4", "libcurl3-gnutls", "artifacts, image pulls and HTTPS"),
-    ("libarchive.so.13", "libarchive13", "unpacking artifacts and images"),
-    ("libyaml-0.so.2", "libyaml-0-2", "YAML in jobs and templates"),
-    ("libcrypt.so.1", "libcrypt1", "bcrypt"),
-    ("libnghttp2.so.14", "libnghttp2-14", "CSI plugins and gRPC checks"),
-  ]
-
+  /// Loads the libraries that are loaded on first use, as the agent would.
   static func libraries() -> [Finding] {
-    let missing: [Finding] = loadedLibraries.compactMap { file, package, use in
-      loadFailure(file).map {
-        Finding(.fault, "libraries", "\($0); needed for \(use)", fix: "run `apt install \(package)`")
-      }
+    let loaded: [(problem: UnsafePointer<CChar>?, use: String)] = [
+      (serai_mhd_load(), "the HTTP API"),
+      (serai_gnutls_try_load(), "TLS and encryption"),
+      (serai_curl_load(), "artifacts, image pulls and HTTPS"),
+      (serai_archive_try_load(), "unpacking artifacts and images"),
+      (serai_yaml_try_load(), "YAML in jobs and templates"),
+      (serai_crypt_try_load(), "bcrypt"),
+      (serai_nghttp2_try_load(), "CSI plugins and gRPC checks"),
+    ]
+    let missing: [Finding] = loaded.compactMap { problem, use in
+      guard let text = problem.map({ String(cString: $0) }) else { return nil }
+      // The shims' messages end with what to install.
+      let parts: [Substring] = text.split(separator: ": install ", maxSplits: 1)
+      let fix: String = parts.count == 2 ? "install \(parts[1])" : "install the package again"
+      return Finding(.fault, "libraries", "\(parts.first ?? ""); needed for \(use)", fix: fix)
     }
-    return missing.isEmpty ? [.ok("libraries", "all \(loadedLibraries.count) libraries load")] : missing
+    return missing.isEmpty ? [.ok("libraries", "all \(loaded.count) libraries load")] : missing
   }
 
   /// The library stays loaded: not all of them can be unloaded safely, and this process is about to end.

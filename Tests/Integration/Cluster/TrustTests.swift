@@ -1,11 +1,16 @@
+import Glibc
 import Linux
 import Testing
 
 /// The HTTPS API with an RSA certificate, which static key exchange would need.
 @Suite(.enabled(if: isRoot && Files.exists("/usr/bin/openssl"), "needs root and openssl"), .timeLimit(.minutes(10)))
 struct TrustTests {
-  @Test func onlyTheGivenCAIsTrustedAndSuitesHaveForwardSecrecy() async throws {
+  @Test(arguments: ["GnuTLS", "OpenSSL"])
+  func onlyTheGivenCAIsTrustedAndSuitesHaveForwardSecrecy(flavourOfLibcurl: String) async throws {
     try await Scratch.with { scratch in
+      // A library that cannot be loaded stands for one that the host lacks.
+      if flavourOfLibcurl == "OpenSSL" { try scratch.write("libcurl-gnutls.so.4", "") }
+      let libraries = scratch.folder + (getenv("LD_LIBRARY_PATH").map { ":" + String(cString: $0) } ?? "")
       for name in ["own", "other"] {
         try Files.makeDirectories("\(scratch.folder)/\(name)")
         let command =
@@ -34,10 +39,12 @@ struct TrustTests {
             "-m", "sh", "-c", "mount --bind own /etc/ssl/certs && exec \"$0\" server members",
             try Programs.path("serai"),
           ],
-          environment: environment.merging(["NOMAD_ADDR": "https://127.0.0.1:\(agent.httpPort)"]) { $1 })
+          environment: environment.merging(
+            ["NOMAD_ADDR": "https://127.0.0.1:\(agent.httpPort)", "LD_LIBRARY_PATH": libraries]) { $1 })
       }
       try await until("the system's CAs are trusted by default") { try await members([:]).code == 0 }
       #expect(try await members(["NOMAD_CAPATH": "own"]).code == 0)
+      #expect(try await members(["NOMAD_CAPATH": "own", "NOMAD_CACERT": "other/ca-certificates.crt"]).code == 0)
       for environment in [["NOMAD_CACERT": "other/ca-certificates.crt"], ["NOMAD_CAPATH": "other"]] {
         let outcome = try await members(environment)
         #expect(outcome.code != 0 && outcome.errors.contains("failed in TLS"), "\(environment): \(outcome)")

@@ -34,6 +34,25 @@ import Testing
     }
   }
 
+  @Test func librariesAreFoundUnderRHELsNamesAndOneThatIsTooOldIsNamed() async throws {
+    try await Scratch.with { scratch in
+      let agent = try Agent(scratch, .server)
+      func faults() async throws -> [String] {
+        try await doctor(
+          agent, ["-config", scratch.folder + "/agent.hcl"], environment: ["LD_LIBRARY_PATH": scratch.folder]
+        ).findings.filter { $0.hasPrefix("fault") }
+      }
+      let copyCrypt = "cp /lib/*-linux-gnu/libcrypt.so.1 libcrypt.so.2"
+      try #require(try await scratch.run("/bin/sh", ["-c", copyCrypt]).code == 0)
+      for debiansName in ["libcrypt.so.1", "libcurl-gnutls.so.4"] { try scratch.write(debiansName, "") }
+      #expect(try await faults() == [])
+
+      try #require(try await scratch.run("/bin/cp", ["libcrypt.so.2", "libyaml-0.so.2"]).code == 0)
+      let found = try await faults()
+      #expect(found.count == 1 && found.allSatisfy { $0.contains("libyaml-0.so.2 has no yaml_") }, "\(found)")
+    }
+  }
+
   @Test func whatNoAllocationOwnsIsListedBesideARunningAgent() async throws {
     try await Scratch.with { scratch in
       let agent = try await Agent.development(scratch)

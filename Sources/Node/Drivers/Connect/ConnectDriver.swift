@@ -19,8 +19,10 @@ public struct ConnectDriver: SupervisedDriver {
   private static let programInTask: String = "/serai-proxy"
   private static let hostPaths: [String] = [
     "/etc/ld.so.cache", "/etc/ssl/certs", "/lib", "/lib64", "/usr/lib", "/usr/lib64",
-    "/usr/local/share/ca-certificates",
-    "/usr/share/ca-certificates",
+    "/usr/local/share/ca-certificates", "/usr/share/ca-certificates",
+    // Where RHEL's GnuTLS finds the system's CAs and its policy. The rest of /etc/pki holds private keys.
+    "/etc/pki/ca-trust", "/etc/pki/tls/certs", "/usr/share/pki", "/usr/share/p11-kit", "/etc/crypto-policies",
+    "/usr/share/crypto-policies",
   ]
 
   /// A driver that starts its tasks through `link`.

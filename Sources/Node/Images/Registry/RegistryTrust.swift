@@ -3,8 +3,10 @@ internal import Linux
 
 /// Turns a node's certificate files into TLS settings for one registry. Blocks.
 enum RegistryTrust {
+  /// Debian's and Ubuntu's, RHEL 9's, that of later RHEL and Fedora, SUSE's, Arch's.
   private static let systemBundles: [String] = [
     "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem",
   ]
 
   /// - Parameter scratch: where the bundle of the system's and the private authorities is written, because libcurl

@@ -97,7 +97,7 @@ struct CurlHandle: ~Copyable {
       set(CURLOPT_FORBID_REUSE, 1)
     }
     if request.connectsOnly { set(CURLOPT_CONNECT_ONLY, 1) }
-    try setUp(configuration.tls)
+    try setUp(url.hasPrefix("http://") ? configuration.tls : configuration.tls.forLoadedLibrary())
     try setUp(method: request.method, body: request.body)
     var headers = request.headers
     if let signature = request.signature { try setUp(signature, for: request.url, &headers) }

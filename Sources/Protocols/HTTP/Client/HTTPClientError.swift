@@ -60,7 +60,9 @@ public struct HTTPClientError: Error, Sendable, CustomStringConvertible {
         .nameNotFound, "\(what) failed: the proxy's name is unknown; look at http_proxy, https_proxy and no_proxy")
     case CURLE_COULDNT_CONNECT: self.init(connecting: request, configuration, errno: Int32(clamping: number))
     case CURLE_OPERATION_TIMEDOUT: self.init(tooSlow: request, configuration, reason: reason)
-    case CURLE_SSL_CONNECT_ERROR where detail.contains("packet"), CURLE_GOT_NOTHING:
+    // What GnuTLS and OpenSSL say of an answer in plain HTTP.
+    case CURLE_SSL_CONNECT_ERROR where detail.contains("packet") || detail.contains("wrong version number"),
+      CURLE_GOT_NOTHING:
       self.init(
         .broken,
         "\(what) failed: \(server) closed the connection without an answer; does it speak https rather than http, or the reverse?"

@@ -80,7 +80,7 @@ import Testing
     #expect(throws: TLSError.self) { try CertificateExpiry.of(chain: leaf.key, authorities: bundle) }
   }
 
-  @Test func everyLibraryThatAShimLoadsIsChecked() throws {
+  @Test func everyLibraryThatAShimLoadsIsCheckedAndPackaged() throws {
     let root = Programs.packageFolder
     var loaded: Set<String> = []
     for shim in names(in: root + "/CShims") where shim != "CNVML" {
@@ -90,7 +90,9 @@ import Testing
           texts.filter { $0.hasPrefix("lib") && $0.contains(".so.") && !$0.contains(" ") }.map(String.init))
       }
     }
-    #expect(loaded.count >= 6)
-    #expect(loaded.subtracting(SoftwareChecks.loadedLibraries.map(\.file)) == [])
+    let rows = try Files.readText(root + "/debian/build/libraries.txt").split(separator: "\n")
+      .filter { $0.contains("; loaded ;") }
+    #expect(loaded == Set(rows.flatMap { $0.prefix { $0 != ";" }.split(separator: " ").map(String.init) }))
+    #expect(SoftwareChecks.libraries().map(\.message) == ["all \(rows.count) libraries load"])
   }
 }
