@@ -415,7 +415,7 @@ let testTargets: [Target] = [
   tests("Node/ClientConfigTests", ["Async", "ClientConfig", "Codec", "Isolation", "Linux", "Model", "Supervisor"]),
   tests("Node/RunnerTests", ["Codec", "Linux", "Model", "Runner", "Storage", "TestKit", "Workload"]),
   tests("Node/TemplatesTests", ["Codec", "Linux", "Model", "TemplateEngine", "Templates", "TestKit", "Workload"]),
-  tests("Node/FingerprintTests", ["ClientConfig", "Codec", "Fingerprint", "Linux", "Model", "Workload"]),
+  tests("Node/FingerprintTests", ["ClientConfig", "Codec", "Fingerprint", "Linux", "Model", "TestKit", "Workload"]),
   tests("Node/MeshTests", ["Codec", "ConsulAPI", "Mesh", "Model", "ProxyConfig", "Workload"]),
   tests("Node/ServerConnectionTests", ["Codec", "Model", "ServerConnection"]),
   tests("Node/SockaddrTests", ["Net", "Sockaddr"]),

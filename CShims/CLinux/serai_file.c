@@ -182,7 +182,7 @@ struct entry {
   char name[];
 };
 
-int serai_list_directory(int fd, void *context, int (*each)(void *context, const char *name, int type)) {
+static int list(int fd, int completes_types, void *context, int (*each)(void *context, const char *name, int type)) {
   _Alignas(8) char buffer[16384];
   if (lseek(fd, 0, SEEK_SET) < 0) return -errno;
   for (;;) {
@@ -197,7 +197,27 @@ int serai_list_directory(int fd, void *context, int (*each)(void *context, const
       at += e->length;
       const char *n = e->name;
       if (n[0] == '.' && (n[1] == 0 || (n[1] == '.' && n[2] == 0))) continue;
+      struct stat status;
+      // NFS, and XFS with ftype=0.
+      if (e->type == DT_UNKNOWN && completes_types && fstatat(fd, n, &status, AT_SYMLINK_NOFOLLOW) == 0) {
+        e->type = IFTODT(status.st_mode);
+      }
       if (each(context, n, e->type)) return 0;
     }
   }
+}
+
+int serai_list_directory(int fd, void *context, int (*each)(void *context, const char *name, int type)) {
+  return list(fd, 1, context, each);
+}
+
+static int note_first_type(void *context, const char *name, int type) {
+  (void)name;
+  *(int *)context = type != DT_UNKNOWN;
+  return 1;
+}
+
+int serai_has_entry_types(int fd) {
+  int has = 1, result = list(fd, 0, &has, note_first_type);
+  return result < 0 ? result : has;
 }

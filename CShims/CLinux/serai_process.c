@@ -235,7 +235,9 @@ int serai_thread(size_t stack_bytes, void *context, void (*body)(void *)) {
   pthread_t thread;
   pthread_attr_init(&attributes);
   pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
-  if (stack_bytes) pthread_attr_setstacksize(&attributes, stack_bytes);
+  // 128 KiB on arm64.
+  const size_t least = (size_t)PTHREAD_STACK_MIN;
+  if (stack_bytes) pthread_attr_setstacksize(&attributes, stack_bytes < least ? least : stack_bytes);
   int r = pthread_create(&thread, &attributes, thread_main, start);
   pthread_attr_destroy(&attributes);
   if (r) free(start);

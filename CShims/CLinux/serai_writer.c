@@ -148,7 +148,7 @@ int serai_writer_start(void) {
   sigfillset(&all);
   pthread_attr_init(&attributes);
   pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
-  pthread_attr_setstacksize(&attributes, 64 * 1024);
+  pthread_attr_setstacksize(&attributes, PTHREAD_STACK_MIN > 64 * 1024 ? PTHREAD_STACK_MIN : 64 * 1024);
   // Signals belong to the event loop's signalfd: the new thread starts with all of them blocked.
   pthread_sigmask(SIG_SETMASK, &all, &before);
   int r = pthread_create(&thread, &attributes, writer_main, NULL);

@@ -85,3 +85,5 @@ int serai_seal(int fd);
 /// Stops early when `each` returns non-zero. The descriptor's position is rewound first.
 int serai_list_directory(int fd, void *_Nullable context,
                          int (*_Nonnull each)(void *_Nullable context, const char *_Nonnull name, int type));
+/// Whether the file system itself tells the type of a directory's first entry (d_type); 1 for an empty directory.
+int serai_has_entry_types(int fd);

@@ -24,3 +24,11 @@ int serai_fsmount(int fs, uint64_t attributes);
 /// umount2(2) with MNT_DETACH; pivot_root(2) of "." onto ".".
 int serai_unmount_detach(const char *_Nonnull path);
 int serai_pivot_here(void);
+/// mount(2) with MS_REMOUNT | MS_BIND of the attached mount whose root is `root`: sets and clears MOUNT_ATTR_RDONLY, _NOSUID,
+/// _NODEV and _NOEXEC, and keeps the rest. -EINVAL for a detached mount, unless it needs no change.
+int serai_remount(int root, uint64_t set, uint64_t clear);
+/// mount(2) with MS_PRIVATE, MS_SLAVE or MS_SHARED.
+int serai_propagate(const char *_Nonnull path, int recursive, uint64_t propagation);
+/// Runs `body` in a process that shares the caller's memory and descriptors and has a private copy of its mounts, and waits for
+/// its end.
+int serai_with_scratch_mounts(void (*_Nonnull body)(void *_Nullable context), void *_Nullable context);

@@ -370,6 +370,11 @@ extension FileDescriptor {
     }
     try check(result, "getdents64", "fd \(number)")
   }
+
+  /// Whether this directory's file system lists the kind of each entry, as overlays need. `entries` looks up those that it does not.
+  public borrowing func hasEntryKinds() throws(SystemError) -> Bool {
+    try check(serai_has_entry_types(number), "getdents64", "fd \(number)") == 1
+  }
 }
 
 private struct EntryVisitor {

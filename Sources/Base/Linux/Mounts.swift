@@ -69,25 +69,22 @@ public struct DetachedMount: ~Copyable, Sendable {
     return try create(type: "tmpfs", options: options, attributes: attributes)
   }
 
-  /// mount_setattr(2): adds and takes away attributes, optionally on the mounts below too.
+  /// mount_setattr(2): adds and takes away attributes, optionally on the mounts below too. Without that call (see
+  /// `MountTree.hasMountSetattr`) a detached mount is replaced by a changed copy, and only such a one is changed recursively.
   public borrowing func set(
     _ attributes: MountAttributes, clearing: MountAttributes = [], recursive: Bool = false
   ) throws(SystemError) {
-    let result = serai_mount_setattr(
-      descriptor.number, "", recursive ? 1 : 0, attributes.rawValue, clearing.rawValue, 0)
-    try check(result, "mount_setattr", "fd \(descriptor.number)")
+    try MountChange(set: attributes, clear: clearing, isRecursive: recursive).apply(to: descriptor)
   }
 
   /// mount_setattr(2): what of the mounts made below shows up on the other side, optionally on the mounts below too.
   public borrowing func set(_ propagation: MountPropagation, recursive: Bool = false) throws(SystemError) {
-    let result = serai_mount_setattr(descriptor.number, "", recursive ? 1 : 0, 0, 0, propagation.flag)
-    try check(result, "mount_setattr", "fd \(descriptor.number)")
+    try MountChange(propagation: propagation, isRecursive: recursive).apply(to: descriptor)
   }
 
   /// mount_setattr(2) of the mount whose root is open in `file`.
   public static func set(_ attributes: MountAttributes, mountOf file: borrowing FileDescriptor) throws(SystemError) {
-    let result = serai_mount_setattr(file.number, "", 0, attributes.rawValue, 0, 0)
-    try check(result, "mount_setattr", "fd \(file.number)")
+    try MountChange(set: attributes).apply(to: file)
   }
 
   /// move_mount(2) of the mount whose root is open in `file`.
@@ -127,13 +124,12 @@ public enum MountTree {
   /// afterwards shows up elsewhere; as a slave, what is mounted elsewhere still shows up here.
   public static func separate(slave: Bool) throws(SystemError) {
     let propagation: MountPropagation = slave ? .slave : .private
-    try check(serai_mount_setattr(SERAI_AT_FDCWD.intValue, "/", 1, 0, 0, propagation.flag), "mount_setattr", "/")
+    try check(serai_propagate("/", 1, propagation.flag), "change propagation", "/")
   }
 
   /// Makes the mount at `path` shared (MS_SHARED): what is mounted below it or below a copy shows up in all of them.
   public static func share(_ path: String) throws(SystemError) {
-    let flag: UInt64 = MountPropagation.shared.flag
-    try check(serai_mount_setattr(SERAI_AT_FDCWD.intValue, path, 0, 0, 0, flag), "mount_setattr", path)
+    try check(serai_propagate(path, 0, MountPropagation.shared.flag), "change propagation", path)
   }
 
   /// umount2(2) with MNT_DETACH.

@@ -157,3 +157,12 @@ public enum Files {
 
   private static var at: Int32 { SERAI_AT_FDCWD.intValue }
 }
+
+extension Files {
+  /// The path, or the nearest directory above it that exists: where it will be created.
+  public static func nearestExisting(_ path: String) -> String {
+    var segments: [Substring] = path.pathSegments
+    while !segments.isEmpty, !exists("/" + segments.joined(separator: "/")) { segments.removeLast() }
+    return "/" + segments.joined(separator: "/")
+  }
+}

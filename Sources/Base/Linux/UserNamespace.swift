@@ -63,8 +63,11 @@ extension DetachedMount {
   ///
   /// - Throws: EINVAL where the file system does not know idmapped mounts.
   public borrowing func mapIDs(as namespace: borrowing FileDescriptor, recursive: Bool = false) throws(SystemError) {
+    let result: Int32 = serai_mount_idmap(descriptor.number, namespace.number, recursive ? 1 : 0)
     try check(
-      serai_mount_idmap(descriptor.number, namespace.number, recursive ? 1 : 0), "mount_setattr MOUNT_ATTR_IDMAP",
-      "fd \(descriptor.number)", advice: "the file system must know idmapped mounts (ext4, xfs, btrfs, tmpfs do)")
+      result, "mount_setattr MOUNT_ATTR_IDMAP", "fd \(descriptor.number)",
+      advice: result == -Errno.notImplemented.rawValue
+        ? "idmapped mounts need Linux 5.12"
+        : "the file system must know idmapped mounts (ext4 and XFS do, Btrfs from Linux 5.15, tmpfs from 6.3)")
   }
 }

@@ -24,7 +24,7 @@ enum HostChecks {
     let client: ClientConfiguration? = installation.client
     var seen: Set<UInt64> = []
     return [installation.dataDirectory, client?.stateDirectory, client?.allocationDirectory].compactMap { path in
-      guard let directory = path.map(nearestExisting) else { return nil }
+      guard let directory = path.map(Files.nearestExisting) else { return nil }
       do throws(SystemError) {
         let descriptor = try FileDescriptor.open(directory, [.path, .directory])
         guard seen.insert(try descriptor.status().device).inserted else { return nil }

@@ -36,9 +36,11 @@ public struct Installation: Sendable {
     let isRunning: Bool = Self.isAgentRunning(in: dataDirectory)
     var findings: [Finding] = [KernelChecks.version(hostText("/proc/sys/kernel/osrelease"))]
     if let client {
-      findings += KernelChecks.cgroups()
+      findings +=
+        KernelChecks.cgroups() + [FeatureChecks.landlock(version: Landlock.version)] + SecurityModuleChecks.all()
       if geteuid() == 0 {
-        findings += [KernelChecks.userNamespaces(client), KernelChecks.overlays(client)]
+        findings += [KernelChecks.userNamespaces(client), KernelChecks.overlays(client), FeatureChecks.others()]
+        findings += [FeatureChecks.memoryFiles()].compactMap { $0 }
         findings += NetworkChecks.netfilter(client)
       } else {
         let message: String = "not root: user namespaces, overlays and netfilter were not checked"
@@ -74,11 +76,4 @@ func hostText(_ path: String) -> String {
 /// The names in a directory, sorted; none when it cannot be read.
 func names(in directory: String) -> [String] {
   ((try? FileDescriptor.open(directory, [.readOnly, .directory]).entries()) ?? []).map(\.name).sorted()
-}
-
-/// The path, or the nearest directory above it that exists: where the agent will create it.
-func nearestExisting(_ path: String) -> String {
-  var segments: [Substring] = path.pathSegments
-  while !segments.isEmpty, !Files.exists("/" + segments.joined(separator: "/")) { segments.removeLast() }
-  return "/" + segments.joined(separator: "/")
 }

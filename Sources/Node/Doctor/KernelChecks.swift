@@ -1,4 +1,5 @@
 internal import ClientConfig
+internal import Glibc
 internal import Isolation
 internal import Linux
 
@@ -9,23 +10,27 @@ enum KernelChecks {
     guard numbers.count == 2 else {
       return Finding(.fault, "kernel", "cannot read the kernel's version", fix: "mount /proc")
     }
-    if numbers.lexicographicallyPrecedes([5, 14]) {
-      return Finding(.fault, "kernel", "Linux \(release) is too old", fix: "upgrade to Linux 5.14 or later")
+    if numbers.lexicographicallyPrecedes([5, 10]) {
+      return Finding(.fault, "kernel", "Linux \(release) is too old", fix: "upgrade to Linux 5.10 or later")
     }
     return .ok("kernel", "Linux \(release)")
   }
 
   static func cgroups() -> [Finding] {
     switch try? CgroupLayout.ofThisHost() {
-    case .v2(let mount):
-      let available: [String] = hostText(mount + "/cgroup.controllers").split(separator: " ").map(String.init)
-      return controllers(available, version: 2, mounts: [mount])
+    case .v2(let mount): return controllers(unifiedControllers(mount), version: 2, mounts: [mount])
     case .v1(let mounts): return controllers(Array(mounts.keys), version: 1, mounts: Array(mounts.values))
     case nil:
+      if let unified = (try? Proc.mounts())?.first(where: { $0.type == "cgroup2" }) {
+        return controllers(unifiedControllers(unified.target), version: 2, mounts: [unified.target])
+      }
       let message: String = "no cgroup hierarchy with the controllers cpu, memory and pids is mounted"
-      let fix: String = "run `mount -t cgroup2 none /sys/fs/cgroup`; if it is mounted, boot with cgroup_enable=memory"
-      return [Finding(.fault, "cgroups", message, fix: fix)]
+      return [Finding(.fault, "cgroups", message, fix: "run `mount -t cgroup2 none /sys/fs/cgroup`")]
     }
+  }
+
+  private static func unifiedControllers(_ mount: String) -> [String] {
+    hostText(mount + "/cgroup.controllers").split(separator: " ").map(String.init)
   }
 
   private static func controllers(_ available: [String], version: Int, mounts: [String]) -> [Finding] {
@@ -43,24 +48,32 @@ enum KernelChecks {
     for (severity, names) in [(Finding.Severity.fault, needed), (.warning, useful)] {
       let missing: String = names.filter { !available.contains($0) }.joined(separator: ", ")
       if missing.isEmpty { continue }
-      let fix: String =
+      var fix: String =
         version == 1
         ? "mount each with `mount -t cgroup -o NAME none DIRECTORY`, or boot with systemd.unified_cgroup_hierarchy=1"
         : "remove cgroup_disable= from the kernel's command line, or use a kernel that has it"
+      if !available.contains("memory") { fix = CgroupLayout.memoryControllerAdvice + "; else " + fix }
       return Finding(severity, "cgroups", "cgroup v\(version) lacks these controllers: \(missing)", fix: fix)
     }
     return .ok("cgroups", "cgroup v\(version) with \(available.sorted().joined(separator: ", "))")
   }
 
   static func userNamespaces(_ client: ClientConfiguration) -> Finding {
-    let directory: String = nearestExisting(client.allocationDirectory)
-    guard let problem = UserNamespace.problem(below: directory) else {
-      return .ok("userns", "user namespaces and idmapped mounts work in \(directory)")
+    let directory: String = Files.nearestExisting(client.allocationDirectory)
+    let disk: String = "put data_dir on ext4, XFS or Btrfs"
+    if let problem = UserNamespace.problem(below: directory) {
+      let fix: String =
+        hostText("/proc/sys/user/max_user_namespaces") == "0"
+        ? "run `sysctl -w user.max_user_namespaces=15000`"
+        : MountTree.hasMountSetattr ? disk : "use Linux 5.19 or later"
+      return Finding(.warning, "userns", "tasks will share the host's user ids: \(problem)", fix: fix)
     }
-    let fix: String =
-      hostText("/proc/sys/user/max_user_namespaces") == "0"
-      ? "run `sysctl -w user.max_user_namespaces=15000`" : "put data_dir on ext4, XFS or Btrfs"
-    return Finding(.warning, "userns", "tasks will share the host's user ids: \(problem)", fix: fix)
+    if let problem = OverlaySupport.idmappedLayerProblem(below: client.layerDirectories) {
+      return Finding(
+        .warning, "userns", "containers will share the host's user ids, as under Docker: \(problem)",
+        fix: "use Linux 5.19 or later, and " + disk)
+    }
+    return .ok("userns", "user namespaces and idmapped mounts work in \(directory), also in overlays")
   }
 
   static func overlays(_ client: ClientConfiguration) -> Finding {
@@ -70,14 +83,15 @@ enum KernelChecks {
     } catch {
       return Finding(.fault, "overlays", "cannot mount an overlay: \(error)", fix: "run `modprobe overlay`")
     }
-    let directory: String = nearestExisting(client.allocationDirectory)
-    // statfs(2) magic numbers.
-    let unsuitable: [Int64: String] = [
-      0x794c_7630: "overlayfs", 0x6969: "NFS", 0xff53_4d42: "CIFS", 0xfe53_4d42: "SMB",
-    ]
-    if let type = try? FileDescriptor.open(directory, .directory).fileSystem().type, let name = unsuitable[type] {
-      let message: String = "\(directory) is on \(name), which cannot hold the writable layer of a task"
-      return Finding(.warning, "overlays", message, fix: "put data_dir on ext4, XFS or Btrfs")
+    let directory: String = Files.nearestExisting(client.allocationDirectory)
+    // On a read-only disk, which has a finding of its own, nothing can be tried.
+    if access(directory, W_OK) == 0,
+      let problem = OverlaySupport.upperLayerProblem(at: "\(directory)/.serai-doctor-\(getpid())")
+    {
+      let message: String =
+        "\(directory) cannot hold the writable layer of a task: \(problem). Containers will write to memory, and the "
+        + "chroot_env of other tasks may be read-only"
+      return Finding(.warning, "overlays", message, fix: "put data_dir on ext4, Btrfs, or XFS made with `-n ftype=1`")
     }
     return .ok("overlays", "overlayfs works")
   }

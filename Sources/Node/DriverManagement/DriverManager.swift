@@ -33,7 +33,7 @@ package actor DriverManager {
   package init(_ configuration: ClientConfiguration, log: Logger) {
     (self.configuration, self.log) = (configuration, log.named("client"))
     images = ImageStore(
-      directory: configuration.stateDirectory + "/images", settings: DriverSettings.images(configuration))
+      directory: configuration.imageDirectory, settings: DriverSettings.images(configuration))
     devices = NodeDevices.makeManager(configuration, log: log)
     link = SupervisorLink(
       launcher: SupervisorLauncher(
@@ -150,7 +150,7 @@ package actor DriverManager {
     ]
     let containers: [any TaskDriver] = ContainerOptions.drivers.map { name in
       var settings: ContainerSettings = DriverSettings.container(name, configuration)
-      settings.userNamespaceProblem = host.userNamespaceProblem
+      settings.userNamespaceProblem = host.containerIDsProblem
       settings.host = host.containerNode
       settings.node = (configuration.nodeName, node.description)
       return ContainerDriver(link: link, settings: settings, images: images)

@@ -103,6 +103,8 @@ package enum DriverSettings {
 struct HostIsolation: Equatable, Sendable {
   /// Why tasks cannot have ids of their own; nil when they can.
   let userNamespaceProblem: String?
+  /// The same for containers, whose roots are overlays of idmapped layers.
+  let containerIDsProblem: String?
   /// The files of each directory that a plugin block names as `seccomp_profile_dir`, by name.
   let seccompProfiles: [String: [String: String]]
   /// Half of the threads that the host can have, so that one task cannot take all from the others.
@@ -114,6 +116,10 @@ struct HostIsolation: Equatable, Sendable {
   init(_ configuration: ClientConfiguration, after earlier: HostIsolation? = nil) {
     let worked: Bool = earlier.map { $0.userNamespaceProblem == nil } ?? false
     userNamespaceProblem = worked ? nil : UserNamespace.problem(below: configuration.allocationDirectory)
+    let layersWorked: Bool = earlier.map { $0.containerIDsProblem == nil } ?? false
+    containerIDsProblem =
+      userNamespaceProblem
+      ?? (layersWorked ? nil : OverlaySupport.idmappedLayerProblem(below: configuration.layerDirectories))
     let threads: UInt64? = (try? Files.readText("/proc/sys/kernel/threads-max")).flatMap {
       UInt64($0.prefix { $0.isNumber })
     }

@@ -28,10 +28,7 @@ package struct NodeFingerprint: Sendable {
 
   /// Reads the host. Blocks on /proc and /sys.
   package init(configuration: ClientConfiguration) {
-    let cpufreq = "/sys/devices/system/cpu/cpu0/cpufreq/"
-    processor = ProcessorInfo(
-      cpuinfo: HostFiles.text("/proc/cpuinfo") ?? "",
-      cpufreqKiloHertz: HostFiles.number(cpufreq + "base_frequency") ?? HostFiles.number(cpufreq + "cpuinfo_max_freq"))
+    processor = ProcessorInfo(cpuinfo: HostFiles.text("/proc/cpuinfo") ?? "", sysfs: "/sys")
     memory = MemoryInfo(meminfo: HostFiles.text("/proc/meminfo") ?? "")
     operatingSystem = OperatingSystem(
       osRelease: HostFiles.text("/etc/os-release") ?? HostFiles.text("/usr/lib/os-release") ?? "",

@@ -57,7 +57,7 @@ public struct Sandbox: Sendable, Equatable {
   public var noNewPrivileges = true
   /// The system call filter.
   public var seccomp: SeccompPolicy = .standard
-  /// Whether programs of the processor's other ABIs (32-bit ones on x86-64) may run; else such a call kills them.
+  /// Whether programs of the processor's other ABIs (32-bit ones) may run; else such a call kills them.
   public var allowsForeignABI = false
   /// Whether the kernel's audit log names the refused calls.
   public var logsRefusedCalls = false

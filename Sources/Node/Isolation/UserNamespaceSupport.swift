@@ -117,13 +117,21 @@ extension UserNamespace {
   /// - Returns: nil when it can, else why not and what to change.
   public static func problem(below directory: String, recursive: Bool = false) -> String? {
     do throws(SystemError) {
-      let proc = try FileDescriptor.open("/proc", [.path, .directory])
-      let range = UserNamespace(firstID: IDRangePool.defaultFirstID)
-      let namespace = try UserNamespaceHelper(owner: range.firstID).open(map: range.extents.text, proc: proc)
-      try DetachedMount.clone(path: directory, recursive: recursive).mapIDs(as: namespace, recursive: recursive)
+      _ = try trialMount(of: directory, recursive: recursive)
       return nil
     } catch {
       return "\(error)"
     }
+  }
+
+  /// A detached mount of a directory with the ids of a user namespace that nobody is in.
+  static func trialMount(of directory: String, recursive: Bool) throws(SystemError) -> DetachedMount {
+    let proc: FileDescriptor = try FileDescriptor.open("/proc", [.path, .directory])
+    let range: UserNamespace = UserNamespace(firstID: IDRangePool.defaultFirstID)
+    let namespace: FileDescriptor = try UserNamespaceHelper(owner: range.firstID).open(
+      map: range.extents.text, proc: proc)
+    let mount: DetachedMount = try DetachedMount.clone(path: directory, recursive: recursive)
+    try mount.mapIDs(as: namespace, recursive: recursive)
+    return mount
   }
 }

@@ -117,59 +117,12 @@ import Testing
     }
   }
 
-  /// Makes this kernel answer as Linux 5.14 to 5.18 do: EINVAL for an overlay with a layer on an idmapped mount.
-  private static let olderKernel: String = #"""
-    #define _GNU_SOURCE
-    #include <dlfcn.h>
-    #include <errno.h>
-    #include <fcntl.h>
-    #include <stdarg.h>
-    #include <stdio.h>
-    #include <string.h>
-    #include <sys/stat.h>
-    #include <sys/syscall.h>
-    #include <unistd.h>
-    static long (*real)(long, ...);
-    __attribute__((constructor)) static void find(void) { real = dlsym(RTLD_NEXT, "syscall"); }
-    static int is_idmapped(const char *path) {
-      struct statx status;
-      char line[4096];
-      unsigned long long id;
-      int found = 0;
-      if (statx(AT_FDCWD, path, 0, STATX_MNT_ID, &status)) return 0;
-      FILE *table = fopen("/proc/self/mountinfo", "re");
-      while (fgets(line, sizeof line, table))
-        if (sscanf(line, "%llu", &id) == 1 && id == status.stx_mnt_id) found = strstr(line, "idmapped") != NULL;
-      fclose(table);
-      return found;
-    }
-    long syscall(long number, ...) {
-      long a[6];
-      va_list list;
-      va_start(list, number);
-      for (int i = 0; i < 6; i++) a[i] = va_arg(list, long);
-      va_end(list);
-      if (number == SYS_fsconfig && (int)a[1] == 1 && strstr((char *)a[2], "erdir")) {
-        char paths[512], *rest = paths;
-        snprintf(paths, sizeof paths, "%s", (char *)a[3]);
-        for (char *path; (path = strsep(&rest, ":"));)
-          if (is_idmapped(path)) return errno = EINVAL, -1;
-      }
-      // The supervisor executes itself once more, with an environment of its own.
-      const char *name = number == SYS_execveat ? *(char **)a[2] : NULL;
-      if (name && !strcmp(name, "serai-supervisor")) a[3] = (long)environ;
-      if (!real) find();
-      return real(number, a[0], a[1], a[2], a[3], a[4], a[5]);
-    }
-    """#
-
   @Test func overlaysStayWhereIdmappedLayersAreRefused() async throws {
-    func preload(_ fixture: Fixture) throws -> String {
-      try Files.replace(fixture.base + "/older.c", with: Array(Self.olderKernel.utf8))
-      try Probe.run("/usr/bin/cc", ["-shared", "-fPIC", "-o", fixture.base + "/older.so", fixture.base + "/older.c"])
-      return "export LD_PRELOAD=\(fixture.base)/older.so"
+    func imitate(_ fixture: Fixture) throws -> String {
+      let launcher: [String] = try OlderKernel.launcher("5.15", in: fixture.base)
+      return "exec \(launcher.joined(separator: " ")) \(try Fixture.supervisorPath()) \"$@\""
     }
-    try await withOwnMounts(preload) { fixture, client in
+    try await withOwnMounts(imitate) { fixture, client in
       for user in ["nobody", "root"] {
         let spec = try fixture.task(
           user,

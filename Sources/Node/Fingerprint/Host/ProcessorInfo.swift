@@ -8,7 +8,8 @@ package struct ProcessorInfo: Equatable, Sendable {
   package var logicalCores = 1
   /// Physical cores over all packages; equals `logicalCores` where the kernel does not tell.
   var physicalCores = 1
-  /// Base frequency where cpufreq knows it, else the greatest current one; 0 when nothing is known.
+  /// Base frequency where cpufreq knows it, else the greatest current one. Where /proc/cpuinfo names none, see
+  /// `init(cpuinfo:sysfs:)`.
   package var frequencyMHz = 0
 
   /// All cores' MHz together: the unit in which jobs ask for CPU.

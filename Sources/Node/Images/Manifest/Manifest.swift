@@ -97,12 +97,17 @@ struct ImageIndex: Sendable {
 
   init(_ entries: [JSONValue]) { self.entries = entries }
 
-  /// The Linux entry for an architecture, in its most basic variant; failing that, one that names no platform.
+  /// The Linux entry for an architecture, in its most basic variant; failing that, one that names no platform, or one for the
+  /// processor's 32-bit programs, in the newest variant.
   func select(architecture: String = hostArchitecture) throws(ImageError) -> Descriptor {
     func part(_ entry: JSONValue, _ key: String) -> String { entry["platform"]?[key]?.stringValue ?? "" }
-    let matching = entries.filter { part($0, "os") == "linux" && part($0, "architecture") == architecture }
-    let best = matching.min { part($0, "variant") < part($1, "variant") }
-    if let entry = best ?? entries.first(where: { part($0, "architecture").isEmpty }) {
+    func variants(of architecture: String?) -> [JSONValue] {
+      entries.filter { part($0, "os") == "linux" && part($0, "architecture") == architecture }
+        .sorted { part($0, "variant") < part($1, "variant") }
+    }
+    if let entry = variants(of: architecture).first ?? entries.first(where: { part($0, "architecture").isEmpty })
+      ?? variants(of: ["amd64": "386", "arm64": "arm"][architecture]).last
+    {
       return try Descriptor(entry, "an entry of the index")
     }
     let offered = Set(entries.map { "\(part($0, "os"))/\(part($0, "architecture"))" }).subtracting(["unknown/unknown"])

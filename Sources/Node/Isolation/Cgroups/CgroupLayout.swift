@@ -32,10 +32,21 @@ public enum CgroupLayout: Sendable, Equatable {
     return v1.isEmpty ? nil : .v1(v1)
   }
 
+  /// What to do on a host that boots without the memory controller, as Raspberry Pi OS does.
+  public static let memoryControllerAdvice: String =
+    "add `cgroup_enable=memory cgroup_memory=1` to the kernel's arguments (on a Raspberry Pi, to the one line of "
+    + "/boot/firmware/cmdline.txt) and reboot"
+
   /// The layout of this host.
   public static func ofThisHost() throws(SystemError) -> CgroupLayout {
-    let found = find(in: try Proc.mounts()) { (try? Files.readText($0 + "/cgroup.controllers")) ?? "" }
+    let mounts: [Proc.MountInfo] = try Proc.mounts()
+    let found = find(in: mounts) { (try? Files.readText($0 + "/cgroup.controllers")) ?? "" }
     guard let found else {
+      if let unified = mounts.first(where: { $0.type == "cgroup2" }) {
+        throw SystemError(
+          "find the controllers cpu, memory and pids", "in \(unified.target)", .noSuchFile,
+          advice: "if memory is missing, " + memoryControllerAdvice)
+      }
       throw SystemError(
         "find cgroups", "in the mount table", .noSuchFile,
         advice: "mount cgroup2 on /sys/fs/cgroup; under `ip netns exec`, which hides it, use `nsenter --net=…` instead")

@@ -1,3 +1,4 @@
+internal import Glibc
 public import Linux
 
 /// cgroup v1 and the hybrid layout (Documentation/admin-guide/cgroup-v1): one group in each controller's hierarchy.
@@ -292,7 +293,7 @@ public struct CgroupV1: CgroupDriver, Equatable {
       // Newer kernels do not count any more (6.18 does not): a group that was at its limit, less what is charged in
       // advance, was killed for that.
       let limit = number("memory.limit_in_bytes")
-      if result.oomEvents == 0 && result.memoryPeakBytes &+ 256 << 10 >= limit { result.oomEvents = 1 }
+      if result.oomEvents == 0 && result.memoryPeakBytes &+ 64 * UInt64(getpagesize()) >= limit { result.oomEvents = 1 }
     }
     return result
   }

@@ -138,7 +138,9 @@ public struct CgroupV2: CgroupDriver, Equatable {
     do {
       try CgroupFile.write(file(path, "cgroup.kill"), "1")
     } catch  where error.errno == .noSuchFile {
-      // Before Linux 5.14, or the group is gone.
+      // Before Linux 5.14, or the group is gone. Frozen processes cannot fork, and still die of SIGKILL.
+      try? CgroupFile.write(file(path, "cgroup.freeze"), "1")
+      defer { try? CgroupFile.write(file(path, "cgroup.freeze"), "0") }
       CgroupFile.killAll(try processes(path))
     } catch {
       throw error
@@ -211,8 +213,11 @@ public struct CgroupV2: CgroupDriver, Equatable {
     if let last, result.hasNotRun(since: last) { return last }
     result.memoryPeakBytes = CgroupFile.number(in: read(.memoryPeak))
     result.swapBytes = CgroupFile.number(in: read(.swap))
-    let memory = CgroupFile.values(["anon", "file", "kernel"], in: read(.memoryParts))
-    (result.memoryRSSBytes, result.memoryCacheBytes, result.memoryKernelBytes) = (memory[0], memory[1], memory[2])
+    let memory = CgroupFile.values(
+      ["anon", "file", "kernel", "kernel_stack", "pagetables", "slab"], in: read(.memoryParts))
+    (result.memoryRSSBytes, result.memoryCacheBytes) = (memory[0], memory[1])
+    // Before Linux 5.18 there are only its parts.
+    result.memoryKernelBytes = max(memory[2], memory[3] &+ memory[4] &+ memory[5])
     let events = CgroupFile.values(["oom_kill", "oom"], in: read(.events))
     (result.oomKills, result.oomEvents) = (events[0], events[1])
     result.pids = CgroupFile.number(in: read(.pids))

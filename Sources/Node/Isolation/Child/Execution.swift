@@ -61,7 +61,7 @@ extension Child {
 
   /// Tells of the one thing that the filter takes from 32-bit programs, if the command is one or its image has their loader.
   func note32BitPrograms() {
-    guard ForeignCalls.areFiltered else { return }
+    guard Processor.host.foreignSocketCall != nil else { return }
     let start: [UInt8]? = try? FileDescriptor.open(program, [.readOnly, .nonBlocking, .noControllingTerminal])
       .read(upTo: 5, at: 0)
     // ELFCLASS32 follows the magic number.

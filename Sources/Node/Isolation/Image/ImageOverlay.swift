@@ -10,10 +10,38 @@ extension Child {
     // A volatile overlay refuses a work directory that was used before.
     if place.has("work") { try Files.removeTree(directory + "/work") }
     for name in ["upper", "work", "root"] { _ = try place.ensureDirectory(name) }
-    let writable = try mapped(directory)
+    let lower: [OpenFile] = try open(layers: layers)
+    var problem: String? = try place.hasEntryKinds() ? nil : OverlaySupport.withoutEntryKinds
+    if problem == nil {
+      do throws(SystemError) {
+        try mountOverlay(of: lower, writingTo: try mapped(directory), at: directory + "/root")
+      } catch {
+        guard error.errno == .invalidArgument else { throw error }
+        problem = "overlays refuse it"
+      }
+    }
+    if let problem {
+      try mountOverlay(of: lower, writingTo: try memoryLayer(), at: directory + "/root")
+      let what: String =
+        "the allocation's directory cannot hold the container's writable layer (\(problem)): what it writes outside of "
+        + "its volumes is kept in memory and counts against its limit"
+      send(Report(isFailure: false, step: .rootDirectory, errno: .invalidArgument, object: what))
+    }
+    root = OpenFile(try place.open(beneath: "root", [.path, .directory]))
+  }
+
+  /// A tmpfs with the directories of a writable layer.
+  private func memoryLayer() throws(SystemError) -> OpenFile {
+    let memory: DetachedMount = try DetachedMount.create(type: "tmpfs", options: taskOwner, attributes: [])
+    try stage(memory)
+    let top: FileDescriptor = try memory.descriptor.open(beneath: ".", [.readOnly, .directory])
+    try asTaskRoot { () throws(SystemError) in for name in ["upper", "work"] { _ = try top.ensureDirectory(name) } }
+    return OpenFile(top)
+  }
+
+  private func mountOverlay(of lower: [OpenFile], writingTo writable: OpenFile, at target: String) throws(SystemError) {
     let upper = OpenFile(try writable.descriptor.open(beneath: "upper", [.path, .directory]))
     let work = OpenFile(try writable.descriptor.open(beneath: "work", [.path, .directory]))
-    let lower: [OpenFile] = try open(layers: layers)
     // mount(2), because fsconfig(2) takes only 256 bytes of layers before Linux 6.8. Layers are named by descriptor
     // number, relative to /proc/self/fd. Volatile: the layer is discarded when the task ends, and unmounting would
     // otherwise sync the whole file system.
@@ -27,18 +55,16 @@ extension Child {
     // As the task's root: an overlay writes its upper layer as whoever mounted it.
     let failure: Int32 = try asTaskRoot { () throws(SystemError) in
       withExtendedLifetime((lower, upper, work)) {
-        Glibc.mount("overlay", directory + "/root", "overlay", flags, options.joined(separator: ",")) == 0
+        Glibc.mount("overlay", target, "overlay", flags, options.joined(separator: ",")) == 0
           ? 0 : errno
       }
     }
     try CurrentProcess.changeDirectory("/")
     guard failure == 0 else {
-      let advice: String =
-        "the data directory must be on a file system that supports overlays (ext4, xfs, btrfs)"
-        + (userNamespace == nil ? "" : "; before Linux 5.19 the task also needs userns_mode = \"host\"")
-      throw SystemError("mount overlay", "\(layers.count) image layers", Errno(rawValue: failure), advice: advice)
+      throw SystemError(
+        "mount overlay", "\(lower.count) image layers", Errno(rawValue: failure),
+        advice: "the kernel needs overlayfs, and the image store a file system that supports it (ext4, XFS, Btrfs)")
     }
-    root = OpenFile(try place.open(beneath: "root", [.path, .directory]))
   }
 
   /// The layers, all through one idmapped mount of the directory that holds them.

@@ -599,6 +599,8 @@ extension Child {
   }
 
   mutating func pivot() throws(SystemError) {
+    // Then helpers have changed the mounts.
+    if !MountTree.hasMountSetattr { countProcessesAfresh() }
     let root = try rootFile()
     try CurrentProcess.changeDirectory(root.descriptor)
     try MountTree.pivotToWorkingDirectory()

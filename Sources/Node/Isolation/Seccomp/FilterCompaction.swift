@@ -88,13 +88,7 @@ struct FilterCompaction {
   /// Something that this reader of programs does not understand: they stay as they are.
   private struct NotUnderstood: Error {}
 
-  #if arch(x86_64)
-    private static let architectures: [UInt32] = [0xc000_003e, 0x4000_0003]  // AUDIT_ARCH_X86_64, AUDIT_ARCH_I386
-  #elseif arch(arm64)
-    private static let architectures: [UInt32] = [0xc000_00b7]  // AUDIT_ARCH_AARCH64
-  #else
-    #error("seccomp filters need this processor's AUDIT_ARCH value")
-  #endif
+  private static let architectures: [UInt32] = [Processor.host.own, Processor.host.foreign]
   private static let numberOffset: UInt32 = 0
   private static let architectureOffset: UInt32 = 4
 

@@ -57,14 +57,15 @@ final class RuleSet {
     case own
     /// This processor's own; all others pass, for other programs to judge.
     case ownBesideForeign
-    /// 32-bit programs' (ia32) alone; all others pass.
+    /// 32-bit programs' alone; all others pass.
     case foreign
   }
 
   private let context: scmp_filter_ctx
   private let abi: ABI
 
-  init(otherwise: Action, abi: ABI = .own) throws(SandboxError) {
+  /// - Parameter processor: whose 32-bit programs `.foreign` means.
+  init(otherwise: Action, abi: ABI = .own, of processor: Processor = .host) throws(SandboxError) {
     guard let context = seccomp_init(otherwise.code) else {
       throw SandboxError("seccomp", "init", "libseccomp refused: out of memory?")
     }
@@ -75,31 +76,21 @@ final class RuleSet {
     // A balanced tree instead of 300 comparisons in a row.
     _ = seccomp_attr_set(context, SCMP_FLTATR_CTL_OPTIMIZE, 2)
     if abi != .foreign { return }
-    #if arch(x86_64)
-      var result = seccomp_arch_add(context, Self.ia32)
-      if result == 0 { result = seccomp_arch_remove(context, 0xc000_003e) }  // SCMP_ARCH_X86_64
-      if result < 0 {
-        throw SandboxError("seccomp", "architecture", "libseccomp refused: \(Errno(rawValue: -result))")
-      }
-    #else
-      throw SandboxError("seccomp", "architecture", "this processor runs no 32-bit programs")
-    #endif
+    try Self.check(seccomp_arch_add(context, processor.foreign))
+    try Self.check(seccomp_arch_remove(context, Processor.host.own))
   }
-
-  private static let ia32: UInt32 = 0x4000_0003  // SCMP_ARCH_X86
 
   deinit { seccomp_release(context) }
 
-  /// The other ABIs that this processor runs (ia32 and x32 on x86-64): then their calls are filtered, not killed.
+  /// The other ABIs that this processor runs: then their calls are filtered, not killed.
   func addForeignABIs() throws(SandboxError) {
-    #if arch(x86_64)
-      for architecture in [0x4000_0003, 0x4000_003e] as [UInt32] {  // SCMP_ARCH_X86, SCMP_ARCH_X32
-        let result = seccomp_arch_add(context, architecture)
-        if result < 0 {
-          throw SandboxError("seccomp", "architecture", "libseccomp refused: \(Errno(rawValue: -result))")
-        }
-      }
-    #endif
+    for case let architecture? in [Processor.host.foreign, Processor.host.x32] {
+      try Self.check(seccomp_arch_add(context, architecture))
+    }
+  }
+
+  private static func check(_ result: Int32) throws(SandboxError) {
+    if result < 0 { throw SandboxError("seccomp", "architecture", "libseccomp refused: \(Errno(rawValue: -result))") }
   }
 
   /// Whether libseccomp or this project's list of newer calls knows the name.

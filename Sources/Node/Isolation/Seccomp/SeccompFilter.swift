@@ -19,7 +19,7 @@ public struct SeccompFilter: Sendable {
   }
 
   /// The standard filter. What is on no list (unknown here, or newer than the lists) is ENOSYS, so that programs fall
-  /// back; what is known and refused is EPERM; calls of a foreign ABI (ia32, x32) kill the process.
+  /// back; what is known and refused is EPERM; calls of a foreign ABI (ia32, x32, 32-bit Arm) kill the process.
   ///
   /// - Throws: SandboxError when libseccomp refuses a rule.
   /// - Parameter allowsForeignABI: whether programs of the processor's other ABIs are filtered alike instead.
@@ -35,15 +35,19 @@ public struct SeccompFilter: Sendable {
   }
 
   private static func filter(allowsForeignABI: Bool, _ more: ContainerCalls) throws(SandboxError) -> SeccompFilter {
-    let isMixed: Bool = allowsForeignABI && ForeignCalls.areFiltered
-    return SeccompFilter(compacting: isMixed ? try mixedPrograms(more) : try ownPrograms(more))
+    SeccompFilter(compacting: allowsForeignABI ? try mixedPrograms(more) : try ownPrograms(more))
   }
 
   /// Programs that judge one ABI each and let the other pass, and one that kills for every ABI that none of them judges.
   static func mixedPrograms(_ more: ContainerCalls = .none) throws(SandboxError) -> [[UInt8]] {
+    try foreignPrograms(of: .host) + [try refusals(.ownBesideForeign, more), try allowList(.ownBesideForeign, more)]
+  }
+
+  /// Those of them that judge 32-bit programs.
+  static func foreignPrograms(of processor: Processor) throws(SandboxError) -> [[UInt8]] {
     [
-      ForeignCalls.guardProgram, try refusals(.ownBesideForeign, more), try allowList(.ownBesideForeign, more),
-      try refusals(.foreign, .none), try allowList(.foreign, .none),
+      ForeignCalls.guardProgram(of: processor), try refusals(.foreign, .none, of: processor),
+      try allowList(.foreign, .none, of: processor),
     ]
   }
 
@@ -70,7 +74,7 @@ public struct SeccompFilter: Sendable {
     }
     guard guardsProcesses else { return filter }
     var programs: [[UInt8]] = filter.programs + [try changesOfOthers(.ownBesideForeign)]
-    if allowsForeignABI && ForeignCalls.areFiltered { programs.append(try changesOfOthers(.foreign)) }
+    if allowsForeignABI { programs.append(try changesOfOthers(.foreign)) }
     return SeccompFilter(programs: programs)
   }
 
@@ -91,8 +95,10 @@ public struct SeccompFilter: Sendable {
     return try rules.compiled()
   }
 
-  private static func allowList(_ abi: RuleSet.ABI, _ more: ContainerCalls) throws(SandboxError) -> [UInt8] {
-    let rules = try RuleSet(otherwise: .error(38), abi: abi)  // ENOSYS
+  private static func allowList(_ abi: RuleSet.ABI, _ more: ContainerCalls, of processor: Processor = .host)
+    throws(SandboxError) -> [UInt8]
+  {
+    let rules = try RuleSet(otherwise: .error(38), abi: abi, of: processor)  // ENOSYS
     for name in SystemCalls.allowed { try rules.add(.allow, name) }
     for name in SystemCalls.refused { try rules.add(more.names.contains(name) ? .allow : .error(1), name) }  // EPERM
     // Of this processor's own ABI `refusals` lets one pass.
@@ -125,8 +131,10 @@ public struct SeccompFilter: Sendable {
     return try rules.compiled()
   }
 
-  private static func refusals(_ abi: RuleSet.ABI, _ more: ContainerCalls) throws(SandboxError) -> [UInt8] {
-    let rules = try RuleSet(otherwise: .allow, abi: abi)
+  private static func refusals(_ abi: RuleSet.ABI, _ more: ContainerCalls, of processor: Processor = .host)
+    throws(SandboxError) -> [UInt8]
+  {
+    let rules = try RuleSet(otherwise: .allow, abi: abi, of: processor)
     // TIOCSTI types into somebody's terminal, TIOCLINUX pastes, TIOCSETD has the kernel load a line discipline, of which
     // few were written with strangers in mind; the kernel looks at the low 32 bits only.
     for request in [0x5412, 0x541c] + (more.allowsLineDisciplines ? [] : [0x5423]) as [UInt64] {
@@ -153,31 +161,33 @@ enum ForeignCalls {
   private static let noFamily: UInt32 = 0x0005_0000 | 97  // EAFNOSUPPORT
   private static let refuse: UInt32 = 0x0005_0000 | 1  // EPERM
 
-  /// Whether this processor's 32-bit calls have rules. Where they have none, such a call kills the program.
-  #if arch(x86_64)
-    static let areFiltered: Bool = true
-  #else
-    static let areFiltered: Bool = false
-  #endif
-
-  /// Kills for x32 and for every ABI but x86-64 and ia32; gives ia32's sockets the domains that all tasks have. What
-  /// socketcall(2) is to make cannot be seen, because it lies in memory: no socket comes out of it.
-  static var guardProgram: [UInt8] {
+  /// Kills for x32 and for every ABI but the processor's two; gives the sockets of 32-bit programs the domains that all tasks
+  /// have. What socketcall(2) is to make cannot be seen, because it lies in memory: no socket comes out of it.
+  static func guardProgram(of processor: Processor) -> [UInt8] {
     // struct seccomp_data: number, architecture, instruction pointer, six arguments.
     let number: UInt32 = 0
     let architecture: UInt32 = 4
     func argument(_ index: UInt32) -> UInt32 { 16 + 8 * index }
-    let program: [Instruction] = [
-      .load(architecture),
-      .skip(4, ifNotEqual: 0xc000_003e),  // AUDIT_ARCH_X86_64
-      // A tracer skips a call by giving it the number -1.
-      .load(number), .skip(2, ifEqual: .max), .next(ifAtLeast: 0x4000_0000), .answer(kill),
-      // Lands here from above only when it is x86-64 and not x32, or when it is another architecture.
-      .load(architecture), .next(ifEqual: 0xc000_003e), .answer(allow),
-      .skip(1, ifEqual: 0x4000_0003), .answer(kill),  // AUDIT_ARCH_I386
-      .load(number), .skip(3, ifNotEqual: 102),  // socketcall
-      .load(argument(0)), .next(ifEqual: 1), .answer(noFamily),  // SYS_SOCKET
-      .load(number), .skip(1, ifEqual: 359), .answer(allow),  // socket
+    var program: [Instruction] = []
+    if processor.x32 != nil {
+      program += [
+        .load(architecture), .skip(4, ifNotEqual: processor.own),
+        // A tracer skips a call by giving it the number -1.
+        .load(number), .skip(2, ifEqual: .max), .next(ifAtLeast: 0x4000_0000), .answer(kill),
+      ]
+    }
+    program += [
+      .load(architecture), .next(ifEqual: processor.own), .answer(allow),
+      .skip(1, ifEqual: processor.foreign), .answer(kill),
+    ]
+    if let socketCall = processor.foreignSocketCall {
+      program += [
+        .load(number), .skip(3, ifNotEqual: socketCall),
+        .load(argument(0)), .next(ifEqual: 1), .answer(noFamily),  // SYS_SOCKET
+      ]
+    }
+    program += [
+      .load(number), .skip(1, ifEqual: processor.foreignSocket), .answer(allow),
       .load(argument(0)), .next(ifEqual: 1), .answer(allow), .next(ifEqual: 2), .answer(allow), .next(ifEqual: 10),
       .answer(allow), .skip(1, ifEqual: 16), .answer(noFamily),
       .load(argument(2)), .next(ifEqual: 0), .answer(allow), .answer(refuse),

@@ -66,7 +66,8 @@ public struct SeccompProfile: Sendable {
         continue
       }
       for name in rule.names {
-        guard let number = RuleSet.number(of: name), number >= 0 else { continue }
+        // A negative number is that of a call which only other ABIs have.
+        guard let number = RuleSet.number(of: name), number >= 0 || allowsForeignABI else { continue }
         try filter.add(rule.action, number: number, rule.conditions)
       }
     }

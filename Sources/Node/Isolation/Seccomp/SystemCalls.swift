@@ -71,7 +71,7 @@ enum SystemCalls {
     """)
   private static let information = words("getrandom sysinfo uname ustat")
 
-  /// What 32-bit programs need besides.
+  /// What 32-bit programs need besides. The last line is Arm's.
   static let allowedIn32Bit = words(
     """
     _llseek _newselect clock_getres_time64 clock_gettime64 clock_nanosleep_time64 fcntl64 fstatat64 ftruncate64
@@ -81,6 +81,7 @@ enum SystemCalls {
     setfsuid32 setgid32 setgroups32 setregid32 setresgid32 setresuid32 setreuid32 setuid32 sigaction signal sigpending
     sigprocmask sigreturn sigsuspend stat64 statfs64 timer_gettime64 timer_settime64 timerfd_gettime64
     timerfd_settime64 truncate64 ugetrlimit utimensat_time64 waitpid clock_adjtime64 fadvise64_64 lchown32 recv send
+    arm_fadvise64_64 arm_sync_file_range breakpoint cacheflush get_tls set_tls sync_file_range2
     """)
 
   /// Known and refused: EPERM says more than "this kernel has no such call".

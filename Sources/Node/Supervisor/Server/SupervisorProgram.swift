@@ -124,7 +124,9 @@ public enum SupervisorProgram {
   private static func hideProgramFile(_ options: inout Options) throws(SystemError) {
     do {
       if let number = options.image {
-        try DetachedMount.set(.noExecute, mountOf: FileDescriptor(adopting: number))
+        let image: FileDescriptor = FileDescriptor(adopting: number)
+        // mount(2) cannot change a detached mount: there the file stays executable, and is still read-only.
+        if MountTree.hasMountSetattr { try DetachedMount.set(.noExecute, mountOf: image) }
         options.image = nil
         return
       }
@@ -140,7 +142,7 @@ public enum SupervisorProgram {
     } catch {
       throw SystemError(
         "hide the program's file from tasks", options.executable, error.errno,
-        advice: "\(error.operation) failed: the supervisor needs root and the mount calls of Linux 5.12")
+        advice: "\(error.operation) failed: the supervisor needs root and Linux 5.10")
     }
   }
 

@@ -9,10 +9,36 @@ import Testing
 @Suite struct CheckTests {
   @Test(arguments: [
     ("5.14.0-427.el9.x86_64", Finding.Severity.ok), ("6.1.0-18-amd64", .ok), ("10.0", .ok),
-    ("5.4.0-150-generic", .fault),
+    ("5.10.0-33-amd64", .ok), ("5.4.0-150-generic", .fault),
     ("4.19.0", .fault), ("", .fault),
   ]) func kernelVersionsCompareAsNumbers(release: String, severity: Finding.Severity) {
     #expect(KernelChecks.version(release).severity == severity)
+  }
+
+  @Test(arguments: [1, 2]) func aHostWithoutTheMemoryControllerIsToldTheKernelArguments(version: Int) {
+    let others: [String] = ["cpu", "cpuset", "pids", "devices"]
+    #expect(KernelChecks.controllers(others, version: version).fix.contains("cgroup_enable=memory cgroup_memory=1"))
+    #expect(!KernelChecks.controllers(["memory"], version: version).fix.contains("cgroup_enable"))
+  }
+
+  @Test func landlockIsJudgedByItsVersion() {
+    let severities: [Finding.Severity] = [nil, 1, 2, 5, 6].map { FeatureChecks.landlock(version: $0).severity }
+    #expect(severities == [.warning, .warning, .note, .note, .ok])
+  }
+
+  @Test func securityModulesAreReported() {
+    func seLinux(_ enforce: String, _ type: String) -> Finding {
+      SecurityModuleChecks.seLinux(enforce: enforce, programLabel: "system_u:object_r:\(type):s0")
+    }
+    #expect([seLinux("", ""), seLinux("0", "bin_t"), seLinux("1", "bin_t")].map(\.severity) == [.ok, .ok, .warning])
+    #expect(
+      seLinux("1", "bin_t").message.contains("untested") && seLinux("1", "user_home_t").fix.contains("restorecon"))
+    func appArmor(_ own: String, _ profiles: String) -> Finding.Severity {
+      SecurityModuleChecks.appArmor(isEnabled: true, ownProfile: own, profiles: profiles).severity
+    }
+    #expect(appArmor("unconfined", "man (complain)") == .ok)
+    #expect(appArmor("unconfined", "man (complain)\n/usr/sbin/mysqld (enforce)") == .note)
+    #expect(appArmor("docker-default (enforce)", "") == .warning)
   }
 
   @Test func aMissingControllerIsNamed() {

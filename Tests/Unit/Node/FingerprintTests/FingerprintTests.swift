@@ -1,6 +1,7 @@
 import Codec
 import Linux
 import Model
+import TestKit
 import Testing
 
 @testable import ClientConfig
@@ -33,6 +34,25 @@ import Testing
     let info = ProcessorInfo(cpuinfo: "processor\t: 0\nBogoMIPS\t: 50.00\nCPU part\t: 0xd0c\n")
     #expect(info.modelName == "" && info.logicalCores == 1)
     #expect(ProcessorInfo(cpuinfo: "").logicalCores == 1)
+  }
+
+  @Test func whereCpuinfoNamesNoSpeedOtherSourcesDo() throws {
+    let sys = try TemporaryFolder()
+    func write(_ name: String, _ bytes: some Sequence<UInt8>) throws {
+      try Files.makeDirectories(Files.parent(of: sys.file(name)))
+      try Files.replace(sys.file(name), with: Array(bytes))
+    }
+    func compute() -> Int {
+      ProcessorInfo(cpuinfo: "processor\t: 0\n\nprocessor\t: 1\n", sysfs: sys.path).totalComputeMHz
+    }
+    #expect(compute() == 2000)
+    try write("devices/system/cpu/cpu0/acpi_cppc/nominal_freq", "3000\n".utf8)
+    #expect(compute() == 6000)
+    try write("firmware/dmi/entries/4-0/raw", [UInt8](repeating: 4, count: 0x16) + [0xc4, 0x09, 0])
+    #expect(compute() == 5000)
+    try write("devices/system/cpu/cpu0/cpufreq/cpuinfo_max_freq", "1800000\n".utf8)
+    try write("devices/system/cpu/cpu1/cpufreq/cpuinfo_max_freq", "2400000\n".utf8)
+    #expect(compute() == 4200)
   }
 
   @Test func meminfoIsInKibibytes() {

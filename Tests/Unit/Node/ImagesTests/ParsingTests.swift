@@ -105,6 +105,11 @@ import Testing
     #expect(try index.select(architecture: "amd64").size == 4)
     let error = #expect(throws: ImageError.self) { try index.select(architecture: "arm64") }
     #expect(error?.message.hasSuffix("linux/amd64, windows/amd64") == true)
+
+    let arm: [JSONValue] = [entry(5, "linux", "arm", "v6"), entry(6, "linux", "arm", "v7"), entry(7, "linux", "amd64")]
+    #expect(try ImageIndex(arm).select(architecture: "arm64").size == 6)
+    let both = ImageIndex(arm + [entry(8, "linux", "arm64", "v9"), entry(9, "linux", "arm64", "v8")])
+    #expect(try both.select(architecture: "arm64").size == 9)
   }
 
   @Test(arguments: [

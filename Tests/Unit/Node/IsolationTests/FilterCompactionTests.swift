@@ -106,6 +106,25 @@ private struct FilterMachine {
     }
   #endif
 
+  /// The numbers are those of the kernel's arch/arm/tools/syscall.tbl and asm/unistd.h.
+  @Test func programsFor32BitArmAreFilteredAlike() throws {
+    let machine = FilterMachine(programs: try SeccompFilter.foreignPrograms(of: .arm64))
+    func answer(_ number: UInt32, _ first: UInt64 = 0, architecture: UInt32 = Processor.arm64.foreign) -> UInt32 {
+      machine.answer(number: number, architecture: architecture, arguments: [first, 0, 0, 0, 0, 0])
+    }
+    let allow: UInt32 = 0x7fff_0000
+    // read, clone, mmap2, arm_fadvise64_64, connect, arm_sync_file_range, futex_time64, cacheflush, set_tls
+    for number in [3, 120, 192, 270, 283, 341, 422, 0xf_0002, 0xf_0005] as [UInt32] {
+      #expect(answer(number) == allow, "\(number)")
+    }
+    // mount, unshare, setns, bpf
+    for number in [21, 337, 375, 386] as [UInt32] { #expect(answer(number) == 0x5_0001, "\(number)") }
+    // clone with CLONE_NEWUSER; sockets of AF_INET and AF_ALG.
+    #expect([answer(120, 0x1000_0000), answer(281, 2), answer(281, 38)] == [0x5_0026, allow, 0x5_0061])
+    #expect(answer(21, architecture: Processor.arm64.own) == allow)
+    #expect(answer(3, architecture: Processor.amd64.foreign) == 0x8000_0000)
+  }
+
   @Test func whatIsNotUnderstoodStaysAsItIs() {
     #expect(FilterCompaction.compact([[0x20, 0, 0]]) == nil)
     #expect(FilterCompaction.compact([]) == nil)
