@@ -10,13 +10,14 @@ struct LoadBalancerTests {
   private static let examples: String = "\(Programs.packageFolder)/docs/examples"
   private static let balancer: String = "http://\(NetworkHost.address):9080/"
 
-  /// The second group of the example, with a check and a rolling update.
+  /// The second group of the example, with a check and a rolling update. A backend must outlive its place in nginx's list, so
+  /// `shutdown_delay` is many times the second that a client may take to render a template again.
   private static func backends(version: Int) -> String {
     shellJob(
       "http-echo", script: webServerScript(text: "version \(version)", ports: "5678"),
       group: networkBlock("bridge", "port \"http\" { to = 5678 }") + """
         count          = 2
-        shutdown_delay = "1s"
+        shutdown_delay = "10s"
         update {
           max_parallel     = 1
           min_healthy_time = "100ms"
@@ -79,6 +80,7 @@ struct LoadBalancerTests {
       try await until("the second version has answered") { HostProcess.text(requests.log).contains("version 2") }
       #expect(Set(HostProcess.text(requests.log).split(separator: "\n")) == ["version 1", "version 2"])
 
+      try await agent.succeeds("job", "stop", "-detach", "-no-shutdown-delay", "http-echo")
       for name in ["web", "http-echo", "load-balancer"] { try await agent.stop(name) }
       try await host.expectNothingLeft(of: agent)
     }
