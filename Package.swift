@@ -82,7 +82,7 @@ let modules: [Target] = [
   module("Protocols/TLS", ["CGnuTLS"]),
   module("Protocols/JWT", ["BaseEncoding", "CGnuTLS", "Codec", "TLS"]),
   module("Protocols/Transport", ["Async", "CNet", "Codec", "Linux", "Net", "TLS"]),
-  module("Protocols/GRPC", ["CNet", "CNghttp2", "Linux", "Net", "TLS"]),
+  module("Protocols/GRPC", ["CNet", "CNghttp2", "Codec", "Linux", "Net", "TLS"]),
   module(
     "Protocols/HTTP",
     [

@@ -27,9 +27,11 @@ public enum Binary {
     return try decode(type, with: &reader)
   }
 
-  /// The same for what another agent asks, within `RequestNumbers`.
-  public static func decode<R: Record>(_ type: R.Type, fromRequest bytes: [UInt8]) throws(CodecError) -> R {
-    var reader: BinaryReader = BinaryReader(bytes, range: bytes.indices)
+  /// The same for what another agent asks or answers, within `OutsideNumbers`.
+  public static func decode<R: Record>(
+    _ type: R.Type, fromPeer bytes: [UInt8], range: Range<Int>? = nil
+  ) throws(CodecError) -> R {
+    var reader: BinaryReader = BinaryReader(bytes, range: range ?? bytes.indices)
     reader.boundsNumbers = true
     return try decode(type, with: &reader)
   }

@@ -19,7 +19,7 @@ public struct BinaryReader: FieldVisitor, Sendable {
   @usableFromInline var tag = 0
   @usableFromInline var wire = WireType.varint
   private var depth = 0
-  /// Whether `RequestNumbers` applies.
+  /// Whether `OutsideNumbers` applies.
   var boundsNumbers: Bool = false
 
   /// Reads the record in `range` of `bytes`; a range beyond the end is cut.
@@ -120,6 +120,12 @@ public struct BinaryReader: FieldVisitor, Sendable {
     let value = varint()
     return Int64(bitPattern: value >> 1) ^ -Int64(bitPattern: value & 1)
   }
+
+  /// The value of a field with a sign.
+  mutating func signed() -> Int64 { boundsNumbers ? OutsideNumbers.bounded(zigzag()) : zigzag() }
+
+  /// The value of a field without a sign.
+  mutating func unsigned() -> UInt64 { boundsNumbers ? OutsideNumbers.bounded(varint()) : varint() }
 
   /// Eight bytes, least significant first; 0 and an error when fewer are left.
   public mutating func fixed64() -> UInt64 {

@@ -4,13 +4,11 @@ public struct JSONLimits: Sendable {
   public let values: Int
   /// Bytes that the elements of all decoded lists and maps occupy together.
   public let collectionBytes: Int
-  /// Whether `RequestNumbers` applies.
-  let boundsNumbers: Bool
 
   /// For text that this program wrote or asked for.
-  public static let unlimited: JSONLimits = JSONLimits(values: .max, collectionBytes: .max, boundsNumbers: false)
+  public static let unlimited: JSONLimits = JSONLimits(values: .max, collectionBytes: .max)
   /// For the body of a request.
-  public static let request: JSONLimits = JSONLimits(values: 4_000_000, collectionBytes: 128 << 20, boundsNumbers: true)
+  public static let request: JSONLimits = JSONLimits(values: 4_000_000, collectionBytes: 128 << 20)
 }
 
 extension JSONReader {

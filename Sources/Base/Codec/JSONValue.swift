@@ -92,7 +92,7 @@ public enum JSONValue: FieldValue, Hashable {
   public var stringValue: String? { if case .string(let value) = self { value } else { nil } }
   /// The truth value, if it is one.
   public var boolValue: Bool? { if case .bool(let value) = self { value } else { nil } }
-  /// A whole number, also one that is written with a fraction of zero.
+  /// A whole number, also one that is written with a fraction of zero. Other modules name a range: see `integer(in:)`.
   public var intValue: Int64? {
     switch self {
     case .int(let value): value
@@ -114,6 +114,10 @@ public enum JSONValue: FieldValue, Hashable {
   public var objectValue: JSONObject? { if case .object(let value) = self { value } else { nil } }
   /// The member of that name; nil when there is none or this is no object.
   public subscript(key: String) -> JSONValue? { objectValue?[key] }
+  /// The same for what Go's programs read: they take a key in any case, and the last of several.
+  public subscript(anyCase key: String) -> JSONValue? {
+    objectValue?.members.last { $0.key.lowercased() == key.lowercased() }?.value
+  }
 }
 
 extension JSONValue: ExpressibleByStringLiteral, ExpressibleByIntegerLiteral, ExpressibleByBooleanLiteral,

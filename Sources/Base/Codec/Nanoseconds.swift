@@ -153,22 +153,19 @@ public struct Nanoseconds: FieldValue, Hashable, Comparable, AdditiveArithmetic,
   public func write(to writer: inout JSONWriter) { writer.write(count) }
   /// Reads a number of nanoseconds or a Go duration such as "1m30s".
   public mutating func read(from reader: inout JSONReader, at index: Int) {
-    defer { if reader.document.limits.boundsNumbers { count = RequestNumbers.bounded(count) } }
     guard reader.kind(at: index) == .string else { return count.read(from: &reader, at: index) }
     let text = reader.string(at: index)
     guard let value = Nanoseconds(parsing: text) else {
       return reader.fail(at: index, "expected nanoseconds or a duration such as \"1m30s\", got \"\(text)\"")
     }
-    self = value
+    count = OutsideNumbers.bounded(value.count)
   }
   /// A zigzag number.
   public static var wire: WireType { .varint }
   /// As `wire` says, without a key before it.
   public func write(to writer: inout BinaryWriter) { writer.zigzag(count) }
   /// Reads what `write(to:)` wrote; anything else is the reader's error.
-  public mutating func read(from reader: inout BinaryReader) {
-    count = reader.boundsNumbers ? RequestNumbers.bounded(reader.zigzag()) : reader.zigzag()
-  }
+  public mutating func read(from reader: inout BinaryReader) { count = reader.signed() }
   /// As the structural diff compares and shows it.
   public var tree: FieldTree { .scalar(String(count)) }
 }

@@ -41,7 +41,7 @@ extension Int: FieldValue {
   /// As `wire` says, without a key before it.
   public func write(to writer: inout BinaryWriter) { writer.zigzag(Int64(self)) }
   /// Reads what `write(to:)` wrote; anything else is the reader's error.
-  public mutating func read(from reader: inout BinaryReader) { self = Int(reader.zigzag()) }
+  public mutating func read(from reader: inout BinaryReader) { self = Int(reader.signed()) }
   /// As the structural diff compares and shows it.
   public var tree: FieldTree { .scalar(String(self)) }
 }
@@ -62,14 +62,14 @@ extension Int64: FieldValue {
       default: return reader.fail(at: index, expected: "a number")
       }
     }
-    self = value
+    self = OutsideNumbers.bounded(value)
   }
   /// A zigzag number.
   public static var wire: WireType { .varint }
   /// As `wire` says, without a key before it.
   public func write(to writer: inout BinaryWriter) { writer.zigzag(self) }
   /// Reads what `write(to:)` wrote; anything else is the reader's error.
-  public mutating func read(from reader: inout BinaryReader) { self = reader.zigzag() }
+  public mutating func read(from reader: inout BinaryReader) { self = reader.signed() }
   /// As the structural diff compares and shows it.
   public var tree: FieldTree { .scalar(String(self)) }
 }
@@ -90,14 +90,14 @@ extension UInt64: FieldValue {
       default: return reader.fail(at: index, expected: "a number")
       }
     }
-    self = reader.document.limits.boundsNumbers ? RequestNumbers.bounded(value) : value
+    self = OutsideNumbers.bounded(value)
   }
   /// A base-128 number.
   public static var wire: WireType { .varint }
   /// As `wire` says, without a key before it.
   public func write(to writer: inout BinaryWriter) { writer.varint(self) }
   /// Reads what `write(to:)` wrote; anything else is the reader's error.
-  public mutating func read(from reader: inout BinaryReader) { self = reader.varint() }
+  public mutating func read(from reader: inout BinaryReader) { self = reader.unsigned() }
   /// As the structural diff compares and shows it.
   public var tree: FieldTree { .scalar(String(self)) }
 }

@@ -7,7 +7,7 @@ public struct ConsulPair: Record {
   /// Any bytes.
   public var value: Blob = Blob()
   /// A number that its writer chose.
-  public var flags: UInt64 = 0
+  public var flags: Bits64 = Bits64(0)
   /// When it was made.
   public var createIndex: UInt64 = 0
   /// When it last changed.

@@ -20,15 +20,15 @@ public struct ConsulAgentInfo: Sendable {
   /// The node attributes that Nomad documents. Those of a cluster other than the default one have its name after `consul.`.
   public func attributes(cluster: String) -> [String: String] {
     let prefix = cluster == ConsulConfiguration.defaultName ? "consul." : "consul.\(cluster)."
-    let tlsPort = debug["GRPCTLSPort"]?.intValue ?? 0
+    let tlsPort = debug["GRPCTLSPort"]?.integer(in: -1...65_535) ?? 0
     let revision = config["Revision"]?.stringValue
     let values: [String: String?] = [
       "version": version, "revision": revision, "datacenter": config["Datacenter"]?.stringValue,
       "segment": debug["SegmentName"]?.stringValue, "sku": hasNamespaces ? "ent" : "oss",
       "server": config["Server"]?.boolValue.map { String($0) },
       "connect": debug["ConnectEnabled"]?.boolValue.map { String($0) },
-      "grpc": (tlsPort > 0 ? tlsPort : debug["GRPCPort"]?.intValue).map { String($0) },
-      "dns.port": debug["DNSPort"]?.intValue.map { String($0) }, "ft.namespaces": String(hasNamespaces),
+      "grpc": (tlsPort > 0 ? tlsPort : debug["GRPCPort"]?.integer(in: -1...65_535)).map { String($0) },
+      "dns.port": debug["DNSPort"]?.integer(in: -1...65_535).map { String($0) }, "ft.namespaces": String(hasNamespaces),
       "partition": hasNamespaces ? config["Partition"]?.stringValue ?? "default" : nil,
     ]
     var attributes = ["unique.\(prefix)name": nodeName]

@@ -20,7 +20,7 @@ public struct VaultResponse: Record {
   /// Nil for a secret without a lease.
   public var leaseID: String? { json["lease_id"]?.stringValue.flatMap { $0.isEmpty ? nil : $0 } }
   /// How long the token or the lease lasts; zero for no limit. Without either it is a hint when to read again.
-  public var lifetime: Nanoseconds { .seconds(max(lease("lease_duration")?.intValue ?? 0, 0)) }
+  public var lifetime: Nanoseconds { lease("lease_duration")?.seconds ?? .zero }
   /// Whether that can be extended.
   public var isRenewable: Bool { lease("renewable") == true && lifetime > .zero }
 

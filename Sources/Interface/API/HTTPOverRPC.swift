@@ -87,7 +87,7 @@ public enum HTTPOverRPC {
         }
       }
       let end = 4 + size(buffer)
-      let head = try Binary.decode(Head.self, from: buffer, range: 4..<end)
+      let head = try Binary.decode(Head.self, fromPeer: buffer, range: 4..<end)
       return response(head, rest: Array(buffer[end...]), stream)
     } catch {
       stream.cancel()
@@ -124,7 +124,7 @@ public enum HTTPOverRPC {
   /// - Throws: `RPCError` with `permissionDenied` for a caller that `ForwardingAccess` does not admit.
   public static func serve(_ request: RPCRequest, _ stream: RPCStream, _ api: API) async throws -> Bool {
     guard request.method == method else { return false }
-    let message = try Binary.decode(Request.self, from: request.body)
+    let message = try Binary.decode(Request.self, fromPeer: request.body)
     let target: HTTPTarget
     do throws(HTTPTargetError) {
       target = try HTTPTarget(parsing: message.target)

@@ -54,7 +54,7 @@ struct ClientMethod: Sendable {
   /// The record that a request carries.
   static func decoded<Request: Record>(_ request: RPCRequest) throws(RPCError) -> Request {
     do throws(CodecError) {
-      return try Binary.decode(Request.self, fromRequest: request.body)
+      return try Binary.decode(Request.self, fromPeer: request.body)
     } catch {
       throw RPCError(.invalid, "\(request.method): \(error)")
     }

@@ -43,7 +43,8 @@ public struct ConfigDecoder {
   /// A whole number, also written as a string.
   public mutating func int(_ key: String) -> Int? {
     guard let value = value(of: key) else { return nil }
-    if let number = value.intValue ?? value.stringValue.flatMap({ Int64($0) }) { return Int(number) }
+    let largest: Int = Int(OutsideNumbers.largest)
+    if let number = value.unquoted.integer(clampedTo: -largest...largest) { return number }
     problems.append("\(key) must be a whole number")
     return nil
   }

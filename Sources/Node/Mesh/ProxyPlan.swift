@@ -174,7 +174,7 @@ struct ProxyPlan: Sendable, Equatable {
 
   /// Jobs write numbers in a `config` block as strings too. Nil unless it is positive.
   private static func number(_ value: JSONValue?) -> Int? {
-    (value?.intValue.map { Int(clamping: $0) } ?? value?.stringValue.flatMap { Int($0) }).flatMap { $0 > 0 ? $0 : nil }
+    value?.unquoted.integer(clampedTo: 0...Int(OutsideNumbers.largest)).flatMap { $0 > 0 ? $0 : nil }
   }
 
   private static func milliseconds(_ value: JSONValue?) -> Nanoseconds? {

@@ -31,10 +31,9 @@ struct PluginSettings {
       case "xid_hold_period": xidHoldPeriod = try Self.duration(key, value)
       case "cdi_spec_dirs": cdiDirectories = try Self.strings(key, value)
       case "shares":
-        guard let count = value.intValue ?? value.stringValue.flatMap({ Int64($0) }),
-          (1...Int64(Self.maximumShares)).contains(count)
+        guard let count = value.unquoted.integer(in: 1...Self.maximumShares)
         else { throw Self.invalid(key, value, "a whole number from 1 to \(Self.maximumShares)") }
-        shares = Int(count)
+        shares = count
       default:
         throw PluginError(
           "unknown option \"\(key)\": the options are enabled, ignored_gpu_ids, fingerprint_period, shares, "

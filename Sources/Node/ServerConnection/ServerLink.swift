@@ -435,6 +435,6 @@ package actor ServerLink {
     _ method: String, _ request: Request, over connection: RPCConnection, timeout: Duration = callTimeout
   ) async throws -> Answer {
     let bytes = try await connection.call(method: method, body: Binary.encode(request), timeout: timeout)
-    return try Binary.decode(Answer.self, from: bytes)
+    return try Binary.decode(Answer.self, fromPeer: bytes)
   }
 }

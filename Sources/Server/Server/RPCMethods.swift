@@ -255,7 +255,7 @@ extension RPCRequest {
   var metrics: RequestMetrics? { RPCMethod.all[method]?.metrics }
 
   func decoded<Body: Record>() throws(RPCError) -> Body {
-    do throws(CodecError) { return try Binary.decode(Body.self, fromRequest: body) } catch {
+    do throws(CodecError) { return try Binary.decode(Body.self, fromPeer: body) } catch {
       throw RPCError(.invalid, "\(method): \(error)")
     }
   }

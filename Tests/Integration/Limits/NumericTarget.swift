@@ -13,10 +13,8 @@ import Testing
 
 /// An agent with ACLs and a running job, and what the tables say can be sent to it.
 struct NumericTarget: Sendable {
-  /// -1 is also the largest unsigned number. CI has time for one end of 32 bits: the largest number that passes every check for them.
-  static let extremes: [Int64] = getenv("SERAI_NUMERIC_ROUNDS") == nil ? quickExtremes : quickExtremes + otherEnds
-  private static let quickExtremes: [Int64] = [0, -1, .min, .max, 0x7FFF_FFFF]
-  private static let otherEnds: [Int64] = [-0x8000_0000, 0xFFFF_FFFF, 0x1_0000_0000]
+  /// The ends of 32 and 64 bits; -1 is also the largest unsigned number.
+  static let extremes: [Int64] = [0, -1, .min, .max, -0x8000_0000, 0x7FFF_FFFF, 0xFFFF_FFFF, 0x1_0000_0000]
 
   let agent: Agent
   let token: String

@@ -54,7 +54,7 @@ package struct ConfigValue: Sendable {
 
   package func integer(in range: ClosedRange<Int>) throws(CNIError) -> Int? {
     try convert("a number from \(range.lowerBound) to \(range.upperBound)") { value in
-      value.intValue.map(Int.init).flatMap { range.contains($0) ? $0 : nil }
+      value.integer(in: range)
     }
   }
 

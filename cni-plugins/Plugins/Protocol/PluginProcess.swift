@@ -46,7 +46,7 @@ package struct PluginProcess: Sendable {
       }
       let details = answer.json["details"]?.stringValue ?? ""
       var error = CNIError(.other, excerpt((details.isEmpty ? message : "\(message): \(details)").utf8) + suffix)
-      error.code = answer.json["code"]?.intValue.map(Int.init) ?? error.code
+      error.code = answer.json["code"]?.integer(in: 0...Int(UInt32.max)) ?? error.code
       throw error
     }
     guard command == .add || command == .version else { return nil }

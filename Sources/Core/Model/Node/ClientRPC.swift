@@ -76,7 +76,7 @@ public enum ClientRPC {
     /// - Throws: `CodecError` for a message that is too long or no such record.
     public mutating func next<Message: Record>(_ type: Message.Type) throws(CodecError) -> Message? {
       guard let range = try nextRange() else { return nil }
-      return try Binary.decode(type, from: bytes, range: range)
+      return try Binary.decode(type, fromPeer: bytes, range: range)
     }
 
     /// The same, not decoded.

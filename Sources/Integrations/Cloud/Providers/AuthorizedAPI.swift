@@ -44,8 +44,8 @@ final class AuthorizedAPI: Sendable {
       throw CloudError("the token endpoint gave no access token: check its address")
     }
     // Azure's metadata service writes numbers as strings.
-    let seconds: Int64 = grant["expires_in"].flatMap { $0.intValue ?? Int64($0.stringValue ?? "") } ?? 0
-    token.withLock { $0 = (value, .now + .seconds(min(max(seconds, 0), 86_400) - 60)) }
+    let seconds: Int64 = grant["expires_in"]?.unquoted.integer(clampedTo: 0...86_400) ?? 0
+    token.withLock { $0 = (value, .now + .seconds(seconds - 60)) }
     return try await client.get(url, headers: ["Authorization": "Bearer \(value)"])
   }
 }

@@ -83,7 +83,7 @@ final class CallerResolver: Sendable {
       let bytes: [UInt8] = try await client.serverConnection(timeout: timeout).call(
         method: ClientRPC.resolveCaller, body: Binary.encode(request),
         timeout: timeout + (index == 0 ? .seconds(2) : .seconds(330)))
-      response = try Binary.decode(ResolveCallerResponse.self, from: bytes)
+      response = try Binary.decode(ResolveCallerResponse.self, fromPeer: bytes)
     } catch {
       throw APIError(.serviceUnavailable, "no server could check the request's token: \(APIError(error).message)")
     }

@@ -118,8 +118,8 @@ let networkSchema = BlockSchema(
   reshape: { network, _ in
     let ports = network["Ports"]?.arrayValue ?? []
     network["Ports"] = nil
-    let reserved = ports.filter { $0["Value"]?.intValue ?? 0 != 0 }
-    let dynamic = ports.filter { $0["Value"]?.intValue ?? 0 == 0 }
+    let reserved = ports.filter { $0["Value"] ?? 0 != 0 }
+    let dynamic = ports.filter { $0["Value"] ?? 0 == 0 }
     if !reserved.isEmpty { network["ReservedPorts"] = .array(reserved) }
     if !dynamic.isEmpty { network["DynamicPorts"] = .array(dynamic) }
   })

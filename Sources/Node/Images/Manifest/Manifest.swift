@@ -12,7 +12,9 @@ extension Descriptor {
     guard let digest = json?["digest"]?.stringValue.flatMap({ ContentDigest(parsing: $0) }) else {
       throw ImageError(.refused, "\(what) has no valid sha256 or sha512 digest")
     }
-    guard let size = json?["size"]?.intValue, size >= 0 else { throw ImageError(.refused, "\(what) has no valid size") }
+    guard let size = json?["size"]?.integer(in: 0...OutsideNumbers.largest) else {
+      throw ImageError(.refused, "\(what) has no valid size")
+    }
     self.init(digest: digest, size: size, mediaType: json?["mediaType"]?.stringValue ?? "")
   }
 }
@@ -42,7 +44,7 @@ enum ManifestDocument: Sendable {
   /// The members decide which kind it is, because `mediaType` is optional in OCI's documents.
   init(parsing bytes: [UInt8]) throws(ImageError) {
     let json = try parseJSON(bytes, "the manifest")
-    guard json["schemaVersion"]?.intValue == 2 else {
+    guard json["schemaVersion"]?.integer(in: 2...2) != nil else {
       throw ImageError(.refused, "the manifest is not of schema version 2: push the image again with a current tool")
     }
     switch (json["manifests"]?.arrayValue, json["config"]) {

@@ -30,7 +30,7 @@ public struct SeccompProfile: Sendable {
       throw SandboxError("seccomp", "profile", "is no JSON: \(error)")
     }
     guard case .object = document else { throw SandboxError("seccomp", "profile", "must be a JSON object") }
-    let errno = document["defaultErrnoRet"]?.intValue
+    let errno = document["defaultErrnoRet"]
     otherwise = try Self.action(document["defaultAction"], errno: errno, field: "defaultAction")
     var rules: [Rule] = []
     for (index, value) in (document["syscalls"]?.arrayValue ?? []).enumerated() {
@@ -45,7 +45,7 @@ public struct SeccompProfile: Sendable {
       for (at, argument) in (value["args"]?.arrayValue ?? []).enumerated() {
         conditions.append(try Self.condition(argument, "\(field).args[\(at)]"))
       }
-      let action = try Self.action(value["action"], errno: value["errnoRet"]?.intValue, field: "\(field).action")
+      let action = try Self.action(value["action"], errno: value["errnoRet"], field: "\(field).action")
       rules.append(
         Rule(
           includedCapabilities: filter.included, excludedCapabilities: filter.excluded, names: names + name,
@@ -74,11 +74,13 @@ public struct SeccompProfile: Sendable {
     return SeccompFilter(compacting: [try filter.compiled()])
   }
 
-  private static func action(_ value: JSONValue?, errno: Int64?, field: String) throws(SandboxError) -> RuleSet.Action {
+  private static func action(_ value: JSONValue?, errno: JSONValue?, field: String) throws(SandboxError)
+    -> RuleSet.Action
+  {
     switch value?.stringValue {
     case "SCMP_ACT_ALLOW": return .allow
     case "SCMP_ACT_ERRNO":
-      guard let number = UInt32(exactly: errno ?? 1), number < 4096 else {
+      guard let number = (errno ?? .null).isZero ? 1 : errno?.integer(in: UInt32(0)...4095) else {
         throw SandboxError("seccomp", field, "errnoRet must be between 0 and 4095")
       }
       return .error(number)
@@ -95,10 +97,9 @@ public struct SeccompProfile: Sendable {
   }
 
   private static func condition(_ value: JSONValue, _ field: String) throws(SandboxError) -> RuleSet.Condition {
-    guard let index = value["index"]?.intValue, (0...5).contains(index) else {
+    guard let argument = value["index"]?.integer(in: UInt32(0)...5) else {
       throw SandboxError("seccomp", "\(field).index", "must be the number of an argument, 0 to 5")
     }
-    let argument = UInt32(index)
     let first = try number(value["value"], "\(field).value")
     switch value["op"]?.stringValue {
     case "SCMP_CMP_EQ": return .equal(argument, first)

@@ -119,7 +119,9 @@ struct CDISpec: Equatable {
     return path
   }
 
-  private static func text(_ value: JSONValue?) -> String? { value?.stringValue ?? value?.intValue.map { String($0) } }
+  private static func text(_ value: JSONValue?) -> String? {
+    value?.stringValue ?? value?.integer(in: 0...Int64.max).map { String($0) }
+  }
 
   /// All scalars become strings, so that a device named 0 or 0:1 keeps its name.
   private static func json(_ node: YAMLNode) -> JSONValue {

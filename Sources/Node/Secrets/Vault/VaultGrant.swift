@@ -44,11 +44,11 @@ struct VaultGrant: Record {
     } else if isStatic {
       lease = replace(
         after: response.lifetime > .zero ? min(response.lifetime, Self.staticInterval) : Self.staticInterval)
-    } else if data["certificate"] != nil, let expiration = data["expiration"]?.intValue {
-      lease = replace(after: Timestamp(nanoseconds: Nanoseconds.seconds(expiration).count) - now.wall)
-    } else if data["last_vault_rotation"] != nil, let ttl = data["ttl"]?.intValue {
+    } else if data["certificate"] != nil, let expiration = data["expiration"]?.seconds {
+      lease = replace(after: Timestamp(nanoseconds: expiration.count) - now.wall)
+    } else if data["last_vault_rotation"] != nil, let ttl = data["ttl"]?.seconds {
       // A static role's password changes when its ttl is over. Vault looks every few seconds, and says 0 meanwhile.
-      lease = replace(after: Nanoseconds.seconds(max(ttl, 0)) + .seconds(1), share: 1...1)
+      lease = replace(after: ttl + .seconds(1), share: 1...1)
       isGenerated = false
     } else {
       lease = replace(after: response.lifetime > .zero ? response.lifetime : Self.defaultInterval)

@@ -72,7 +72,7 @@ extension ConsulPair {
       [
         ("Path", .text(key)), ("Key", .string(ByteString(bytes: name))),
         ("Value", .string(ByteString(bytes: value.bytes))), ("CreateIndex", .uint64(createIndex)),
-        ("ModifyIndex", .uint64(modifyIndex)), ("LockIndex", .uint64(lockIndex)), ("Flags", .uint64(flags)),
+        ("ModifyIndex", .uint64(modifyIndex)), ("LockIndex", .uint64(lockIndex)), ("Flags", .uint64(flags.value)),
         ("Session", .text(session)),
       ])
   }

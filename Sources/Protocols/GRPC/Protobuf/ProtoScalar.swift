@@ -1,3 +1,5 @@
+internal import Codec
+
 /// A field's value as the binary format has it, before its type is known.
 public enum WireValue: Sendable {
   case varint(UInt64)
@@ -30,7 +32,7 @@ extension ProtoScalar where Self: FixedWidthInteger {
   /// Bits that do not fit are dropped, as the format prescribes.
   public init?(wire: WireValue) {
     guard case .varint(let bits) = wire else { return nil }
-    self.init(truncatingIfNeeded: bits)
+    self = OutsideNumbers.bounded(Self(truncatingIfNeeded: bits))
   }
 
   /// A negative number is extended to 64 bits.

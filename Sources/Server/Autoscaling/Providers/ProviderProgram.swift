@@ -34,14 +34,14 @@ struct ProviderProgram: PoolProvider {
       let names: [String] = list.compactMap(\.stringValue)
       return names.count == list.count ? names : nil
     }
-    guard let count = answer?["count"]?.intValue, (0...Int64(Policy.largestCount)).contains(count),
+    guard let count = answer?["count"]?.integer(in: 0...Policy.largestCount),
       let instances = names("instances"), answer?["protected"] == nil || names("protected") != nil,
       answer?["busy"] ?? .null == .null || answer?["busy"]?.stringValue != nil
     else {
       throw AutoscalerError("\(path) status did not print JSON such as {\"count\": 2, \"instances\": [\"a\", \"b\"]}")
     }
     let busy: String? = answer?["busy"]?.stringValue.flatMap { $0.isEmpty ? nil : Self.excerpt(Array($0.utf8)) }
-    var status: PoolStatus = PoolStatus(count: Int(count), instances: instances, busy: busy)
+    var status: PoolStatus = PoolStatus(count: count, instances: instances, busy: busy)
     status.protectedInstances = Set(names("protected") ?? [])
     return status
   }

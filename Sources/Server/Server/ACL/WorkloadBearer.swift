@@ -27,7 +27,7 @@ extension ACLEndpoints {
     workload.task = claims["nomad_task"]?.stringValue ?? ""
     // An allocation that is not there has ended, which the caller finds out.
     workload.group = reader.allocation(id)?.value.groupName ?? ""
-    workload.expirationTime = claims["exp"]?.intValue.map { Timestamp(nanoseconds: Nanoseconds.seconds($0).count) }
+    workload.expirationTime = claims["exp"]?.seconds.map { Timestamp(nanoseconds: $0.count) }
     return workload
   }
 }

@@ -140,7 +140,7 @@ public struct Joining: Subsystem {
   }
 
   private func probe(_ server: ServerMember) async throws -> ProbeAnswer {
-    try Binary.decode(ProbeAnswer.self, from: try await ask(server, ServerRPC.probe, []))
+    try Binary.decode(ProbeAnswer.self, fromPeer: try await ask(server, ServerRPC.probe, []))
   }
 
   /// Asks a server that is to be in one cluster with this one. Gossip gets through where RPC does not: behind a packet
@@ -189,7 +189,7 @@ public struct Joining: Subsystem {
     request.proposer = id
     for server in chosen {
       guard let bytes = try? await ask(server, ServerRPC.bootstrapReservation, Binary.encode(request)),
-        let answer = try? Binary.decode(BootstrapReservationAnswer.self, from: bytes), answer.isReserved
+        let answer = try? Binary.decode(BootstrapReservationAnswer.self, fromPeer: bytes), answer.isReserved
       else { return }
     }
     guard Clock.monotonicNanoseconds - began < BootstrapReservation.seconds * 1_000_000_000 / 3 else { return }

@@ -82,7 +82,7 @@ public struct Regions: Subsystem {
   ) async throws -> Answer {
     let body: [UInt8] = Binary.encode(request)
     return try await inRegion(region, isIdempotent: true) {
-      try Binary.decode(Answer.self, from: try await $0.call(method: method, body: body, timeout: timeout))
+      try Binary.decode(Answer.self, fromPeer: try await $0.call(method: method, body: body, timeout: timeout))
     }
   }
 

@@ -11,7 +11,7 @@ struct ReplicationRequest: Record {
   var token: String = ""
   /// Whether the asking region has ACLs on, and so copies them.
   var includesACLs: Bool = false
-  var digests: [UInt64] = []
+  var digests: [Bits64] = []
   /// Unless 0, the answer waits for a change after this index.
   var index: UInt64 = 0
 
@@ -26,7 +26,7 @@ struct ReplicationRequest: Record {
 struct ReplicationAnswer: Record {
   var missing: ReplicatedRecords = ReplicatedRecords()
   /// Empty while the answer is partial: the record that replaces an obsolete one may be still to come.
-  var obsolete: [UInt64] = []
+  var obsolete: [Bits64] = []
   /// Whether more records are missing than fit.
   var isPartial: Bool = false
   /// The index of the state that was compared.
@@ -57,7 +57,7 @@ struct ReplicaContents {
 
     let key: Key
     /// Of all but its indexes.
-    let digest: UInt64
+    let digest: Bits64
     let bytes: Int
     let add: (inout ReplicatedRecords) -> Void
   }
@@ -86,7 +86,8 @@ struct ReplicaContents {
         let bytes: [UInt8] = Binary.encode(record)
         entries.append(
           Entry(
-            key: Entry.Key(kind: kind, name: record.key), digest: XXHash64.hash(bytes, seed: kind), bytes: bytes.count,
+            key: Entry.Key(kind: kind, name: record.key), digest: Bits64(XXHash64.hash(bytes, seed: kind)),
+            bytes: bytes.count,
             add: { [record] in $0[keyPath: list].append(record) }))
       }
     }
@@ -99,10 +100,10 @@ struct ReplicaContents {
     add(\.bindingRules, kind: 7)
   }
 
-  var digests: [UInt64] { entries.map(\.digest) }
+  var digests: [Bits64] { entries.map(\.digest) }
 
   /// In the authoritative region: what differs from a region that has `theirs`.
-  func answer(to theirs: [UInt64]) -> ReplicationAnswer {
+  func answer(to theirs: [Bits64]) -> ReplicationAnswer {
     let (known, own) = (Set(theirs), Set(digests))
     var answer = ReplicationAnswer()
     (answer.missing, answer.isPartial) = Self.batch(of: entries.filter { !known.contains($0.digest) })

@@ -12,7 +12,7 @@ extension NodeRPC {
   /// Queues a call for the core. Returns false if it needs the ordinary handler. Never blocks.
   func take<Body: Record>(_ request: RPCRequest, _ reply: RPCReply, _ call: Call<Body>) -> Bool {
     // What can't be read is refused where everything else is.
-    guard core.raftStatus.isLeading, let body = try? Binary.decode(Body.self, fromRequest: request.body),
+    guard core.raftStatus.isLeading, let body = try? Binary.decode(Body.self, fromPeer: request.body),
       let work = call(request, reply, body)
     else { return false }
     // Nobody waits for the answer to a heartbeat.

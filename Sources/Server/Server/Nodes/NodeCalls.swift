@@ -33,7 +33,7 @@ extension ConnectedClients {
       answer = try await relay(call)
     }
     do throws(CodecError) {
-      return try Binary.decode(Response.self, from: answer)
+      return try Binary.decode(Response.self, fromPeer: answer)
     } catch {
       throw RPCError(.invalid, "failed to read the answer of node \(node) to \(method): \(error)")
     }

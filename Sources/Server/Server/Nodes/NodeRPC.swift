@@ -34,7 +34,7 @@ struct NodeRPC: Subsystem {
   ) async throws -> [UInt8] {
     guard let connection else { return bytes }
     clients.remember(connection, for: node, process: process)
-    if !raftStatus.isLeading, let answer = try? Binary.decode(NodeHeartbeatResponse.self, from: bytes) {
+    if !raftStatus.isLeading, let answer = try? Binary.decode(NodeHeartbeatResponse.self, fromPeer: bytes) {
       await catchUp(to: answer.index)
     }
     return bytes

@@ -64,10 +64,10 @@ struct Outer: Record {
   }
 
   static let sampleText = """
-    {"ID":"0a1b2c3d-0000-4000-8000-00000000000f","Flag":true,"Number":-9223372036854775808,"Ratio":0.25,"Delay":"1m30s",
+    {"ID":"0a1b2c3d-0000-4000-8000-00000000000f","Flag":true,"Number":-4611686018427387903,"Ratio":0.25,"Delay":"1m30s",
      "List":["a","b"],"Shown":["c"],"Map":{"x":1,"y":0},"Inner":{"Name":"n","Count":0},"Boxed":{"Name":"b"},
      "Inners":[{"Name":"1"},{"Count":2},{}],"Colour":"green","Free":{"z":[1,2.5,null,true,"s"],"a":{"b":{}}},
-     "Derived":"d","Rare":"r","Maybe":[],"Nested":{"k":["v","w"],"e":[]},"Blob":"AAEC/w==","Big":18446744073709551615}
+     "Derived":"d","Rare":"r","Maybe":[],"Nested":{"k":["v","w"],"e":[]},"Blob":"AAEC/w==","Big":4611686018427387903}
     """
 }
 
@@ -83,12 +83,12 @@ struct JSONTests {
   @Test func everythingSet() throws {
     #expect(
       JSON.text(try Outer.sample())
-        == #"{"ID":"0a1b2c3d-0000-4000-8000-00000000000f","Flag":true,"Number":-9223372036854775808,"Ratio":0.25,"#
+        == #"{"ID":"0a1b2c3d-0000-4000-8000-00000000000f","Flag":true,"Number":-4611686018427387903,"Ratio":0.25,"#
         + #""Delay":90000000000,"List":["a","b"],"Shown":["c"],"Map":{"x":1,"y":0},"Inner":{"Name":"n","Count":0},"#
         + #""Boxed":{"Name":"b","Count":null},"Inners":[{"Name":"1","Count":null},{"Name":"","Count":2},"#
         + #"{"Name":"","Count":null}],"Colour":"green","Free":{"z":[1,2.5,null,true,"s"],"a":{"b":{}}},"#
         + #""Derived":"d","Rare":"r","Maybe":[],"Nested":{"e":[],"k":["v","w"]},"Blob":"AAEC/w==","#
-        + #""Big":18446744073709551615}"#)
+        + #""Big":4611686018427387903}"#)
   }
 
   @Test func prettyIsFourSpaces() throws {

@@ -130,6 +130,15 @@ struct Ban: Sendable, CustomTestStringConvertible {
         #"UInt64(request.query["index"] ?? "0")"#, #"guard let text = query["n"], let number = Int(text) else {"#,
       ], lookalikes: [#"Int(headers["Age"], in: 0...255)"#, #"query["id"].flatMap { Identifier($0) }"#]),
     Ban(
+      name: "unbounded JSON number", advice: "name the range: integer(in:) or integer(clampedTo:) of JSONValue",
+      pattern: #"\.intValue\b"#, copies: [#"json["size"]?.intValue"#],
+      lookalikes: [#"json["size"]?.integer(in: 0...9)"#, "reader.uintValue"]),
+    Ban(
+      name: "unbounded RPC message", advice: "use Binary.decode(_:fromPeer:), which bounds the numbers",
+      pattern: #"Binary\.decode\([^,]+, from: (try await|request\.body|answer\b)"#,
+      copies: ["Binary.decode(Ask.self, from: request.body)", "Binary.decode(A.self, from: try await link.call())"],
+      lookalikes: ["Binary.decode(Ask.self, fromPeer: request.body)", "Binary.decode(Job.self, from: record.bytes)"]),
+    Ban(
       name: "private word",
       advice: "say timeout for patience, runsInline for isHelped, trustedPrefix for firmPath, refresh for lookAgain, "
         + "and notify or finish for speak",

@@ -44,6 +44,21 @@ struct Sample: ProtoMessage, Equatable {
     #expect(try Protobuf.decode(Sample.self, from: bytes) == message)
   }
 
+  @Test func numbersOf64BitsAreBounded() throws {
+    struct Wide: ProtoMessage, Equatable {
+      var signed: [Int64] = []
+      var unsigned: [UInt64] = []
+
+      mutating func visit(_ v: inout some ProtoVisitor) {
+        v.field(1, &signed)
+        v.field(2, &unsigned)
+      }
+    }
+    let read = try Protobuf.decode(
+      Wide.self, from: Protobuf.encode(Wide(signed: [.min, -1, .max], unsigned: [7, .max])))
+    #expect(read == Wide(signed: [1 - 1 << 62, -1, 1 << 62 - 1], unsigned: [7, 1 << 62 - 1]))
+  }
+
   @Test func unknownFieldsAreSkippedAndUnpackedNumbersRead() throws {
     let unknown: [UInt8] = [0x78, 1, 0x7a, 1, 9, 0x7d, 1, 2, 3, 4, 0x79, 1, 2, 3, 4, 5, 6, 7, 8]
     #expect(try Protobuf.decode(Sample.self, from: [0x20, 5] + unknown + [0x20, 6]) == Sample(numbers: [5, 6]))

@@ -109,6 +109,6 @@ let evalDelete = Command(
     guard confirm("Are you sure you want to delete these evaluations? [y/N] ", invocation.terminal) else { return 0 }
   }
   let answer: JSONValue = try client.delete("/v1/evaluations", body: body)
-  invocation.terminal.print("Successfully deleted \(answer["Count"]?.intValue ?? 0) evaluation(s)")
+  invocation.terminal.print("Successfully deleted \(answer["Count"]?.integer(in: 0...Int.max) ?? 0) evaluation(s)")
   return 0
 }

@@ -68,7 +68,7 @@ struct MigrationInventory {
       guard let job: JSONValue = try source.optional(path, namespace: namespace) else { continue }
       // The source text is a convenience for `job inspect -hcl`; older versions and some jobs have none.
       let submission: JobSubmission? = try? source.optional(
-        path + "/submission", ["version": "\(job["Version"]?.intValue ?? 0)"], namespace: namespace)
+        path + "/submission", ["version": "\(job["Version"]?.integer(in: 0...Int.max) ?? 0)"], namespace: namespace)
       jobs.append(SourceJob(namespace: namespace, id: id, json: JSON.encode(job), submission: submission))
     }
     if let missing = wanted.first(where: { id in !jobs.contains { $0.id == id } }) {

@@ -34,7 +34,7 @@ enum DeviceStatsText {
     if let truth = value["BoolVal"]?.boolValue { return "\(truth)" }
     let unit = value["Unit"]?.stringValue ?? ""
     func number(_ kind: String) -> String? {
-      if let whole = value["Int\(kind)Val"]?.intValue { return "\(whole)" }
+      if let whole = value["Int\(kind)Val"]?.integer(in: Int64.min...Int64.max) { return "\(whole)" }
       return value["Float\(kind)Val"]?.doubleValue.map { "\($0)" }
     }
     guard let part = number("Numerator") else { return "<none>" }

@@ -22,7 +22,7 @@ extension Invocation {
       // The id begins with `_nomad-task-` and the allocation's.
       let allocation: Substring = (service["ID"]?.stringValue ?? "").dropFirst("_nomad-task-".count).prefix(36)
       return [
-        hostPort(service["Address"]?.stringValue ?? "", service["Port"]?.intValue ?? 0),
+        hostPort(service["Address"]?.stringValue ?? "", service["Port"]?.integer(in: 0...65_535) ?? 0),
         ["critical", "warning"].first { statuses.contains(.string($0)) } ?? "passing",
         Self.tagsText(service["Tags"] ?? .null), instance["Node"]?["Node"]?.stringValue ?? "",
         shown(Identifier(allocation) ?? .none),
