@@ -42,6 +42,31 @@ public enum TextEncoding {
     }
   }
 
+  /// The name of the character at `offset` and what to write instead, if it is one that word processors and web pages put in the
+  /// place of a space, a quote or a hyphen, or one that can't be seen.
+  public static func lookalike(in bytes: [UInt8], at offset: Int) -> String? {
+    guard let scalar = String(decoding: bytes.dropFirst(offset).prefix(4), as: UTF8.self).unicodeScalars.first else {
+      return nil
+    }
+    let found: (name: String, advice: String)
+    switch scalar.value {
+    case 0xA0, 0x2007, 0x202F: found = ("a no-break space", "write a plain space")
+    case 0x2000...0x200A, 0x205F, 0x3000: found = ("a typographic space", "write a plain space")
+    case 0xAD, 0x200B...0x200F, 0x2060, 0xFEFF: found = ("an invisible character", "remove it")
+    case 0x2018...0x201F, 0xAB, 0xBB: found = ("a curly quote", "write a straight double quote")
+    case 0x2010...0x2015, 0x2212: found = ("a typographic dash", "write a hyphen")
+    default: return nil
+    }
+    let digits: String = String(scalar.value, radix: 16, uppercase: true)
+    return "\(found.name) (U+\(String(repeating: "0", count: 4 - digits.count))\(digits); \(found.advice))"
+  }
+
+  /// The line and column of the byte at `offset`, as an editor counts them.
+  public static func place(in bytes: [UInt8], at offset: Int) -> String {
+    let lines: [ArraySlice<UInt8>] = bytes.prefix(offset).split(separator: 0x0A, omittingEmptySubsequences: false)
+    return "line \(lines.count), column \((lines.last ?? []).count { !UTF8.isContinuation($0) } + 1)"
+  }
+
   /// What to do about bytes that are not UTF-8.
   public static let singleByteAdvice: String = "if the text is Latin-1 or Windows-1252, save it as UTF-8"
 }

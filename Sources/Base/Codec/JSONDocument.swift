@@ -66,6 +66,7 @@ struct JSONParser {
 
   func found() -> String {
     guard position < bytes.count else { return "the end of the text" }
+    if let name = TextEncoding.lookalike(in: Array(bytes[position...].prefix(4)), at: 0) { return name }
     let byte = bytes[position]
     return byte > 0x20 && byte < 0x7F
       ? "\"\(Character(Unicode.Scalar(byte)))\"" : "byte 0x" + String(byte, radix: 16, uppercase: true)

@@ -37,9 +37,7 @@ public struct JobspecParser: Sendable {
   /// The job in a JSON text: the API's `{"Job": {…}}`, or the job alone. Keys match without regard to case.
   public static func parseJSON(_ bytes: [UInt8]) throws(CodecError) -> Job {
     let value = try JSON.decode(JSONValue.self, from: bytes)
-    if let object = value.objectValue, let key = object.keys.first(where: { $0.lowercased() == "job" }),
-      let job = object[key], job.objectValue != nil
-    {
+    if let job = value[anyCase: "Job"], job.objectValue != nil {
       return try JSON.decode(Job.self, from: JSON.encode(job))
     }
     return try JSON.decode(Job.self, from: bytes)

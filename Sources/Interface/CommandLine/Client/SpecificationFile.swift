@@ -7,22 +7,31 @@ enum SpecificationFile {
   /// - Parameters:
   ///   - what: what the file is to be, for errors: `a variable specification`.
   ///   - format: `hcl` or `json`; nil to go by the file's name, and then by what it begins with.
+  ///   - isVersion1: whether Nomad reads such a file as HCL 1, as it does most, or as HCL 2.
   /// - Throws: `CommandFailure` with the place of a mistake.
   static func decode<Value: FieldValue>(
-    _ type: Value.Type, _ bytes: [UInt8], name: String, what: String, format: String?, schema: BlockSchema
+    _ type: Value.Type, _ bytes: [UInt8], name: String, what: String, format: String?, schema: BlockSchema,
+    isVersion1: Bool = true
   ) throws -> Value {
     let source = SourceFile(name: name, bytes: bytes)
     let isJSON = format.map { $0 == "json" } ?? (name.hasSuffix(".json") || source.looksLikeJSON)
-    let json = isJSON ? bytes : try JSON.encode(object(bytes, name, schema))
+    let json = isJSON ? bytes : try JSON.encode(object(source, schema, isVersion1: isVersion1))
     return try CommandFailure.wrapping("\(name) is not \(what)") { try JSON.decode(type, from: json) }
   }
 
-  private static func object(_ bytes: [UInt8], _ name: String, _ schema: BlockSchema) throws -> JSONObject {
-    let source = SourceFile(name: name, bytes: bytes)
-    let parsed = HCLParser.parse(source, asFirstVersion: true)
-    var decoder = BodyDecoder(context: EvaluationContext())
-    let object = decoder.object(parsed.result, schema: schema)
-    let problems = (parsed.diagnostics + decoder.diagnostics).filter { $0.severity == .error }
+  private static func object(_ source: SourceFile, _ schema: BlockSchema, isVersion1: Bool) throws -> JSONObject {
+    let object: JSONObject
+    let diagnostics: [Diagnostic]
+    if isVersion1 {
+      let parsed: Parsed<JSONObject> = BodyDecoder.decodeVersion1(source, schema: schema)
+      (object, diagnostics) = (parsed.result, parsed.diagnostics)
+    } else {
+      let parsed: Parsed<Body> = HCLParser.parse(source, asFirstVersion: true)
+      var decoder: BodyDecoder = BodyDecoder(context: EvaluationContext())
+      object = decoder.object(parsed.result, schema: schema)
+      diagnostics = parsed.diagnostics + decoder.diagnostics
+    }
+    let problems: [Diagnostic] = diagnostics.filter { $0.severity == .error }
     guard problems.isEmpty else { throw CommandFailure(DiagnosticRenderer([source]).render(problems)) }
     return object
   }

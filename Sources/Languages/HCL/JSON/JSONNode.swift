@@ -42,14 +42,19 @@ package struct JSONReader {
   private var column = 1
   private var columnByte = 0
   private var nesting = 0
+  /// In the JSON form of HCL 1 a comma may be missing, and one may follow the last element.
+  private let hasLooseCommas: Bool
 
-  private init(_ source: SourceFile) {
+  private init(_ source: SourceFile, hasLooseCommas: Bool) {
     self.source = source
+    self.hasLooseCommas = hasLooseCommas
     bytes = source.bytes
   }
 
-  package static func parse(_ source: SourceFile, from start: Int = 0) throws(Diagnostic) -> JSONNode {
-    var reader = JSONReader(source)
+  package static func parse(_ source: SourceFile, from start: Int = 0, hasLooseCommas: Bool = false) throws(Diagnostic)
+    -> JSONNode
+  {
+    var reader = JSONReader(source, hasLooseCommas: hasLooseCommas)
     (reader.at, reader.columnByte) = (start, start)
     reader.skipSpace()
     let node = try reader.value()
@@ -84,6 +89,7 @@ package struct JSONReader {
       end.byte += 1
       end.column += 1
     }
+    let detail: String = StrayText.lookalike(in: source, at: at)?.detail ?? detail
     return Diagnostic(.error, "Invalid JSON", detail, subject: SourceRange(file: source.name, start: start, end: end))
   }
 
@@ -223,15 +229,7 @@ package struct JSONReader {
     while true {
       skipSpace()
       elements.append(try value())
-      skipSpace()
-      guard at < bytes.count else { throw failure("The text ends inside of an array.") }
-      switch bytes[at] {
-      case UInt8(ascii: ","): at += 1
-      case UInt8(ascii: "]"):
-        at += 1
-        return .array(elements)
-      default: throw failure("A comma or \"]\" is needed here.")
-      }
+      if try ends("an array", with: "]") { return .array(elements) }
     }
   }
 
@@ -260,16 +258,25 @@ package struct JSONReader {
       at += 1
       skipSpace()
       members.append((key: key, keyRange: keyRange, value: try value()))
-      skipSpace()
-      guard at < bytes.count else { throw failure("The text ends inside of an object.") }
-      switch bytes[at] {
-      case UInt8(ascii: ","): at += 1
-      case UInt8(ascii: "}"):
-        at += 1
-        return .object(members)
-      default: throw failure("A comma or \"}\" is needed here.")
-      }
+      if try ends("an object", with: "}") { return .object(members) }
     }
+  }
+
+  /// Reads what follows an element. True if that was the last one.
+  private mutating func ends(_ collection: String, with closing: Unicode.Scalar) throws(Diagnostic) -> Bool {
+    skipSpace()
+    let hasComma: Bool = at < bytes.count && bytes[at] == UInt8(ascii: ",")
+    if hasComma {
+      at += 1
+      skipSpace()
+    }
+    guard at < bytes.count else { throw failure("The text ends inside of \(collection).") }
+    if bytes[at] == UInt8(ascii: closing), !hasComma || hasLooseCommas {
+      at += 1
+      return true
+    }
+    guard hasComma || hasLooseCommas else { throw failure("A comma or \"\(closing)\" is needed here.") }
+    return false
   }
 
   private mutating func enter() throws(Diagnostic) {

@@ -7,14 +7,16 @@ extension HCLParser {
   ///
   /// JSON does not tell blocks from attributes: where a block is expected, the attribute's value is an object (or a list of
   /// them), with one more object level for each label. Properties named `//` are comments.
-  /// - Parameter hasTemplates: false for the JSON form of HCL 1, in which strings are plain text.
+  /// - Parameter hasTemplates: false for the JSON form of HCL 1, in which strings are plain text, commas are optional and a
+  ///   property may be repeated.
   public static func parseJSON(_ source: SourceFile, hasTemplates: Bool = true) -> Parsed<Body> {
     if let problem = TextEncoding.wideEncodingProblem(source.bytes) ?? TextEncoding.utf8Problem(source.bytes) {
       return source.refused(because: problem)
     }
     let empty = SourceRange(file: source.name, start: .start, end: .start)
     do throws(Diagnostic) {
-      let root = try JSONReader.parse(source, from: TextEncoding.byteOrderMarkLength(source.bytes))
+      let root = try JSONReader.parse(
+        source, from: TextEncoding.byteOrderMarkLength(source.bytes), hasLooseCommas: !hasTemplates)
       var profile = JSONProfile(source, hasTemplates: hasTemplates)
       let body = profile.body(root)
       return Parsed(result: body, diagnostics: profile.diagnostics)
@@ -47,7 +49,7 @@ private struct JSONProfile {
       return body
     }
     for member in members where member.key != "//" {
-      if let earlier = known[member.key] {
+      if hasTemplates, let earlier = known[member.key] {
         diagnostics.append(
           Diagnostic(
             .error, "Argument set twice",

@@ -23,11 +23,12 @@ enum StrayText {
         problem = (
           "Line end in a string",
           "A quoted string ends on the line where it began. Write \\n for a line end, or use a heredoc such as <<EOT."
+            + curlyQuoteHint(source.bytes[..<token.start.byte].suffix(4096).split(separator: 0x0A).last ?? [])
         )
       } else if token.kind == .stray {
         let character: String? = String(validating: source.bytes[token.start.byte..<token.end.byte], as: UTF8.self)
         guard seen.insert(character ?? "").inserted else { continue }
-        problem = explanation(of: character)
+        problem = lookalike(in: source, at: token.start.byte) ?? explanation(of: character)
       } else {
         continue
       }
@@ -35,6 +36,16 @@ enum StrayText {
       found.append(Diagnostic(.error, problem.title, problem.detail, subject: place))
     }
     return found
+  }
+
+  /// One more sentence about a string that is not closed, if a curly quote in its line was meant to close it.
+  static func curlyQuoteHint(_ line: ArraySlice<UInt8>) -> String {
+    line.firstRange(of: "\u{201D}".utf8) == nil ? "" : " A curly quote (U+201D) does not end a string."
+  }
+
+  /// Names a character that looks like another, or like none.
+  static func lookalike(in source: SourceFile, at offset: Int) -> (title: String, detail: String)? {
+    TextEncoding.lookalike(in: source.bytes, at: offset).map { ("Stray character", "This is \($0).") }
   }
 
   /// - Parameter character: nil for a byte that is not UTF-8.

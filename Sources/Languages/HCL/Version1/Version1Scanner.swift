@@ -51,6 +51,12 @@ struct Version1Scanner {
     Diagnostic(.error, summary, detail, subject: range(from: start ?? position))
   }
 
+  /// An error if the next character only looks like a space, a quote or a hyphen.
+  private var lookalike: Diagnostic? {
+    guard peek() ?? 0 >= 0x80 else { return nil }
+    return StrayText.lookalike(in: source, at: position.byte).map { error($0.title, $0.detail) }
+  }
+
   /// Skips white space and comments. Line ends have no meaning in HCL 1.
   mutating func skipTrivia() throws(Diagnostic) {
     while true {
@@ -61,6 +67,8 @@ struct Version1Scanner {
       } else if accept("/*") {
         let unclosed = error("Unclosed comment", "This comment has no closing \"*/\".", from: start)
         while !accept("*/") { if advance() == nil { throw unclosed } }
+      } else if let lookalike {
+        throw lookalike
       } else {
         return
       }
@@ -79,7 +87,13 @@ struct Version1Scanner {
   /// A bare name, which may contain dots and dashes; nil if none comes next.
   mutating func word() -> String? {
     guard let first = peek(), Self.isLetter(first) else { return nil }
-    return String(decoding: take(while: Self.isWordByte), as: UTF8.self)
+    return String(decoding: wordBytes(), as: UTF8.self)
+  }
+
+  private mutating func wordBytes(and other: UInt8? = nil) -> ArraySlice<UInt8> {
+    let start: Int = position.byte
+    while let byte = peek(), Self.isWordByte(byte) || byte == other, lookalike == nil { advance() }
+    return source.bytes[start..<position.byte]
   }
 
   /// A decimal, hexadecimal (`0x1F`) or octal (`017`) number; nil if none comes next.
@@ -87,7 +101,7 @@ struct Version1Scanner {
     guard let first = peek(isAt("-") ? 1 : 0), Self.isDigit(first) || first == UInt8(ascii: ".") else { return nil }
     let start = position
     let sign = accept("-") ? "-" : ""
-    let digits = String(decoding: take { Self.isWordByte($0) || $0 == UInt8(ascii: "+") }, as: UTF8.self).lowercased()
+    let digits = String(decoding: wordBytes(and: UInt8(ascii: "+")), as: UTF8.self).lowercased()
     let value: Number? =
       if digits.hasPrefix("0x") {
         Int(sign + digits.dropFirst(2), radix: 16).map { Number($0) }
@@ -103,7 +117,7 @@ struct Version1Scanner {
   }
 
   /// A string in quotes; nil if none comes next. Everything from `${` to its closing brace is kept as written, including
-  /// quotes and backslashes.
+  /// quotes and backslashes, unless another `$` escapes it.
   mutating func quotedString() throws(Diagnostic) -> String? {
     let start = position
     guard accept("\"") else { return nil }
@@ -115,13 +129,16 @@ struct Version1Scanner {
       case "{" where openBraces > 0: openBraces += 1
       case "}" where openBraces > 0: openBraces -= 1
       case _ where openBraces > 0: break
-      case "$" where isAt("{"):
+      case "$" where isAt("{") && bytes.last != UInt8(ascii: "$"):
         advance()
         bytes += "${".utf8
         openBraces = 1
         continue
       case "\"": return String(decoding: bytes, as: UTF8.self).withoutTemplateEscapes
-      case "\n": throw unclosed
+      case "\n":
+        var unclosed: Diagnostic = unclosed
+        unclosed.detail += StrayText.curlyQuoteHint(source.bytes[start.byte..<position.byte])
+        throw unclosed
       case "\\":
         bytes += try escape()
         continue

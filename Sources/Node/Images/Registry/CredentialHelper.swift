@@ -18,9 +18,10 @@ enum CredentialHelper {
       if text.hasPrefix("credentials not found") { return nil }
       throw ImageError(.denied, "the credential helper \(program) failed for \(server): \(printable(text))")
     }
-    guard let json = try? JSON.decode(JSONValue.self, from: result.output), let secret = json["Secret"]?.stringValue
+    guard let json = try? JSON.decode(JSONValue.self, from: result.output),
+      let secret = json[anyCase: "Secret"]?.stringValue
     else { throw ImageError(.denied, "the credential helper \(program) did not print JSON with Username and Secret") }
-    let user = json["Username"]?.stringValue ?? ""
+    let user = json[anyCase: "Username"]?.stringValue ?? ""
     let found =
       user == "<token>" ? RegistryCredentials(identityToken: secret) : .init(username: user, password: secret)
     return found.isEmpty ? nil : found

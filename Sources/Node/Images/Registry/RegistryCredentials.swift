@@ -43,11 +43,14 @@ struct NodeCredentials {
     }
     let bytes: [UInt8]
     do { bytes = try Files.read(path) } catch { throw ImageError(.denied, "read the node's credentials: \(error)") }
-    // The parser's message could quote a secret.
-    guard let json = try? JSON.decode(JSONValue.self, from: bytes) else {
-      throw ImageError(.denied, "the node's credentials in \(path) are not valid JSON")
+    // Docker takes an empty file for one without credentials.
+    do { file = bytes.allSatisfy { $0 <= 0x20 } ? .null : try JSON.decode(JSONValue.self, from: bytes) } catch {
+      // The parser's message could quote a secret.
+      let cause: String? =
+        TextEncoding.wideEncodingProblem(bytes) ?? TextEncoding.lookalike(in: bytes, at: error.offset)
+      let place: String = TextEncoding.place(in: bytes, at: error.offset) + (cause.map { ": " + $0 } ?? "")
+      throw ImageError(.denied, "the node's credentials in \(path) are not valid JSON at \(place)")
     }
-    file = json
   }
 
   /// Whether anything is configured for a repository, without running a helper.
@@ -65,7 +68,7 @@ struct NodeCredentials {
 
   private func stored(for endpoint: RegistryEndpoint) throws(ImageError) -> RegistryCredentials? {
     guard let entry = entry(for: endpoint) else { return nil }
-    func text(_ key: String) -> String { entry[key]?.stringValue ?? "" }
+    func text(_ key: String) -> String { entry[anyCase: key]?.stringValue ?? "" }
     var found = RegistryCredentials(
       username: text("username"), password: text("password"), identityToken: text("identitytoken"))
     found.registryToken = text("registrytoken")
@@ -84,17 +87,20 @@ struct NodeCredentials {
   private func entry(for endpoint: RegistryEndpoint) -> JSONValue? {
     let wanted = [endpoint.registry] + endpoint.repository.byteSplit("/")
     // The older `.dockercfg` has the entries at the top.
-    let entries = (file["auths"] ?? file).objectValue?.members ?? []
+    let entries = (file[anyCase: "auths"] ?? file).objectValue?.members ?? []
     return entries.filter { wanted.starts(with: Self.scope(of: $0.key)) }
       .max { Self.scope(of: $0.key).count < Self.scope(of: $1.key).count }?.value
   }
 
   private func ownHelper(for endpoint: RegistryEndpoint) -> String? {
-    file["credHelpers"]?.objectValue?.members.first { Self.scope(of: $0.key) == [endpoint.registry] }?.value.stringValue
+    file[anyCase: "credHelpers"]?.objectValue?.members.first { Self.scope(of: $0.key) == [endpoint.registry] }?.value
+      .stringValue
   }
 
   private func helpers(for endpoint: RegistryEndpoint) -> [String] {
-    [ownHelper(for: endpoint) ?? file["credsStore"]?.stringValue, helper].compactMap { $0 }.filter { !$0.isEmpty }
+    [ownHelper(for: endpoint) ?? file[anyCase: "credsStore"]?.stringValue, helper].compactMap { $0 }.filter {
+      !$0.isEmpty
+    }
   }
 
   /// A key's registry and path. The path of a URL, as in `https://index.docker.io/v1/`, means nothing.

@@ -20,6 +20,39 @@ import Testing
     #expect(try meta("rack.name = \(text)") == ["rack.name": value])
   }
 
+  @Test(arguments: [
+    #"{"client": {"enabled": true, "servers": ["a", "b",],},}"#, #"{"client": {"enabled": true "servers": ["a" "b"]}}"#,
+    #"{"client": {"enabled": true}, "client": {"servers": ["a", "b"]}}"#,
+  ])
+  func jsonTakesLooseCommasAndRepeatedBlocks(text: String) throws {
+    let client = try configuration(try parse(text)).client
+    #expect(client.enabled && client.servers == ["a", "b"])
+  }
+
+  @Test(arguments: [
+    (#"{"region": "a",, "name": "b"}"#, "name of a property"), (#"{"region": "a", "region": "b"}"#, "set twice"),
+    (#"{"client": {"enabled": true},"#, "ends inside of an object"),
+  ])
+  func brokenJSONIsRefused(text: String, words: String) { #expect(refusal(text).contains(words), "\(refusal(text))") }
+
+  @Test(arguments: [
+    ("client {\n meta {\n\u{A0}\u{A0}rack = \"a\"\n}\n}", 3, "no-break space (U+00A0"),
+    ("client {\n meta {\n rack\u{A0}= \"a\"\n}\n}", 3, "no-break space (U+00A0"),
+    ("client { meta { ra\u{200B}ck = \"a\" } }", 1, "invisible character (U+200B"),
+    ("client { meta { \u{201C}rack\u{201D} = \"a\" } }", 1, "curly quote (U+201C"),
+    ("client { meta { a\u{2013}b = \"a\" } }", 1, "typographic dash (U+2013"),
+    ("\nregion = \u{2018}a\u{2019}", 2, "curly quote (U+2018"), ("region = \"a\u{201D}\n", 1, "curly quote (U+201D"),
+    ("{\n\u{A0}\"region\": \"a\"}", 2, "no-break space (U+00A0"),
+  ])
+  func lookalikesAreNamedWithTheirPlace(text: String, line: Int, name: String) {
+    let said = refusal(text)
+    #expect(said.contains(name) && said.contains("agent.hcl line \(line)"), "\(said)")
+  }
+
+  @Test func lookalikesInTextAndOtherLettersInNamesStay() throws {
+    #expect(try meta("größe = \"a\u{A0}\u{201C}b\u{201D}\" # \u{A0}") == ["größe": "a\u{A0}\u{201C}b\u{201D}"])
+  }
+
   @Test func dottedKeysNeedNoQuotesInObjects() throws {
     let client = try configuration(try parse("client { options = { driver.raw_exec.enable = \"1\" a.b = 2 } }")).client
     #expect(client.options == ["driver.raw_exec.enable": "1", "a.b": "2"])

@@ -13,6 +13,20 @@ import Testing
     #expect(variable.path == "path/to/variable" && variable.items == ["key1": "value 1", "key2": "value 2"])
   }
 
+  @Test func theFileIsHCL1() throws {
+    let text = "path = \"a\"\r\nitems {\r\n  key = <<EOT\r\none\r\ntwo\r\nEOT\r\n  db.password = \"p${w}\"\r\n}\r\n"
+    let variable = try VariableSpecification.parse(Array(text.utf8), name: "v.hcl", format: nil)
+    #expect(variable.items == ["key": "one\ntwo\n", "db.password": "p${w}"])
+  }
+
+  @Test func aPrintedVariableIsReadBack() throws {
+    var variable = Variable()
+    variable.path = "a"
+    variable.items = ["a b": "${x} %{y} $${z} ${ \"q\" \\ \n\r\u{1B}é", "c": "$$${", "d": "${"]
+    let text = VariableSpecification.text(of: variable)
+    #expect(try VariableSpecification.parse(Array(text.utf8), name: "v.hcl", format: nil).items == variable.items)
+  }
+
   @Test func theFormatIsToldOrSeen() throws {
     let hcl = Array("path = \"a\"\nitems = { n = \"1\" }\n".utf8)
     #expect(try VariableSpecification.parse(hcl, name: "standard input", format: nil).items == ["n": "1"])

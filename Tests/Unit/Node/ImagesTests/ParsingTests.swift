@@ -1,4 +1,5 @@
 import Codec
+import TestKit
 import Testing
 
 @testable import Images
@@ -132,6 +133,27 @@ import Testing
     #expect(found.entrypoint == [] && found.command == ["run"] && found.environment == ["A=b"] && found.user == "1:2")
     #expect(found.workingDirectory == "/w" && found.stopSignal == "SIGQUIT")
     #expect(found.volumes == ["/a", "/b"] && found.exposedPorts == ["80/tcp"])
+  }
+
+  @Test func theNodesFileHasKeysInAnyCaseAndSaysWhereItIsBroken() throws {
+    let folder = try TemporaryFolder()
+    var settings = ImageStoreSettings()
+    settings.authConfigFile = folder.file("config.json")
+    func found(_ text: String) throws -> RegistryCredentials? {
+      _ = try folder.write("config.json", text)
+      let endpoint = try RegistrySettings().endpoints(for: ImageReference(parsing: "h.invalid/a"))[0]
+      return try NodeCredentials(settings).credentials(for: endpoint)
+    }
+    #expect(try found(#"{"Auths": {"h.invalid": {"Auth": "Y2k6cHc="}}}"#)?.password == "pw")
+    #expect(try found(#"{"AUTHS": {"h.invalid": {"identityToken": "t"}}}"#)?.identityToken == "t")
+    #expect(try found("\n") == nil)
+    for (text, place) in [
+      ("{\n \"auths\": {\"é\": {\"auth\": secret}}}", "line 2, column 26"),
+      ("{\u{201C}auths", "line 1, column 2: a curly quote"),
+    ] {
+      let error = "\(try #require(#expect(throws: ImageError.self) { try found(text) }))"
+      #expect(error.contains(place) && !error.contains("secret"), "\(error)")
+    }
   }
 
   @Test func theNodesFileIsMatchedByHostAndPath() throws {

@@ -21,7 +21,7 @@ enum NodePoolSpecification {
         NodePool.self, bytes, name: name, what: what, format: "json", schema: BlockSchema([]))
     }
     let document = try SpecificationFile.decode(
-      Document.self, bytes, name: name, what: what, format: "hcl", schema: schema)
+      Document.self, bytes, name: name, what: what, format: "hcl", schema: schema, isVersion1: false)
     guard let pool = document.pools.first, document.pools.count == 1 else {
       throw CommandFailure(
         "\(name) has \(document.pools.count) node_pool blocks, where one is asked for: `serai node pool init` writes an example"
