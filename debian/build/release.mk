@@ -40,7 +40,7 @@ $(OLD_LIBRARIES):
 	rm -rf $@.new && debian/build/fetch.sh $@.new bullseye $(ARCH) libsqlite3-0 libseccomp2 libcap2 libnl-3-200 zlib1g libgnutls30 \
 	  libmicrohttpd12 libcurl3-gnutls libcurl4 libarchive13 libnghttp2-14 libyaml-0-2 libcrypt1
 	cd $@.new && mkdir flat && for file in {,usr/}lib/$(MACHINE)-linux-gnu/*.so.*; do cp -L $$file flat/; done
-	cd $@.new/flat && rm -f ld-* lib{c,m,mvec,dl,rt,pthread,util,anl,nsl,resolv,thread_db,BrokenLocale,nss_*,stdc++}.so.*
+	cd $@.new/flat && rm -f ld-* lib{c,m,mvec,dl,rt,pthread,util,anl,nsl,resolv,thread_db,BrokenLocale,nss_*,stdc++,selinux}.so.*
 	mv $@.new/flat $@ && rm -rf $@.new
 # Without micromamba the programs' symbols are checked, but the programs are not started on these.
 OLD_HOST := $(if $(USES_CONDA),$(OLD_GLIBC) $(OLD_LIBRARIES))
