@@ -133,7 +133,7 @@ final class Scratch: Sendable {
     return (pid, logPath)
   }
 
-  /// The environment of the programs that tests start: nothing of the user's own settings reaches them.
+  /// The environment of the programs that tests start: of the user's own settings, only the library path reaches them.
   static func environment(_ more: [String: String] = [:]) -> [String] {
     var all = [
       "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "TZ": "UTC",
@@ -141,6 +141,8 @@ final class Scratch: Sendable {
       // On a cloud machine, no agent of a test asks the real metadata service.
       "SERAI_DMI_DIR": "/nonexistent",
     ]
+    // For `make test-old-libraries`.
+    all["LD_LIBRARY_PATH"] = getenv("LD_LIBRARY_PATH").map { String(cString: $0) }
     all.merge(more) { _, new in new }
     return all.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
   }
