@@ -4,8 +4,8 @@
 set -euo pipefail
 libraries=$(realpath "$1")
 shift
-with_curl='^(HTTPTests|ArtifactTests|ImagesTests|CloudTests|LogForwardingTests)[.]|[.](TrustTests|ImageJobTests)/'
-others='^(DigestsTests|StorageTests|GRPCTests|TLSTests|JWTTests|TransportTests|YAMLTests|ProxyTests)[.]'
+with_curl='^(HTTPTests|ArtifactTests|ImagesTests|CloudTests|LogForwardingTests)[.]|[.](TrustTests|ImageJobTests|ExecSessionTests)/'
+others='^(DigestsTests|StorageTests|GRPCTests|TLSTests|JWTTests|TransportTests|YAMLTests|ProxyTests)[.]|[.](HelloJobTests|APITests|JobLogsTests)/'
 
 # A library that cannot be loaded stands for one that the host lacks.
 hidden=$(mktemp -d)

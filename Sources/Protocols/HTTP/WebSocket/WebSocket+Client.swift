@@ -89,8 +89,11 @@ extension WebSocket {
     var reader = ResponseBodyReader()
     var part = try? reader.add(begun[...], isHead: false)
     var text = part?.bytes ?? []
-    // Without its length a body lasts until the server hangs up, which this one may never do.
-    let hasEnd = reader.head.headers["Content-Length"] != nil || reader.head.headers["Transfer-Encoding"] != nil
+    // Without its length a body lasts until the server hangs up, which it may never do unless it says so.
+    let headers: HTTPHeaders = reader.head.headers
+    let hasEnd: Bool =
+      headers["Content-Length"] != nil || headers["Transfer-Encoding"] != nil
+      || headers.contains("Connection", token: "close")
     while hasEnd, part?.isLast == false, text.count < 32 << 10 {
       let more = try await socket.read()
       if more.isEmpty { break }

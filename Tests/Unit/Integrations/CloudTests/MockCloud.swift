@@ -29,7 +29,12 @@ final class MockCloud: Sendable {
       return (try? handler(request, mock)) ?? .text("", status: .badRequest)
     }
     for case .tcp(_, let port) in try server.start() { mock.address.withLock { $0 = "http://127.0.0.1:\(port)" } }
-    try await body(mock)
+    do {
+      try await body(mock)
+    } catch {
+      await server.stop()
+      throw error
+    }
     await server.stop()
   }
 
