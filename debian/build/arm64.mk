@@ -4,12 +4,11 @@ ifeq ($(CROSS),arm64)
 SYSROOT := $(ARCH_BUILD)/sysroot
 SCRATCH := $(ARCH_BUILD)/swift
 EMULATOR := $(ARCH_BUILD)/qemu/usr/bin/qemu-aarch64-static
+# The code may use only what this runtime has, which is Swift 6.2.
 # The Debian release whose swiftlang is taken. It must not be newer than the installed compiler, which reads its interfaces.
 SWIFT_SUITE ?= sid
 RUNTIME := $(ARCH_BUILD)/runtime/swift_static
 CROSS_FLAGS := --scratch-path $(SCRATCH) --destination $(ARCH_BUILD)/destination.json
-export PKG_CONFIG_LIBDIR := $(SYSROOT)/usr/lib/aarch64-linux-gnu/pkgconfig
-export PKG_CONFIG_PATH := $(PKG_CONFIG_LIBDIR)
 export PKG_CONFIG_SYSROOT_DIR := $(SYSROOT)
 export QEMU_LD_PREFIX := $(SYSROOT)
 

@@ -21,14 +21,17 @@ EMULATOR :=
 # name, because Swift hides the symbols of archives, and the C library must find this `malloc`. Debian builds it
 # for pages of up to 64 KiB on arm64.
 STATIC := $(ARCH_BUILD)/static
+# pkg-config would put the system's folder before that one, so SwiftPM gets these files without it.
+PKG_CONFIG_NAMES := libcap libnl-3.0 libseccomp sqlite3 zlib
 .PHONY: static-libraries
 static-libraries: setup
 	@mkdir -p $(STATIC)
 	@ln -sf $(SYSROOT)/usr/lib/$(MACHINE)-linux-gnu/libseccomp.a $(STATIC)/
 	@ln -sf $$(ls -v $(SYSROOT)/usr/lib/gcc/$(MACHINE)-linux-gnu/*/libstdc++.a | tail -1) $(STATIC)/
 	@ld.lld --relocatable --strip-debug --undefined=malloc -o $(STATIC)/libjemalloc.a $(SYSROOT)/usr/lib/$(MACHINE)-linux-gnu/libjemalloc_pic.a
-	@clang --target=$(MACHINE)-linux-gnu --sysroot=$(SYSROOT)/ -O2 -fno-math-errno -c debian/build/hypotf.c -o $(STATIC)/hypotf.o
-PORTABLE_FLAGS := -Xlinker -L$(STATIC) -Xlinker $(STATIC)/hypotf.o -Xlinker --export-dynamic-symbol=mallctl
+	@clang --target=$(MACHINE)-linux-gnu --sysroot=$(SYSROOT)/ -O2 -fno-math-errno -c debian/build/older_glibc.c -o $(STATIC)/older_glibc.o
+	@for name in $(PKG_CONFIG_NAMES); do sed 's/-L[^ ]* //g' $(SYSROOT)/usr/lib/$(MACHINE)-linux-gnu/pkgconfig/$$name.pc >$(STATIC)/$$name.pc; done
+PORTABLE_FLAGS := -Xlinker -L$(STATIC) -Xlinker $(STATIC)/older_glibc.o -Xlinker --export-dynamic-symbol=mallctl
 
 # glibc 2.34 as RHEL 9 builds it, and Debian 11's libraries, none of which is newer than RHEL 9's or Ubuntu 22.04's.
 OLD_GLIBC := $(ARCH_BUILD)/glibc-2.34
@@ -53,6 +56,6 @@ CHECK_FLOOR = EMULATOR=$(EMULATOR) debian/build/check-floor.sh $(1) $(OLD_HOST)
 release: setup static-libraries $(OLD_HOST) ## the optimised programs in .build/dist, checked against glibc 2.34; ARCH=arm64 cross-builds into .build/dist/arm64
 	@mkdir -p $(RELEASE_FOLDER)
 	for program in $(PROGRAM_NAMES); do \
-	  $(RELEASE_BUILD) $(PORTABLE_FLAGS) $(CROSS_FLAGS) --product $$program && \
+	  PKG_CONFIG_PATH=$(STATIC) $(RELEASE_BUILD) $(PORTABLE_FLAGS) $(CROSS_FLAGS) --product $$program && \
 	  $(STRIP_TO) $(SCRATCH)/release/$$program $(RELEASE_FOLDER)/$$program || exit 1; done
 	$(call CHECK_FLOOR,$(RELEASE_FOLDER)) $(if $(NEWER_HOST),|| echo "they run only on hosts as new as this one")
