@@ -215,11 +215,11 @@ public enum MessageCodec {
     mutating func number(_ value: UInt64) { numbers([value]) }
     /// Those of a message's head together: growing the array costs more than the bytes.
     mutating func numbers<let count: Int>(_ values: [count of UInt64]) {
-      bytes.append(addingCapacity: 8 * count) { (output: inout OutputSpan<UInt8>) in
+      let start: Int = bytes.count
+      bytes.append(contentsOf: repeatElement(0, count: 8 * count))
+      bytes.withUnsafeMutableBytes { (output: UnsafeMutableRawBufferPointer) in
         for place in values.indices {
-          for shift in stride(from: UInt64(0), to: 64, by: 8) {
-            output.append(UInt8(truncatingIfNeeded: values[place] >> shift))
-          }
+          output.storeBytes(of: values[place].littleEndian, toByteOffset: start + 8 * place, as: UInt64.self)
         }
       }
     }

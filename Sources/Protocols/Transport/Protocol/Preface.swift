@@ -152,13 +152,7 @@ func bigEndian(_ value: UInt32) -> [UInt8] {
 
 extension [UInt8] {
   mutating func appendBigEndian<Number: FixedWidthInteger & UnsignedInteger>(_ value: Number) {
-    append(addingCapacity: Number.bitWidth / 8) { (output: inout OutputSpan<UInt8>) in
-      var shift = Number.bitWidth
-      while shift > 0 {
-        shift -= 8
-        output.append(UInt8(truncatingIfNeeded: value >> Number(shift)))
-      }
-    }
+    Swift.withUnsafeBytes(of: value.bigEndian) { append(contentsOf: $0) }
   }
 
   /// The caller has checked that two bytes are there.
