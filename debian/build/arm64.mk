@@ -33,7 +33,7 @@ $(RUNTIME): | $(SYSROOT)
 $(ARCH_BUILD)/destination.json: debian/build/arm64.mk | $(SYSROOT)
 	echo '{"version": 1, "target": "aarch64-unknown-linux-gnu", "sdk": "$(SYSROOT)",' \
 	  '"toolchain-bin-dir": "$(dir $(realpath $(shell command -v $(SWIFT))))", "extra-cc-flags": ["-fPIC"], "extra-cpp-flags": [],' \
-	  '"extra-swiftc-flags": ["-resource-dir", "$(RUNTIME)", "-use-ld=lld"]}' >$@
+	  '"extra-swiftc-flags": ["-sdk", "$(SYSROOT)", "-resource-dir", "$(RUNTIME)", "-use-ld=lld"]}' >$@
 
 $(EMULATOR):
 	debian/build/fetch.sh $(ARCH_BUILD)/qemu bookworm $(HOST_ARCH) --only ./usr/bin/qemu-aarch64-static qemu-user-static
