@@ -132,7 +132,8 @@ let modules: [Target] = [
   module("Node/Artifact", ["AWS", "Async", "BaseEncoding", "CArchive", "CZ", "Digests", "HTTP", "Linux"]),
   module("Node/Images", ["Artifact", "Async", "BaseEncoding", "CArchive", "Codec", "Digests", "HTTP", "Linux", "Net"]),
   module(
-    "Node/Drivers", ["Async", "BaseEncoding", "Codec", "Images", "Isolation", "Linux", "Model", "Net", "Supervisor"]),
+    "Node/Drivers",
+    ["Async", "BaseEncoding", "Codec", "Devices", "Images", "Isolation", "Linux", "Model", "Net", "Supervisor"]),
   module("Node/Devices", ["Async", "Codec", "Linux", "Model"]),
   module("Node/Proxy", ["Async", "CGnuTLS", "CNet", "CNghttp2", "Codec", "Linux", "Log", "Net", "ProxyConfig"]),
   module(
@@ -388,7 +389,9 @@ let testTargets: [Target] = [
   tests("Node/CNITests", ["CNI", "CNIPlugins", "Codec", "Linux", "Net", "Netlink", "TestKit", "serai-cni"]),
   tests("Node/ArtifactTests", ["Artifact", "BaseEncoding", "Digests", "HTTP", "Linux", "TestKit"]),
   tests("Node/ImagesTests", ["Codec", "HTTP", "Images", "Linux", "TestKit"]),
-  tests("Node/DriversTests", ["Codec", "Drivers", "Images", "Isolation", "Linux", "Model", "Supervisor", "TestKit"]),
+  tests(
+    "Node/DriversTests",
+    ["Codec", "Devices", "Drivers", "Images", "Isolation", "Linux", "Model", "Supervisor", "TestKit"]),
   tests(
     "Node/ClientTests",
     [

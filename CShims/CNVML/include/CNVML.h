@@ -99,6 +99,7 @@ typedef struct {
   F(nvmlDeviceGetHandleByIndex, (unsigned, serai_nvml_device *)) \
   F(nvmlDeviceGetUUID, (serai_nvml_device, char *, unsigned)) \
   F(nvmlDeviceGetName, (serai_nvml_device, char *, unsigned)) \
+  F(nvmlDeviceGetBrand, (serai_nvml_device, unsigned *)) \
   F(nvmlDeviceGetMinorNumber, (serai_nvml_device, unsigned *)) \
   F(nvmlDeviceGetPciInfo_v3, (serai_nvml_device, serai_nvml_pci *)) \
   F(nvmlDeviceGetPciInfo_v2, (serai_nvml_device, serai_nvml_pci *)) \

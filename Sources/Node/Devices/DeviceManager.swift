@@ -36,6 +36,16 @@ public actor DeviceManager {
     }
   }
 
+  /// Devices for a task that the scheduler has given none.
+  public struct Loan: Sendable {
+    /// What it gets.
+    public let ids: [String]
+    /// What it has named and others hold.
+    public let withheld: [String]
+    /// What it needs in order to use them.
+    public let reservation: DeviceReservation
+  }
+
   private struct Running {
     let plugin: Plugin
     var process: PluginProcess?
@@ -52,6 +62,8 @@ public actor DeviceManager {
 
   private static let answerTime = Duration.seconds(10)
 
+  /// Who holds and who has borrowed the devices.
+  public nonisolated let loans: DeviceLoans = DeviceLoans()
   private var running: [String: Running] = [:]
   private let report: @Sendable (String) -> Void
   private var onChange: @Sendable () async -> Void = {}
@@ -160,6 +172,30 @@ public actor DeviceManager {
     (request.vendor, request.type, request.name) = (device.vendor, device.type, device.name)
     request.deviceIDs = device.deviceIDs
     return try await process.call(request, timeout: Self.answerTime).reservation
+  }
+
+  /// Those of a task's devices that it shares with nobody.
+  public func unshared(among held: [AllocatedDeviceResource]) -> [String] {
+    let shared: [String] = groups.flatMap(\.instances).filter { $0.shares > 1 }.map(\.id)
+    return held.flatMap(\.deviceIDs).filter { !shared.contains($0) }
+  }
+
+  /// Lends a task the GPUs that it names and that nobody holds alone; nil on a node that lends none.
+  public func borrow(_ names: [String], for task: String) async throws(DeviceError) -> Loan? {
+    guard let process = active.first(where: { $0.value.plugin.isBundled })?.value.process else { return nil }
+    var request = DevicePluginRequest()
+    (request.method, request.deviceIDs) = ("Select", names)
+    let selected: DevicePluginAnswer = try await process.call(request, timeout: Self.answerTime)
+    if selected.isUnavailable { return nil }
+    let ids: [String] = loans.lend(selected.deviceIDs, to: task)
+    (request.method, request.deviceIDs) = ("Reserve", ids)
+    do throws(DeviceError) {
+      let reservation: DeviceReservation = try await process.call(request, timeout: Self.answerTime).reservation
+      return Loan(ids: ids, withheld: selected.deviceIDs.filter { !ids.contains($0) }, reservation: reservation)
+    } catch {
+      loans.record(loan: [], of: task)
+      throw error
+    }
   }
 
   /// What the devices do now; a plugin that can't tell is left out.

@@ -13,6 +13,7 @@ public import Model
 /// | `Configure` | `Config`: the `config` of the agent's `plugin` block | `Unavailable`, if this host has nothing for it |
 /// | `Fingerprint` | | `Groups`: the devices that are there, alike ones together |
 /// | `Reserve` | `Vendor`, `Type`, `Name`, `DeviceIDs` | `Reservation`: what a task needs in order to use them |
+/// | `Select` | `DeviceIDs`: as a container names them | `DeviceIDs`, or `Unavailable`. Only the bundled plugin is asked |
 /// | `Statistics` | | `Statistics`: what the devices do, as the API shows it |
 ///
 /// An answer with `Error` says, in words for an operator, why something can't be had. A line without a number and with
@@ -40,7 +41,7 @@ public struct DevicePluginRequest: Record {
   public var type = ""
   /// Of `Reserve`: the model of that group's devices.
   public var name = ""
-  /// Of `Reserve`: which devices.
+  /// Of `Reserve` and `Select`: which devices.
   public var deviceIDs: [String] = []
 
   /// An empty request.
@@ -73,11 +74,14 @@ public struct DevicePluginAnswer: Record {
   /// Of `Describe`: the version of this protocol that the plugin speaks.
   public var protocolVersion = 0
   /// Of `Configure`: the plugin has nothing to do on this host. The agent ends it silently and asks again later.
+  /// Of `Select`: it lends no devices.
   public var isUnavailable: Bool = false
   /// Of `Fingerprint`.
   public var groups: [NodeDeviceResource] = []
   /// Of `Reserve`.
   public var reservation = DeviceReservation()
+  /// Of `Select`.
+  public var deviceIDs: [String] = []
   /// Of `Statistics`.
   public var statistics: [DeviceGroupStatistics] = []
 
@@ -96,6 +100,7 @@ public struct DevicePluginAnswer: Record {
     v.field(8, "Reservation", &reservation)
     v.field(9, "Statistics", &statistics)
     v.field(10, "Unavailable", &isUnavailable, .omitEmpty)
+    v.field(11, "DeviceIDs", &deviceIDs, .omitEmpty)
   }
 }
 
@@ -111,6 +116,10 @@ public struct DeviceReservation: Record, Hashable {
   public var searchPaths: [String: [String]] = [:]
   /// Why an isolated task cannot start with these devices, although one that sees the host can; "" if it can.
   public var isolationError: String = ""
+  /// Variables of a task that sees all of the host's devices, unless its job sets them. Each is a list with commas.
+  public var hostEnvs: [String: String] = [:]
+  /// What an isolated task with NVIDIA GPUs needs in its root.
+  public var nvidia: NVIDIADriver?
 
   /// Nothing.
   public init() {}
@@ -122,6 +131,8 @@ public struct DeviceReservation: Record, Hashable {
     for device in other.devices where !devices.contains(device) { devices.append(device) }
     searchPaths.merge(other.searchPaths) { old, new in old + new.filter { !old.contains($0) } }
     if isolationError.isEmpty { isolationError = other.isolationError }
+    hostEnvs.merge(other.hostEnvs) { old, new in old == new ? old : "\(old),\(new)" }
+    if let more = other.nvidia, nvidia?.merge(more) == nil { nvidia = more }
   }
 
   /// The field list.
@@ -131,6 +142,8 @@ public struct DeviceReservation: Record, Hashable {
     v.field(3, "Devices", &devices)
     v.field(4, "SearchPaths", &searchPaths, .omitEmpty)
     v.field(5, "IsolationError", &isolationError, .omitEmpty)
+    v.field(6, "HostEnvs", &hostEnvs, .omitEmpty)
+    v.field(7, "NVIDIA", &nvidia, .omitEmpty)
   }
 }
 

@@ -54,6 +54,7 @@ package enum NodeDevices {
     for (name, directories) in reservation.searchPaths.sorted(by: { $0.key < $1.key }) where isolation != .none {
       request.searchPaths += directories.map { "\(name)=\($0)" }
     }
+    if isolation != .none, let driver = reservation.nvidia { request.gpuDriver = driver }
     for mount in reservation.mounts {
       if isolation == .none {
         guard mount.hostPath != mount.taskPath, !mount.isolatedOnly else { continue }

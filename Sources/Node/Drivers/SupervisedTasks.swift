@@ -58,7 +58,9 @@ public struct SupervisedTasks: Sendable {
   ) async throws(DriverError) -> TaskHandle {
     defer { withExtendedLifetime(volumes) {} }
     let allocation: String = task.directories.allocation
-    var sandbox: Sandbox = await sandbox.followingHost(around: [allocation, link.directory], except: allocation)
+    let fitted: (sandbox: Sandbox, notes: [String]) = try await sandbox.fittedToRoot(of: task)
+    let notes: [String] = notes + fitted.notes
+    var sandbox: Sandbox = await fitted.sandbox.followingHost(around: [allocation, link.directory], except: allocation)
     sandbox = try await HostMemory.covered(in: sandbox, of: task)
     let logs =
       task.logs.disabled

@@ -1,4 +1,5 @@
 public import Codec
+public import Devices
 public import Isolation
 public import Linux
 
@@ -189,6 +190,8 @@ public struct TaskStart: Sendable {
   public var devices: [DeviceNode] = []
   /// `NAME=directory`: where the loader and the shell find what its devices need; see `Sandbox.searchPaths`.
   public var searchPaths: [String] = []
+  /// What its NVIDIA GPUs need in its root.
+  public var gpuDriver: NVIDIADriver?
   /// The names of variables that may hold secrets, which the driver must not write to a disk.
   public var secretVariables: [String] = []
   /// Set for an external driver.

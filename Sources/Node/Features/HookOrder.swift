@@ -54,6 +54,7 @@ extension NodeFeatures {
         TemplateHook(templates, providers: [vault, consulToken, catalogTemplates]),
         RootHook(),
         DriverHook(),
+        BorrowedDeviceHook(devices),
         TaskNetworkHook(networks, configuration),
         ResolverHook(networks),
         BuiltInProxyHook(meshSources),

@@ -79,6 +79,12 @@ public final class NVIDIAPlugin {
       case "Reserve":
         guard let monitor, let reservations else { throw PluginError("this host has no NVIDIA GPUs to offer") }
         answer.reservation = try reservations.reserve(request.deviceIDs, of: monitor.inventory)
+      case "Select":
+        if let inventory = monitor?.inventory, inventory.settings.lendsGPUs {
+          answer.deviceIDs = try inventory.select(request.deviceIDs)
+        } else {
+          answer.isUnavailable = true
+        }
       default: throw PluginError("unknown method \"\(request.method)\"")
       }
     } catch {

@@ -10,6 +10,8 @@ struct PluginSettings {
   var callTimeout: Nanoseconds = .seconds(5)
   /// How long a GPU stays unhealthy after a critical XID, at least.
   var xidHoldPeriod: Nanoseconds = .minutes(5)
+  /// Whether containers with `runtime = "nvidia"` and no `device` block get the GPUs that they name.
+  var lendsGPUs: Bool = false
   /// In rising priority.
   var cdiDirectories: [String] = ["/etc/cdi", "/var/run/cdi"]
 
@@ -20,11 +22,8 @@ struct PluginSettings {
   init(_ config: JSONObject) throws(PluginError) {
     for (key, value) in config.members where value != .null {
       switch key {
-      case "enabled":
-        guard let enabled = value.boolValue ?? value.stringValue.flatMap({ Bool($0) }) else {
-          throw Self.invalid(key, value, "true or false")
-        }
-        isEnabled = enabled
+      case "enabled": isEnabled = try Self.bool(key, value)
+      case "lend_gpus": lendsGPUs = try Self.bool(key, value)
       case "ignored_gpu_ids": ignoredIDs = try Self.strings(key, value)
       case "fingerprint_period": fingerprintPeriod = try Self.duration(key, value)
       case "call_timeout": callTimeout = try Self.duration(key, value)
@@ -37,7 +36,7 @@ struct PluginSettings {
       default:
         throw PluginError(
           "unknown option \"\(key)\": the options are enabled, ignored_gpu_ids, fingerprint_period, shares, "
-            + "call_timeout, xid_hold_period and cdi_spec_dirs")
+            + "lend_gpus, call_timeout, xid_hold_period and cdi_spec_dirs")
       }
     }
     if config["xid_hold_period"] ?? .null == .null {
@@ -48,6 +47,13 @@ struct PluginSettings {
   /// An entry is a whole UUID, or its beginning up to a hyphen as in `GPU-fef8089b`.
   func ignores(_ uuid: String) -> Bool {
     ignoredIDs.contains { uuid == $0 || ($0.utf8.count > 4 && uuid.hasPrefix($0 + "-")) }
+  }
+
+  private static func bool(_ key: String, _ value: JSONValue) throws(PluginError) -> Bool {
+    guard let flag = value.boolValue ?? value.stringValue.flatMap({ Bool($0) }) else {
+      throw invalid(key, value, "true or false")
+    }
+    return flag
   }
 
   private static func strings(_ key: String, _ value: JSONValue) throws(PluginError) -> [String] {

@@ -64,17 +64,19 @@ import Testing
       try await expectCUDA(on: agent, probe, userns: "require")
       try await expectCUDA(on: agent, probe, userns: "host")
 
-      // The job's search path comes first, and its word on the devices does not count. Two blocks add up.
+      // The job's search path comes first, and it has the last word on CUDA's devices only. Two blocks add up.
       let own: String = batch(
         "own",
         """
         echo $LD_LIBRARY_PATH $CUDA_VISIBLE_DEVICES $NVIDIA_VISIBLE_DEVICES; ls /proc/driver /nvidia-driver/lib | xargs
         grep -cE ' /(nvidia-driver|proc/driver/nvidia) ro,' /proc/self/mountinfo
-        """, task: "env {\n LD_LIBRARY_PATH = \"/mine\"\n CUDA_VISIBLE_DEVICES = \"0,1,2\"\n}",
+        """,
+        task:
+          "env {\n LD_LIBRARY_PATH = \"/mine\"\n CUDA_VISIBLE_DEVICES = \"1\"\n NVIDIA_VISIBLE_DEVICES = \"all\"\n}",
         resources: gpuRequest(id: "GPU-a") + "\n" + gpuRequest(id: "GPU-d"))
       #expect(
         try await agent.output(ofBatchJob: "own", own) == """
-          /mine:/nvidia-driver/lib GPU-a,GPU-d GPU-a,GPU-d
+          /mine:/nvidia-driver/lib 1 GPU-a,GPU-d
           /nvidia-driver/lib: libcuda.so libcuda.so.1 libcuda.so.535.261.03 libnvidia-ml.so.1 libnvidia-ml.so.535.261.03 \
           /proc/driver: nvidia
           2
@@ -84,9 +86,13 @@ import Testing
       let none: String = batch("none", "ls /dev /proc/driver / | grep -c nvidia; true", resources: "")
       #expect(try await agent.output(ofBatchJob: "none", none) == "0\n")
       let raw: String = batch(
-        "raw", "echo $NVIDIA_VISIBLE_DEVICES $CUDA_VISIBLE_DEVICES; echo $PATH | grep -c nvidia-driver; true",
-        driver: "raw_exec", resources: gpuRequest(id: "GPU-c"))
-      #expect(try await agent.output(ofBatchJob: "raw", raw) == "GPU-c GPU-c\n0\n")
+        "raw",
+        "echo $NVIDIA_VISIBLE_DEVICES $CUDA_VISIBLE_DEVICES $CUDA_DEVICE_ORDER; echo $PATH | grep -c nvidia-driver; true",
+        driver: "raw_exec", resources: gpuRequest(id: "GPU-c") + "\n" + gpuRequest(id: "GPU-b"))
+      #expect(try await agent.output(ofBatchJob: "raw", raw) == "GPU-c,GPU-b 2,1 PCI_BUS_ID\n0\n")
+      let chosen: String = batch(
+        "chosen", "echo $CUDA_VISIBLE_DEVICES", driver: "raw_exec", task: "env {\n CUDA_VISIBLE_DEVICES = \"7\"\n}")
+      #expect(try await agent.output(ofBatchJob: "chosen", chosen) == "7\n")
     }
   }
 
@@ -194,7 +200,7 @@ import Testing
       }
       for (id, first, second) in [("MIG-x", 417, 418), ("MIG-y", 489, 491)] {
         let job: String = batch(
-          id, "echo $CUDA_VISIBLE_DEVICES /dev/nvidia[0-9]*; stat -c '%n %Hr:%Lr' /dev/nvidia-caps/*",
+          id, "echo $NVIDIA_VISIBLE_DEVICES /dev/nvidia[0-9]*; stat -c '%n %Hr:%Lr' /dev/nvidia-caps/*",
           resources: gpuRequest(id: id))
         #expect(
           try await agent.output(ofBatchJob: id, job) == """
@@ -251,7 +257,7 @@ import Testing
         block: "nomad-device-nvidia", config: "shares = 2\nignored_gpu_ids = [\"GPU-c\", \"GPU-d\"]")
       try await agent.succeeds("operator", "scheduler", "set-config", "-preempt-service-scheduler=true")
       func job(_ name: String, priority: Int = 50, count: Int = 2) -> String {
-        shellJob(name, script: "echo $CUDA_VISIBLE_DEVICES; exec sleep 86400", resources: gpuRequest(count: count))
+        shellJob(name, script: "echo $NVIDIA_VISIBLE_DEVICES; exec sleep 86400", resources: gpuRequest(count: count))
           .replacing("type = \"service\"", with: "priority = \(priority)")
       }
       for name in ["first", "second"] {
@@ -313,7 +319,7 @@ private func expectCUDA(
 ) async throws {
   let job: String = shellJob(
     userns, type: "batch",
-    script: "nvidia-smi -L | grep -c ^GPU; nvidia-smi -L | grep -c $CUDA_VISIBLE_DEVICES; /probe/cuda-copy",
+    script: "nvidia-smi -L | grep -c ^GPU; nvidia-smi -L | grep -c $NVIDIA_VISIBLE_DEVICES; /probe/cuda-copy",
     group: probe.group, task: probe.task, resources: gpuRequest(), memory: 1024
   ).replacing("command =", with: "userns = \"\(userns)\"\n command =")
   #expect(try await agent.output(ofBatchJob: userns, job) == "1\n1\ncopied, 1 visible\n")

@@ -26,7 +26,8 @@ struct StandInGPUs: Sendable {
   }
 
   func set(_ gpus: [String], driver: String = "") throws {
-    try write("state", (["driver version=535.261.03 \(driver)"] + gpus).joined(separator: "\n") + "\n")
+    let state: String = (["driver version=535.261.03 \(driver)"] + gpus).joined(separator: "\n") + "\n"
+    for file in ["proc/driver/nvidia/stand-in", "state"] { try write(file, state) }
   }
 
   func write(_ file: String, _ text: String) throws {

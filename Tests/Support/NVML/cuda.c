@@ -1,6 +1,7 @@
 // A stand-in for libcuda.so.1. Its cuInit asks of the kernel what NVIDIA's does (docs/jobs/gpus.md, "What CUDA needs"), and
 // fails if the sandbox refuses any of it.
 #define _GNU_SOURCE
+#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -15,6 +16,8 @@
 #include <sys/syscall.h>
 #include <sys/un.h>
 #include <unistd.h>
+
+#include "../../../CShims/CNVML/include/CNVML.h"
 
 static int failures;
 
@@ -58,10 +61,59 @@ int cuInit(unsigned flags) {
   return flags || failures ? 304 : 0;
 }
 
-int cuDeviceGetCount(int *count) {
-  const char *list = getenv("CUDA_VISIBLE_DEVICES");
-  for (*count = 0; list; list = strchr(list + 1, ',')) ++*count;
+// The GPUs are those of the stand-in NVML, which it loads by name as NVIDIA's loads the driver's other libraries.
+static const serai_nvml *nvml(void) {
+  static serai_nvml functions;
+  if (functions.nvmlInit_v2) return &functions;
+  void *library = dlopen("libnvidia-ml.so.1", RTLD_NOW);
+  if (!library) fprintf(stderr, "stand-in CUDA: %s\n", dlerror()), exit(1);
+#define LOAD(name, parameters) *(void **)&functions.name = dlsym(library, #name);
+  SERAI_NVML_FUNCTIONS(LOAD)
+  functions.nvmlInit_v2();
+  return &functions;
+}
+
+static serai_nvml_device gpu(int ordinal) {
+  serai_nvml_device device = NULL;
+  nvml()->nvmlDeviceGetHandleByIndex_v2((unsigned)ordinal, &device);
+  return device;
+}
+
+#ifndef CUDA_VERSION
+#define CUDA_VERSION 12020
+#endif
+int cuDriverGetVersion(int *version) { return *version = CUDA_VERSION, 0; }
+int cuDeviceGetCount(int *count) { return (int)nvml()->nvmlDeviceGetCount_v2((unsigned *)count); }
+int cuDeviceGetName(char *name, int size, int device) { return (int)nvml()->nvmlDeviceGetName(gpu(device), name, (unsigned)size); }
+
+int cuDeviceGetUuid(unsigned char *bytes, int device) {
+  char text[96] = "";
+  nvml()->nvmlDeviceGetUUID(gpu(device), text, sizeof text);
+  memset(bytes, 0, 16);
+  for (size_t at = 4, count = 0; at < strlen(text) && count < 16; at += 2) {
+    if (text[at] == '-') at++;
+    sscanf(text + at, "%2hhx", &bytes[count++]);
+  }
   return 0;
+}
+
+// 75 and 76 are the two parts of the compute capability.
+int cuDeviceGetAttribute(int *value, int attribute, int device) {
+  int major, minor;
+  unsigned result = nvml()->nvmlDeviceGetCudaComputeCapability(gpu(device), &major, &minor);
+  return *value = attribute == 75 ? major : attribute == 76 ? minor : 0, (int)result;
+}
+
+static int current;
+int cuCtxCreate_v3(void **context, void *parameters, int count, unsigned flags, int device) {
+  return *context = &current, current = device, parameters || count || flags;
+}
+int cuCtxDestroy(void *context) { return !context; }
+
+int cuMemGetInfo_v2(size_t *unused, size_t *total) {
+  serai_nvml_memory memory = {0};
+  unsigned result = nvml()->nvmlDeviceGetMemoryInfo(gpu(current), &memory);
+  return *total = memory.total, *unused = memory.total - memory.used, (int)result;
 }
 
 int cuDeviceGet(int *device, int ordinal) { return *device = ordinal, 0; }
@@ -69,3 +121,15 @@ int cuCtxCreate_v2(void **context, unsigned flags, int device) { return *context
 int cuMemAlloc_v2(void **memory, size_t size) { return (*memory = malloc(size)) ? 0 : 2; }
 int cuMemcpyHtoD_v2(void *device, const void *host, size_t size) { return memcpy(device, host, size), 0; }
 int cuMemcpyDtoH_v2(void *host, const void *device, size_t size) { return memcpy(host, device, size), 0; }
+
+// Programs that are linked against the driver load only if these exist. 801: not supported.
+#define MISSING(name) int name(void) { return 801; }
+MISSING(cuGetErrorString)
+MISSING(cuMemAddressFree)
+MISSING(cuMemAddressReserve)
+MISSING(cuMemCreate)
+MISSING(cuMemGetAllocationGranularity)
+MISSING(cuMemMap)
+MISSING(cuMemRelease)
+MISSING(cuMemSetAccess)
+MISSING(cuMemUnmap)

@@ -16,3 +16,13 @@ $(BUILD)/nvidia: | setup
 test-gpu: setup ## on a host with an NVIDIA GPU: nvidia-smi and a CUDA copy in an exec task; as root
 	@nvidia-smi -L || { echo "this host has no working NVIDIA GPU; 'make test' covers the plugin with a stand-in"; exit 1; }
 	SERAI_GPU=1 SERAI_TARGETS=IntegrationTests $(SWIFT) test --no-parallel --filter GPUHardwareTests
+
+# Ollama changed how it finds GPUs in 0.12.4, so there is one release from before and one from after. The second is 1 GB.
+$(BUILD)/ollama/bin/ollama:
+	@$(call conda_create,$(BUILD)/ollama,'ollama=0.11.11=cpu*')
+$(BUILD)/ollama-cuda/bin/ollama:
+	@export CONDA_OVERRIDE_CUDA=13.0; $(call conda_create,$(BUILD)/ollama-cuda,'ollama=0.17.0=cuda*')
+
+.PHONY: test-gpu-programs
+test-gpu-programs: build $(BUILD)/nvidia $(BUILD)/ollama/bin/ollama $(BUILD)/ollama-cuda/bin/ollama ## pynvml and Ollama's GPU discovery in tasks, on the stand-in; as root
+	Tests/Support/NVML/real_programs.py $(BUILD)/debug $(BUILD)/nvidia/python $(BUILD)/ollama $(BUILD)/ollama-cuda

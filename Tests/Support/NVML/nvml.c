@@ -1,9 +1,11 @@
 // A stand-in for libnvidia-ml.so.1 that answers from a state file, which it reads again whenever the file is replaced.
 //
 //   driver version=535.261.03 [error=CODE] [hang=1]      error and hang apply to nvmlInit too
-//   gpu uuid=GPU-a name=Tesla_T4 minor=2 memory=MIB [numa=N] [mig=1] [error=CODE] [hang=1] [crash=1] [unsupported=1]
+//   gpu uuid=GPU-a name=Tesla_T4 minor=2 memory=MIB [brand=N] [numa=N] [mig=1] [error=CODE] [hang=1] [crash=1] [unsupported=1]
 //       [xid=CODE [xid_gi=N]] [remap=1] [action=N] [new=1]  new: only the versioned calls tell memory and temperature
 //   mig uuid=MIG-b name=... index=N gi=N ci=N memory=MIB  an instance of the GPU above it
+//
+// The file is $STAND_IN_NVML_STATE. A task finds it in /proc/driver/nvidia, and there only GPUs with a node in /dev count.
 //
 // Like the real library, it counts GPUs in nvmlInit, and one that has gone since is lost. With -DMINIMAL it has only the
 // functions that the plugin requires.
@@ -34,7 +36,8 @@ static void load(void) {
   static struct stat loaded;
   struct stat now;
   const char *path = getenv("STAND_IN_NVML_STATE");
-  if (!path || stat(path, &now) != 0) return;
+  if (!path) path = "/proc/driver/nvidia/stand-in";
+  if (stat(path, &now) != 0) return;
   if (now.st_ino == loaded.st_ino && !memcmp(&now.st_mtim, &loaded.st_mtim, sizeof now.st_mtim)) return;
   FILE *file = fopen(path, "re");
   if (!file) return;
@@ -106,13 +109,19 @@ static device handle_of(int line) {
   return handle;
 }
 
+static int is_visible(int line) {
+  char node[32];
+  snprintf(node, sizeof node, "/dev/nvidia%u", number(line, "minor"));
+  return getenv("STAND_IN_NVML_STATE") || access(node, F_OK) == 0;
+}
+
 unsigned nvmlInit_v2(void) {
   load();
   unsigned result = misbehave(0);
   if (result || initialized++) return result;
   handle_count = 0;
   for (int line = 1; line < line_count; line++)
-    if (is(line, "gpu")) handle_of(line);
+    if (is(line, "gpu") && is_visible(line)) handle_of(line);
   gpu_count = handle_count;
   return OK;
 }
@@ -157,6 +166,12 @@ unsigned nvmlSystemGetCudaDriverVersion(int *version) {
   return driver();
 }
 
+unsigned nvmlDeviceGetHandleByUUID(const char *uuid, device *handle) {
+  for (*handle = handles; *handle < handles + gpu_count; ++*handle)
+    if (!strcmp((*handle)->uuid, uuid)) return driver();
+  return NOT_FOUND;
+}
+
 // A function that writes one value.
 #define GETTER(name, type, value) \
   unsigned name(device handle, type *out) { \
@@ -166,6 +181,7 @@ unsigned nvmlSystemGetCudaDriverVersion(int *version) {
   }
 #define MIB(count) ((unsigned long long)(count) << 20)
 GETTER(nvmlDeviceGetMinorNumber, unsigned, number(line, "minor"))
+GETTER(nvmlDeviceGetBrand, unsigned, number(line, "brand"))
 GETTER(nvmlDeviceGetPowerManagementLimit, unsigned, 250000)
 GETTER(nvmlDeviceGetPowerUsage, unsigned, 61500)
 GETTER(nvmlDeviceGetMaxPcieLinkGeneration, unsigned, 3)

@@ -38,8 +38,18 @@ enum ContainerAdmission {
     let unmapped: [String] = unknown(config.network.portMap.keys.sorted(), config.network, task, in: group).map {
       "port_map.\($0) maps nothing: no network block has a port \"\($0)\""
     }
-    return config.mounts.compactMap(\.note) + unmapped
+    return config.mounts.compactMap(\.note) + unmapped + missingGPU(of: task, config)
       + (paths.first(where: \.isDaemonSocket).map { [advice(about: $0)] } ?? [])
+  }
+
+  private static func missingGPU(of task: JobTask, _ config: ContainerConfig) -> [String] {
+    let names: [String] = task.resources?.devices.map(\.name) ?? []
+    guard config.security.runtime == "nvidia", !names.contains(where: { $0 == "gpu" || $0.hasPrefix("nvidia/") })
+    else { return [] }
+    return [
+      "runtime = \"nvidia\" reserves no GPU, so the task starts without one unless its node's nvidia plugin has lend_gpus = "
+        + "true: add resources { device \"nvidia/gpu\" {} }"
+    ]
   }
 
   private static func advice(about socket: String) -> String {

@@ -1,3 +1,4 @@
+internal import Devices
 internal import Isolation
 internal import Linux
 
@@ -29,7 +30,9 @@ extension ContainerDevices {
     if config.security.capabilities.contains("net_admin") { rules.append(Self.tun) }
     for device in task.devices {
       let object = try FileDescriptor.open(device.source, [.path], advice: "this node has no such device")
-      let status: FileStatus = try object.status()
+      var status: FileStatus = try object.status()
+      // It gets a copy of those.
+      if task.gpuDriver?.openNodes.contains(device.target) == true { status.permissions = 0o666 }
       for found in status.kind == .directory ? Self.nodes(of: device, object) : [(device, status)] { add(found) }
     }
     let volumes: [String] = bound.filter(Self.holdsDevices)

@@ -91,6 +91,12 @@ public struct ContainerDriver: SupervisedDriver {
     return handle
   }
 
+  /// The entries of `NVIDIA_VISIBLE_DEVICES` of a prepared task: none for the driver alone, nil for nothing at all.
+  public func namedGPUs(allocation: Identifier, task: String, environment: [String]) async -> [String]? {
+    let image: Image? = await images.image(heldBy: Self.holder(allocation, task))
+    return ToolkitVariables((image?.configuration.environment ?? []) + environment, isOfImage: true).namedGPUs
+  }
+
   /// Lets go of the image and removes the writable layer.
   public func cleanUp(allocation: Identifier, task: String, directories: TaskDirectories) async throws(DriverError) {
     await images.release(holder: Self.holder(allocation, task))

@@ -1,3 +1,4 @@
+internal import Codec
 internal import Devices
 internal import DriverManagement
 internal import Drivers
@@ -13,6 +14,8 @@ final class DeviceHook: TaskHook {
 
   private let devices: DeviceManager
   private var reservation: DeviceReservation?
+  /// The defaults of a task that could open every device of the host.
+  private var hostVariables: [String: String] = [:]
   /// The problem that was last reported for each device.
   private var problems: [String: String] = [:]
 
@@ -25,19 +28,41 @@ final class DeviceHook: TaskHook {
 
   /// Reserves for every start, because an upgraded plugin may provide the same device differently.
   func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
-    let held = context.plan.devices(of: task.name)
-    if held.isEmpty { return }
+    if context.plan.devices(of: task.name).isEmpty { return }
+    await hold(for: task, in: context)
+    guard await devices.loans.waitForBorrowers(of: context.deviceUser(task)) else {
+      throw .setup("the task's devices are still lent to another task", isTemporary: true)
+    }
+    try await reserve(for: task, in: context)
+  }
+
+  func restore(_ task: HookTask, pid: Int, in context: isolated any HookContext) async {
+    if !context.plan.devices(of: task.name).isEmpty { await hold(for: task, in: context) }
+  }
+
+  func postrun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
+    if !context.plan.devices(of: task.name).isEmpty { devices.loans.hold([], for: context.deviceUser(task)) }
+  }
+
+  private func hold(for task: HookTask, in context: isolated any HookContext) async {
+    let ids: [String] = await devices.unshared(among: context.plan.devices(of: task.name))
+    devices.loans.hold(ids, for: context.deviceUser(task))
+  }
+
+  private func reserve(for task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
     do throws(DeviceError) {
-      reservation = try await devices.reserve(held)
+      reservation = try await devices.reserve(context.plan.devices(of: task.name))
     } catch {
       throw .setup(error.message, isTemporary: true)
     }
+    let isPrivileged: Bool = [.bool(true), .string("true")].contains(context.config(of: task)["privileged"])
+    hostVariables = !task.isIsolated || isPrivileged ? reservation?.hostEnvs ?? [:] : [:]
   }
 
   func poststart(_ task: HookTask, isRecovered: Bool, in context: isolated any HookContext) {
-    guard isRecovered else { return }
+    guard isRecovered, !context.plan.devices(of: task.name).isEmpty else { return }
     Task {
-      do throws(HookFailure) { try await self.prerun(task, in: context) } catch {
+      do throws(HookFailure) { try await self.reserve(for: task, in: context) } catch {
         context.log.warn(
           "commands in this task will lack its devices' variables",
           ["task": task.name, "error": error.event.displayMessage])
@@ -46,7 +71,9 @@ final class DeviceHook: TaskHook {
   }
 
   /// The job's own variables may refer to the devices'.
-  func apply(to input: inout TaskEnvironmentInput) { input.base.merge(variables) { _, device in device } }
+  func apply(to input: inout TaskEnvironmentInput) {
+    for more in [hostVariables, variables] { input.base.merge(more) { _, device in device } }
+  }
 
   func apply(to start: inout TaskStart, _ task: HookTask, in context: isolated any HookContext) throws(ClientError) {
     // An external driver is told everything and decides for itself.

@@ -21,7 +21,7 @@ extension Child {
       }
     }
     if let problem {
-      try mountOverlay(of: lower, writingTo: try memoryLayer(), at: directory + "/root")
+      try mountOverlay(of: lower, writingTo: try memoryLayer(for: directory), at: directory + "/root")
       let what: String =
         "the allocation's directory cannot hold the container's writable layer (\(problem)): what it writes outside of "
         + "its volumes is kept in memory and counts against its limit"
@@ -30,12 +30,19 @@ extension Child {
     root = OpenFile(try place.open(beneath: "root", [.path, .directory]))
   }
 
-  /// A tmpfs with the directories of a writable layer.
-  private func memoryLayer() throws(SystemError) -> OpenFile {
+  /// A tmpfs with the directories of a writable layer, and the files that the driver has put into the one on disk.
+  private func memoryLayer(for directory: String) throws(SystemError) -> OpenFile {
     let memory: DetachedMount = try DetachedMount.create(type: "tmpfs", options: taskOwner, attributes: [])
     try stage(memory)
     let top: FileDescriptor = try memory.descriptor.open(beneath: ".", [.readOnly, .directory])
     try asTaskRoot { () throws(SystemError) in for name in ["upper", "work"] { _ = try top.ensureDirectory(name) } }
+    if try !FileDescriptor.open(directory + "/upper", [.readOnly, .directory]).entries(limit: 1).isEmpty {
+      let files: OpenFile = try mapped(directory + "/upper")
+      let upper: FileDescriptor = try top.open(beneath: "upper", [.readOnly, .directory])
+      try asTaskRoot { () throws(SystemError) in
+        try DirectoryCopy.copy(files.descriptor, to: upper, includingTop: false)
+      }
+    }
     return OpenFile(top)
   }
 

@@ -30,13 +30,26 @@ extension Child {
       return
     }
     let cover = try DetachedMount.create(
-      type: "tmpfs", options: [("mode", "555"), ("size", "4096")], attributes: [.noSetuid, .noDevices, .noExecute])
+      type: "tmpfs", options: [("mode", "555"), ("size", "64k")], attributes: [.noSetuid, .noDevices, .noExecute])
     try cover.attach(toKernelPath: "driver", in: proc.descriptor)
     try cover.descriptor.open(beneath: ".", [.readOnly, .directory]).makeDirectory(name)
+    let parameters: String = "\(name)/params"
+    let text: String? = try? Files.readText("/proc/driver/\(parameters)", limit: 32 << 10)
+    if let text {
+      // Or the libraries try to create the nodes of other GPUs, and to change the owner of the task's.
+      let (on, off): (Substring, Substring) = ("ModifyDeviceFiles: 1", "ModifyDeviceFiles: 0")
+      let copy = try cover.descriptor.open(beneath: parameters, [.writeOnly, .create, .exclusive])
+      try copy.writeAll(text.split(separator: "\n").flatMap { Array(($0 == on ? off : $0).utf8) + [10] })
+      try copy.setPermissions(0o444)
+    }
     try cover.set([.readOnly])
+    let changed: OpenFile? = try? OpenFile(cover.descriptor.open(beneath: parameters, [.path]))
     let state = try DetachedMount.clone(path: "/proc/driver/\(name)", recursive: false)
     try state.set([.readOnly, .noSetuid, .noDevices, .noExecute])
     try state.attach(to: try cover.descriptor.open(beneath: name, [.path, .directory]))
+    guard let changed else { return }
+    try DetachedMount.clone(changed.descriptor, recursive: false)
+      .attach(to: try cover.descriptor.open(beneath: parameters, [.path]))
   }
 
   /// A /dev with the standard nodes: the view of the shared directory, or a tmpfs that can still take more.

@@ -14,6 +14,12 @@ struct CDISpec: Equatable {
     var mounts: [DeviceMount] = []
     /// The links of NVIDIA's `create-symlinks` hook.
     var links: [Link] = []
+    /// `additionalGids`: the groups whose nodes all users of the task may open.
+    var groups: [UInt32] = []
+    /// Where its `enable-cuda-compat` hook looks, if not in the usual place.
+    var compatDirectory: String?
+    /// Whether it has the hook `update-application-profile`.
+    var hidesOtherGPUs: Bool = false
     /// What is not applied, for a warning.
     var unsupported: [String] = []
   }
@@ -27,6 +33,15 @@ struct CDISpec: Equatable {
   struct Link: Equatable {
     let target: String
     let path: String
+
+    /// The absolute path that it leads to.
+    var destination: String {
+      var names: [Substring] = target.isAbsolutePath ? [] : path.pathSegments.dropLast()
+      for name in target.pathSegments where name != "." {
+        if name == ".." { _ = names.popLast() } else { names.append(name) }
+      }
+      return "/" + names.joined(separator: "/")
+    }
   }
 
   static let gpuKind: String = "nvidia.com/gpu"
@@ -89,19 +104,29 @@ struct CDISpec: Equatable {
       edits.mounts.append(mount)
     }
     for hook in try list(value, "hooks") { add(hook, to: &edits) }
-    for key in ["additionalGids", "intelRdt", "netDevices"] where value?[key] ?? .null != .null {
+    edits.groups = try list(value, "additionalGids").compactMap { text($0).flatMap { UInt32($0) } }
+    for key in ["intelRdt", "netDevices"] where value?[key] ?? .null != .null {
       edits.unsupported.append(key)
     }
     return edits
   }
 
-  /// Hooks are not run. The driver's directory and the search paths do what NVIDIA's two important ones are for.
+  /// NVIDIA's hooks whose work is done for every task.
+  private static let impliedHooks: [String] = ["chmod", "disable-device-node-modification", "update-ldcache"]
+
+  /// Hooks are not run: what NVIDIA's are for is done without them.
   private static func add(_ hook: JSONValue, to edits: inout Edits) {
-    let arguments: [String] = (hook["args"]?.arrayValue ?? []).compactMap(text)
+    let arguments: [String] = (hook["args"]?.arrayValue ?? []).compactMap(text).flatMap { word in
+      word.hasPrefix("--") ? word.split(separator: "=", maxSplits: 1).map(String.init) : [word]
+    }
     if arguments.contains("create-symlinks") {
-      let pairs: [[Substring]] = arguments.map { $0.split(separator: ":") }.filter { $0.count == 2 }
+      let pairs: [[Substring]] = arguments.map { $0.split(separator: "::") }.filter { $0.count == 2 }
       edits.links += pairs.map { Link(target: String($0[0]), path: String($0[1])) }
-    } else if !arguments.contains("update-ldcache") {
+    } else if arguments.contains("enable-cuda-compat") {
+      edits.compatDirectory = arguments.drop { $0 != "--cuda-compat-container-root" }.dropFirst().first
+    } else if arguments.contains("update-application-profile") {
+      edits.hidesOtherGPUs = true
+    } else if !arguments.contains(where: impliedHooks.contains) {
       edits.unsupported.append(
         "the hook \((arguments.isEmpty ? [text(hook["path"]) ?? ""] : arguments).prefix(3).joined(separator: " "))")
     }

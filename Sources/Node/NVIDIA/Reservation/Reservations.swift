@@ -1,6 +1,7 @@
 internal import Devices
 internal import Glibc
 internal import Linux
+internal import Model
 
 /// Answers `Reserve`: the variables, device nodes and files that a task needs for its GPUs. It makes no NVML call.
 final class Reservations {
@@ -15,7 +16,7 @@ final class Reservations {
   private let dataDirectory: String?
   private let warnings: Warnings
   private let cdi: CDIRegistry
-  private var cached: (origin: Origin, mounts: [DeviceMount])?
+  private var cached: (origin: Origin, files: DriverFiles, mounts: [DeviceMount])?
 
   init(_ settings: PluginSettings, dataDirectory: String?, warnings: Warnings) {
     (self.dataDirectory, self.warnings) = (dataDirectory, warnings)
@@ -28,6 +29,8 @@ final class Reservations {
     var reservation = DeviceReservation()
     var edits: [CDISpec.Edits] = []
     var found: [DeviceNodeSpec] = []
+    var chosen: [Offer] = []
+    var undescribed: [Offer] = []
     let control = Result { () throws(PluginError) in try nodes.control() }
     for id in ids {
       guard let offer = all.first(where: { $0.id == id }) else { throw PluginError("this host has no GPU \(id)") }
@@ -35,6 +38,8 @@ final class Reservations {
       let described: [CDISpec.Edits]? = cdi.edits(
         for: offer, own: try? own.get(), among: inventory.entries.values.map(\.gpu))
       edits += described ?? []
+      chosen.append(offer)
+      if described == nil { undescribed.append(offer) }
       for result in [own, control] {
         switch result {
         case .success(let specs): found += specs
@@ -47,22 +52,66 @@ final class Reservations {
     where !reservation.devices.contains(where: { $0.taskPath == node.taskPath || $0.hostPath == node.hostPath }) {
       reservation.devices.append(node)
     }
-    for mount in driverMounts(inventory.driver ?? Driver(), edits) + edits.flatMap(\.mounts)
+    // /dev is made anew for each task, so a link to a node becomes a node.
+    for link in edits.flatMap(\.links) where link.path.hasPrefix("/dev/") {
+      guard var node = reservation.devices.first(where: { $0.taskPath == link.destination }),
+        !reservation.devices.contains(where: { $0.taskPath == link.path })
+      else { continue }
+      node.taskPath = link.path
+      reservation.devices.append(node)
+    }
+    let driver: Driver = inventory.driver ?? Driver()
+    let (files, mounts): (DriverFiles, [DeviceMount]) = driverFiles(driver, edits)
+    for mount in mounts + edits.flatMap(\.mounts)
     where !reservation.mounts.contains(where: { $0.taskPath == mount.taskPath }) {
       reservation.mounts.append(mount)
     }
     for index in reservation.devices.indices { reservation.devices[index].isolatedOnly = true }
     for index in reservation.mounts.indices { reservation.mounts[index].isolatedOnly = true }
     for part in edits { reservation.envs.merge(part.environment) { $1 } }
-    // NVIDIA's specs set the first to "void", to keep its container runtime from adding devices.
-    for name in ["NVIDIA_VISIBLE_DEVICES", "CUDA_VISIBLE_DEVICES"] {
-      reservation.envs[name] = ids.joined(separator: ",")
-    }
+    // NVIDIA's specs set it to "void", to keep its container runtime from adding devices.
+    reservation.envs["NVIDIA_VISIBLE_DEVICES"] = ids.isEmpty ? "none" : ids.joined(separator: ",")
+    reservation.hostEnvs = inventory.cudaVariables(for: chosen)
+    var description: NVIDIADriver = Self.describe(driver, files, for: chosen, edits)
+    if !undescribed.isEmpty { description.graphicsMounts = Graphics.mounts() }
+    description.graphicsNodes = undescribed.flatMap { Graphics.nodes(of: $0) }
+    let groups: [UInt32] = edits.flatMap(\.groups)
+    description.openNodes = (reservation.devices + description.graphicsNodes).filter { node in
+      node.taskPath.hasPrefix("/dev/dri/") || (try? FileStatus.of(node.hostPath).gid).map(groups.contains) == true
+    }.map(\.taskPath)
+    reservation.nvidia = description
     reservation.searchPaths = DriverFiles.searchPaths
     return reservation
   }
 
-  private func driverMounts(_ driver: Driver, _ edits: [CDISpec.Edits]) -> [DeviceMount] {
+  private static func describe(_ driver: Driver, _ files: DriverFiles, for offers: [Offer], _ edits: [CDISpec.Edits])
+    -> NVIDIADriver
+  {
+    var description = NVIDIADriver()
+    (description.version, description.cudaVersion) = (driver.version, driver.cudaVersion)
+    description.directory = DriverFiles.taskDirectory
+    for (place, source) in files.sources {
+      if place.hasPrefix("lib/") {
+        description.libraries[fileName(of: place)] = source
+      } else {
+        description.programs[fileName(of: place)] = source
+      }
+    }
+    description.gpus = offers.map { offer in
+      var gpu = NVIDIADriver.GPU()
+      (gpu.brand, gpu.minor) = (offer.gpu.brand, offer.gpu.minor)
+      gpu.architecture = offer.gpu.attributes["compute_capability"]?.string ?? ""
+      return gpu
+    }
+    for link in edits.flatMap(\.links) where !link.path.hasPrefix("/dev/") {
+      description.links[link.path] = link.target
+    }
+    if let directory = edits.compactMap(\.compatDirectory).first { description.compatDirectory = directory }
+    description.hidesOtherGPUs = edits.contains(where: \.hidesOtherGPUs)
+    return description
+  }
+
+  private func driverFiles(_ driver: Driver, _ edits: [CDISpec.Edits]) -> (DriverFiles, [DeviceMount]) {
     // Debian keeps links in the loader's directory, and most of the files in one of their own.
     let installed: [String] = [driver.libraryPath, realPath(driver.libraryPath) ?? ""].filter { !$0.isEmpty }
       .map(Files.parent(of:))
@@ -80,11 +129,12 @@ final class Reservations {
       directoryTimes: (libraries + programs).map { try? FileStatus.of($0).modifiedNanoseconds },
       cdiFiles: files, cdiLinks: links)
     if let cached, cached.origin == origin, cached.mounts.prefix(1).allSatisfy({ Files.exists($0.hostPath) }) {
-      return cached.mounts
+      return (cached.files, cached.mounts)
     }
-    let mounts: [DeviceMount] = stage(collect(origin, libraries: libraries, programs: programs))
-    cached = (origin, mounts)
-    return mounts
+    let found: DriverFiles = collect(origin, libraries: libraries, programs: programs)
+    let mounts: [DeviceMount] = stage(found)
+    cached = (origin, found, mounts)
+    return (found, mounts)
   }
 
   private func collect(_ origin: Origin, libraries: [String], programs: [String]) -> DriverFiles {

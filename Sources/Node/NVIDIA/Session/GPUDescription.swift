@@ -7,6 +7,12 @@ extension NVML {
   /// MB/s of one PCI Express lane, by generation from 1.
   private static let laneBandwidths: [Int] = [250, 500, 985, 1969, 3938, 7563, 15125]
 
+  /// By `nvmlBrandType_t`.
+  private static let brands: [String] = [
+    "unknown", "quadro", "tesla", "nvs", "grid", "geforce", "titan", "vapps", "vpc", "vcs", "vws", "cloudgaming",
+    "quadrortx", "nvidiartx", "nvidia", "geforcertx", "titanrtx",
+  ]
+
   /// Fills in everything beyond the UUID and the name.
   /// - Parameter earlier: the attributes of the last description.
   func describe(_ device: Device, into gpu: inout GPU, earlier: [String: DeviceAttribute]) {
@@ -46,6 +52,7 @@ extension NVML {
     }
     attributes["numa_node"] = numaNode(of: device, busID: gpu.busID).map { DeviceAttribute($0) }
     gpu.attributes = attributes
+    gpu.brand = number { f.nvmlDeviceGetBrand?(device, $0) }.map { Self.brands[$0 < Self.brands.count ? $0 : 0] } ?? ""
     gpu.resetReason = resetReason(of: device)
     guard let instances = migInstances(of: device) else { return }
     gpu.isInMIGMode = true

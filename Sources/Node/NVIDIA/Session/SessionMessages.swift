@@ -106,6 +106,8 @@ struct GPU: Record {
   var instances: [MIGInstance] = []
   /// Why the driver wants it reset; "" if it does not.
   var resetReason: String = ""
+  /// As `NVIDIA_REQUIRE_*` spells it; "" where NVML does not tell.
+  var brand: String = ""
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "UUID", &uuid)
@@ -116,6 +118,7 @@ struct GPU: Record {
     v.field(6, "MIG", &isInMIGMode, .omitEmpty)
     v.field(7, "Instances", &instances, .omitEmpty)
     v.field(8, "Reset", &resetReason, .omitEmpty)
+    v.field(9, "Brand", &brand, .omitEmpty)
   }
 }
 

@@ -56,10 +56,20 @@ import Testing
     }
   }
 
+  @Test func theNVIDIARuntimeWithoutADeviceBlockIsWarnedOf() throws {
+    #expect(findings(["runtime": "nvidia"]).warnings.first?.contains("reserves no GPU") == true)
+    #expect(findings(["runtime": "runc"]).warnings.isEmpty)
+    var (task, resources, device) = (JobTask(), Resources(), RequestedDevice())
+    device.name = "nvidia/gpu"
+    resources.devices = [device]
+    (task.driver, task.config, task.resources) = ("docker", ["image": "app", "runtime": "nvidia"], resources)
+    #expect(try ContainerAdmission.rehearse(task, in: TaskGroup()).isEmpty)
+  }
+
   @Test func whatSomeNodeCanRunIsAccepted() {
     let configs: [JSONObject] = [
       ["privileged": true, "cap_add": ["all"], "pid_mode": "host", "ipc_mode": "host", "userns_mode": "host"],
-      ["uts_mode": "host", "cgroupns": "host", "network_mode": "host", "runtime": "nvidia", "ports": ["unused"]],
+      ["uts_mode": "host", "cgroupns": "host", "network_mode": "host", "runtime": "runc", "ports": ["unused"]],
       ["security_opt": ["seccomp=unconfined", "systempaths=unconfined"], "ulimit": ["rtprio": "9"]],
       ["security_opt": ["seccomp=/etc/profile.json"], "cpu_hard_limit": true, "oom_score_adj": 5],
       ["volumes": ["/:/host:ro,rslave", "..:/all", ".:/app"], "devices": [["host_path": "/dev/sda"]]],

@@ -32,6 +32,17 @@ import Testing
     #expect(group.instances.map(\.slots) == [4, 4])
   }
 
+  @Test func variablesNameGPUsByIndexWhileThatIsUnambiguous() throws {
+    var inventory = Inventory(PluginSettings())
+    round(&inventory, [gpu("GPU-b-1"), gpu("GPU-a-1"), gpu("GPU-c-1")])
+    #expect(try inventory.select(["1", "GPU-c", "all"]) == ["GPU-a-1", "GPU-c-1", "GPU-b-1"])
+    #expect(throws: PluginError.self) { try inventory.select(["3"]) }
+    #expect(inventory.cudaVariables(for: inventory.offers)["CUDA_VISIBLE_DEVICES"] == "1,0,2")
+    inventory.failed(.lost, at: 0, identity: nil)
+    #expect(try inventory.select(["all"]) == ["GPU-a-1", "GPU-c-1"])
+    #expect(inventory.cudaVariables(for: [inventory.offers[0]])["CUDA_VISIBLE_DEVICES"] == "GPU-a-1")
+  }
+
   @Test func aHealthyGPUThatLeavesIsForgottenAndAFailedOneIsKept() {
     var inventory = Inventory(PluginSettings())
     round(&inventory, [gpu("a"), gpu("b"), gpu("c")])

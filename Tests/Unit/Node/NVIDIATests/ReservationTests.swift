@@ -67,6 +67,17 @@ import Testing
     #expect(refused == ["/dev/nvidia1", "/dev/nvidia-caps/nvidia-cap12"])
   }
 
+  @Test func graphicsTakeTheDriversFilesAndTheGPUsOwnNodes() throws {
+    let root = try TemporaryFolder()
+    for path in [
+      "usr/share/vulkan/icd.d/nvidia_icd.json", "sys/bus/pci/devices/bus/drm/renderD129", "dev/dri/renderD128",
+      "dev/dri/renderD129",
+    ] { try Files.makeDirectories("\(root.path)/\(path)") }
+    let offer = Offer(gpu: GPU(uuid: "a", busID: "bus"), index: 0, instance: nil, problem: nil)
+    #expect(Graphics.nodes(of: offer, root: root.path).map(\.taskPath) == ["/dev/dri/renderD129"])
+    #expect(Graphics.mounts(root: root.path).map(\.taskPath) == ["/usr/share/vulkan/icd.d/nvidia_icd.json"])
+  }
+
   @Test func majorNumbersAreThoseOfCharacterDevices() {
     let devices: String = "Character devices:\n195 nvidia\n509 nvidia-uvm\n\nBlock devices:\n  8 nvidia-caps\n"
     #expect(
