@@ -224,8 +224,8 @@ let modules: [Target] = [
   module(
     "Node/Doctor",
     [
-      "CArchive", "CCrypt", "CCurl", "CGnuTLS", "CMicrohttpd", "CNI", "CNghttp2", "CTimex", "CYAML", "ClientConfig",
-      "Codec", "Drivers", "Isolation", "Linux", "Supervisor", "TLS",
+      "CArchive", "CCrypt", "CCurl", "CGnuTLS", "CMicrohttpd", "CNI", "CNIPlugins", "CNghttp2", "CTimex", "CYAML",
+      "ClientConfig", "Codec", "Drivers", "Isolation", "Linux", "Supervisor", "TLS",
     ]),
 
   module(

@@ -12,6 +12,7 @@
 #include <sys/fsuid.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -129,7 +130,16 @@ int serai_bpf_load_device(const void *instructions, uint32_t count) {
     .instructions = (uintptr_t)instructions,
     .license = (uintptr_t)license,
   };
-  return RESULT((int)syscall(SYS_bpf, 5, &load, sizeof load));  // BPF_PROG_LOAD; the descriptor has O_CLOEXEC
+  int program = RESULT((int)syscall(SYS_bpf, 5, &load, sizeof load));  // BPF_PROG_LOAD; the descriptor has O_CLOEXEC
+  struct rlimit before;
+  if (program != -EPERM || getrlimit(RLIMIT_MEMLOCK, &before) < 0) return program;
+  // Before Linux 5.11 all of root's programs count against this limit, and the usual 64 KiB are enough for a dozen tasks.
+  // It is put back, because tasks inherit it.
+  const struct rlimit none = {RLIM_INFINITY, RLIM_INFINITY}, most = {before.rlim_max, before.rlim_max};
+  if (setrlimit(RLIMIT_MEMLOCK, &none) < 0) setrlimit(RLIMIT_MEMLOCK, &most);
+  program = RESULT((int)syscall(SYS_bpf, 5, &load, sizeof load));
+  setrlimit(RLIMIT_MEMLOCK, &before);
+  return program;
 }
 int serai_bpf_attach_device(int cgroup, int program, int replaced) {
   struct bpf_attach attach = {

@@ -52,6 +52,7 @@ public struct Installation: Sendable {
     findings +=
       isRunning
       ? [.ok("ports", "an agent is running on \(dataDirectory)")] : listeners.map(NetworkChecks.port) + tasksOnPorts()
+    findings.append(FirewallChecks.firewall(ports: listeners.map(\.port)))
     if let client {
       findings.append(
         NetworkChecks.ephemeralPorts(

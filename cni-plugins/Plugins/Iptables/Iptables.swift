@@ -113,7 +113,9 @@ package struct Iptables {
 
   private func program(_ suffix: String, _ arguments: [String]) throws(CNIError) -> ChildProcess {
     guard let path = programs.find(prefix + suffix) else {
-      throw CNIError(.unavailable, "\(prefix + suffix) is not installed: run `apt-get install iptables`")
+      throw CNIError(
+        .unavailable,
+        "\(prefix + suffix) is not installed: run `apt-get install iptables` or `dnf install iptables-nft`")
     }
     var child = ChildProcess(path: path, arguments: [path] + arguments)
     child.environment = processEnvironment().filter { $0.key == "PATH" || $0.key.hasPrefix("XTABLES_") }
@@ -156,7 +158,8 @@ extension Invocation {
   /// Throws the error that STATUS gives when iptables is missing.
   func requireIptables() throws(CNIError) {
     guard Iptables(.ipv4, programs: programs).isAvailable else {
-      throw CNIError(.unavailable, "iptables-restore is not installed: run `apt-get install iptables`")
+      throw CNIError(
+        .unavailable, "iptables-restore is not installed: run `apt-get install iptables` or `dnf install iptables-nft`")
     }
   }
 

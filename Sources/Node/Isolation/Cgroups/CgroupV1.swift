@@ -60,6 +60,7 @@ public struct CgroupV1: CgroupDriver, Equatable {
       ("ioWeight", "blkio"), ("hugePages", "hugetlb"), ("devices", "devices"),
     ] where mounts[controller] == nil {
       reasons[limit] = "this host has no cgroup v1 hierarchy with the controller \(controller): mount one"
+      if controller == "memory" { reasons[limit]? += ", or " + CgroupLayout.memoryControllerAdvice }
     }
     if reasons["cpuQuotaMicroseconds"] == nil, file("cpu", parent, "cpu.cfs_quota_us").map(Files.exists) == false {
       reasons["cpuQuotaMicroseconds"] = "this kernel was built without CONFIG_CFS_BANDWIDTH"

@@ -31,8 +31,9 @@ public final class UsageFiles {
       // The long ones are only read where something has changed.
       if place >= shortFileCount && buffer.count < Self.longest { buffer = [UInt8](repeating: 0, count: Self.longest) }
       guard let count = open.descriptor.readSmall(into: &buffer) else {
-        // ENODEV: the group has been removed.
-        isGone = true
+        // ENODEV: the group has been removed, and no file can be read. A kernel that has pressure statistics switched off, as
+        // RHEL's has, may refuse only theirs.
+        isGone = isGone || files.first??.descriptor.readSmall(into: &buffer) == nil
         return []
       }
       return buffer[..<count]

@@ -117,7 +117,9 @@ extension Child {
     do {
       try settings?.descriptor.open(beneath: path, [.writeOnly]).writeAll(Array(sysctl.value.utf8))
     } catch {
-      throw SystemError("write sysctl", "\(sysctl.name) = \(sysctl.value)", error.errno)
+      throw SystemError(
+        "write sysctl", "\(sysctl.name) = \(sysctl.value)", error.errno,
+        advice: error.errno == .noSuchFile ? "this kernel has no such setting for each namespace" : "")
     }
   }
 

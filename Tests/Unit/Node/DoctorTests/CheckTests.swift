@@ -41,6 +41,15 @@ import Testing
     #expect(appArmor("docker-default (enforce)", "") == .warning)
   }
 
+  @Test func aFirewallIsNamedWithThePortsThatItCloses() {
+    func firewall(_ ufw: String, firewalld: Bool = false) -> Finding {
+      FirewallChecks.firewall(ufwConfiguration: ufw, hasFirewalld: firewalld, ports: [4646, 4647])
+    }
+    #expect(firewall("# ENABLED=yes\nENABLED=no").severity == .ok)
+    #expect(firewall("ENABLED=yes").fix.contains("ufw allow") && firewall("ENABLED=yes").message.contains("4646, 4647"))
+    #expect(firewall("", firewalld: true).fix.contains("firewall-cmd"))
+  }
+
   @Test func aMissingControllerIsNamed() {
     let withoutMemory = KernelChecks.controllers(["cpu", "cpuset", "pids"], version: 2)
     #expect(withoutMemory.severity == .fault && withoutMemory.message.hasSuffix(": memory"))

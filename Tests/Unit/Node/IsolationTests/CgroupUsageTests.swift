@@ -60,6 +60,19 @@ extension CgroupTests {
     }
   }
 
+  /// Directories stand for files that can be opened but not read, and the kernel's memory is told in parts, as before Linux 5.18.
+  @Test func aGroupIsGoneOnlyWhenItsFirstFileCannotBeRead() throws {
+    try withTree(["g/cpu.pressure", "gone/cpu.stat"]) { base in
+      try populate(
+        "\(base)/g",
+        ["cpu.stat": Self.cpu, "memory.current": "4096\n", "memory.stat": "kernel_stack 1\npagetables 2\nslab 4\n"])
+      let driver = CgroupV2(mount: base)
+      let usage = driver.usage(of: try #require(driver.usageFiles("g")), isThrottled: false)
+      #expect(usage?.memoryBytes == 4096 && usage?.memoryKernelBytes == 7)
+      #expect(driver.usage(of: try #require(driver.usageFiles("gone")), isThrottled: false) == nil)
+    }
+  }
+
   @Test func v1WeightsAndHugePagesAreWrittenInItsUnits() throws {
     try withTree(["blkio", "hugetlb"]) { base in
       let driver = CgroupV1(mounts: ["blkio": "\(base)/blkio", "hugetlb": "\(base)/hugetlb"])
