@@ -1,8 +1,6 @@
 #!/bin/bash
 # Runs at each boot of the guest: what an operator does with the package, up to a reboot, and then the rest.
 set -eEuo pipefail
-export HOME=/root
-cd /test
 
 fail() {
   trap - ERR

@@ -8,6 +8,7 @@ for module in /modules/*; do insmod "$module"; done
 ip link set eth0 up
 ip address add 10.0.2.15/24 dev eth0
 ip route add default via 10.0.2.2
+mkdir /www
 echo "disk=$(head -c 5 /dev/vda) processors=$(nproc) boot=$(cat /proc/sys/kernel/random/boot_id)" >/www/index.html
 exec 3</dev/input/"$(grep -A5 "Power Button" /proc/bus/input/devices | grep -om1 "event[0-9]*")"
 httpd -p 80 -h /www

@@ -3,6 +3,6 @@ ifeq ($(shell uname -m),x86_64)
 PACKAGES += qemu-system-x86 kmod cpio
 
 peers: $(BUILD)/qemu-guest
-$(BUILD)/qemu-guest: Tests/Support/QemuGuest/build.sh Tests/Support/QemuGuest/init.sh | setup
+$(BUILD)/qemu-guest: $(addprefix Tests/Support/QemuGuest/,build.sh init.sh initrd.sh kernel.sh) | setup
 	Tests/Support/QemuGuest/build.sh $@
 endif

@@ -1,0 +1,98 @@
+"""What hosts have besides a kernel: NFS, other file systems, AppArmor and firewalls."""
+import socket
+import time
+
+import agent
+import remote
+import tour
+from agent import run, task
+from steps import Failure, eventually, expect, note, require, shell, side_by_side, step
+
+
+def nfs():
+    """The remote machine exports a folder, with root squashed as by default."""
+    shell(f"""install -d -m 1777 /srv/export
+        echo '/srv/export {remote.NODE}(rw,fsid=0,no_subtree_check)' >/etc/exports
+        modprobe --all nfsd nfsv4
+        ip netns exec remote sh -ec 'mount -t nfsd nfsd /proc/fs/nfsd; exportfs -a; rpc.mountd -N 3 >/dev/null 2>&1
+          rpc.nfsd -N 3 --grace-time 10 --lease-time 10 2'
+        mount -t nfs4 {remote.ADDRESS}:/ /srv/nfs""")
+    try:
+        for driver in ("exec", "docker"):
+            tour.host_volume(driver, "nfs", "/srv/export")
+        run("beside-nfs", task("exec", "true"))
+    finally:
+        shell("umount --lazy /srv/nfs")
+
+
+def apparmor():
+    """Tasks run on a host with profiles in force, and one that asks for a profile is refused and not left without it."""
+    shell("systemctl start apparmor")
+    require("(enforce)" in shell("cat /sys/kernel/security/apparmor/profiles"), "no profile is in force")
+    run("apparmor-default", task("docker", "true", config={"security_opt": ["apparmor=docker-default"]}))
+    agent.submit("apparmor-own", "batch", [task("docker", "true", config={"security_opt": ["apparmor=lsb_release"]})])
+    allocation = agent.ended("apparmor-own")
+    require(allocation["ClientStatus"] == "failed" and "AppArmor" in agent.account(allocation), agent.account(allocation))
+
+
+def expect_traffic():
+    """Into and out of an allocation that runs, and its DNS."""
+    expect("the page", remote.fetch(tour.WEB_PORT, seconds=10), "web")
+    expect("the caller", tour.in_web("wget -T 20 -qO- remote.test:5000"), remote.NODE)
+
+
+def expect_closed():
+    """Shows that the firewall is in force."""
+    with socket.create_server((remote.NODE, 0)) as listener, remote.new_socket() as caller:
+        caller.settimeout(3)
+        if caller.connect_ex(listener.getsockname()) == 0:
+            raise Failure("the firewall lets the remote machine reach any port")
+
+
+def firewall(name):
+    start, reload, stop, port = {
+        "ufw": ("ufw --force enable", "ufw reload", "ufw disable", 8081),
+        "firewalld": ("systemctl start firewalld", "firewall-cmd --reload", "systemctl stop firewalld", 8082),
+    }[name]
+    try:
+        for command in (start, reload):
+            shell(command)
+            since = time.monotonic()
+            eventually(lambda: expect("the page", remote.fetch(tour.WEB_PORT, seconds=10), "web"))
+            note(f"the port answers {time.monotonic() - since:.0f} s after `{command}`")
+            eventually(expect_traffic)
+            expect_closed()
+        tour.start_web(name, port)
+        eventually(lambda: tour.expect_page(port))
+        expect("a neighbour's page", tour.in_web(f"wget -T 60 -qO- web.service.consul:{tour.WEB_PORT}", name), "web")
+        agent.stop(name)
+    finally:
+        shell(stop)
+    eventually(expect_traffic)
+
+
+def data_directory_on(kind):
+    """A new node, on a new file system."""
+    agent.stop_all()
+    shell(f"""systemctl stop serai 'serai-*.scope'
+        truncate -s 4G /srv/{kind}.img
+        mkfs.{kind} -q /srv/{kind}.img
+        mount -o loop /srv/{kind}.img /var/lib/serai
+        rm -f /srv/data/*.out
+        systemctl start serai""")
+    agent.await_node()
+    expect("the file system", shell("stat -f -c %T /var/lib/serai/alloc"), kind)
+
+
+def on_running_node():
+    side_by_side(nfs, apparmor)
+    step(firewall, "ufw")
+    step(firewall, "firewalld")
+
+
+def on_new_nodes():
+    for kind in ("xfs", "btrfs"):
+        if step(data_directory_on, kind):
+            side_by_side((tour.exec_as, "nobody"), (tour.exec_as, "root"), (tour.container_as, "app"),
+                         (tour.container_as, "root"), tour.bridge_port)
+            step(tour.nothing_left)
