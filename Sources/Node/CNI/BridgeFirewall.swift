@@ -1,6 +1,7 @@
 internal import CNIPlugins
 internal import Linux
 internal import Net
+internal import Netlink
 internal import Synchronization
 
 /// Keeps the host's iptables rules in line with the attachments to the built-in bridge.
@@ -19,6 +20,8 @@ final class BridgeFirewall: Sendable {
     var verified: VerifiedRules = VerifiedRules()
     /// When firewalld was last told about the subnets, on the monotonic clock.
     var trustedAt: Int64?
+    /// The generation of nftables just before that.
+    var trustedGeneration: UInt32?
   }
 
   init(settings: NetworkSettings, owner: Owner, store: AttachmentStore, cleanup: BackgroundCleanup) {
@@ -94,6 +97,7 @@ final class BridgeFirewall: Sendable {
   /// Restores missing rules and removes this agent's chains that have no record. Returns whether anything changed.
   @discardableResult
   func synchronize(onlyOnce: Bool = false) throws -> Bool {
+    let wasTouched: Bool = !isUntouched
     let changed: Bool? = try state.withLock { state in
       if onlyOnce, state.isSynchronized { return nil }
       state.verified.hasMissedChange = false
@@ -101,13 +105,16 @@ final class BridgeFirewall: Sendable {
       state.isSynchronized = true
       return changed
     }
-    // firewalld forgets the subnets when it is reloaded, but `firewall-cmd` is too slow to run in every pass.
+    // firewalld forgets the subnets when it is reloaded, but `firewall-cmd` is too slow to run in every pass. A reload
+    // shows as somebody else's change of nftables, and with legacy iptables as missing rules.
+    let generation: UInt32? = NftablesGeneration.current
     let now = Clock.monotonicNanoseconds
     let isDue: Bool = state.withLock { state in
-      guard !onlyOnce, changed == true || state.trustedAt.map({ now - $0 > 60_000_000_000 }) ?? true else {
+      let mayHaveReloaded: Bool = changed == true || (wasTouched && generation != state.trustedGeneration)
+      guard !onlyOnce, mayHaveReloaded || state.trustedAt.map({ now - $0 > 60_000_000_000 }) ?? true else {
         return false
       }
-      state.trustedAt = now
+      (state.trustedAt, state.trustedGeneration) = (now, generation)
       return true
     }
     if isDue { try trustInFirewalld(including: nil) }

@@ -105,7 +105,8 @@ actor JavaRuntimes {
       }
       var text: [UInt8] = []
       while text.count < 16 << 10 {
-        guard try poll(output, .readable, timeoutMilliseconds: 10_000) != [] else { break }
+        // A small host that is still booting can take a JVM tens of seconds, and the answer is kept.
+        guard try poll(output, .readable, timeoutMilliseconds: 60_000) != [] else { break }
         let more = try output.read(upTo: 4096)
         if more.isEmpty { break }
         text += more

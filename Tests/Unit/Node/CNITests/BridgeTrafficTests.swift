@@ -226,6 +226,18 @@ import Testing
     #expect(try Files.readText(host.folder + "/calls") == "--state\n--zone=trusted --add-source=172.26.64.0/20\n")
   }
 
+  @Test func firewalldIsToldAgainAfterAReload() throws {
+    let host = try TestHost(.nft)
+    try host.write("#!/bin/sh\necho \"$*\" >>\(host.folder)/calls\n", to: "bin/firewall-cmd", executable: true)
+    let agent = host.agent()
+    try agent.attach("web", ports: [9000])
+    _ = try agent.reconcile(live: ["web"])
+    // A reload replaces firewalld's own table, and leaves the bridge's rules alone.
+    try host.shell("iptables -t raw -N reloaded; : >\(host.folder)/calls")
+    #expect(try agent.reconcile(live: ["web"]).restored.isEmpty)
+    #expect(try Files.readText(host.folder + "/calls") == "--state\n--zone=trusted --add-source=172.26.64.0/20\n")
+  }
+
   @Test func theHostKeepsListeningToItsIPv6Router() throws {
     let host = try TestHost()
     host.settings.bridge.subnetIPv6 = "fd00:a110:c8::/80"
