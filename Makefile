@@ -108,7 +108,7 @@ test-numbers: setup ## more extreme values in every number of every route and RP
 
 LONG_TESTS ?= sim failover chaos soak race test-mesh test-regions test-numbers csi-crashes network-leaks test-far \
   test-jobs-nomad test-cni-nomad test-acl-nomad test-metrics-nomad test-regions-nomad test-plugins test-docker \
-  test-gpu-programs test-upgrade test-old-libraries test-packages test-v2 test-install test-terraform $(FUZZ_TARGETS)
+  test-gpu-programs test-upgrade test-old-libraries test-packages test-v2 test-install test-hosts test-terraform $(FUZZ_TARGETS)
 test-long: ## what takes too long for CI, each part to its end, then a list of what failed; LONG_TESTS selects parts; as root
 	@failed=""; summary=""; trap 'exit 130' INT; for target in $(LONG_TESTS); do \
 	  echo "== make $$target"; SECONDS=0; result=passed; \
@@ -205,6 +205,7 @@ include debian/build/release.mk
 include debian/build/arm64.mk
 include debian/packaging.mk
 include Tests/Install/install.mk
+include Tests/Hosts/hosts.mk
 include Tests/Packages/packages.mk
 include Tests/Cloud/cloud.mk
 include Tests/Support/consul.mk

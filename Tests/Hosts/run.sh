@@ -16,8 +16,9 @@ visit() {
     5.10-v1) suite=bullseye parts="tour unmapped" cgroups=v1 ;;
     # 6.1, with what 5.14 and 5.15 lack refused.
     5.15) parts="tour unmapped imitation" ;;
-    6.1) parts="tour extras" ;;
+    6.1) ;;
     6.12) suite=trixie ;;
+    extras) parts=extras ;;
     small) parts=density; export GUEST_MEMORY=1024 ;;
     arm64) architecture=arm64 flavour=cloud-arm64 ;;
     arm64-16k) suite=trixie architecture=arm64 flavour=arm64-16k; export GUEST_CPU=neoverse-n1 ;;
@@ -37,6 +38,7 @@ visit() {
   cp "$here"/guest/*.py "$files/"
   "$guests/libraries.sh" "$package" "$files"
   javac --release 17 -d "$files/root/usr/share/tour" "$here/guest/Hello.java"
+  [ "$1" != 5.15 ] || cc -O2 -o "$files/older-kernel" "$here/../Support/OlderKernel/older-kernel.c"
   printf '#!/bin/sh\npython3 -u main.py %s\n' "$cgroups $parts${GUEST_SHELL:+ & exec bash}" >"$files/guest.sh"
   chmod +x "$files/guest.sh"
   [ -n "${GUEST_SHELL:-}" ] || exec </dev/null

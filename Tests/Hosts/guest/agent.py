@@ -57,7 +57,7 @@ def volume(name):
 
 def submit(name, kind, tasks, **fields):
     """Registers a job of one group. Nothing of it is tried twice, so that no failure is hidden."""
-    group = {"Name": "group", "Tasks": tasks, "EphemeralDisk": {"SizeMB": 50}, "RestartPolicy": {"Attempts": 0, "Mode": "fail"},
+    group = {"Name": "group", "Tasks": tasks, "RestartPolicy": {"Attempts": 0, "Mode": "fail"},
              "ReschedulePolicy": {"Attempts": 0, "Unlimited": False}, **fields}
     if kind == "service":
         group["Update"] = {"MaxParallel": 0}

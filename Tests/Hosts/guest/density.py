@@ -20,7 +20,8 @@ def hundred_containers():
     before, start = megabytes("/proc/meminfo", "MemAvailable"), time.monotonic()
     server = agent.task("docker", "echo $NOMAD_ALLOC_ID >/local/index.html; exec httpd -f -p 80 -h /local", memory=10,
                         config={"ports": ["http"]})
-    agent.submit("many", "service", [server], Count=COUNT, Networks=[{"DynamicPorts": [{"Label": "http", "To": 80}]}],
+    agent.submit("many", "service", [server], Count=COUNT, EphemeralDisk={"SizeMB": 10},
+                 Networks=[{"DynamicPorts": [{"Label": "http", "To": 80}]}],
                  Services=[{"Name": "many", "PortLabel": "http", "Provider": "nomad"}])
     agent.running("many", COUNT, seconds=4 * PATIENCE)
     note(f"all run after {time.monotonic() - start:.0f} s")

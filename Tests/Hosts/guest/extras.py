@@ -38,7 +38,7 @@ def apparmor():
 def expect_traffic():
     """Into and out of an allocation that runs, and its DNS."""
     expect("the page", remote.fetch(tour.WEB_PORT, seconds=10), "web")
-    expect("the caller", tour.in_web("wget -T 20 -qO- remote.test:5000"), remote.NODE)
+    expect("the caller", tour.in_web("timeout 20 wget -qO- remote.test:5000"), remote.NODE)
 
 
 def expect_closed():
@@ -64,7 +64,7 @@ def firewall(name):
             expect_closed()
         tour.start_web(name, port)
         eventually(lambda: tour.expect_page(port))
-        expect("a neighbour's page", tour.in_web(f"wget -T 60 -qO- web.service.consul:{tour.WEB_PORT}", name), "web")
+        expect("a neighbour's page", tour.in_web(f"timeout 60 wget -qO- web.service.consul:{tour.WEB_PORT}", name), "web")
         agent.stop(name)
     finally:
         shell(stop)
@@ -84,13 +84,13 @@ def data_directory_on(kind):
     expect("the file system", shell("stat -f -c %T /var/lib/serai/alloc"), kind)
 
 
-def on_running_node():
-    side_by_side(nfs, apparmor)
+def run_all():
+    side_by_side(nfs, apparmor, tour.bridge_port)
+    # Each of these costs ufw hundreds of processes.
+    shell("sed -i s/^IPV6=.*/IPV6=no/ /etc/default/ufw; sed -i s/^LOGLEVEL=.*/LOGLEVEL=off/ /etc/ufw/ufw.conf")
     step(firewall, "ufw")
     step(firewall, "firewalld")
-
-
-def on_new_nodes():
+    step(tour.nothing_left)
     for kind in ("xfs", "btrfs"):
         if step(data_directory_on, kind):
             side_by_side((tour.exec_as, "nobody"), (tour.exec_as, "root"), (tour.container_as, "app"),

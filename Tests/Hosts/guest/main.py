@@ -1,4 +1,11 @@
-"""main.py CGROUPS PART...: runs at each boot of a guest. The parts are `tour`, `extras`, `density` and `unmapped`."""
+"""main.py CGROUPS PART...: runs at each boot of a guest. The parts are:
+
+tour       the steps of tour.py
+extras     the steps of extras.py
+density    the step of density.py
+unmapped   overlays are expected to refuse idmapped layers
+imitation  Serai is refused what Linux 5.15 lacks
+"""
 import os
 import sys
 
@@ -16,20 +23,20 @@ def install():
 
 cgroups, *parts = sys.argv[1:]
 tour.maps_layers = "unmapped" not in parts
+if "imitation" in parts:
+    tour.imitate_linux_5_15()
 remote.start()
 
 if os.path.exists("failed"):
     with open("failed") as file:
         steps.failed += file.read().splitlines()
     step(tour.reboot)
-    if "extras" in parts:
-        extras.on_running_node()
     step(tour.nothing_left)
-    if "extras" in parts:
-        extras.on_new_nodes()
 elif step(install):
     if "density" in parts:
         step(density.hundred_containers)
+    if "extras" in parts:
+        extras.run_all()
     if "tour" in parts:
         tour.before_reboot(cgroups)
         with open("failed", "w") as file:

@@ -43,6 +43,7 @@ can chown 'chown 7:7 /etc/passwd'
 WALLS = {"seccomp": "2", "write_own": "yes", "mount": "no", "see_host": "no", "set_sysctl": "no"}
 # Whether overlays can have idmapped layers. Then no task of the tour has a reason for the host's ids.
 maps_layers = True
+launcher = ""
 
 
 def unit(name):
@@ -51,6 +52,15 @@ def unit(name):
 
 def supervisor():
     return shell("pgrep --oldest --full '^serai-supervisor -runtime /var/lib/serai/'")
+
+
+def imitate_linux_5_15():
+    """Has the agent, the supervisor and `doctor` refused what Linux 5.14 and 5.15 lack."""
+    global launcher
+    launcher = "/test/older-kernel 5.15"
+    os.makedirs("/etc/systemd/system/serai.service.d", exist_ok=True)
+    with open("/etc/systemd/system/serai.service.d/imitation.conf", "w") as file:
+        file.write(f"[Service]\nExecStart=\nExecStart={launcher} /usr/bin/serai agent -config /etc/serai.d\n")
 
 
 def install(settings=""):
@@ -72,7 +82,7 @@ def node(cgroups):
 
 def findings():
     """What `serai doctor` says. Anything but `ok` is noted."""
-    output = shell("serai doctor -json", check=False)
+    output = shell(f"{launcher} serai doctor -json", check=False)
     require(output.startswith("{"), output)
     found = json.loads(output)["Findings"]
     for finding in found:
@@ -84,8 +94,9 @@ def findings():
 def doctor():
     found = findings()
     require(all(finding["Status"] != "fault" for finding in found), "it finds a fault")
-    says_so = any(finding["Status"] != "ok" and "idmap" in finding["Message"].lower() for finding in found)
-    expect("whether it misses idmapped mounts", says_so, not maps_layers)
+    require(any(finding["Check"] == "java" and finding["Status"] == "ok" for finding in found), "it finds no Java")
+    has_own_ids = all(finding["Status"] == "ok" for finding in found if finding["Check"] == "userns")
+    expect("whether it promises all tasks their own ids", has_own_ids, maps_layers)
 
 
 def expect_own_ids(allocation, found):
@@ -137,7 +148,7 @@ def start_web(job="web", port=WEB_PORT):
                    Lifecycle={"Hook": "prestart", "Sidecar": True})
     agent.submit(job, "service", [server, sidecar],
                  Networks=[{"Mode": "bridge", "ReservedPorts": [{"Label": "http", "Value": port, "To": 80}]}],
-                 Services=[{"Name": job, "PortLabel": "http", "Provider": "nomad"}])
+                 Services=[{"Name": job, "PortLabel": "http"}])
     agent.running(job)
 
 
