@@ -1,4 +1,5 @@
 """Runs steps, each to its end, and prints their results and times."""
+import re
 import subprocess
 import threading
 import time
@@ -8,6 +9,7 @@ import traceback
 PATIENCE = 600
 
 failed = []
+noted = set()
 current = threading.local()
 printing = threading.Lock()
 
@@ -27,8 +29,10 @@ def require(condition, otherwise):
 
 
 def note(text):
-    """Prints `text` below the step's result."""
-    if text not in current.notes:
+    """Prints `text` below the step's result, unless a step has said it already."""
+    gist = re.sub(r"fd \d+", "", text)
+    if gist not in noted:
+        noted.add(gist)
         current.notes.append(text)
 
 
@@ -55,13 +59,13 @@ def step(function, *arguments):
     """Runs one step, and returns whether it passed."""
     name = " ".join([function.__name__.replace("_", " "), *arguments])
     current.notes = []
-    start = time.monotonic()
+    start, passed = time.monotonic(), True
     try:
         function(*arguments)
     except Exception as error:
+        passed = False
         failed.append(name)
-        note(str(error) if isinstance(error, Failure) else traceback.format_exc())
-    passed = name not in failed
+        current.notes.append(str(error) if isinstance(error, Failure) else traceback.format_exc())
     lines = [f"{'passed' if passed else 'FAILED'} {time.monotonic() - start:5.0f} s  {name}"]
     lines += [" " * 18 + line for text in current.notes for line in text.splitlines()]
     with printing:
