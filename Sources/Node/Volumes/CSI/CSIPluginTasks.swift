@@ -28,6 +28,9 @@ final class CSIPluginTask {
     connection = CSIConnection(socket: "/proc/self/fd/\(sockets.number)/\(Self.socketName)")
     self.sockets = sockets
   }
+
+  /// Whether it has yet to make its socket.
+  var isStarting: Bool { info == nil && (try? sockets.status(of: Self.socketName)) == nil }
 }
 
 /// Sets up the directories of plugin tasks, and watches their health.
@@ -39,8 +42,6 @@ extension CSIManager {
     /// It has not become healthy within `health_timeout`.
     case timedOut(String)
   }
-
-  private static let probeInterval: Duration = .seconds(10)
 
   /// Makes the directories of a plugin task.
   /// - Parameter isRunning: an earlier agent started it, so its socket must stay.
@@ -81,15 +82,16 @@ extension CSIManager {
     plugin.probing?.cancel()
     plugin.probing = Task {
       let deadline: ContinuousClock.Instant = .now + .nanoseconds(plugin.config.healthTimeout.count)
-      var backoff: Backoff = Backoff(first: .milliseconds(20), limit: .milliseconds(500), jitter: false)
+      var pauses: ProbePauses = ProbePauses()
       while !Task.isCancelled {
+        let wasStarting: Bool = plugin.isStarting
         let problem: String? = await probe(plugin, tell: tell)
         if let problem, plugin.info == nil, .now >= deadline, !Task.isCancelled {
           return await tell(.timedOut(problem))
         }
         // CSI has no notifications, so health is probed.
-        let pause: Duration = backoff.next()
-        await sleep(for: problem == nil ? Self.probeInterval : pause)
+        let pause: Duration = pauses.next(after: problem == nil ? .healthy : wasStarting ? .noSocket : .unhealthy)
+        await sleep(for: plugin.info == nil ? min(pause, deadline - .now) : pause)
       }
     }
   }
