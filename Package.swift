@@ -173,7 +173,7 @@ let modules: [Target] = [
     "Node/Services",
     [
       "Async", "ClientConfig", "Codec", "ConsulAPI", "DNS", "GRPC", "HTTP", "Hooks", "Isolation", "Lifecycle", "Linux",
-      "Log", "Model", "Net", "Netlink", "Secrets", "ServerConnection", "Storage", "TaskAccess", "Templates",
+      "Log", "Model", "Net", "Netlink", "Secrets", "ServerConnection", "Sockaddr", "Storage", "TaskAccess", "Templates",
       "Transport", "Workload",
     ]),
   module(
@@ -365,7 +365,8 @@ let testTargets: [Target] = [
   tests("Languages/FilterExpressionTests", ["Codec", "FilterExpression"]),
   tests("Languages/HCLTests", ["HCL"]),
   tests("Languages/JobspecTests", ["Codec", "HCL", "Jobspec", "Model", "TestJobfiles"]),
-  tests("Languages/TemplateEngineTests", ["TemplateEngine", "TemplateOracleProtocol", "TestKit", "TestOracles"]),
+  tests(
+    "Languages/TemplateEngineTests", ["Codec", "TemplateEngine", "TemplateOracleProtocol", "TestKit", "TestOracles"]),
 
   tests("Core/RaftTests", ["Linux", "Raft", "Simulation", "TestKit"]),
   tests("Core/ReplicaTests", ["Codec", "Model", "Raft", "Replica", "Scheduler", "State"]),
@@ -423,7 +424,9 @@ let testTargets: [Target] = [
   tests("Node/ServerConnectionTests", ["Codec", "Model", "ServerConnection"]),
   tests("Node/SockaddrTests", ["Net", "Sockaddr"]),
   tests("Node/VolumesTests", ["Codec", "Drivers", "Linux", "Model", "TestKit", "Volumes", "Workload"]),
-  tests("Node/SecretsTests", ["Codec", "Lifecycle", "Secrets", "TemplateEngine", "Templates", "VaultAPI", "Workload"]),
+  tests(
+    "Node/SecretsTests",
+    ["Codec", "Lifecycle", "Model", "Secrets", "TemplateEngine", "Templates", "VaultAPI", "Workload"]),
   tests("Node/DoctorTests", ["ClientConfig", "Doctor", "Linux", "TLS", "TestKit"]),
   tests("Node/DevicesTests", ["Codec", "Devices", "Linux", "Model", "TestKit", "serai-device-test"]),
   tests("Node/PluginsTests", ["Codec", "GRPC", "HCL", "Isolation", "Plugins", "TestKit"]),
@@ -440,7 +443,10 @@ let testTargets: [Target] = [
     "Interface/APITests", ["API", "Codec", "HTTP", "Linux", "Log", "Model", "Server", "State", "TestKit", "Transport"]),
   tests(
     "Interface/AgentTests",
-    ["Agent", "ClientConfig", "Codec", "ConsulAPI", "HCL", "Linux", "Model", "Server", "Telemetry", "TestKit"]),
+    [
+      "Agent", "ClientConfig", "Codec", "ConsulAPI", "HCL", "Linux", "Model", "Server", "Telemetry", "TestKit",
+      "VaultAPI",
+    ]),
 
   tests("Project/LayoutTests", ["Linux", "TestKit"]),
   tests(

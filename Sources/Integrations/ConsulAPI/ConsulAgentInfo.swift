@@ -1,4 +1,5 @@
 internal import Codec
+internal import Net
 
 /// What `/v1/agent/self` says.
 public struct ConsulAgentInfo: Sendable {
@@ -18,7 +19,8 @@ public struct ConsulAgentInfo: Sendable {
   public var hasNamespaces: Bool { version.contains("+ent") || config["VersionMetadata"]?.stringValue == "ent" }
 
   /// The node attributes that Nomad documents. Those of a cluster other than the default one have its name after `consul.`.
-  public func attributes(cluster: String) -> [String: String] {
+  /// - Parameter hostAddress: the address at which tasks reach what listens on all of the host's.
+  public func attributes(cluster: String, hostAddress: String = "") -> [String: String] {
     let prefix = cluster == ConsulConfiguration.defaultName ? "consul." : "consul.\(cluster)."
     let tlsPort = debug["GRPCTLSPort"]?.integer(in: -1...65_535) ?? 0
     let revision = config["Revision"]?.stringValue
@@ -32,7 +34,16 @@ public struct ConsulAgentInfo: Sendable {
       "partition": hasNamespaces ? config["Partition"]?.stringValue ?? "default" : nil,
     ]
     var attributes = ["unique.\(prefix)name": nodeName]
+    attributes["unique.\(prefix)dns.addr"] = dnsAddress(hostAddress)
     for case (let name, let value?) in values where !value.isEmpty { attributes[prefix + name] = value }
     return attributes
+  }
+
+  /// The first address of Consul's DNS that a task with a network of its own can reach, so none on loopback.
+  private func dnsAddress(_ hostAddress: String) -> String? {
+    let listening: [IPAddress] = (debug["DNSAddrs"]?.arrayValue ?? []).compactMap { entry in
+      HostPort(URLParts(entry.stringValue ?? "").hostAndPort).flatMap { IPAddress($0.host) }
+    }
+    return listening.compactMap { $0.isUnspecified ? IPAddress(hostAddress) : $0 }.first { !$0.isLoopback }?.description
   }
 }

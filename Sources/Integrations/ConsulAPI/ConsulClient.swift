@@ -27,6 +27,8 @@ public struct ConsulScope: Hashable, Sendable {
   public var token: String
   /// Empty for the configured one. Only Consul Enterprise has namespaces; for the others it is left out.
   public var namespace: String
+  /// Whether the agent's own token is left out.
+  public var isAnonymous: Bool = false
 
   /// The agent's own, unless told otherwise.
   public init(token: String = "", namespace: String = "") {
@@ -103,11 +105,11 @@ public final class ConsulClient: Sendable {
     if let namespace = try await namespace(of: scope) {
       query.items.append(HTTPQuery.Item(name: "ns", value: namespace))
     }
-    return try await exchange(method, path, query, body: body, token: scope.token, wait: wait)
+    return try await exchange(method, path, query, body: body, scope: scope, wait: wait)
   }
 
   private func exchange(
-    _ method: HTTPMethod, _ path: String, _ query: HTTPQuery, body: [UInt8]?, token: String, wait: Duration
+    _ method: HTTPMethod, _ path: String, _ query: HTTPQuery, body: [UInt8]?, scope: ConsulScope, wait: Duration
   ) async throws(ConsulError) -> Response {
     let segments = path.split(atASCII: "/", omittingEmptySubsequences: false).map { percentEncoded(String($0)) }
     let what = "\(method) /v1/\(path)"
@@ -119,7 +121,7 @@ public final class ConsulClient: Sendable {
     // Consul adds up to a sixteenth to the wait.
     var request = HTTPClientRequest(
       method: method, url: url, body: body ?? (method == .get ? nil : []), timeout: timeout + wait + wait / 16)
-    let token = token.isEmpty ? configuration.token : token
+    let token: String = scope.token.isEmpty && !scope.isAnonymous ? configuration.token : scope.token
     if !token.isEmpty { request.headers.append("X-Consul-Token", token) }
     if !configuration.auth.isEmpty {
       request.headers.append("Authorization", "Basic " + Base64.text(Array(configuration.auth.utf8)))
@@ -156,7 +158,7 @@ public final class ConsulClient: Sendable {
   /// - Parameter anew: false to take the last answer, if there is one.
   public func info(anew: Bool = false) async throws(ConsulError) -> ConsulAgentInfo {
     if !anew, let known = knownInfo.withLock({ $0 }) { return known }
-    let response = try await exchange(.get, "agent/self", HTTPQuery(), body: nil, token: "", wait: .zero)
+    let response = try await exchange(.get, "agent/self", HTTPQuery(), body: nil, scope: ConsulScope(), wait: .zero)
     let info = ConsulAgentInfo(try response.decoded(JSONValue.self))
     guard !info.version.isEmpty else { throw ConsulError("GET /v1/agent/self names no version: check the address") }
     knownInfo.withLock { $0 = info }

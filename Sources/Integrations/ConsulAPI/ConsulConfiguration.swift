@@ -179,6 +179,8 @@ public struct ConsulIdentityDefaults: Record {
   public var env: Bool = false
   /// Whether the task gets it in a file.
   public var file: Bool = false
+  /// Where that file is; empty for the usual place.
+  public var filepath: String = ""
 
   /// Every field at its default.
   public init() {}
@@ -189,5 +191,6 @@ public struct ConsulIdentityDefaults: Record {
     v.field(2, "TTL", &ttl)
     v.field(3, "Env", &env)
     v.field(4, "File", &file)
+    v.field(5, "Filepath", &filepath)
   }
 }

@@ -71,6 +71,7 @@ public final class VaultClient: Sendable {
       throw VaultError("\(request) gave an answer that is not Vault's: check the address")
     }
     response.json = json
+    response.keepSpelling(of: body)
     return response
   }
 }

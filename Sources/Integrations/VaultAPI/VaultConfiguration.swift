@@ -32,6 +32,18 @@ public struct VaultConfiguration: Record {
   /// The documented defaults.
   public init() {}
 
+  /// The defaults, with what Vault's usual environment variables say.
+  public init(environment: (String) -> String?) {
+    let texts: [(String, WritableKeyPath<Self, String>)] = [
+      ("ADDR", \.address), ("NAMESPACE", \.namespace), ("CACERT", \.caFile), ("CAPATH", \.caPath),
+      ("CLIENT_CERT", \.certificateFile), ("CLIENT_KEY", \.keyFile), ("TLS_SERVER_NAME", \.serverName),
+    ]
+    for (stem, field) in texts {
+      if let value = environment("VAULT_" + stem), !value.isEmpty { self[keyPath: field] = value }
+    }
+    skipsVerification = ["1", "t", "true"].contains(environment("VAULT_SKIP_VERIFY")?.lowercased())
+  }
+
   /// Each field once, with the tag of the binary format and the name in JSON.
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Name", &name)

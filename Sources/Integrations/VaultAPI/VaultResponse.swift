@@ -4,12 +4,17 @@ public import Codec
 public struct VaultResponse: Record {
   /// The whole body; empty for a 204.
   public var json: JSONObject = JSONObject()
+  /// `data` with its numbers as Vault spelled them, if it has any that are no 64-bit integers.
+  public var spelling: JSONValue?
 
   /// An empty one.
   public init() {}
 
   /// Each field once, with the tag of the binary format and the name in JSON.
-  public mutating func visit<V: FieldVisitor>(_ v: inout V) { v.field(1, "JSON", &json) }
+  public mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "JSON", &json)
+    v.field(2, "Spelling", &spelling)
+  }
 
   /// The secret.
   public var data: JSONObject { json["data"]?.objectValue ?? JSONObject() }
@@ -23,6 +28,15 @@ public struct VaultResponse: Record {
   public var lifetime: Nanoseconds { lease("lease_duration")?.seconds ?? .zero }
   /// Whether that can be extended.
   public var isRenewable: Bool { lease("renewable") == true && lifetime > .zero }
+
+  /// - Parameter body: the text that `json` was read from.
+  mutating func keepSpelling(of body: [UInt8]) {
+    func hasFloat(_ value: JSONValue) -> Bool {
+      if case .double = value { return true }
+      return (value.arrayValue ?? value.objectValue?.members.map(\.value) ?? []).contains(where: hasFloat)
+    }
+    if hasFloat(.object(data)) { spelling = (try? JSON.spelling(of: body, limits: .request))?["data"] }
+  }
 
   private func lease(_ key: String) -> JSONValue? { token == nil ? json[key] : json["auth"]?[key] }
 }

@@ -12,6 +12,30 @@ public protocol TemplateHost: Sendable {
   /// The value of something outside, nil when it is not known yet: the rendering then goes on with an empty value and
   /// reports the dependency as missing.
   func value(of dependency: TemplateDependency) throws -> TemplateValue?
+
+  /// Takes what `writeToFile` is given.
+  func write(_ file: TemplateFileWrite) throws
+}
+
+extension TemplateHost {
+  /// Refuses.
+  public func write(_ file: TemplateFileWrite) throws { throw FunctionFailure("no file can be written here") }
+}
+
+/// One call of `writeToFile`.
+public struct TemplateFileWrite: Sendable, Equatable {
+  /// As the template has it.
+  public var path: String
+  /// A name or an id; empty for the default.
+  public var user: String
+  /// The same.
+  public var group: String
+  /// The file's mode.
+  public var permissions: UInt32
+  /// Whether the bytes go behind what the file has.
+  public var appends: Bool
+  /// With the line break that `newline` asks for.
+  public var bytes: [UInt8]
 }
 
 /// A host that knows nothing: no variables, the epoch as time, zero bytes as randomness, no dependency.

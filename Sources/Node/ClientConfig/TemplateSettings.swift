@@ -1,5 +1,6 @@
 package import Async
 public import Codec
+internal import Glibc
 package import Model
 
 /// The `client { template }` block: how all templates on a node read their sources.
@@ -66,6 +67,14 @@ public struct TemplateSettings: Record {
   public var vaultRetry: Retry = Retry()
   /// For the servers.
   public var nomadRetry: Retry = Retry()
+  /// The functions that fail when they are called. A `*` stands for any text.
+  public var deniedFunctions: [String] = ["plugin", "writeToFile"]
+  /// Whether `source` and `file` may read the host's files.
+  public var readsHostFiles: Bool = false
+  /// Whether tasks without a Consul token of their own read with the agent's.
+  public var usesClientConsulToken: Bool = true
+  /// The lifetime of a Vault secret that states none; nil or 0 for one that depends on the secret's kind.
+  public var vaultDefaultLease: Nanoseconds?
 
   /// Every field at its default.
   public init() {}
@@ -73,7 +82,9 @@ public struct TemplateSettings: Record {
   /// What is wrong with the values.
   public var problems: [String] {
     var problems: [String] = []
-    var durations: [(String, Nanoseconds?)] = [("max_stale", maxStale), ("block_query_wait", blockingWait)]
+    var durations: [(String, Nanoseconds?)] = [
+      ("max_stale", maxStale), ("block_query_wait", blockingWait), ("vault_default_lease_duration", vaultDefaultLease),
+    ]
     for (name, times) in [("wait", wait), ("wait_bounds", waitBounds)] {
       durations += [(name + ".min", times.min), (name + ".max", times.max)]
       if let least = times.min, let most = times.max, most.count > 0, least > most {
@@ -86,6 +97,11 @@ public struct TemplateSettings: Record {
     }
     problems += durations.filter { ($0.1?.count ?? 0) < 0 }.map { "\($0.0) must not be negative" }
     return problems.map { "client.template." + $0 }
+  }
+
+  /// Whether `function_denylist` covers the function.
+  package func denies(_ function: String) -> Bool {
+    deniedFunctions.contains { fnmatch($0, function, FNM_NOESCAPE) == 0 }
   }
 
   /// The `wait` that holds on this node for a template with this one.
@@ -111,5 +127,9 @@ public struct TemplateSettings: Record {
     v.field(5, "ConsulRetry", &consulRetry)
     v.field(6, "VaultRetry", &vaultRetry)
     v.field(7, "NomadRetry", &nomadRetry)
+    v.field(8, "FunctionDenylist", &deniedFunctions)
+    v.field(9, "DisableSandbox", &readsHostFiles)
+    v.field(10, "UseClientConsulToken", &usesClientConsulToken)
+    v.field(11, "VaultDefaultLeaseDuration", &vaultDefaultLease)
   }
 }

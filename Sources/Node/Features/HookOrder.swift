@@ -26,7 +26,7 @@ extension NodeFeatures {
       GatewayEntryHook(consul),
     ]
     return HookOrder(allocation: allocation) { [self] in
-      let vault: VaultHook = VaultHook(vaults, servers: servers)
+      let vault: VaultHook = VaultHook(vaults, servers: servers, settings: configuration.templates)
       let consulToken: ConsulTokenHook = ConsulTokenHook(consul, settings: configuration.templates)
       let artifacts: ArtifactHook = ArtifactHook(
         limits: configuration.artifacts, enforcesDisk: configuration.enforcesEphemeralDisk)

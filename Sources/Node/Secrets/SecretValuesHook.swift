@@ -54,6 +54,7 @@ package final class SecretValuesHook: TaskHook {
         }
       }
     }
+    if let problem = SecretReferences.problem(of: task.spec, values: fetched.all) { throw HookFailure(problem) }
     values = fetched
     context.memory.save(fetched, as: Self.key(task, context))
   }
@@ -108,6 +109,9 @@ package final class SecretValuesHook: TaskHook {
     guard let data = found.grant.response?.data else { throw TemplateSourceError("Vault has no secret at \(path)") }
     let isVersioned = found.mount?.isVersioned ?? (engine == "kv_v2")
     let items = isVersioned ? data["data"]?.objectValue ?? data : data
-    return Dictionary(items.members.map { ($0.key, $0.value.stringValue ?? JSON.text($0.value)) }) { $1 }
+    let spelling: JSONValue? = found.grant.response?.spelling.flatMap { isVersioned ? $0["data"] : $0 }
+    return Dictionary(
+      items.members.map { ($0.key, $0.value.stringValue ?? spelling?[$0.key]?.stringValue ?? JSON.text($0.value)) }
+    ) { $1 }
   }
 }

@@ -1,6 +1,7 @@
 package import ClientConfig
 package import Model
 package import ServerConnection
+internal import TemplateEngine
 package import Workload
 
 /// What all templates of a node share.
@@ -10,9 +11,26 @@ package struct NodeTemplates: Sendable {
   let budget: RenderingBudget = RenderingBudget()
   package let settings: TemplateSettings
   package let region: String
+  let functions: [ByteString: TemplateFunction]
 
   package init(_ configuration: ClientConfiguration, servers: ServerLink) {
     (catalog, settings, region) = (TemplateCatalog(servers: servers), configuration.templates, configuration.region)
+    functions = settings.functions
+  }
+}
+
+extension TemplateSettings {
+  /// What templates can call. One that is denied can still be named, in a branch that is not taken.
+  var functions: [ByteString: TemplateFunction] {
+    var all: [ByteString: TemplateFunction] = FunctionSets.consulTemplate.merging(FunctionSets.sprig) { first, _ in
+      first
+    }
+    for name in all.keys where denies(name.description) {
+      all[name] = TemplateFunction(variadic: .any) { _ in
+        throw FunctionFailure("function is disabled: the node's client.template.function_denylist has \(name)")
+      }
+    }
+    return all
   }
 }
 

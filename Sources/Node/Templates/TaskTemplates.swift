@@ -39,6 +39,7 @@ struct TaskTemplates: Sendable {
   let sources: [any TemplateSource]
   let queries: FollowedQueries
   let settings: TemplateSettings
+  let functions: [ByteString: TemplateFunction]
   let budget: RenderingBudget
   let owner: FairTurns.Owner
 
@@ -46,7 +47,7 @@ struct TaskTemplates: Sendable {
   func rendering(_ template: Model.Template) -> TemplateRendering {
     TemplateRendering(
       template: template, variables: interpolation.values, interpolation: interpolation, directories: directories,
-      sources: sources, queries: queries, settings: settings, budget: budget, owner: owner)
+      sources: sources, queries: queries, settings: settings, functions: functions, budget: budget, owner: owner)
   }
 
   /// Renders the templates in order, as one may read the file of another. Waits for what the sources don't have yet.
@@ -81,7 +82,9 @@ struct TaskTemplates: Sendable {
       let digest = earlier?.digests[String(index)]
       let existing = earlier != nil ? await earlierText(of: rendering, replacedSecrets: earlier?.secrets) : nil
       let text: [UInt8]
-      if template.once == true, let digest, let existing {
+      // Only a rendering knows the files of `writeToFile`, which a replaced /secrets lacks.
+      let lacksSideFiles: Bool = earlier?.secrets != nil && template.embeddedTmpl?.contains("writeToFile") == true
+      if template.once == true, !lacksSideFiles, let digest, let existing {
         text = existing
         outcome.digests[String(index)] = digest
       } else {
@@ -91,10 +94,16 @@ struct TaskTemplates: Sendable {
         // As while the task runs, the file stays as it is when a variable has gone or a source is away.
         if let existing, !result.missing.isEmpty || result.inputDigest == digest {
           text = existing
+          try await BlockingPool.node.run { () throws(ClientError) in
+            try rendering.write(result.sideFiles, onlyMissing: true)
+          }
           outcome.digests[String(index)] = digest
         } else if result.missing.isEmpty {
           text = result.text
-          try await BlockingPool.node.run { () throws(ClientError) in try rendering.write(result.text) }
+          try await BlockingPool.node.run { () throws(ClientError) in
+            try rendering.write(result.sideFiles)
+            try rendering.write(result.text)
+          }
           outcome.digests[String(index)] = result.inputDigest
         } else {
           held.merge(answers) { _, new in new }

@@ -94,7 +94,7 @@ package final class TemplateHook: TaskHook {
       templates: task.spec.templates, interpolation: context.interpolation(for: task),
       directories: context.directories(of: task.name),
       sources: [servers] + providers.flatMap(\.templateSources),
-      queries: node.queries, settings: node.settings, budget: node.budget, owner: owner)
+      queries: node.queries, settings: node.settings, functions: node.functions, budget: node.budget, owner: owner)
   }
 
   private static func run(

@@ -20,20 +20,20 @@ struct TemplateRendering: Sendable {
   let sources: [any TemplateSource]
   let queries: FollowedQueries
   let settings: TemplateSettings
+  let functions: [ByteString: TemplateFunction]
   let budget: RenderingBudget
   let owner: FairTurns.Owner
 
   /// By the keys of their queries.
   typealias Answers = [String: UsedAnswer]
 
-  /// Longest source, and longest file that a template reads.
-  private static let longestFile = 16 << 20
   /// How often it may ask for more after it was told something.
   private static let mostRounds = 100
 
   /// What a rendering yields.
   struct Result: Sendable {
     var text: [UInt8] = []
+    var sideFiles: SideFiles = SideFiles()
     var sources = TemplateSources()
     /// A hash of the template's source and of the files and answers that it has read. Unlike the text, it stays the same
     /// when only the time or random values differ.
@@ -78,7 +78,7 @@ struct TemplateRendering: Sendable {
     engine.leftDelimiter = ByteString(template.leftDelim ?? "")
     engine.rightDelimiter = ByteString(template.rightDelim ?? "")
     engine.missingKey = template.errMissingKey == true ? .error : .zero
-    engine.functions = FunctionSets.consulTemplate.merging(FunctionSets.sprig) { first, _ in first }
+    engine.functions = functions
     var result = Result(answers: used)
     let answers = used.compactMapValues(\.reading.answer)
     let host = host(answers)
@@ -95,7 +95,7 @@ struct TemplateRendering: Sendable {
     }
     let rendered = engine.renderTracking(host: host, limits: allowance.limits)
     for dependency in rendered.used where dependency.function == "file" {
-      if let path = dependency.arguments.first, let place = TaskPath(path.description, directories) {
+      if let path = dependency.arguments.first, let place = host.input(path.description) {
         result.sources.files.append(place)
       }
     }
@@ -103,7 +103,9 @@ struct TemplateRendering: Sendable {
     for answer in result.sources.answers { host.inputs.add(answer.reading.answer?.content ?? []) }
     result.inputDigest = host.inputs.value
     // Only a text that will be written is kept: a rendering may wait long for what it lacks.
-    if rendered.error == nil, rendered.missing.isEmpty { result.text = rendered.output.bytes }
+    if rendered.error == nil, rendered.missing.isEmpty {
+      (result.text, result.sideFiles) = (rendered.output.bytes, host.written.files.withLock { $0 })
+    }
     result.missing = rendered.missing.sorted()
     // Before everything is there, an error may come of what stands in for it.
     if let error = rendered.error, result.missing.isEmpty {
@@ -114,7 +116,9 @@ struct TemplateRendering: Sendable {
   }
 
   private func host(_ answers: [String: any TemplateAnswer]) -> TaskTemplateHost {
-    TaskTemplateHost(variables: variables, directories: directories, sources: sources, answers: answers)
+    TaskTemplateHost(
+      variables: variables, directories: directories, readsHost: settings.readsHostFiles, sources: sources,
+      answers: answers)
   }
 
   /// What users are told of an error. Its words may quote what a function was given, and so a secret: where the
@@ -137,15 +141,15 @@ struct TemplateRendering: Sendable {
   }
 
   /// - Throws: `.notFound` if the source file can't be read.
-  private func source(_ files: inout [TaskPath]) throws(ClientError) -> [UInt8] {
+  private func source(_ files: inout [TemplateInput]) throws(ClientError) -> [UInt8] {
     let path = try interpolated(template.sourcePath)
     if path.isEmpty { return Array((template.embeddedTmpl ?? "").utf8) }
-    guard let place = TaskPath(path, directories) else {
+    guard let place = TemplateInput(path, directories, readsHost: settings.readsHostFiles) else {
       throw ClientError(.notFound, "template \"\(name)\": source \"\(path)\" leads out of the task's directories")
     }
     files.append(place)
     do throws(SystemError) {
-      return try place.read(limit: Self.longestFile)
+      return try place.read()
     } catch {
       throw ClientError(.notFound, "template \"\(name)\": read its source: \(error)")
     }
@@ -167,7 +171,7 @@ struct TemplateRendering: Sendable {
   }
 
   /// The text that the file has now.
-  func written() throws -> [UInt8] { try destination().read(limit: Self.longestFile) }
+  func written() throws -> [UInt8] { try destination().read(limit: TemplateInput.longest) }
 
   /// Whether the file has this text already.
   func isWritten(_ text: [UInt8]) throws(ClientError) -> Bool { try destination().holds(text) }
@@ -185,6 +189,17 @@ struct TemplateRendering: Sendable {
         durable: durable)
     }
   }
+
+  func write(_ files: SideFiles, onlyMissing: Bool = false, durable: Bool = false) throws(ClientError) {
+    try ClientError.wrapping("writeToFile in template \"\(name)\"") {
+      try files.write(onlyMissing: onlyMissing, durable: durable)
+    }
+  }
+}
+
+/// Collects what one rendering gives to `writeToFile`.
+private final class WrittenFiles: Sendable {
+  let files: Mutex<SideFiles> = Mutex(SideFiles())
 }
 
 /// A running hash of what one rendering reads.
@@ -199,9 +214,15 @@ private final class InputDigest: Sendable {
 private struct TaskTemplateHost: TemplateHost {
   let variables: [String: String]
   let directories: TaskDirectories
+  let readsHost: Bool
   let sources: [any TemplateSource]
   let answers: [String: any TemplateAnswer]
   let inputs: InputDigest = InputDigest()
+  let written: WrittenFiles = WrittenFiles()
+
+  func input(_ path: String) -> TemplateInput? { TemplateInput(path, directories, readsHost: readsHost) }
+
+  func write(_ file: TemplateFileWrite) throws { try written.files.withLock { try $0.add(file, in: directories) } }
 
   func environmentVariable(_ name: ByteString) -> ByteString? { variables[name.description].map { ByteString($0) } }
 
@@ -216,10 +237,10 @@ private struct TaskTemplateHost: TemplateHost {
     switch dependency.function {
     case "file":
       let path = dependency.arguments.first?.description ?? ""
-      guard let place = TaskPath(path, directories) else {
+      guard let place = input(path) else {
         throw ClientError(.forbidden, "\"\(path)\" leads out of the task's directories")
       }
-      let bytes = try place.read(limit: 16 << 20)
+      let bytes = try place.read()
       inputs.add(bytes)
       return .string(ByteString(bytes: bytes))
     case "sockaddr":

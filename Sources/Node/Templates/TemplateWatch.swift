@@ -8,7 +8,7 @@ package import Workload
 
 /// What a template was made of that may change: files of the task, and what other systems said.
 struct TemplateSources: Sendable {
-  var files: [TaskPath] = []
+  var files: [TemplateInput] = []
   var answers: [UsedAnswer] = []
 
   var isEmpty: Bool { files.isEmpty && answers.isEmpty }
@@ -164,9 +164,10 @@ struct TemplateWatch: Sendable {
     // When a variable has gone or a source is away, the file stays as it is.
     guard result.missing.isEmpty, result.inputDigest != digests[String(index)] else { return false }
     let differs = try await BlockingPool.node.run { () throws(ClientError) in
-      if try rendering.isWritten(result.text) { return false }
-      if writes { try rendering.write(result.text, durable: true) }
-      return true
+      let differs: Bool = try !rendering.isWritten(result.text)
+      if writes || !differs { try rendering.write(result.sideFiles, durable: true) }
+      if writes, differs { try rendering.write(result.text, durable: true) }
+      return differs
     }
     if writes || !differs { digests[String(index)] = result.inputDigest }
     return differs

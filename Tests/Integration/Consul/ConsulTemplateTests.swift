@@ -148,6 +148,22 @@ struct ConsulTemplateTests {
     }
   }
 
+  @Test(arguments: [true, false]) func theNodeSaysWhetherTemplatesUseItsToken(_ uses: Bool) async throws {
+    try await Scratch.with { scratch in
+      let consul = try await RealConsul(scratch, hasACLs: true)
+      try await consul.send(.put, "kv/greeting", "hello")
+      let agent = try Agent(
+        scratch, .both, settings: "client {\n template { use_client_consul_token = \(uses) }\n}",
+        environment: ["CONSUL_HTTP_ADDR": consul.address, "CONSUL_HTTP_TOKEN": RealConsul.rootToken])
+      try await agent.start()
+      try await agent.submit(
+        "app", shellJob("app", script: "exec sleep 1000", task: Self.template("out", "{{ key `greeting` }}")))
+      guard uses else { return try await agent.waitForEvent(of: "app", "gave 403") }
+      try await wait(
+        for: agent.localFile(try await agent.allocation(of: "app", being: "running"), "out"), toHold: "hello")
+    }
+  }
+
   @Test func errorsAndDelaysHoldOnlyAFirstRendering() async throws {
     try await Scratch.with { scratch in
       let consul = try await RealConsul(scratch)

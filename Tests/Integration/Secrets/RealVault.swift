@@ -21,7 +21,7 @@ final class RealVault: Sendable {
   private let unsealKey: String
   private let proxy = Proxy()
 
-  init(_ scratch: Scratch) async throws {
+  init(_ scratch: Scratch, settings: String = "") async throws {
     let host = "127.0.0.1:\(try FreePorts.next())"
     let address = "http://" + host
     self.address = address
@@ -51,7 +51,8 @@ final class RealVault: Sendable {
     scratch.atEnd { await server.stop(drain: .zero) }
     agent = try Agent(
       scratch, .both,
-      settings: "vault {\n enabled = true\n address = \"http://\(listening)\"\n connection_retry_interval = \"1s\"\n}")
+      settings: "vault {\n enabled = true\n address = \"http://\(listening)\"\n connection_retry_interval = \"1s\"\n}\n"
+        + settings)
     try await agent.start()
     unsealKey = try await eventually("Vault has started", orSay: { HostProcess.text(log) }) {
       HostProcess.text(log).split(separator: "\n").first { $0.hasPrefix("Unseal Key: ") }.map {

@@ -274,7 +274,8 @@ let clientSchema = BlockSchema([
     BlockSchema([
       strings("function_denylist", "FunctionDenylist"), strings("function_blacklist", "FunctionDenylist"),
       bool("disable_file_sandbox", "DisableSandbox"), duration("max_stale", "MaxStale"),
-      duration("block_query_wait", "BlockQueryWaitTime"),
+      duration("block_query_wait", "BlockQueryWaitTime"), bool("use_client_consul_token", "UseClientConsulToken"),
+      duration("vault_default_lease_duration", "VaultDefaultLeaseDuration"),
       one("wait", "Wait") { waitSchema }, one("wait_bounds", "WaitBounds") { waitSchema },
       one("consul_retry", "ConsulRetry") { retrySchema }, one("vault_retry", "VaultRetry") { retrySchema },
       one("nomad_retry", "NomadRetry") { retrySchema },
@@ -404,7 +405,7 @@ private let vaultAgentSchema = BlockSchema([
   one("default_identity", "DefaultIdentity") {
     BlockSchema([
       strings("aud", "Audience"), duration("ttl", "TTL"), bool("env", "Env"), bool("file", "File"),
-      stringMap("extra_claims", "ExtraClaims"),
+      string("filepath", "Filepath"), stringMap("extra_claims", "ExtraClaims"),
     ])
   },
 ])

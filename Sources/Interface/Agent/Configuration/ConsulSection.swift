@@ -39,7 +39,10 @@ enum ConsulSection {
   }
 
   private static var identitySchema: BlockSchema {
-    BlockSchema([strings("aud", "Audience"), duration("ttl", "TTL"), bool("env", "Env"), bool("file", "File")])
+    BlockSchema([
+      strings("aud", "Audience"), duration("ttl", "TTL"), bool("env", "Env"), bool("file", "File"),
+      string("filepath", "Filepath"), stringMap("extra_claims", "ExtraClaims"),
+    ])
   }
 
   /// Leaves one block for each enabled cluster: the environment, then its blocks in order, then the flags. An empty text
@@ -79,7 +82,11 @@ enum ConsulSection {
   static func unusedOptions(in object: JSONObject) -> [String] {
     let used = (try? JSON.decode(JSONObject.self, from: JSON.encode(ConsulConfiguration())))?.keys ?? []
     let given = (object["Consuls"]?.arrayValue ?? []).flatMap { $0.objectValue?.keys ?? [] }
-    return Set(given).subtracting(used).map { "consul." + OptionNames.inFiles([$0], schema) }
+    // Nomad takes extra claims here, and gives them only to identities for Vault.
+    let claims: [[String]] = [["ServiceIdentity", "ExtraClaims"], ["TaskIdentity", "ExtraClaims"]].filter { path in
+      (object["Consuls"]?.arrayValue ?? []).contains { $0[path[0]]?[path[1]] != nil }
+    }
+    return (Set(given).subtracting(used).map { [$0] } + claims).map { "consul." + OptionNames.inFiles($0, schema) }
   }
 
   static func problems(of clusters: [ConsulConfiguration]) -> [String] {
@@ -92,6 +99,7 @@ enum ConsulSection {
         ("service_identity", cluster.serviceIdentity), ("task_identity", cluster.taskIdentity),
       ] {
         if let identity, identity.ttl < .zero { problems.append("\(option).ttl must not be negative") }
+        if let problem = identity?.workloadIdentity.filepathProblem { problems.append("\(option).\(problem)") }
       }
       return problems.map { "consul.\($0)" }
     }
@@ -108,12 +116,15 @@ extension ConsulConfiguration {
 
   /// What servers add to jobs.
   var identities: ConsulIdentities {
-    func identity(_ defaults: ConsulIdentityDefaults) -> WorkloadIdentity {
-      var identity = WorkloadIdentity()
-      (identity.audience, identity.ttl) = (defaults.audience, defaults.ttl)
-      (identity.env, identity.file) = (defaults.env, defaults.file)
-      return identity
-    }
-    return ConsulIdentities(service: serviceIdentity.map(identity), task: taskIdentity.map(identity))
+    ConsulIdentities(service: serviceIdentity?.workloadIdentity, task: taskIdentity?.workloadIdentity)
+  }
+}
+
+extension ConsulIdentityDefaults {
+  var workloadIdentity: WorkloadIdentity {
+    var identity: WorkloadIdentity = WorkloadIdentity()
+    (identity.audience, identity.ttl, identity.env) = (audience, ttl, env)
+    (identity.file, identity.filepath) = (file || !filepath.isEmpty, filepath)
+    return identity
   }
 }

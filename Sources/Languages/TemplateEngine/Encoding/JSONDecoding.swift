@@ -36,6 +36,24 @@ extension TemplateValue {
     }
   }
 
+  /// A JSON value whose numbers become Go's `json.Number`, as those of Vault's secrets do.
+  /// - Parameter spelling: the same value with each number as the string of its digits; nil to write numbers the shortest way.
+  public init(_ value: JSONValue, spelling: JSONValue?) {
+    switch value {
+    case .int, .double:
+      let shortest: ByteString = (try? TemplateValue(value).json()) ?? "0"
+      self = .object(JSONNumber(spelling?.stringValue.map { ByteString($0) } ?? shortest))
+    case .array(let elements):
+      var spellings: ArraySlice<JSONValue> = (spelling?.arrayValue ?? [])[...]
+      self = .list(elements.map { TemplateValue($0, spelling: spellings.popFirst()) })
+    case .object(let object):
+      var entries: [ByteString: TemplateValue] = [:]
+      for (key, value) in object.members { entries[ByteString(key)] = TemplateValue(value, spelling: spelling?[key]) }
+      self = .map(entries)
+    default: self.init(value)
+    }
+  }
+
   /// The text with U+FFFD for each byte that belongs to no UTF-8 sequence: templates work on bytes, JSON on text.
   private static func valid(_ bytes: [UInt8]) -> [UInt8] {
     guard !bytes.withUnsafeBytes({ String(validating: $0, as: UTF8.self) != nil }) else { return bytes }

@@ -55,6 +55,7 @@ struct JSONWriter {
         writer.out += (writer.style.indent == nil ? ":" : ": ").utf8
         try writer.write(entry.value)
       }
+    case .object(let number as JSONNumber): out += number.text.bytes
     case .object(let object):
       if let printed = object.printed, object.fields.isEmpty { return write(printed.bytes) }
       try nested("{", "}", object.fields) { writer, field in

@@ -64,7 +64,9 @@ enum Builtins {
   ) throws -> [UInt8] {
     var writer = ValueWriter(limits)
     for (index, value) in values.enumerated() {
-      if index > 0, value.type != .string, values[index - 1].type != .string { try writer.append(" ") }
+      if index > 0, value.numberAsText.type != .string, values[index - 1].numberAsText.type != .string {
+        try writer.append(" ")
+      }
       try write(&writer, value)
     }
     return writer.bytes

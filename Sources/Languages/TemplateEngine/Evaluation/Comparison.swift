@@ -20,10 +20,12 @@ enum Comparison {
     func compare<Value: Comparable>(_ first: Value, _ second: Value) -> Order {
       first == second ? .equal : first < second ? .less : .greater
     }
+    if case .string(let first) = left.numberAsText, case .string(let second) = right.numberAsText {
+      return compare(first, second)
+    }
     if let first = left.wholeNumber, let second = right.wholeNumber { return compare(first, second) }
-    switch (left, right) {
+    switch (left.numberAsValue, right.numberAsValue) {
     case (.float(let first), .float(let second)): return compare(first, second)
-    case (.string(let first), .string(let second)): return compare(first, second)
     default: throw FunctionFailure("cannot compare \(left.typePhrase) with \(right.typePhrase)")
     }
   }
@@ -33,7 +35,7 @@ enum Comparison {
     case (.nil, _), (_, .nil): return left.isNil && right.isNil
     case (.bool(let first), .bool(let second)): return first == second
     case (.complex(let a, let b), .complex(let c, let d)): return (a, b) == (c, d)
-    case (.object(let first), .object(let second)):
+    case (.object(let first), .object(let second)) where !(first is JSONNumber):
       // Pointers are equal when they point to the same object, structures when their contents are equal.
       if first === second { return true }
       guard first.typeName == second.typeName, !first.typeName.hasPrefix("*") else { return false }

@@ -13,7 +13,7 @@ enum Indexing {
   }
 
   private static func length(of value: TemplateValue, expected: String) throws -> Int {
-    switch value {
+    switch value.numberAsText {
     case .string(let text): return text.count
     case .bytes(let bytes): return bytes.count
     case .list(let list): return list.count
@@ -34,7 +34,7 @@ enum Indexing {
 
   private static func element(of container: TemplateValue, at index: TemplateValue) throws -> TemplateValue {
     func offset(_ length: Int) throws -> Int { try position(index, upTo: length - 1, length: length) }
-    switch container {
+    switch container.numberAsText {
     case .map(let map):
       guard case .string(let key) = index else {
         throw FunctionFailure("a map's key must be a string, but got \(index.typePhrase)")
@@ -54,7 +54,7 @@ enum Indexing {
   /// A list's third index, the capacity, is checked but has no effect.
   private static func slice(_ value: TemplateValue, _ indexes: [TemplateValue]) throws -> TemplateValue {
     let length = try length(of: value, expected: "a string or a list")
-    let most = value.type == .string ? 2 : 3
+    let most = value.numberAsText.type == .string ? 2 : 3
     guard indexes.count <= most else {
       throw FunctionFailure("expected at most \(most) indexes, but got \(indexes.count)")
     }
@@ -63,6 +63,7 @@ enum Indexing {
     let range = (bounds.first ?? 0)..<(bounds.dropFirst().first ?? length)
     switch value {
     case .string(let text): return .string(ByteString(bytes: text.bytes[range]))
+    case .object(let number as JSONNumber): return .object(JSONNumber(ByteString(bytes: number.text.bytes[range])))
     case .bytes(let bytes): return .bytes(Array(bytes[range]))
     case .list(let list): return .list(TemplateList(Array(list.elements[range]), of: list.elementType))
     default: return value

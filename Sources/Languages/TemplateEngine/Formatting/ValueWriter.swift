@@ -48,6 +48,11 @@ struct ValueWriter {
     case .bytes(let raw):
       if style.verb != "v", let text = style.text(ofString: raw) { return try append(text) }
       try write(raw.map(TemplateValue.byte), typeName: "[]byte", style, depth: depth)
+    case .object(let number as JSONNumber):
+      guard let text = style.text(ofString: number.text.bytes) ?? style.text(ofScalar: number.value) else {
+        return try writeMismatch(value, style)
+      }
+      try append(text)
     case .object(let object):
       if !style.showsSyntax, let own = object.printed, let text = style.text(ofString: own.bytes) {
         return try append(text)

@@ -24,6 +24,7 @@ extension TemplateValue {
     switch self {
     case .int(let number): Int128(number)
     case .sized(let sized): sized.kind.isSigned ? Int128(sized.signed) : Int128(sized.bits)
+    case .object(let number as JSONNumber): number.value.wholeNumber
     default: nil
     }
   }
@@ -39,6 +40,7 @@ extension ValueType {
   /// What a parameter of this type receives for `value`; nil when it does not take it.
   func admit(_ value: TemplateValue) -> TemplateValue? {
     if value.isNil { return canBeNil ? TemplateValue.zero(of: self) : Optional.none }
-    return isUntyped || value.type == self ? value : Optional.none
+    if isUntyped || value.type == self { return value }
+    return value.numberAsValue.type == self ? value.numberAsValue : Optional.none
   }
 }

@@ -26,7 +26,11 @@ struct VaultGrant: Record {
   init() {}
 
   /// - Parameter isStatic: it is a list, or was read from a key-value engine.
-  init(_ response: VaultResponse?, isStatic: Bool = false, generation: Int, at now: Moment) {
+  /// - Parameter defaultLease: what the node has in place of `staticInterval` and `defaultInterval`.
+  init(
+    _ response: VaultResponse?, isStatic: Bool = false, defaultLease: Nanoseconds? = nil, generation: Int,
+    at now: Moment
+  ) {
     (self.response, self.generation) = (response, generation)
     func replace(after lifetime: Nanoseconds, share: ClosedRange<Double> = Self.replacementShare) -> Lease {
       Lease(max(lifetime, .seconds(1)), from: now.steady, renewingAfter: share)
@@ -36,22 +40,25 @@ struct VaultGrant: Record {
       return
     }
     let data = response.data
+    let interval: Nanoseconds =
+      defaultLease.flatMap { $0 > .zero ? $0 : nil } ?? (isStatic ? Self.staticInterval : Self.defaultInterval)
     isGenerated = !isStatic
     if isLeased {
       isRenewable = response.isRenewable
       let share = isRenewable ? Self.renewalShare : Self.replacementShare
       lease = Lease(response.lifetime, from: now.steady, renewingAfter: share)
     } else if isStatic {
-      lease = replace(
-        after: response.lifetime > .zero ? min(response.lifetime, Self.staticInterval) : Self.staticInterval)
+      lease = replace(after: response.lifetime > .zero ? min(response.lifetime, interval) : interval)
     } else if data["certificate"] != nil, let expiration = data["expiration"]?.seconds {
       lease = replace(after: Timestamp(nanoseconds: expiration.count) - now.wall)
-    } else if data["last_vault_rotation"] != nil, let ttl = data["ttl"]?.seconds {
+    } else if data["secret_id"] != nil, let ttl = data["secret_id_ttl"]?.seconds, ttl > .zero {
+      lease = replace(after: ttl)
+    } else if data["last_vault_rotation"] != nil || data["rotation_period"] != nil, let ttl = data["ttl"]?.seconds {
       // A static role's password changes when its ttl is over. Vault looks every few seconds, and says 0 meanwhile.
       lease = replace(after: ttl + .seconds(1), share: 1...1)
       isGenerated = false
     } else {
-      lease = replace(after: response.lifetime > .zero ? response.lifetime : Self.defaultInterval)
+      lease = replace(after: response.lifetime > .zero ? response.lifetime : interval)
     }
   }
 

@@ -1,6 +1,8 @@
 internal import Async
+package import ClientConfig
 internal import Codec
 package import Hooks
+internal import Lifecycle
 internal import Linux
 internal import Log
 internal import Model
@@ -17,9 +19,10 @@ package final class VaultHook: TaskHook, TemplateSourceProvider {
   private(set) var session: VaultSession?
   private let clusters: VaultClusters
   private let servers: ServerLink
+  private let settings: TemplateSettings
   private var renewal: Task<Void, Never>?
 
-  package var templateSources: [any TemplateSource] { [VaultTemplateSource(session: session)] }
+  package var templateSources: [any TemplateSource] { [VaultTemplateSource(session, settings: settings)] }
 
   package var variables: [String: String] {
     guard let session, session.block.env != false, case let token = session.state.token, !token.isEmpty else {
@@ -29,7 +32,9 @@ package final class VaultHook: TaskHook, TemplateSourceProvider {
       ? ["VAULT_TOKEN": token] : ["VAULT_TOKEN": token, "VAULT_NAMESPACE": session.namespace]
   }
 
-  package init(_ clusters: VaultClusters, servers: ServerLink) { (self.clusters, self.servers) = (clusters, servers) }
+  package init(_ clusters: VaultClusters, servers: ServerLink, settings: TemplateSettings) {
+    (self.clusters, self.servers, self.settings) = (clusters, servers, settings)
+  }
 
   package func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
     guard let block = task.spec.vault else { return }
@@ -37,6 +42,8 @@ package final class VaultHook: TaskHook, TemplateSourceProvider {
       throw HookFailure("Vault cluster \"\(block.clusterName)\" is not enabled in the configuration of this client")
     }
     detach()
+    let isRestart: Bool = (context.machine.members[task.name]?.machine.attempt ?? 0) > 0
+    if isRestart, context.plan.rendersTemplatesOnRestart(task.spec) { session.beginRound() }
     let state = session.state
     if state.token.isEmpty || state.login.lease.hasExpired && block.allowTokenExpiration == true {
       try await waitForLogin(session, task, context)

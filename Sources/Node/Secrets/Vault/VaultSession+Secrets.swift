@@ -4,10 +4,21 @@ internal import Model
 internal import VaultAPI
 
 extension VaultSession {
+  /// What a template wants.
+  struct Wanted {
+    let request: SecretRequest
+    /// The session's when the template was first rendered. Nothing is shared between rounds.
+    let round: Int
+    /// The node's `vault_default_lease_duration`.
+    let defaultLease: Nanoseconds?
+  }
+
+  /// Makes the next renderings ask Vault for every secret. The leases of the earlier ones run out.
+  func beginRound() { change { ($0.round, $0.secrets) = ($0.round &+ 1, [:]) } }
+
   /// The current value of a secret: the previous one if that is still good or can be renewed, and otherwise a new one.
   /// - Parameter waits: whether to sleep until the previous one is due.
-  func secret(_ request: SecretRequest, after previous: VaultGrant?, waits: Bool) async throws(VaultError) -> VaultGrant
-  {
+  func secret(_ wanted: Wanted, after previous: VaultGrant?, waits: Bool) async throws(VaultError) -> VaultGrant {
     if let previous, waits {
       await wait(for: previous.lease) { $0.login.generation != previous.generation }
       // Such a task needed its secrets only to start, and gets another token only when it starts again.
@@ -17,11 +28,11 @@ extension VaultSession {
     }
     if Task.isCancelled { throw VaultError("nothing needs the secret any more") }
     let state = state
-    if var known = state.secrets[request.key], !known.lease.hasExpired {
+    if wanted.round == state.round, var known = state.secrets[wanted.request.key], !known.lease.hasExpired {
       known.generation = state.login.generation
       if !known.lease.isDue { return known }
       do throws(VaultError) {
-        if let renewed = try await renew(known) { return remember(renewed, for: request) }
+        if let renewed = try await renew(known) { return remember(renewed, for: wanted) }
       } catch {
         // 400 is Vault's answer to a lease that is gone. A 403 is waited out for as long as the lease allows.
         guard error.status == 400 || error.isPastMaximumTTL || error.isRefusal && known.lease.isNearlyOver else {
@@ -29,28 +40,35 @@ extension VaultSession {
         }
       }
     }
-    return remember(try await fetch(request).grant, for: request)
+    return remember(try await fetch(wanted.request, defaultLease: wanted.defaultLease).grant, for: wanted)
   }
 
   /// Asks Vault, whatever is known.
-  func fetch(_ request: SecretRequest) async throws(VaultError) -> (grant: VaultGrant, mount: KVMount?) {
+  func fetch(_ request: SecretRequest, defaultLease: Nanoseconds? = nil) async throws(VaultError) -> (
+    grant: VaultGrant, mount: KVMount?
+  ) {
     let (state, start) = (state, Moment.now)
     guard !state.token.isEmpty else { throw VaultError("the task has no token yet") }
     do throws(VaultError) {
       let (response, mount) = try await client.fetch(request, token: state.token, namespace: namespace)
       let isStatic = request.operation == .list || request.operation == .read && mount != nil
-      return (VaultGrant(response, isStatic: isStatic, generation: state.login.generation, at: start), mount)
+      return (
+        VaultGrant(
+          response, isStatic: isStatic, defaultLease: defaultLease, generation: state.login.generation, at: start),
+        mount
+      )
     } catch {
       throw noting(error, state)
     }
   }
 
-  private func remember(_ grant: VaultGrant, for request: SecretRequest) -> VaultGrant {
+  private func remember(_ grant: VaultGrant, for wanted: Wanted) -> VaultGrant {
     change { state in
+      guard wanted.round == state.round else { return }
       state.secrets = state.secrets.filter { !$0.value.lease.hasExpired }
       // The token may have been replaced while Vault was asked.
       let isCurrent = !grant.isLeased || grant.generation == state.login.generation
-      state.secrets[request.key] = grant.isGenerated && isCurrent ? grant : nil
+      state.secrets[wanted.request.key] = grant.isGenerated && isCurrent ? grant : nil
     }
     return grant
   }

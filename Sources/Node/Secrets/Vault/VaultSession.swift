@@ -25,6 +25,8 @@ final class VaultSession: Sendable {
     var namespace: String = ""
     /// Of `previousToken`.
     var previousAccessor: String = ""
+    /// Counts the restarts that read all secrets anew. `secrets` are those of this round.
+    var round: Int = 0
 
     var token: String { login.response?.token ?? "" }
     var accessor: String { login.response?.accessor ?? "" }
@@ -38,6 +40,7 @@ final class VaultSession: Sendable {
       v.field(6, "Cluster", &cluster)
       v.field(7, "Namespace", &namespace)
       v.field(8, "PreviousAccessor", &previousAccessor)
+      v.field(9, "Round", &round)
     }
   }
 
@@ -119,7 +122,7 @@ final class VaultSession: Sendable {
     change {
       $0 = State(
         login: login, previousToken: $0.token, secrets: $0.secrets.filter { !$0.value.isLeased },
-        previousAccessor: $0.accessor)
+        previousAccessor: $0.accessor, round: $0.round)
     }
   }
 

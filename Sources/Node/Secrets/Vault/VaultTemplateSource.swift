@@ -9,22 +9,28 @@ internal import Workload
 struct VaultTemplateSource: TemplateSource {
   private struct Query: TemplateQuery {
     let session: VaultSession
-    let request: SecretRequest
+    let wanted: VaultSession.Wanted
 
     /// Tasks share nothing, because their tokens have different rights.
-    var key: String { "vault/\(session.name)/\(request.key)" }
+    var key: String { "vault/\(session.name)/\(wanted.round)/\(wanted.request.key)" }
     var system: String { "Vault" }
     var retry: KeyPath<TemplateSettings, TemplateSettings.Retry> { \.vaultRetry }
 
     func fetch(after previous: VaultGrant?, waits: Bool) async throws(TemplateSourceError) -> VaultGrant {
-      do throws(VaultError) { return try await session.secret(request, after: previous, waits: waits) } catch {
+      do throws(VaultError) { return try await session.secret(wanted, after: previous, waits: waits) } catch {
         throw TemplateSourceError(error.description, retryAfter: error.retryAfter)
       }
     }
   }
 
   /// Nil for a task without a `vault` block.
-  let session: VaultSession?
+  private let session: VaultSession?
+  private let round: Int
+  private let defaultLease: Nanoseconds?
+
+  init(_ session: VaultSession?, settings: TemplateSettings) {
+    (self.session, round, defaultLease) = (session, session?.state.round ?? 0, settings.vaultDefaultLease)
+  }
 
   func query(for dependency: TemplateDependency) throws(ClientError) -> (any TemplateQuery)? {
     guard ["secret", "secrets", "pkiCert"].contains(dependency.function) else { return nil }
@@ -32,7 +38,8 @@ struct VaultTemplateSource: TemplateSource {
     guard let session else {
       throw ClientError(.invalid, "\(dependency.function) needs a vault block in the task, its group or its job")
     }
-    return Query(session: session, request: request)
+    return Query(
+      session: session, wanted: VaultSession.Wanted(request: request, round: round, defaultLease: defaultLease))
   }
 
   static func request(_ dependency: TemplateDependency) throws(ClientError) -> SecretRequest {

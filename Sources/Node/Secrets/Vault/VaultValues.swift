@@ -8,18 +8,22 @@ extension VaultGrant: TemplateAnswer {
   /// A renewal is no change, and neither is the id of the request.
   var content: [UInt8] {
     guard let response else { return [] }
-    return Binary.encode(Content(data: response.data, lease: response.leaseID ?? "", token: response.token ?? ""))
+    return Binary.encode(
+      Content(
+        data: response.data, lease: response.leaseID ?? "", token: response.token ?? "", spelling: response.spelling))
   }
 
   private struct Content: Record {
     var data: JSONObject = JSONObject()
     var lease: String = ""
     var token: String = ""
+    var spelling: JSONValue?
 
     mutating func visit<V: FieldVisitor>(_ v: inout V) {
       v.field(1, "Data", &data)
       v.field(2, "Lease", &lease)
       v.field(3, "Token", &token)
+      v.field(4, "Spelling", &spelling)
     }
   }
 
@@ -27,6 +31,7 @@ extension VaultGrant: TemplateAnswer {
     guard let json = response?.json else { return nil }
     var copy = self
     copy.response?.json = Self.redacted(.object(json)).objectValue ?? JSONObject()
+    copy.response?.spelling = nil
     return copy
   }
 
@@ -68,7 +73,8 @@ extension VaultGrant: TemplateAnswer {
           ("RequestID", .text(json["request_id"]?.stringValue ?? "")), ("LeaseID", .text(response.leaseID ?? "")),
           ("LeaseDuration", TemplateValue(json["lease_duration"] ?? 0)),
           ("Renewable", .bool(json["renewable"] == true)),
-          ("Data", TemplateValue(.object(response.data))), ("Warnings", TemplateValue(json["warnings"] ?? .null)),
+          ("Data", TemplateValue(.object(response.data), spelling: response.spelling)),
+          ("Warnings", TemplateValue(json["warnings"] ?? .null)),
           ("Auth", record("*dependency.SecretAuth", auth, of: json["auth"])),
           ("WrapInfo", record("*dependency.SecretWrapInfo", wrapping, of: json["wrap_info"])),
         ]))

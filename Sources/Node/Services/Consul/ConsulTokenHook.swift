@@ -54,7 +54,8 @@ package final class ConsulTokenHook: TaskHook, TemplateSourceProvider {
     let rights =
       login == nil ? [] : [context.plan.allocation.namespace, context.plan.job.id, context.plan.group.name, task.name]
     let data = ClusterData(
-      cluster: cluster, namespace: context.plan.consulNamespace(of: task.name), login: login, rights: rights)
+      cluster: cluster, namespace: context.plan.consulNamespace(of: task.name), login: login, rights: rights,
+      usesAgentToken: settings.usesClientConsulToken)
     templateSources = [ConsulTemplateSource(data: data, settings: settings)]
   }
 }
@@ -63,10 +64,12 @@ package final class ConsulTokenHook: TaskHook, TemplateSourceProvider {
 private struct ClusterData: ConsulData {
   let cluster: ConsulCluster
   let namespace: String
-  /// Nil for the agent's token.
+  /// Nil for a task without an identity for Consul.
   let login: ConsulLogin?
   /// What tells those with other rights apart.
   let rights: [String]
+  /// Whether a task without a login reads with the agent's token, or with none.
+  let usesAgentToken: Bool
 
   var key: String { "\([cluster.client.configuration.name, namespace] + rights)" }
   var system: String { cluster.title }
@@ -76,8 +79,9 @@ private struct ClusterData: ConsulData {
     var token = ""
     do throws(ConsulError) {
       token = try await login?.current() ?? ""
-      return try await cluster.read(
-        query, after: index, wait: wait, scope: ConsulScope(token: token, namespace: namespace))
+      var scope: ConsulScope = ConsulScope(token: token, namespace: namespace)
+      scope.isAnonymous = !usesAgentToken
+      return try await cluster.read(query, after: index, wait: wait, scope: scope)
     } catch {
       if error.status == 403 { await login?.doubt(token) }
       throw TemplateSourceError(error.description, retryAfter: error.retryAfter)

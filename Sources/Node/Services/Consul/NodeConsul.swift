@@ -7,6 +7,7 @@ package import Log
 package import Model
 internal import Secrets
 package import ServerConnection
+internal import Sockaddr
 package import Storage
 internal import Synchronization
 package import Workload
@@ -94,8 +95,11 @@ package final class NodeConsul: Sendable {
   /// - Returns: whether the attributes have changed.
   private func refresh(_ name: String, warns: Bool) async -> Bool {
     let attributes: [String: String]?
+    let address: String = await BlockingPool.node.run {
+      (try? SockaddrTemplate.evaluate("{{ or GetPrivateIP GetPublicIP }}")) ?? ""
+    }
     do throws(ConsulError) {
-      attributes = try await clusters[name]?.client.info(anew: true).attributes(cluster: name)
+      attributes = try await clusters[name]?.client.info(anew: true).attributes(cluster: name, hostAddress: address)
     } catch {
       if warns { log.warn("failed to reach Consul, retrying", ["error": error.description]) }
       return false

@@ -69,9 +69,15 @@ package enum HostVariables {
   }
 
   /// The host's users, as the tasks' default root file system has them too.
-  package static func account(_ user: String) -> Account? {
-    Accounts(passwd: text(of: "/etc/passwd"), group: text(of: "/etc/group")).account(user)
-  }
+  package static func account(_ user: String) -> Account? { accounts.account(user) }
+
+  /// The id of one of the host's users.
+  package static func userID(_ name: String) -> UInt32? { account(name)?.uid }
+
+  /// The id of one of the host's groups.
+  package static func groupID(_ name: String) -> UInt32? { accounts.groupID(name) }
+
+  private static var accounts: Accounts { Accounts(passwd: text(of: "/etc/passwd"), group: text(of: "/etc/group")) }
 
   /// Empty for a file that a small host lacks.
   private static func text(of path: String) -> String { (try? Files.readText(path)) ?? "" }

@@ -44,6 +44,13 @@ package struct Interpolation: Sendable {
     return String(decoding: result + rest, as: UTF8.self)
   }
 
+  /// The full names that `text` asks for, known or not.
+  package static func names(in text: String) -> [String] {
+    let bytes: [UInt8] = Array(text.utf8)
+    return bytes.indices.filter { bytes[$0] == UInt8(ascii: "$") }.compactMap { name(atStartOf: bytes[($0 + 1)...]) }
+      .map { normalized(Substring(String(decoding: $0, as: UTF8.self))) }
+  }
+
   /// What stands between the braces that `text` begins with. The search ends at the next `${`, so no byte is read twice.
   private static func name(atStartOf text: ArraySlice<UInt8>) -> ArraySlice<UInt8>? {
     guard text.first == UInt8(ascii: "{") else { return nil }

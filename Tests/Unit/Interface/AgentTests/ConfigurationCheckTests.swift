@@ -70,7 +70,6 @@ import Testing
       "client {\n  artifact {\n    disable_artifact_inspection = true\n  }\n}",
       "client.artifact.disable_artifact_inspection"
     ),
-    ("client {\n  template {\n    function_denylist = [\"plugin\"]\n  }\n}", "client.template.function_denylist"),
   ])
   func thoseThatWouldChangeWhatTheAgentDoesAreRefusedByName(_ text: String, _ name: String) throws {
     #expect(UnusedOptions(in: try parse(text)).refused == [name])

@@ -11,10 +11,10 @@ import VaultAPI
 @Suite struct VaultGrantTests {
   private let now = Moment(wall: Timestamp(nanoseconds: 1_000_000_000_000), steady: Timestamp(nanoseconds: 1))
 
-  private func grant(_ json: JSONObject, isStatic: Bool = false) -> VaultGrant {
+  private func grant(_ json: JSONObject, isStatic: Bool = false, defaultLease: Nanoseconds? = nil) -> VaultGrant {
     var response = VaultResponse()
     response.json = json
-    return VaultGrant(response, isStatic: isStatic, generation: 1, at: now)
+    return VaultGrant(response, isStatic: isStatic, defaultLease: defaultLease, generation: 1, at: now)
   }
 
   private func due(_ grant: VaultGrant?) -> Double { grant.map { ($0.lease.renewal - now.steady).seconds } ?? -1 }
@@ -25,9 +25,21 @@ import VaultAPI
     #expect((50...60).contains(due(grant(["auth": ["client_token": "t", "lease_duration": 100, "renewable": true]]))))
     #expect((80...90).contains(due(grant(["data": ["certificate": "c", "expiration": 1100]]))))
     #expect(due(grant(["data": ["last_vault_rotation": "x", "ttl": 9]])) == 10)
+    #expect((8...9).contains(due(grant(["data": ["secret_id": "s", "secret_id_ttl": 10]]))))
+    #expect((240...270).contains(due(grant(["data": ["secret_id": "s", "secret_id_ttl": 0]]))))
     #expect((48...54).contains(due(grant(["lease_duration": 2_764_800], isStatic: true))))
     #expect((240...270).contains(due(grant(["data": ["ciphertext": "c"]]))))
     #expect(!grant(["auth": ["client_token": "root", "lease_duration": 0]]).lease.expires)
+  }
+
+  @Test func theNodesDefaultLeaseIsForSecretsThatStateNone() {
+    let long = Nanoseconds.seconds(1000)
+    #expect((800...900).contains(due(grant([:], isStatic: true, defaultLease: long))))
+    #expect((800...900).contains(due(grant(["lease_duration": 2_764_800], isStatic: true, defaultLease: long))))
+    #expect((800...900).contains(due(grant(["data": ["ciphertext": "c"]], defaultLease: long))))
+    #expect((8...9).contains(due(grant(["lease_duration": 10], isStatic: true, defaultLease: long))))
+    #expect((8...9).contains(due(grant(["lease_id": "a", "lease_duration": 10], defaultLease: long))))
+    #expect((48...54).contains(due(grant([:], isStatic: true, defaultLease: .zero))))
   }
 
   @Test func aLeaseNearItsMaximumIsReplaced() {
@@ -41,6 +53,7 @@ import VaultAPI
     let value = JSONValue.int(number)
     for data: JSONValue in [
       ["certificate": "c", "expiration": value], ["last_vault_rotation": "x", "ttl": value], [:],
+      ["secret_id": "s", "secret_id_ttl": value],
     ] {
       #expect(due(grant(["data": data, "lease_duration": value])) >= 0.8)
     }

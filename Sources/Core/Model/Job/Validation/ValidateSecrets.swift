@@ -1,5 +1,12 @@
 import Codec
 
+extension WorkloadIdentity {
+  /// What is wrong with `filepath`.
+  public var filepathProblem: String? {
+    escapes(filepath) ? "filepath \"\(filepath)\" leads out of the allocation's directory" : nil
+  }
+}
+
 // The `identity`, `vault` and `secret` blocks of a task.
 extension JobValidator {
   mutating func validateIdentities(_ task: JobTask) {
@@ -11,8 +18,7 @@ extension JobValidator {
       within("identity", identity.name.isEmpty ? "default" : identity.name) {
         $0.validateChange(identity.changeMode, identity.changeSignal, ["noop", "restart", "signal"])
         $0.notNegative("ttl", identity.ttl)
-        $0.require(
-          !escapes(identity.filepath), "filepath \"\(identity.filepath)\" leads out of the allocation's directory")
+        if let problem = identity.filepathProblem { $0.fail(problem) }
       }
     }
     for identity in task.identities ?? [] {

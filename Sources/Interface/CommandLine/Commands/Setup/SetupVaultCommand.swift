@@ -42,12 +42,8 @@ private struct VaultSetup {
 
   init(_ invocation: Invocation) throws {
     func variable(_ name: String) -> String { invocation.environment["VAULT_" + name] ?? "" }
-    var configuration = VaultConfiguration()
-    configuration.address = variable("ADDR").isEmpty ? "https://127.0.0.1:8200" : variable("ADDR")
-    (configuration.namespace, configuration.serverName) = (variable("NAMESPACE"), variable("TLS_SERVER_NAME"))
-    (configuration.caFile, configuration.caPath) = (variable("CACERT"), variable("CAPATH"))
-    (configuration.certificateFile, configuration.keyFile) = (variable("CLIENT_CERT"), variable("CLIENT_KEY"))
-    configuration.skipsVerification = ["1", "t", "true"].contains(variable("SKIP_VERIFY").lowercased())
+    var configuration: VaultConfiguration = VaultConfiguration { invocation.environment[$0] }
+    if variable("ADDR").isEmpty { configuration.address = "https://127.0.0.1:8200" }
     // `vault login` leaves its token there.
     let saved = invocation.environment["HOME"].flatMap { try? Files.readText($0 + "/.vault-token") } ?? ""
     token = (variable("TOKEN").isEmpty ? saved : variable("TOKEN")).filter { !$0.isWhitespace }

@@ -7,7 +7,7 @@ extension FunctionSets {
   }
 
   private static func pair(_ call: TemplateCall) throws -> Pair {
-    let (left, right) = (call.value(1), call.value(0))
+    let (left, right) = (call.value(1).numberAsValue, call.value(0).numberAsValue)
     func isUnsigned(_ value: TemplateValue) -> Bool {
       if case .sized(let sized) = value { !sized.kind.isSigned } else { false }
     }

@@ -6,7 +6,7 @@ extension FunctionSets {
         throw FunctionFailure("expected an end, or a start and an end, but got \(call.arguments.count) arguments")
       }
       func bound(_ value: TemplateValue) throws -> Int64 {
-        switch value {
+        switch value.numberAsText {
         case .int(let int): return Int64(int)
         case .sized(let sized): return sized.signed
         case .string(let text):
@@ -58,6 +58,8 @@ extension FunctionSets {
     for element in Conversions.elements(list) ?? [] {
       switch (element, value) {
       case (.string(let first), .string(let second)): if first == second { return true }
+      case (.object(let first as JSONNumber), .object(let second as JSONNumber)):
+        if first.text == second.text { return true }
       case (.float(let first), .float(let second)): if first == second { return true }
       case (.sized(let sized), _) where !sized.kind.isSigned, (_, .sized(let sized)) where !sized.kind.isSigned: break
       case (.int, .int), (.int, .sized), (.sized, .int), (.sized, .sized):

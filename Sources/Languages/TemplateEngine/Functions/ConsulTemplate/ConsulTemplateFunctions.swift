@@ -2,7 +2,7 @@ extension FunctionSets {
   /// The functions that job files know from consul-template.
   ///
   /// What needs the world comes from the `TemplateHost`: variables, the time, and every dependency (`key`, `service`,
-  /// `secret`, `nomadVar`, …). Functions that would write files or run programs do not exist here.
+  /// `secret`, `nomadVar`, …). It also gets what `writeToFile` writes. `plugin` always fails.
   public static let consulTemplate: [ByteString: TemplateFunction] = {
     var table = FunctionTable()
     addDependencies(&table)
@@ -16,6 +16,7 @@ extension FunctionSets {
     addScratch(&table)
     addDumps(&table)
     addPatterns(&table)
+    addEffects(&table)
     return table.functions
   }()
 }

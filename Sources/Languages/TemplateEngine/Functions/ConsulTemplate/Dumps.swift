@@ -38,6 +38,7 @@ private struct ValueDump {
     case .string(let text):
       if !text.isEmpty { try writer.append("(len=\(text.bytes.count)) ") }
       return try writer.append(Quoting.quoted(text).bytes)
+    case .object(let number as JSONNumber): return try writer.append("(len=\(number.text.count)) \(number.text)")
     case .list(let list):
       members = list.elements.map { (nil, $0) }
       if !members.isEmpty { try writer.append("(len=\(members.count) cap=\(members.count)) ") }

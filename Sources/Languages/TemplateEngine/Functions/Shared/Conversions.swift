@@ -2,7 +2,7 @@
 enum Conversions {
   /// Any number, numeric text or Boolean as an integer; 0 where that makes no sense.
   static func int64(_ value: TemplateValue) -> Int64 {
-    switch value {
+    switch value.numberAsText {
     case .int(let int): return Int64(int)
     case .sized(let sized): return sized.signed
     case .float(let float): return truncated(float)
@@ -19,7 +19,7 @@ enum Conversions {
 
   /// Any number, numeric text or Boolean as a float; 0 where that makes no sense.
   static func float(_ value: TemplateValue) -> Double {
-    switch value {
+    switch value.numberAsText {
     case .int(let int): return Double(int)
     case .sized(let sized): return sized.kind.isSigned ? Double(sized.signed) : Double(sized.bits)
     case .float(let float): return float
@@ -38,6 +38,7 @@ enum Conversions {
   /// Go's name for a value's kind.
   static func kind(_ value: TemplateValue) -> String {
     switch value {
+    case .object(is JSONNumber): "string"
     case .nil: "invalid"
     case .list, .bytes: "slice"
     case .map: "map"
@@ -72,6 +73,7 @@ enum Conversions {
       return real == otherReal && imaginary == otherImaginary
     case (.string(let first), .string(let second)): return first == second
     case (.bytes(let first), .bytes(let second)): return first == second
+    case (.object(let first as JSONNumber), .object(let second as JSONNumber)): return first.text == second.text
     case (.object(let first), .object(let second)): return first === second
     case (.list(let first), .list(let second)):
       if first === second { return true }
