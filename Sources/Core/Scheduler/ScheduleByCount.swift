@@ -186,7 +186,8 @@ extension SchedulingRun {
       placement.outsideDeployment = !isDeployed
       switch (request.cause, request.previous) {
       case (.update, let previous?): stop(previous, .updated)
-      case (.rescheduled, let previous?): stop(previous, .rescheduled)
+      case (.rescheduled, let previous?):
+        stop(previous, previous.value.desiredTransition.reschedule == true ? .rescheduleRequested : .rescheduled)
       default: break
       }
       place(placement, group: group.name, choice: choice)

@@ -82,6 +82,8 @@ struct SchedulingRun {
   // MARK: Building the plan
 
   mutating func stop(_ allocation: Shared<StoredAllocation>, _ reason: StopReason) {
+    // One that is stopped on request comes here again when it is replaced or not needed.
+    if allocation.value.desiredTransition.reschedule == true, stopped.contains(allocation.value.id) { return }
     var change = AllocationChange()
     change.id = allocation.value.id
     change.desiredStatus = .stop

@@ -81,6 +81,12 @@ public enum LogEntry: Sendable, Equatable {
     case .allocationTransitions(var value):
       value.transition.migrateDisablePlacement = nil
       return .allocationTransitions(value)
+    case .nodePoolUpsert(var value):
+      for place in value.pools.indices { value.pools[place].nodeIdentityTTL = .zero }
+      return .nodePoolUpsert(value)
+    case .variableChange(var value):
+      value.keepsModifyIndex = false
+      return .variableChange(value)
     default: return self
     }
   }
@@ -112,8 +118,10 @@ public enum LogEntry: Sendable, Equatable {
     case .namespaceUpsert: (kind: 17, format: 1)
     case .namespaceDeletion: (kind: 18, format: 1)
     case .aclChange: (kind: 29, format: 3)
+    // An older server drops a pool's `nodeIdentityTTL`, which the next leader that knows it copies again.
     case .replication: (kind: 78, format: 3)
-    case .nodePoolUpsert: (kind: 19, format: 1)
+    case .nodePoolUpsert(let value):
+      (kind: 19, format: value.pools.contains { $0.nodeIdentityTTL != .zero } ? 4 : 1)
     case .nodePoolDeletion: (kind: 20, format: 1)
     case .authMethodUpsert: (kind: 40, format: 3)
     case .authMethodDeletion: (kind: 41, format: 3)
@@ -128,7 +136,7 @@ public enum LogEntry: Sendable, Equatable {
     case .csiVolumeRemoval: (kind: 54, format: 3)
     case .csiClaimChange: (kind: 55, format: 3)
     case .runRecording: (kind: 63, format: 3)
-    case .variableChange: (kind: 25, format: 1)
+    case .variableChange(let value): (kind: 25, format: value.keepsModifyIndex ? 4 : 1)
     case .signingKeyChange: (kind: 47, format: 3)
     case .meshAuthorityChange: (kind: 71, format: 3)
     case .intentionChange: (kind: 72, format: 3)

@@ -19,7 +19,8 @@ public enum StateError: Error, Hashable, Sendable, CustomStringConvertible {
   case wrongNodeSecret(Identifier)
   case namespaceInUse(String, JobKey)
   case namespaceHasVariables(String, path: String)
-  case nodePoolInUse(String, by: String)
+  case nodePoolHasNodes(String, Identifier)
+  case nodePoolHasJobs(String, JobKey)
   case builtIn(String)
   case deploymentEnded(Identifier)
   case nothingToPromote(Identifier)
@@ -33,17 +34,18 @@ public enum StateError: Error, Hashable, Sendable, CustomStringConvertible {
   case notLaunchable(JobKey, String)
   case noSuchGroup(JobKey, String)
 
-  /// One sentence for the user, with what to do where that isn't evident.
+  /// One sentence for the user, with what to do where that isn't evident. Tools match some of the words: they are listed in
+  /// docs/integrate/api.md.
   public var description: String {
     switch self {
-    case .noSuchNode(let id): "no node has the id \(id)"
-    case .noSuchJob(let key): "no job \"\(key.id)\" in namespace \"\(key.namespace)\""
-    case .noSuchJobVersion(let key, let version): "job \"\(key.id)\" has no version \(version)"
-    case .noSuchEvaluation(let id): "no evaluation has the id \(id)"
-    case .noSuchAllocation(let id): "no allocation has the id \(id)"
-    case .noSuchDeployment(let id): "no deployment has the id \(id)"
-    case .noSuchNamespace(let name): "no namespace \"\(name)\"; create it with `serai namespace apply \(name)`"
-    case .noSuchNodePool(let name): "no node pool \"\(name)\"; create it with `serai node pool apply`"
+    case .noSuchNode(let id): "node \(id) not found"
+    case .noSuchJob(let key): "job \"\(key.id)\" not found in namespace \"\(key.namespace)\""
+    case .noSuchJobVersion(let key, let version): "version \(version) of job \"\(key.id)\" not found"
+    case .noSuchEvaluation(let id): "evaluation \(id) not found"
+    case .noSuchAllocation(let id): "allocation \(id) not found"
+    case .noSuchDeployment(let id): "deployment \(id) not found"
+    case .noSuchNamespace(let name): "namespace \"\(name)\" not found; create it with `serai namespace apply \(name)`"
+    case .noSuchNodePool(let name): "node pool \"\(name)\" not found; create it with `serai node pool apply`"
     case .noSuchVolume(let key): "volume not found: no volume \"\(key.id)\" in namespace \"\(key.namespace)\""
     case .volumeInUse(let what): what
     case .indexMismatch(let expected, let found):
@@ -52,23 +54,26 @@ public enum StateError: Error, Hashable, Sendable, CustomStringConvertible {
     case .wrongNodeSecret(let id):
       "node \(id) is registered with another secret; remove its entry or give the client its old data directory back"
     case .namespaceInUse(let name, let job):
-      "namespace \"\(name)\" has a job that is not dead, \"\(job.id)\"; stop its jobs first"
+      "namespace \"\(name)\" has non-terminal jobs, such as \"\(job.id)\"; stop its jobs first"
     case .namespaceHasVariables(let name, let path):
       "namespace \"\(name)\" has variables, such as \"\(path)\"; remove them first"
-    case .nodePoolInUse(let name, let user): "node pool \"\(name)\" is used by \(user); move or remove that first"
+    case .nodePoolHasNodes(let name, let node):
+      "node pool \"\(name)\" has nodes, such as \(node); move or purge them first"
+    case .nodePoolHasJobs(let name, let job):
+      "node pool \"\(name)\" has non-terminal jobs, such as \"\(job.id)\"; move or stop them first"
     case .builtIn(let name): "\"\(name)\" is built in and can't be deleted"
     case .deploymentEnded(let id): "deployment \(id) has ended"
     case .nothingToPromote(let id): "deployment \(id) has no canaries to promote"
     case .canariesNotHealthy(let group, let healthy, let desired):
       "group \"\(group)\" has \(healthy) of \(desired) canaries healthy; wait for them or fail the deployment"
     case .tagInUse(let name, let version): "tag \"\(name)\" is on version \(version) already"
-    case .noSuchTag(let name): "no version has the tag \"\(name)\""
+    case .noSuchTag(let name): "tag \"\(name)\" not found on any version"
     case .malformed(let what): what
     case .variableLocked(let key):
       "variable \"\(key.path)\" is locked by another, or the lock was lost: try again later"
     case .jobExists(let key): "a job \"\(key.id)\" exists already in namespace \"\(key.namespace)\""
     case .notLaunchable(let key, let why): "job \"\(key.id)\" can't be launched or scaled: \(why)"
-    case .noSuchGroup(let key, let name): "job \"\(key.id)\" has no group \"\(name)\""
+    case .noSuchGroup(let key, let name): "group \"\(name)\" not found in job \"\(key.id)\""
     }
   }
 }

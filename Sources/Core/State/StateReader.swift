@@ -126,9 +126,12 @@ public struct StateReader: Sendable {
   // MARK: Looking up
 
   /// The index of the last change in a table, at least 1: what a blocking query on its list waits to move.
-  public func index(of table: Table) -> UInt64 {
-    let at = Int(table.rawValue)
-    return max(1, tableIndexes.indices.contains(at) ? tableIndexes[at] : 0)
+  public func index(of table: Table) -> UInt64 { max(1, lastChange(of: table)) }
+
+  /// The same, but 0 before the first change, as Nomad's lists of allocations and evaluations have it.
+  public func lastChange(of table: Table) -> UInt64 {
+    let at: Int = Int(table.rawValue)
+    return tableIndexes.indices.contains(at) ? tableIndexes[at] : 0
   }
 
   /// The log format that every server must read before `entry` may be applied to this state. Completing a restore needs that of

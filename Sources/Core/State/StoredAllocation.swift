@@ -197,7 +197,8 @@ public struct StoredAllocation: Sendable {
     result.deploymentID = deploymentID
     result.deploymentStatus = deploymentStatus
     result.rescheduleTracker = rescheduleTracker
-    result.networkStatus = networkStatus
+    // On the host's network it is empty from the client's first report on: Go programs read it without a check for nil.
+    result.networkStatus = networkStatus ?? (taskStates.isEmpty ? nil : AllocNetworkStatus())
     result.followupEvalID = followupEvalID
     result.preemptedAllocations = preemptedAllocations
     result.preemptedByAllocation = preemptedByAllocation

@@ -70,6 +70,15 @@ public struct StoredLock: Record {
     v.field(4, "Renewed", &renewed)
   }
 
+  /// What the API shows of it; nil if it is not held at `time`.
+  /// - Parameter withID: whoever has the id can act as the holder.
+  public func shown(at time: Timestamp, withID: Bool) -> VariableLock? {
+    guard isHeld(at: time) else { return nil }
+    var lock: VariableLock = VariableLock()
+    (lock.id, lock.ttl, lock.lockDelay) = (withID ? id.description : "", "\(ttl)", "\(delay)")
+    return lock
+  }
+
   /// Whether its holder still has it.
   public func isHeld(at time: Timestamp) -> Bool { time < renewed + ttl }
   /// Whether nobody else may have it: it is held, or was lost a moment ago.

@@ -109,7 +109,13 @@ public struct API: Sendable {
     _ request: HTTPRequest, _ found: Router.Finding, requiresToken: Bool, _ outcome: inout RequestOutcome
   ) async -> HTTPResponse {
     let began: Int64 = Metrics.now
-    defer { if case .route(let route, _) = found { route.metrics.record(outcome, of: route, since: began, context) } }
+    defer {
+      if case .route(let route, _) = found {
+        route.metrics.record(outcome, of: route, since: began, context)
+        // The route's pattern, because a path may hold a secret.
+        context.logger.debug("request complete", ["method": request.method.rawValue, "route": route.path])
+      }
+    }
     do {
       if requiresToken { try await context.requireToken(request) }
       return try await answer(request, found, &outcome)

@@ -113,6 +113,8 @@ public enum AgentCommand {
   ) throws(ConfigurationError) -> (AgentConfiguration, JSONObject) {
     var object = isDevelopment ? developmentDefaults : JSONObject()
     object = merged(object, with: try ConfigurationFiles.read(flags["config"] ?? []))
+    // As in Nomad, a file cannot take a role away from `-dev`.
+    if isDevelopment { object = merged(object, with: ["Server": ["Enabled": true], "Client": ["Enabled": true]]) }
     object = merged(object, with: try AgentFlags.overlay(flags))
     try ConsulSection.resolve(&object, hasIdentities: flags["dev-consul"]?.last == "true")
     return try ConfigurationError.wrapping("invalid configuration") {

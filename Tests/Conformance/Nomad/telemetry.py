@@ -68,7 +68,7 @@ OWN_EVENTS: dict[str, str] = {
 # Fields that these records lack in all of Serai's API.
 ABSENT_FIELDS: set[str] = {
     "ACLPolicy.RulesJSON", "Allocation.SigningKeyID", "Evaluation.PlanAnnotations", "Node.ComputedClass",
-    "Node.IdentitySigningKeyID", "NodePool.Hash", "NodePool.NodeIdentityTTL",
+    "Node.IdentitySigningKeyID", "NodePool.Hash",
 }
 
 # Series whose sums must be equal at the end.

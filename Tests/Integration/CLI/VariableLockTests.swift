@@ -20,9 +20,9 @@ import Testing
           + "sleep 2; echo end >> \(log); exit 7")
       try await until("the first holds the lock") { HostProcess.text(log) == "begin\n" }
       let seen = try await agent.get("/v1/var/path/to/variable")
-      try #require(seen["Lock"]?["TTL"] == "15s" && seen["Lock"]?["ID"] == "", "\(JSON.text(seen))")
+      try #require(seen["Lock"]?["TTL"] == "15s" && seen["Lock"]?["ID"] != "", "\(JSON.text(seen))")
       let refused = try await agent.serai("var", "put", "-force", "path/to/variable", "a=b")
-      try #require(refused.code == 1, "\(refused)")
+      try #require(refused.code == 1 && refused.errors.contains("is locked"), "\(refused)")
       try scratch.write("enough", "")
       let second = try await agent.serai(
         "var", "lock", "-max-retry", "0", "path/to/variable", "echo begin >> \(log); echo end >> \(log)")

@@ -27,6 +27,7 @@ import Testing
       try #require(run.code == 0, "\(run)")
       let allocation = try await agent.allocation(of: "web", being: "running")
       #expect(allocation.task.json["FinishedAt"] == .null && allocation.task.json["LastRestart"] == .null)
+      #expect(try await agent.get("/v1/allocation/\(allocation.id)")["NetworkStatus"]?["Address"] == "")
       try await until("the task has written") { (try? await agent.log(allocation, "web")) == "hello\n" }
       try await checkReads(agent, allocation)
 

@@ -11,6 +11,7 @@ import Testing
       let regions = try await TwoRegions(scratch, servers: 1)
       try await regions.checkReplication()
       try await regions.checkForwarding()
+      try await regions.checkValidation()
       try await regions.checkRollout()
       try await regions.checkCut(untilGossipNotices: false)
     }
@@ -57,11 +58,12 @@ extension TwoRegions {
     try await writer.succeeds(
       "acl", "binding-rule", "create", "-auth-method", "ci", "-bind-type", "role", "-bind-name", "readers")
     try await writer.succeeds("namespace", "apply", "-description", "first", "shop")
-    try await writer.succeeds("node", "pool", "apply", try scratch.write("pool.hcl", #"node_pool "gpu" {}"#))
+    try await writer.succeeds(
+      "node", "pool", "apply", try scratch.write("pool.hcl", #"node_pool "gpu" { node_identity_ttl = "2h" }"#))
     try await east.admin.succeeds("namespace", "apply", "-description", "second", "shop")
     let expected = [
       "/v1/acl/policy/reader": "read", "/v1/acl/roles": "readers", "/v1/acl/auth-method/ci": "127.0.0.1:1",
-      "/v1/acl/binding-rules": "ci", "/v1/namespace/shop": "second", "/v1/node/pool/gpu": "gpu",
+      "/v1/acl/binding-rules": "ci", "/v1/namespace/shop": "second", "/v1/node/pool/gpu": "7200000000000",
     ]
     for region in [east, west] {
       for (path, text) in expected {

@@ -76,6 +76,16 @@ extension TwoRegions {
     }
   }
 
+  /// Validation reports what only the other region would refuse.
+  func checkValidation() async throws {
+    try await east.atClient.succeeds("job", "validate", try file("kind", version: 1))
+    let batch = shellJob("kind", type: "batch", script: "true", group: "count = 0")
+    try await west.atClient.succeeds("job", "run", "-detach", try scratch.write("batch.nomad.hcl", batch))
+    let refused = try await east.atClient.run(["job", "validate", try file("kind", version: 1)])
+    #expect(refused.code == 1 && refused.errors.contains("can't change the type"), "\(refused)")
+    try await west.atClient.succeeds("job", "stop", "-detach", "-purge", "kind")
+  }
+
   func checkRollout() async throws {
     let plan = try await west.atClient.run(["job", "plan", try file("api", version: 1)])
     #expect(plan.code == 1 && plan.output.contains("(1 create)") && plan.output.contains("(2 create)"), "\(plan)")

@@ -55,7 +55,11 @@ final class Agent: Sendable {
   var rpcAddress: String { "\(host.ip):\(rpcPort)" }
   var serfAddress: String { "\(host.ip):\(serfPort)" }
   var logPath: String { "\(scratch.folder)/\(label).log" }
-  var logText: String { HostProcess.text(logPath) }
+  /// Without the line for each request, of which a test's polling makes thousands.
+  var logText: String {
+    HostProcess.text(logPath).split(separator: "\n").filter { !$0.contains("request complete") }.map { $0 + "\n" }
+      .joined()
+  }
 
   enum Role { case development, server, client(server: UInt16), clientOf([Agent]), both }
 

@@ -69,6 +69,10 @@ import Testing
       let wrong = try await server.serai(
         "volume", "create", try cluster.specification("copy", more: "clone_id = \"x\""))
       #expect(wrong.errors.contains("no volume x"), "\(wrong)")
+      try cluster.set("fail-CreateVolume", "ALREADY_EXISTS")
+      let taken = try await server.serai("volume", "create", try cluster.specification("copy"))
+      #expect(taken.errors.contains("validation:"), "Terraform would repeat it: \(taken)")
+      try cluster.clear("fail-CreateVolume")
       try await server.succeeds("volume", "create", try cluster.specification("copy", more: "clone_id = \"ext-data\""))
       try await server.submit("other", cluster.job("other", on: "b", source: "copy"))
       #expect(try await cluster.output(of: "other", on: "b") == "a b")

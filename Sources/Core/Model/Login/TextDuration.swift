@@ -3,13 +3,19 @@ internal import Codec
 /// A duration that JSON writes as text, empty for zero, and reads as text or as nanoseconds.
 private struct TextDuration: FieldValue {
   var value: Nanoseconds
+  /// If set, JSON writes nanoseconds instead, and these for zero.
+  var standard: Nanoseconds?
 
   static var zeroValue: TextDuration { TextDuration(value: .zero) }
   static var wire: WireType { .varint }
   var isZero: Bool { value.isZero }
   var tree: FieldTree { value.tree }
 
-  func write(to writer: inout JSONWriter) { (isZero ? "" : value.description).write(to: &writer) }
+  func write(to writer: inout JSONWriter) {
+    guard let standard else { return (isZero ? "" : value.description).write(to: &writer) }
+    (isZero ? standard : value).write(to: &writer)
+  }
+
   func write(to writer: inout BinaryWriter) { value.write(to: &writer) }
   mutating func read(from reader: inout BinaryReader) { value.read(from: &reader) }
 
@@ -17,6 +23,7 @@ private struct TextDuration: FieldValue {
     var given: JSONValue = .null
     given.read(from: &reader, at: index)
     if given != .string("") { value.read(from: &reader, at: index) }
+    if value == standard { value = .zero }
   }
 }
 
@@ -24,6 +31,13 @@ extension FieldVisitor {
   /// A field for a duration that the API shows as text, such as `10m0s`.
   mutating func textDuration(_ tag: Int, _ name: StaticString, _ value: inout Nanoseconds) {
     var text = TextDuration(value: value)
+    field(tag, name, &text)
+    value = text.value
+  }
+
+  /// A field for a duration that is read in the same way and shown as nanoseconds. Its default is stored as zero.
+  mutating func duration(_ tag: Int, _ name: StaticString, _ value: inout Nanoseconds, default standard: Nanoseconds) {
+    var text: TextDuration = TextDuration(value: value, standard: standard)
     field(tag, name, &text)
     value = text.value
   }

@@ -146,9 +146,12 @@ public struct Node: Record {
     v.field(30, "LastAllocUpdateIndex", &lastAllocUpdateIndex)
     v.field(31, "NodeMaxAllocs", &said.nodeMaxAllocs)
     v.field(32, "ComputedClass", &said.computedClass, .binaryOnly)
-    v.field(33, "SecretID", &secretID, .binaryOnly)
+    v.field(33, "Secret", &secretID, .binaryOnly)
     v.field(34, "CreateIndex", &createIndex)
     v.field(35, "ModifyIndex", &modifyIndex)
+    // JSON has Nomad's key, always empty.
+    var hidden: String = ""
+    v.field(36, "SecretID", &hidden, .jsonOnly)
     if V.fillsFields { (description, events) = (Shared(said), happened) }
   }
 }

@@ -2,6 +2,9 @@ public import Codec
 
 /// A named set of nodes; jobs choose one.
 public struct NodePool: Record {
+  /// What a `nodeIdentityTTL` of zero stands for.
+  public static let defaultIdentityTTL: Nanoseconds = .hours(24)
+
   /// Unique in the region; `all` and `default` are built in.
   public var name = ""
   /// Free text.
@@ -10,6 +13,8 @@ public struct NodePool: Record {
   public var meta: [String: String] = [:]
   /// Departures from the cluster's scheduler configuration; absent for none.
   @Indirect public var schedulerConfiguration: NodePoolSchedulerConfiguration?
+  /// Kept for the tools that set it; zero for Nomad's default. It has no effect, because a node's secret does not expire.
+  public var nodeIdentityTTL: Nanoseconds = .zero
   /// Log index at which it was created.
   public var createIndex: UInt64 = 0
   /// Log index of its last change.
@@ -26,6 +31,7 @@ public struct NodePool: Record {
     v.field(4, "SchedulerConfiguration", &_schedulerConfiguration)
     v.field(5, "CreateIndex", &createIndex)
     v.field(6, "ModifyIndex", &modifyIndex)
+    v.duration(7, "NodeIdentityTTL", &nodeIdentityTTL, default: Self.defaultIdentityTTL)
   }
 }
 

@@ -37,7 +37,7 @@ public struct Variable: Record {
 
 /// The right to change a variable, for as long as its holder renews it in time.
 public struct VariableLock: Record {
-  /// Known to the holder alone; "" where it is not told.
+  /// Known to the holder and to management tokens; "" where it is not told.
   public var id = ""
   /// A duration such as `15s`: the lock is lost when it is not renewed for so long.
   public var ttl = ""
@@ -69,6 +69,8 @@ public struct VariableMetadata: Record {
   public var createIndex: UInt64 = 0
   /// Log index of its last change.
   public var modifyIndex: UInt64 = 0
+  /// Held by somebody. Only the API's lists have it.
+  @Indirect public var lock: VariableLock?
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -81,5 +83,6 @@ public struct VariableMetadata: Record {
     v.field(4, "ModifyTime", &modifyTime)
     v.field(5, "CreateIndex", &createIndex)
     v.field(6, "ModifyIndex", &modifyIndex)
+    v.field(7, "Lock", &_lock, .omitEmpty)
   }
 }

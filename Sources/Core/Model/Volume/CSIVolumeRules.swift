@@ -20,7 +20,8 @@ extension CSIVolume {
     require(cloneID.isEmpty || snapshotID.isEmpty, "clone_id and snapshot_id exclude each other")
     require(requestedCapacityMin >= 0 && requestedCapacityMax >= 0, "a capacity must not be negative")
     require(
-      requestedCapacityMax == 0 || requestedCapacityMin <= requestedCapacityMax, "capacity_min is above capacity_max")
+      requestedCapacityMax == 0 || requestedCapacityMin <= requestedCapacityMax,
+      "the requested capacity_min is above capacity_max")
     require(!requestedCapabilities.isEmpty, "at least one capability block is needed")
     let (accessModes, attachmentModes) = (CSIAccessMode.allCases.map(\.rawValue), CSIVolumeCapability.attachmentModes)
     for capability in requestedCapabilities {
@@ -48,9 +49,10 @@ extension CSIVolume {
       ("parameters", !parameters.isEmpty && parameters != old.parameters),
       ("topology_request", requestedTopologies != nil && requestedTopologies != old.requestedTopologies),
     ]
-    var found: [String] = fixed.filter(\.differs).map { "\($0.name) cannot be changed" }
+    var found: [String] = fixed.filter(\.differs).map { "\($0.name) cannot be updated" }
     if requestedCapacityMax > 0, requestedCapacityMax < old.capacity {
-      found.append("capacity_max is below the \(old.capacity) bytes that it has, and a volume cannot shrink")
+      found.append(
+        "the requested capacity_max is below the \(old.capacity) bytes that it has, and a volume cannot shrink")
     }
     return found
   }

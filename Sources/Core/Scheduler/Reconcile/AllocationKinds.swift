@@ -42,6 +42,8 @@ extension GroupReconciler {
       if allocation.isServerTerminal {
         if isEndedByDrain(allocation) {
           kept.append(Kept(allocation: shared, kind: .done, index: Int(allocation.nameIndex)))
+        } else if awaitsRescheduling(allocation), let kind = kindOfFailed(shared, replacements, into: &decision) {
+          kept.append(Kept(allocation: shared, kind: kind, index: Int(allocation.nameIndex)))
         }
         continue
       }
@@ -74,6 +76,12 @@ extension GroupReconciler {
   /// A batch allocation that a drain's deadline stops keeps its name, so the same version of the job does not run it again.
   private func isEndedByDrain(_ allocation: StoredAllocation) -> Bool {
     allocation.desiredTransition.migrateDisablePlacement == true && allocation.nextAllocation.isNone
+      && isCurrent(allocation) && allocation.job.value.createIndex == job.createIndex
+  }
+
+  /// A batch allocation that was stopped with `reschedule=true` is replaced like one that has failed.
+  private func awaitsRescheduling(_ allocation: StoredAllocation) -> Bool {
+    isBatch && allocation.desiredTransition.reschedule == true && allocation.nextAllocation.isNone
       && isCurrent(allocation) && allocation.job.value.createIndex == job.createIndex
   }
 
@@ -112,6 +120,10 @@ extension GroupReconciler {
     if isEndedByDrain(allocation) {
       decision.stops.append((shared, .drainDeadline))
       return .done
+    }
+    if awaitsRescheduling(allocation) {
+      decision.stops.append((shared, .rescheduleRequested))
+      return kindOfFailed(shared, replacements, into: &decision)
     }
     if allocation.desiredTransition.migrate == true { return .migrating }
     return .live

@@ -93,8 +93,9 @@ struct GroupReconciler {
 }
 
 extension StoredAllocation {
-  /// When the last of its tasks ended; the last change where no task says.
+  /// When the last of its tasks ended; the last change where no task says, or one still runs.
   var failureTime: Timestamp {
+    guard isClientTerminal else { return modifyTime }
     let last = taskStates.values.map(\.finishedAt).max() ?? .zeroValue
     return last == .zeroValue ? modifyTime : last
   }

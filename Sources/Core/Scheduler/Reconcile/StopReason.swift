@@ -12,6 +12,7 @@ enum StopReason: Sendable {
   case migrating
   case drainDeadline
   case rescheduled
+  case rescheduleRequested
   case canarySuperseded
   case nodeNoLongerEligible
   case replacementKept
@@ -29,6 +30,7 @@ enum StopReason: Sendable {
     case .migrating: "moved to another node"
     case .drainDeadline: "stopped at the deadline of its node's drain"
     case .rescheduled: "rescheduled after it failed"
+    case .rescheduleRequested: "stopped on request, to be replaced as its reschedule block allows"
     case .canarySuperseded: "canary of a deployment that has ended without promotion"
     case .nodeNoLongerEligible: "node no longer meets the job's constraints"
     case .replacementKept: "its replacement was kept when its node was heard of again"

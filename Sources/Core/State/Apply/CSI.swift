@@ -12,7 +12,9 @@ extension State {
     for claim in reader.csiClaims(on: stored.key) {
       if stored.isDeleting { throw .volumeInUse(reader.describe(inTheWay: claim)) }
       guard stored.volume.requestedCapabilities.contains(claim.capability) else {
-        throw .volumeInUse("\(claim.inUse), so it must keep the capability \(claim.capability.accessMode)")
+        throw .volumeInUse(
+          "the update is not compatible with existing claims: \(claim.inUse), so it must keep the capability "
+            + claim.capability.accessMode)
       }
     }
     stored.volume.createIndex = old?.createIndex ?? reader.index

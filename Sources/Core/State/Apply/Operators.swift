@@ -90,10 +90,10 @@ extension StateReader {
     guard name != "all", name != "default" else { return .builtIn(name) }
     guard nodePool(name) != nil else { return .noSuchNodePool(name) }
     for (id, node) in nodes where node.value.nodePool == name {
-      return .nodePoolInUse(name, by: "node \(id)")
+      return .nodePoolHasNodes(name, id)
     }
     for (key, job) in jobs where job.spec.value.nodePool == name && job.status != .dead {
-      return .nodePoolInUse(name, by: "job \"\(key.id)\"")
+      return .nodePoolHasJobs(name, key)
     }
     return nil
   }

@@ -32,8 +32,13 @@ extension State {
       return put(key, sealed: sealed, lock: lock, old, &changes)
     }
     // Renewed or given back by who holds it, as long as that one does.
-    guard let old, var lock = held, lock.id == payload.lockID else { throw .variableLocked(key) }
+    guard var old, var lock = held, lock.id == payload.lockID else { throw .variableLocked(key) }
     lock.renewed = reader.time
+    if payload.operation == .renew, payload.keepsModifyIndex {
+      old.lock = lock
+      _ = reader.variables.set(key, Shared(old))
+      return
+    }
     put(key, sealed: payload.sealed ?? old.sealed, lock: payload.operation == .renew ? lock : nil, old, &changes)
   }
 

@@ -20,6 +20,8 @@ public struct VariableChange: Record {
   public var lockTTL: Nanoseconds = .zero
   /// Of a lock that is to be acquired: how long nobody gets it after it was lost.
   public var lockDelay: Nanoseconds = .zero
+  /// Of a renewal: it is no change of the variable, and wakes nobody who waits for one.
+  public var keepsModifyIndex: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -34,6 +36,7 @@ public struct VariableChange: Record {
     v.field(6, "LockID", &lockID)
     v.field(7, "LockTTL", &lockTTL)
     v.field(8, "LockDelay", &lockDelay)
+    v.field(9, "KeepsModifyIndex", &keepsModifyIndex)
   }
 }
 

@@ -6,7 +6,7 @@ internal import Server
 internal import State
 internal import Synchronization
 
-/// Registers and stops a multiregion job in all its regions. Each gets a request of its own with the caller's token, and so
+/// Validates, registers and stops a multiregion job in all its regions. Each gets a request of its own with the caller's token, and so
 /// checks the caller's rights and audits the change itself.
 extension APIRequest {
   /// Makes a registration one region's part of a larger one: `check`, or the id of the rollout. In the answer to a check: the
@@ -52,6 +52,34 @@ extension APIRequest {
     _ = try await context.send(
       request, to: others, failing: "the job was registered in some regions only: run it again")
     return try answer(response)
+  }
+
+  /// Says what registering a job would be refused for, in all its regions if it has several.
+  func validate(_ body: JobValidateRequest, _ context: APIContext) async throws -> HTTPResponse {
+    let admission: JobAdmission = try context.theServer().admission
+    let isPart: Bool = http.headers[Self.rolloutHeader] != nil
+    var body: JobValidateRequest = body
+    if let job = body.job, job.multiregion != nil, !isPart {
+      body.job = admission.withoutRegionalValues(job, namespace: namespace)
+    }
+    var response: JobValidateResponse = admission.validate(body, namespace: namespace)
+    guard let job = body.job, job.multiregion != nil else { return try json(response) }
+    if isPart, !response.error.isEmpty { throw APIError.badRequest(response.error) }
+    guard !isPart, response.error.isEmpty else { return try json(response) }
+
+    var copy: JobValidateRequest = JobValidateRequest()
+    copy.job = job
+    var request: HTTPRequest = http
+    request.target = try HTTPTarget(parsing: "/v1/validate/job?namespace=\(percentEncoded(namespace(of: job)))")
+    request.body = JSON.encode(copy)
+    request.headers[Self.rolloutHeader] = "check"
+    do throws(APIError) {
+      let others: [String] = job.regionNames.filter { $0 != context.agent.region }
+      _ = try await context.send(request, to: others, failing: "the job would not be registered in any region")
+    } catch {
+      (response.validationErrors, response.error) = ([error.message], error.message)
+    }
+    return try json(response)
   }
 
   /// Repeats this request to stop a job in the job's other regions.

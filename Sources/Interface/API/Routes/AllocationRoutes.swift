@@ -7,7 +7,7 @@ internal import State
 let allocationRoutes: [Route] = [
   Route([.get], "/v1/allocations", .server, .listing(.readJob)) { request, context in
     let (state, index) = try await request.read(context, watching: [.table(.allocations)]) {
-      $0.index(of: .allocations)
+      $0.lastChange(of: .allocations)
     }
     let withResources = try request.flag("resources")
     let withStates = request.query["task_states"] == nil ? true : try request.flag("task_states")
@@ -29,7 +29,8 @@ let allocationRoutes: [Route] = [
   }.measured("alloc.get_alloc", "alloc.read"),
   Route([.put, .post], "/v1/allocation/:id/stop", .server, .allocation(.allocLifecycle)) { request, context in
     let response = try await context.theServer().allocations.stopAllocation(
-      try request.identifier("id", "alloc"), noShutdownDelay: try request.flag("no_shutdown_delay"))
+      try request.identifier("id", "alloc"), noShutdownDelay: try request.flag("no_shutdown_delay"),
+      reschedule: try request.flag("reschedule"))
     return try request.json(response, headers: request.indexHeaders(response.index))
   }.measured("alloc.stop", "alloc.write").inline(),
   Route([.get], "/v1/allocation/:id/services", .server, .allocation(.readJob)) { request, context in
@@ -45,7 +46,7 @@ let allocationRoutes: [Route] = [
 let evaluationRoutes: [Route] = [
   Route([.get], "/v1/evaluations", .server, .listing(.readJob)) { request, context in
     let (state, index) = try await request.read(context, watching: [.table(.evaluations)]) {
-      $0.index(of: .evaluations)
+      $0.lastChange(of: .evaluations)
     }
     let job = request.query["job"] ?? ""
     let status = request.query["status"] ?? ""
@@ -95,7 +96,7 @@ let evaluationRoutes: [Route] = [
   Route([.get], "/v1/evaluation/:id/allocations", .server, .evaluation(.readJob)) { request, context in
     let id = try request.identifier("id", "eval")
     let (state, index) = try await request.read(context, watching: [.evaluationAllocations(id)]) {
-      $0.allocations(ofEvaluation: id).map(\.value.modifyIndex).max() ?? $0.index(of: .allocations)
+      $0.allocations(ofEvaluation: id).map(\.value.modifyIndex).max() ?? $0.lastChange(of: .allocations)
     }
     let stubs = request.readable(state.allocations(ofEvaluation: id)).map { AllocationListStub(of: $0.value) }
     return try request.json(stubs, headers: request.indexHeaders(index))

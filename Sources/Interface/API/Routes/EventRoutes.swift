@@ -41,7 +41,10 @@ private struct EventFilter: Sendable {
   init(_ request: APIRequest) throws(APIError) {
     namespace = request.namespace
     for text in request.query.all("topic") {
-      let parts = text.split(atASCII: ":", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
+      let parts = text.split(atASCII: ":", omittingEmptySubsequences: false).map(String.init)
+      guard parts.count <= 2 else {
+        throw .badRequest("Invalid key value pair for topic \"\(text)\": write Topic or Topic:key, with one colon")
+      }
       guard Self.topics.contains(parts[0]) || Self.emptyTopics.contains(parts[0]) else {
         throw .badRequest("Invalid topic \"\(parts[0])\": it is one of \(Self.topics.joined(separator: ", "))")
       }

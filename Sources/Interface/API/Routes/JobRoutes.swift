@@ -15,7 +15,7 @@ let jobRoutes: [Route] = [
     var body = try request.requiredBody(JobValidateRequest.self)
     guard let job = body.job else { throw APIError.badRequest("Job must be specified: send {\"Job\": {…}}") }
     body.job = request.placed(job, body.namespace)
-    return try request.json(try context.theServer().admission.validate(body, namespace: request.namespace))
+    return try await request.validate(body, context)
   }.measured("job.validate", "job.read").reading().inRegionOfJob(JobValidateRequest.self),
   Route([.get], "/v1/job/:id*/allocations", .server, .namespace(.readJob), jobAllocations).measured(
     "job.allocations", "job.list"
@@ -23,7 +23,7 @@ let jobRoutes: [Route] = [
   Route([.get], "/v1/job/:id*/evaluations", .server, .namespace(.readJob)) { request, context in
     let key = request.jobKey
     let (state, index) = try await request.read(context, watching: [.jobEvaluations(key), .table(.evaluations)]) {
-      $0.evaluations(ofJob: key).map(\.value.modifyIndex).max() ?? $0.index(of: .evaluations)
+      $0.evaluations(ofJob: key).map(\.value.modifyIndex).max() ?? $0.lastChange(of: .evaluations)
     }
     let evaluations = state.evaluations(ofJob: key).map(\.value).sorted { $0.createIndex > $1.createIndex }
     return try request.json(
@@ -66,7 +66,8 @@ let jobRoutes: [Route] = [
     var body = try request.requiredBody(JobPlanRequest.self)
     try sameJob(request, body.job)
     if let job = body.job { body.job = request.placed(job, body.namespace) }
-    return try request.json(try await context.theServer().dryRuns.plan(body, namespace: request.namespace))
+    let plan: JobPlanResponse = try await context.theServer().dryRuns.plan(body, namespace: request.namespace)
+    return try request.json(plan, headers: request.indexHeaders(plan.index))
   }.measured("job.plan", "job.write").inRegionOfJob(JobPlanRequest.self),
   Route(put, "/v1/job/:id*/evaluate", .server, .namespace(.submitJob, .evaluateJob)) { request, context in
     let body = try request.body(JobEvaluateRequest.self)
@@ -90,7 +91,7 @@ let jobRoutes: [Route] = [
     let (state, index) = try await request.read(context, watching: [.job(key)]) {
       $0.job(key)?.modifyIndex ?? $0.index(of: .jobs)
     }
-    guard let job = state.job(key) else { throw APIError.notFound("job not found") }
+    guard let job = state.job(key) else { throw APIError.notFound("job source not found: there is no such job") }
     let number = try request.integer("version", clampedTo: 0...UInt64.max) ?? job.spec.value.version ?? 0
     guard let version = job.version(number), var submission = version.submission?.value else {
       throw APIError.notFound("job source not found: no text is kept of version \(number)")
@@ -232,7 +233,7 @@ private let parseJob: @Sendable (APIRequest, APIContext) async throws -> HTTPRes
 private let jobAllocations: @Sendable (APIRequest, APIContext) async throws -> HTTPResponse = { request, context in
   let key = request.jobKey
   let (state, index) = try await request.read(context, watching: [.jobAllocations(key)]) {
-    $0.allocations(ofJob: key).map(\.value.modifyIndex).max() ?? $0.index(of: .allocations)
+    $0.allocations(ofJob: key).map(\.value.modifyIndex).max() ?? $0.lastChange(of: .allocations)
   }
   let createIndex = state.job(key)?.spec.value.createIndex
   let all = try request.flag("all")

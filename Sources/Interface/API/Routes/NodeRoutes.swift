@@ -65,7 +65,7 @@ let nodeRoutes: [Route] = [
     request.empty(index: try await context.theServer().namespaces.deleteNodePool(request.parameter("name")))
   }.measured("node_pool.delete_node_pools", "node_pool.write").inline().replicated(),
   Route([.get], "/v1/node/:id/allocations", .server, .cluster(.nodeRead)) { request, context in
-    let id = try request.identifier("id", "node")
+    let id: Identifier = Identifier(request.parameter("id")) ?? .none
     let (state, index) = try await request.read(context, watching: [.nodeAllocations(id)]) {
       $0.allocations(onNode: id).map(\.value.modifyIndex).max() ?? $0.index(of: .allocations)
     }

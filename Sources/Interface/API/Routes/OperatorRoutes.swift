@@ -152,6 +152,8 @@ private func checksum(of snapshot: SnapshotEndpoints.SavedSnapshot) async throws
 private func peer(_ request: APIRequest) throws(APIError) -> (id: Identifier?, address: String?) {
   let (id, address) = (request.query["id"] ?? "", request.query["address"] ?? "")
   guard id.isEmpty || address.isEmpty else { throw .badRequest("the query names a peer by id or by address, not both") }
-  guard id.isEmpty || Identifier(id) != nil else { throw .badRequest("\"\(id)\" is no id of a server: it is a UUID") }
+  guard id.isEmpty || Identifier(id) != nil else {
+    throw .badRequest("id \"\(id)\" was not found in the Raft configuration: a server's id is a UUID")
+  }
   return (id.isEmpty ? nil : Identifier(id), address.isEmpty ? nil : address)
 }

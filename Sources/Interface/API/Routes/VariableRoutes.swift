@@ -1,3 +1,4 @@
+internal import ACL
 internal import Codec
 internal import HTTP
 internal import Model
@@ -8,9 +9,14 @@ let variableRoutes: [Route] = [
   Route([.get], "/v1/vars", .server, .anyone()) { request, context in
     let (state, index) = try await request.read(context, watching: [.table(.variables)]) { $0.index(of: .variables) }
     let prefix = request.query["prefix"] ?? ""
-    let found = state.variables.map { $0.1.value.metadata }.filter {
+    let now: Timestamp = try context.theServer().now
+    let found: [VariableMetadata] = state.variables.map { $0.1.value }.filter {
       request.includes($0.namespace) && $0.path.hasPrefix(prefix)
         && request.allows(.variableList, on: $0.namespace, path: $0.path)
+    }.map { stored in
+      var metadata: VariableMetadata = stored.metadata
+      metadata.lock = stored.lock?.shown(at: now, withID: request.caller.rights.isManagement)
+      return metadata
     }
     return try request.page(try request.selected(found) { $0 }, index: index) { "\($0.namespace).\($0.path)" }
   }.measured("variables.list", "variables.list").filtered(),
@@ -19,9 +25,11 @@ let variableRoutes: [Route] = [
     let (state, index) = try await request.read(context, watching: [.variable(key)]) {
       $0.variables[key]?.value.modifyIndex ?? $0.index(of: .variables)
     }
-    guard let variable = try await context.theServer().variables.variable(key, in: state) else {
+    let server: Server = try context.theServer()
+    guard var variable = try await server.variables.variable(key, in: state) else {
       return request.missing("variable not found", index: index)
     }
+    variable.lock = state.variables[key]?.value.lock?.shown(at: server.now, withID: request.caller.rights.isManagement)
     return try request.json(variable, headers: request.indexHeaders(index))
   }.measured("variables.read", "variables.read").inline(),
   Route([.put, .post], "/v1/var/:path*", .server, .variableWrite) { request, context in

@@ -158,9 +158,7 @@ extension ServerCore {
       }
       return ServerError(.unavailable, "failed to write the Raft log: \(why)")
     case .refused(let error): return ServerError(error)
-    case .tooLarge(let bytes, let limit):
-      return ServerError(
-        .invalid, "the change needs \(bytes) bytes in the log, but the limit is \(limit): make it smaller")
+    case .tooLarge(let bytes, let limit): return .tooLarge(bytes: bytes, limit: limit)
     case .unreadable(let server, let reads, let needed):
       let name = links.autopilotServers().first { $0.id == server }?.name ?? "\(server)"
       return ServerError(

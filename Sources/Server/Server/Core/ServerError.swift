@@ -35,6 +35,11 @@ public struct ServerError: Error, Sendable, CustomStringConvertible {
 }
 
 extension ServerError {
+  /// A change that does not fit into a log entry.
+  static func tooLarge(bytes: Int, limit: Int) -> ServerError {
+    ServerError(.invalid, "the change needs \(bytes) bytes in the log, but the limit is \(limit): make it smaller")
+  }
+
   /// The requester's view of what the state refused.
   init(_ error: StateError) {
     switch error {
@@ -44,8 +49,8 @@ extension ServerError {
     case .noSuchVolume: self.init(.notFound, error.description)
     case .volumeInUse: self.init(.conflict, error.description)
     case .wrongNodeSecret: self.init(.permissionDenied, error.description)
-    case .indexMismatch, .duplicateAllocation, .namespaceInUse, .namespaceHasVariables, .nodePoolInUse,
-      .deploymentEnded, .nothingToPromote,
+    case .indexMismatch, .duplicateAllocation, .namespaceInUse, .namespaceHasVariables, .nodePoolHasNodes,
+      .nodePoolHasJobs, .deploymentEnded, .nothingToPromote,
       .canariesNotHealthy, .tagInUse, .jobExists, .variableLocked:
       self.init(.conflict, error.description)
     case .builtIn, .malformed, .notLaunchable: self.init(.invalid, error.description)

@@ -36,7 +36,10 @@ public struct AllocationEndpoints: Subsystem {
   }
 
   /// Stops an allocation and has it replaced.
-  public func stopAllocation(_ id: Identifier, noShutdownDelay: Bool) async throws(ServerError) -> AllocStopResponse {
+  /// - Parameter reschedule: one of a batch job is replaced only when and if its `reschedule` block says so.
+  public func stopAllocation(
+    _ id: Identifier, noShutdownDelay: Bool, reschedule: Bool = false
+  ) async throws(ServerError) -> AllocStopResponse {
     let evaluationID = Identifier.random()
     let applied = try await core.propose { state throws(ServerError) in
       guard let allocation = state.allocation(id)?.value else { throw ServerError(.notFound, "alloc not found") }
@@ -47,6 +50,7 @@ public struct AllocationEndpoints: Subsystem {
       var payload = AllocationTransitions()
       payload.allocations = [id]
       payload.transition.migrate = true
+      if reschedule { payload.transition.reschedule = true }
       if noShutdownDelay { payload.transition.noShutdownDelay = true }
       payload.evaluations = [evaluation]
       return .allocationTransitions(payload)

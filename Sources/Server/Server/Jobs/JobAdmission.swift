@@ -27,7 +27,11 @@ public final class JobAdmission: Subsystem {
       var (job, problems) = try examined(request.job, namespace: namespace)
       (response.driverConfigValidated, response.validationErrors) = (true, problems)
       response.warnings = warnings(about: job)
-      if problems.isEmpty { try reconcile(&job, with: reader.job(job.key)) }
+      if problems.isEmpty {
+        try reconcile(&job, with: reader.job(job.key))
+        let (bytes, limit): (Int, Int) = (Binary.encode(job).count, ReplicaConfiguration().maximumEntryBytes)
+        if bytes > limit { throw ServerError.tooLarge(bytes: bytes, limit: limit) }
+      }
     } catch {
       response.validationErrors = [error.message]
     }

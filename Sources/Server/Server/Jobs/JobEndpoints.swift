@@ -139,13 +139,13 @@ public struct JobEndpoints: Subsystem {
     guard let stored = reader.job(key) else { throw ServerError(.notFound, "job not found") }
     let current = stored.spec.value.version ?? 0
     if let expected = request.enforcePriorVersion, expected != current {
-      throw ServerError(.conflict, "the job is at version \(current), not at \(expected)")
+      throw ServerError(.conflict, "enforcing version \(expected): the job is at version \(current)")
     }
     let target =
       request.taggedVersion.isEmpty
       ? stored.version(request.jobVersion) : stored.versions.first { $0.tag?.name == request.taggedVersion }
     guard let target else {
-      throw ServerError(.notFound, "job \"\(key.id)\" has no such version: see `serai job history`")
+      throw ServerError(.notFound, "version not found: job \"\(key.id)\" has no such version, see `serai job history`")
     }
     if (target.spec.value.version ?? 0) == current {
       throw ServerError(.invalid, "can't revert to current version")

@@ -1,3 +1,4 @@
+internal import Codec
 public import Model
 internal import State
 
@@ -37,6 +38,9 @@ public struct NamespaceEndpoints: Subsystem {
     }
     if pool.name == "default" || pool.name == "all" {
       throw ServerError(.invalid, "node pool \"\(pool.name)\" is built in and can't be changed: make one of your own")
+    }
+    guard pool.nodeIdentityTTL >= .zero else {
+      throw ServerError(.invalid, "NodeIdentityTTL is \(pool.nodeIdentityTTL); it must not be negative")
     }
     if let algorithm = pool.schedulerConfiguration?.schedulerAlgorithm, !algorithm.isEmpty {
       try checkAlgorithm(algorithm)

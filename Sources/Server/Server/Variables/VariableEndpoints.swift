@@ -36,11 +36,16 @@ public struct VariableEndpoints: Subsystem {
       throw ServerError(.internal, "variable \"\(key.path)\" was not found after it was written")
     }
     // What was encrypted a moment ago need not be decrypted to be shown.
-    return shown(stored, items: given.items)
+    var variable: Variable = shown(stored, items: given.items)
+    // Only its holder can write a locked variable, and goes on with this answer.
+    variable.lock?.id = payload.lockID.description
+    return variable
   }
 
-  /// Acquires, renews or gives back a variable's lock. What the request has of items replaces what the variable has.
-  /// - Returns: the variable as it is now, with its lock's id for who has just acquired or renewed it.
+  /// Acquires, renews or gives back a variable's lock. What the request has of items replaces what the variable has, except in a
+  /// renewal: clients repeat there what they once read.
+  /// - Returns: the variable as it is now, with its lock's id for who has just acquired or renewed it. After a release it has only
+  ///   the request's items.
   /// - Throws: `VariableConflict` when another one holds the lock, or it was lost.
   public func changeLock(_ given: Variable, _ key: VariableKey, _ operation: LockOperation) async throws -> Variable {
     let cipher = try await keyring.variableCipher()
@@ -49,10 +54,10 @@ public struct VariableEndpoints: Subsystem {
     payload.path = key.path
     payload.operation = operation
     if operation == .acquire {
-      guard given.lock?.id.isEmpty ?? true else {
-        throw ServerError(.invalid, "lock IDs are assigned by the server: omit Lock.ID to acquire a lock")
-      }
-      payload.lockID = Identifier.random()
+      // Clients send the id that they last had. The holder keeps its lock, and anybody else gets a new id.
+      let last: Identifier = try lockID(of: given)
+      let isHolder: Bool = reader.variables[key]?.value.lock.map { $0.id == last && $0.isHeld(at: now) } ?? false
+      (payload.operation, payload.lockID) = isHolder ? (.renew, last) : (.acquire, Identifier.random())
       payload.lockTTL = try lockTime("TTL", given.lock?.ttl, .seconds(10))
       payload.lockDelay = try lockTime("LockDelay", given.lock?.lockDelay, .zero)
     } else {
@@ -64,14 +69,17 @@ public struct VariableEndpoints: Subsystem {
     // A variable that is made for the lock alone may be empty.
     let isNew = reader.variables[key] == nil
     try checkPath(key.path)
-    if !given.items.isEmpty || isNew {
+    payload.keepsModifyIndex = operation == .renew
+    if operation != .renew, !given.items.isEmpty || isNew {
       if !given.items.isEmpty { try check(given, key) }
       payload.sealed = try encrypted(given.items, key, cipher)
     }
     let applied = try await change(payload, key)
-    guard let stored = applied.changes.variable(key)?.value else {
-      throw ServerError(.internal, "variable \"\(key.path)\" was not found after its lock was changed")
+    // A renewal is not among the changes, and its holder may have removed the variable right after it.
+    guard let stored = (applied.changes.variable(key) ?? applied.reader.variables[key])?.value else {
+      throw VariableConflict(current: nil)
     }
+    if operation == .release { return shown(stored, items: given.items) }
     var variable = try await decrypted(stored)
     variable.lock?.id = payload.lockID.description
     return variable
@@ -182,10 +190,7 @@ public struct VariableEndpoints: Subsystem {
     variable.modifyTime = stored.modifyTime
     variable.createIndex = stored.createIndex
     variable.modifyIndex = stored.modifyIndex
-    if let held = stored.lock, held.isHeld(at: now) {
-      // Whose it is only the holder knows.
-      variable.lock = VariableLock.with { ($0.ttl, $0.lockDelay) = ("\(held.ttl)", "\(held.delay)") }
-    }
+    variable.lock = stored.lock?.shown(at: now, withID: false)
     return variable
   }
 }

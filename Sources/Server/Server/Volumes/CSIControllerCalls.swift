@@ -38,10 +38,12 @@ extension CSIEndpoints {
     let plugin: String = request.volume.pluginID
     guard try csiPlugin(plugin).plugin.controllerRequired else {
       throw ServerError(
-        .invalid, "CSI plugin \"\(plugin)\" has no controller, which \(request.operation.rawValue) needs")
+        .invalid, "\"\(plugin)\": the CSI plugin has no controller, which \(request.operation.rawValue) needs")
     }
     if let capability, reader.csiControllers(of: plugin).first?.info.controllerInfo?[keyPath: capability] == false {
-      throw ServerError(.invalid, "CSI plugin \"\(plugin)\" does not support \(request.operation.rawValue)")
+      let call: String = request.operation.rawValue
+      let what: String = request.operation == .createVolume ? "creating volumes (\(call))" : call
+      throw ServerError(.invalid, "CSI plugin \"\(plugin)\" does not support \(what)")
     }
     let response: CSIPluginResponse = await callController(request)
     guard let failure = response.failure else { return response }
@@ -52,7 +54,10 @@ extension CSIEndpoints {
       case .notFound: .notFound
       case .permanent: .invalid
       }
-    throw ServerError(kind, failure.message)
+    // Terraform repeats a request until its timeout unless the error has such words.
+    let isRejected: Bool =
+      failure.kind == .permanent && [.createVolume, .validateVolume, .expandVolume].contains(request.operation)
+    throw ServerError(kind, (isRejected ? "the volume failed the plugin's validation: " : "") + failure.message)
   }
 
   func csiPlugin(_ id: String) throws(ServerError) -> StoredCSIPlugin {

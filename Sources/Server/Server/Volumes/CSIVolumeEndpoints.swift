@@ -14,7 +14,9 @@ public struct CSIEndpoints: Subsystem {
   /// - Parameter isCreation: the storage provider creates those that are not registered.
   /// - Returns: the volumes as the API shows them.
   public func putCSIVolumes(_ specifications: [CSIVolume], isCreation: Bool) async throws -> [CSIVolume] {
-    guard !specifications.isEmpty else { throw ServerError(.invalid, "the request has no volumes") }
+    guard !specifications.isEmpty else {
+      throw ServerError(.invalid, "missing volume definition: the request has no volumes")
+    }
     try await confirmRead(isConsistent: false)
     for volume in specifications { try check(volume, isCreation: isCreation) }
     var results: [CSIVolume] = []
@@ -38,7 +40,7 @@ public struct CSIEndpoints: Subsystem {
     let problems: [String] =
       volume.problems(isCreation: isCreation || old != nil) + (old.map(volume.problems(replacing:)) ?? [])
     guard problems.isEmpty else {
-      throw ServerError(.invalid, "volume \"\(volume.id)\": \(problems.joined(separator: "; "))")
+      throw ServerError(.invalid, "volume \"\(volume.id)\" failed validation: \(problems.joined(separator: "; "))")
     }
     guard reader.namespace(volume.namespace) != nil else { throw ServerError(.noSuchNamespace(volume.namespace)) }
     _ = try csiPlugin(volume.pluginID)

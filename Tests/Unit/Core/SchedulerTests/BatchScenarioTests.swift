@@ -40,6 +40,49 @@ import Testing
     #expect(cluster.running("b").count == 1)
   }
 
+  @Test(arguments: [0, 30] as [Int64]) func aStopWithRescheduleFollowsTheRescheduleBlock(delay: Int64) throws {
+    var cluster = Cluster()
+    try cluster.addNodes(2)
+    var policy = ReschedulePolicy()
+    (policy.attempts, policy.interval, policy.unlimited) = (1, .hours(24), false)
+    (policy.delay, policy.delayFunction) = (.seconds(delay), "constant")
+    try cluster.run(makeJob("b", type: .batch, count: 1) { $0.taskGroups[0].reschedulePolicy = policy })
+    func stop() throws -> Identifier {
+      try cluster.settle("b")
+      let id = try #require(cluster.running("b").first).id
+      try cluster.transition([id]) { ($0.migrate, $0.reschedule) = (true, true) }
+      try cluster.evaluate("b", .allocStop)
+      #expect(cluster.reader.allocation(id)?.value.desiredStatus == .stop)
+      try cluster.report(id, .complete)
+      return id
+    }
+    let first = try stop()
+    if delay > 0 {
+      let later = try #require(cluster.last?.plan.evaluations.first { $0.waitUntil == cluster.now + .seconds(delay) })
+      #expect(try cluster.evaluate("b", .nodeUpdate).changesNothing && cluster.running("b").isEmpty)
+      cluster.now = cluster.now + .seconds(delay)
+      try cluster.work(on: later)
+    }
+    #expect(cluster.running("b").map(\.previousAllocation) == [first])
+
+    // The one attempt is used up, until there is a new version.
+    _ = try stop()
+    cluster.now = cluster.now + .hours(1)
+    #expect(try cluster.evaluate("b", .nodeUpdate).changesNothing && cluster.running("b").isEmpty)
+    try cluster.run(makeJob("b", type: .batch, count: 1).destructivelyChanged())
+    #expect(cluster.running("b").count == 1)
+  }
+
+  @Test func aServiceThatIsStoppedWithRescheduleIsReplacedAtOnce() throws {
+    var cluster = Cluster()
+    try cluster.addNodes(2)
+    try cluster.run(makeJob("s", count: 1))
+    let first = try #require(cluster.running("s").first).id
+    try cluster.transition([first]) { ($0.migrate, $0.reschedule) = (true, true) }
+    try cluster.evaluate("s", .allocStop)
+    #expect(cluster.running("s").map(\.previousAllocation) == [first])
+  }
+
   @Test func theRestGoesOnBesideTheCompleted() throws {
     var cluster = Cluster()
     try cluster.addNodes(2)

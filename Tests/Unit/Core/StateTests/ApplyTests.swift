@@ -642,7 +642,7 @@ import Testing
     #expect(cluster.state.reader.nodePool("gpu") != nil)
     var pools = NodePoolDeletion()
     pools.names = ["gpu"]
-    #expect(throws: StateError.nodePoolInUse("gpu", by: "node \(identifier(1))")) {
+    #expect(throws: StateError.nodePoolHasNodes("gpu", identifier(1))) {
       try cluster.apply(.nodePoolDeletion(pools))
     }
     pools.names = ["all"]

@@ -20,11 +20,13 @@ import Testing
     let (pieces, sink) = AsyncStream.makeStream(of: [UInt8].self)
     let streaming = Task { try await produce(HTTPBodyWriter(forwardingTo: { sink.yield($0) })) }
     logger.debug("seen")
+    var text = ""
     for await piece in pieces where piece.count > 2 {
-      let text = isPlain ? piece : try JSON.decode(StreamFrame.self, from: piece).data.bytes
-      #expect(String(decoding: text, as: UTF8.self).hasSuffix("seen\n"))
-      break
+      text += String(
+        decoding: isPlain ? piece : try JSON.decode(StreamFrame.self, from: piece).data.bytes, as: UTF8.self)
+      if text.hasSuffix("seen\n") { break }
     }
+    #expect(text.contains("request complete") && text.contains("/v1/agent/monitor"))
     streaming.cancel()
     _ = try? await streaming.value
     #expect(try await test.get("/v1/agent/monitor?log_level=loud").status == 400)

@@ -1,5 +1,6 @@
 import Codec
 import Model
+import Server
 import TestKit
 import Testing
 
@@ -35,6 +36,29 @@ import Testing
     #expect(result.bindAddr == "127.0.0.1")
     #expect(result.dataDir == "/tmp/x")
     try ConfigurationCheck.run(result, object)
+  }
+
+  @Test(arguments: ["client", "server"]) func onlyAFlagTakesARoleFromADevelopmentAgent(role: String) throws {
+    let folder = try TemporaryFolder(files: ["a.hcl": "\(role) { enabled = false }"])
+    let (byFile, _) = try AgentCommand.load(["config": [folder.file("a.hcl")]], isDevelopment: true)
+    #expect(byFile.server.enabled && byFile.client.enabled)
+    let (byFlag, _) = try AgentCommand.load([role: ["false"]], isDevelopment: true)
+    #expect(byFlag.server.enabled == (role != "server") && byFlag.client.enabled == (role != "client"))
+  }
+
+  /// As in Nomad 1.11.3.
+  @Test(arguments: [
+    ("default_scheduler_config { scheduler_algorithm = \"spread\" }", false),
+    ("default_scheduler_config {\n preemption_config { system_scheduler_enabled = true }\n}", true),
+  ])
+  func aSchedulerBlockTurnsOffThePreemptionThatItDoesNotName(block: String, preempts: Bool) throws {
+    let folder = try TemporaryFolder(files: ["a.hcl": "server {\n\(block)\n}"])
+    let (result, _) = try AgentCommand.load(["config": [folder.file("a.hcl")]], isDevelopment: true)
+    let server = try Settings(result, isDevelopment: true, version: "0").server(
+      logPath: "", snapshotsPath: "", rpcPort: 1)
+    let preemption = try #require(server.schedulerConfiguration).preemptionConfig
+    #expect(preemption.systemSchedulerEnabled == preempts && !preemption.sysBatchSchedulerEnabled)
+    #expect(!preemption.serviceSchedulerEnabled && !preemption.batchSchedulerEnabled)
   }
 
   @Test func addressesMayBeLookedUp() throws {

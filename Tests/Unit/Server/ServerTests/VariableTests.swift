@@ -138,7 +138,7 @@ import Testing
       try await lock(server, .release, id: Identifier(high: 1, low: 2).description)
     }
     let free = try await lock(server, .release, id: id)
-    #expect(free.lock == nil && free.items == ["who": "a again"])
+    #expect(free.lock == nil && free.items.isEmpty)
     #expect(try await lock(server, .acquire).items == ["who": "a again"], "what it held stays")
     try await server.remove()
   }

@@ -24,6 +24,7 @@ let nodePoolInfo = Command(
   invocation.terminal.print(
     Table.keyValues(
       [("Name", pool.name), ("Description", pool.description)]
+        + (pool.nodeIdentityTTL == .zero ? [] : [("Node Identity TTL", "\(pool.nodeIdentityTTL)")])
         + (algorithm.isEmpty ? [] : [("Scheduler Algorithm", algorithm)]) + (oversubscription.map { [$0] } ?? [])
         + meta))
   return 0

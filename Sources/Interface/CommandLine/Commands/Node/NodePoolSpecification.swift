@@ -36,6 +36,7 @@ enum NodePoolSpecification {
         labels: ["Name"],
         [
           string("description", "Description"), stringMap("meta", "Meta"),
+          duration("node_identity_ttl", "NodeIdentityTTL"),
           one("scheduler_config", "SchedulerConfiguration") {
             BlockSchema([
               string("scheduler_algorithm", "SchedulerAlgorithm"),

@@ -88,8 +88,8 @@ let variablePut = Command(
     input. Existing items that are not given are removed.
 
     The write succeeds only if the variable has the modify index from -check-index
-    or the specification. Without either, it succeeds unless the variable is
-    changed concurrently. -force disables the check.
+    or the specification; -force ignores the specification's. It needs no right to
+    read the variable.
     """,
   flags: VariableOutput.ofWritten.flags + [
     .value(
@@ -114,10 +114,8 @@ let variablePut = Command(
   var query: [String: String] = [:]
   if let index = try invocation.parsed.integer("check-index") {
     query["cas"] = "\(index)"
-  } else if !invocation.has("force") {
-    let current =
-      variable.modifyIndex > 0 ? nil : try client.optional(variablePath(path), namespace: namespace) as Variable?
-    query["cas"] = "\(current?.modifyIndex ?? variable.modifyIndex)"
+  } else if !invocation.has("force"), variable.modifyIndex > 0 {
+    query["cas"] = "\(variable.modifyIndex)"
   }
   func say(_ text: String) {
     if invocation.has("verbose") { invocation.terminal.write(Printed(text).text + "\n", to: STDERR_FILENO) }
@@ -127,8 +125,11 @@ let variablePut = Command(
   do {
     stored = try client.put(variablePath(path), query, body: variable, namespace: namespace)
   } catch let error as APIError where error.status == .conflict {
+    guard let index = query["cas"] else {
+      throw CommandFailure("Variable \"\(path)\" is locked: only the lock's holder can change it")
+    }
     throw CommandFailure(
-      "Variable \"\(path)\" has changed since index \(query["cas"] ?? ""): look at it and try again, or use -force")
+      "Variable \"\(path)\" has changed since index \(index): look at it and try again, or use -force")
   }
   if invocation.has("quiet") { return 0 }
   let verb = stored.createIndex == stored.modifyIndex ? "Created" : "Updated"
