@@ -218,6 +218,7 @@ include Tests/Support/grpc.mk
 include Tests/Support/images.mk
 include Tests/Support/QemuGuest/qemu.mk
 include Tests/Support/login.mk
+include Tests/Support/Proxy/proxy.mk
 include Tests/Support/logs.mk
 include Tests/Support/CSI/csi.mk
 include Tests/Support/secrets.mk

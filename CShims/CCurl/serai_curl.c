@@ -73,8 +73,6 @@ const char *serai_curl_load(void) {
   return library_problem[0] ? library_problem : NULL;
 }
 
-unsigned int serai_curl_version(void) { return loaded.curl_version_info(CURLVERSION_FIRST)->version_num; }
-
 int serai_curl_uses_gnutls(void) {
   const char *library = loaded.curl_version_info(CURLVERSION_FIRST)->ssl_version;
   return library && strncmp(library, "GnuTLS", 6) == 0;

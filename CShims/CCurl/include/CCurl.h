@@ -12,9 +12,6 @@ typedef size_t (*serai_curl_callback)(char *_Nullable bytes, size_t size, size_t
 /// Loads and initialises libcurl, once; from any thread. NULL, or what went wrong: text that stays valid.
 const char *_Nullable serai_curl_load(void);
 
-/// The version of the loaded library, as 0xXXYYZZ.
-unsigned int serai_curl_version(void);
-
 /// Whether the loaded library's TLS is GnuTLS.
 int serai_curl_uses_gnutls(void);
 

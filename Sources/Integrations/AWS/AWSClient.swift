@@ -25,6 +25,12 @@ public final class AWSClient: Sendable {
     return region
   }
 
+  /// The key of a web identity, the container or the instance; nil without a role. Variables and profiles with keys are ignored.
+  public func roleCredentials(region: String) async throws(AWSError) -> AWSCredentials? {
+    if let lease = try await chain.webIdentity(region: region) { return lease.credentials }
+    return try await chain.machineRole()?.credentials
+  }
+
   /// Performs an action of the Query protocol and returns the root element of the response.
   public func call(_ service: AWSService, _ action: String, _ parameters: [String: String] = [:])
     async throws(AWSError) -> XMLNode
@@ -108,7 +114,7 @@ public final class AWSClient: Sendable {
 }
 
 extension HTTPClientRequest {
-  /// An action of the Query protocol, without its URL. The parameters go in the body, which every libcurl signs correctly.
+  /// An action of the Query protocol, without its URL. The parameters go in the body.
   static func query(_ service: AWSService, _ action: String, _ parameters: [String: String]) -> HTTPClientRequest {
     let fields: [String: String] = parameters.merging(["Action": action, "Version": service.version]) { $1 }
     let form: String = fields.map { "\(percentEncoded($0.key))=\(percentEncoded($0.value))" }.sorted()

@@ -38,20 +38,22 @@ struct CredentialChain: Sendable {
       return Self.lease(
         AWSCredentials(accessKeyID: id, secretKey: secret, sessionToken: configuration["AWS_SESSION_TOKEN"]))
     }
-    if let file = configuration["AWS_WEB_IDENTITY_TOKEN_FILE"], let role = configuration["AWS_ROLE_ARN"] {
-      return try await webIdentity(file: file, role: role, region: region)
-    }
+    if let lease = try await webIdentity(region: region) { return lease }
     if let stored = try profileCredentials() { return Self.lease(stored) }
-    if let container = try await container() { return container }
-    let roles: String = "iam/security-credentials/"
-    if let metadata = try await metadata(), let role = try await metadata.value(roles), !role.isEmpty,
-      let document = try await metadata.value(roles + percentEncoded(role))
-    {
-      return try Self.lease(document: Array(document.utf8), from: "the instance's role")
-    }
+    if let lease = try await machineRole() { return lease }
     throw AWSError(
       "no AWS credentials were found: give the instance an IAM role, or set AWS_ACCESS_KEY_ID and "
         + "AWS_SECRET_ACCESS_KEY, AWS_PROFILE or AWS_EC2_METADATA_SERVICE_ENDPOINT")
+  }
+
+  /// The role of the container, or else of the instance.
+  func machineRole() async throws(AWSError) -> Lease? {
+    if let container = try await container() { return container }
+    let roles: String = "iam/security-credentials/"
+    guard let metadata = try await metadata(), let role = try await metadata.value(roles), !role.isEmpty,
+      let document = try await metadata.value(roles + percentEncoded(role))
+    else { return nil }
+    return try Self.lease(document: Array(document.utf8), from: "the instance's role")
   }
 
   private func metadata() async throws(AWSError) -> InstanceMetadata? {
@@ -91,7 +93,10 @@ struct CredentialChain: Sendable {
     return AWSCredentials(accessKeyID: id, secretKey: secret, sessionToken: settings["aws_session_token"])
   }
 
-  private func webIdentity(file: String, role: String, region: String) async throws(AWSError) -> Lease {
+  func webIdentity(region: String) async throws(AWSError) -> Lease? {
+    guard let file = configuration["AWS_WEB_IDENTITY_TOKEN_FILE"], let role = configuration["AWS_ROLE_ARN"] else {
+      return nil
+    }
     let action: String = "AssumeRoleWithWebIdentity"
     let parameters: [String: String] = [
       "RoleArn": role, "RoleSessionName": configuration["AWS_ROLE_SESSION_NAME"] ?? "serai",
@@ -101,7 +106,7 @@ struct CredentialChain: Sendable {
     request.url = configuration.url(of: .sts, region: region)
     let (status, body) = try await http.exchange(request)
     guard status == 200, let key = XMLNode(parsing: body)?.descendant("Credentials"), let id = key["AccessKeyId"],
-      let secret = key["SecretAccessKey"]
+      let secret = key["SecretAccessKey"], !id.isEmpty, !secret.isEmpty
     else { throw AWSError(action: action, status: status, body: body) }
     return Self.lease(
       AWSCredentials(accessKeyID: id, secretKey: secret, sessionToken: key["SessionToken"]), expiry: key["Expiration"])
@@ -133,7 +138,8 @@ struct CredentialChain: Sendable {
 
   private static func lease(document: [UInt8], from source: String) throws(AWSError) -> Lease {
     guard let json = try? JSON.decode(JSONValue.self, from: document, limits: .request),
-      let id = json["AccessKeyId"]?.stringValue, let secret = json["SecretAccessKey"]?.stringValue
+      let id = json["AccessKeyId"]?.stringValue, let secret = json["SecretAccessKey"]?.stringValue, !id.isEmpty,
+      !secret.isEmpty
     else { throw AWSError("\(source) gave no access key: check the IAM role and its trust policy") }
     return lease(
       AWSCredentials(accessKeyID: id, secretKey: secret, sessionToken: json["Token"]?.stringValue),

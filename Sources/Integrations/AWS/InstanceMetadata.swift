@@ -30,6 +30,7 @@ public struct InstanceMetadata: Sendable {
         body: [], timeout: Self.timeout))
     if [403, 404, 405].contains(status) { return }
     guard status == 200 else { throw AWSError(action: "PUT \(base)/latest/api/token", status: status, body: []) }
+    guard !token.isEmpty else { throw AWSError("PUT \(base)/latest/api/token gave no token: check the endpoint") }
     headers["X-aws-ec2-metadata-token"] = String(decoding: token, as: UTF8.self)
   }
 

@@ -38,6 +38,9 @@ extension ConsulClient {
       guard response.body != nil || path.hasPrefix("kv/") && response.index > 0 else {
         throw ConsulError("GET /v1/\(path) gave 404, and not as Consul does: check the address", status: 404)
       }
+      guard !path.hasPrefix("kv/") || response.index > 0 else {
+        throw ConsulError("GET /v1/\(path) gave an answer without Consul's index: check the address")
+      }
       answer.index = response.index
       return try response.decoded()
     }

@@ -66,7 +66,12 @@ extension VaultClient {
       for (name, value) in arguments { body[name] = .string(value) }
       (request.method, request.body) = (.put, mount?.isVersioned == true ? ["data": .object(body)] : body)
     }
-    return (try await send(request), mount)
+    let response: VaultResponse? = try await send(request)
+    let isVersioned: Bool = mount.map { $0.isVersioned && request.path.hasPrefix($0.path + "data/") } ?? false
+    guard response?.answers(wanted.operation, isVersioned: isVersioned) != false else {
+      throw VaultError("\(request) gave an answer without data: check the path, and what stands between here and Vault")
+    }
+    return (response, mount)
   }
 
   /// Any token that has some right in a mount may ask for its type.
@@ -86,5 +91,18 @@ extension VaultClient {
     // A path may begin with a child namespace, which the answer leaves out.
     let end = ("/" + path + "/").firstRange(of: "/" + mount).map { ("/" + path + "/")[..<$0.upperBound].dropFirst() }
     return KVMount(path: end.map(String.init) ?? mount, isVersioned: data["options"]?["version"] == "2")
+  }
+}
+
+extension VaultResponse {
+  /// Whether it holds what was asked for. An answer without data would be rendered as empty values.
+  fileprivate func answers(_ operation: SecretRequest.Operation, isVersioned: Bool) -> Bool {
+    if token != nil || json["wrap_info"]?.objectValue != nil { return true }
+    switch operation {
+    case .read: return isVersioned ? data["data"]?.objectValue != nil : !data.members.isEmpty
+    case .list: return data["keys"]?.arrayValue != nil
+    // A write that makes nothing is answered with 204, or with warnings.
+    case .write: return !data.members.isEmpty || isNoContent || json["warnings"]?.arrayValue?.isEmpty == false
+    }
   }
 }

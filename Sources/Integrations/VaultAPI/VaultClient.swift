@@ -63,11 +63,17 @@ public final class VaultClient: Sendable {
   private static func decoded(
     _ request: VaultRequest, _ status: HTTPStatus, _ headers: HTTPHeaders, _ body: [UInt8]
   ) throws(VaultError) -> VaultResponse? {
-    if status == .notFound, request.method == .get { return nil }
+    let json: JSONObject? = (try? JSON.decode(JSONValue.self, from: body, limits: .request))?.objectValue
+    if status == .notFound, request.method == .get {
+      // A proxy's 404 must not pass for a missing secret or an empty list. That of a deleted version has data.
+      if json?.members.contains(where: { ["errors", "data", "warnings"].contains($0.key) }) == true { return nil }
+      throw VaultError("\(request) answered 404, and not as Vault does: check the address")
+    }
     guard status.isSuccess else { throw VaultError(request, status: status.rawValue, headers: headers, body: body) }
     var response = VaultResponse()
-    if status == .noContent { return response }
-    guard let json = (try? JSON.decode(JSONValue.self, from: body, limits: .request))?.objectValue else {
+    response.isNoContent = status == .noContent
+    if response.isNoContent { return response }
+    guard let json else {
       throw VaultError("\(request) gave an answer that is not Vault's: check the address")
     }
     response.json = json

@@ -7,6 +7,9 @@ public struct VaultResponse: Record {
   /// `data` with its numbers as Vault spelled them, if it has any that are no 64-bit integers.
   public var spelling: JSONValue?
 
+  /// Whether the status was 204. It is not stored.
+  var isNoContent: Bool = false
+
   /// An empty one.
   public init() {}
 

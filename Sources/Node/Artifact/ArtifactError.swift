@@ -20,6 +20,8 @@ public struct ArtifactError: Error, Equatable, Sendable, CustomStringConvertible
   public var kind: Kind
   /// What failed, on which object, why, and what to do.
   public var message: String
+  /// What a `Retry-After` header asked for.
+  var retryAfter: Duration?
 
   /// An error.
   public init(_ kind: Kind, _ message: String) {

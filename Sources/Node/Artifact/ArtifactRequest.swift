@@ -55,6 +55,8 @@ public struct ArtifactLimits: Sendable, Equatable {
   public var gcsTimeout: Duration = .seconds(30 * 60)
   /// Variables of the agent that git and the object stores may use (`set_environment_variables`).
   public var environment: [String: String] = [:]
+  /// The agent's variables that say where the instance's metadata service is; nil if S3 is not to be read with its role.
+  public var instanceRoleEnvironment: [String: String]?
   /// Bytes of a download.
   public var downloadBytes: Int64 = 100 << 30
   /// Bytes of all that is unpacked of one archive.

@@ -35,6 +35,7 @@ public final class ImageStore: Sendable {
     do throws(ImageError) {
       let cached = try await blocking { [self] () -> Image? in
         let catalog = try catalog()
+        if let id = try catalog.image(withIDIn: request, settings) { return try catalog.lease(id, to: holder) }
         if request.policy != .always, let id = catalog.index.withLock({ $0.loadedImage(for: request.reference) }) {
           return try catalog.lease(id, to: holder)
         }
@@ -43,6 +44,12 @@ public final class ImageStore: Sendable {
         return try catalog.lease(name.id, to: holder)
       }
       if let cached { return cached }
+      guard request.reference.id == nil else {
+        throw ImageError(
+          .notFound,
+          "this node has no image with this id that the task may use, and an id cannot be pulled: load the image with "
+            + "`serai image load`, or name it as repository@sha256:DIGEST")
+      }
       let image: Image = try await lease(to: holder) {
         try await pulls.join(request, progress: progress) { [self] report in
           try await assemble(ProgressTracker(image: request.reference.description, report: report)) {
@@ -90,6 +97,7 @@ public final class ImageStore: Sendable {
     do throws(ImageError) {
       let wanted: ImageReference? = try name.map { text throws(ImageError) in try ImageReference(parsing: text) }
       guard wanted?.digest == nil else { throw ImageError(.invalid, "its name cannot have a digest") }
+      guard wanted?.id == nil else { throw ImageError(.invalid, "its name cannot be an id") }
       let whole: OpenFile? = try await blocking { [self] in
         try uploads.add(part, in: try catalog(), limits: settings.limits)
       }

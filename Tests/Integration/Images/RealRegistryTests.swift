@@ -105,7 +105,7 @@ import Testing
       try await scratch.shell(
         """
         openssl req -x509 -newkey rsa:2048 -nodes -keyout tls.key -out tls.crt -subj /CN=registry -days 2 \
-          -addext subjectAltName=IP:127.0.0.1
+          -addext subjectAltName=DNS:registry.localhost
         """)
       let registry = try await Registry(
         scratch, http: "tls: {certificate: \(scratch.folder)/tls.crt, key: \(scratch.folder)/tls.key}")
@@ -121,13 +121,18 @@ import Testing
         done
         b manifest push -q --all --tls-verify=false --creds '\(Registry.user):\(Registry.password)' list docker://\(name)
         """)
-      var request = PullRequest(try ImageReference(parsing: name))
+      // libcurl takes this name for 127.0.0.1, but it is not one of those that may have any certificate.
+      let address = registry.address.replacing("127.0.0.1", with: "registry.localhost")
+      var request = PullRequest(try ImageReference(parsing: name.replacing(registry.address, with: address)))
+      var usual = ImageStoreSettings()
+      // The token service speaks plain HTTP.
+      usual.registries.insecure = ["127.0.0.1"]
       let untrusted = await #expect(throws: ImageError.self) {
         try await store(scratch, "a").pull(request, holder: "t")
       }
       #expect(untrusted?.message.contains("ca_file") == true, "\(String(describing: untrusted))")
 
-      var settings = ImageStoreSettings()
+      var settings = usual
       settings.registries.caFile = "\(scratch.folder)/tls.crt"
       let trusting = store(scratch, "b", settings)
       for credentials in [nil, RegistryCredentials(username: Registry.user, password: "wrong")] {
@@ -139,16 +144,16 @@ import Testing
       let image = try await trusting.pull(request, holder: "t")
       #expect(try Files.readText(image.layers[0] + "/platform") == "amd64\n")
 
-      settings = ImageStoreSettings()
+      settings = usual
       settings.registries.certificateDirectory = "\(scratch.folder)/certs.d"
-      try await scratch.shell("mkdir -p certs.d/\(registry.address); cp tls.crt certs.d/\(registry.address)/ca.crt")
+      try await scratch.shell("mkdir -p certs.d/\(address); cp tls.crt certs.d/\(address)/ca.crt")
       #expect(try await store(scratch, "c", settings).pull(request, holder: "t").id == image.id)
-      settings = ImageStoreSettings()
-      settings.registries.insecure = [registry.address]
+      settings = usual
+      settings.registries.insecure.append(address)
       #expect(try await store(scratch, "d", settings).pull(request, holder: "t").id == image.id)
 
       // What came over an unverified connection is not for those who verify.
-      let shared = store(scratch, "e")
+      let shared = store(scratch, "e", usual)
       request.verifiesTLS = false
       #expect(try await shared.pull(request, holder: "t").id == image.id)
       request.verifiesTLS = true

@@ -40,7 +40,7 @@ final class AuthorizedAPI: Sendable {
       }
     }
     let grant: JSONValue = try await login(client)
-    guard let value = grant["access_token"]?.stringValue, value.utf8.allSatisfy({ $0 > 0x20 }) else {
+    guard let value = grant["access_token"]?.stringValue, !value.isEmpty, value.utf8.allSatisfy({ $0 > 0x20 }) else {
       throw CloudError("the token endpoint gave no access token: check its address")
     }
     // Azure's metadata service writes numbers as strings.

@@ -42,8 +42,10 @@ extension OIDCClientAssertion {
   /// The claims of an assertion that is valid for five minutes.
   func claims(clientID: String, now: Int64) -> JSONObject {
     var random = SystemRandomNumberGenerator()
+    // Some providers refuse a list of one, which RFC 7519 §4.1.3 allows to be a string.
+    let audiences: JSONValue = audience.count == 1 ? .string(audience[0]) : .array(audience.map(JSONValue.string))
     return [
-      "iss": .string(clientID), "sub": .string(clientID), "aud": .array(audience.map(JSONValue.string)),
+      "iss": .string(clientID), "sub": .string(clientID), "aud": audiences,
       "iat": .int(now), "nbf": .int(now - 1), "exp": .int(now + 300), "jti": .string("\(Identifier(using: &random))"),
     ]
   }

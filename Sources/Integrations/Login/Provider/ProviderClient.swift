@@ -19,8 +19,9 @@ struct ProviderClient: Sendable, Hashable {
   func get(_ url: String, bearer: String? = nil) async throws(LoginError) -> [UInt8] {
     var request = HTTPClientRequest(url: url)
     request.headers["Authorization"] = bearer.map { "Bearer \($0)" }
-    // Keys that were asked for by HTTPS must not come by HTTP, and a credential must not go elsewhere.
-    request.maxRedirects = bearer == nil && url.hasPrefix("http://") ? 3 : 0
+    request.maxRedirects = 10
+    // Keys that were asked for by HTTPS must not come by HTTP.
+    request.followsToPlainHTTP = false
     let (status, body) = try await perform(request)
     guard status.isSuccess else { throw LoginError(.provider, "the identity provider answered \(status) at \(url)") }
     return body

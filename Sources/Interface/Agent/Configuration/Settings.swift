@@ -271,6 +271,11 @@ struct Settings {
     for name in artifact.setEnvironmentVariables.split(whereSeparator: { $0 == "," || $0 == " " }).map(String.init) {
       result.artifacts.environment[name] = getenv(name).map { String(cString: $0) }
     }
+    if ["true", "1"].contains((section.options["artifact.use_instance_role"] ?? "true").lowercased()) {
+      result.artifacts.instanceRoleEnvironment = InstanceRole.variables.reduce(into: [:]) { found, name in
+        found[name] = getenv(name).map { String(cString: $0) }
+      }
+    }
     result.artifacts.downloadBytes = ByteSize.parse(artifact.httpMaxSize) ?? result.artifacts.downloadBytes
     result.artifacts.files = artifact.decompressionFileCountLimit
     result.artifacts.unpackedBytes =

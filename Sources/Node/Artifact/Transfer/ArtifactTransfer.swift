@@ -1,3 +1,4 @@
+internal import AWS
 internal import BaseEncoding
 internal import Digests
 internal import HTTP
@@ -36,7 +37,8 @@ struct ArtifactTransfer {
       request.mode == .file ? destination.directory : destination, in: request.directory, owner: request.owner)
   }
 
-  func run() throws(ArtifactError) {
+  /// - Parameter role: see `InstanceRole`.
+  func run(role: Result<AWSCredentials?, AWSError>) throws(ArtifactError) {
     switch source.origin {
     case .http(let url):
       try requireFileToSuffice()
@@ -46,7 +48,7 @@ struct ArtifactTransfer {
       let file = try context.open(hostPath: path, as: .regular)
       try unpack(try download(limit: .max) { sink throws(ArtifactError) in try context.read(file, into: sink) })
     case .git(let repository): try clone(repository)
-    case .objectStore(let location): try fetch(from: try ObjectStore(location, context))
+    case .objectStore(let location): try fetch(from: try ObjectStore(location, context, role: role))
     }
   }
 

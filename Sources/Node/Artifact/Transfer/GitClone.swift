@@ -1,4 +1,5 @@
 internal import Glibc
+internal import HTTP
 internal import Linux
 internal import Synchronization
 
@@ -10,7 +11,6 @@ struct GitClone: Sendable {
   private let deadline: ContinuousClock.Instant
 
   private static let program: String = "/usr/bin/git"
-  private static let proxyVariables: [String] = ["http_proxy", "https_proxy", "all_proxy", "no_proxy"]
   /// A server can make git print without end.
   private static let maximumOutputBytes: UInt64 = 16 << 20
 
@@ -56,8 +56,8 @@ struct GitClone: Sendable {
 
   private var environment: [String] {
     var all = ["PATH": "/usr/local/bin:/usr/bin:/bin"]
-    for name in Self.proxyVariables + Self.proxyVariables.map({ $0.uppercased() }) { all[name] = Self.variable(name) }
     all.merge(context.limits.environment) { _, passed in passed }
+    all.merge(ProxySettings.inherited.variables(for: repository.url)) { _, chosen in chosen }
     all["HOME"] = sandbox.homePath
     all["TMPDIR"] = sandbox.homePath
     all["GIT_TERMINAL_PROMPT"] = "0"

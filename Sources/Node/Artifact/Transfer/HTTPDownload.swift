@@ -1,3 +1,4 @@
+internal import Async
 internal import HTTP
 
 /// One GET whose body is streamed.
@@ -12,8 +13,10 @@ enum HTTPDownload {
     /// - Parameter detail: appended to the message.
     func error(_ context: FetchContext, detail: String = "") -> ArtifactError {
       let isTemporary = status.rawValue >= 500 || [408, 429].contains(status.rawValue)
-      return ArtifactError(
+      var error: ArtifactError = ArtifactError(
         isTemporary ? .temporary : .refused, "\(context.what): the server answered \(status)\(detail)")
+      error.retryAfter = RetryAfter.pause(headers["Retry-After"])
+      return error
     }
   }
 

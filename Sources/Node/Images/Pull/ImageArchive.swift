@@ -120,6 +120,10 @@ struct ImageArchive: BlobSource {
   ) throws(ImageError) -> [JSONValue] {
     let wanted = name.flatMap { try? ImageReference(parsing: $0) }
     let matching = entries.filter { entry in
+      // Docker's archives name the file of an image's configuration after its id.
+      if let digits = wanted?.id?.after("sha256:"), let file = entry["Config"]?.stringValue?.byteSplit("/").last {
+        return (file.after("sha256:") ?? file).hasPrefix(digits)
+      }
       // Podman and buildah put "localhost/" before the name of an image that they built.
       if let name, names(entry).contains(where: ["localhost/\(name)", "localhost/\(name):latest"].contains) {
         return true

@@ -104,7 +104,8 @@ struct RegistryPull: Sendable {
     tls.skipVerify = !request.verifiesTLS
     let transport = RegistryTransport(client: client, settings: registries, registry: endpoint.host, tls: tls)
     let blobs = RegistryBlobs(
-      session: RegistrySession(endpoint, transport, credentials: credentials, tracker: assembly.tracker),
+      session: RegistrySession(
+        endpoint, transport, credentials: credentials, tracker: assembly.tracker, outlastsOutages: retries),
       tracker: assembly.tracker)
     let (id, digest) = try await fetch(from: blobs, cached, retries: retries)
     let proof = await blobs.isPublic ? Grant.everybody : grant

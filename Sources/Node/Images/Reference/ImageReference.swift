@@ -8,6 +8,9 @@ public struct ImageReference: Hashable, Sendable, CustomStringConvertible {
   public let tag: String?
   /// The digest of the manifest or index. It takes precedence over the tag.
   public let digest: ContentDigest?
+  /// If the text is `sha256:HEX` or 64 hexadecimal digits: the id, or its beginning, of an image on the node. No registry has
+  /// such a name, and the other fields mean nothing.
+  public let id: String?
 
   static let dockerHub: String = "docker.io"
 
@@ -17,6 +20,11 @@ public struct ImageReference: Hashable, Sendable, CustomStringConvertible {
       ImageError(.invalid, "\"\(printable(text))\" is not an image name: \(problem)")
     }
     let bare = ["docker://", "https://", "http://"].lazy.compactMap { text.after($0) }.first ?? text
+    let digits: String? = bare.after("sha256:") ?? (bare.utf8.count == 64 ? bare : nil)
+    id = digits.flatMap { Self.isHexadecimal($0) ? "sha256:" + $0 : nil }
+    if id == nil, bare.hasPrefix("sha256:"), !bare.utf8.contains(UInt8(ascii: "/")) {
+      throw invalid("an id is \"sha256:\" and up to 64 lower-case hexadecimal digits")
+    }
     let nameAndDigest = bare.byteSplit("@", maxSplits: 1)
     digest = nameAndDigest.count == 2 ? ContentDigest(parsing: nameAndDigest[1]) : nil
     if nameAndDigest.count == 2, digest == nil {
@@ -44,11 +52,12 @@ public struct ImageReference: Hashable, Sendable, CustomStringConvertible {
   }
 
   /// Whether it names the tag `latest` and no digest.
-  public var isLatest: Bool { digest == nil && tag == "latest" }
+  public var isLatest: Bool { id == nil && digest == nil && tag == "latest" }
 
   /// The full form: `docker.io/library/redis:7`.
   public var description: String {
-    "\(registry)/\(repository)" + (tag.map { ":\($0)" } ?? "") + (digest.map { "@\($0)" } ?? "")
+    if let id { return id }
+    return "\(registry)/\(repository)" + (tag.map { ":\($0)" } ?? "") + (digest.map { "@\($0)" } ?? "")
   }
 
   /// The last component of the manifest's URL.
@@ -58,6 +67,16 @@ public struct ImageReference: Hashable, Sendable, CustomStringConvertible {
   static func canonicalRegistry(_ host: String) -> String {
     let host = host.lowercased()
     return ["index.docker.io", "registry-1.docker.io"].contains(host) ? dockerHub : host
+  }
+
+  /// The id that a name of 12 or more hexadecimal digits may stand for, as `docker images` prints it.
+  var shortID: String? {
+    guard registry == Self.dockerHub, isLatest, let name = repository.after("library/") else { return nil }
+    return name.utf8.count >= 12 && Self.isHexadecimal(name) ? "sha256:" + name : nil
+  }
+
+  private static func isHexadecimal(_ text: String) -> Bool {
+    (1...64).contains(text.utf8.count) && text.utf8.allSatisfy("0123456789abcdef".utf8.contains)
   }
 
   private static func namesRegistry(_ component: String) -> Bool {

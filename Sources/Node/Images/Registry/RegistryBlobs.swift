@@ -44,17 +44,19 @@ struct RegistryBlobs: BlobSource {
   /// A broken download continues where it stopped, for as long as attempts make progress.
   func read(_ blob: Descriptor, into queue: ChunkQueue) async throws {
     var offset: Int64 = 0
-    var delays = RegistrySession.retryDelays[...]
+    var failures: Int = 0
     while offset < blob.size {
       let start = offset
       let response = try await session.open(
         "blobs/\(blob.digest)", headers: start == 0 ? [:] : ["Range": "bytes=\(start)-"])
       let failure = try await copy(response, of: blob, &offset, into: queue)
       if offset > start {
-        delays = RegistrySession.retryDelays[...]
+        failures = 0
       } else {
-        guard let delay = delays.popFirst() else { throw failure }
-        try await pause(delay)
+        let delays: [Duration] = failure.kind == .temporary ? session.outageDelays : RegistrySession.retryDelays
+        guard failures < delays.count else { throw failure }
+        try await pause(delays[failures])
+        failures += 1
       }
     }
   }
@@ -105,7 +107,7 @@ struct RegistryBlobs: BlobSource {
   private func whole(
     limit: Int, _ what: String, _ open: () async throws -> HTTPClientResponse
   ) async throws -> ([UInt8], HTTPClientResponse) {
-    var delays = RegistrySession.retryDelays[...]
+    var delays = session.outageDelays[...]
     while true {
       let response = try await open()
       do throws(HTTPClientError) {

@@ -1,6 +1,7 @@
 internal import Async
 internal import Codec
 internal import HTTP
+internal import Net
 
 /// The requests of one pull to one repository: finds the scheme, answers challenges and waits out rate limits.
 actor RegistrySession {
@@ -11,16 +12,23 @@ actor RegistrySession {
   /// Those that may still work; one once the server has answered.
   private var schemes: [String]
   private var authorization: String?
+  /// Anonymous tokens of the registries that this one redirects to.
+  private var foreignTokens: [RegistryTransport.Origin: String] = [:]
+  private var hasAnswered: Bool = false
+  /// The pauses in an outage: `retryDelays`, and more if the caller has no alternative.
+  nonisolated let outageDelays: [Duration]
 
   /// Waits before the second and later attempts when the network or the server fails.
   static let retryDelays: [Duration] = [.milliseconds(100), .milliseconds(500), .seconds(2)]
   private static let rateLimitedAttempts: Int = 10
+  private static let mostChallengers: Int = 4
   private static let longestWaitSeconds: Int64 = 600
 
   init(
     _ endpoint: RegistryEndpoint, _ transport: RegistryTransport, credentials: RegistryCredentials?,
-    tracker: ProgressTracker
+    tracker: ProgressTracker, outlastsOutages: Bool
   ) {
+    outageDelays = Self.retryDelays + (outlastsOutages ? transport.settings.outageDelays : [])
     self.endpoint = endpoint
     self.transport = transport
     self.credentials = credentials
@@ -36,7 +44,7 @@ actor RegistrySession {
   func open(
     _ path: String, method: HTTPMethod = .get, headers: HTTPHeaders = [:], retries: Bool = true
   ) async throws(ImageError) -> HTTPClientResponse {
-    var delays = retries ? Self.retryDelays[...] : []
+    var failures: Int = 0
     var backoff: Backoff = Backoff(first: .seconds(1), limit: .seconds(32), jitter: false)
     while true {
       do {
@@ -51,8 +59,12 @@ actor RegistrySession {
         try await pause(max(.seconds(seconds), .milliseconds(100)))
       } catch {
         let failure = ImageError(error)
-        guard failure.kind == .temporary, let delay = delays.popFirst() else { throw failure }
-        try await pause(delay)
+        // A server that has never answered is more likely a wrong name than an outage.
+        let delays: [Duration] = hasAnswered ? outageDelays : Self.retryDelays
+        guard retries, failure.kind == .temporary, failures < delays.count else { throw failure }
+        if failures == Self.retryDelays.count { tracker.note("\(failure.message): trying again") }
+        try await pause(delays[failures])
+        failures += 1
       }
     }
   }
@@ -60,34 +72,49 @@ actor RegistrySession {
   private func attempt(
     _ path: String, _ method: HTTPMethod, _ headers: HTTPHeaders
   ) async throws -> HTTPClientResponse {
-    var (response, isFromOrigin) = try await send(path, method, headers)
-    // Only the registry may ask for credentials, not a server that it redirected to.
-    if response.status == .unauthorized, isFromOrigin, let answer = try await answer(response.headers) {
-      authorization = answer
-      (response, isFromOrigin) = try await send(path, method, headers)
+    var challengers: Set<RegistryTransport.Origin> = []
+    while true {
+      let (answer, isOwn): (RegistryTransport.Answer, Bool) = try await send(path, method, headers)
+      // Each server on the way is answered once. Only the registry itself gets credentials.
+      if answer.response.status == .unauthorized, challengers.count < Self.mostChallengers,
+        challengers.insert(answer.origin).inserted,
+        let header = try await authorization(for: answer, as: isOwn ? credentials : nil)
+      {
+        if isOwn { authorization = header } else { foreignTokens[answer.origin] = header }
+        continue
+      }
+      if !isOwn, answer.response.status == .unauthorized {
+        throw ImageError(
+          .denied,
+          "\(endpoint.host) redirects to \(answer.origin.host), which answered \(answer.response.status): credentials "
+            + "do not follow a redirect; name a private image by the registry that has it")
+      }
+      try await check(answer.response, from: endpoint.host.description)
+      return answer.response
     }
-    try await check(response, from: endpoint.host.description)
-    return response
   }
 
+  /// The final response, and whether the registry itself gave it.
   private func send(
     _ path: String, _ method: HTTPMethod, _ headers: HTTPHeaders
-  ) async throws -> (response: HTTPClientResponse, isFromOrigin: Bool) {
+  ) async throws -> (answer: RegistryTransport.Answer, isOwn: Bool) {
     let candidates = schemes
     var failure: ImageError?
     for scheme in candidates {
-      var request = HTTPClientRequest(
+      let request = HTTPClientRequest(
         method: method, url: "\(scheme)://\(endpoint.host)/v2/\(endpoint.repository)/\(path)", headers: headers)
-      request.headers["Authorization"] = authorization
+      let own: RegistryTransport.Origin = try RegistryTransport.Origin(of: request.url)
       do {
-        let result = try await transport.send(request)
+        let result = try await transport.send(request) { [authorization, foreignTokens] in
+          $0.inherits(from: own) ? authorization : foreignTokens[$0]
+        }
         // This is also how a TLS server answers plain HTTP.
         if result.response.status == .badRequest, scheme == "http", scheme != candidates.last {
           failure = ImageError(.refused, "\(endpoint.host) answered 400")
           continue
         }
-        schemes = [scheme]
-        return result
+        (schemes, hasAnswered) = ([scheme], true)
+        return (result, result.origin.inherits(from: own))
       } catch let error as HTTPClientError {
         if error.kind == .cancelled { throw ImageError.cancelled }
         if endpoint.schemes == ["https"], [.tls, .broken].contains(error.kind), !error.isAboutCertificate {
@@ -104,13 +131,16 @@ actor RegistrySession {
   }
 
   /// The `Authorization` header that a challenge asks for; nil if there is none to give.
-  private func answer(_ headers: HTTPHeaders) async throws -> String? {
-    let challenges = headers.all("WWW-Authenticate").flatMap(Challenge.all)
+  private func authorization(
+    for answer: RegistryTransport.Answer, as credentials: RegistryCredentials?
+  ) async throws -> String? {
+    let challenges = answer.response.headers.all("WWW-Authenticate").flatMap(Challenge.all)
     guard let bearer = challenges.first(where: { $0.scheme == "bearer" }) else {
       return challenges.contains { $0.scheme == "basic" } ? credentials?.basicAuthorization : nil
     }
     if let token = credentials?.registryToken, !token.isEmpty { return "Bearer \(token)" }
-    let (response, _) = try await transport.send(try tokenRequest(bearer))
+    let request: HTTPClientRequest = try tokenRequest(bearer, for: repository(in: answer.url), as: credentials)
+    let response: HTTPClientResponse = try await transport.send(request).response
     try await check(response, from: "the token service of \(endpoint.host)")
     let json = try? JSON.decode(JSONValue.self, from: try await response.bytes(upTo: 1 << 20))
     guard let token = ["token", "access_token"].compactMap({ json?[$0]?.stringValue }).first(where: { !$0.isEmpty })
@@ -118,7 +148,15 @@ actor RegistrySession {
     return "Bearer \(token)"
   }
 
-  private func tokenRequest(_ challenge: Challenge) throws(ImageError) -> HTTPClientRequest {
+  /// A redirect may lead to a repository of another name: `/v2/NAME/manifests/TAG`.
+  private func repository(in url: String) -> String {
+    let segments: [String] = URLParts(url).path.after("/v2/")?.byteSplit("/") ?? []
+    return segments.count > 2 ? segments.dropLast(2).joined(separator: "/") : endpoint.repository
+  }
+
+  private func tokenRequest(
+    _ challenge: Challenge, for repository: String, as credentials: RegistryCredentials?
+  ) throws(ImageError) -> HTTPClientRequest {
     guard let realm = challenge.parameters["realm"] else {
       throw ImageError(.refused, "\(endpoint.host) asks for a token but does not name the service that issues it")
     }
@@ -126,7 +164,7 @@ actor RegistrySession {
     func add(_ name: String, _ value: String) { query.items.append(HTTPQuery.Item(name: name, value: value)) }
     if let service = challenge.parameters["service"] { add("service", service) }
     let scopes = (challenge.parameters["scope"] ?? "").byteSplit(" ").filter { !$0.isEmpty }
-    for scope in scopes.isEmpty ? ["repository:\(endpoint.repository):pull"] : scopes { add("scope", scope) }
+    for scope in scopes.isEmpty ? ["repository:\(repository):pull"] : scopes { add("scope", scope) }
     if let token = credentials?.identityToken, !token.isEmpty {
       add("grant_type", "refresh_token")
       add("refresh_token", token)

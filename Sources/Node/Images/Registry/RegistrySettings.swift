@@ -11,6 +11,9 @@ public struct RegistrySettings: Sendable, Equatable {
   /// Holds a directory for each registry with `*.crt` authorities and a `*.cert` and `*.key` pair, as Docker's does.
   public var certificateDirectory: String = "/etc/docker/certs.d"
 
+  /// The pauses after `RegistrySession.retryDelays` while a registry has an outage. Docker's own add up to 50 s.
+  var outageDelays: [Duration] = Array(repeating: .seconds(5), count: 10)
+
   /// No mirrors, and HTTPS for everything but loopback.
   public init() {}
 
@@ -49,10 +52,15 @@ public struct RegistrySettings: Sendable, Equatable {
     }
   }
 
+  /// Whether any certificate of `host` is accepted in a request made for a registry.
+  func skipsVerification(of host: RegistryHost, for registry: RegistryHost) -> Bool {
+    isInsecure(host) || (host.isLoopback && registry.isLoopback)
+  }
+
   /// Whether a request made for a registry may go to `host` without TLS. A remote registry must not be able to
   /// send the node to its own loopback services, which trust local callers.
   func allowsPlainHTTP(to host: RegistryHost, for registry: RegistryHost) -> Bool {
-    isInsecure(host) || (host.isLoopback && registry.isLoopback) || (isInsecure(registry) && host.name == registry.name)
+    skipsVerification(of: host, for: registry) || (isInsecure(registry) && host.name == registry.name)
   }
 
   private func endpoint(_ url: String, repository: String, isMirror: Bool) throws(ImageError) -> RegistryEndpoint {

@@ -11,8 +11,16 @@ struct RegistryTransport: Sendable {
 
   private static let redirects: Int = 10
 
-  /// The final response, and whether the server that was asked gave it.
-  func send(_ first: HTTPClientRequest) async throws -> (response: HTTPClientResponse, isFromOrigin: Bool) {
+  /// A final response, and who gave it.
+  struct Answer {
+    let response: HTTPClientResponse
+    let origin: Origin
+    let url: String
+  }
+
+  /// - Parameter authorization: the `Authorization` header for each server on the way. By default the request's own, for the
+  ///   first server alone.
+  func send(_ first: HTTPClientRequest, authorization: (@Sendable (Origin) -> String?)? = nil) async throws -> Answer {
     var request = first
     let origin = try Origin(of: first.url)
     for _ in 0...Self.redirects {
@@ -21,12 +29,16 @@ struct RegistryTransport: Sendable {
         throw ImageError(
           .refused, "\(registry) refers to \(target.host) over plain HTTP: list that host in insecure_registries")
       }
-      if target != origin { request.headers["Authorization"] = nil }
+      if let authorization {
+        request.headers["Authorization"] = authorization(target)
+      } else {
+        request.headers["Authorization"] = target.inherits(from: origin) ? first.headers["Authorization"] : nil
+      }
       let response = try await send(request, to: target.host)
       // A body holds a token, so a request with one is never repeated elsewhere.
       guard [301, 302, 303, 307, 308].contains(response.status.rawValue), request.body == nil,
         let next = request.redirected(by: .movedPermanently, response.headers)
-      else { return (response, target == origin) }
+      else { return Answer(response: response, origin: target, url: request.url) }
       request = next
     }
     throw ImageError(.refused, "\(origin.host) redirected more than \(Self.redirects) times")
@@ -34,7 +46,7 @@ struct RegistryTransport: Sendable {
 
   private func send(_ request: HTTPClientRequest, to host: RegistryHost) async throws -> HTTPClientResponse {
     var tls = tls
-    if settings.isInsecure(host) { tls.skipVerify = true }
+    if settings.skipsVerification(of: host, for: registry) { tls.skipVerify = true }
     if host.name != registry.name { (tls.certificateFile, tls.keyFile) = (nil, nil) }
     do throws(HTTPClientError) {
       return try await client.request(request, tls: tls)
@@ -44,7 +56,7 @@ struct RegistryTransport: Sendable {
   }
 
   /// The scheme, host and port of a URL.
-  private struct Origin: Equatable {
+  struct Origin: Hashable {
     let isSecure: Bool
     let host: RegistryHost
 
@@ -57,6 +69,14 @@ struct RegistryTransport: Sendable {
       self.host = host
       isSecure = parts.scheme == "https"
     }
+
+    /// Whether credentials for `other` may be sent here: the same server, or the same host by HTTPS in place of HTTP.
+    func inherits(from other: Origin) -> Bool {
+      host.name == other.host.name && port == other.port && (isSecure || !other.isSecure)
+    }
+
+    /// Nil for the scheme's own.
+    private var port: UInt16? { host.port == (isSecure ? 443 : 80) ? nil : host.port }
   }
 }
 

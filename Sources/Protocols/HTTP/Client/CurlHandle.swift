@@ -51,7 +51,9 @@ struct CurlHandle: ~Copyable {
     -> HTTPClientError?
   {
     guard code != CURLE_OK else { return nil }
-    var number = 0
+    var (number, tunnelStatus): (Int, Int) = (0, 0)
+    _ = serai_curl_get_long(pointer, CURLINFO_HTTP_CONNECTCODE, &tunnelStatus)
+    if tunnelStatus >= 300 { return HTTPClientError(proxyAnswered: HTTPStatus(tunnelStatus), request, configuration) }
     _ = serai_curl_get_long(pointer, CURLINFO_OS_ERRNO, &number)
     return HTTPClientError(
       code, request: request, configuration: configuration, errno: number, detail: String(cString: errorText))
@@ -84,40 +86,30 @@ struct CurlHandle: ~Copyable {
       set(CURLOPT_LOW_SPEED_LIMIT, 1)
       set(CURLOPT_LOW_SPEED_TIME, max(1, milliseconds(idle) / 1000))
     }
-    set(CURLOPT_FOLLOWLOCATION, request.maxRedirects > 0 ? 1 : 0)
-    set(CURLOPT_MAXREDIRS, request.maxRedirects)
     if request.acceptsCompression { try set(CURLOPT_ACCEPT_ENCODING, "gzip") }
     if let path = configuration.unixSocketPath { try set(CURLOPT_UNIX_SOCKET_PATH, path) }
-    // A proxy of the environment must not get what is meant for this host.
-    if !configuration.usesProxy || configuration.unixSocketPath != nil || isLoopback(parts.hostAndPort) {
-      try set(CURLOPT_NOPROXY, "*")
-    }
+    // Empty texts keep libcurl from reading the environment itself.
+    try set(CURLOPT_PROXY, configuration.proxy(for: request) ?? "")
+    try set(CURLOPT_NOPROXY, "")
+    // Otherwise the proxy's "200 Connection established" arrives as if it were the server's response.
+    set(CURLOPT_SUPPRESS_CONNECT_HEADERS, 1)
     if !configuration.keepsConnections {
       set(CURLOPT_FRESH_CONNECT, 1)
       set(CURLOPT_FORBID_REUSE, 1)
     }
-    if request.connectsOnly { set(CURLOPT_CONNECT_ONLY, 1) }
+    if request.connectsOnly { connectOnly() }
     try setUp(url.hasPrefix("http://") ? configuration.tls : configuration.tls.forLoadedLibrary())
     try setUp(method: request.method, body: request.body)
-    var headers = request.headers
-    if let signature = request.signature { try setUp(signature, for: request.url, &headers) }
+    // An object's key may hold "..", and the path must be sent as it was signed.
+    if request.signature != nil { set(CURLOPT_PATH_AS_IS, 1) }
+    let headers: HTTPHeaders = try request.signature?.headers(for: request) ?? request.headers
     try setUp(headers, configuration.userAgent, hasBody: request.body != nil)
   }
 
-  private func setUp(_ signature: AWSSignature, for url: String, _ headers: inout HTTPHeaders) throws(HTTPClientError) {
-    try set(CURLOPT_AWS_SIGV4, "aws:amz:\(signature.region):\(signature.service)")
-    try set(CURLOPT_USERNAME, signature.accessKeyID)
-    try set(CURLOPT_PASSWORD, signature.secretKey)
-    if let token = signature.sessionToken { headers["x-amz-security-token"] = token }
-    // Before 7.86 libcurl signs only the date and the host name, and the latter without its port.
-    guard serai_curl_version() < 0x07_56_00 else { return }
-    guard signature.sessionToken == nil else {
-      throw HTTPClientError(
-        .other, "a session token cannot be signed by this host's libcurl: install 7.86 or later, or use a permanent key"
-      )
-    }
-    let authority: String = authority(of: url)
-    if let port = HostPort.split(authority)?.port { headers["Host"] = String(authority.dropLast(port.count + 1)) }
+  /// Ends the transfer when there is a connection to the server; through a proxy that is a tunnel.
+  func connectOnly() {
+    set(CURLOPT_CONNECT_ONLY, 1)
+    set(CURLOPT_HTTPPROXYTUNNEL, 1)
   }
 
   private func setUp(_ tls: HTTPClientConfiguration.TLS) throws(HTTPClientError) {
@@ -196,8 +188,6 @@ private func milliseconds(_ duration: Duration) -> Int {
 
 /// 127.0.0.0/8, ::1, localhost; with or without a port.
 func isLoopback(_ authority: String) -> Bool {
-  if authority.hasPrefix("[") { return authority.hasPrefix("[::1]") }
-  let host = String(authority.prefix { $0 != ":" })
-  if equalsIgnoringASCIICase(host, "localhost") { return true }
-  return host.hasPrefix("127.") && host.allSatisfy { $0 == "." || ("0"..."9").contains($0) }
+  guard let host = HostPort.split(authority)?.host else { return false }
+  return equalsIgnoringASCIICase(host, "localhost") || IPAddress(host)?.unmapped.isLoopback == true
 }

@@ -42,13 +42,35 @@ extension HTTPClient {
     head: (HTTPClientResponseHead) throws(HTTPClientError) -> Void,
     chunk: ([UInt8]) throws(HTTPClientError) -> Void
   ) throws(HTTPClientError) -> HTTPClientResponseHead {
+    var route: RequestRoute = RequestRoute(request, configuration)
+    while true {
+      var isRedirected: Bool = false
+      do throws(HTTPClientError) {
+        return try exchange(
+          route.request, configuration,
+          head: { received throws(HTTPClientError) in
+            isRedirected = try !route.ends(with: received)
+            if isRedirected { throw HTTPClientError(.cancelled, "the body of a redirection is not read") }
+            try head(received)
+          }, chunk: chunk)
+      } catch {
+        guard isRedirected else { throw error }
+      }
+    }
+  }
+
+  private static func exchange(
+    _ request: HTTPClientRequest, _ configuration: HTTPClientConfiguration,
+    head: (HTTPClientResponseHead) throws(HTTPClientError) -> Void,
+    chunk: ([UInt8]) throws(HTTPClientError) -> Void
+  ) throws(HTTPClientError) -> HTTPClientResponseHead {
     if LocalExchange.canDo(request, configuration) {
       return try LocalExchange.perform(request, configuration, head: head, chunk: chunk)
     }
     let handle = try CurlHandle.make(request, configuration)
     return try withoutActuallyEscaping(head) { head throws(HTTPClientError) in
       try withoutActuallyEscaping(chunk) { chunk throws(HTTPClientError) in
-        let receiver = SynchronousReceiver(followsRedirects: request.maxRedirects > 0, head: head, chunk: chunk)
+        let receiver = SynchronousReceiver(head: head, chunk: chunk)
         // The receiver lives until curl_easy_perform has returned, and the handle calls it on this thread only.
         let context = Unmanaged.passUnretained(receiver).toOpaque()
         _ = serai_curl_set_receivers(handle.pointer, receiveHeader, receiveBody, context)
@@ -62,16 +84,15 @@ extension HTTPClient {
 }
 
 private final class SynchronousReceiver {
-  var parser: ResponseHeadParser
+  var parser: ResponseHeadParser = ResponseHeadParser()
   var error: HTTPClientError?
   let head: (HTTPClientResponseHead) throws(HTTPClientError) -> Void
   let chunk: ([UInt8]) throws(HTTPClientError) -> Void
 
   init(
-    followsRedirects: Bool, head: @escaping (HTTPClientResponseHead) throws(HTTPClientError) -> Void,
+    head: @escaping (HTTPClientResponseHead) throws(HTTPClientError) -> Void,
     chunk: @escaping ([UInt8]) throws(HTTPClientError) -> Void
   ) {
-    parser = ResponseHeadParser(followsRedirects: followsRedirects)
     self.head = head
     self.chunk = chunk
   }
@@ -92,6 +113,7 @@ private func receiveHeader(
 ) -> Int {
   guard let bytes, let context else { return serai_curl_write_abort() }
   let receiver = Unmanaged<SynchronousReceiver>.fromOpaque(context).takeUnretainedValue()
+  guard !receiver.parser.isOverfull else { return serai_curl_write_abort() }
   let line = String(decoding: UnsafeRawBufferPointer(start: bytes, count: size * count), as: UTF8.self)
   return receiver.attempt(size * count) { () throws(HTTPClientError) in
     if let head = receiver.parser.add(line) { try receiver.head(head) }

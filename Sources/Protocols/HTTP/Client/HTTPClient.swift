@@ -26,10 +26,14 @@ public final class HTTPClient: Sendable {
   ) async throws(HTTPClientError) -> HTTPClientResponse {
     var configuration = configuration
     configuration.tls = tls
-    let transfer = Transfer(request: request, configuration: configuration, loop: loop)
-    try loop.start(transfer)
-    let head = try await transfer.waitForHead()
-    return HTTPClientResponse(head: head, transfer: transfer, client: self)
+    var route: RequestRoute = RequestRoute(request, configuration)
+    while true {
+      let transfer: Transfer = Transfer(request: route.request, configuration: configuration, loop: loop)
+      try loop.start(transfer)
+      let head: HTTPClientResponseHead = try await transfer.waitForHead()
+      let response: HTTPClientResponse = HTTPClientResponse(head: head, transfer: transfer, client: self)
+      if try route.ends(with: head) { return response }
+    }
   }
 
   /// Opens a connection and closes it again, to see whether something listens there.

@@ -31,6 +31,8 @@ public struct HTTPClientConfiguration: Sendable {
   public var idleTimeout: Duration?
   /// Whether requests go through the proxy that the environment names; never for this host itself.
   public var usesProxy = true
+  /// The proxies that the environment names.
+  public var proxies: ProxySettings = .inherited
   /// Whether a connection is kept for the next request. A server that has one thread serves nobody else meanwhile.
   public var keepsConnections = true
   /// Bytes of a response that may wait for their reader before the server is held back.
@@ -58,12 +60,16 @@ public struct HTTPClientRequest: Sendable {
   public var timeout: Duration?
   /// How many redirections to follow; they are reported as they come when 0.
   public var maxRedirects = 0
+  /// Whether a redirection from https to http is followed; if not, it is an error.
+  public var followsToPlainHTTP: Bool = true
   /// Ask for a compressed body and unpack it on the way.
   public var acceptsCompression = false
   /// The key with which the request is signed; nil for no signature.
   public var signature: AWSSignature?
   /// Nothing is asked: the exchange is over when the connection stands.
   var connectsOnly = false
+  /// What messages name instead of `url`.
+  var shownURL: String?
 
   /// A GET without a body unless said otherwise.
   public init(

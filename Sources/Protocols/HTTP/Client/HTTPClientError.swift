@@ -56,8 +56,14 @@ public struct HTTPClientError: Error, Sendable, CustomStringConvertible {
     case CURLE_COULDNT_RESOLVE_HOST:
       self.init(.nameNotFound, "\(what) failed: the name of \(server) is unknown; is it right, and does DNS work here?")
     case CURLE_COULDNT_RESOLVE_PROXY:
+      self.init(.nameNotFound, "\(what) failed: the proxy's name is unknown or malformed; \(Self.proxyAdvice)")
+    case CURLE_COULDNT_CONNECT where configuration.proxy(for: request) != nil:
+      let cause: String = number == 0 ? "" : " (\(Errno(rawValue: Int32(clamping: number)).name))"
       self.init(
-        .nameNotFound, "\(what) failed: the proxy's name is unknown; look at http_proxy, https_proxy and no_proxy")
+        .unreachable,
+        "\(what) failed: no connection to \(Self.proxy(request, configuration))\(cause); \(Self.proxyAdvice)")
+    case CURLE_PROXY:
+      self.init(.unreachable, "\(what) failed at \(Self.proxy(request, configuration)): \(reason); \(Self.proxyAdvice)")
     case CURLE_COULDNT_CONNECT: self.init(connecting: request, configuration, errno: Int32(clamping: number))
     case CURLE_OPERATION_TIMEDOUT: self.init(tooSlow: request, configuration, reason: reason)
     // What GnuTLS and OpenSSL say of an answer in plain HTTP.
@@ -74,14 +80,22 @@ public struct HTTPClientError: Error, Sendable, CustomStringConvertible {
         ? "check NOMAD_CACERT, NOMAD_CLIENT_CERT, NOMAD_CLIENT_KEY and NOMAD_TLS_SERVER_NAME"
         : "is its certificate for this name, and signed by an authority that this host trusts?"
       self.init(.tls, "\(what) failed in TLS: \(reason); \(advice)")
-    case CURLE_TOO_MANY_REDIRECTS:
-      self.init(.limit, "\(what) failed: redirected more than \(request.maxRedirects) times")
     case CURLE_PARTIAL_FILE, CURLE_RECV_ERROR, CURLE_SEND_ERROR, CURLE_WEIRD_SERVER_REPLY, CURLE_BAD_CONTENT_ENCODING,
       CURLE_UNSUPPORTED_PROTOCOL:
       self.init(broken: request, configuration, reason: reason)
     default:
       self.init(.other, "\(what) failed: \(reason)")
     }
+  }
+
+  /// The proxy did not pass the request on.
+  init(proxyAnswered status: HTTPStatus, _ request: HTTPClientRequest, _ configuration: HTTPClientConfiguration) {
+    let advice: String =
+      [401, 407].contains(status.rawValue)
+      ? "check the credentials in its URL: http://user:password@host:port, percent-encoded"
+      : "does it allow and reach \(authority(of: request.url))? If it should not be asked, add the host to no_proxy"
+    self.init(
+      .unreachable, "\(Self.what(request)) failed: \(Self.proxy(request, configuration)) answered \(status); \(advice)")
   }
 
   /// No connection came about.
@@ -120,11 +134,20 @@ public struct HTTPClientError: Error, Sendable, CustomStringConvertible {
   /// The request as messages name it.
   static func what(_ request: HTTPClientRequest) -> String {
     request.connectsOnly
-      ? "TCP connection to \(authority(of: request.url))" : "\(request.method) \(withoutUserInfo(request.url))"
+      ? "TCP connection to \(authority(of: request.url))"
+      : "\(request.method) \(withoutUserInfo(request.shownURL ?? request.url))"
   }
 
   private static func server(_ request: HTTPClientRequest, _ configuration: HTTPClientConfiguration) -> String {
-    configuration.unixSocketPath.map { "unix://\($0)" } ?? authority(of: request.url)
+    let way: String = configuration.proxy(for: request) == nil ? "" : " behind \(proxy(request, configuration))"
+    return configuration.unixSocketPath.map { "unix://\($0)" } ?? authority(of: request.url) + way
+  }
+
+  private static let proxyAdvice: String = "look at http_proxy, https_proxy and no_proxy"
+
+  /// The proxy without its credentials, whatever delimiters they hold.
+  private static func proxy(_ request: HTTPClientRequest, _ configuration: HTTPClientConfiguration) -> String {
+    "the proxy " + authority(of: String(configuration.proxy(for: request)?.split(separator: "@").last ?? ""))
   }
 
   private static func agentRefusal(_ server: String, _ number: Int32) -> String? {

@@ -38,7 +38,7 @@ struct ResponseBodyReader {
   }
 
   private var phase = Phase.head
-  private var parser = ResponseHeadParser(followsRedirects: false)
+  private var parser = ResponseHeadParser()
   /// The beginning of a line whose end has not come.
   private var line: [UInt8] = []
   private var headBytes = 0

@@ -4,12 +4,10 @@ internal import Synchronization
 /// One exchange between the client's thread, which feeds it, and the task that reads it.
 final class Transfer: Sendable {
   private struct State {
-    var parser: ResponseHeadParser
+    var parser: ResponseHeadParser = ResponseHeadParser()
     var head: HTTPClientResponseHead?
     var chunks: [[UInt8]] = []
     var buffered = 0
-    /// Bytes of all header lines so far.
-    var headerBytes = 0
     /// libcurl was told to wait because too much is buffered.
     var paused = false
     /// The exchange is over: with an error, or well (the inner nil).
@@ -26,7 +24,7 @@ final class Transfer: Sendable {
     self.request = request
     self.configuration = configuration
     self.loop = loop
-    state = Mutex(State(parser: ResponseHeadParser(followsRedirects: request.maxRedirects > 0)))
+    state = Mutex(State())
   }
 
   /// Method and URL, for messages.
@@ -98,16 +96,11 @@ final class Transfer: Sendable {
 
   // MARK: For the client's thread
 
-  /// A server could fill the memory with them.
-  private static let mostHeaderBytes = 1 << 20
-
   /// False if there are too many of them: the exchange is to end.
   func receiveHeader(_ line: String) -> Bool {
     let (isComplete, isTaken) = state.withLock { state in
-      state.headerBytes += line.utf8.count
-      guard state.headerBytes <= Self.mostHeaderBytes else { return (false, false) }
-      if let head = state.parser.add(line), state.head == nil { state.head = head }
-      return (state.head != nil, true)
+      if let head = state.parser.add(line) { state.head = head }
+      return (state.head != nil, !state.parser.isOverfull)
     }
     if isComplete { wake() }
     return isTaken

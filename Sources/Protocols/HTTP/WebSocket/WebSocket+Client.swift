@@ -70,10 +70,7 @@ extension WebSocket {
         throw HTTPClientError(.broken, "\(what): the server ended the WebSocket handshake without an answer")
       }
       input += bytes
-      guard let end = endOfHead(input) else { continue }
-      var parser = ResponseHeadParser(followsRedirects: false)
-      for line in input[..<end].split(separator: 10) { _ = parser.add(String(decoding: line, as: UTF8.self)) }
-      let head = parser.latest
+      guard let (head, end) = finalHead(in: input) else { continue }
       guard head.status == .switchingProtocols else {
         throw WebSocketRefusal(status: head.status, body: try await refusalText(socket, input))
       }
@@ -103,9 +100,13 @@ extension WebSocket {
     return text
   }
 
-  private static func endOfHead(_ bytes: [UInt8]) -> Int? {
-    guard bytes.count >= 4 else { return nil }
-    return (4...bytes.count).first { bytes[($0 - 4)..<$0].elementsEqual([13, 10, 13, 10]) }
+  /// The head that follows any interim ones, and where it ends.
+  private static func finalHead(in bytes: [UInt8]) -> (head: HTTPClientResponseHead, end: Int)? {
+    var parser: ResponseHeadParser = ResponseHeadParser()
+    for line in bytes.split(separator: 10, omittingEmptySubsequences: false).dropLast() {
+      if let head = parser.add(String(decoding: line, as: UTF8.self)) { return (head, line.endIndex + 1) }
+    }
+    return nil
   }
 }
 
@@ -135,7 +136,7 @@ private final class CurlConnection: SocketIO, @unchecked Sendable {
     // The headers are sent by us.
     bare.headers = [:]
     let handle = try CurlHandle.make(bare, configuration)
-    _ = serai_curl_set_long(handle.pointer, CURLOPT_CONNECT_ONLY, 1)
+    handle.connectOnly()
     let code = serai_curl_easy_perform(handle.pointer)
     if let error = handle.failure(code, request, configuration) { throw error }
     descriptor = serai_curl_active_socket(handle.pointer)

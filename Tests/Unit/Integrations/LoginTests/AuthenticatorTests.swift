@@ -165,7 +165,7 @@ private func refusal(_ body: () async throws -> Any) async -> String {
         (expected.issuers, expected.audiences) = (["client"], [provider.issuer])
         let token = try JWTToken(parsing: text)
         _ = try token.verify(keys: [try JWTSigningKey(pem: pem, algorithm: .es256).publicKey], expecting: expected)
-        #expect(token.keyID == "k1")
+        #expect(token.keyID == "k1" && token.unverifiedClaims["aud"] == .string(provider.issuer))
       default:
         let parts = text.split(separator: ".")
         let mac = try Digest.hmac(Array((parts[0] + "." + parts[1]).utf8), key: Array("s e:c".utf8), .sha256)

@@ -87,12 +87,83 @@ import Testing
     storage.intercept(nil)
     try await setup.pull(request, as: alice)
     #expect(storage.downloads(of: layer).count == 1)
-    #expect(storage.requests.allSatisfy { $0.headers["Authorization"] == nil && $0.target.path != "/token" })
+    #expect(storage.requests.allSatisfy { $0.headers["Authorization"] == nil })
 
     setup.registry.intercept { request, _ in
       .text("", status: HTTPStatus(302), headers: ["Location": request.target.path])
     }
     await expectFailure(.refused, "redirected") { try await setup.pull(try setup.registry.add("loop", layers: [])) }
+  }
+
+  @Test func aRegistryThatIsRedirectedToGivesItsOwnAnonymousToken() async throws {
+    let (setup, moved) = (try Setup(), try FakeRegistry())
+    try moved.add("new/app", layers: [layer])
+    moved.intercept { [address = moved.address] request, _ in
+      if request.target.path == "/token" { return .text(#"{"token":"for \#(request.query["scope"] ?? "")"}"#) }
+      if request.headers["Authorization"] == "Bearer for repository:new/app:pull" { return nil }
+      return .text("", status: .unauthorized, headers: ["WWW-Authenticate": "Bearer realm=\"http://\(address)/token\""])
+    }
+    setup.registry.intercept { [address = moved.address] request, _ in
+      guard request.headers["Authorization"] == alice.basicAuthorization else {
+        return .text("", status: .unauthorized, headers: ["WWW-Authenticate": "Basic"])
+      }
+      let location = "http://\(address)/v2/new/\(request.target.path.dropFirst(4))"
+      return .text("", status: HTTPStatus(308), headers: ["Location": location])
+    }
+    try await setup.pull(try setup.registry.add("app", layers: []), as: alice)
+    #expect(moved.downloads(of: layer).count == 1 && moved.requests.count { $0.target.path == "/token" } == 1)
+    #expect(moved.requests.allSatisfy { $0.headers["Authorization"] != alice.basicAuthorization })
+    await expectFailure(.denied, "do not follow a redirect") {
+      try await setup.pull(try setup.registry.add("private", layers: []), as: alice)
+    }
+  }
+
+  @Test(arguments: ["/manifests/", "/blobs/", "/token"]) func anOutageIsOutlasted(at part: String) async throws {
+    let delays = RegistrySession.retryDelays + RegistrySettings().outageDelays
+    #expect(delays.reduce(.zero, +) >= .seconds(50))
+    let setup = try Setup()
+    let request = try setup.registry.add("app", layers: [layer])
+    setup.registry.intercept { [unowned registry = setup.registry] request, _ in
+      if request.target.path.contains(part),
+        registry.requests.count(where: { $0.target.path.contains(part) }) <= delays.count
+      {
+        return .text("", status: HTTPStatus(502))
+      }
+      if request.target.path == "/token" { return .text(#"{"token":"t"}"#) }
+      let challenge = #"Bearer realm="http://\#(registry.address)/token""#
+      return request.headers["Authorization"] == "Bearer t"
+        ? nil : .text("", status: .unauthorized, headers: ["WWW-Authenticate": challenge])
+    }
+    try await setup.pull(request)
+  }
+
+  @Test func anIDNamesAnImageOfTheNodeForThoseWhoMayUseIt() async throws {
+    let setup = try Setup()
+    setup.registry.requirePassword()
+    let image = try await setup.pull(try setup.registry.add("app", layers: [layer]), as: alice)
+    let digits = image.id.hex
+    func request(_ text: String) throws -> PullRequest {
+      // Whatever is taken for a name of Docker Hub would be pulled from there.
+      let reference = try ImageReference(parsing: text)
+      try #require(reference.id != nil)
+      return PullRequest(reference)
+    }
+    for text in [image.id.description, digits, "sha256:" + digits.prefix(12)] {
+      #expect(try await setup.pull(try request(text), as: alice) == image)
+      await expectFailure(.notFound, "an id cannot be pulled") { try await setup.pull(try request(text)) }
+    }
+    await expectFailure(.notFound, "pull \(digest([1])): ") { try await setup.pull(try request(digest([1]))) }
+    await expectFailure(.invalid, "an id is") { try ImageReference(parsing: "sha256:xyz") }
+    #expect(try ImageReference(parsing: String(digits.prefix(12))).shortID == "sha256:" + digits.prefix(12))
+    #expect(try ImageReference(parsing: "cafe").shortID == nil)
+  }
+
+  @Test func onlyALoopbackRegistryIsExcusedItsCertificate() throws {
+    let (local, remote) = (
+      try #require(RegistryHost(parsing: "localhost:5000")), try #require(RegistryHost(parsing: "r.test"))
+    )
+    let pairs = [(local, local), (local, remote), (remote, local), (remote, remote)]
+    #expect(pairs.map(RegistrySettings().skipsVerification) == [true, false, false, false])
   }
 
   @Test func tokensAreFetchedAndRenewed() async throws {

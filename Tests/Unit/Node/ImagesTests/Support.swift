@@ -132,7 +132,9 @@ struct Setup {
   init() throws {
     folder = try TemporaryFolder("images", in: "/var/tmp", permissions: 0o755)
     registry = try FakeRegistry()
-    store = ImageStore(directory: folder.path + "/store", settings: ImageStoreSettings())
+    var settings = ImageStoreSettings()
+    settings.registries.outageDelays = settings.registries.outageDelays.map { _ in .zero }
+    store = ImageStore(directory: folder.path + "/store", settings: settings)
   }
 
   /// Opens the store anew, as after a restart.

@@ -33,6 +33,9 @@ let login = Command(
   } catch let error as APIError {
     throw CommandFailure("Error performing login: \(error.text) (\(error.status))")
   }
+  guard answer["SecretID"]?.stringValue?.isEmpty == false else {
+    throw CommandFailure("Error performing login: the answer has no token; is the address an agent's?")
+  }
   if try invocation.printedRaw(value: answer) { return 0 }
   invocation.terminal.print("Successfully logged in via \(method.type) and \(method.name)\n")
   invocation.terminal.print(tokenText(try JSON.decode(ACLToken.self, from: JSON.encode(answer))))
