@@ -89,7 +89,9 @@ def run_all():
     # Each of these costs ufw hundreds of processes.
     shell("sed -i s/^IPV6=.*/IPV6=no/ /etc/default/ufw; sed -i s/^LOGLEVEL=.*/LOGLEVEL=off/ /etc/ufw/ufw.conf")
     step(firewall, "ufw")
+    shell("chmod +x /usr/bin/firewall-cmd")
     step(firewall, "firewalld")
+    shell("chmod -x /usr/bin/firewall-cmd")
     step(tour.nothing_left)
     for kind in ("xfs", "btrfs"):
         if step(data_directory_on, kind):

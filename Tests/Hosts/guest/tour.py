@@ -65,6 +65,8 @@ def imitate_linux_5_15():
 
 def install(settings=""):
     shell("dpkg --force-unsafe-io --install serai.deb; mkdir -p /srv/nfs; install -d -m 1777 /srv/data")
+    # Where this program is, the agent asks it whether firewalld runs, which costs an emulated processor ten seconds.
+    shell("[ ! -e /usr/bin/firewall-cmd ] || chmod -x /usr/bin/firewall-cmd")
     with open("/etc/serai.d/tour.hcl", "w") as file:
         file.write(CONFIGURATION + settings)
     shell("systemctl enable --now serai")
