@@ -110,7 +110,8 @@ struct ProxyTests {
     try await agent.submit("reads", job("reads", #"{{with secret "kv/good"}}{{.Data.password}}{{end}} {{key "good"}}"#))
     let failures = [
       (#"secret "kv/denied""#, "answered 403"), (#"secret "kv/hollow""#, "without data"),
-      (#"secret "kv/silent""#, "without data"), (#"secret "kv/hollow" "a=b""#, "without data"),
+      (#"secret "kv/silent""#, "without data"), (#"pkiCert "kv/silent" "a=b""#, "Missing"),
+      (#"secret "kv/hollow" "a=b""#, "without data"),
       (#"secrets "kv/elsewhere""#, "not as Vault does"), (#"keyOrDefault "denied" """#, "403"),
       (#"keyOrDefault "hollow" """#, "without Consul's index"),
     ]

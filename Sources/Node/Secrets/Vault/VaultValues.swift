@@ -52,7 +52,9 @@ extension VaultGrant: TemplateAnswer {
     case "secrets":
       let keys = response?.data["keys"]?.arrayValue?.compactMap(\.stringValue) ?? []
       return .strings(keys.map { ByteString($0) }.sorted())
-    case "pkiCert": return response.map { .object(IssuedCertificate($0.data)) }
+    case "pkiCert":
+      guard let data = response?.data, data["certificate"]?.stringValue?.isEmpty == false else { return nil }
+      return .object(IssuedCertificate(data))
     default: return response.map(Self.secret)
     }
   }
