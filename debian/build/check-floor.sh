@@ -16,6 +16,12 @@ for program in "$folder"/serai{,-supervisor,-cni,-device-nvidia,-proxy}; do
       fail "needs $needed, and the floor is $limit: $(grep -oP "\S+(?=@$needed\b)" <<<"$symbols" | xargs)"
     fi
   done
+  # An arm64 kernel has pages of 4, 16 or 64 KiB.
+  page=4096
+  [[ $(readelf --file-header "$program") != *AArch64* ]] || page=65536
+  for alignment in $(readelf --segments --wide "$program" | awk '$1 == "LOAD" { print $NF }'); do
+    ((alignment >= page)) || fail "has a segment that is not aligned for pages of $page bytes"
+  done
   dynamic=$(readelf --dynamic "$program")
   for library in libjemalloc libswift; do
     [[ $dynamic != *$library* ]] || fail "needs $library, which must be linked statically"
@@ -25,6 +31,8 @@ for program in "$folder"/serai{,-supervisor,-cni,-device-nvidia,-proxy}; do
     for name in malloc calloc realloc free posix_memalign mallctl; do
       grep -qE "DEFAULT +[0-9]+ $name\$" <<<"$symbols" || fail "does not export jemalloc's $name"
     done
+    taken=$(MALLOC_CONF=stats_print:true ${EMULATOR:+"$EMULATOR"} "$program" version 2>&1 | sed -n 's/^Page size: //p') || true
+    ((${taken:-0} >= page)) || fail "has no jemalloc for pages of $page bytes"
   fi
 
   [ -n "$glibc" ] || continue

@@ -75,7 +75,7 @@ struct CurlHandle: ~Copyable {
     }
     try set(CURLOPT_URL, url)
     guard serai_curl_allow_only_http(pointer) == CURLE_OK else {
-      throw HTTPClientError(.other, "libcurl cannot be restricted to http and https: install version 7.81 or later")
+      throw HTTPClientError(.other, "libcurl cannot be restricted to http and https: install version 7.74 or later")
     }
     set(CURLOPT_NOSIGNAL, 1)
     set(CURLOPT_TCP_NODELAY, 1)
