@@ -198,7 +198,7 @@ public struct StoredAllocation: Sendable {
     result.deploymentStatus = deploymentStatus
     result.rescheduleTracker = rescheduleTracker
     // On the host's network it is empty from the client's first report on: Go programs read it without a check for nil.
-    result.networkStatus = networkStatus ?? (taskStates.isEmpty ? nil : AllocNetworkStatus())
+    result.networkStatus = networkStatus ?? (result.taskStates.isEmpty ? nil : AllocNetworkStatus())
     result.followupEvalID = followupEvalID
     result.preemptedAllocations = preemptedAllocations
     result.preemptedByAllocation = preemptedByAllocation
