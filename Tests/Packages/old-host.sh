@@ -5,7 +5,7 @@ root=$1.new glibc=$2
 rm -rf "$root"
 libraries=$(sed -n 's/^[^#].*; //p' "$(dirname "$0")/../../debian/build/libraries.txt" | sed 's/([^)]*)//g; s/|//' | grep -v jemalloc | xargs)
 mmdebstrap --quiet --variant=essential --dpkgopt=force-unsafe-io --include="mount ca-certificates iptables tzdata $libraries" bullseye "$root" \
-  "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] ${DEBIAN_MIRROR:-http://deb.debian.org/debian} bullseye main"
+  "$("$(dirname "$0")/../../debian/build/sources.sh" bullseye)"
 
 # RHEL's loader searches /lib64 and the cache, which names Debian's directories.
 for file in "$glibc"/*; do

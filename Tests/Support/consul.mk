@@ -6,8 +6,7 @@ CONSUL_APT = -o Dir::Etc::sourcelist=$$PWD/sources.list -o Dir::Etc::sourceparts
 peers: $(BUILD)/consul
 $(BUILD)/consul: | setup
 	rm -rf $@.new && mkdir -p $@.new/lists/partial
-	mirror=$$(apt-get indextargets --no-release-info --format '$$(REPO_URI)' | grep -v security | head -1); \
-	  echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $$mirror bullseye main" >$@.new/sources.list
+	debian/build/sources.sh bullseye >$@.new/sources.list
 	cd $@.new && apt-get -q $(CONSUL_APT) update && apt-get -q $(CONSUL_APT) download consul
 	cd $@.new && dpkg -x consul_*.deb . && rm -rf consul_*.deb lists *.bin
 	mv $@.new $@

@@ -2,8 +2,8 @@
 # Unpacks Debian packages of any release and architecture into a folder. It installs nothing and leaves apt's lists alone.
 #   fetch.sh FOLDER SUITE ARCHITECTURE PACKAGE...               with all that they depend on
 #   fetch.sh FOLDER SUITE ARCHITECTURE --only PATTERN PACKAGE   the files of one package that match
-# DEBIAN_MIRROR and DEBIAN_SECURITY_MIRROR name other mirrors.
 set -euo pipefail
+sources=$(dirname "$(realpath "$0")")/sources.sh
 mkdir -p "$1"
 folder=$(realpath "$1") suite=$2 architecture=$3
 shift 3
@@ -12,11 +12,10 @@ trap 'rm -rf "$work"' EXIT
 cd "$work"
 mkdir -p lists/partial archives/partial
 
-entry="deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg]"
-echo "$entry ${DEBIAN_MIRROR:-http://deb.debian.org/debian} $suite main" >sources.list
+"$sources" "$suite" >sources.list
 # What is taken from Debian 12 ends up in the programs.
 if [ "$suite" = bookworm ]; then
-  echo "$entry ${DEBIAN_SECURITY_MIRROR:-http://deb.debian.org/debian-security} $suite-security main" >>sources.list
+  "$sources" "$suite-security" >>sources.list
 fi
 apt() {
   apt-get -qq -o Dir::Etc::sourcelist="$work/sources.list" -o Dir::Etc::sourceparts=- -o Dir::State::lists="$work/lists" \

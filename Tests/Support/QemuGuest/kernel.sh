@@ -9,7 +9,7 @@ rm -rf "$target.new"
 mkdir -p "$target.new"/{lists/partial,kernel/lib}
 cd "$target.new"
 
-"$here/sources.sh" "$suite" >sources.list
+"$here/../../../debian/build/sources.sh" "$suite" >sources.list
 apt=(-q -o "Dir::Etc::sourcelist=$PWD/sources.list" -o Dir::Etc::sourceparts=- -o "Dir::State::lists=$PWD/lists"
   -o Dir::State::status=/dev/null -o "Dir::Cache=$PWD" -o Acquire::Languages=none -o APT::Sandbox::User=root
   -o "APT::Architecture=$architecture" -o "APT::Architectures=$architecture")

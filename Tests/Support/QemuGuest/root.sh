@@ -20,7 +20,7 @@ if ! dpkg-query --admindir="$root/var/lib/dpkg" --status "${packages[@]}" >/dev/
       --setup-hook='for name in bin sbin lib; do mkdir -p "$1/usr/$name" && ln -s "usr/$name" "$1/"; done')
   fi
   mmdebstrap "${options[@]}" --architectures="$architecture" --include="${packages[*]}" \
-    bookworm "$root.new" "$("$here/sources.sh" bookworm)"
+    bookworm "$root.new" "$("$here/../../../debian/build/sources.sh" bookworm)"
   # A guest starts the services that it needs.
   rm -rf "$root.new"/etc/systemd/system/*.wants "$root" "$root.img"
   mv "$root.new" "$root"
