@@ -37,13 +37,16 @@ public final class FileSink: LogSink {
   private let clock: @Sendable () -> Int
   private let file: Mutex<OpenFile>
 
+  /// The file that is written for a configured path.
+  public static func file(at path: String) -> String { path.hasSuffix("/") ? path + "serai.log" : path }
+
   /// Opens (and appends to) `path`; a path that ends in "/" gets the file name `serai.log`.
   /// - Parameter clock: seconds since the epoch.
   /// - Throws: `LogFileError` with the path and errno when the file cannot be opened.
   public init(
     path: String, rotation: Rotation = Rotation(), permissions: UInt32 = 0o640, clock: @escaping @Sendable () -> Int
   ) throws(LogFileError) {
-    let whole = path.hasSuffix("/") ? path + "serai.log" : path
+    let whole = Self.file(at: path)
     let slash = whole.lastIndex(of: "/")
     directory = slash.map { String(whole[..<$0]) } ?? "."
     let name = slash.map { String(whole[whole.index(after: $0)...]) } ?? whole

@@ -13,9 +13,10 @@ extension StateReader {
   }
 
   /// The state's index and, under each table's name, its rows without their secrets.
-  public func printed() throws(CodecError) -> JSONObject {
+  /// - Parameter isWanted: selects records; nil for all, and for the labels of secret ones.
+  public func printed(where isWanted: ((any Record) -> Bool)? = nil) throws(CodecError) -> JSONObject {
     var tables: JSONObject = ["Index": .int(Int64(clamping: index))]
-    for table in Table.stored { tables[table.name] = .array(try table.printedRows(in: self)) }
+    for table in Table.stored { tables[table.name] = .array(try table.printedRows(in: self, where: isWanted)) }
     return tables
   }
 }
@@ -29,12 +30,15 @@ extension StateTable {
     reader[keyPath: rows] = kept
   }
 
-  fileprivate static func printedRows(in reader: StateReader) throws(CodecError) -> [JSONValue] {
+  fileprivate static func printedRows(in reader: StateReader, where isWanted: ((any Record) -> Bool)?)
+    throws(CodecError) -> [JSONValue]
+  {
     var values: [JSONValue] = []
     for (key, row) in reader[keyPath: rows] {
       if let shown = withoutSecrets(row) {
+        if let isWanted, (printed(shown) as? any Record).map(isWanted) != true { continue }
         values.append(try JSON.decode(JSONValue.self, from: JSON.encode(printed(shown))))
-      } else if let label = printed(secretAt: key) {
+      } else if isWanted == nil, let label = printed(secretAt: key) {
         values.append(.string(label))
       }
     }

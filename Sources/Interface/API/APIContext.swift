@@ -35,6 +35,7 @@ public struct APIContext: Sendable {
   let bodies: HTTPBodyQueue = HTTPBodyQueue(bytes: API.queuedBodyBytes, timeout: API.queuedBodyTimeout)
   /// Apart from those, so that no other caller can hold up an operator.
   let managementBodies: HTTPBodyQueue = HTTPBodyQueue(bytes: API.queuedBodyBytes, timeout: API.queuedBodyTimeout)
+  let schedulerWorkers: SchedulerWorkers = SchedulerWorkers()
   /// Keeps what identity providers publish.
   let authenticator: Authenticator = Authenticator()
 
@@ -57,6 +58,13 @@ public struct APIContext: Sendable {
     self.audit = audit
     resolver = CallerResolver(lifetime: tokenCacheLifetime)
     audit?.hide(secrets)
+  }
+
+  /// Logs that a request has set something without effect.
+  /// - Returns: the same for the answer.
+  @discardableResult func warnOfNoEffect(_ name: String) -> String {
+    logger.warn(NoEffect.logMessage, ["option": name])
+    return NoEffect.warning(name)
   }
 
   /// What must not be logged.
@@ -103,9 +111,18 @@ public protocol AgentInformation: Sendable {
   var certificateSecondsLeft: [String: Int] { get }
   /// Which metrics it publishes.
   var telemetry: TelemetryOptions { get }
+  /// The file that it logs to; nil without `log_file`.
+  var logFile: String? { get }
+  /// Reads the configuration again, as on SIGHUP.
+  /// - Returns: why that failed; nil when it did not.
+  func reload() async -> String?
 }
 
 extension AgentInformation {
   /// The defaults.
   public var telemetry: TelemetryOptions { TelemetryOptions() }
+  /// None.
+  public var logFile: String? { nil }
+  /// An API that is embedded in another program has no files.
+  public func reload() async -> String? { "this agent has no configuration files" }
 }

@@ -123,7 +123,11 @@ final class Agent: Sendable {
     }
     let (server, client, membership) = parts.withLock { ($0.server, $0.client, $0.membership) }
     let information = Information(
-      settings: settings, object: object, server: server, membership: membership, certificates: certificates)
+      settings: settings, object: object, server: server, membership: membership, certificates: certificates,
+      reloading: { [onReload] in
+        guard let reload = onReload.action else { return "this agent cannot reload" }
+        return await reload()
+      })
     let api = API(
       context: APIContext(
         server: server, client: client, membership: membership, agent: information, logger: logger.named("http"),
@@ -337,6 +341,11 @@ final class Agent: Sendable {
 
   /// Sets what is done when the agent finds, while it runs, that it can't go on.
   func whenFailed(_ action: @escaping @Sendable (String) -> Void) { onFailure.set(action) }
+
+  private let onReload: Callback<@Sendable () async -> String?> = Callback()
+
+  /// Sets what the API's request for a reload does. It returns why the reload failed.
+  func whenAskedToReload(_ action: @escaping @Sendable () async -> String?) { onReload.set(action) }
 
   // MARK: stopping
 

@@ -21,7 +21,7 @@ public enum AgentCommand {
     for signal in [SIGINT, SIGTERM, SIGHUP, SIGUSR1, SIGUSR2] { sigaddset(&waited, signal) }
     pthread_sigmask(SIG_BLOCK, &waited, nil)
     signal(SIGPIPE, SIG_IGN)
-    let isDevelopment = ["dev", "dev-consul", "dev-connect"].contains { flags[$0]?.last == "true" }
+    let isDevelopment = ["dev", "dev-consul", "dev-connect", "dev-vault"].contains { flags[$0]?.last == "true" }
     var temporary: String?
     do {
       let flags = try DevelopmentMesh.completing(flags)
@@ -37,7 +37,7 @@ public enum AgentCommand {
       let logger = try makeLogger(configuration)
       raiseDescriptorLimit(logger)
       for option in UnusedOptions(in: object).withoutEffect {
-        logger.warn("this option has no effect in this version", ["option": option])
+        logger.warn(NoEffect.logMessage, ["option": option])
       }
       for warning in ConfigurationCheck.warnings(configuration) { logger.warn(warning) }
       let settings = Settings(
@@ -68,7 +68,7 @@ public enum AgentCommand {
       let (configuration, object) = try load(["config": paths], isDevelopment: false, looksAtHost: false)
       try ConfigurationCheck.run(configuration, object)
       for option in UnusedOptions(in: object).withoutEffect {
-        errors.write(line: "\(option): this option has no effect in this version")
+        errors.write(line: NoEffect.warning(option))
       }
       for warning in ConfigurationCheck.warnings(configuration) { errors.write(line: warning) }
       output.write(line: "Configuration is valid!")
@@ -112,6 +112,7 @@ public enum AgentCommand {
     _ flags: [String: [String]], isDevelopment: Bool
   ) throws(ConfigurationError) -> (AgentConfiguration, JSONObject) {
     var object = isDevelopment ? developmentDefaults : JSONObject()
+    if flags["dev-vault"]?.last == "true" { object["Vaults"] = [developmentVault] }
     object = merged(object, with: try ConfigurationFiles.read(flags["config"] ?? []))
     // As in Nomad, a file cannot take a role away from `-dev`.
     if isDevelopment { object = merged(object, with: ["Server": ["Enabled": true], "Client": ["Enabled": true]]) }
@@ -126,6 +127,9 @@ public enum AgentCommand {
     "BindAddr": "127.0.0.1", "LogLevel": "DEBUG", "EnableDebug": true,
     "Server": ["Enabled": true, "BootstrapExpect": 1], "Client": ["Enabled": true],
   ]
+
+  /// Where `vault server -dev` listens.
+  private static let developmentVault: JSONValue = ["Enabled": true, "Addr": "http://127.0.0.1:8200"]
 
   private static func makeLogger(_ configuration: AgentConfiguration) throws -> Logger {
     var sinks: [any LogSink] = [DescriptorSink(descriptor: STDERR_FILENO)]

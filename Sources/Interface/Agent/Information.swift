@@ -16,6 +16,8 @@ struct Information: AgentInformation {
   let server: Server?
   let membership: Membership?
   let certificates: CertificateWatch
+  /// Reads the files again; returns why that failed.
+  let reloading: @Sendable () async -> String?
 
   var name: String { server == nil ? settings.nodeName : "\(settings.nodeName).\(settings.configuration.region)" }
   var region: String { settings.configuration.region }
@@ -24,8 +26,13 @@ struct Information: AgentInformation {
   var isDebugging: Bool { settings.configuration.enableDebug }
   var certificateSecondsLeft: [String: Int] { certificates.secondsLeft }
   var telemetry: TelemetryOptions { settings.telemetry }
+  var logFile: String? {
+    settings.configuration.logFile.isEmpty ? nil : FileSink.file(at: settings.configuration.logFile)
+  }
   var leader: String { server?.leaderAddress ?? "" }
   var peers: [String] { server?.peerAddresses ?? [] }
+
+  func reload() async -> String? { await reloading() }
 
   /// The configuration with defaults, and what files said beyond what this version acts on; secrets left out.
   var configuration: JSONValue {
@@ -72,7 +79,7 @@ struct Information: AgentInformation {
     "Client": [
       "ClientMinPort": 0, "ClientMaxPort": 0, "Reserved": ["ParsedReservedPorts": .null],
     ],
-    "Server": ["NumSchedulers": 1, "EnabledSchedulers": .null, "ProtocolVersion": 1],
+    "Server": ["DataDir": "", "NumSchedulers": 1, "EnabledSchedulers": .null, "ProtocolVersion": 1],
     "Consul": [
       "Addr": "", "Auth": "", "AutoAdvertise": false, "CAFile": "", "CertFile": "", "ChecksUseAdvertise": false,
       "ClientAutoJoin": false, "ClientServiceName": "", "EnableSSL": false, "KeyFile": "", "ServerAutoJoin": false,

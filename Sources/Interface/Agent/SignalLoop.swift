@@ -13,6 +13,8 @@ final class SignalLoop: Sendable {
     var watchdog: Task<Void, Never>?
     /// Set by the task that ends the agent, before it sends SIGUSR2.
     var exitStatus: Int32?
+    /// Requests of the API that wait for the next reload.
+    var waiting: [CheckedContinuation<String?, Never>] = []
   }
 
   private let agent: Agent
@@ -39,9 +41,19 @@ final class SignalLoop: Sendable {
     }
     // Reloads run one at a time and after the start. Requests that come meanwhile make one more.
     let (reloads, reloadRequests) = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
+    agent.whenAskedToReload { [self] in
+      await withCheckedContinuation { continuation in
+        state.withLock { $0.waiting.append(continuation) }
+        reloadRequests.yield()
+      }
+    }
     Task.detached { [self] in
       guard await start() else { return }
-      for await _ in reloads { await reload() }
+      for await _ in reloads {
+        let waiting: [CheckedContinuation<String?, Never>] = state.withLock { exchange(&$0.waiting, with: []) }
+        let failure: String? = await reload()
+        for request in waiting { request.resume(returning: failure) }
+      }
     }
     var stoppingSince: Int64?
     while true {
@@ -84,16 +96,19 @@ final class SignalLoop: Sendable {
     return true
   }
 
-  private func reload() async {
-    if isStopping { return }
+  /// - Returns: what a caller of the API is told of a failure. The reason may quote the files, secrets included, so it is only logged.
+  private func reload() async -> String? {
+    if isStopping { return "the agent is stopping" }
     manager.reloading()
     do throws(ConfigurationError) {
       let (configuration, object) = try load()
       try await agent.reload(configuration, object)
       if !isStopping { manager.ready() }
+      return nil
     } catch {
       logger.error("failed to reload the configuration", ["error": "\(error)"])
       if !isStopping { manager.reloadFailed() }
+      return "the configuration is invalid, and nothing was changed: see the agent's log, or `serai config validate`"
     }
   }
 

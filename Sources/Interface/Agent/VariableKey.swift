@@ -34,10 +34,14 @@ enum VariableKey {
         let text = try text(path)
         let since = text.split(whereSeparator: \.isNewline).lazy.filter { $0.hasPrefix(sinceMark) }
           .compactMap { Int64($0.dropFirst(sinceMark.count)) }.first
-        return VariableKeyRing(try read(path), activeSince: since ?? 0)
+        var ring: VariableKeyRing = VariableKeyRing(try read(path), activeSince: since ?? 0)
+        ring.activations = text.split(whereSeparator: \.isNewline).compactMap(activation)
+        return ring
       },
       save: { ring in
-        let text = ring.keys.map { $0.base64 + "\n" }.joined() + "\(sinceMark)\(ring.activeSince)\n"
+        let text =
+          ring.keys.map { $0.base64 + "\n" }.joined() + "\(sinceMark)\(ring.activeSince)\n"
+          + ring.activations.map { "\(activationMark)\($0.key) \($0.time)\n" }.joined()
         try Files.replace(path, with: Array(text.utf8), permissions: 0o600, durable: true)
       },
       make: { Blob(try SecureRandom.bytes(keyBytes)) }, identify: identifier, cipher: cipher)
@@ -45,6 +49,14 @@ enum VariableKey {
 
   /// Lines that begin with a number sign are no keys.
   private static let sinceMark = "# The first one encrypts since "
+  private static let activationMark: String = "# A prepublished key and its time: "
+
+  private static func activation(_ line: Substring) -> KeyActivation? {
+    guard line.hasPrefix(activationMark), let (id, time) = line.dropFirst(activationMark.count).cut(atFirst: " "),
+      let key = Identifier(id), let time = Int64(time)
+    else { return nil }
+    return KeyActivation(key: key, time: time)
+  }
 
   /// The first half of a digest: of a random key it gives nothing away.
   private static func identifier(of key: Blob) throws -> Identifier {

@@ -154,6 +154,9 @@ struct Tool: Sendable {
       if command.arguments.isEmpty, let first = parsed.arguments.first {
         throw UsageError("\(command.path.joined(separator: " ")) takes no arguments, not \"\(first)\"")
       }
+      for flag in command.flags where flag.kind == .bool ? parsed.has(flag.name) : parsed.value(flag.name) != nil {
+        if let reason = flag.reasonForNoEffect { output.printError(NoEffect.warning("-" + flag.name, because: reason)) }
+      }
       let invocation = Invocation(
         command: command, parsed: parsed, environment: environment, terminal: output, clock: clock)
       let status = try command.run(invocation)

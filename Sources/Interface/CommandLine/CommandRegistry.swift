@@ -26,7 +26,8 @@ enum CommandRegistry {
     ],
     [
       nodeStatus, nodeEligibility, nodeDrain, nodeConfig, nodeIntroCreate, nodeMetaRead, nodeMetaApply, nodePoolList,
-      nodePoolInfo, nodePoolNodes, nodePoolJobs, nodePoolInit, nodePoolApply, nodePoolDelete,
+      nodePoolInfo, nodePoolNodes, nodePoolJobs, nodePoolInit, nodePoolApply, nodePoolDelete, nodeIdentityGet,
+      nodeIdentityRenew,
     ],
     [evalStatus, evalList, evalDelete],
     consulCommands,
@@ -36,7 +37,8 @@ enum CommandRegistry {
     [
       systemReconcileSummaries, agentInfo, systemGC, operatorSchedulerGetConfig, operatorSchedulerSetConfig,
       operatorRaftListPeers, operatorRaftRemovePeer, operatorRaftTransferLeadership, operatorRaftRecover,
-      operatorRaftInfo, operatorRaftLogs, operatorRaftState, operatorSnapshotRedact, operatorSnapshotSave,
+      operatorRaftInfo, operatorRaftLogs, operatorRaftState, operatorRaftMigrateBackend, operatorSnapshotRedact,
+      operatorSnapshotSave,
       operatorSnapshotRestore, operatorSnapshotInspect, operatorSnapshotState, operatorSnapshotAgent,
       operatorAutopilotGetConfig, operatorAutopilotSetConfig, operatorAutopilotHealth, gossipKeyringGenerate,
       gossipKeyringList, gossipKeyringInstall, gossipKeyringUse, gossipKeyringRemove, rootKeyringList,
@@ -56,6 +58,6 @@ enum CommandRegistry {
     [migrate],
     imageCommands,
     [setupCluster],
-    [monitor, format, status, openUI, version, completion],
+    [check, monitor, monitorExport, format, status, openUI, version, completion],
   ]
 }

@@ -200,6 +200,8 @@ public actor Client {
     node.id = identity.id
     node.secretID = identity.secretID
     node.status = .ready
+    // Servers keep the eligibility of a node that they know.
+    if configuration.startsIneligible { node.schedulingEligibility = .ineligible }
     fingerprint.apply(to: &node, configuration: reloaded)
     await cloud.describe(&node)
     await drivers.describe(&node)

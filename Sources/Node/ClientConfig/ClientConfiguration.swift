@@ -126,6 +126,8 @@ public struct ClientConfiguration: Sendable {
   public var enforcesEphemeralDisk: Bool = false
   /// Whether a task ends when the kernel kills any of its processes for want of memory (`oom_kills_task`).
   public var oomKillsTask: Bool = false
+  /// Whether the node gets no work after its first registration, until an operator makes it eligible (`default_ineligible`).
+  public var startsIneligible: Bool = false
   /// The `config` of each `plugin "<driver>"` block.
   public var plugins: [String: JSONObject] = [:]
   /// The `args` of each `plugin` block.

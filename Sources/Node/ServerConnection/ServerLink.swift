@@ -57,6 +57,8 @@ package actor ServerLink {
   package private(set) var hasFoundServer = false
   /// What the servers granted last and when, by the monotonic clock in nanoseconds.
   package private(set) var heartbeat: (ttl: Nanoseconds, at: Int64)?
+  /// The node as servers last accepted it, and when by the wall clock in nanoseconds. Each registration has an id of its own.
+  package private(set) var acceptance: (id: Identifier, node: Node, at: Int64)?
   /// Whether the servers had ACLs on when they last answered.
   package private(set) var enforcesACLs: Bool = false
   /// What the servers said of this node last.
@@ -304,6 +306,8 @@ package actor ServerLink {
     request.onlyIfKnown = onlyIfKnown
     request.introductionToken = await client.introductionToken()
     let answer: NodeHeartbeatResponse = try await Self.call(ClientRPC.register, request, over: connection)
+    var generator: SystemRandomNumberGenerator = SystemRandomNumberGenerator()
+    acceptance = (Identifier(using: &generator), node, Clock.realtimeNanoseconds)
     learn(answer.servers)
     heard(answer)
     if answer.checkInterval > .zero {

@@ -26,6 +26,15 @@ private let configValidate = ExternalCommand(
   arguments: "<file or folder>...", flags: []
 ) { AgentCommand.validate($0[""] ?? []) }
 
+private let clientState: ExternalCommand = ExternalCommand(
+  path: ["operator", "client-state"], summary: "Print the allocations that a stopped client has stored as JSON",
+  details: """
+    Reads the data directory of a stopped client. Run it as the directory's owner.
+    The output is meant for debugging and may change between versions.
+    """,
+  arguments: "<data directory>", flags: []
+) { ClientStateCommand.run($0[""] ?? []) }
+
 private let doctor = ExternalCommand(
   path: ["doctor"], summary: "Check this host, and print a fix for each finding",
   details: """
@@ -79,4 +88,4 @@ if let status = AgentCommand.runChild(arguments: arguments()) { exit(status) }
 exit(
   CommandLineTool.run(
     arguments: arguments(), environment: environment(),
-    externalCommands: [agent, configValidate, doctor]))
+    externalCommands: [agent, configValidate, clientState, doctor]))

@@ -155,7 +155,7 @@ public final class Server: Subsystem {
     }
     var duties: [@Sendable () async -> Void] = [
       joining.keepAdmittingServers, identities.maintainSigningKeys, mesh.keepMeshAuthorities,
-      csi.keepAttachingCSIVolumes, rollouts.keepRollingOut,
+      csi.keepAttachingCSIVolumes, rollouts.keepRollingOut, keys.keepActivatingKeys,
     ]
     if authoritativeRegion != configuration.region { duties.append(replication.keepReplicating) }
     work.withLock { work in

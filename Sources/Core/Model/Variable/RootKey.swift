@@ -6,7 +6,7 @@ public struct RootKey: Record {
   public var keyID: Identifier = .none
   /// How it encrypts.
   public var algorithm = ""
-  /// `active` for the one that encrypts, `inactive` for those that only decrypt.
+  /// `active` for the one that encrypts, `inactive` for those that only decrypt, `prepublished` for one that waits for its time.
   public var state = ""
   /// Since when it encrypts, in nanoseconds since 1970; 0 where nobody has written that down.
   public var createTime: Int64 = 0
@@ -14,6 +14,8 @@ public struct RootKey: Record {
   public var createIndex: UInt64 = 0
   /// Always 0.
   public var modifyIndex: UInt64 = 0
+  /// When a prepublished key becomes the active one, in nanoseconds since 1970; 0 for others.
+  public var publishTime: Int64 = 0
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -26,6 +28,7 @@ public struct RootKey: Record {
     v.field(4, "CreateTime", &createTime)
     v.field(5, "CreateIndex", &createIndex)
     v.field(6, "ModifyIndex", &modifyIndex)
+    v.field(7, "PublishTime", &publishTime)
   }
 }
 

@@ -23,7 +23,7 @@ public struct ChangeEvent: Sendable {
   public let subject: EventSubject
   /// What happened. `Changes.events` sets it.
   public var type: String = ""
-  /// Whether the payload says `Deleted`, as that of a purged job does.
+  /// Whether the payload says `Deleted`, as that of a purged job or variable does.
   public var isDeletion: Bool = false
 
   /// The name of the record in the payload.
@@ -32,6 +32,7 @@ public struct ChangeEvent: Sendable {
     case "HostVolume", "CSIVolume": "Volume"
     case "CSIPlugin": "Plugin"
     case "ACLAuthMethod": "AuthMethod"
+    case "Variable": "Metadata"
     default: topic
     }
   }

@@ -23,7 +23,8 @@ extension Changes {
     }
     for record in records {
       let types: [String] = eventTypes(of: record, isPlacement: isPlacement)
-      guard !types.isEmpty, let event = record.event else { continue }
+      guard !types.isEmpty, var event = record.event else { continue }
+      if case .row(let row) = record, row.table == .variables { event.isDeletion = row.isRemoval }
       for type in types { add(event, as: type) }
     }
     for job in removedJobs {
@@ -94,6 +95,9 @@ extension Changes {
     case .hostVolumes: row.isRemoval ? "HostVolumeDeleted" : entryType ?? "HostVolumeRegistered"
     case .csiVolumes: row.isRemoval ? "CSIVolumeDeregistered" : entryType ?? "CSIVolumeRegistered"
     case .csiPlugins: entryType
+    // Renewing a lock changes nothing that the event shows.
+    case .variables:
+      row.isRemoval || row.row(of: VariableTable.self)?.value.modifyIndex == index ? "VariableUpdated" : nil
     default: row.event.map { $0.topic.description + (row.isRemoval ? "Deleted" : "Upserted") }
     }
   }

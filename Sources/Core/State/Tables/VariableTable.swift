@@ -1,6 +1,7 @@
 import Codec
+import Model
 
-/// Encrypted variables by namespace and path. They are secrets, so they have no events.
+/// Encrypted variables by namespace and path. Their events have only the metadata.
 enum VariableTable: RecordTable {
   typealias Row = Shared<StoredVariable>
   typealias Item = StoredVariable
@@ -8,6 +9,7 @@ enum VariableTable: RecordTable {
   static let id: Table = .variables
   static let name: String = "Variables"
   static let snapshotTag: Int = 12
+  static let eventTopic: StaticString? = "Variable"
   static var rows: WritableKeyPath<StateReader, OrderedTable<VariableKey, Row>> { \.variables }
 
   static func key(of row: Row) -> VariableKey { VariableKey(row.value.namespace, row.value.path) }
@@ -17,6 +19,10 @@ enum VariableTable: RecordTable {
   static func printed(secretAt key: VariableKey) -> String? { "\(key.namespace)/\(key.path)" }
 
   static func addWatchKeys(of row: Row, to keys: inout Set<WatchKey>) { keys.insert(.variable(key(of: row))) }
+
+  static func eventSubject(of row: Row) -> EventSubject? {
+    EventSubject(key: row.value.path, namespace: row.value.namespace, record: row.value.metadata)
+  }
 }
 
 extension WatchKey {

@@ -10,11 +10,13 @@ enum EventRights {
     "Allocation": .readJob, "Deployment": .readJob, "Evaluation": .readJob, "Job": .readJob, "Service": .readJob,
     "Node": .nodeRead, "NodeDrain": .nodeRead, "NodePool": .nodePoolRead, "Operator": .operatorRead,
     "HostVolume": .hostVolumeRead, "CSIVolume": .csiReadVolume, "CSIPlugin": .pluginRead,
+    "Variable": .variableList,
   ]
 
   /// Whether a caller may see an event.
   static func allows(_ event: Event, _ rights: Rights) -> Bool {
     let capability: Capability = capabilities[event.topic] ?? .management
+    if capability.scope == .variables { return rights.allows(capability, on: event.namespace, path: event.key) }
     return rights.allows(capability, on: capability.scope == .nodePool ? event.key : event.namespace)
   }
 

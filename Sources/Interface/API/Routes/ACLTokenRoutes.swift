@@ -27,7 +27,7 @@ let aclTokenRoutes: [Route] = [
   Route([.put, .post], "/v1/acl/token", .server, .management) { request, context in
     let (given, server) = (try request.requiredBody(ACLToken.self), try context.theServer())
     return try request.answer(
-      given.accessorID.isNone ? try await server.acl.createToken(given) : try await server.acl.updateToken(given))
+      given.accessorID.isNone ? try await server.acl.createToken(given) : try await server.acl.putToken(given))
   }.measured("acl.upsert_tokens", "acl.write").replicated(when: APIRequest.isAboutGlobalToken)
     .about(ACLToken.self, name: \.name),
   Route([.put, .post], "/v1/acl/token/onetime", .server, .anyToken) { request, context in
@@ -55,7 +55,7 @@ let aclTokenRoutes: [Route] = [
     guard Identifier(request.parameter("id")) == given.accessorID else {
       throw APIError.badRequest("ACL token accessor does not match request path")
     }
-    return try request.answer(try await context.theServer().acl.updateToken(given))
+    return try request.answer(try await context.theServer().acl.putToken(given))
   }.measured("acl.upsert_tokens", "acl.write").replicated(when: APIRequest.isAboutGlobalToken)
     .about(ACLToken.self, name: \.name),
   Route([.delete], "/v1/acl/token/:id", .server, .management) { request, context in

@@ -74,11 +74,23 @@ let agentRoutes: [Route] = [
     return try request.json(answer)
   },
   Route([.get], "/v1/agent/schedulers/config", .agent, .cluster(.agentRead)) { request, context in
-    var answer = JSONObject()
-    answer["server_id"] = .string(context.agent.name)
-    answer["num_schedulers"] = .int(context.server == nil ? 0 : 1)
-    answer["enabled_schedulers"] = schedulers(context)
+    try request.json(schedulerWorkers(context))
+  },
+  Route([.put, .post], "/v1/agent/schedulers/config", .agent, .cluster(.agentWrite)) { request, context in
+    guard context.server != nil else { throw APIError.badRequest("this agent runs no server: ask one that does") }
+    try context.schedulerWorkers.set(try request.requiredBody(SchedulerWorkerSettings.self))
+    var answer: JSONObject = schedulerWorkers(context)
+    answer["Warnings"] = .string(context.warnOfNoEffect("num_schedulers, enabled_schedulers"))
     return try request.json(answer)
+  },
+  Route([.put, .post], "/v1/agent/reload", .agent, .cluster(.agentWrite)) { _, context in
+    if let failure = await context.agent.reload() {
+      throw APIError(.internalServerError, "failed to reload: \(failure)")
+    }
+    return HTTPResponse()
+  },
+  Route([.get], "/v1/agent/monitor/export", .node, .cluster(.agentRead)) { request, context in
+    try await LogExport(request).response(logFile: context.agent.logFile)
   },
   Route([.get], "/v1/agent/host", .node, .cluster(.agentRead)) { request, context in
     // The host's environment and files are shown to who debugs this agent, as other debugging routes are.
@@ -100,7 +112,16 @@ let agentRoutes: [Route] = [
 ]
 
 private func schedulers(_ context: APIContext) -> JSONValue {
-  context.server == nil ? .array([]) : ["batch", "service", "sysbatch", "system", "_core"]
+  context.server == nil ? .array([]) : .array(SchedulerWorkerSettings.types.map(JSONValue.string))
+}
+
+private func schedulerWorkers(_ context: APIContext) -> JSONObject {
+  let settings: SchedulerWorkerSettings =
+    context.server == nil ? SchedulerWorkerSettings() : context.schedulerWorkers.settings
+  return [
+    "server_id": .string(context.agent.name), "num_schedulers": .int(Int64(settings.count)),
+    "enabled_schedulers": .array(settings.enabled.map(JSONValue.string)),
+  ]
 }
 
 /// Figures of each part, as `agent/self` shows them.

@@ -1,6 +1,7 @@
 internal import ACL
 internal import Codec
 internal import HTTP
+internal import Model
 internal import Server
 internal import State
 
@@ -96,7 +97,7 @@ struct Event: Record {
   }
 }
 
-/// An object with the record, and for a purged job `Deleted`. It is written, never read.
+/// An object with the record, and for a purged job or any variable `Deleted`. It is written, never read.
 struct EventPayload: Record {
   var change: ChangeEvent?
 
@@ -104,7 +105,7 @@ struct EventPayload: Record {
     guard let change else { return }
     Self.visit(change.subject.record, named: change.payloadName, &v)
     var isDeletion: Bool = change.isDeletion
-    if isDeletion { v.field(2, "Deleted", &isDeletion) }
+    if isDeletion || change.subject.record is VariableMetadata { v.field(2, "Deleted", &isDeletion) }
   }
 
   private static func visit(_ record: some Record, named name: StaticString, _ v: inout some FieldVisitor) {

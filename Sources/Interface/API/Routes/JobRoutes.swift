@@ -113,7 +113,8 @@ let jobRoutes: [Route] = [
     var tag = JobVersionTag()
     tag.name = request.parameter("tag")
     tag.description = body.description
-    let (tagged, index) = try await context.theServer().jobs.tag(request.jobKey, tag, version: body.version)
+    let version: UInt64? = body.latest && body.version == 0 ? nil : body.version
+    let (tagged, index) = try await context.theServer().jobs.tag(request.jobKey, tag, version: version)
     var answer = JSONObject()
     answer["Name"] = .string(tagged.name)
     answer["Description"] = .string(tagged.description)

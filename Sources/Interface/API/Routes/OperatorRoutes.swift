@@ -24,6 +24,9 @@ let operatorRoutes: [Route] = [
   },
   Route([.put, .post], "/v1/operator/scheduler/configuration", .server, .cluster(.operatorWrite)) { request, context in
     let body = try request.requiredBody(SchedulerConfiguration.self)
+    let limit: String = "NodeLimitForFeasibilityChecks"
+    let whole: JSONValue? = try? JSON.decode(JSONValue.self, from: request.http.body, limits: .request)
+    if whole?[limit]?.integer(clampedTo: 0...1) == 1 { context.warnOfNoEffect(limit) }
     let cas = try request.integer("cas", clampedTo: 0...UInt64.max)
     var answer = SchedulerSetConfigurationResponse()
     do {
@@ -87,12 +90,16 @@ let operatorRoutes: [Route] = [
     return try request.json(try context.theServer().keys.rootKeys(), headers: request.indexHeaders(index))
   },
   Route([.put, .post], "/v1/operator/keyring/rotate", .leader, .cluster(.keyringRotate)) { request, context in
-    if let time = try request.integer("publish_time", in: Int64.min...Int64.max), time != 0 {
-      throw APIError.badRequest("publish_time is not possible: nobody needs a key of variables before it is used")
+    let time: Int64 = try request.integer("publish_time", in: 0...Int64.max) ?? 0
+    let isFull: Bool = try request.flag("full")
+    guard time == 0 || !isFull else {
+      throw APIError.badRequest("give publish_time or full: a key encrypts nothing before its time")
     }
     let server = try context.theServer()
     var answer = RootKeyRotation()
-    answer.key = try await server.keys.rotateRootKey(isFull: try request.flag("full"))
+    answer.key =
+      time == 0
+      ? try await server.keys.rotateRootKey(isFull: isFull) : try await server.keys.prepublishRootKey(for: time)
     answer.index = server.reader.index
     return try request.json(answer, headers: request.indexHeaders(answer.index))
   },

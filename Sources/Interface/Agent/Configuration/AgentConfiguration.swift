@@ -141,7 +141,6 @@ struct ServerSection: Record {
   var enabled = false
   /// 0 means that the server waits to be joined.
   var bootstrapExpect = 0
-  var dataDir = ""
   var encryptKey = ""
   var retryJoin: [String] = []
   var startJoin: [String] = []
@@ -181,7 +180,6 @@ struct ServerSection: Record {
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Enabled", &enabled)
     v.field(2, "BootstrapExpect", &bootstrapExpect)
-    v.field(3, "DataDir", &dataDir)
     v.field(4, "EncryptKey", &encryptKey)
     v.field(5, "RetryJoin", &retryJoin)
     v.field(6, "ServerJoin", &serverJoin)
@@ -266,6 +264,7 @@ struct ClientSection: Record {
   var disableRemoteExec = false
   var enforceEphemeralDisk: Bool = false
   var oomKillsTask: Bool = false
+  var defaultIneligible: Bool = false
   var reserved = ReservedSection()
   var hostVolumes: [String: HostVolumeSection] = [:]
   var dynamicHostVolumes: HostVolumeSettings = HostVolumeSettings()
@@ -309,6 +308,7 @@ struct ClientSection: Record {
     v.field(26, "DisableRemoteExec", &disableRemoteExec)
     v.field(191, "EnforceEphemeralDisk", &enforceEphemeralDisk)
     v.field(192, "OOMKillsTask", &oomKillsTask)
+    v.field(210, "DefaultIneligible", &defaultIneligible)
     v.field(27, "Reserved", &reserved)
     v.field(28, "HostVolumes", &hostVolumes)
     v.field(105, "HostVolumesDir", &dynamicHostVolumes.directory)

@@ -43,6 +43,13 @@ public enum AgentFlags {
       path: [ConsulSection.flagsKey, key])
   }
 
+  private static func vault(_ name: String, _ placeholder: String?, _ help: String, _ key: String) -> Row {
+    Row(name: "vault-" + name, placeholder: placeholder, isRepeated: false, help: help, path: [vaultKey, key])
+  }
+
+  /// Where the `-vault-…` flags are put, until they become one more block of the default cluster.
+  private static let vaultKey: String = "VaultFlags"
+
   private static let table: [Row] = [
     list("config", "path", "A configuration file or directory. May be repeated; later ones take precedence."),
     flag("dev", "Run a server and a client in one process, with a temporary data directory that is removed on exit."),
@@ -87,6 +94,26 @@ public enum AgentFlags {
     consul("server-serf-check-name", "name", "The name of the server's gossip check.", "ServerSerfCheckName"),
     flag("dev-connect", "As -dev, for jobs of the service mesh: needs root, and uses the local Consul if one runs."),
     flag("dev-consul", "As -dev, with the local Consul and default workload identities for it."),
+    flag("dev-vault", "As -dev, with the Vault at http://127.0.0.1:8200 and a default workload identity for it."),
+    vault("enabled", nil, "Use Vault.", "Enabled"),
+    vault("address", "address", "The address of Vault.", "Addr"),
+    vault("namespace", "name", "The Vault namespace.", "Namespace"),
+    vault("create-from-role", "role", "The role of jobs that name none.", "Role"),
+    vault("ca-file", "path", "The CA of Vault's certificate.", "TLSCaFile"),
+    vault("ca-path", "path", "A directory of such CAs.", "TLSCaPath"),
+    vault("cert-file", "path", "The client certificate for Vault.", "TLSCertFile"),
+    vault("key-file", "path", "The key of that certificate.", "TLSKeyFile"),
+    vault("tls-server-name", "name", "The name expected in Vault's certificate.", "TLSServerName"),
+    vault("tls-skip-verify", nil, "Do not verify Vault's certificate.", "TLSSkipVerify"),
+    value("host-volumes-dir", "path", "The parent directory of dynamic host volumes.", "Client", "HostVolumesDir"),
+    value("host-volume-plugin-dir", "path", "The directory of host volume plugins.", "Client", "HostVolumePluginDir"),
+    value(
+      "preferred-address-family", "family", "The family of the node's address: ipv4 or ipv6.", "Client",
+      "PreferredAddressFamily"),
+    value("alloc-mounts-dir", "path", "No effect: nothing is mounted on the host.", "Client", "AllocMountsDir"),
+    value("raft-protocol", "count", "No effect: Serai has its own Raft.", "Server", "RaftProtocol"),
+    flag("eventlog", "No effect: the event log is that of Windows.", "Eventlog", "Enabled"),
+    value("eventlog-level", "level", "No effect: the event log is that of Windows.", "Eventlog", "Level"),
     value("plugin-dir", "path", "The directory of device and driver plugins.", "PluginDir"),
     value("node", "name", "The node's name. Default: the host name.", "NodeName"),
     value("region", "name", "The region of the agent.", "Region"),
@@ -94,7 +121,7 @@ public enum AgentFlags {
     value("log-level", "level", "The log level: TRACE, DEBUG, INFO, WARN or ERROR.", "LogLevel"),
     flag("log-json", "Write the log as JSON.", "LogJson"),
     flag(
-      "log-include-location", "Accepted for compatibility: every line names the module that wrote it.",
+      "log-include-location", "No effect: every line names the module that wrote it.",
       "LogIncludeLocation"),
     value("log-file", "path", "Also write the log to this file.", "LogFile"),
     value(
@@ -128,6 +155,7 @@ public enum AgentFlags {
     value("http-port", "port", "The port of the HTTP API.", "Ports", "HTTP"),
     value("rpc-port", "port", "The servers' RPC port.", "Ports", "RPC"),
     flag("acl-enabled", "Require tokens.", "ACL", "Enabled"),
+    value("acl-replication-token", "token", "The token for the authoritative region.", "ACL", "ReplicationToken"),
   ]
 
   /// The flags given, as a configuration to lay over the files'.
@@ -138,6 +166,8 @@ public enum AgentFlags {
       guard let given = values[row.name], let last = given.last else { continue }
       set(&result, row.path[...], try json(row, given, last))
     }
+    result["Vaults"] = result[vaultKey].map { [$0] }
+    result[vaultKey] = nil
     return result
   }
 

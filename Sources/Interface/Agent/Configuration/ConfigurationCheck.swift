@@ -44,15 +44,9 @@ enum ConfigurationCheck {
     if let problem = gossipKeyProblem(configuration.server.encryptKey) { problems.append(problem) }
     problems += configuration.identityProblems
     problems += configuration.server.mesh.problems
-    for (key, block) in [
-      ("Sentinel", "sentinel"),
-      ("KEKProviders", "keyring"),
-    ] where object[key]?.arrayValue?.isEmpty == false || object[key]?["Enabled"] == true {
-      problems.append("\(block): this version does not support this block: remove it")
-    }
-    if object["Server"]?["EnableEventBroker"] == false {
-      problems.append(
-        "server.enable_event_broker: the event stream cannot be disabled in this version: remove the option")
+    // "aead" is Nomad's default, a key in the data directory, which is what Serai has.
+    if object["KEKProviders"]?.arrayValue?.contains(where: { $0["Provider"] != "aead" }) == true {
+      problems.append("keyring: this version does not support this block: remove it, and see server.variables_key_file")
     }
     problems += UnusedOptions(in: object).refused.map { "\($0): this version does not support this option: remove it" }
     for (name, address) in [

@@ -68,6 +68,14 @@ let agentSchema = BlockSchema([
       string("rpc_handshake_timeout", "RPCHandshakeTimeout"), int("rpc_max_conns_per_client", "RPCMaxConnsPerClient"),
     ])
   },
+  one("rpc", "RPC") {
+    BlockSchema([
+      int("accept_backlog", "AcceptBacklog"), duration("keep_alive_interval", "KeepAliveInterval"),
+      duration("connection_write_timeout", "ConnectionWriteTimeout"),
+      duration("stream_open_timeout", "StreamOpenTimeout"), duration("stream_close_timeout", "StreamCloseTimeout"),
+      duration("dial_timeout", "DialTimeout"),
+    ])
+  },
   one("telemetry", "Telemetry") {
     BlockSchema([
       bool("disable_hostname", "DisableHostname"), bool("use_node_name", "UseNodeName"),
@@ -161,14 +169,16 @@ let agentSchema = BlockSchema([
   },
   one("sentinel", "Sentinel") {
     BlockSchema([
-      many("import", "Imports") { BlockSchema(labels: ["Name"], [string("path", "Path"), strings("args", "Args")]) }
+      many("import", "Imports") { BlockSchema(labels: ["Name"], [string("path", "Path"), strings("args", "Args")]) },
+      strings("additional_enabled_modules", "AdditionalEnabledModules"),
     ])
   },
   one("reporting", "Reporting") {
     BlockSchema([
       one("license", "License") { BlockSchema([bool("enabled", "Enabled")]) },
       string("address", "Address"), duration("export_interval", "ExportInterval"),
-      int("snapshot_retention_time", "SnapshotRetentionTime"),
+      duration("snapshot_retention_time", "SnapshotRetentionTime"),
+      bool("disable_product_usage_reporting", "DisableUsageReporting"),
     ])
   },
   one("eventlog", "Eventlog") { BlockSchema([bool("enabled", "Enabled"), string("level", "Level")]) },
@@ -201,6 +211,7 @@ let clientSchema = BlockSchema([
   string("preferred_address_family", "PreferredAddressFamily"),
   int("network_speed", "NetworkSpeed"),
   int("cpu_total_compute", "CpuCompute"),
+  bool("cpu_disable_dmidecode", "CpuDisableDmidecode"),
   int("memory_total_mb", "MemoryMB"),
   int("disk_total_mb", "DiskTotalMB"),
   int("disk_free_mb", "DiskFreeMB"),
@@ -218,6 +229,7 @@ let clientSchema = BlockSchema([
   int("gc_inode_usage_threshold", "GCInodeUsageThreshold"),
   int("gc_max_allocs", "GCMaxAllocs"),
   int("node_max_allocs", "NodeMaxAllocs"),
+  bool("default_ineligible", "DefaultIneligible"),
   bool("gc_volumes_on_node_gc", "GCVolumesOnNodeGC"),
   bool("no_host_uuid", "NoHostUUID"),
   bool("disable_remote_exec", "DisableRemoteExec"),
@@ -299,6 +311,8 @@ private let retrySchema = BlockSchema([
   int("attempts", "Attempts"), duration("backoff", "Backoff"), duration("max_backoff", "MaxBackoff"),
 ])
 
+private let boltSchema: BlockSchema = BlockSchema([bool("no_freelist_sync", "NoFreelistSync")])
+
 let serverSchema = BlockSchema([
   bool("enabled", "Enabled"),
   int("bootstrap_expect", "BootstrapExpect"),
@@ -343,6 +357,11 @@ let serverSchema = BlockSchema([
   duration("failover_heartbeat_ttl", "FailoverHeartbeatTTL"),
   int("eval_nack_timeout_seconds", "EvalNackTimeoutSeconds"),
   int("deployment_query_rate_limit", "DeploymentQueryRateLimit"),
+  int("deploy_query_rate_limit", "DeploymentQueryRateLimit"),
+  int("plan_apply_pipeline", "PlanApplyPipeline"),
+  int("protocol_version", "ProtocolVersion"),
+  duration("start_timeout", "StartTimeout"),
+  bool("non_production", "NonProduction"),
   int("job_default_priority", "JobDefaultPriority"),
   int("job_max_priority", "JobMaxPriority"),
   int("job_max_count", "JobMaxCount"),
@@ -360,13 +379,24 @@ let serverSchema = BlockSchema([
       bool("enabled", "Enabled"), int("node_threshold", "NodeThreshold"), duration("node_window", "NodeWindow"),
     ])
   },
-  one("raft_boltdb", "RaftBoltConfig") { BlockSchema([bool("no_freelist_sync", "NoFreelistSync")]) },
-  one("raft_logstore", "RaftLogStoreConfig") { BlockSchema([string("backend", "Backend")], open: true) },
+  one("raft_boltdb", "RaftBoltConfig") { boltSchema },
+  one("raft_logstore", "RaftLogStoreConfig") {
+    BlockSchema(
+      [
+        string("backend", "Backend"), bool("disable_log_cache", "DisableLogCache"),
+        one("boltdb", "BoltDB") { boltSchema },
+        one("wal", "WAL") { BlockSchema([int("segment_size_mb", "SegmentSizeMB")]) },
+        one("verification", "Verification") {
+          BlockSchema([bool("enabled", "Enabled"), duration("interval", "Interval")])
+        },
+      ], open: true)
+  },
   one("default_scheduler_config", "DefaultSchedulerConfig") {
     BlockSchema([
       string("scheduler_algorithm", "SchedulerAlgorithm"),
       bool("memory_oversubscription_enabled", "MemoryOversubscriptionEnabled"),
       bool("reject_job_registration", "RejectJobRegistration"), bool("pause_eval_broker", "PauseEvalBroker"),
+      int("node_limit_for_feasibility_checks", "NodeLimitForFeasibilityChecks"),
       one("preemption_config", "PreemptionConfig") {
         BlockSchema([
           bool("batch_scheduler_enabled", "BatchSchedulerEnabled"),

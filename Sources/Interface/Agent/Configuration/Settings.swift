@@ -292,6 +292,7 @@ struct Settings {
     result.disablesRemoteExec = section.disableRemoteExec
     result.enforcesEphemeralDisk = section.enforceEphemeralDisk
     result.oomKillsTask = section.oomKillsTask
+    result.startsIneligible = section.defaultIneligible
     result.supervisorPath = supervisorPath
     result.supervisorCgroup = supervisorCgroup(stateDirectory: result.stateDirectory).group
     result.httpAddress = advertised(configuration.advertise.http, listeningOn: httpHosts.first ?? "", httpPort)

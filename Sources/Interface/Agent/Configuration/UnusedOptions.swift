@@ -14,7 +14,7 @@ struct UnusedOptions {
   /// Options, and whole blocks, whose absence of effect harms nobody.
   private static let harmless: Set<String> = [
     "disable_update_check", "disable_anonymous_signature", "log_include_location", "autopilot",
-    "reporting", "eventlog", "acl", "consul", "keyring", "sentinel",
+    "reporting", "eventlog", "acl", "consul", "keyring", "sentinel", "rpc",
     "tls.tls_prefer_server_cipher_suites", "limits.https_handshake_timeout", "limits.rpc_handshake_timeout",
     "telemetry.disable_quota_utilization_metrics",
     "server.num_schedulers", "server.enabled_schedulers", "server.raft_protocol", "server.raft_multiplier",
@@ -23,12 +23,15 @@ struct UnusedOptions {
     "server.csi_volume_claim_gc_interval", "server.csi_volume_claim_gc_threshold",
     "server.root_key_gc_interval", "server.root_key_gc_threshold",
     "server.root_key_rotation_threshold", "server.node_intro_gc_threshold", "server.search", "server.event_buffer_size",
-    "server.enable_event_broker",
+    "server.data_dir", "server.plan_apply_pipeline", "server.protocol_version", "server.start_timeout",
+    "server.non_production", "server.license_path", "server.redundancy_zone", "server.upgrade_version",
+    "server.enable_event_broker", "client.cpu_disable_dmidecode",
     "client.no_host_uuid", "client.client_min_port", "client.client_max_port", "client.min_dynamic_user",
     "client.max_dynamic_user", "client.users", "client.alloc_mounts_dir",
     "client.common_plugin_dir",
     "client.gc_parallel_destroys",
     "client.nomad_service_discovery", "client.artifact.hg_timeout",
+    "client.artifact.disable_artifact_inspection", "client.artifact.disable_filesystem_isolation",
   ]
 
   /// Looks at a merged configuration, keys as in JSON.
@@ -49,10 +52,26 @@ struct UnusedOptions {
         add(name)
       }
     }
+    withoutEffect += Self.hidden(in: object)
     withoutEffect += ConsulSection.unusedOptions(in: object)
     withoutEffect += VaultSettings(object["Vaults"]?.arrayValue?.compactMap(\.objectValue) ?? []).withoutEffect
     refused.sort()
     withoutEffect.sort()
+  }
+
+  /// Options that the search for unknown keys does not find: behind a label, in a block that is kept as JSON, or saying something
+  /// with `false`.
+  private static func hidden(in object: JSONObject) -> [String] {
+    let server: JSONValue? = object["Server"]
+    let volumes: JSONObject = object["Client"]?["HostVolumes"]?.objectValue ?? JSONObject()
+    return [
+      ("client.host_volume.plugin_id", volumes.members.contains { isSet($0.value["PluginID"]) }),
+      (
+        "server.default_scheduler_config.node_limit_for_feasibility_checks",
+        isSet(server?["DefaultSchedulerConfig"]?["NodeLimitForFeasibilityChecks"])
+      ),
+      ("server.enable_event_broker", server?["EnableEventBroker"] == false),
+    ].filter(\.1).map(\.0)
   }
 
   private mutating func add(_ name: String) {

@@ -87,9 +87,9 @@ struct APIClient: Sendable {
   /// A GET, or with a body a PUT, whose answer is used while it arrives.
   func stream(
     _ path: String, _ query: [String: String] = [:], namespace: String? = nil, body: [UInt8]? = nil,
-    headers: [(String, String)] = [], onChunk: ([UInt8]) -> Void
+    headers: [(String, String)] = [], repeating items: [(String, String)] = [], onChunk: ([UInt8]) -> Void
   ) throws {
-    var request = try request(body == nil ? .get : .put, path, query, namespace, body: body)
+    var request = try request(body == nil ? .get : .put, path, query, namespace, body: body, repeating: items)
     for (name, value) in headers { request.headers[name] = value }
     request.timeout = nil
     var isSuccess = false

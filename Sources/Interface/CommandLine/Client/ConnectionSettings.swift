@@ -30,7 +30,7 @@ struct ConnectionSettings: Sendable {
     clientKey = setting("client-key", "NOMAD_CLIENT_KEY")
     tlsServerName = setting("tls-server-name", "NOMAD_TLS_SERVER_NAME")
     let skip = environment("NOMAD_SKIP_VERIFY")?.lowercased()
-    tlsSkipVerify = parsed.has("tls-skip-verify") || skip == "true" || skip == "1"
+    tlsSkipVerify = parsed.has("tls-skip-verify") || parsed.has("insecure") || skip == "true" || skip == "1"
     httpAuth = environment("NOMAD_HTTP_AUTH").flatMap { $0.isEmpty ? nil : $0 }
   }
 }

@@ -45,6 +45,8 @@ func readJobDocument(_ path: String, _ invocation: Invocation) throws -> (
   let settings = invocation.settings
   if (document.job.namespace ?? "").isEmpty, let namespace = settings.namespace { document.job.namespace = namespace }
   if (document.job.region ?? "").isEmpty, let region = settings.region { document.job.region = region }
+  if let name = invocation.parsed.value("consul-namespace"), !name.isEmpty { document.job.consulNamespace = name }
+  if let name = invocation.parsed.value("vault-namespace"), !name.isEmpty { document.job.vaultNamespace = name }
   return (document, submission)
 }
 

@@ -54,6 +54,7 @@ let generalFlags: [Flag] =
       "client-key", "path", "A PEM file with the key of -client-cert. Overrides NOMAD_CLIENT_KEY.", completion: .files),
     .value("tls-server-name", "name", "The name expected in the agent's certificate. Overrides NOMAD_TLS_SERVER_NAME."),
     .bool("tls-skip-verify", "Do not verify the agent's certificate. Overrides NOMAD_SKIP_VERIFY."),
+    .bool("insecure", "Same as -tls-skip-verify."),
   ] + displayFlags
 
 /// Flags of every command that reads something.
@@ -80,3 +81,9 @@ let detachFlag = Flag.bool("detach", "Return immediately instead of following th
 
 /// Asks for a page of the web interface; `Tool` answers it for every command that takes it.
 let uiFlag = Flag.bool("ui", "Also open the matching page of the web UI in the browser.")
+
+/// Of commands that Sentinel checks in Nomad Enterprise.
+let policyOverrideFlag: Flag = .withoutEffect("policy-override", because: "there are no Sentinel policies to override")
+
+/// Of commands that read an agent's log.
+let logLocationFlag: Flag = .withoutEffect("log-include-location", because: "every line names the module that wrote it")

@@ -15,12 +15,16 @@ struct Flag: Sendable {
   /// What a shell may offer after the flag.
   enum Completion: Sendable, Equatable {
     case nothing, files, oneOf([String])
+
+    static let truth: Completion = .oneOf(["true", "false"])
   }
 
   let name: String
   let kind: Kind
   let help: String
   let completion: Completion
+  /// Why the flag does nothing, for one that only tunes a mechanism which Serai lacks. Giving it prints a warning.
+  var reasonForNoEffect: String?
 
   static func bool(_ name: String, _ help: String) -> Flag {
     Flag(name: name, kind: .bool, help: help, completion: .nothing)
@@ -32,9 +36,17 @@ struct Flag: Sendable {
     Flag(name: name, kind: .value(placeholder: placeholder), help: help, completion: completion)
   }
 
-  /// Takes `true` or `false` as its value, so that leaving it out can mean a third thing.
+  /// A flag of Nomad that is accepted with a warning.
+  /// - Parameter placeholder: nil for one that is on or off.
+  static func withoutEffect(_ name: String, _ placeholder: String? = nil, because reason: String) -> Flag {
+    Flag(
+      name: name, kind: placeholder.map { .value(placeholder: $0) } ?? .bool, help: "No effect: \(reason).",
+      completion: .nothing, reasonForNoEffect: reason)
+  }
+
+  /// Takes `true` or `false` as its value, so that leaving it out can mean a third thing. Alone it is `true`.
   static func truth(_ name: String, _ help: String) -> Flag {
-    value(name, "bool", help, completion: .oneOf(["true", "false"]))
+    value(name, "bool", help, completion: .truth)
   }
 
   static func repeated(
@@ -82,6 +94,8 @@ struct ParsedArguments: Sendable {
       switch flag.kind {
       case .bool:
         values[name] = [try Self.boolean(inline, flag: name)]
+      case .value where inline == nil && flag.completion == .truth && !["true", "false"].contains(rest.first):
+        values[name] = ["true"]
       case .value, .repeated:
         guard let value = inline ?? rest.popFirst() else { throw UsageError("flag -\(name) needs a value") }
         if flag.kind.isRepeated { values[name, default: []].append(value) } else { values[name] = [value] }

@@ -34,14 +34,15 @@ enum Help {
       let name = command.path[group.count]
       if command.path.count == group.count + 1 {
         rows.append((name, command.summary))
-      } else if seen.insert(name).inserted {
+      } else if !commands.contains(where: { $0.path == group + [name] }), seen.insert(name).inserted {
         rows.append(
           (name, groupSummaries[(group + [name]).joined(separator: " ")] ?? ""))
       }
     }
     if group.isEmpty {
       for command in commands {
-        for alias in command.aliases where alias.count == 1 {
+        // Those with a hyphen are spellings that Nomad has deprecated.
+        for alias in command.aliases where alias.count == 1 && !alias[0].contains("-") {
           rows.append((alias[0], "Alias of \"\(command.path.joined(separator: " "))\""))
         }
       }
@@ -67,6 +68,7 @@ enum Help {
     "eval": "Inspect and manage evaluations",
     "image": "Manage the container images of a node",
     "job": "Run, inspect and manage jobs",
+    "monitor": "Read an agent's log",
     "namespace": "Manage namespaces",
     "node": "Inspect and manage nodes",
     "node pool": "Manage node pools",
@@ -79,6 +81,7 @@ enum Help {
     "system": "Run cluster maintenance",
     "job periodic": "Launch periodic jobs outside their schedule",
     "job tag": "Manage tags of job versions",
+    "node identity": "Show and renew a node's identity",
     "node intro": "Admit new nodes",
     "node meta": "Read and update a node's metadata",
     "operator autopilot": "Configure autopilot and show server health",

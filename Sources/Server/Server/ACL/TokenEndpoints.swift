@@ -30,13 +30,40 @@ extension ACLEndpoints {
   /// Creates a token with new ids. Its roles may be named by id or by name.
   /// - Parameter checksLifetime: whether the configured bounds of a token's lifetime apply.
   public func createToken(_ given: ACLToken, checksLifetime: Bool = true) async throws(ServerError) -> ACLToken {
-    var token: ACLToken = issued(given)
+    let token: ACLToken = try expiring(issued(given), checksLifetime: checksLifetime)
+    return try await store { _ in token }
+  }
+
+  /// Changes the token with the given accessor. If there is none and a secret is given too, creates a client token with both ids.
+  public func putToken(_ given: ACLToken) async throws(ServerError) -> ACLToken {
+    // A new leader may not have applied the token yet.
+    try await confirmRead(isConsistent: false)
+    guard reader.aclTokens[given.accessorID] == nil, !given.accessorID.isNone, !given.secretID.isNone,
+      given.type != "management"
+    else { return try await updateToken(given) }
+    guard given.secretID != given.accessorID else {
+      throw ServerError(.invalid, "a token's SecretID must differ from its AccessorID, which is no secret")
+    }
+    var uploaded: ACLToken = given
+    uploaded.createTime = now
+    let token: ACLToken = try expiring(uploaded, checksLifetime: true)
+    return try await store { state throws(ServerError) in
+      guard state.aclTokens[token.accessorID] == nil else {
+        throw ServerError(.conflict, "token \(token.accessorID) was created by another request: try again")
+      }
+      return token
+    }
+  }
+
+  /// A new token with the end that its TTL gives it.
+  private func expiring(_ given: ACLToken, checksLifetime: Bool) throws(ServerError) -> ACLToken {
+    var token: ACLToken = given
     guard given.expirationTTL >= .zero else { throw ServerError(.invalid, "ExpirationTTL must not be negative") }
     if token.expirationTime?.isZero != false {
       token.expirationTime = given.expirationTTL.isZero ? nil : token.createTime + given.expirationTTL
     }
     if checksLifetime, let end = token.expirationTime { try check(lifetime: end - token.createTime) }
-    return try await store { [token] _ in token }
+    return token
   }
 
   /// Changes the name, type, policies and roles of the token with the given accessor.

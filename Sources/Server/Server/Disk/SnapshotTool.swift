@@ -60,9 +60,12 @@ public enum SnapshotTool {
   }
 
   /// The records of a snapshot as JSON, without secrets. Of variables only the paths are shown.
+  /// - Parameter isWanted: selects records; nil for all.
   /// - Throws: `ServerError` saying what is wrong with the file.
-  public static func state(_ path: String) throws(ServerError) -> JSONValue {
-    try read(path) { description in .object(try SnapshotFile.read(description).state.reader.printed()) }
+  public static func state(_ path: String, where isWanted: ((any Record) -> Bool)? = nil) throws(ServerError)
+    -> JSONValue
+  {
+    try read(path) { description in .object(try SnapshotFile.read(description).state.reader.printed(where: isWanted)) }
   }
 
   /// Puts the same snapshot without its secrets (`StateReader.withoutSecrets`) and without a key ring in the place of a file,

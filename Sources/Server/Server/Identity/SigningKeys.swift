@@ -40,7 +40,7 @@ extension IdentityEndpoints {
 
   func activeSigningKey() async throws(ServerError) -> JWTSigningKey {
     let cipher = try await keyring.variableCipher()
-    if reader.signingKeys[cipher.keyID] == nil { try await createSigningKey(cipher) }
+    if reader.signingKeys[cipher.keyID] == nil { try await createSigningKey(cipher, from: signingKeyCache) }
     guard let stored = reader.signingKeys[cipher.keyID]?.value else {
       throw ServerError(.unavailable, "the signing key was removed while it was being made: try again")
     }
@@ -59,12 +59,18 @@ extension IdentityEndpoints {
     }
   }
 
-  private func createSigningKey(_ cipher: VariableCipher) async throws(ServerError) {
+  /// Publishes the signing key of a root key that is not active yet.
+  func prepublishSigningKey(_ cipher: VariableCipher) async throws(ServerError) {
+    // The shared cache's spare key is for the active root key.
+    try await createSigningKey(cipher, from: SigningKeyCache())
+  }
+
+  private func createSigningKey(_ cipher: VariableCipher, from source: SigningKeyCache) async throws(ServerError) {
     var key = StoredSigningKey()
     key.id = cipher.keyID
     do {
       let algorithm = configuration.identity.algorithm
-      let pem = try await signingKeyCache.unusedKey(algorithm)
+      let pem = try await source.unusedKey(algorithm)
       key.publicKey = try JWTSigningKey(pem: pem, algorithm: algorithm, id: "\(key.id)").publicKey.jwk
       key.sealed = Blob(try cipher.seal(pem, Self.sealingContext(key.id)))
     } catch {
@@ -109,13 +115,14 @@ extension IdentityEndpoints {
       !ciphers.contains { (try? $0.open(key.sealed.bytes, Self.sealingContext(key.id)) != nil) ?? true }
     }
     if orphans.isEmpty { return }
-    // An allocation that is younger than the active key has tokens of no other.
+    // An allocation that is younger than the active key has tokens of no other. A prepublished key is older than its activation.
+    let activation: Int64 = keyring.variableKeys?.ring.activeSince ?? 0
     let newest = keys.max { $0.createIndex < $1.createIndex }
     let activeSince = newest.flatMap { $0.id == ciphers.first?.keyID ? $0.createIndex : nil } ?? .max
     let mayBeInUse = state.allocations.contains { _, allocation in
       let allocation = allocation.value
-      return !allocation.isClientTerminal && allocation.createIndex < activeSince
-        && allocation.group?.usesIdentities == true
+      let isOlder: Bool = allocation.createIndex < activeSince || allocation.createTime.nanoseconds < activation
+      return !allocation.isClientTerminal && isOlder && allocation.group?.usesIdentities == true
     }
     var change = SigningKeyChange()
     change.removed = orphans.map(\.id).filter { !mayBeInUse || $0 == revoked }

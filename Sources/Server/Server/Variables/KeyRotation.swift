@@ -1,6 +1,8 @@
+internal import Async
 public import Codec
 internal import Log
 public import Model
+internal import Replica
 internal import State
 internal import Transport
 
@@ -20,14 +22,15 @@ public struct KeyRotation: Subsystem {
   /// What there is to say of the keys, first of the one that encrypts.
   public func rootKeys() throws -> [RootKey] {
     guard let variableKeys = keyring.variableKeys else { return [] }
-    let since = variableKeys.ring.activeSince
+    let ring: VariableKeyRing = variableKeys.ring
     return try variableKeys.identifiers().enumerated().map { place, id in
       let isActive = place == 0 && configuration.variableCipher == nil
       var key = RootKey()
       key.keyID = id
       key.algorithm = "aes256-gcm"
-      key.state = isActive ? "active" : "inactive"
-      key.createTime = isActive ? since : 0
+      key.publishTime = isActive ? 0 : ring.activations.first { $0.key == id }?.time ?? 0
+      key.state = isActive ? "active" : key.publishTime > 0 ? "prepublished" : "inactive"
+      key.createTime = isActive ? ring.activeSince : 0
       return key
     }
   }
@@ -38,15 +41,7 @@ public struct KeyRotation: Subsystem {
   /// - Throws: `ServerError` `.unavailable` when a member does not answer: a new key is for all of them.
   public func rotateRootKey(isFull: Bool) async throws -> RootKey {
     let variableKeys = try ownVariableKeys()
-    // Who does not answer now would not get the new key either, which then need not be made.
-    try await exchangeKeysWithAll(variableKeys)
-    let key = try await keyring.onDisk { try variableKeys.makeAnother() }
-    try await exchangeKeysWithAll(variableKeys)
-    let now = now.nanoseconds
-    try await keyring.onDisk { try variableKeys.activate(key, at: now) }
-    try await keyring.shareVariableKeys(variableKeys)
-    await identities.rotateSigningKey()
-    await mesh.maintainMeshAuthorities()
+    try await activate(try await newKeyOnAll(variableKeys), variableKeys)
     if isFull {
       do {
         try await encryptAnew(variableKeys)
@@ -57,8 +52,75 @@ public struct KeyRotation: Subsystem {
           "the new key is active, but re-encrypting older variables failed (\(error)): try again")
       }
     }
-    logger.info("rotated the variable encryption key")
     return try rootKeys().first ?? RootKey()
+  }
+
+  /// Makes a key that becomes the active one later, and publishes its signing key at once, so that verifiers have it by then.
+  /// - Parameter time: nanoseconds since 1970. With one that has passed, this is an ordinary rotation.
+  public func prepublishRootKey(for time: Int64) async throws -> RootKey {
+    let variableKeys: VariableKeys = try ownVariableKeys()
+    guard time > max(now.nanoseconds, variableKeys.ring.activeSince) else {
+      return try await rotateRootKey(isFull: false)
+    }
+    // An older server would forget the time.
+    if let old = links.pool.first(where: { member in
+      member.logFormat < Self.prepublishingFormat && raftStatus.peers.contains { $0.id == member.id }
+    }) {
+      throw ServerError(
+        .conflict, "server \(shown(old.id)) is too old to prepublish a key: upgrade it, or rotate with -now")
+    }
+    // The first key must exist, or the new one would take its place.
+    _ = try await keyring.variableCipher()
+    let key: Blob = try await newKeyOnAll(variableKeys)
+    let cipher: VariableCipher = variableKeys.cipher(of: key)
+    try await identities.prepublishSigningKey(cipher)
+    try await keyring.onDisk { try variableKeys.schedule(key, for: time) }
+    try await exchangeKeysWithAll(variableKeys)
+    logger.info("prepublished a key", ["id": "\(cipher.keyID)", "time": "\(Timestamp(nanoseconds: time))"])
+    return try rootKeys().first { $0.keyID == cipher.keyID } ?? RootKey()
+  }
+
+  private static let prepublishingFormat: UInt8 = 4
+
+  /// The leader's work: activates prepublished keys when their times come.
+  func keepActivatingKeys() async {
+    guard configuration.variableCipher == nil, let variableKeys = keyring.variableKeys else { return }
+    var backoff: Backoff = Backoff(limit: .seconds(60))
+    while !Task.isCancelled {
+      let mark: Signal.Mark = variableKeys.changes.mark
+      do {
+        let (scheduled, time): ([(key: Blob, time: Int64)], Int64) = (try variableKeys.scheduled(), now.nanoseconds)
+        if let due = scheduled.last(where: { $0.time <= time }) {
+          try await activate(due.key, variableKeys)
+          backoff.reset()
+        } else {
+          // The wall clock may be set meanwhile, so it is read again within a minute.
+          let limit: Duration? = scheduled.first.map { min(.seconds(60), .nanoseconds($0.time - max(0, time))) }
+          _ = await variableKeys.changes.wait(after: mark, for: limit)
+        }
+      } catch {
+        logger.warn("failed to activate a prepublished key, retrying", ["error": "\(error)"])
+        _ = await backoff.wait()
+      }
+    }
+  }
+
+  /// Makes a key that every member has and that encrypts nothing yet.
+  private func newKeyOnAll(_ variableKeys: VariableKeys) async throws(ServerError) -> Blob {
+    // Who does not answer now would not get the new key either, which then need not be made.
+    try await exchangeKeysWithAll(variableKeys)
+    let key: Blob = try await keyring.onDisk { try variableKeys.makeAnother() }
+    try await exchangeKeysWithAll(variableKeys)
+    return key
+  }
+
+  private func activate(_ key: Blob, _ variableKeys: VariableKeys) async throws(ServerError) {
+    let time: Int64 = now.nanoseconds
+    try await keyring.onDisk { try variableKeys.activate(key, at: time) }
+    try await keyring.shareVariableKeys(variableKeys)
+    await identities.rotateSigningKey()
+    await mesh.maintainMeshAuthorities()
+    logger.info("rotated the variable encryption key")
   }
 
   /// Removes a key that does not encrypt from every member.

@@ -1,6 +1,27 @@
+internal import Async
 public import Codec
 internal import Raft
 internal import Synchronization
+
+/// When a prepublished key is to become the first.
+public struct KeyActivation: Record, Equatable {
+  /// What the key is called.
+  public var key: Identifier = .none
+  /// Nanoseconds since 1970.
+  public var time: Int64 = 0
+
+  /// No key.
+  public init() {}
+
+  /// This key at this time.
+  public init(key: Identifier, time: Int64) { (self.key, self.time) = (key, time) }
+
+  /// Each field once, with the tag of the binary format and the name in JSON.
+  public mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Key", &key)
+    v.field(2, "Time", &time)
+  }
+}
 
 /// All keys of variables that a server has.
 public struct VariableKeyRing: Record, Equatable {
@@ -9,6 +30,8 @@ public struct VariableKeyRing: Record, Equatable {
   /// Since when the first key encrypts, in nanoseconds since 1970; 0 in files of versions that did not write it down. Of two
   /// orders the later one holds.
   public var activeSince: Int64 = 0
+  /// The orders for times after `activeSince`, the earliest first. An order ends when any key is activated at or after its time.
+  public var activations: [KeyActivation] = []
 
   /// No keys.
   public init() {}
@@ -21,6 +44,7 @@ public struct VariableKeyRing: Record, Equatable {
     v.field(1, "Keys", &keys)
     // 2 was a flag once, which older servers still send.
     v.field(3, "ActiveSince", &activeSince)
+    v.field(4, "Activations", &activations)
   }
 
   /// Has the keys of both afterwards.
@@ -28,6 +52,10 @@ public struct VariableKeyRing: Record, Equatable {
     let (leading, following) = other.activeSince > activeSince ? (other.keys, keys) : (keys, other.keys)
     keys = leading + following.filter { !leading.contains($0) }
     activeSince = max(activeSince, other.activeSince)
+    let (all, since): ([KeyActivation], Int64) = (
+      activations + other.activations.filter { !activations.contains($0) }, activeSince
+    )
+    activations = all.filter { $0.time > since }.sorted { ($0.time, $0.key) < ($1.time, $1.key) }
   }
 }
 
@@ -73,6 +101,8 @@ final class VariableKeys: Sendable {
   private let contents: Mutex<Contents>
   /// Held while the file is written, which may take a while.
   private let writing = Mutex(())
+  /// Notified when the ring has changed.
+  let changes: Signal = Signal()
 
   /// Reads the file.
   init(_ file: VariableKeyFile) throws {
@@ -107,6 +137,18 @@ final class VariableKeys: Sendable {
     try change { $0.merge(VariableKeyRing([key], activeSince: max(time, $0.activeSince + 1))) }
   }
 
+  /// Orders that a key, which all members must have, encrypts from a later time on. Blocks until that is on disk.
+  func schedule(_ key: Blob, for time: Int64) throws {
+    var order: VariableKeyRing = VariableKeyRing()
+    order.activations = [KeyActivation(key: try file.identify(key), time: time)]
+    try merge(order)
+  }
+
+  /// The keys that wait for their time, the earliest first. The order of a key that was removed means nothing.
+  func scheduled() throws -> [(key: Blob, time: Int64)] {
+    try ring.activations.compactMap { order in try key(order.key).map { ($0, order.time) } }
+  }
+
   /// Forgets a key, unless it is the one that encrypts. Blocks until that is on disk.
   func remove(_ id: Identifier) throws {
     guard let key = try key(id) else { return }
@@ -134,6 +176,7 @@ final class VariableKeys: Sendable {
       try file.save(ring)
       let cipher = file.cipher(ring.keys)
       contents.withLock { $0 = Contents(ring: ring, cipher: cipher) }
+      changes.notify()
     }
   }
 

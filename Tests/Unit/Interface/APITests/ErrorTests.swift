@@ -55,7 +55,8 @@ import Testing
       method: .put, target: "/v1/node/\(id)/eligibility", body: "{\"Eligibility\": \"perhaps\"}", status: 400,
       says: "perhaps"),
     Case(method: .put, target: "/v1/operator/keyring/rotate", status: 400, says: "variables_key_file"),
-    Case(method: .put, target: "/v1/operator/keyring/rotate?publish_time=7", status: 400, says: "publish_time"),
+    Case(
+      method: .put, target: "/v1/operator/keyring/rotate?publish_time=7&full=true", status: 400, says: "publish_time"),
     Case(method: .delete, target: "/v1/operator/keyring/key/xyz", status: 404, says: "root key not found"),
     Case(method: .get, target: "/v1/client/stats", status: 404, says: "no client"),
     Case(method: .get, target: "/v1/client/fs/ls/\(id)", status: 404, says: "allocation"),

@@ -67,13 +67,36 @@ import Testing
   @Test(arguments: [
     ("telemetry { circonus_api_app = \"serai\" }", "telemetry.circonus_api_app"),
     (
-      "client {\n  artifact {\n    disable_artifact_inspection = true\n  }\n}",
-      "client.artifact.disable_artifact_inspection"
+      "client {\n  artifact {\n    filesystem_isolation_extra_paths = [\"f:r:/a\"]\n  }\n}",
+      "client.artifact.filesystem_isolation_extra_paths"
     ),
   ])
   func thoseThatWouldChangeWhatTheAgentDoesAreRefusedByName(_ text: String, _ name: String) throws {
     #expect(UnusedOptions(in: try parse(text)).refused == [name])
     #expect(refusal(Self.base + text).contains("\(name): this version does not support this option"))
+  }
+
+  @Test(arguments: [
+    (#"server { data_dir = "/elsewhere" }"#, "server.data_dir"),
+    ("server { plan_apply_pipeline = 2 }", "server.plan_apply_pipeline"),
+    ("server { deploy_query_rate_limit = 50 }", "server.deployment_query_rate_limit"),
+    (#"server { start_timeout = "1m" }"#, "server.start_timeout"),
+    ("server { non_production = true }", "server.non_production"),
+    ("server { enable_event_broker = false }", "server.enable_event_broker"),
+    ("server { raft_logstore { wal { segment_size_mb = 64 } } }", "server.raft_logstore"),
+    (
+      "server { default_scheduler_config { node_limit_for_feasibility_checks = 5 } }",
+      "server.default_scheduler_config.node_limit_for_feasibility_checks"
+    ),
+    (#"rpc { dial_timeout = "5s" }"#, "rpc"), (#"keyring "aead" { active = true }"#, "keyring"),
+    ("reporting { disable_product_usage_reporting = true }", "reporting"),
+    ("client { cpu_disable_dmidecode = true }", "client.cpu_disable_dmidecode"),
+    ("client {\n host_volume \"a.b\" {\n path = \"/a\"\n plugin_id = \"p\"\n }\n}", "client.host_volume.plugin_id"),
+  ])
+  func eachIsAcceptedWithOneWarning(_ text: String, _ name: String) throws {
+    let object: JSONObject = merged(try parse(Self.base), with: try parse(text))
+    try ConfigurationCheck.run(try configuration(object), object)
+    #expect(UnusedOptions(in: object).withoutEffect == [name])
   }
 
   @Test func thoseThatTuneWhatIsNotHereAreTakenAndListed() throws {

@@ -1,12 +1,30 @@
+import ClientConfig
 import Codec
 import Model
 import Server
 import TestKit
 import Testing
+import VaultAPI
 
 @testable import Agent
 
 @Suite struct FlagTests {
+  @Test func vaultFlagsAreMergedIntoTheDefaultCluster() throws {
+    let folder = try TemporaryFolder(files: [
+      "a.hcl": "vault {\n address = \"http://127.0.0.1:1\"\n namespace = \"n\"\n}\n"
+    ])
+    let flags: [String: [String]] = [
+      "config": [folder.file("a.hcl")], "vault-enabled": ["true"], "vault-address": ["http://127.0.0.1:2"],
+      "acl-replication-token": ["t"], "host-volumes-dir": ["/v"], "raft-protocol": ["3"],
+    ]
+    let (result, object) = try AgentCommand.load(flags, isDevelopment: false)
+    #expect(VaultSettings(result.vaults).clusters.map { [$0.address, $0.namespace] } == [["http://127.0.0.1:2", "n"]])
+    #expect(result.acl.replicationToken == "t" && result.client.dynamicHostVolumes.directory == "/v")
+    #expect(UnusedOptions(in: object).withoutEffect == ["server.raft_protocol"])
+    let development = try AgentCommand.load(["dev-vault": ["true"]], isDevelopment: true).0
+    #expect(VaultSettings(development.vaults).identities["default"]?.audience == ["vault.io"])
+  }
+
   @Test func flagsWinOverFilesAndFilesOverTheDefaults() throws {
     let folder = try TemporaryFolder(files: [
       "a.hcl": "name = \"file\"\ndatacenter = \"dc2\"\nports {\n  http = 5000\n}\n"
@@ -91,7 +109,7 @@ import Testing
   }
 
   @Test func everyFlagButConfigAndDevHasItsPlaceInTheConfiguration() throws {
-    for flag in AgentFlags.all where !["config", "dev", "dev-connect", "dev-consul"].contains(flag.name) {
+    for flag in AgentFlags.all where !["config", "dev", "dev-connect", "dev-consul", "dev-vault"].contains(flag.name) {
       let value = flag.placeholder == nil ? "true" : flag.name == "meta" ? "a=b" : "1"
       #expect(try !AgentFlags.overlay([flag.name: [value]]).members.isEmpty, "\(flag.name)")
     }

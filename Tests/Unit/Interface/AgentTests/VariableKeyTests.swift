@@ -23,7 +23,8 @@ import Testing
       let status = try FileDescriptor.open(folder + "/variables.key").status()
       #expect(status.permissions & 0o777 == 0o600)
       let sealed = try file.cipher(try file.load().keys).seal(Array("secret".utf8), Array("a".utf8))
-      let ring = VariableKeyRing([new, old], activeSince: 1_784_809_328_000_000_000)
+      var ring = VariableKeyRing([new, old], activeSince: 1_784_809_328_000_000_000)
+      ring.activations = [KeyActivation(key: try file.identify(old), time: .max)]
       try file.save(ring)
       #expect(try file.load() == ring)
       #expect(try file.identify(old) == file.identify(Blob(old.bytes)))

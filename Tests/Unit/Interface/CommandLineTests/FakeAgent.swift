@@ -72,8 +72,10 @@ final class FakeAgent: Sendable {
   }
 
   /// Starts an agent, runs the program against it on a thread of its own, and stops the agent.
+  /// - Parameter variable: gets the agent's address too, where it also plays another system.
   static func run(
-    _ arguments: [String], _ answers: [String: [Answer]] = [:], environment: [String: String] = [:]
+    _ arguments: [String], _ answers: [String: [Answer]] = [:], environment: [String: String] = [:],
+    as variable: String = "NOMAD_ADDR"
   ) async throws -> (outcome: Outcome, agent: FakeAgent) {
     let agent = FakeAgent(answers)
     let server = try HTTPServer(configuration: HTTPServerConfiguration(addresses: [.tcp(host: "127.0.0.1", port: 0)])) {
@@ -82,7 +84,7 @@ final class FakeAgent: Sendable {
     try server.start()
     let address = try #require(server.addresses.first)
     var environment = environment.merging(["NOMAD_CLI_SHOW_HINTS": "false"]) { given, _ in given }
-    environment["NOMAD_ADDR"] = "http://\(address)"
+    for name in ["NOMAD_ADDR", variable] { environment[name] = "http://\(address)" }
     let outcome = await runTool(arguments, environment: environment)
     await server.stop(drain: .zero)
     return (outcome, agent)

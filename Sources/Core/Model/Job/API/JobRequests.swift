@@ -259,6 +259,8 @@ public struct JobTagRequest: Record {
   public var description = ""
   /// The version to tag; the current one when absent.
   public var version: UInt64?
+  /// Makes a `version` of 0 mean the current one, for clients that cannot leave it out.
+  public var latest: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -268,5 +270,6 @@ public struct JobTagRequest: Record {
     v.field(1, "Name", &name)
     v.field(2, "Description", &description)
     v.field(3, "Version", &version)
+    v.field(4, "Latest", &latest, .omitEmpty)
   }
 }

@@ -36,17 +36,34 @@ let aclBootstrap = Command(
 }
 
 let aclTokenCreate = Command(
-  path: ["acl", "token", "create"], summary: "Create a token",
+  path: ["acl", "token", "create"], arguments: "[secret file or -]", summary: "Create a token",
   flags: tokenFlags + [
     .bool("global", "Mark the token as valid in all regions."),
     .value("ttl", "duration", "Let the token expire after this time, such as 8h. By default it never does."),
+    .value("accessor", "uuid", "Create a client token with this accessor ID, and the secret ID that the file has."),
   ]
 ) { invocation in
   var token = ACLToken()
   (token.type, token.global) = ("client", invocation.has("global"))
   token.expirationTTL = try invocation.parsed.duration("ttl") ?? .zero
-  return try printToken(
-    try invocation.client.put("/v1/acl/token", body: try changed(token, by: invocation)), invocation)
+  token = try changed(token, by: invocation)
+  let accessor: String? = invocation.parsed.value("accessor")
+  guard invocation.arguments.count == (accessor == nil ? 0 : 1) else {
+    throw UsageError("-accessor and one file with the secret ID, or \"-\" for standard input, go together")
+  }
+  guard let accessor else { return try printToken(try invocation.client.put("/v1/acl/token", body: token), invocation) }
+  let secret: String = String(decoding: try LocalFile.read(invocation.arguments[0]), as: UTF8.self)
+  guard let accessorID = Identifier(accessor), let secretID = Identifier(secret.filter { !$0.isWhitespace }),
+    !accessorID.isNone, !secretID.isNone
+  else { throw UsageError("the accessor ID and the secret ID must be UUIDs") }
+  guard token.type != "management" else { throw UsageError("-accessor is only for client tokens") }
+  (token.accessorID, token.secretID) = (accessorID, secretID)
+  let path: String = "/v1/acl/token/\(accessorID)"
+  // The request would change that token and keep its secret.
+  if let known: ACLToken = try invocation.client.optional(path), known.secretID != secretID {
+    throw CommandFailure("Token \(accessorID) exists with another secret: delete it first")
+  }
+  return try printToken(try invocation.client.put(path, body: token), invocation)
 }
 
 let aclTokenUpdate = Command(

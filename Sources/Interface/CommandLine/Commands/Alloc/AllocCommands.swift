@@ -5,7 +5,7 @@ internal import Model
 internal import Synchronization
 
 let allocStatus = Command(
-  path: ["alloc", "status"], arguments: "<allocation>",
+  path: ["alloc", "status"], aliases: [["alloc-status"]], arguments: "<allocation>",
   summary: "Show the status of an allocation, its tasks and their events",
   flags: readFlags + [
     .bool("short", "Print one line per task."), .bool("stats", "Show detailed resource usage of the tasks."),

@@ -78,6 +78,7 @@ private func known(_ actions: [JobAction]) -> String {
 private let sessionFlags: [Flag] = [
   .bool("i", "Pass standard input to the command. Default: true."),
   .bool("t", "Allocate a pseudo-terminal. Default: true if standard input is a terminal."),
+  .bool("it", "Same as -i -t."), .bool("ti", "Same as -i -t."),
   .value("e", "char", "The escape character, or \"none\" to disable it. Default: ~."),
 ]
 
@@ -91,7 +92,9 @@ private struct SessionSettings {
   init(_ invocation: Invocation) throws {
     hasInput = invocation.parsed.value("i") != "false"
     let isTerminal = isatty(STDIN_FILENO) == 1
-    hasTerminal = invocation.parsed.value("t").map { $0 == "true" } ?? (isTerminal && hasInput)
+    hasTerminal =
+      invocation.has("it") || invocation.has("ti")
+      || invocation.parsed.value("t").map { $0 == "true" } ?? (isTerminal && hasInput)
     if hasTerminal && !hasInput { throw UsageError("-t needs -i: a terminal is read from") }
     let filter = try EscapeFilter(character: invocation.parsed.value("e") ?? "~")
     escape = hasTerminal && isTerminal ? filter : nil

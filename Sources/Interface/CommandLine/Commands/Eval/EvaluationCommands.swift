@@ -2,7 +2,7 @@ internal import Codec
 internal import Model
 
 let evalStatus = Command(
-  path: ["eval", "status"], arguments: "<evaluation>",
+  path: ["eval", "status"], aliases: [["eval-status"]], arguments: "<evaluation>",
   summary: "Show an evaluation and its placement failures",
   flags: readFlags + [.bool("monitor", "Follow the evaluation until it completes."), verboseFlag, uiFlag],
   completes: .evaluations

@@ -11,6 +11,7 @@ private let jobspecFlags: [Flag] = [
   .repeated("var-file", "path", "Read variables from an HCL or JSON file. May be repeated.", completion: .files),
   .bool("json", "Read the file as a JSON job, as printed by job run -output."),
   .bool("hcl2-strict", "Reject -var and -var-file variables that the jobspec does not declare. Default: true."),
+  .value("vault-namespace", "name", "The Vault namespace of tasks that name none."),
 ]
 
 let jobRun = Command(
@@ -32,7 +33,8 @@ let jobRun = Command(
     .bool("output", "Print the job as JSON instead of registering it."),
     .bool("preserve-counts", "Keep the current counts of existing groups."),
     .bool("preserve-resources", "Keep the current resources of existing tasks."),
-    .bool("policy-override", "Accepted for compatibility: there are no policies to override."),
+    policyOverrideFlag,
+    .value("consul-namespace", "name", "The Consul namespace of groups and tasks that name none."),
     .bool("verbose", "Print full IDs."), uiFlag,
   ],
   completes: .files
@@ -89,7 +91,9 @@ let jobPlan = Command(
     """,
   flags: jobspecFlags + [
     .bool("diff", "Show the differences from the registered job. Default: true."),
-    .bool("policy-override", "Accepted for compatibility: there are no policies to override."),
+    policyOverrideFlag,
+    .bool("json-output", "Print the plan as JSON; that of a multiregion job by region."),
+    .value("t", "template", "Format the plan with a Go template."),
     .bool("verbose", "Also show unchanged fields."),
   ],
   completes: .files, failureStatus: 255
@@ -97,10 +101,23 @@ let jobPlan = Command(
   let path = try invocation.onlyArgument()
   let (job, _) = try readJob(path, invocation)
   let (terminal, home) = (invocation.terminal, invocation.inRegion(of: job))
+  let template: String? = invocation.parsed.value("t")
+  if template != nil, invocation.has("json-output") { throw UsageError("-json-output and -t exclude each other") }
+  let isRaw: Bool = template != nil || invocation.has("json-output")
+  var plans: JSONObject = JSONObject()
   var (index, changes): (UInt64, Bool) = (0, false)
   for asked in job.regionNames.isEmpty ? [home] : job.regionNames.map(invocation.asking) {
-    if job.multiregion != nil { terminal.print(terminal.bold("Region: \"\(asked.region ?? "")\"")) }
-    let response: JobPlanResponse = try printPlan(of: job, asked)
+    var request = JobPlanRequest()
+    request.job = job
+    request.diff = invocation.parsed.value("diff") != "false"
+    let plan: JSONValue = try asked.client.put(
+      "/v1/job/\(job.id.pathEncoded)/plan", body: request, namespace: job.namespace)
+    let response: JobPlanResponse = try JSON.decode(JobPlanResponse.self, from: JSON.encode(plan))
+    plans[asked.region ?? ""] = plan
+    if !isRaw {
+      if job.multiregion != nil { terminal.print(terminal.bold("Region: \"\(asked.region ?? "")\"")) }
+      printPlan(response, asked)
+    }
     if asked.region == home.region { index = response.jobModifyIndex }
     for updates in (response.annotations?.desiredTGUpdates ?? [:]).values
     where updates.place + updates.stop + updates.migrate + updates.destructiveUpdate + updates.canary
@@ -109,10 +126,19 @@ let jobPlan = Command(
       changes = true
     }
   }
+  if isRaw {
+    let shown: JSONValue = job.regionNames.isEmpty ? plans[home.region ?? ""] ?? .null : .object(plans)
+    if let template {
+      terminal.write(try renderTemplate(template, over: shown))
+    } else {
+      terminal.print(Printed(lines: JSON.text(shown, pretty: true)))
+    }
+    return changes ? 1 : 0
+  }
   var flags = invocation.has("json") ? " -json" : ""
   if invocation.parsed.value("hcl2-strict") == "false" { flags += " -hcl2-strict=false" }
   if let region = invocation.parsed.value("region") { flags += " -region \(shellQuoted(region))" }
-  for name in ["var", "var-file"] {
+  for name in ["var", "var-file", "vault-namespace"] {
     for value in invocation.parsed.all(name) { flags += " -\(name) \(shellQuoted(value))" }
   }
   terminal.print(
@@ -127,15 +153,9 @@ let jobPlan = Command(
 }
 
 /// Prints what one region would do with a job.
-private func printPlan(of job: Job, _ invocation: Invocation) throws -> JobPlanResponse {
-  let wantsDiff = invocation.parsed.value("diff") != "false"
-  var request = JobPlanRequest()
-  request.job = job
-  request.diff = wantsDiff
-  let response: JobPlanResponse = try invocation.client.put(
-    "/v1/job/\(job.id.pathEncoded)/plan", body: request, namespace: job.namespace)
+private func printPlan(_ response: JobPlanResponse, _ invocation: Invocation) {
   let terminal = invocation.terminal
-  if let diff = response.diff, wantsDiff {
+  if let diff = response.diff, invocation.parsed.value("diff") != "false" {
     terminal.print(
       DiffText(terminal: terminal, verbose: invocation.has("verbose")).text(
         for: diff, annotations: response.annotations))
@@ -166,7 +186,6 @@ private func printPlan(of job: Job, _ invocation: Invocation) throws -> JobPlanR
   if !response.warnings.isEmpty {
     terminal.print("\n" + terminal.yellow("Job Warnings:\n\(Printed(message: response.warnings))"))
   }
-  return response
 }
 
 /// One word for a shell, whatever is in it.

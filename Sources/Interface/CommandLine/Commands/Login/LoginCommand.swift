@@ -15,6 +15,7 @@ let login = Command(
     """,
   flags: [
     .value("method", "name", "The auth method. Default: the one that is marked as the default."),
+    .value("type", "type", "Without -method: choose among the methods of this type, OIDC or JWT."),
     .value("login-token", "jwt", "The JWT for a JWT method: itself, @<file>, or \"-\" for standard input."),
     .value("oidc-callback-addr", "host:port", "Where to wait for the browser. Default: localhost:4649."),
     .bool("no-browser", "Only print the provider's URL."),
@@ -24,7 +25,8 @@ let login = Command(
   var settings: ConnectionSettings = invocation.settings
   settings.token = nil
   let client = APIClient(settings: settings)
-  let method: AuthMethodListStub = try chosenMethod(invocation.parsed.value("method"), client)
+  let method: AuthMethodListStub = try chosenMethod(
+    invocation.parsed.value("method"), ofType: invocation.parsed.value("type"), client)
   let answer: JSONValue
   do {
     answer =
@@ -42,8 +44,13 @@ let login = Command(
   return 0
 }
 
-private func chosenMethod(_ name: String?, _ client: APIClient) throws -> AuthMethodListStub {
+private func chosenMethod(_ name: String?, ofType type: String?, _ client: APIClient) throws -> AuthMethodListStub {
   let methods: [AuthMethodListStub] = try client.get("/v1/acl/auth-methods")
+  if name == nil, let type {
+    let fitting: [AuthMethodListStub] = methods.filter { $0.type == type.uppercased() }
+    if let found = fitting.count == 1 ? fitting.first : fitting.first(where: \.isDefault) { return found }
+    throw CommandFailure("\(fitting.count) auth methods have the type \"\(type)\": name one with -method")
+  }
   if let found = methods.first(where: { name == nil ? $0.isDefault : $0.name == name }) { return found }
   guard !methods.isEmpty else {
     throw CommandFailure("this cluster has no auth method: `serai acl auth-method create` makes one")

@@ -2,7 +2,7 @@ internal import Codec
 internal import Model
 
 let nodeStatus = Command(
-  path: ["node", "status"], arguments: "[node]", summary: "List nodes, or show one",
+  path: ["node", "status"], aliases: [["node-status"]], arguments: "[node]", summary: "List nodes, or show one",
   flags: readFlags + [
     .bool("self", "Use the node of the addressed agent."),
     .bool("allocs", "Show the number of running allocations on each node."),
@@ -85,7 +85,8 @@ let nodeEligibility = Command(
 }
 
 let nodeConfig = Command(
-  path: ["node", "config"], arguments: "[server...]", summary: "Show or update a client's list of servers",
+  path: ["node", "config"], aliases: [["client-config"]], arguments: "[server...]",
+  summary: "Show or update a client's list of servers",
   details: """
     The addressed agent must run a client. The client learns of more servers from
     those in the list. A restart resets the list to the agent's configuration.

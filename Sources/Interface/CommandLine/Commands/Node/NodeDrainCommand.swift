@@ -2,7 +2,7 @@ internal import Codec
 internal import Model
 
 let nodeDrain = Command(
-  path: ["node", "drain"], arguments: "<node>", summary: "Start or cancel draining a node",
+  path: ["node", "drain"], aliases: [["node-drain"]], arguments: "<node>", summary: "Start or cancel draining a node",
   details: """
     A draining node accepts no new allocations. Services migrate as their migrate
     blocks allow, batch jobs may run until the deadline, and system jobs stop

@@ -65,6 +65,7 @@ let operatorSchedulerSetConfig = Command(
     .truth("preempt-service-scheduler", "Whether service jobs may preempt other allocations."),
     .truth("preempt-batch-scheduler", "Whether batch jobs may preempt other allocations."),
     .truth("preempt-sysbatch-scheduler", "Whether sysbatch jobs may preempt other allocations."),
+    .withoutEffect("node-limit-for-feasibility-checks", "count", because: "the scheduler scores every feasible node"),
   ]
 ) { invocation in
   let response: SchedulerConfigurationResponse = try invocation.client.get(schedulerPath)

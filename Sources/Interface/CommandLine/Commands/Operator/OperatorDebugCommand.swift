@@ -6,12 +6,13 @@ internal import Model
 internal import Synchronization
 
 let operatorDebug = Command(
-  path: ["operator", "debug"], summary: "Collect debugging information from a cluster",
+  path: ["operator", "debug"], aliases: [["debug"]], summary: "Collect debugging information from a cluster",
   details: """
     Writes nomad-debug-<time>.tar.gz to the current directory. It contains lists
     of the cluster's state, metrics, node resource usage and the agents' logs
     during the capture. It omits tokens, keys, variables and job specifications.
-    Logs are not redacted.
+    Logs are not redacted, nor are events, which do contain job specifications.
+    The status of Consul and Vault is included if their addresses are given.
     """,
   flags: [
     .value("duration", "time", "How long to capture. Default: 5m."),
@@ -27,17 +28,16 @@ let operatorDebug = Command(
     .value("output", "folder", "Write a directory under this one instead of an archive.", completion: .files),
     .bool("stale", "Allow stale reads, which also work without a leader."),
     .bool("verbose", "Report what could not be captured."),
-    .value("event-topic", "topics", "Only \"none\" is accepted, because events contain complete job specifications."),
-    .bool("log-include-location", "Accepted for compatibility: every line names the module that wrote it."),
-    .value("pprof-duration", "time", "Accepted for compatibility: Serai has no pprof profiles."),
-    .value("pprof-interval", "time", "Accepted for compatibility: Serai has no pprof profiles."),
-  ]
+    .value(
+      "event-topic", "topics", "Capture events: comma-separated topics such as Job:web, all, or none (the default)."),
+    .value("event-index", "index", "Begin with the events that are still kept from this index on."),
+    .value("log-lookback", "time", "Also capture this much of the journal of each agent's service, serai."),
+    .bool("log-file-export", "Also capture each agent's log_file."),
+    logLocationFlag,
+    .withoutEffect("pprof-duration", "time", because: "Serai has no pprof profiles"),
+    .withoutEffect("pprof-interval", "time", because: "Serai has no pprof profiles"),
+  ] + DebugNeighbour.flags
 ) { invocation in
-  if let topics = invocation.parsed.value("event-topic"), topics != "none" {
-    throw UsageError(
-      "-event-topic is not possible: events hold whole jobs, with all that is in them. See them with `serai operator api "
-        + "event/stream`")
-  }
   let capture = try DebugCapture(invocation)
   try capture.run()
   return 0
@@ -56,6 +56,11 @@ private struct DebugCapture {
   private let servers: [String]
   private let nodes: [Identifier]
   private let counts: (servers: Int, nodes: Int)
+  /// The query for the agents' earlier logs; nil for none.
+  private let export: [String: String]?
+  /// The query for events; nil for none.
+  private let events: [(String, String)]?
+  private let neighbours: [DebugNeighbour]
 
   init(_ invocation: Invocation) throws {
     self.invocation = invocation
@@ -65,6 +70,18 @@ private struct DebugCapture {
     interval = try parsed.duration("interval") ?? .seconds(30)
     guard interval >= .seconds(1) else { throw UsageError("-interval is at least 1s") }
     stale = invocation.has("stale") ? ["stale": ""] : [:]
+    let lookback: Nanoseconds? = try parsed.duration("log-lookback")
+    guard lookback == nil || !parsed.has("log-file-export") else {
+      throw UsageError("-log-lookback and -log-file-export exclude each other")
+    }
+    export =
+      lookback.map { ["service_name": "serai", "logs_since": "\($0)"] }
+      ?? (parsed.has("log-file-export") ? ["on_disk": "true"] : nil)
+    let index: Int = try parsed.integer("event-index") ?? 0
+    guard index >= 0 else { throw UsageError("-event-index must not be negative") }
+    let topics: String = parsed.value("event-topic") ?? "none"
+    events = topics == "none" ? nil : (Self.list(topics) ?? ["*"]).map { ("topic", $0) } + [("index", "\(index)")]
+    neighbours = try DebugNeighbour.named(by: invocation)
     let members: AgentMembers = try client.get("/v1/agent/members")
     let names = members.members.map(\.name).sorted()
     let wantedServers = Self.list(parsed.value("server-id"))
@@ -100,10 +117,24 @@ private struct DebugCapture {
       "          Clients: (\(nodes.count)/\(counts.nodes)) \(nodes.map(\.description))".replacing("\"", with: ""))
     terminal.print("         Interval: \(interval)\n         Duration: \(duration)\n\nCapturing cluster data...")
     let began = Clock.monotonicNanoseconds
-    let logs =
-      try servers.map { try follow("server/\($0)", ["server_id": $0]) }
-      + nodes.map { try follow("client/\($0)", ["node_id": $0.description]) }
+    let agents: [(part: String, query: [String: String])] =
+      servers.map { ("server/\($0)", ["server_id": $0, "plain": "true"]) }
+      + nodes.map { ("client/\($0)", ["node_id": $0.description, "plain": "true"]) }
+    let level: (String, String) = ("log_level", invocation.parsed.value("log-level") ?? "trace")
+    var logs: [CapturedLog] = try agents.map { agent in
+      try follow("/v1/agent/monitor", agent.query.map { ($0.key, $0.value) } + [level], in: agent.part, "monitor.log")
+    }
+    if let events {
+      logs.append(try follow("/v1/event/stream", events, namespace: "*", in: "cluster", "eventstream.json"))
+    }
     gatherOnce()
+    if let export {
+      for agent in agents {
+        try open("monitor_export.log", in: agent.part).fill { write in
+          try client.stream("/v1/agent/monitor/export", agent.query.merging(export) { $1 }, onChunk: write)
+        }
+      }
+    }
     var number = 0
     repeat {
       let digits = "\(number)"
@@ -133,6 +164,9 @@ private struct DebugCapture {
     save("/v1/operator/scheduler/configuration", stale, as: "cluster/scheduler-configuration.json")
     save("/v1/operator/autopilot/configuration", stale, as: "cluster/autopilot-configuration.json")
     for node in nodes { save("/v1/node/\(node)", stale, as: "client/\(node)/node.json") }
+    for neighbour in neighbours {
+      for (path, file) in neighbour.pages { save(as: "cluster/\(file)") { try neighbour.get(path) } }
+    }
   }
 
   private func gatherState(_ part: String) {
@@ -147,12 +181,16 @@ private struct DebugCapture {
     for node in nodes { save("/v1/client/stats", ["node_id": node.description], as: "\(part)/client-\(node).json") }
   }
 
-  /// Writes one answer. What can't be had is no reason to have nothing: its file says why.
   private func save(_ path: String, _ query: [String: String] = [:], namespace: String? = nil, as file: String) {
+    save(as: file) { try client.raw(path, query, namespace: namespace) }
+  }
+
+  /// Writes one answer. What can't be had is no reason to have nothing: its file says why.
+  private func save(as file: String, _ fetch: () throws -> [UInt8]) {
     do {
       var bytes: [UInt8]
       do {
-        let value = try JSON.decode(JSONValue.self, from: try client.raw(path, query, namespace: namespace))
+        let value = try JSON.decode(JSONValue.self, from: try fetch())
         bytes = JSON.encode(Self.redacted(value), pretty: true)
       } catch {
         if invocation.has("verbose") { invocation.terminal.printError("\(file): \(error)") }
@@ -174,18 +212,19 @@ private struct DebugCapture {
     }
   }
 
-  /// Gathers what an agent logs, on a thread of its own, until the log is closed.
-  private func follow(_ part: String, _ agent: [String: String]) throws -> CapturedLog {
+  private func open(_ file: String, in part: String) throws -> CapturedLog {
     try Files.makeDirectories("\(folder)/\(part)", permissions: 0o700)
-    let log = CapturedLog(
-      try FileDescriptor.open("\(folder)/\(part)/monitor.log", [.writeOnly, .create, .append], permissions: 0o600))
-    let query = agent.merging(["plain": "true", "log_level": invocation.parsed.value("log-level") ?? "trace"]) { $1 }
+    return CapturedLog(
+      try FileDescriptor.open("\(folder)/\(part)/\(file)", [.writeOnly, .create, .append], permissions: 0o600))
+  }
+
+  /// Gathers a stream, on a thread of its own, until the log is closed.
+  private func follow(
+    _ path: String, _ query: [(String, String)], namespace: String? = nil, in part: String, _ file: String
+  ) throws -> CapturedLog {
+    let log: CapturedLog = try open(file, in: part)
     try DetachedThread.start(stackBytes: 1 << 20) { [client] in
-      do {
-        try client.stream("/v1/agent/monitor", query) { log.add($0) }
-      } catch {
-        log.add(Array("\(error)\n".utf8))
-      }
+      log.fill { try client.stream(path, namespace: namespace, repeating: query, onChunk: $0) }
     }
     return log
   }
@@ -213,7 +252,12 @@ private final class CapturedLog: Sendable {
 
   init(_ file: consuming FileDescriptor) { state = Mutex(State(file: file)) }
 
-  func add(_ bytes: [UInt8]) {
+  /// Writes what `read` hands over, and then why it failed, if it does.
+  func fill(_ read: (([UInt8]) -> Void) throws -> Void) {
+    do { try read(add) } catch { add(Array("\(error)\n".utf8)) }
+  }
+
+  private func add(_ bytes: [UInt8]) {
     // A disk that is full is told of by what else is written to it.
     state.withLock { state in try? state.file?.writeAll(bytes) }
   }

@@ -80,19 +80,26 @@ let operatorRaftInfo = Command(
 
 let operatorRaftLogs = Command(
   path: ["operator", "raft", "logs"], arguments: "<data directory>",
-  summary: "Print the entries of a stopped server's log as JSON", details: offlineDetails, completes: .files,
-  usesAgent: false
+  summary: "Print the entries of a stopped server's log as JSON", details: offlineDetails,
+  flags: [.bool("pretty", "Indent each entry instead of printing one a line.")], completes: .files, usesAgent: false
 ) { invocation in
   let folder = try invocation.onlyArgument()
-  var separator = "[\n"
   try offline { () throws(ServerError) in
     try LogTool.entries(ofServer: folder) { entry in
       // One at a time: the log may be larger than this machine's memory.
-      invocation.terminal.write(Printed(lines: separator + JSON.text(entry, pretty: true)).text)
-      separator = ",\n"
+      invocation.terminal.print(Printed(lines: JSON.text(entry, pretty: invocation.has("pretty"))))
     }
   }
-  invocation.terminal.print(separator == "[\n" ? "[]" : "\n]")
+  return 0
+}
+
+let operatorRaftMigrateBackend: Command = Command(
+  path: ["operator", "raft", "migrate-backend"], arguments: "<data directory>",
+  summary: "No effect: Serai has one format of its log", flags: [.bool("yes", "Do not ask for confirmation.")],
+  completes: .files, usesAgent: false
+) { invocation in
+  _ = try invocation.onlyArgument()
+  invocation.terminal.printError(NoEffect.warning("migrate-backend", because: "the log is always in segment files"))
   return 0
 }
 
@@ -145,10 +152,15 @@ let operatorAutopilotSetConfig = Command(
     .value("max-trailing-logs", "count", "The most log entries that a healthy server may lag behind."),
     .value("min-quorum", "count", "The number of voters below which no server is removed."),
     .value("server-stabilization-time", "duration", "How long a new server must be healthy before it becomes a voter."),
+    .withoutEffect("disable-upgrade-migration", "bool", because: "servers are never demoted for their version"),
+    .truth("enable-redundancy-zones", "Only false is accepted."),
+    .truth("enable-custom-upgrades", "Only false is accepted."),
   ]
 ) { invocation in
   var configuration: AutopilotConfiguration = try invocation.client.get(autopilotPath)
   try invocation.set("cleanup-dead-servers", &configuration.cleanupDeadServers)
+  try invocation.set("enable-redundancy-zones", &configuration.enableRedundancyZones)
+  try invocation.set("enable-custom-upgrades", &configuration.enableCustomUpgrades)
   if let text = invocation.parsed.value("last-contact-threshold") { configuration.lastContactThreshold = text }
   if let text = invocation.parsed.value("server-stabilization-time") { configuration.serverStabilizationTime = text }
   if let count = try invocation.parsed.integer("max-trailing-logs") {

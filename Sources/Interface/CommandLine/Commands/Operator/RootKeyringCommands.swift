@@ -18,11 +18,21 @@ let rootKeyringRotate = Command(
     """,
   flags: [
     .bool("full", "Also re-encrypt all existing variables before returning."),
-    .bool("now", "Accepted for compatibility: a new key is always used immediately."), verboseFlag,
+    .bool("now", "Use the new key immediately. This is the default."),
+    .value("prepublish", "time", "Publish the new signing key now, and use the key after this time, such as 1h."),
+    verboseFlag,
   ]
 ) { invocation in
-  let answer: RootKeyRotation = try invocation.client.put(
-    "/v1/operator/keyring/rotate", repeating: invocation.has("full") ? [("full", "true")] : [])
+  var query: [(String, String)] = invocation.has("full") ? [("full", "true")] : []
+  if let delay = try invocation.parsed.duration("prepublish"), delay > .zero {
+    guard !invocation.has("now"), !invocation.has("full") else {
+      throw UsageError("-prepublish excludes -now and -full")
+    }
+    let (time, overflows): (Int64, Bool) = invocation.clock().addingReportingOverflow(delay.count)
+    if overflows { throw UsageError("-prepublish is too long") }
+    query = [("publish_time", "\(time)")]
+  }
+  let answer: RootKeyRotation = try invocation.client.put("/v1/operator/keyring/rotate", repeating: query)
   invocation.terminal.print(table([answer.key], invocation))
   return 0
 }
@@ -46,7 +56,11 @@ let rootKeyringRemove = Command(
 }
 
 private func table(_ keys: [RootKey], _ invocation: Invocation) -> Printed {
-  Table.columns(
-    ["Key", "State", "Create Time"],
-    keys.map { [invocation.shown($0.keyID), $0.state, TimeText.absolute(nanoseconds: $0.createTime, inUTC: true)] })
+  let showsPublication: Bool = keys.contains { $0.publishTime > 0 }
+  return Table.columns(
+    ["Key", "State", "Create Time"] + (showsPublication ? ["Publish Time"] : []),
+    keys.map { key in
+      let times: [Int64] = [key.createTime] + (showsPublication ? [key.publishTime] : [])
+      return [invocation.shown(key.keyID), key.state] + times.map { TimeText.absolute(nanoseconds: $0, inUTC: true) }
+    })
 }

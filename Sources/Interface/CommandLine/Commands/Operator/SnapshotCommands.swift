@@ -1,4 +1,5 @@
 internal import Codec
+internal import FilterExpression
 internal import Glibc
 internal import HTTP
 internal import Linux
@@ -149,10 +150,18 @@ let operatorSnapshotInspect = Command(
 }
 
 let operatorSnapshotState = Command(
-  path: ["operator", "snapshot", "state"], arguments: "<file>", summary: "Print the records in a snapshot file as JSON"
+  path: ["operator", "snapshot", "state"], arguments: "<file>", summary: "Print the records in a snapshot file as JSON",
+  flags: [.value("filter", "expression", "Print only records that match, such as 'JobID == \"web\"'.")]
 ) { invocation in
   let path = try invocation.onlyArgument()
-  invocation.terminal.print(Printed(lines: JSON.text(try SnapshotTool.state(path), pretty: true)))
+  let filter: FilterExpression? = try invocation.parsed.value("filter").map { text in
+    try CommandFailure.wrapping("-filter") { try FilterExpression(text) }
+  }
+  // Records of kinds that lack the filter's fields do not match.
+  func matches(_ record: some Record) -> Bool { (try? filter?.selects(record)) == true }
+  func isWanted(_ record: any Record) -> Bool { matches(record) }
+  let state: JSONValue = try filter == nil ? SnapshotTool.state(path) : SnapshotTool.state(path, where: isWanted)
+  invocation.terminal.print(Printed(lines: JSON.text(state, pretty: true)))
   return 0
 }
 

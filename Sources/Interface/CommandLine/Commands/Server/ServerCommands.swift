@@ -3,7 +3,8 @@ internal import Linux
 internal import Model
 
 let serverMembers = Command(
-  path: ["server", "members"], aliases: [["server", "status"]], summary: "List the servers of all regions",
+  path: ["server", "members"], aliases: [["server", "status"], ["server-members"]],
+  summary: "List the servers of all regions",
   flags: readFlags + [
     .bool("verbose", "Also show each server's protocol version and tags."),
     .bool("detailed", "Same as -verbose."), uiFlag,
@@ -51,7 +52,7 @@ let serverMembers = Command(
 }
 
 let serverJoin = Command(
-  path: ["server", "join"], arguments: "<address> [<address>...]",
+  path: ["server", "join"], aliases: [["server-join"]], arguments: "<address> [<address>...]",
   summary: "Join the addressed server to other servers",
   details: """
     Each address is a gossip address, host:port; the default port is 4648.
@@ -67,7 +68,8 @@ let serverJoin = Command(
 }
 
 let serverForceLeave = Command(
-  path: ["server", "force-leave"], arguments: "<name>", summary: "Mark a failed server as having left",
+  path: ["server", "force-leave"], aliases: [["server-force-leave"]], arguments: "<name>",
+  summary: "Mark a failed server as having left",
   details: """
     The name is the one that `server members` shows, node.region. A server that is
     still running rejoins.

@@ -2,10 +2,20 @@ internal import Codec
 internal import Linux
 internal import Model
 
-let serviceList = Command(path: ["service", "list"], summary: "List registered services", flags: readFlags) {
-  invocation in
-  guard let lists = try invocation.fetch([ServiceRegistrationListStub].self, "/v1/services") else { return 0 }
-  let catalog = invocation.catalogServicesText
+let serviceList = Command(
+  path: ["service", "list"], summary: "List registered services",
+  flags: readFlags + [.value("name", "service", "List only the services of provider nomad with this name.")]
+) { invocation in
+  var bytes: [UInt8] = try invocation.client.raw("/v1/services")
+  let name: String? = invocation.parsed.value("name").flatMap { $0.isEmpty ? nil : $0 }
+  if let name {
+    var all: [ServiceRegistrationListStub] = try JSON.decode([ServiceRegistrationListStub].self, from: bytes)
+    for index in all.indices { all[index].services.removeAll { $0.serviceName != name } }
+    all.removeAll { $0.services.isEmpty }
+    bytes = all.isEmpty ? Array("[]".utf8) : JSON.encode(all)
+  }
+  guard let lists = try invocation.decode([ServiceRegistrationListStub].self, bytes) else { return 0 }
+  let catalog = name == nil ? invocation.catalogServicesText : nil
   guard lists.contains(where: { !$0.services.isEmpty }) else {
     invocation.terminal.print(catalog ?? "No services found")
     return 0

@@ -19,14 +19,30 @@ let vaultCommands: [Command] = [
     flags: [
       .value("jwks-url", "url", "Where Vault fetches the signing keys. Default: \(VaultSetup.defaultKeysURL)."),
       .value("jwks-ca-file", "path", "A PEM file with the CA of that URL's certificate.", completion: .files),
+      .value("kv-path", "mount", "The mount of the KV engine that the policy lets jobs read. Default: secret."),
+      .bool("check", "Ask the servers whether all jobs and nodes use workload identities, and change nothing."),
       .bool("destroy", "Remove the auth method, its roles and the policy."),
       .bool("y", "Do not ask for confirmation."),
-    ], usesAgent: false
+      verboseFlag,
+    ] + readFlags
   ) { invocation in
+    if invocation.has("check") { return try checkIdentities(invocation) }
+    if invocation.has("json") || invocation.parsed.value("t") != nil { throw UsageError("-json and -t are for -check") }
     let setup = try VaultSetup(invocation)
     return try invocation.has("destroy") ? setup.destroy() : setup.create()
   }
 ]
+
+private func checkIdentities(_ invocation: Invocation) throws -> Int32 {
+  let path: String = "/v1/operator/upgrade-check/vault-workload-identity"
+  guard let answer = try invocation.fetch(JSONObject.self, path) else { return 0 }
+  let open: [String] = answer.members.filter { $0.value.arrayValue?.isEmpty == false }.map(\.key)
+  guard open.isEmpty else {
+    throw CommandFailure("The cluster has \(open.joined(separator: ", ")): see them with -json")
+  }
+  invocation.terminal.print("The cluster is ready: all tasks log in to Vault with workload identities.")
+  return 0
+}
 
 private struct VaultSetup {
   static let defaultKeysURL: String = "http://localhost:4646/.well-known/jwks.json"
@@ -55,6 +71,11 @@ private struct VaultSetup {
   }
 
   func create() throws -> Int32 {
+    let mount: String = (invocation.parsed.value("kv-path") ?? "secret").split(separator: "/").joined(separator: "/")
+    // Quotes, braces and wildcards would change what the policy grants.
+    guard !mount.isEmpty, mount.allSatisfy({ $0.isLetter || $0.isNumber || "/-_.".contains($0) }) else {
+      throw UsageError("-kv-path must be a path of letters, digits and /-_.")
+    }
     let url = invocation.parsed.value("jwks-url")
     var settings: JSONObject = [
       "jwks_url": .string(url ?? Self.defaultKeysURL), "jwt_supported_algs": ["RS256", "EdDSA"],
@@ -75,7 +96,7 @@ private struct VaultSetup {
       terminal.print("The auth method \"\(Self.method)\" is configured already.")
     }
     guard let accessor = try accessor() else { throw CommandFailure("Vault does not list the new auth method") }
-    try ensure("policy", at: Self.policyPath, ["policy": .string(Self.policy(accessor: accessor))])
+    try ensure("policy", at: Self.policyPath, ["policy": .string(Self.policy(accessor: accessor, mount: mount))])
     try ensure("role", at: "auth/\(Self.method)/role/\(Self.name)", Self.role)
     let namespace: Printed =
       client.configuration.namespace.isEmpty ? "" : "  namespace = \"\(client.configuration.namespace)\"\n"
@@ -153,10 +174,10 @@ private struct VaultSetup {
     "token_type": "service", "token_policies": [.string(name)], "token_period": "30m",
   ]
 
-  private static func policy(accessor: String) -> String {
+  private static func policy(accessor: String, mount: String) -> String {
     let metadata = "identity.entity.aliases.\(accessor).metadata"
     let own = "{{\(metadata).nomad_namespace}}/{{\(metadata).nomad_job_id}}"
     let rules = [("data/\(own)", "read"), ("data/\(own)/*", "read"), ("metadata/*", "list")]
-    return rules.map { "path \"secret/\($0.0)\" {\n  capabilities = [\"\($0.1)\"]\n}\n" }.joined(separator: "\n")
+    return rules.map { "path \"\(mount)/\($0.0)\" {\n  capabilities = [\"\($0.1)\"]\n}\n" }.joined(separator: "\n")
   }
 }

@@ -17,7 +17,12 @@ let variableLock = Command(
     .value("ttl", "time", "The lock expires if it is not renewed within this time: 10s to 24h. Default: 15s."),
     .value("delay", "time", "How long an expired lock cannot be acquired. Default: 15s."),
     .value("max-retry", "number", "The maximum number of attempts, or 0 for no limit. Default: 5."),
-    .value("shell", "true|false", "Run the command with SHELL, or /bin/sh. Default: true."), verboseFlag,
+    .value("backoff", "time", "The pause between attempts. Default: 1s."),
+    .bool("early-return", "If another holds the lock, exit with 0 at once and run nothing."),
+    .value(
+      "out", "format", "Print the variable once it is locked: json, hcl, table or none (the default).",
+      completion: .oneOf(lockFormats.names)),
+    .truth("shell", "Run the command with SHELL, or /bin/sh. Default: true."), verboseFlag,
   ], flagsEndAtArgument: 1
 ) { invocation in
   var (asked, command) = try givenVariable(invocation)
@@ -29,10 +34,18 @@ let variableLock = Command(
   if let delay = invocation.parsed.value("delay") { lock.lockDelay = delay }
   asked.lock = lock
   let holder = VariableLockHolder(invocation)
-  let held = try holder.acquire(asked, attempts: Int(attempts))
+  let output: VariableOutput? = try invocation.parsed.value("out").map { _ in
+    try VariableOutput(invocation, lockFormats)
+  }
+  let pause: Nanoseconds = try invocation.parsed.duration("backoff").flatMap { $0 > .zero ? $0 : nil } ?? .seconds(1)
+  guard let held = try holder.acquire(asked, attempts: attempts, pause: pause) else { return 0 }
+  try output?.print(held, JSON.encode(held))
   let usesShell = invocation.parsed.value("shell") != "false"
   return try holder.run(command, usesShell: usesShell, holding: held)
 }
+
+private let lockFormats: VariableOutput.Formats = VariableOutput.Formats(
+  names: ["hcl", "json", "none", "table"], usual: "none")
 
 /// Whether somebody wants this command to end. A signal's handler can do no more than set it.
 private let isInterrupted = Atomic<Bool>(false)
@@ -43,13 +56,12 @@ private struct VariableLockHolder {
 
   init(_ invocation: Invocation) { self.invocation = invocation }
 
-  /// Waits between two attempts to get a lock that another one holds.
-  private static let retryMicroseconds: UInt32 = 1_000_000
   private static let pollMicroseconds: UInt32 = 50_000
   /// Nanoseconds between SIGTERM and SIGKILL.
   private static let killTimeout: Int64 = 5_000_000_000
 
-  func acquire(_ variable: Variable, attempts: Int) throws -> Variable {
+  /// - Returns: nil when another holds the lock and `-early-return` is given.
+  func acquire(_ variable: Variable, attempts: Int, pause: Nanoseconds) throws -> Variable? {
     var attempt = 0
     while true {
       attempt += 1
@@ -58,10 +70,15 @@ private struct VariableLockHolder {
         if invocation.has("verbose") { invocation.terminal.print("Lock on \"\(variable.path)\" acquired") }
         return held
       } catch let error as APIError where error.status == .conflict {
+        if invocation.has("early-return") {
+          invocation.terminal.printError("Variable \"\(variable.path)\" is locked by another: the command was not run")
+          return nil
+        }
         if attempts > 0, attempt >= attempts {
           throw CommandFailure("Variable \"\(variable.path)\" is locked by another: gave up after \(attempt) attempts")
         }
-        usleep(Self.retryMicroseconds)
+        // The holder tells nobody when it is done.
+        Clock.sleep(nanoseconds: pause.count)
       }
     }
   }

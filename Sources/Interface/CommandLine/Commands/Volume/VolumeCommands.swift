@@ -85,14 +85,15 @@ let volumeInit = Command(
 let volumeCreate = Command(
   path: ["volume", "create"], arguments: "<file or ->", summary: "Create a volume and register it",
   details: "For a volume that exists already, this updates it. A higher capacity_min expands it.",
-  flags: [hostVolumeIDFlag, .bool("detach", "Print only the ID of a host volume."), verboseFlag], completes: .files
+  flags: [hostVolumeIDFlag, .bool("detach", "Print only the ID of a host volume."), policyOverrideFlag, verboseFlag],
+  completes: .files
 ) { invocation in
   try putVolume(isCreation: true, invocation)
 }
 
 let volumeRegister = Command(
   path: ["volume", "register"], arguments: "<file or ->", summary: "Register a volume that exists, or update one",
-  flags: [hostVolumeIDFlag], completes: .files
+  flags: [hostVolumeIDFlag, policyOverrideFlag], completes: .files
 ) { invocation in
   try putVolume(isCreation: false, invocation)
 }
