@@ -66,7 +66,7 @@ import Testing
   private static func table() throws -> [(phrase: String, status: Int?)] {
     let lines = try Files.readText("\(Programs.packageFolder)/docs/integrate/api.md").split(separator: "\n")
     let section = lines.drop { $0 != "## Words that tools match" }.dropFirst().prefix { !$0.hasPrefix("#") }
-    return section.filter { $0.hasPrefix("| `") }.map { row in
+    return section.filter { $0.hasPrefix("| \"") }.map { row in
       let cells = row.split(separator: "|")
       return (String(cells[0].dropFirst(2).dropLast(2)), Int(cells[1].filter(\.isNumber)))
     }

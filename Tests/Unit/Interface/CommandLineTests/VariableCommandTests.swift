@@ -103,8 +103,8 @@ import Testing
       let (outcome, agent) = try await FakeAgent.run(
         ["var", "put", "-out", "none", "app/db", "@\(path)", "b=3"], answers)
       #expect(outcome.output == "Updated variable \"app/db\" with modify index 12\n", "\(outcome)")
-      #expect(agent.asked == ["GET /v1/var/app/db?namespace=team", "PUT /v1/var/app/db?cas=12&namespace=team"])
-      #expect(try agent.body(1)["Items"] == ["a": "1", "b": "3"])
+      #expect(agent.asked == ["PUT /v1/var/app/db?namespace=team"])
+      #expect(try agent.body(0)["Items"] == ["a": "1", "b": "3"])
       let (_, other) = try await FakeAgent.run(["var", "put", "-namespace=x", "-force", "app/db", "@\(path)"], answers)
       #expect(other.asked == ["PUT /v1/var/app/db?namespace=x"])
     }
