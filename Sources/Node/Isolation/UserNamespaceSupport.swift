@@ -132,6 +132,8 @@ extension UserNamespace {
       map: range.extents.text, proc: proc)
     let mount: DetachedMount = try DetachedMount.clone(path: directory, recursive: recursive)
     try mount.mapIDs(as: namespace, recursive: recursive)
+    // The copy of a shared mount is its peer: what a trial mounts on it would cover the directory on the host.
+    try mount.set(.private, recursive: recursive)
     return mount
   }
 }
