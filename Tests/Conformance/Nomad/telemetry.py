@@ -63,6 +63,7 @@ OWN_EVENTS: dict[str, str] = {
     r"Nomad Node AllocationUpdated": "a report about allocations does not rewrite their node",
     r"Nomad Evaluation AllocationUpdateDesiredStatus": "evaluations without a change of an allocation are EvaluationUpdated",
     r"Nomad (Node NodeStreamEvent|HostVolume NodeRegistration)": "nodes and host volumes are ready when they are registered",
+    r"Serai Variable VariableUpdated": "Nomad has this topic from 2.0 on",
 }
 
 # Fields that these records lack in all of Serai's API.
@@ -229,7 +230,8 @@ def event_problems(serai: Observation, nomad: Observation) -> Iterator[str]:
     def envelopes(seen: Observation) -> set[str]:
         return {
             f"{event['Topic']} with {sorted(event)}, {sorted(event['Payload'])}, namespace {event['Namespace']!r} and "
-            f"{len(event['FilterKeys']) if event['FilterKeys'] is not None else None} filter keys" for event in seen.events}
+            f"{len(event['FilterKeys']) if event['FilterKeys'] is not None else None} filter keys" for event in seen.events
+            if event["Topic"] != "Variable"}
 
     def fields(seen: Observation) -> set[str]:
         return {f"{event['Topic']}.{name}" for event in seen.events for record in event["Payload"].values()

@@ -92,10 +92,10 @@ import Testing
       }
       #expect(stored["NodeID"] == .string(id) && tasks == ["dead", "dead"])
       try await server.terminate()
-      let lines = try await client.succeeds("operator", "raft", "logs", server.dataFolder).split(separator: "\n")
-      #expect(
-        try lines.count > 5 && lines.allSatisfy { try JSON.decode(JSONValue.self, from: String($0)).objectValue != nil }
-      )
+      let plain = try await client.succeeds("operator", "raft", "logs", server.dataFolder)
+      let pretty = try await client.succeeds("operator", "raft", "logs", "-pretty", server.dataFolder)
+      #expect(try JSON.decode(JSONValue.self, from: plain) == JSON.decode(JSONValue.self, from: pretty))
+      #expect(plain.utf8.count < pretty.utf8.count)
     }
   }
 

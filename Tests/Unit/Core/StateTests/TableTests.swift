@@ -33,14 +33,14 @@ import Testing
     }
   }
 
-  @Test func variablesHaveNoEvents() throws {
+  @Test func aVariablesEventHasOnlyItsMetadata() throws {
     var state = State()
     var change = VariableChange()
     (change.namespace, change.path, change.sealed) = ("default", "a", Blob([1]))
     let changes = try state.apply(.variableChange(change), index: 2, time: .zeroValue).get()
     let key = VariableKey("default", "a")
     #expect(changes.variable(key)?.value.path == "a" && changes.watchKeys.contains(.variable(key)))
-    #expect(changes.records.count == 1 && changes.records[0].event == nil)
+    #expect(changes.records.count == 1 && changes.records[0].event?.subject.record is VariableMetadata)
   }
 }
 

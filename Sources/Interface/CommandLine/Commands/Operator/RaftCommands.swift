@@ -84,12 +84,15 @@ let operatorRaftLogs = Command(
   flags: [.bool("pretty", "Indent each entry instead of printing one a line.")], completes: .files, usesAgent: false
 ) { invocation in
   let folder = try invocation.onlyArgument()
+  var separator: String = "[\n"
   try offline { () throws(ServerError) in
     try LogTool.entries(ofServer: folder) { entry in
       // One at a time: the log may be larger than this machine's memory.
-      invocation.terminal.print(Printed(lines: JSON.text(entry, pretty: invocation.has("pretty"))))
+      invocation.terminal.write(Printed(lines: separator + JSON.text(entry, pretty: invocation.has("pretty"))).text)
+      separator = ",\n"
     }
   }
+  invocation.terminal.print(separator == "[\n" ? "[]" : "\n]")
   return 0
 }
 
