@@ -6,6 +6,8 @@ libraries=$(realpath "$1")
 shift
 with_curl='^(HTTPTests|ArtifactTests|ImagesTests|CloudTests|LogForwardingTests)[.]|[.](TrustTests|ImageJobTests|ExecSessionTests)/'
 others='^(DigestsTests|StorageTests|GRPCTests|TLSTests|JWTTests|TransportTests|YAMLTests|ProxyTests)[.]|[.](HelloJobTests|APITests|JobLogsTests)/'
+# It runs the host's curl and builds images of the host's programs, which need the host's libraries.
+host_programs=nginxRedisAndPostgreSQL
 
 # A library that cannot be loaded stands for one that the host lacks.
 hidden=$(mktemp -d)
@@ -20,7 +22,8 @@ run() {
   unshare --net sh -ec '
     ip link set lo up && ip link add eth0 type veth peer name eth0p && ip address add 10.99.0.1/24 dev eth0
     ip link set eth0p up && ip link set eth0 up && ip route add default dev eth0
-    LD_LIBRARY_PATH=$0 exec "$@"' "$2" "$(realpath "$4")" --testing-library swift-testing --no-parallel --filter "$3" || failed=1
+    LD_LIBRARY_PATH=$0 exec "$@"' "$2" "$(realpath "$4")" --testing-library swift-testing --no-parallel --filter "$3" \
+    --skip "$host_programs" || failed=1
 }
 for bundle in "$@"; do
   run GnuTLS "$libraries" "$with_curl|$others" "$bundle"

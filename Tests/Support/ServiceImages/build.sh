@@ -7,8 +7,6 @@ layout=$(readlink -m "$1")
 work=$(mktemp -d "$layout.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 umask 022
-# ldd must name the libraries that the images load.
-unset LD_LIBRARY_PATH
 
 buildah() { command buildah --root "$work/storage" --runroot "$work/run" --storage-driver vfs "$@"; }
 
