@@ -42,12 +42,17 @@ final class ArtifactDirectory: Sendable {
 
   /// Gives a complete file its mode and owner. A program or script gets the permission to be run by those who may read
   /// it: servers hand out no modes.
-  func finish(_ file: borrowing FileDescriptor, permissions: UInt32, _ what: String) throws(ArtifactError) {
+  func finish(_ file: borrowing FileDescriptor, permissions: UInt32, modified: timespec? = nil, _ what: String)
+    throws(ArtifactError)
+  {
     do throws(SystemError) {
       let first = try file.read(upTo: 4, at: 0)
       let isProgram = first.starts(with: [0x7F, 0x45, 0x4C, 0x46]) || first.starts(with: [0x23, 0x21])
       try file.setPermissions(isProgram ? permissions | (permissions & 0o444) >> 2 : permissions)
       if let owner { try file.setOwner(uid: owner.uid, gid: owner.gid) }
+      if let modified, futimens(file.number, [modified, modified]) != 0 {
+        throw SystemError("futimens", "fd \(file.number)", Errno(rawValue: errno))
+      }
     } catch {
       throw ArtifactError(error, "write \(what)")
     }
@@ -70,7 +75,7 @@ final class ArtifactDirectory: Sendable {
 
   /// Copies a file that was made here before. Returns its size.
   func copy(
-    _ source: EntryPath, to path: EntryPath, permissions: UInt32, limit: Int64, _ what: String
+    _ source: EntryPath, to path: EntryPath, as entry: TreeEntry, limit: Int64, _ what: String
   ) throws(ArtifactError) -> Int64 {
     let target = try makeFile(path, what)
     var copied: Int64 = 0
@@ -89,7 +94,7 @@ final class ArtifactDirectory: Sendable {
     } catch {
       throw Self.failure(error, "unpack \(what)")
     }
-    try finish(target, permissions: permissions, what)
+    try finish(target, permissions: entry.permissions, modified: entry.modified, what)
     return copied
   }
 

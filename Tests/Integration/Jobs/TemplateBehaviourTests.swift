@@ -116,7 +116,7 @@ import Testing
       let job = shellJob(
         "names", type: "batch", script: "echo \"$A\" $${NOMAD_X:-d}", driver: "raw_exec",
         group: "network {\n port \"my-http\" {}\n}",
-        task: "env {\n A = \"[${NOMAD_META_extra}]${NOMAD_PORT_htpp}\"\n B = \"${NOMAD_PORT_my_http}\"\n}"
+        task: "env {\n A = \"[${NOMAD_META_extra}]${NOMAD_PORT_htpp}\"\n B = \"${NOMAD_PORT_my-http}\"\n}"
       ).replacing("type = \"batch\"", with: "type = \"batch\"\nparameterized {\n meta_optional = [\"extra\"]\n}")
       let outcome = try await agent.serai("job", "run", try scratch.write("names.nomad.hcl", job))
       let said = outcome.output + outcome.errors

@@ -68,7 +68,11 @@ final class ArchiveReader {
       default: kind = .other
       }
     }
-    return TreeEntry(path: EntryPath(bytes: path), kind: kind, permissions: UInt32(archive_entry_perm(pointer)) & 0o777)
+    let seconds: Int = archive_entry_mtime(pointer)
+    let nanoseconds: Int = min(max(archive_entry_mtime_nsec(pointer), 0), 999_999_999)
+    return TreeEntry(
+      path: EntryPath(bytes: path), kind: kind, permissions: UInt32(archive_entry_perm(pointer)) & 0o777,
+      modified: seconds > 0 ? timespec(tv_sec: seconds, tv_nsec: nanoseconds) : nil)
   }
 
   /// Passes the content of the current entry to a sink.

@@ -1,3 +1,4 @@
+internal import Glibc
 internal import Linux
 
 /// One entry of an archive, a repository or a bucket.
@@ -12,6 +13,8 @@ struct TreeEntry {
   var path: EntryPath
   var kind: Kind
   var permissions: UInt32
+  /// When a file was last changed; nil for the time at which it is written.
+  var modified: timespec?
 }
 
 /// Writes the wanted entries of a tree into the destination, within the node's limits. Every file is made beneath the
@@ -54,7 +57,7 @@ struct TreeWriter {
     }
     switch entry.kind {
     case .directory: try directory.makeDirectory(path, permissions: entry.permissions, context.what)
-    case .file: try write(path, permissions: entry.permissions, content)
+    case .file: try write(path, as: entry, content)
     case .symbolicLink(let target):
       guard Self.isAcceptable(link: entry.path, to: target) else {
         throw context.refusal(
@@ -65,7 +68,7 @@ struct TreeWriter {
       guard !target.leavesRoot, let source = target.relative(to: root), !source.isEmpty else {
         throw context.refusal("its entry \"\(entry.path)\" is a hard link to \"\(target)\", which was not asked for")
       }
-      bytesLeft -= try directory.copy(source, to: path, permissions: entry.permissions, limit: bytesLeft, context.what)
+      bytesLeft -= try directory.copy(source, to: path, as: entry, limit: bytesLeft, context.what)
     case .other: throw context.refusal("its entry \"\(entry.path)\" is neither a file, a directory nor a link")
     }
   }
@@ -104,7 +107,7 @@ struct TreeWriter {
   }
 
   private mutating func write(
-    _ path: EntryPath, permissions: UInt32, _ content: (Sink) throws(ArtifactError) -> Void
+    _ path: EntryPath, as entry: TreeEntry, _ content: (Sink) throws(ArtifactError) -> Void
   ) throws(ArtifactError) {
     let file = OpenFile(try directory.makeFile(path, context.what))
     let context = context
@@ -120,6 +123,6 @@ struct TreeWriter {
       throw error
     }
     bytesLeft = left
-    try directory.finish(file.descriptor, permissions: permissions, context.what)
+    try directory.finish(file.descriptor, permissions: entry.permissions, modified: entry.modified, context.what)
   }
 }

@@ -41,7 +41,7 @@ enum ProgramAdmission {
       let config: QemuConfig = try QemuConfig(start.config, settings)
       if let megabytes = task.resources?.memoryMB { start.resources.memoryBytes = min(max(megabytes, 0), 1024) << 20 }
       start.environment = networks.flatMap { $0.reservedPorts + $0.dynamicPorts }.flatMap { port in
-        ["HOST", "ALLOC"].map { "NOMAD_\($0)_PORT_\(JobTask.variableName(port.label))=1024" }
+        ["HOST", "ALLOC"].map { JobTask.variableName("NOMAD_\($0)_PORT_\(port.label)") + "=1024" }
       }
       (isolation, arguments) = (config.isolation, try VirtualMachine(start, config).arguments())
     default:

@@ -66,7 +66,7 @@ struct VirtualMachine {
     let kind: String = task.network.namespacePath == nil ? "HOST" : "ALLOC"
     var all: [String] = []
     for (label, guestPort) in config.portMap.sorted(by: { $0.key < $1.key }) {
-      let prefix: String = "NOMAD_\(kind)_PORT_\(JobTask.variableName(label))="
+      let prefix: String = JobTask.variableName("NOMAD_\(kind)_PORT_\(label)") + "="
       guard
         let port = task.environment.last(where: { $0.hasPrefix(prefix) }).flatMap({ UInt16($0.dropFirst(prefix.count)) }
         )

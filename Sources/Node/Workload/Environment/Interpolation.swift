@@ -31,7 +31,7 @@ package struct Interpolation: Sendable {
       result += rest[..<dollar]
       rest = rest[(dollar + 1)...]
       if let name = Self.name(atStartOf: rest),
-        let value = values[Self.normalized(Substring(String(decoding: name, as: UTF8.self)))],
+        let value = value(of: Self.normalized(Substring(String(decoding: name, as: UTF8.self)))),
         budget.take(value.utf8.count)
       {
         result += value.utf8
@@ -42,6 +42,11 @@ package struct Interpolation: Sendable {
       result.append(UInt8(ascii: "$"))
     }
     return String(decoding: result + rest, as: UTF8.self)
+  }
+
+  /// A port's label or a meta key may be written as in the job, with a dash where the variable's name has `_`.
+  private func value(of name: String) -> String? {
+    values[name] ?? (name.hasPrefix("NOMAD_") ? values[TaskEnvironment.cleaned(name)] : nil)
   }
 
   /// The full names that `text` asks for, known or not.

@@ -82,7 +82,7 @@ package struct TaskEnvironment: Sendable {
     let budget: InterpolationBudget = InterpolationBudget()
     var own: [String: String] = [:]
     for (name, value) in Self.fixed(input) { own[name] = value }
-    for (label, port) in input.portMap { own["NOMAD_PORT_" + Self.cleaned(label)] = String(port) }
+    for (label, port) in input.portMap { own[Self.cleaned("NOMAD_PORT_" + label)] = String(port) }
     for port in input.ports { Self.add(port, to: &own) }
     // Whoever dispatches a job chooses its meta, so meta can't name the job's `env` or the host's variables.
     let runtime = nodeValues.merging(own) { _, variable in variable }
@@ -126,8 +126,8 @@ package struct TaskEnvironment: Sendable {
     let interpolation = Interpolation(values: values, budget: budget)
     let pairs = meta.sorted { $0.key < $1.key }.map { (key: $0.key, value: interpolation($0.value)) }
     var variables: [String: String] = [:]
-    for (key, value) in pairs { variables["NOMAD_META_" + cleaned(key.uppercased())] = value }
-    for (key, value) in pairs { variables["NOMAD_META_" + cleaned(key)] = value }
+    for (key, value) in pairs { variables[cleaned("NOMAD_META_" + key.uppercased())] = value }
+    for (key, value) in pairs { variables[cleaned("NOMAD_META_" + key)] = value }
     return variables
   }
 
@@ -162,7 +162,8 @@ package struct TaskEnvironment: Sendable {
   }
 
   private static func add(_ port: TaskEnvironmentInput.Port, to all: inout [String: String]) {
-    let label = cleaned(port.label)
+    // At the end of a name a label may begin with a digit.
+    let label: String = String(cleaned("_" + port.label).dropFirst())
     let inside = port.containerPort
     let insideIP = port.allocationIP.isEmpty ? port.hostIP : port.allocationIP
     all["NOMAD_IP_" + label] = port.hostIP

@@ -43,6 +43,9 @@ import Testing
       #expect(try scratch.text("local/app/run") == "#!/bin/sh\necho hi\n")
       #expect(try scratch.status("local/app/run").permissions & 0o7777 == 0o755)
       #expect(try scratch.status("local/app/data").permissions & 0o7777 == 0o600)
+      for name in ["data", "copy"] {
+        #expect(try scratch.status("local/app/\(name)").modifiedNanoseconds == 1_500_000_000_000_000_000)
+      }
       #expect(try scratch.text("local/app/latest").hasPrefix("#!") && scratch.text("local/app/copy") == "x")
       try await scratch.fetch("/app.tar//app", destination: "local/flat")
       #expect(try scratch.entries("local/flat").sorted() == ["copy", "data", "latest", "run"])

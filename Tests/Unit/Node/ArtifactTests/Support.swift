@@ -75,7 +75,7 @@ struct Tar {
     put(octal(0, 7), at: 108)
     put(octal(0, 7), at: 116)
     put(octal(content.count, 11), at: 124)
-    put(octal(0, 11), at: 136)
+    put(octal(1_500_000_000, 11), at: 136)
     put("        ", at: 148)
     put(String(type), at: 156)
     put(target, at: 157)

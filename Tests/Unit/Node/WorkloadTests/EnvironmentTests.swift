@@ -35,6 +35,18 @@ import Testing
     #expect(TaskEnvironment(input, node: [:]).interpolation.budget.problem != nil)
   }
 
+  @Test func labelsAndKeysMayBeNamedAsTheJobWritesThem() {
+    var input = input
+    input.ports = [
+      .init(label: "admin-ui", hostIP: "::1", hostPort: 7), .init(label: "9p", hostIP: "::1", hostPort: 8),
+    ]
+    input.meta = ["build-id": "b", "2fa": "c"]
+    input.user = ["A": "${NOMAD_PORT_admin-ui} ${NOMAD_META_build-id} ${NOMAD_PORT_9p} ${NOMAD_META_2fa}"]
+    let environment = TaskEnvironment(input, node: [:])
+    #expect(environment.variables["A"] == "7 b 8 c")
+    #expect(environment.interpolation("${NOMAD_PORT_admin-ui} ${NOMAD_DC-other}") == "7 ${NOMAD_DC-other}")
+  }
+
   @Test func unclosedNamesAreReadOnce() {
     let text = String(repeating: "${", count: 100_000)
     #expect(Interpolation(values: ["a": "b"])(text + "${a}") == text + "b")

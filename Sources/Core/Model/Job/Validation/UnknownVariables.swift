@@ -23,13 +23,13 @@ private struct RuntimeVariables {
 
   mutating func add(meta keys: some Sequence<String>) {
     for key in keys {
-      names.formUnion(["META_" + JobTask.variableName(key), "META_" + JobTask.variableName(key.uppercased())])
+      names.formUnion([key, key.uppercased()].map { JobTask.variableName("META_" + $0) })
     }
   }
 
   mutating func add(networks: [NetworkResource]) {
     for port in networks.flatMap({ $0.reservedPorts + $0.dynamicPorts }) {
-      names.formUnion(Self.perPort.map { "\($0)_" + JobTask.variableName(port.label) })
+      names.formUnion(Self.perPort.map { JobTask.variableName("\($0)_\(port.label)") })
     }
   }
 
@@ -50,7 +50,7 @@ private struct RuntimeVariables {
         // Anything but a name is a shell's own expansion, such as ${NOMAD_X:-default}.
         guard !bytes.contains(where: { ":#%/^,+=?[".utf8.contains($0) }) else { continue }
         let name = String(decoding: bytes, as: UTF8.self)
-        if !names.contains(name) { found.insert("NOMAD_" + name) }
+        if !names.contains(name), !names.contains(JobTask.variableName(name)) { found.insert("NOMAD_" + name) }
       }
     }
     return found.sorted()

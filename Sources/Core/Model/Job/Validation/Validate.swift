@@ -207,7 +207,7 @@ struct JobValidator {
         }
       } else if key.isEmpty || key.utf8.contains(0) {
         within("meta") {
-          $0.warn("a key is empty or has a NUL character; tasks see it as NOMAD_META_\(JobTask.variableName(key))")
+          $0.warn("a key is empty or has a NUL character; tasks see it as \(JobTask.variableName("NOMAD_META_" + key))")
         }
       }
     }
