@@ -17,8 +17,8 @@ public struct ProxySettings: Sendable {
     func value(_ name: String) -> String? {
       [name, name.uppercased()].compactMap(environment).map { trimmedBlanks($0) }.first { !$0.isEmpty }
     }
-    http = value("http_proxy") ?? value("all_proxy")
-    https = value("https_proxy") ?? value("all_proxy")
+    http = (value("http_proxy") ?? value("all_proxy")).map(Self.escapingCredentials)
+    https = (value("https_proxy") ?? value("all_proxy")).map(Self.escapingCredentials)
     exceptions = (value("no_proxy") ?? "").lowercased().split { $0 == "," || $0.isWhitespace }.map(String.init)
   }
 
@@ -41,6 +41,13 @@ public struct ProxySettings: Sendable {
     var variables: [String: String] = ["no_proxy": direct.contains("*") ? "*" : direct.joined(separator: ",")]
     (variables["http_proxy"], variables["https_proxy"]) = (http, https)
     return variables
+  }
+
+  /// A user's name or password may have an `@`. Go ends the credentials at the last one, and libcurl at the first.
+  private static func escapingCredentials(_ proxy: String) -> String {
+    let parts: [Substring] = proxy.split(separator: "@", omittingEmptySubsequences: false)
+    guard parts.count > 2, let server = parts.last else { return proxy }
+    return parts.dropLast().joined(separator: "%40") + "@" + server
   }
 
   /// Whether an entry of `no_proxy` covers a server: `*`, a network, or an address or domain with an optional port.

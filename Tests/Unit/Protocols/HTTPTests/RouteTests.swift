@@ -19,6 +19,12 @@ import Testing
     #expect(settings.proxy(for: url) == (isDirect ? nil : "p:1"))
   }
 
+  @Test(arguments: [("http://me@corp:p@ss@p:1", "http://me%40corp:p%40ss@p:1"), ("u:p%40@p:1", "u:p%40@p:1")])
+  func credentialsEndAtTheLastAtSign(written: String, used: String) {
+    let settings = ProxySettings { ["all_proxy": written][$0] }
+    #expect(["http://h", "https://h"].map(settings.proxy) == [used, used])
+  }
+
   @Test func eachSchemeHasItsVariables() {
     let settings = ProxySettings {
       ["HTTP_PROXY": "a", "http_proxy": "", "https_proxy": "b", "HTTPS_PROXY": "c", "no_proxy": "*.x:80"][$0]
