@@ -33,7 +33,8 @@ enum HTTPDownload {
     var failure: ArtifactError?
     do throws(HTTPClientError) {
       let head = try HTTPClient.performStreaming(request, configuration: configuration) { head in
-        isSuccess = head.status.isSuccess
+        // 202 (not ready yet) and 204 (no content) do not bring the file.
+        isSuccess = head.status.isSuccess && ![202, 204].contains(head.status.rawValue)
       } chunk: { bytes throws(HTTPClientError) in
         do throws(ArtifactError) {
           try context.checkCancellation()

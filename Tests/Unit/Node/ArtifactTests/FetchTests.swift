@@ -23,6 +23,16 @@ import Testing
     }
   }
 
+  @Test func aSuccessThatDoesNotBringTheFileFails() async throws {
+    try await Scratch.with([:]) { scratch in
+      for status in [202, 204] {
+        await expectFailure("answered \(status)") { try await scratch.fetch("/status/\(status)") }
+      }
+      try await scratch.fetch("/status/200")
+      #expect(try scratch.entries("local") == ["200"])
+    }
+  }
+
   @Test func aWrongChecksumLeavesNothing() async throws {
     try await Scratch.with(["/hello": Array("hello?\n".utf8)]) { scratch in
       let error = await #expect(throws: ArtifactError.self) {

@@ -17,6 +17,9 @@ struct Scratch {
     let sums = Array((ArtifactFetchTests.hello + "  hello\n").utf8)
     let server = try HTTPServer(configuration: .init(addresses: [.tcp(host: "127.0.0.1", port: 0)])) { request in
       if request.target.path == "/sums" { return HTTPResponse(bytes: sums) }
+      if request.target.path.hasPrefix("/status/"), let status = Int(request.target.path.dropFirst(8)) {
+        return .text("", status: HTTPStatus(status))
+      }
       return files[request.target.path].map { HTTPResponse(bytes: $0) } ?? .text("no such file", status: .notFound)
     }
     guard case .tcp(_, let port)? = try server.start().first else { throw ArtifactError(.system, "no port") }
