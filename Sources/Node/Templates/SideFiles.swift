@@ -22,6 +22,10 @@ struct SideFiles: Sendable {
 
   /// Blocks to look up names.
   mutating func add(_ call: TemplateFileWrite, in directories: TaskDirectories) throws(ClientError) {
+    // Taken as a name, `${NOMAD_SECRETS_DIR}/key.pem` would put the key on the disk.
+    guard !call.path.contains("${") else {
+      throw ClientError(.invalid, "${…} is not replaced in a template's text: write a path such as \"secrets/key.pem\"")
+    }
     guard !directories.isOfHost(call.path), let place = TaskPath(call.path, directories), !place.relative.isEmpty else {
       throw ClientError(.forbidden, "\"\(call.path)\" is no file in the task's directories (local/, secrets/, alloc/)")
     }

@@ -54,6 +54,8 @@ import Testing
         let events = try await render(agent, "out-\(index)", "{{ writeToFile `\(path)` `` `` `0644` `x` }}")
         #expect(events.contains("is no file in the task's directories"))
       }
+      let literal = try await render(agent, "literal", "{{ writeToFile `$${NOMAD_SECRETS_DIR}/k` `` `` `0400` `x` }}")
+      #expect(literal.contains("is not replaced in a template's text"))
       #expect(HostProcess.text(file).hasPrefix("of-the-host"))
     }
   }
