@@ -6,8 +6,8 @@ public import State
 /// Requests about how many instances groups have.
 extension JobEndpoints {
   /// Changes the count of a group, or notes an event of an autoscaler.
-  /// - Throws: `ServerError` `.invalid` for a count outside of the group's bounds, `.conflict` when `enforceIndex` does not
-  ///   hold.
+  /// - Throws: `ServerError` `.invalid` for a count outside of the group's bounds, `.conflict` when the job is not at
+  ///   `jobModifyIndex`.
   public func scale(_ key: JobKey, _ request: ScalingRequest, namespace: String, asManagement: Bool = false)
     async throws(ServerError)
     -> JobRegisterResponse
@@ -31,7 +31,7 @@ extension JobEndpoints {
         throw ServerError(.invalid, "task group \"\(group)\" specified for scaling does not exist in job")
       }
       var payload = JobScaling()
-      if request.enforceIndex, request.jobModifyIndex > 0 {
+      if request.jobModifyIndex > 0 {
         try self.admission.enforce(request.jobModifyIndex, on: job)
         payload.expectedIndex = request.jobModifyIndex
       }

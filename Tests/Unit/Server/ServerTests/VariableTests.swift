@@ -163,6 +163,12 @@ import Testing
     try await server.remove()
   }
 
+  @Test func aTimeToLiveOfZeroIsTheDefault() async throws {
+    let server = try await server()
+    #expect(try await lock(server, .acquire, ttl: "0s").lock?.ttl == "15s")
+    try await server.remove()
+  }
+
   @Test func aLockOutlivesTheServersRestart() async throws {
     let first = try await server()
     let id = try #require(try await lock(first, .acquire, ttl: "1h").lock?.id)

@@ -84,9 +84,9 @@ public struct ScalingRequest: Record {
   public var meta = JSONObject()
   /// Enterprise's override of policies; accepted and without effect.
   public var policyOverride = false
-  /// Scale only a job that is still at `jobModifyIndex`; of no effect where that is 0.
+  /// Servers before 0.3 check `jobModifyIndex` only when this is set.
   public var enforceIndex = false
-  /// See `enforceIndex`.
+  /// Scale only a job that is still at this index; 0 asks for no check.
   public var jobModifyIndex: UInt64 = 0
 
   /// Every field at its default: zero, empty or absent.
