@@ -41,6 +41,9 @@ public struct VaultConfiguration: Record {
     for (stem, field) in texts {
       if let value = environment("VAULT_" + stem), !value.isEmpty { self[keyPath: field] = value }
     }
+    if caFile.isEmpty, let certificates = environment("VAULT_CACERT_BYTES"), !certificates.isEmpty {
+      caFile = HTTPClientConfiguration.TLS.file(holding: certificates) ?? ""
+    }
     skipsVerification = ["1", "t", "true"].contains(environment("VAULT_SKIP_VERIFY")?.lowercased())
   }
 

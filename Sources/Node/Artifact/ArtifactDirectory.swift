@@ -29,6 +29,14 @@ final class ArtifactDirectory: Sendable {
     }
   }
 
+  /// Does nothing if a later entry has taken the directory's place.
+  func setTime(ofDirectory path: EntryPath, to modified: timespec) {
+    guard let found = try? root.open(beneath: ExactPath(bytes: path.bytes), [.readOnly, .directory, .noFollow]) else {
+      return
+    }
+    futimens(found.number, [modified, modified])
+  }
+
   /// A new empty file for writing; what was there is gone.
   func makeFile(_ path: EntryPath, _ what: String) throws(ArtifactError) -> FileDescriptor {
     do throws(SystemError) {

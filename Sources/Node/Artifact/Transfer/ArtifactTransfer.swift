@@ -259,6 +259,10 @@ struct ArtifactTransfer {
     var get = HTTPClientRequest(url: url, timeout: context.limits.timeout)
     for (name, value) in request.headers.sorted(by: { $0.key < $1.key }) { get.headers.append(name, value) }
     get.maxRedirects = 10
-    if let rejection = try HTTPDownload.run(get, context, into: sink) { throw rejection.error(context) }
+    // Servers name the encoding for a .tar.gz too, which is unpacked as it comes.
+    let isPlain: Bool = if case .none = source.packing { true } else { false }
+    if let rejection = try HTTPDownload.run(get, context, decodes: isPlain, into: sink) {
+      throw rejection.error(context)
+    }
   }
 }

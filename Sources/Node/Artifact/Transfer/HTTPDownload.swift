@@ -23,19 +23,24 @@ enum HTTPDownload {
   private static let rejectionBytes: Int = 4096
 
   /// Passes the body of a successful response to the sink and returns nil; returns any other response.
+  /// - Parameter decodes: whether a body with `Content-Encoding: gzip` is decompressed. It is then asked for a second time: told to
+  ///   decompress from the start, libcurl would refuse the unknown encodings that some stores name.
   static func run(
-    _ request: HTTPClientRequest, _ context: FetchContext, into sink: TreeWriter.Sink
+    _ request: HTTPClientRequest, _ context: FetchContext, decodes: Bool = false, into sink: TreeWriter.Sink
   ) throws(ArtifactError) -> Rejection? {
     var configuration = HTTPClientConfiguration()
     configuration.tls.skipVerify = context.isInsecure
     var isSuccess = false
+    var isEncoded: Bool = false
     var body: [UInt8] = []
     var failure: ArtifactError?
     do throws(HTTPClientError) {
       let head = try HTTPClient.performStreaming(request, configuration: configuration) { head in
         // 202 (not ready yet) and 204 (no content) do not bring the file.
         isSuccess = head.status.isSuccess && ![202, 204].contains(head.status.rawValue)
+        isEncoded = decodes && isSuccess && head.headers["Content-Encoding"]?.lowercased() == "gzip"
       } chunk: { bytes throws(HTTPClientError) in
+        if isEncoded { throw HTTPClientError(.cancelled, "the body is compressed") }
         do throws(ArtifactError) {
           try context.checkCancellation()
           if isSuccess { try sink(bytes) } else { body += bytes.prefix(rejectionBytes - body.count) }
@@ -46,6 +51,11 @@ enum HTTPDownload {
       }
       return isSuccess ? nil : Rejection(status: head.status, headers: head.headers, body: body)
     } catch {
+      if isEncoded {
+        var again: HTTPClientRequest = request
+        again.acceptsCompression = true
+        return try run(again, context, into: sink)
+      }
       let kind: ArtifactError.Kind =
         switch error.kind {
         case .nameNotFound, .unreachable, .timedOut, .broken: .temporary

@@ -13,7 +13,7 @@ struct TreeEntry {
   var path: EntryPath
   var kind: Kind
   var permissions: UInt32
-  /// When a file was last changed; nil for the time at which it is written.
+  /// When it was last changed; nil for the time at which it is written.
   var modified: timespec?
 }
 
@@ -32,6 +32,8 @@ struct TreeWriter {
   private let maximumEntries: Int
   private var entryCount: Int = 0
   private var bytesLeft: Int64
+  /// Set at the end, because each new entry changes its directory's time.
+  private var directoryTimes: [(path: EntryPath, modified: timespec)] = []
 
   init(
     into directory: ArtifactDirectory, root: EntryPath, onlyFile: EntryPath?, maximumEntries: Int,
@@ -56,7 +58,9 @@ struct TreeWriter {
       throw context.refusal("it has more than \(maximumEntries) entries: raise decompression_file_count_limit")
     }
     switch entry.kind {
-    case .directory: try directory.makeDirectory(path, permissions: entry.permissions, context.what)
+    case .directory:
+      try directory.makeDirectory(path, permissions: entry.permissions, context.what)
+      if let modified = entry.modified { directoryTimes.append((path, modified)) }
     case .file: try write(path, as: entry, content)
     case .symbolicLink(let target):
       guard Self.isAcceptable(link: entry.path, to: target) else {
@@ -75,6 +79,7 @@ struct TreeWriter {
 
   /// Call after the last entry.
   func finish() throws(ArtifactError) {
+    for (path, modified) in directoryTimes { directory.setTime(ofDirectory: path, to: modified) }
     if onlyFile != nil, entryCount == 0 { throw context.refusal("mode = \"file\" asks for one file and it has none") }
   }
 

@@ -29,7 +29,7 @@ struct ToolkitVariables {
   /// The entries of `NVIDIA_VISIBLE_DEVICES`: none for the driver alone, nil for nothing at all.
   var namedGPUs: [String]? {
     let names: [String] = Self.list(values["NVIDIA_VISIBLE_DEVICES"] ?? (legacyVersion == nil ? "" : "all"))
-      .map(String.init)
+      .map { String($0.trimmingPrefix("nvidia.com/gpu=")) }
     return names.isEmpty || names.contains("void") ? nil : names.filter { $0 != "none" }
   }
 

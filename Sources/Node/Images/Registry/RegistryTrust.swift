@@ -3,12 +3,6 @@ internal import Linux
 
 /// Turns a node's certificate files into TLS settings for one registry. Blocks.
 enum RegistryTrust {
-  /// Debian's and Ubuntu's, RHEL 9's, that of later RHEL and Fedora, SUSE's, Arch's.
-  private static let systemBundles: [String] = [
-    "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
-    "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem",
-  ]
-
   /// - Parameter scratch: where the bundle of the system's and the private authorities is written, because libcurl
   ///   takes one file.
   static func tls(
@@ -25,7 +19,9 @@ enum RegistryTrust {
     let authorities = files.filter { $0.hasSuffix(".crt") } + (settings.caFile.map { [$0] } ?? [])
     guard !authorities.isEmpty else { return tls }
     var bundle: [UInt8] = []
-    for path in systemBundles.filter(Files.exists).prefix(1) + authorities { bundle += try Files.read(path) + [0x0A] }
+    for path in [HTTPClientConfiguration.TLS.systemBundle].compactMap({ $0 }) + authorities {
+      bundle += try Files.read(path) + [0x0A]
+    }
     let path = "\(scratch)/\(endpoint.registry).pem"
     try Files.replace(path, with: bundle)
     tls.caFile = path

@@ -60,6 +60,8 @@ extension VaultGrant: TemplateAnswer {
   }
 
   private static func secret(_ response: VaultResponse) -> TemplateValue {
+    // A write that was answered with 204.
+    if response.json.members.isEmpty { return .nil }
     let json = JSONValue.object(response.json)
     let auth: KeyValuePairs<ByteString, String> = [
       "ClientToken": "client_token", "Accessor": "accessor", "Policies": "policies", "Metadata": "metadata",
@@ -76,7 +78,7 @@ extension VaultGrant: TemplateAnswer {
           ("LeaseDuration", TemplateValue(json["lease_duration"] ?? 0)),
           ("Renewable", .bool(json["renewable"] == true)),
           ("Data", TemplateValue(.object(response.data), spelling: response.spelling)),
-          ("Warnings", TemplateValue(json["warnings"] ?? .null)),
+          ("Warnings", TemplateValue(.array(json["warnings"]?.arrayValue ?? []))),
           ("Auth", record("*dependency.SecretAuth", auth, of: json["auth"])),
           ("WrapInfo", record("*dependency.SecretWrapInfo", wrapping, of: json["wrap_info"])),
         ]))

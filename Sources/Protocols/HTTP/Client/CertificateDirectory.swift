@@ -6,6 +6,32 @@ extension HTTPClientConfiguration.TLS {
   /// Each bundle keeps its descriptor, and so its path: libcurl takes equal paths for equal CAs when it reuses a connection.
   private static let bundles: Mutex<[[UInt8]: Int32]> = Mutex([:])
 
+  /// The path of a file in memory that holds these PEM certificates; nil if it cannot be made.
+  public static func file(holding certificates: String) -> String? {
+    (try? descriptor(of: Array(certificates.utf8))).map { "/proc/self/fd/\($0)" }
+  }
+
+  /// Settings without authorities of their own also trust those of `SSL_CERT_FILE` and `SSL_CERT_DIR`, as Go's programs do: the
+  /// file beside the system's directory, the directory in its place.
+  func addingAuthorities(of environment: (String) -> String?) -> Self {
+    let file: String? = environment("SSL_CERT_FILE").flatMap { Files.exists($0) ? $0 : nil }
+    let directory: String? = environment("SSL_CERT_DIR")?.split(separator: ":").map(String.init).first(
+      where: Files.exists)
+    guard caFile == nil, caPath == nil, file != nil || directory != nil else { return self }
+    var result: Self = self
+    result.caFile = file ?? Self.systemBundle
+    result.caPath = directory ?? (Files.exists("/etc/ssl/certs") ? "/etc/ssl/certs" : nil)
+    return result
+  }
+
+  /// The system's authorities: Debian's and Ubuntu's file, RHEL 9's, that of later RHEL and Fedora, SUSE's or Arch's.
+  public static var systemBundle: String? {
+    [
+      "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
+      "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem",
+    ].first(where: Files.exists)
+  }
+
   /// The same settings in a form that the loaded libcurl understands. With GnuTLS it reads every file of a CA directory. With
   /// OpenSSL it reads only those that are named by a hash, so it gets all of them as one file in memory.
   func forLoadedLibrary() throws(HTTPClientError) -> Self {

@@ -98,7 +98,11 @@ struct CurlHandle: ~Copyable {
       set(CURLOPT_FORBID_REUSE, 1)
     }
     if request.connectsOnly { connectOnly() }
-    try setUp(url.hasPrefix("http://") ? configuration.tls : configuration.tls.forLoadedLibrary())
+    if url.hasPrefix("http://") {
+      try setUp(configuration.tls)
+    } else {
+      try setUp(configuration.tls.addingAuthorities { getenv($0).map { String(cString: $0) } }.forLoadedLibrary())
+    }
     try setUp(method: request.method, body: request.body)
     // An object's key may hold "..", and the path must be sent as it was signed.
     if request.signature != nil { set(CURLOPT_PATH_AS_IS, 1) }

@@ -1,6 +1,7 @@
 import ClientConfig
 import Codec
 import ConsulAPI
+import Linux
 import Model
 import Testing
 import VaultAPI
@@ -29,6 +30,8 @@ import VaultAPI
     #expect(plain.skipsVerification)
     let own = try #require(try settings("ca_file = \"/own\"\n tls_skip_verify = false", environment).clusters.first)
     #expect(own.caFile == "/own" && own.caPath == "" && !own.skipsVerification)
+    let given = try #require(try settings("", ["VAULT_CACERT_BYTES": "PEM"]).clusters.first)
+    #expect(try Files.readText(given.caFile) == "PEM")
     #expect(try settings("", ["VAULT_ADDR": ""]).clusters == [VaultConfiguration()])
     #expect(try settings("", ["VAULT_CLIENT_KEY": "/key"]).problems.first?.contains("VAULT_CLIENT_CERT") == true)
   }

@@ -33,6 +33,18 @@ import Testing
     }
   }
 
+  @Test func aContentEncodingIsUndoneOnce() async throws {
+    let packed: [UInt8] = [
+      31, 139, 8, 0, 0, 0, 0, 0, 2, 3, 203, 72, 205, 201, 201, 231, 2, 0, 32, 48, 58, 54, 6, 0, 0, 0,
+    ]
+    try await Scratch.with(["/a": packed, "/b.gz": packed, "/c": Array("hello\n".utf8)]) { scratch in
+      try await scratch.fetch("/a?encoding=gzip", options: ["checksum": "sha256:" + Self.hello])
+      try await scratch.fetch("/b.gz?encoding=gzip")
+      try await scratch.fetch("/c?encoding=utf-8")
+      for name in ["a", "b", "c"] { #expect(try scratch.text("local/" + name) == "hello\n") }
+    }
+  }
+
   @Test func aWrongChecksumLeavesNothing() async throws {
     try await Scratch.with(["/hello": Array("hello?\n".utf8)]) { scratch in
       let error = await #expect(throws: ArtifactError.self) {
@@ -53,7 +65,7 @@ import Testing
       #expect(try scratch.text("local/app/run") == "#!/bin/sh\necho hi\n")
       #expect(try scratch.status("local/app/run").permissions & 0o7777 == 0o755)
       #expect(try scratch.status("local/app/data").permissions & 0o7777 == 0o600)
-      for name in ["data", "copy"] {
+      for name in ["data", "copy", "."] {
         #expect(try scratch.status("local/app/\(name)").modifiedNanoseconds == 1_500_000_000_000_000_000)
       }
       #expect(try scratch.text("local/app/latest").hasPrefix("#!") && scratch.text("local/app/copy") == "x")

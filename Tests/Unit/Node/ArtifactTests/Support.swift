@@ -20,6 +20,11 @@ struct Scratch {
       if request.target.path.hasPrefix("/status/"), let status = Int(request.target.path.dropFirst(8)) {
         return .text("", status: HTTPStatus(status))
       }
+      if let encoding = request.target.query["encoding"], let bytes = files[request.target.path] {
+        var response = HTTPResponse(bytes: bytes)
+        response.headers["Content-Encoding"] = encoding
+        return response
+      }
       return files[request.target.path].map { HTTPResponse(bytes: $0) } ?? .text("no such file", status: .notFound)
     }
     guard case .tcp(_, let port)? = try server.start().first else { throw ArtifactError(.system, "no port") }

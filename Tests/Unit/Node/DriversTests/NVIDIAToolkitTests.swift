@@ -52,6 +52,7 @@ import Testing
     #expect([named(), named("NVIDIA_VISIBLE_DEVICES="), named("NVIDIA_VISIBLE_DEVICES=void")] == [nil, nil, nil])
     #expect(named("NVIDIA_VISIBLE_DEVICES=none") == [] && named("CUDA_VERSION=8.0") == ["all"])
     #expect(named("NVIDIA_VISIBLE_DEVICES=all", "NVIDIA_VISIBLE_DEVICES=0,1:2") == ["0", "1:2"])
+    #expect(named("NVIDIA_VISIBLE_DEVICES=nvidia.com/gpu=all,nvidia.com/gpu=1") == ["all", "1"])
     let variables = ToolkitVariables(["NVIDIA_DRIVER_CAPABILITIES=compute,graphic"], isOfImage: true)
     #expect(!variables.wantsGraphics && variables.notes.first?.contains("\"graphic\"") == true)
   }
