@@ -52,14 +52,16 @@ def expect_closed():
 def firewall(name):
     start, reload, stop, port = {
         "ufw": ("ufw --force enable", "ufw reload", "ufw disable", 8081),
-        "firewalld": ("systemctl start firewalld", "firewall-cmd --reload", "systemctl stop firewalld", 8082),
+        # The unit is active before the rules are loaded.
+        "firewalld": ("systemctl start firewalld; until firewall-cmd --state; do :; done", "firewall-cmd --reload",
+                      "systemctl stop firewalld", 8082),
     }[name]
     try:
-        for command in (start, reload):
+        for event, command in (("start", start), ("reload", reload)):
             shell(command)
             since = time.monotonic()
             eventually(lambda: expect("the page", remote.fetch(tour.WEB_PORT, seconds=10), "web"))
-            note(f"the port answers {time.monotonic() - since:.0f} s after `{command}`")
+            note(f"the port answers {time.monotonic() - since:.0f} s after the {event}")
             eventually(expect_traffic)
             expect_closed()
         tour.start_web(name, port)
