@@ -32,6 +32,12 @@ import VaultAPI
     #expect(!grant(["auth": ["client_token": "root", "lease_duration": 0]]).lease.expires)
   }
 
+  @Test func aWriteWithoutAnAnswerIsNil() {
+    let call = TemplateDependency("secret", ["kv/a", "b=c"])
+    #expect(grant([:]).value(of: call)?.isTrue == false)
+    #expect(grant(["data": ["a": "b"]]).value(of: call)?.isTrue == true)
+  }
+
   @Test func theNodesDefaultLeaseIsForSecretsThatStateNone() {
     let long = Nanoseconds.seconds(1000)
     #expect((800...900).contains(due(grant([:], isStatic: true, defaultLease: long))))
