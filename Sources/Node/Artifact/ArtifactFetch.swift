@@ -18,6 +18,7 @@ public enum ArtifactFetch {
         return try await once(request, limits)
       } catch {
         guard error.kind == .temporary else { throw error }
+        // A server does not say when it is back, except by `Retry-After`.
         guard await sleep(for: max(delay, min(error.retryAfter ?? .zero, longestPause))) else {
           throw ArtifactError(.cancelled, "the artifact is no longer wanted")
         }

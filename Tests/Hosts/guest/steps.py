@@ -52,7 +52,7 @@ def eventually(attempt, seconds=PATIENCE):
         except (Failure, OSError):
             if time.monotonic() > deadline:
                 raise
-        time.sleep(1)  # Between two attempts.
+        time.sleep(1)  # The loop waits for the condition; the pause leaves the guest's one CPU to the product.
 
 
 def step(function, *arguments):
