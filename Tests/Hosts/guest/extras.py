@@ -8,6 +8,20 @@ import tour
 from agent import run, task
 from steps import Failure, eventually, expect, note, require, shell, side_by_side, step
 
+# What `firewall-cmd` would ask, which gives up too soon for an emulated firewalld.
+FIREWALLD = "org.fedoraproject.FirewallD1 /org/fedoraproject/FirewallD1 org.fedoraproject.FirewallD1"
+# How each starts, reloads and stops, and a free port. firewalld's unit is active before its rules are loaded, so it is polled.
+# Without polkit it admits root; with one that is slow to answer, nobody.
+FIREWALLS = {
+    "ufw": ("ufw --force enable", "ufw reload", "ufw disable", 8081),
+    "firewalld": (f"""systemctl mask --now polkit
+                      systemctl start firewalld
+                      until busctl --timeout=1h get-property {FIREWALLD} state | grep RUNNING; do sleep 3; done
+                      chmod +x /usr/bin/firewall-cmd""",
+                  f"busctl --timeout=1h call {FIREWALLD} reload",
+                  "chmod -x /usr/bin/firewall-cmd; systemctl stop firewalld", 8082),
+}
+
 
 def nfs():
     """The remote machine exports a folder, with root squashed as by default."""
@@ -50,12 +64,7 @@ def expect_closed():
 
 
 def firewall(name):
-    start, reload, stop, port = {
-        "ufw": ("ufw --force enable", "ufw reload", "ufw disable", 8081),
-        # The unit is active before the rules are loaded.
-        "firewalld": ("systemctl start firewalld; until firewall-cmd --state; do :; done", "firewall-cmd --reload",
-                      "systemctl stop firewalld", 8082),
-    }[name]
+    start, reload, stop, port = FIREWALLS[name]
     try:
         for event, command in (("start", start), ("reload", reload)):
             shell(command)
@@ -91,9 +100,7 @@ def run_all():
     # Each of these costs ufw hundreds of processes.
     shell("sed -i s/^IPV6=.*/IPV6=no/ /etc/default/ufw; sed -i s/^LOGLEVEL=.*/LOGLEVEL=off/ /etc/ufw/ufw.conf")
     step(firewall, "ufw")
-    shell("chmod +x /usr/bin/firewall-cmd")
     step(firewall, "firewalld")
-    shell("chmod -x /usr/bin/firewall-cmd")
     step(tour.nothing_left)
     for kind in ("xfs", "btrfs"):
         if step(data_directory_on, kind):

@@ -6,7 +6,7 @@ import time
 import traceback
 
 # No step waits longer for one thing. An emulated processor on a busy host is a hundred times slower than a real one.
-PATIENCE = 600
+PATIENCE = 1200
 
 failed = []
 noted = set()

@@ -34,7 +34,7 @@ mke2fs -q -t ext4 -E lazy_itable_init=0 -d "$files" "$work/files" 2G >/dev/null
 
 read -ra options <<<"${QEMU_OPTIONS:-}"
 disk=format=raw,if=virtio,cache=unsafe
-TMPDIR=$work timeout --foreground "${GUEST_SECONDS:-3600}" "${machine[@]}" -smp 1 -m "${GUEST_MEMORY:-2048}" \
+TMPDIR=$work timeout --foreground "${GUEST_SECONDS:-7200}" "${machine[@]}" -smp 1 -m "${GUEST_MEMORY:-2048}" \
   -display none -nodefaults -serial stdio -nic none -device virtio-rng-pci \
   -drive "file=$root.img,$disk,snapshot=on" -drive "file=$kernel/modules.img,$disk,readonly=on" -drive "file=$work/files,$disk" \
   -kernel "$kernel/vmlinuz" -initrd "$work/initrd" -append "$arguments" -pidfile "$work/pid" "${options[@]}" |
