@@ -57,7 +57,7 @@ def supervisor():
 def imitate_linux_5_15():
     """Has the agent, the supervisor and `doctor` refused what Linux 5.14 and 5.15 lack."""
     global launcher
-    launcher = "/test/older-kernel 5.15"
+    launcher = "/usr/share/tour/older-kernel 5.15"
     os.makedirs("/etc/systemd/system/serai.service.d", exist_ok=True)
     with open("/etc/systemd/system/serai.service.d/imitation.conf", "w") as file:
         file.write(f"[Service]\nExecStart=\nExecStart={launcher} /usr/bin/serai agent -config /etc/serai.d\n")
