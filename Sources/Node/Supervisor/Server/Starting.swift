@@ -169,7 +169,13 @@ extension SupervisorServer {
     guard spec.logs != nil, let spare = takeSpare(for: plan) else { return nil }
     let directory = runtime.task(spec.id)
     do {
-      // First of all: everything else is done while the child builds the root.
+      if plan.hasOwnDevices {
+        // The group has no device rules yet. While cgroup v1 takes them, no device can be opened, so the child still waits.
+        var plan: Plan = plan
+        try plan.addRules(for: spec.sandbox.devices)
+        try cgroups.ensure(spare.cgroup, limits: plan.limits)
+      }
+      // As early as can be: everything else is done while the child builds the root.
       try order(spare, spec, mounts: mounts)
       Child.makePlaces(of: plan)
       do {
@@ -188,12 +194,7 @@ extension SupervisorServer {
       task.reportToken = spare.token
       sources[spare.token] = .report(task)
       tasks[spec.id] = task
-      if plan.hasOwnDevices {
-        // The group has no device rules yet. The child runs nothing of the task's before `letGo`.
-        var plan: Plan = plan
-        try plan.addRules(for: spec.sandbox.devices)
-        try cgroups.ensure(spare.cgroup, limits: plan.limits)
-      } else if plan.limits != spare.preparation.limits {
+      if !plan.hasOwnDevices && plan.limits != spare.preparation.limits {
         try cgroups.apply(plan.limits, to: spare.cgroup)
       }
       try letGo(task)
