@@ -36,8 +36,8 @@ enum HTTPDownload {
     var failure: ArtifactError?
     do throws(HTTPClientError) {
       let head = try HTTPClient.performStreaming(request, configuration: configuration) { head in
-        // 202 (not ready yet) and 204 (no content) do not bring the file.
-        isSuccess = head.status.isSuccess && ![202, 204].contains(head.status.rawValue)
+        // No other success is the file: 202 is not ready yet, 203 was changed by a proxy, 204 is empty, 206 is a part.
+        isSuccess = head.status == .ok || (head.status.rawValue == 206 && request.headers["Range"] != nil)
         isEncoded = decodes && isSuccess && head.headers["Content-Encoding"]?.lowercased() == "gzip"
       } chunk: { bytes throws(HTTPClientError) in
         if isEncoded { throw HTTPClientError(.cancelled, "the body is compressed") }

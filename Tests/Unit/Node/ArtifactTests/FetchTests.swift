@@ -25,7 +25,7 @@ import Testing
 
   @Test func aSuccessThatDoesNotBringTheFileFails() async throws {
     try await Scratch.with([:]) { scratch in
-      for status in [202, 204] {
+      for status in [202, 203, 204, 206] {
         await expectFailure("answered \(status)") { try await scratch.fetch("/status/\(status)") }
       }
       try await scratch.fetch("/status/200")
