@@ -12,6 +12,7 @@ import Testing
     case $1-$DHV_VOLUME_NAME in
       fingerprint-) echo '{"version": "1.2.3"}' ;;
       create-full) echo '{"error": "no room"}'; exit 3 ;;
+      create-half) echo "{\\"path\\": \\"$DHV_VOLUMES_DIR\\", \\"bytes\\": 1.5}" ;;
       create-*) mkdir -p "$path"; echo "$DHV_PARAMETERS" > "$path/parameters"
         echo "{\\"path\\": \\"$path\\", \\"bytes\\": $DHV_CAPACITY_MIN_BYTES}" ;;
       delete-*) rm -r "$DHV_CREATED_PATH" ;;
@@ -119,6 +120,8 @@ import Testing
       #expect(try await volume("data", server).json["CapacityBytes"]?.intValue == 2 << 20)
       let failed = try await submit("create", "plugin_id = \"folder\"\nname = \"full\"", to: server)
       #expect(failed.code == 1 && failed.errors.contains("exit status 3: no room"), "\(failed)")
+      let half = try await submit("create", "plugin_id = \"folder\"\nname = \"half\"", to: server)
+      #expect(half.code == 1 && half.errors.contains("printed 1.5 for"), "\(half)")
 
       // A reboot takes away what a plugin has mounted.
       try await client.kill()

@@ -79,7 +79,12 @@ struct ExternalHostVolumePlugin: HostVolumePlugin {
     let answer: JSONValue? = try run("create", variables, timeout: .seconds(60))
     var outcome: HostVolumeOutcome = HostVolumeOutcome()
     outcome.hostPath = answer?["path"]?.stringValue ?? ""
-    outcome.capacityBytes = answer?["bytes"]?.unquoted.integer(clampedTo: 0...OutsideNumbers.largest) ?? 0
+    if let bytes = answer?["bytes"], bytes != .null {
+      guard let capacity = bytes.unquoted.integer(clampedTo: 0...OutsideNumbers.largest) else {
+        throw ClientError(.invalid, "create printed \(JSON.text(bytes)) for \"bytes\": it must be a whole number")
+      }
+      outcome.capacityBytes = capacity
+    }
     guard outcome.hostPath.isAbsolutePath, !outcome.hostPath.utf8.contains(0), Files.exists(outcome.hostPath) else {
       throw ClientError(
         .invalid, "create did not print JSON such as {\"path\": \"/a/b\", \"bytes\": 0} with a path that exists")
