@@ -65,6 +65,9 @@ package actor NodeFeatures {
       VaultClusters(configuration.vaults, stateDirectory: configuration.stateDirectory, log: log)
     }
     templates = NodeTemplates(configuration, servers: servers)
+    for entry in configuration.templates.unmatchedDenials {
+      log.warn("client.template.function_denylist names no template function: check the spelling", ["entry": entry])
+    }
     consul = try await NodeConsul(configuration, servers: servers, store: store, log: log)
     let vault: String = configuration.vaults.first { $0.name == "default" }?.address ?? ""
     catalog =

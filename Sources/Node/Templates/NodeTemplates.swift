@@ -20,6 +20,16 @@ package struct NodeTemplates: Sendable {
 }
 
 extension TemplateSettings {
+  /// The entries of `function_denylist` that deny nothing, most likely misspelt. The default's are known in any case.
+  package var unmatchedDenials: [String] {
+    let known: [String] = functions.keys.map(\.description) + TemplateSettings().deniedFunctions
+    return deniedFunctions.filter { pattern in
+      var alone: TemplateSettings = self
+      alone.deniedFunctions = [pattern]
+      return !known.contains(where: alone.denies)
+    }
+  }
+
   /// What templates can call. One that is denied can still be named, in a branch that is not taken.
   var functions: [ByteString: TemplateFunction] {
     var all: [ByteString: TemplateFunction] = FunctionSets.consulTemplate.merging(FunctionSets.sprig) { first, _ in

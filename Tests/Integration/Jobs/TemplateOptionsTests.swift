@@ -38,8 +38,12 @@ import Testing
   @Test func theNodeChoosesFunctionsAndWritesStayInTheTask() async throws {
     try await Scratch.with { scratch in
       let agent = try await Agent.development(
-        scratch, clientSettings: "template {\n function_denylist = [\"sprig_up*\"]\n disable_file_sandbox = true\n}")
+        scratch,
+        clientSettings:
+          "template {\n function_denylist = [\"sprig_up*\", \"plugin\", \"toUper\"]\n disable_file_sandbox = true\n}")
       #expect(try await render(agent, "denied", "{{ sprig_upper `a` }}").contains("function_denylist has sprig_upper"))
+      let warnings = agent.logText.split(separator: "\n").filter { $0.contains("names no template function") }
+      #expect(warnings.count == 1 && warnings.first?.contains("toUper") == true, "\(warnings)")
       let file = try scratch.write("host.txt", "of-the-host {{ toUpper `a` }}")
       #expect(try await render(agent, "read", "{{ file `\(file)` | len }}") == "29\n")
       let source = "template {\n destination = \"local/out\"\n source = \"\(file)\"\n}"
