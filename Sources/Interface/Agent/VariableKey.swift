@@ -35,13 +35,15 @@ enum VariableKey {
         let since = text.split(whereSeparator: \.isNewline).lazy.filter { $0.hasPrefix(sinceMark) }
           .compactMap { Int64($0.dropFirst(sinceMark.count)) }.first
         var ring: VariableKeyRing = VariableKeyRing(try read(path), activeSince: since ?? 0)
-        ring.activations = text.split(whereSeparator: \.isNewline).compactMap(activation)
+        (ring.activations, ring.creations) = (
+          times(in: text, after: activationMark), times(in: text, after: creationMark)
+        )
         return ring
       },
       save: { ring in
         let text =
           ring.keys.map { $0.base64 + "\n" }.joined() + "\(sinceMark)\(ring.activeSince)\n"
-          + ring.activations.map { "\(activationMark)\($0.key) \($0.time)\n" }.joined()
+          + lines(of: ring.activations, after: activationMark) + lines(of: ring.creations, after: creationMark)
         try Files.replace(path, with: Array(text.utf8), permissions: 0o600, durable: true)
       },
       make: { Blob(try SecureRandom.bytes(keyBytes)) }, identify: identifier, cipher: cipher)
@@ -50,12 +52,19 @@ enum VariableKey {
   /// Lines that begin with a number sign are no keys.
   private static let sinceMark = "# The first one encrypts since "
   private static let activationMark: String = "# A prepublished key and its time: "
+  private static let creationMark: String = "# A key and when it was made: "
 
-  private static func activation(_ line: Substring) -> KeyActivation? {
-    guard line.hasPrefix(activationMark), let (id, time) = line.dropFirst(activationMark.count).cut(atFirst: " "),
-      let key = Identifier(id), let time = Int64(time)
-    else { return nil }
-    return KeyActivation(key: key, time: time)
+  private static func lines(of times: [KeyTime], after mark: String) -> String {
+    times.map { "\(mark)\($0.key) \($0.time)\n" }.joined()
+  }
+
+  private static func times(in text: String, after mark: String) -> [KeyTime] {
+    text.split(whereSeparator: \.isNewline).compactMap { line in
+      guard line.hasPrefix(mark), let (id, time) = line.dropFirst(mark.count).cut(atFirst: " "),
+        let key = Identifier(id), let time = Int64(time)
+      else { return nil }
+      return KeyTime(key: key, time: time)
+    }
   }
 
   /// The first half of a digest: of a random key it gives nothing away.

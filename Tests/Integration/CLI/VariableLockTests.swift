@@ -38,7 +38,8 @@ import Testing
     try await Scratch.with { scratch in
       let agent = try await Agent.development(scratch)
       let answer = try await agent.request(
-        .put, "/v1/var/leader?lock-acquire", body: #"{"Lock": {"TTL": "1h", "LockDelay": "1s"}}"#)
+        .put, "/v1/var/leader?lock-acquire", body: #"{"Lock": {"TTL": 3600000000000, "LockDelay": "1s"}}"#)
+      #expect(try answer.json["Lock"]?["TTL"] == "1h0m0s" && answer.json["Lock"]?["LockDelay"] == "1s", "\(answer)")
       let id = try #require(try answer.json["Lock"]?["ID"]?.stringValue)
       let late = try await agent.serai("var", "lock", "-max-retry", "2", "leader", "true")
       try #require(late.code == 1 && late.errors.contains("gave up after 2 attempts"), "\(late)")

@@ -27,7 +27,37 @@ private struct TextDuration: FieldValue {
   }
 }
 
+/// The text of a duration, which JSON may also give as nanoseconds.
+private struct DurationText: FieldValue {
+  var text: String
+
+  static var zeroValue: DurationText { DurationText(text: "") }
+  static var wire: WireType { String.wire }
+  var isZero: Bool { text.isEmpty }
+  var tree: FieldTree { text.tree }
+
+  func write(to writer: inout JSONWriter) { text.write(to: &writer) }
+  func write(to writer: inout BinaryWriter) { text.write(to: &writer) }
+  mutating func read(from reader: inout BinaryReader) { text.read(from: &reader) }
+
+  mutating func read(from reader: inout JSONReader, at index: Int) {
+    var given: JSONValue = .null
+    given.read(from: &reader, at: index)
+    if given == .null || given.stringValue != nil { return text.read(from: &reader, at: index) }
+    var value: Nanoseconds = .zero
+    value.read(from: &reader, at: index)
+    text = value.description
+  }
+}
+
 extension FieldVisitor {
+  /// A field for a duration that is kept as text, and read as text or as nanoseconds.
+  mutating func textDuration(_ tag: Int, _ name: StaticString, _ value: inout String) {
+    var duration: DurationText = DurationText(text: value)
+    field(tag, name, &duration)
+    value = duration.text
+  }
+
   /// A field for a duration that the API shows as text, such as `10m0s`.
   mutating func textDuration(_ tag: Int, _ name: StaticString, _ value: inout Nanoseconds) {
     var text = TextDuration(value: value)

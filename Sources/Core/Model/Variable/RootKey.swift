@@ -8,7 +8,7 @@ public struct RootKey: Record {
   public var algorithm = ""
   /// `active` for the one that encrypts, `inactive` for those that only decrypt, `prepublished` for one that waits for its time.
   public var state = ""
-  /// Since when it encrypts, in nanoseconds since 1970; 0 where nobody has written that down.
+  /// When it was made, in nanoseconds since 1970; 0 where nobody has written that down.
   public var createTime: Int64 = 0
   /// Always 0: keys are in no log.
   public var createIndex: UInt64 = 0

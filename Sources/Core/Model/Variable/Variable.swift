@@ -50,8 +50,8 @@ public struct VariableLock: Record {
   /// Each field once, with the tag of the binary format and the name in JSON.
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "ID", &id)
-    v.field(2, "TTL", &ttl)
-    v.field(3, "LockDelay", &lockDelay)
+    v.textDuration(2, "TTL", &ttl)
+    v.textDuration(3, "LockDelay", &lockDelay)
   }
 }
 

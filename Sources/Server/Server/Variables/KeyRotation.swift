@@ -30,7 +30,7 @@ public struct KeyRotation: Subsystem {
       key.algorithm = "aes256-gcm"
       key.publishTime = isActive ? 0 : ring.activations.first { $0.key == id }?.time ?? 0
       key.state = isActive ? "active" : key.publishTime > 0 ? "prepublished" : "inactive"
-      key.createTime = isActive ? ring.activeSince : 0
+      key.createTime = ring.creations.first { $0.key == id }?.time ?? (isActive ? ring.activeSince : 0)
       return key
     }
   }
@@ -109,7 +109,8 @@ public struct KeyRotation: Subsystem {
   private func newKeyOnAll(_ variableKeys: VariableKeys) async throws(ServerError) -> Blob {
     // Who does not answer now would not get the new key either, which then need not be made.
     try await exchangeKeysWithAll(variableKeys)
-    let key: Blob = try await keyring.onDisk { try variableKeys.makeAnother() }
+    let time: Int64 = now.nanoseconds
+    let key: Blob = try await keyring.onDisk { try variableKeys.makeAnother(at: time) }
     try await exchangeKeysWithAll(variableKeys)
     return key
   }

@@ -94,8 +94,8 @@ public struct VariableEndpoints: Subsystem {
   /// The documented default is 15 seconds, the longest a day.
   private func lockTime(_ name: String, _ text: String?, _ shortest: Nanoseconds) throws(ServerError) -> Nanoseconds {
     guard let text, !text.isEmpty else { return .seconds(15) }
-    // A Go program writes a TTL that it has not set as "0s".
-    if shortest > .zero, Nanoseconds(parsing: text) == .zero { return .seconds(15) }
+    // A Go program writes a duration that it has not set as "0s".
+    if Nanoseconds(parsing: text) == .zero { return .seconds(15) }
     guard let time = Nanoseconds(parsing: text), time >= shortest, time <= .hours(24) else {
       throw ServerError(.invalid, "Lock.\(name) \"\(text)\" must be a duration from \(shortest) to 24h")
     }

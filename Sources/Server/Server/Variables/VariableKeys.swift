@@ -3,8 +3,8 @@ public import Codec
 internal import Raft
 internal import Synchronization
 
-/// When a prepublished key is to become the first.
-public struct KeyActivation: Record, Equatable {
+/// A key and a time in its life.
+public struct KeyTime: Record, Equatable {
   /// What the key is called.
   public var key: Identifier = .none
   /// Nanoseconds since 1970.
@@ -31,7 +31,9 @@ public struct VariableKeyRing: Record, Equatable {
   /// orders the later one holds.
   public var activeSince: Int64 = 0
   /// The orders for times after `activeSince`, the earliest first. An order ends when any key is activated at or after its time.
-  public var activations: [KeyActivation] = []
+  public var activations: [KeyTime] = []
+  /// When keys were made, the earliest first. Servers before 0.3.0 do not keep this.
+  public var creations: [KeyTime] = []
 
   /// No keys.
   public init() {}
@@ -45,6 +47,7 @@ public struct VariableKeyRing: Record, Equatable {
     // 2 was a flag once, which older servers still send.
     v.field(3, "ActiveSince", &activeSince)
     v.field(4, "Activations", &activations)
+    v.field(5, "Creations", &creations)
   }
 
   /// Has the keys of both afterwards.
@@ -52,10 +55,13 @@ public struct VariableKeyRing: Record, Equatable {
     let (leading, following) = other.activeSince > activeSince ? (other.keys, keys) : (keys, other.keys)
     keys = leading + following.filter { !leading.contains($0) }
     activeSince = max(activeSince, other.activeSince)
-    let (all, since): ([KeyActivation], Int64) = (
-      activations + other.activations.filter { !activations.contains($0) }, activeSince
-    )
-    activations = all.filter { $0.time > since }.sorted { ($0.time, $0.key) < ($1.time, $1.key) }
+    let since: Int64 = activeSince
+    activations = Self.union(activations, other.activations).filter { $0.time > since }
+    creations = Self.union(creations, other.creations)
+  }
+
+  private static func union(_ ours: [KeyTime], _ theirs: [KeyTime]) -> [KeyTime] {
+    (ours + theirs.filter { !ours.contains($0) }).sorted { ($0.time, $0.key) < ($1.time, $1.key) }
   }
 }
 
@@ -121,14 +127,25 @@ final class VariableKeys: Sendable {
 
   /// Makes the first key. Blocks until it is on disk.
   func makeFirst(at time: Int64) throws {
-    try change { ring in if ring.keys.isEmpty { ring = VariableKeyRing([try file.make()], activeSince: time) } }
+    try change { ring in
+      guard ring.keys.isEmpty else { return }
+      ring = try ringOfNewKey(at: time)
+      ring.activeSince = time
+    }
   }
 
   /// Makes another key, which only decrypts until it is activated. Blocks until it is on disk.
-  func makeAnother() throws -> Blob {
-    let key = try file.make()
-    try merge(VariableKeyRing([key]))
-    return key
+  func makeAnother(at time: Int64) throws -> Blob {
+    let made: VariableKeyRing = try ringOfNewKey(at: time)
+    try merge(made)
+    return made.keys[0]
+  }
+
+  private func ringOfNewKey(at time: Int64) throws -> VariableKeyRing {
+    let key: Blob = try file.make()
+    var made: VariableKeyRing = VariableKeyRing([key])
+    made.creations = [KeyTime(key: try file.identify(key), time: time)]
+    return made
   }
 
   /// Has a key encrypt from now on, which all members must have. Blocks until that is on disk.
@@ -140,7 +157,7 @@ final class VariableKeys: Sendable {
   /// Orders that a key, which all members must have, encrypts from a later time on. Blocks until that is on disk.
   func schedule(_ key: Blob, for time: Int64) throws {
     var order: VariableKeyRing = VariableKeyRing()
-    order.activations = [KeyActivation(key: try file.identify(key), time: time)]
+    order.activations = [KeyTime(key: try file.identify(key), time: time)]
     try merge(order)
   }
 
@@ -152,7 +169,11 @@ final class VariableKeys: Sendable {
   /// Forgets a key, unless it is the one that encrypts. Blocks until that is on disk.
   func remove(_ id: Identifier) throws {
     guard let key = try key(id) else { return }
-    try change { ring in if key != ring.keys.first { ring.keys.removeAll { $0 == key } } }
+    try change { ring in
+      guard key != ring.keys.first else { return }
+      ring.keys.removeAll { $0 == key }
+      ring.creations.removeAll { $0.key == id }
+    }
   }
 
   /// What the keys are called, in their order.

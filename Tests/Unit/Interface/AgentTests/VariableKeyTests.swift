@@ -24,7 +24,8 @@ import Testing
       #expect(status.permissions & 0o777 == 0o600)
       let sealed = try file.cipher(try file.load().keys).seal(Array("secret".utf8), Array("a".utf8))
       var ring = VariableKeyRing([new, old], activeSince: 1_784_809_328_000_000_000)
-      ring.activations = [KeyActivation(key: try file.identify(old), time: .max)]
+      ring.activations = [KeyTime(key: try file.identify(old), time: .max)]
+      ring.creations = [KeyTime(key: try file.identify(old), time: 1), KeyTime(key: try file.identify(new), time: 2)]
       try file.save(ring)
       #expect(try file.load() == ring)
       #expect(try file.identify(old) == file.identify(Blob(old.bytes)))

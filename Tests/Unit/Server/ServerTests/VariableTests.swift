@@ -163,9 +163,10 @@ import Testing
     try await server.remove()
   }
 
-  @Test func aTimeToLiveOfZeroIsTheDefault() async throws {
+  @Test func aTimeOfZeroIsTheDefault() async throws {
     let server = try await server()
-    #expect(try await lock(server, .acquire, ttl: "0s").lock?.ttl == "15s")
+    let held = try #require(try await lock(server, .acquire, ttl: "0s", delay: "0s").lock)
+    #expect(held.ttl == "15s" && held.lockDelay == "15s")
     try await server.remove()
   }
 
@@ -228,7 +229,8 @@ import Testing
     #expect(file.ring.withLock { $0 }.keys.isEmpty)
     _ = try await set(first, "a", ["k": "v"])
     let made = file.ring.withLock { $0 }
-    #expect(made == VariableKeyRing([Blob([1])], activeSince: first.clock.now.nanoseconds))
+    #expect(made.keys == [Blob([1])] && made.activeSince == first.clock.now.nanoseconds)
+    #expect(made.creations.map(\.time) == [made.activeSince])
     _ = try await set(first, "b", ["k": "v"])
     await first.stop()
     let second = try await TestServer(at: first.path) { $0.variableKeyFile = file.file }
@@ -353,7 +355,7 @@ import Testing
     #expect(!keys.isHeld(by: member) && keys.sealing == nil)
     keys.note(first, heldBy: member)
     #expect(keys.isHeld(by: member) && keys.noteShared(first) && keys.sealing != nil)
-    try keys.activate(try keys.makeAnother(), at: 2)
+    try keys.activate(try keys.makeAnother(at: 2), at: 2)
     keys.note(first, heldBy: member)
     #expect(!keys.isHeld(by: member) && !keys.noteShared(first) && keys.sealing == nil)
     keys.note(keys.ring, heldBy: member)
