@@ -83,6 +83,12 @@ import Testing
         HostProcess.text("\(scratch.folder)/debug/\(capture)/client/\(id)/monitor_export.log").contains(
           "client started"))
       #expect(Files.exists("\(scratch.folder)/debug/\(capture)/cluster/eventstream.json"))
+      try await server.succeeds(
+        "operator", "debug", "-duration=0s", "-log-lookback=1h", "-output=back", in: scratch.folder)
+      let second = try #require(try FileDescriptor.open(scratch.folder + "/back", [.directory]).entries().first?.name)
+      let exported = HostProcess.text("\(scratch.folder)/back/\(second)/client/\(id)/monitor_export.log")
+      let since = try #require(exported.firstMatch(of: /--since=@(\d+)/).flatMap { Int($0.1) }, "\(exported)")
+      #expect((3600..<4200).contains(time(nil) - since))
 
       try await client.terminate()
       let stored = try JSON.decode(
@@ -123,6 +129,9 @@ import Testing
       _ = try await group.leader(among: others)
       try await until("the earlier key is active") { try await ids("active") != first }
       #expect(try await ids("prepublished") == [late])
+      let keys = try await others[0].get("/v1/operator/keyring/keys").arrayValue ?? []
+      let made = Set(keys.compactMap { $0["CreateTime"]?.intValue })
+      #expect(made.count == 3 && !made.contains(0), "the inactive, active and prepublished keys have times: \(keys)")
       #expect(try await others[1].succeeds("var", "get", "-item=a", "app") == "b")
       #expect(try Files.readText(others[1].dataFolder + "/server/variables.key").contains(late))
     }

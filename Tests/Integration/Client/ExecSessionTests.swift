@@ -26,6 +26,10 @@ import Testing
       let plain = try await agent.serai(
         "alloc", "exec", "-i=false", id, "/bin/sh", "-c", "id -un; echo $COLOR; pwd; echo err >&2; exit 7")
       try #require(plain.code == 7 && plain.output == "nobody\nblue\n/\n" && plain.errors == "err\n", "\(plain)")
+      for flag in ["-it", "-ti"] {
+        let terminal = try await agent.serai("alloc", "exec", flag, id, "tty")
+        #expect(terminal.code == 0 && terminal.output.contains("/dev/pts/"), "\(terminal)")
+      }
       let alias = try await agent.serai("exec", "-i=false", "-task", "host", "-job", "host", "echo", "-n", "x")
       try #require(alias.code == 0 && alias.output == "x", "\(alias)")
 

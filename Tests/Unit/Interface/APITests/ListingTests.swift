@@ -169,6 +169,9 @@ import Testing
     #expect(try await api.get("/v1/job/web").json["Version"] == 2)
     #expect(try await api.ask(.delete, "/v1/job/web/versions/golden/tag").status == 200)
     #expect(try await api.ask(.delete, "/v1/job/web/versions/golden/tag").status == 404)
+    #expect(try await api.ask(.post, "/v1/job/web/versions/newest/tag", "{\"Latest\": true}").status == 200)
+    let after = try await api.get("/v1/job/web/versions").json["Versions"]?.arrayValue ?? []
+    #expect(after.map { $0["VersionTag"]?["Name"] } == ["newest", nil, nil])
     try await api.remove()
   }
 
