@@ -106,7 +106,13 @@ test-numbers: setup ## more extreme values in every number of every route and RP
 	$(SWIFT) build --build-tests
 	SERAI_NUMERIC_ROUNDS=48 $(SWIFT) test --skip-build --no-parallel --filter NumericFieldTests
 
-LONG_TESTS ?= sim failover chaos soak race test-mesh test-regions test-numbers csi-crashes network-leaks test-far \
+.PHONY: test-oracles
+test-oracles: setup ## four times as many generated cases beside the reference implementations in SERAI_ORACLES
+	@[ -d "$$SERAI_ORACLES" ] || { echo "SERAI_ORACLES must name the folder with the built oracles"; exit 1; }
+	$(SWIFT) build --build-tests
+	SERAI_ORACLE_ALL_CASES=1 $(SWIFT) test --skip-build --no-parallel --filter '^OracleTests[.]'
+
+LONG_TESTS ?= sim failover chaos soak race test-mesh test-regions test-numbers test-oracles csi-crashes network-leaks test-far \
   test-jobs-nomad test-cni-nomad test-acl-nomad test-metrics-nomad test-regions-nomad test-plugins test-docker \
   test-gpu-programs test-upgrade test-old-libraries test-packages test-v2 test-install test-hosts test-terraform $(FUZZ_TARGETS)
 test-long: ## what takes too long for CI, each part to its end, then a list of what failed; LONG_TESTS selects parts; as root

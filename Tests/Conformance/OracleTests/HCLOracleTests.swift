@@ -220,14 +220,14 @@ struct HCLOracleTests {
 
   @Test func generatedRequestsAgree() throws {
     var generator = RequestGenerator(seed: seed)
-    let requests = (0..<20_000).map { _ in generator.next() }
+    let requests = (0..<Oracle.cases(20_000)).map { _ in generator.next() }
     let differences = try HCLOracle.differences(requests, bin)
     #expect(differences.isEmpty, "seed \(seed), \(differences.count): \(differences.prefix(5).joined(separator: "\n"))")
   }
 
   @Test func generatedCornersAgree() throws {
     var generator = CornerGenerator(seed: seed)
-    let requests = (0..<20_000).map { _ in generator.next() }
+    let requests = (0..<Oracle.cases(20_000)).map { _ in generator.next() }
     let differences = try HCLOracle.differences(requests, bin)
     #expect(differences.isEmpty, "seed \(seed), \(differences.count): \(differences.prefix(5).joined(separator: "\n"))")
   }

@@ -59,15 +59,15 @@ struct TemplateOracleTests {
   @Test(arguments: [1, 2, 3] as [UInt64])
   func generatedTemplates(_ seed: UInt64) throws {
     var generator = TemplateGenerator(seed: seed)
-    let requests = (0..<2_000).map { _ in generator.request() }
+    let requests = (0..<Oracle.cases(2_000)).map { _ in generator.request() }
     let equal = try TemplateOracle.compare(requests, explained: Self.explained)
-    #expect(equal > 1_880)
+    #expect(equal > Oracle.cases(1_880))
   }
 
   @Test(arguments: [11, 12] as [UInt64])
   func generatedFormats(_ seed: UInt64) throws {
     var generator = FormatGenerator(seed: seed)
-    let requests = (0..<3_000).map { _ in generator.request() }
+    let requests = (0..<Oracle.cases(3_000)).map { _ in generator.request() }
     let equal = try TemplateOracle.compare(requests)
     #expect(equal == requests.count)
   }
@@ -75,7 +75,7 @@ struct TemplateOracleTests {
   @Test(arguments: [31, 32] as [UInt64])
   func sprigFunctions(_ seed: UInt64) throws {
     var generator = SprigGenerator(seed: seed)
-    let requests = (0..<4_000).map { _ in generator.request() }
+    let requests = (0..<Oracle.cases(4_000)).map { _ in generator.request() }
     let equal = try TemplateOracle.compare(requests) { their, our in
       if let explained = Self.explained(their, our) { return explained }
       let (text, out) = (their.error.description, their.out.description)
@@ -85,7 +85,7 @@ struct TemplateOracleTests {
       if text.contains("assignment to entry in nil map") { return "a nil map is an empty map here" }
       return nil
     }
-    #expect(equal > 3_900)
+    #expect(equal > Oracle.cases(3_900))
   }
 
   @Test func durations() throws {
