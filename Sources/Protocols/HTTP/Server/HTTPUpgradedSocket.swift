@@ -115,6 +115,12 @@ public final class HTTPUpgradedSocket: Sendable {
     state.withLock { if !$0.closed { _ = shutdown(descriptor, Int32(SHUT_WR)) } }
   }
 
+  /// Makes reads come to the end of the stream after the bytes that have arrived.
+  func finishReading() {
+    // It fails only on a broken connection, which the next read reports.
+    state.withLock { if !$0.closed { _ = shutdown(descriptor, Int32(SHUT_RD)) } }
+  }
+
   /// Ends the connection; waiting readers and writers fail. The second call does nothing.
   public func close() {
     let (first, waiters) = state.withLock { state in
@@ -193,13 +199,15 @@ final class UpgradeContext: Sendable {
   }
 
   /// Called on the I/O thread once the 101 response is out.
-  func begin(socket: Int32, handle: OpaquePointer, early: [UInt8]) {
+  func begin(socket: Int32, of connection: ServerConnection?, handle: OpaquePointer, early: [UInt8]) {
     let handle = UpgradeHandle(pointer: handle)
     guard let loop = SocketLoop.shared else {
       handle.close()
       return
     }
     let upgraded = HTTPUpgradedSocket(descriptor: socket, early: early, loop: loop) { handle.close() }
+    // With TLS, `socket` is one of a pair. The library relays bytes to it, but not the end of the peer's stream.
+    if connection?.security != nil { connection?.continues(as: upgraded) }
     let serve = serve
     let server = server
     let task = Task {

@@ -17,7 +17,7 @@ public final class WebSocket: Sendable {
   /// How long a server waits for the other side's goodbye.
   private static let closeTimeout = Duration.seconds(2)
 
-  private let socket: HTTPUpgradedSocket
+  let socket: HTTPUpgradedSocket
   private let side: WebSocketSide
   private let encoder: WebSocketEncoder
   private let sending = SendQueue()

@@ -38,6 +38,32 @@ import Testing
     await server.stop()
   }
 
+  /// A caller that is killed sends neither a WebSocket's nor TLS's goodbye.
+  @Test func aWebSocketOverTLSEndsWhenItsCallerVanishes() async throws {
+    let own = try CertificateAndKey.authority(Self.subject("ca")).issue(
+      Self.subject("server"), isServer: true, isClient: false)
+    var configuration = HTTPServerConfiguration(addresses: [.tcp(host: "127.0.0.1", port: 0)])
+    configuration.security = HTTPServerSecurity(
+      certificate: try ServedCertificate(certificate: own.certificate, key: own.key), clientAuthority: nil)
+    let hasEnded = Locked(false)
+    let server = try HTTPServer(configuration: configuration) { request in
+      WebSocket.upgrade(request) { socket in
+        while let message = try? await socket.receive() { try? await socket.send(message) }
+        hasEnded.withLock { $0 = true }
+      }
+    }
+    guard case .tcp(_, let port)? = try server.start().first else { throw HTTPClientError(.other, "no port") }
+    var client = HTTPClientConfiguration()
+    client.tls.skipVerify = true
+    let socket = try await WebSocket.connect(HTTPClientRequest(url: "wss://127.0.0.1:\(port)/"), configuration: client)
+    try await socket.send(.text("here"))
+    #expect(try await socket.receive() == .text("here"))
+    socket.socket.finishWriting()
+    try await until("the session ends") { hasEnded.withLock { $0 } }
+    await socket.close()
+    await server.stop()
+  }
+
   @Test(
     arguments: [
       (nil, true), ("http://agent:4646", true), ("https://AGENT:4646", true), ("http://agent:8080", false),
