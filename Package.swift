@@ -388,7 +388,7 @@ let testTargets: [Target] = [
   tests("Node/ProxyTests", ["CNet", "Codec", "Linux", "Net", "Proxy", "ProxyConfig", "TestKit", "serai-proxy"]),
   tests("Node/IsolationTests", ["Isolation", "Linux", "TestKit"]),
   tests("Node/CNITests", ["CNI", "CNIPlugins", "Codec", "Linux", "Net", "Netlink", "TestKit", "serai-cni"]),
-  tests("Node/ArtifactTests", ["Artifact", "BaseEncoding", "Digests", "HTTP", "Linux", "TestKit"]),
+  tests("Node/ArtifactTests", ["Artifact", "BaseEncoding", "Digests", "HTTP", "Linux", "TLS", "TestKit"]),
   tests("Node/ImagesTests", ["Codec", "HTTP", "Images", "Linux", "TestKit"]),
   tests(
     "Node/DriversTests",

@@ -27,7 +27,12 @@ struct GitClone: Sendable {
       throw ArtifactError(.system, "\(context.what): there is no \(Self.program): install the package git")
     }
     // A repository of this host belongs to another user than the one who clones it.
-    try sandbox.write(".gitconfig", Array("[safe]\ndirectory = *\n[advice]\ndetachedHead = false\n".utf8))
+    var settings: String = "[safe]\ndirectory = *\n[advice]\ndetachedHead = false\n"
+    if let authorities {
+      try sandbox.write("authorities.pem", authorities)
+      settings += "[http]\nsslCAInfo = ~/authorities.pem\n"
+    }
+    try sandbox.write(".gitconfig", Array(settings.utf8))
     if let key = repository.sshKey { try sandbox.write("key", key) }
     let knownHosts = Self.variable("HOME").flatMap { try? Files.read($0 + "/.ssh/known_hosts") }
     try sandbox.write("known_hosts", knownHosts ?? [])
@@ -53,6 +58,14 @@ struct GitClone: Sendable {
   private static func isCommit(_ ref: String) -> Bool { [40, 64].contains(ref.count) && ref.allSatisfy(\.isHexDigit) }
 
   private static func variable(_ name: String) -> String? { getenv(name).map { String(cString: $0) } }
+
+  /// What `SSL_CERT_FILE` and `SSL_CERT_DIR` add to the system's authorities; git ignores both. nil if the host's git has its own, or
+  /// if they cannot be read, which must not fail a clone that does not need them.
+  private var authorities: [UInt8]? {
+    let system: String = String(decoding: (try? Files.read("/etc/gitconfig")) ?? [], as: UTF8.self)
+    guard !system.lowercased().split(whereSeparator: { !$0.isLetter }).contains("sslcainfo") else { return nil }
+    return try? HTTPClientConfiguration.TLS.authorities { context.limits.environment[$0] ?? Self.variable($0) }
+  }
 
   private var environment: [String] {
     var all = ["PATH": "/usr/local/bin:/usr/bin:/bin"]

@@ -35,21 +35,45 @@ extension HTTPClientConfiguration.TLS {
   /// The same settings in a form that the loaded libcurl understands. With GnuTLS it reads every file of a CA directory. With
   /// OpenSSL it reads only those that are named by a hash, so it gets all of them as one file in memory.
   func forLoadedLibrary() throws(HTTPClientError) -> Self {
-    guard let caPath, serai_curl_uses_gnutls() == 0 else { return self }
+    guard caPath != nil, serai_curl_uses_gnutls() == 0 else { return self }
     var merged: Self = self
     do throws(SystemError) {
-      var bundle: [UInt8] = []
-      if let caFile { bundle = try Files.read(caFile) + [0x0A] }
-      for name in try FileDescriptor.open(caPath, .directory).entries().map(\.name).sorted() {
-        // Directories and broken links are passed over, as GnuTLS does.
-        guard (try? FileStatus.of("\(caPath)/\(name)"))?.kind == .regular else { continue }
-        bundle += ((try? Files.read("\(caPath)/\(name)")) ?? []) + [0x0A]
-      }
-      (merged.caFile, merged.caPath) = ("/proc/self/fd/\(try Self.descriptor(of: bundle))", nil)
+      (merged.caFile, merged.caPath) = ("/proc/self/fd/\(try Self.descriptor(of: bundle()))", nil)
     } catch {
       throw HTTPClientError(.tls, "the CA certificates cannot be read: \(error)")
     }
     return merged
+  }
+
+  /// For another program that makes requests: all that is trusted with `SSL_CERT_FILE` and `SSL_CERT_DIR`, as the text of one PEM
+  /// file. nil without them. A key that is kept among the certificates is left out.
+  public static func authorities(of environment: (String) -> String?) throws(HTTPClientError) -> [UInt8]? {
+    let trusted: Self = Self().addingAuthorities(of: environment)
+    guard trusted.caFile != nil || trusted.caPath != nil else { return nil }
+    do throws(SystemError) {
+      var (certificates, isInside): ([UInt8], Bool) = ([], false)
+      for line in try trusted.bundle().split(separator: 0x0A) {
+        if line.starts(with: "-----BEGIN ".utf8) { isInside = line.starts(with: "-----BEGIN CERTIFICATE-----".utf8) }
+        if isInside { certificates += line + [0x0A] }
+        if line.starts(with: "-----END ".utf8) { isInside = false }
+      }
+      return certificates
+    } catch {
+      throw HTTPClientError(.tls, "the CA certificates cannot be read: \(error)")
+    }
+  }
+
+  /// `caFile` and the files of `caPath`, one after the other.
+  private func bundle() throws(SystemError) -> [UInt8] {
+    var bundle: [UInt8] = []
+    if let caFile { bundle = try Files.read(caFile) + [0x0A] }
+    guard let caPath else { return bundle }
+    for name in try FileDescriptor.open(caPath, .directory).entries().map(\.name).sorted() {
+      // Directories and broken links are passed over, as GnuTLS does.
+      guard (try? FileStatus.of("\(caPath)/\(name)"))?.kind == .regular else { continue }
+      bundle += ((try? Files.read("\(caPath)/\(name)")) ?? []) + [0x0A]
+    }
+    return bundle
   }
 
   private static func descriptor(of bundle: [UInt8]) throws(SystemError) -> Int32 {

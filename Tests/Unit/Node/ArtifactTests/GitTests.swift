@@ -1,6 +1,7 @@
 import BaseEncoding
 import Glibc
 import Linux
+import TLS
 import TestKit
 import Testing
 
@@ -59,6 +60,34 @@ import Testing
       try await scratch.serving("exec python3 -um http.server -b 127.0.0.1 -d www 0") { url in
         try await scratch.fetch(source: "git::\(url)/outer")
         #expect(try scratch.text("local/inner/app-1/f") == "two\n")
+      }
+    }
+  }
+
+  @Test func theAuthorityOfTheEnvironmentIsTrusted() async throws {
+    try await Scratch.with([:]) { scratch in
+      var subject = CertificateSubject(commonName: "ca", days: 2, now: Int(Clock.realtimeNanoseconds / 1_000_000_000))
+      let authority = try CertificateAndKey.authority(subject)
+      (subject.commonName, subject.addresses) = ("server", [[127, 0, 0, 1]])
+      let own = try authority.issue(subject, isServer: true, isClient: false)
+      try Files.replace(scratch.folder + "/ca.pem", with: authority.certificate)
+      try Files.replace(scratch.folder + "/own.pem", with: own.certificate + own.key)
+      try await scratch.shell(
+        Self.repository + "\ngit clone -q --bare repo www/repo; git -C www/repo update-server-info")
+      let server = """
+        cd www; exec python3 -uc 'import http.server as h, ssl
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER); tls.load_cert_chain("../own.pem")
+        server = h.HTTPServer(("127.0.0.1", 0), h.SimpleHTTPRequestHandler)
+        server.socket = tls.wrap_socket(server.socket, server_side=True)
+        print("http://127.0.0.1:%d" % server.server_port); server.serve_forever()'
+        """
+      try await scratch.serving(server) { url in
+        let source = "git::https\(url.dropFirst(4))/repo"
+        await expectFailure("certificate") { try await scratch.fetch(source: source) }
+        var limits = ArtifactLimits()
+        limits.environment = ["SSL_CERT_FILE": scratch.folder + "/ca.pem"]
+        try await scratch.fetch(source: source, limits: limits)
+        #expect(try scratch.text("local/app-1/f") == "two\n")
       }
     }
   }
