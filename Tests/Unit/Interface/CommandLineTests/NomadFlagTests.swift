@@ -95,6 +95,17 @@ import Testing
     #expect(try agent.body(place)["policy"]?.stringValue?.hasPrefix("path \"team/kv/data/") == true)
   }
 
+  @Test func keysThatVaultCannotFetchPointToTheClientCertificate() async throws {
+    let vault: [String: [FakeAgent.Answer]] = [
+      "GET /v1/sys/auth": [#"{"data": {"jwt-nomad/": {"type": "jwt", "accessor": "auth_jwt_1"}}}"#],
+      "POST /v1/auth/jwt-nomad/config": [.init(#"{"errors": ["error checking jwks URL"]}"#, status: .badRequest)],
+    ]
+    let (outcome, _) = try await FakeAgent.run(
+      ["setup", "vault", "-y", "-jwks-url=https://agent:4646/keys"], vault, environment: ["VAULT_TOKEN": "t"],
+      as: "VAULT_ADDR")
+    #expect(outcome.status == 1 && outcome.errors.contains("verify_https_client"), "\(outcome)")
+  }
+
   @Test func theStatusOfConsulIsCapturedWithItsToken() async throws {
     let folder = try TemporaryFolder(files: [:])
     let answers: [String: [FakeAgent.Answer]] = [
