@@ -127,6 +127,13 @@ struct ParsedArguments: Sendable {
     return number
   }
 
+  /// The value of a flag that is a version or an index.
+  func unsigned(_ name: String) throws(UsageError) -> UInt64? {
+    guard let number = try integer(name) else { return nil }
+    guard number >= 0 else { throw UsageError("flag -\(name) needs a whole number from 0, not \(number)") }
+    return UInt64(clamping: number)
+  }
+
   /// The value of a flag as a span of time.
   func duration(_ name: String) throws(UsageError) -> Nanoseconds? {
     guard let text = value(name) else { return nil }

@@ -104,8 +104,9 @@ struct CurlHandle: ~Copyable {
       try setUp(configuration.tls.addingAuthorities { getenv($0).map { String(cString: $0) } }.forLoadedLibrary())
     }
     try setUp(method: request.method, body: request.body)
-    // An object's key may hold "..", and the path must be sent as it was signed.
-    if request.signature != nil { set(CURLOPT_PATH_AS_IS, 1) }
+    // An object's key may hold "..", and the path must be sent as it was signed. So may a name that is given to a command,
+    // which would otherwise act on another object.
+    if request.signature != nil || configuration.isForAgent { set(CURLOPT_PATH_AS_IS, 1) }
     let headers: HTTPHeaders = try request.signature?.headers(for: request) ?? request.headers
     try setUp(headers, configuration.userAgent, hasBody: request.body != nil)
   }

@@ -9,6 +9,21 @@ import Testing
 
 /// What the program asks agents for, and what it makes of refusals.
 @Suite(.timeLimit(.minutes(10))) struct RequestTests {
+  @Test(arguments: ["a/../b", "../namespace/b", "./b"])
+  func dotsInANameDoNotLeadToAnotherObject(_ path: String) async throws {
+    #expect(try await FakeAgent.run(["var", "purge", path]).agent.asked == ["DELETE /v1/var/" + path])
+  }
+
+  @Test(arguments: [["job", "tag", "apply", "-name=a", "-version"], ["var", "purge", "-check-index"]])
+  func aNegativeVersionOrIndexIsNotTakenForZero(_ command: [String]) async throws {
+    let answers: [String: [FakeAgent.Answer]] = ["GET /v1/jobs": [#"[{"ID": "web", "Namespace": "default"}]"#]]
+    for (number, changes) in [("-1", 0), ("0", 1)] {
+      let (outcome, agent) = try await FakeAgent.run(command + [number, "web"], answers)
+      #expect(agent.requests.count { $0.method != .get } == changes, "\(outcome)")
+      #expect(outcome.errors.contains("a whole number from 0") == (changes == 0))
+    }
+  }
+
   @Test func flagsAndEnvironmentNameTheAgentAndWhoAsks() async throws {
     let answers: [String: [FakeAgent.Answer]] = ["GET /v1/jobs": ["[]"]]
     let (_, flags) = try await FakeAgent.run(

@@ -56,9 +56,9 @@ private func register(_ job: Job, _ submission: JobSubmission, _ invocation: Inv
   request.preserveCounts = invocation.has("preserve-counts")
   request.preserveResources = invocation.has("preserve-resources")
   request.evalPriority = try invocation.parsed.integer("eval-priority") ?? 0
-  if let index = try invocation.parsed.integer("check-index") {
+  if let index = try invocation.parsed.unsigned("check-index") {
     request.enforceIndex = true
-    request.jobModifyIndex = UInt64(clamping: index)
+    request.jobModifyIndex = index
   }
   let response: JobRegisterResponse = try invocation.client.put("/v1/jobs", body: request, namespace: job.namespace)
   if !response.warnings.isEmpty {
@@ -251,10 +251,10 @@ let jobInspect = Command(
   let identity = try client.jobIdentity(prefix: prefix)
   if invocation.has("hcl") { return try printSource(identity, invocation) }
   var job: JSONValue = try client.get("/v1/job/\(identity.id.pathEncoded)", namespace: identity.namespace)
-  if let version = try invocation.parsed.integer("version") {
+  if let version = try invocation.parsed.unsigned("version") {
     let versions: JobVersionsResponse = try client.get(
       "/v1/job/\(identity.id.pathEncoded)/versions", namespace: identity.namespace)
-    guard let found = versions.versions.first(where: { $0.version == UInt64(clamping: version) }) else {
+    guard let found = versions.versions.first(where: { $0.version == version }) else {
       throw CommandFailure("job \"\(identity.id)\" has no version \(version)")
     }
     job = try JSON.decode(JSONValue.self, from: JSON.encode(found))
@@ -271,7 +271,7 @@ let jobInspect = Command(
 /// Prints the text that a version of a job was written as.
 private func printSource(_ identity: (id: String, namespace: String), _ invocation: Invocation) throws -> Int32 {
   var query: [String: String] = [:]
-  if let version = try invocation.parsed.integer("version") { query["version"] = "\(version)" }
+  if let version = try invocation.parsed.unsigned("version") { query["version"] = "\(version)" }
   let submission: JobSubmission = try invocation.client.get(
     "/v1/job/\(identity.id.pathEncoded)/submission", query, namespace: identity.namespace)
   let terminal = invocation.terminal

@@ -7,7 +7,7 @@ func printRunHistory(_ invocation: Invocation) throws -> Int32 {
     throw UsageError("-\(flag) compares versions and cannot be combined with -runs")
   }
   let (id, all) = try recordedRuns(of: try invocation.onlyArgument(), invocation.client)
-  let version: UInt64? = try invocation.parsed.integer("version").map { UInt64(clamping: $0) }
+  let version: UInt64? = try invocation.parsed.unsigned("version")
   let runs: [TaskRun] = all.filter { version == nil || $0.jobVersion == version }
   if try invocation.printedRaw(JSON.encode(runs)) { return 0 }
   let terminal = invocation.terminal

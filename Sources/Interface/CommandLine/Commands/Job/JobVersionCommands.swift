@@ -15,8 +15,8 @@ let jobTagApply = Command(
   var request = JobTagRequest()
   request.name = name
   request.description = invocation.parsed.value("description") ?? ""
-  if let version = try invocation.parsed.integer("version") {
-    request.version = UInt64(clamping: version)
+  if let version = try invocation.parsed.unsigned("version") {
+    request.version = version
   } else {
     let current: Job = try client.get("/v1/job/\(identity.id.pathEncoded)", namespace: identity.namespace)
     request.version = current.version ?? 0
@@ -57,7 +57,7 @@ let jobRevert = Command(
   } else {
     request.taggedVersion = invocation.arguments[1]
   }
-  request.enforcePriorVersion = try invocation.parsed.integer("check-version").map { UInt64(clamping: $0) }
+  request.enforcePriorVersion = try invocation.parsed.unsigned("check-version")
   let response: JobRegisterResponse = try invocation.client.put(
     "/v1/job/\(identity.id.pathEncoded)/revert", body: request, namespace: identity.namespace)
   return try follow(response.evalID, invocation)
@@ -79,10 +79,10 @@ let jobHistory = Command(
   let client = invocation.client
   let identity = try client.jobIdentity(prefix: try invocation.onlyArgument())
   var query = ["diffs": "true"]
-  if let version = try invocation.parsed.integer("diff-version") { query["diff_version"] = "\(version)" }
+  if let version = try invocation.parsed.unsigned("diff-version") { query["diff_version"] = "\(version)" }
   if let tag = invocation.parsed.value("diff-tag") { query["diff_tag"] = tag }
   let bytes = try client.raw("/v1/job/\(identity.id.pathEncoded)/versions", query, namespace: identity.namespace)
-  let only = try invocation.parsed.integer("version").map { UInt64(clamping: $0) }
+  let only = try invocation.parsed.unsigned("version")
   let response = try JSON.decode(JobVersionsResponse.self, from: bytes)
   if let only, !response.versions.contains(where: { $0.version == only }) {
     throw CommandFailure("job \"\(identity.id)\" has no version \(only)")

@@ -79,7 +79,7 @@ let operatorSchedulerSetConfig = Command(
   try invocation.set("preempt-batch-scheduler", &configuration.preemptionConfig.batchSchedulerEnabled)
   try invocation.set("preempt-sysbatch-scheduler", &configuration.preemptionConfig.sysBatchSchedulerEnabled)
   // Without an index of the user's, the one that was just read: what somebody else changes in between is not undone.
-  let index = try invocation.parsed.integer("check-index").map { UInt64(clamping: $0) } ?? configuration.modifyIndex
+  let index = try invocation.parsed.unsigned("check-index") ?? configuration.modifyIndex
   let answer: SchedulerSetConfigurationResponse = try invocation.client.put(
     schedulerPath, ["cas": "\(index)"], body: configuration)
   guard answer.updated else {

@@ -30,9 +30,9 @@ let jobScale = Command(
   request.count = count
   request.target = ["Job": identity.id, "Group": group]
   request.message = invocation.parsed.value("message") ?? "submitted using the command line"
-  if let index = try invocation.parsed.integer("check-index") {
+  if let index = try invocation.parsed.unsigned("check-index") {
     request.enforceIndex = true
-    request.jobModifyIndex = UInt64(clamping: index)
+    request.jobModifyIndex = index
   }
   let response: JobRegisterResponse = try client.put(path + "/scale", body: request, namespace: identity.namespace)
   return try follow(response.evalID, invocation)

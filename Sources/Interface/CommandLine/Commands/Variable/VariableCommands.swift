@@ -112,7 +112,7 @@ let variablePut = Command(
   guard !variable.items.isEmpty else { throw UsageError("give at least one key=value") }
   let client = invocation.client
   var query: [String: String] = [:]
-  if let index = try invocation.parsed.integer("check-index") {
+  if let index = try invocation.parsed.unsigned("check-index") {
     query["cas"] = "\(index)"
   } else if !invocation.has("force"), variable.modifyIndex > 0 {
     query["cas"] = "\(variable.modifyIndex)"
@@ -172,7 +172,7 @@ let variablePurge = Command(
 ) { invocation in
   let path = try invocation.onlyArgument()
   var query: [String: String] = [:]
-  if let index = try invocation.parsed.integer("check-index") { query["cas"] = "\(index)" }
+  if let index = try invocation.parsed.unsigned("check-index") { query["cas"] = "\(index)" }
   do {
     try invocation.client.remove(variablePath(path), query)
   } catch let error as APIError where error.status == .conflict {
