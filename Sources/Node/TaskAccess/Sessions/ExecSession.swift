@@ -38,6 +38,8 @@ public struct ExecSession: Sendable {
   package let request: ExecRequest
   /// `NAME=value`.
   package let environment: [String]
+  /// How often the caller gets an empty message.
+  var heartbeat: Duration = .seconds(10)
 
   package init(driver: any TaskDriver, handle: TaskHandle, request: ExecRequest, environment: [String]) {
     (self.driver, self.handle, self.request, self.environment) = (driver, handle, request, environment)
@@ -56,6 +58,12 @@ public struct ExecSession: Sendable {
       // Nobody is there any more whom the command could answer.
       running.cancel()
     }
+    // Input that the command does not read hides the end of the caller's stream. Only sending shows that the caller has gone.
+    let beating: Task<Void, Never> = Task {
+      while await sleep(for: heartbeat) {
+        do { try await channel.send(ExecOutput()) } catch { return running.cancel() }
+      }
+    }
     let draining = Task {
       async let error: Void = Self.drain(streams.error, isError: true, into: channel, orEnd: running)
       await Self.drain(streams.output, isError: false, into: channel, orEnd: running)
@@ -66,6 +74,7 @@ public struct ExecSession: Sendable {
     } onCancel: {
       running.cancel()
     }
+    beating.cancel()
     streams.commandEnded()
     await draining.value
     defer { feeding.cancel() }

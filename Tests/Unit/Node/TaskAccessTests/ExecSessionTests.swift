@@ -39,6 +39,36 @@ import Testing
     // As many as all threads take in a second.
     #expect(counts.longest.withLock { $0 } < 1000 * threads)
   }
+
+  @Test func aCallerThatLeavesBehindUnreadInputEndsItsCommand() async throws {
+    var session = ExecSession(
+      driver: SleepingDriver(), handle: TaskHandle(),
+      request: ExecRequest(task: "", command: ["sleep"], hasTerminal: false), environment: [])
+    session.heartbeat = .milliseconds(1)
+    let channel = FloodingChannel()
+    try? await session.run(over: channel)
+    #expect(channel.heartbeats.withLock { $0 } == 3, "the command runs on while heartbeats arrive")
+  }
+}
+
+/// Always has more input, and is gone at the third heartbeat.
+private final class FloodingChannel: ExecChannel {
+  let heartbeats = Mutex(0)
+
+  func receive() async throws -> ExecInput? {
+    try Task.checkCancellation()
+    var input = ExecInput()
+    input.stdin = ExecStreamData([UInt8](repeating: 0, count: 64 << 10))
+    return input
+  }
+
+  func send(_ message: ExecOutput) async throws {
+    let count = heartbeats.withLock { count in
+      if message == ExecOutput() { count += 1 }
+      return count
+    }
+    if count >= 3 { throw CancellationError() }
+  }
 }
 
 private final class Counts: Sendable {
