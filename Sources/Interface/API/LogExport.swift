@@ -117,9 +117,12 @@ struct LogExport: Sendable {
     let arguments: [String] =
       ["journalctl", "--no-pager", "--unit=\(unit)", "--since=@\(since)"] + (follows ? ["--follow", "--no-tail"] : [])
     let (pid, output): (Int32, OpenFile) = try await BlockingPool.shared.run { try Self.start(program, arguments) }
+    var isReaped: Bool = false
     defer {
-      kill(pid, SIGKILL)
-      BlockingPool.shared.submit { while waitpid(pid, nil, 0) < 0, errno == EINTR {} }
+      if !isReaped {
+        kill(pid, SIGKILL)
+        BlockingPool.shared.submit { _ = Self.reap(pid) }
+      }
     }
     var backoff: Backoff = Backoff(first: .milliseconds(1), limit: .milliseconds(250), jitter: false)
     while true {
@@ -131,10 +134,21 @@ struct LogExport: Sendable {
         continue
       }
       let bytes: [UInt8] = try output.descriptor.read(upTo: Self.chunkBytes)
-      if bytes.isEmpty { return }
+      if bytes.isEmpty { break }
       backoff.reset()
       try await writer.write(framed(bytes))
     }
+    isReaped = true
+    // The status is sent already. An answer that breaks off is the one way left to tell the reader.
+    guard await BlockingPool.shared.run({ Self.reap(pid) }).exitCode == 0 else {
+      throw APIError(.internalServerError, "journalctl failed for \(unit): its output says why")
+    }
+  }
+
+  private static func reap(_ pid: Int32) -> WaitStatus {
+    var status: Int32 = 0
+    while waitpid(pid, &status, 0) < 0, errno == EINTR {}
+    return WaitStatus(rawValue: status)
   }
 
   /// Its errors are part of its output, where the reader sees them.

@@ -12,7 +12,7 @@ import Testing
       let server = try Agent(scratch, .server, label: "server")
       try await server.start()
       // A stand-in that shows its arguments.
-      chmod(try scratch.write("journalctl", "#!/bin/sh\necho \"journal $*\"\n"), 0o755)
+      chmod(try scratch.write("journalctl", "#!/bin/sh\necho \"journal $*\"\n[ $2 = --unit=serai ]\n"), 0o755)
       let client = try Agent(
         scratch, .clientOf([server]), label: "client",
         settings: "log_file = \"\(scratch.folder)/own.log\"\nplugin \"raw_exec\" { config { enabled = true } }",
@@ -37,6 +37,8 @@ import Testing
       #expect(try await server.succeeds("monitor", "export", "-node-id", id, "-on-disk").contains("client started"))
       let journal = try await server.succeeds("monitor", "export", "-node-id", id, "-service-name", "serai")
       #expect(journal.hasPrefix("journal --no-pager --unit=serai --since=@"))
+      let broken = try await server.serai("monitor", "export", "-node-id", id, "-service-name", "nomad")
+      #expect(broken.code == 1 && broken.output.hasPrefix("journal"), "\(broken)")
 
       let file = try Files.readText("\(scratch.folder)/client.hcl")
       try scratch.write("client.hcl", file + "hunter2 = 1\n")

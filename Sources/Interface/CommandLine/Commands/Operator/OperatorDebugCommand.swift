@@ -131,7 +131,12 @@ private struct DebugCapture {
     if let export {
       for agent in agents {
         try open("monitor_export.log", in: agent.part).fill { write in
-          try client.stream("/v1/agent/monitor/export", agent.query.merging(export) { $1 }, onChunk: write)
+          do {
+            try client.stream("/v1/agent/monitor/export", agent.query.merging(export) { $1 }, onChunk: write)
+          } catch {
+            terminal.printError("The log of \(agent.part) is not exported whole: \(error)")
+            throw error
+          }
         }
       }
     }
