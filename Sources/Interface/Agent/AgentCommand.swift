@@ -30,6 +30,8 @@ public enum AgentCommand {
         configuration.dataDir = try makeTemporaryDirectory()
         temporary = configuration.dataDir
       }
+      // Tasks of other users must reach what a client makes for them. What is private gets its mode explicitly.
+      if configuration.client.enabled { CurrentProcess.setUmask(0o022) }
       try ConfigurationCheck.run(configuration, object)
       // While there is one thread: under libfiu, one that loads a library and one that begins its work wait for each other.
       try HTTPServer.loadLibrary()
