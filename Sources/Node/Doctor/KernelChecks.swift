@@ -1,4 +1,5 @@
 internal import ClientConfig
+internal import Drivers
 internal import Glibc
 internal import Isolation
 internal import Linux
@@ -66,14 +67,34 @@ enum KernelChecks {
         hostText("/proc/sys/user/max_user_namespaces") == "0"
         ? "run `sysctl -w user.max_user_namespaces=15000`"
         : MountTree.hasMountSetattr ? disk : "use Linux 5.19 or later"
-      return Finding(.warning, "userns", "tasks will share the host's user ids: \(problem)", fix: fix)
+      return hostIDs(for: "tasks will share the host's user ids", client, problem: problem, fix: fix)
     }
     if let problem = OverlaySupport.idmappedLayerProblem(below: client.layerDirectories) {
-      return Finding(
-        .warning, "userns", "containers will share the host's user ids, as under Docker: \(problem)",
+      let tasks: String =
+        OverlaySupport.idmappedLayerProblem(below: [directory]) == nil
+        ? "" : ", and so will exec and java tasks of other users than nobody"
+      return hostIDs(
+        for: "containers will share the host's user ids, as under Docker" + tasks, client, problem: problem,
         fix: "use Linux 5.19 or later, and " + disk)
     }
     return .ok("userns", "user namespaces and idmapped mounts work in \(directory), also in overlays")
+  }
+
+  /// The finding for a host on which containers cannot have ids of their own.
+  private static func hostIDs(
+    for effect: String, _ client: ClientConfiguration, problem: String, fix: String
+  ) -> Finding {
+    let closed: [String] = ["docker", "podman"].filter { driver in
+      !ContainerSettings(
+        driver: driver, plugin: ContainerSettings.pluginNames(of: driver).compactMap { client.plugins[$0] }.first,
+        docker: client.plugins["docker"], options: client.options
+      ).allowsHostIDs
+    }
+    if closed.isEmpty { return Finding(.warning, "userns", "\(effect): \(problem)", fix: fix) }
+    return Finding(
+      .fault, "userns",
+      "no \(closed.joined(separator: " or ")) task can run with allow_host_userns = false: \(problem)",
+      fix: "remove that option, or " + fix)
   }
 
   static func overlays(_ client: ClientConfiguration) -> Finding {

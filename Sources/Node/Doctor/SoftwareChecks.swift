@@ -59,7 +59,8 @@ enum SoftwareChecks {
     let runtimes: [JavaRuntime] = JavaRuntime.onThisHost(homes: homes)
     if runtimes.isEmpty {
       return Finding(
-        .note, "java", "no Java runtime: java tasks are not placed here", fix: "run `apt install default-jre-headless`")
+        .note, "java", "no Java runtime: java tasks are not placed here",
+        fix: "install the package default-jre-headless (in RHEL: java-21-openjdk-headless)")
     }
     return .ok("java", runtimes.map { "Java \($0.version) in \($0.home)" }.joined(separator: ", "))
   }

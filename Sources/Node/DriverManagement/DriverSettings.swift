@@ -88,6 +88,7 @@ package enum DriverSettings {
     settings.deniedUsers = deniedUsers(of: driver, configuration)
     settings.pidsLimit = settings.pidsLimit ?? host.processesOfTask
     settings.userNamespaceProblem = host.userNamespaceProblem
+    settings.layerProblem = host.layerProblem
     return settings
   }
 
@@ -105,6 +106,8 @@ struct HostIsolation: Equatable, Sendable {
   let userNamespaceProblem: String?
   /// The same for containers, whose roots are overlays of idmapped layers.
   let containerIDsProblem: String?
+  /// Why the overlays of other tasks cannot have idmapped layers although the tasks have ids of their own; else nil.
+  let layerProblem: String?
   /// The files of each directory that a plugin block names as `seccomp_profile_dir`, by name.
   let seccompProfiles: [String: [String: String]]
   /// Half of the threads that the host can have, so that one task cannot take all from the others.
@@ -120,6 +123,9 @@ struct HostIsolation: Equatable, Sendable {
     containerIDsProblem =
       userNamespaceProblem
       ?? (layersWorked ? nil : OverlaySupport.idmappedLayerProblem(below: configuration.layerDirectories))
+    layerProblem =
+      userNamespaceProblem == nil && containerIDsProblem != nil
+      ? OverlaySupport.idmappedLayerProblem(below: [configuration.allocationDirectory]) : nil
     let threads: UInt64? = (try? Files.readText("/proc/sys/kernel/threads-max")).flatMap {
       UInt64($0.prefix { $0.isNumber })
     }

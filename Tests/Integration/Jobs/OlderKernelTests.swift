@@ -31,11 +31,13 @@ import Testing
   private static let walls: String = "ro,nosuid,nodev,noexec ro,nosuid,nodev,noexec"
 
   /// An agent in a mount namespace of its own, after a shell script has run there in the test's folder.
-  private static func agent(_ scratch: Scratch, after script: String, on version: String?) async throws -> Agent {
+  private static func agent(
+    _ scratch: Scratch, after script: String, on version: String?, docker: String = "volumes {\n enabled = true\n}"
+  ) async throws -> Agent {
     try Files.makeDirectories(scratch.folder + "/v/below")
     let imitation: [String] = try version.map { try OlderKernel.launcher($0, in: scratch.folder) } ?? []
     let agent = try Agent(
-      scratch, .both, settings: "plugin \"docker\" {\n config {\n volumes {\n enabled = true\n}\n}\n}",
+      scratch, .both, settings: "plugin \"docker\" {\n config {\n\(docker)\n}\n}",
       clientSettings:
         "alloc_dir = \"\(scratch.folder)/alloc\"\nhost_volume \"v\" {\n path = \"\(scratch.folder)/v\"\n}",
       launcher: ["/usr/bin/unshare", "-m", "sh", "-ec", "cd \(scratch.folder); \(script); exec \"$@\"", "sh"]
@@ -76,6 +78,43 @@ import Testing
         scratch.folder + "/older-kernel",
         [version, try Programs.path("serai"), "doctor", "-config", scratch.folder + "/agent.hcl"])
       #expect(doctor.output.contains(reason) && doctor.output.contains("Landlock"), "\(doctor)")
+    }
+  }
+
+  @Test func programsKeepTheOwnersOfTheirFilesWhereLayersCannotBeMapped() async throws {
+    try await Scratch.with { scratch in
+      let agent = try await Self.agent(scratch, after: "true", on: "5.15", docker: "allow_host_userns = false")
+      let template: String = "template {\n data = \"mine\"\n destination = \"etc/app/key\"\n perms = \"600\"\n}"
+      let filled = try await Self.run(
+        agent, "filled", shellJob("filled", type: "batch", script: "\(Self.whose); cat /etc/app/key", task: template))
+      #expect(filled.words == "host mine")
+      #expect(filled.events.contains("the job's files in /etc would not be its own"), "\(filled.events)")
+
+      let script: String = "\(Self.whose); stat -c %u /etc/passwd"
+      let named = try await Self.run(
+        agent, "named", shellJob("named", type: "batch", script: script, task: "user = \"daemon\""))
+      #expect(named.words == "host 0")
+      let job: String = shellJob("kept", type: "batch", script: script, task: "user = \"daemon\"")
+      let kept = try await Self.run(agent, "kept", job.replacing("config {", with: "config {\n userns = \"require\""))
+      #expect(kept.words == "own 65534")
+
+      // No container could start here, so none is placed.
+      let node: Outcome = try await agent.serai("node", "status", "-self", "-verbose")
+      #expect(node.output.contains("driver.exec") && !node.output.contains("driver.docker"), "\(node)")
+      let doctor: Outcome = try await scratch.run(
+        scratch.folder + "/older-kernel",
+        ["5.15", try Programs.path("serai"), "doctor", "-config", scratch.folder + "/agent.hcl"])
+      #expect(doctor.output.contains("no docker or podman task can run"), "\(doctor)")
+    }
+  }
+
+  @Test func aStrictUmaskOfTheAgentDoesNotReachTheFilesOfTasks() async throws {
+    try await Scratch.with { scratch in
+      let agent = try await Self.agent(scratch, after: "umask 077", on: nil)
+      let template: String = "template {\n data = \"x\"\n destination = \"local/made/file\"\n}"
+      let exec = try await Self.run(
+        agent, "exec", shellJob("exec", type: "batch", script: "stat -c %a /local/made", task: template))
+      #expect(exec.words == "755")
     }
   }
 

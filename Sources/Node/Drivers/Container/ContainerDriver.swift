@@ -30,6 +30,9 @@ public struct ContainerDriver: SupervisedDriver {
   /// See `TaskDriver`.
   public func fingerprint() async -> DriverFingerprint {
     if let problem = settings.problem { return .absent(problem) }
+    if !settings.allowsHostIDs, let problem = settings.userNamespaceProblem {
+      return .absent("allow_host_userns = false, and this host cannot map ids: \(problem)")
+    }
     return await supervisedFingerprint(settings.attributes)
   }
 

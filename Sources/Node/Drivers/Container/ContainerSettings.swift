@@ -26,7 +26,8 @@ public struct ContainerSettings: Sendable {
   /// Whether jobs may mount named volumes and host paths outside their allocation's directory.
   public private(set) var allowsVolumes: Bool = false
   var allowedRuntimes: [String] = ["nvidia", "runc"]
-  var allowsHostIDs: Bool = true
+  /// Whether a task may have the host's ids (`allow_host_userns`).
+  public private(set) var allowsHostIDs: Bool = true
   var gates: ContainerGates = ContainerGates()
   var allows32BitPrograms: Bool = true
   var collectsLogs: Bool = true

@@ -93,7 +93,7 @@ struct IsolatedTasks: Sendable {
     }
     choice.accountIDs = Self.ids(of: task.user)
     choice.possibleIDs = (task.config["args"]?.arrayValue ?? []).flatMap { NamedIDs.all(in: $0.stringValue ?? "") }
-    choice.wish = Self.hostCapability(in: config).map(Capability.reasonForHostIDs)
+    choice.wish = Self.hostCapability(in: config).map(Capability.reasonForHostIDs) ?? wishForOwnersInRoot(of: task)
     let accountIDs: [UInt32] = choice.accountIDs
     choice.isDeniedOnHost =
       (settings.deniedUsers.contains("root") && !Self.rightsOfRoot(in: config).isEmpty)
@@ -106,7 +106,7 @@ struct IsolatedTasks: Sendable {
 
   private func gate(of task: TaskStart, _ config: IsolationConfig) -> HostNamespaceGate {
     let isNobody: Bool =
-      ["", "nobody", "65534"].contains(task.user) && config.noNewPrivileges && Self.rightsOfRoot(in: config).isEmpty
+      Self.namesNobody(task.user) && config.noNewPrivileges && Self.rightsOfRoot(in: config).isEmpty
     return HostNamespaceGate(config, settings, isNobody: isNobody)
   }
 

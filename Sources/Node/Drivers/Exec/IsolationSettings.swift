@@ -35,6 +35,8 @@ public struct IsolationSettings: Sendable {
   public var pidsLimit: UInt64?
   /// Why this host cannot give tasks ids of their own; nil when it can.
   public var userNamespaceProblem: String?
+  /// Why the overlays of `chroot` cannot show owners to a task with ids of its own; nil when they can.
+  public var layerProblem: String?
   /// Seccomp profiles that a job may name, their JSON by file name (`seccomp_profile_dir`).
   public var seccompProfiles: [String: String] = [:]
   /// Users as whom no task may run (`user.denylist`).
