@@ -46,6 +46,18 @@ enum HostChecks {
     }
   }
 
+  /// Hardening guides mount /var and its parts with `noexec`. Nil where tasks can start their own files.
+  static func execution(below path: String) -> Finding? {
+    let directory: String = Files.nearestExisting(path)
+    var status: statvfs = statvfs()
+    // ST_NOEXEC, which Glibc's module lacks.
+    guard statvfs(directory, &status) == 0, status.f_flag & 8 != 0 else { return nil }
+    return Finding(
+      .warning, "disk",
+      "\(directory) is mounted with noexec: tasks cannot start programs and scripts in their directories",
+      fix: "mount it without noexec, or set client.alloc_dir to a directory on another file system")
+  }
+
   static func space(
     of directory: String, bytes: (free: UInt64, total: UInt64), inodes: (free: UInt64, total: UInt64),
     collection: ClientConfiguration.GarbageCollection?

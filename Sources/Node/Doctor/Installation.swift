@@ -60,7 +60,11 @@ public struct Installation: Sendable {
           reserved: hostText("/proc/sys/net/ipv4/ip_local_reserved_ports"),
           dynamic: (client.minimumDynamicPort, client.maximumDynamicPort)))
     }
-    findings += [HostChecks.clock()] + HostChecks.disks(self) + SoftwareChecks.libraries()
+    findings += [HostChecks.clock()] + HostChecks.disks(self)
+    if let finding = client.flatMap({ HostChecks.execution(below: $0.allocationDirectory) }) {
+      findings.append(finding)
+    }
+    findings += SoftwareChecks.libraries()
     if let client {
       findings += SoftwareChecks.programs(client) + [SoftwareChecks.java(client), SoftwareChecks.gpus()]
     }

@@ -34,6 +34,20 @@ import Testing
     }
   }
 
+  @Test func aDataDirectoryWhereNothingCanBeExecutedIsAWarning() async throws {
+    try await Scratch.with { scratch in
+      let agent = try Agent(scratch, .both)
+      try Files.makeDirectories(agent.dataFolder)
+      for option in ["exec", "noexec"] {
+        let script = "mount -t tmpfs -o \(option) tmpfs \(agent.dataFolder) && exec $0 doctor -config agent.hcl"
+        let outcome = try await scratch.run(
+          "/usr/bin/unshare", ["--mount", "sh", "-c", script, try Programs.path("serai")])
+        #expect(outcome.output.contains("MiB free"), "\(outcome)")
+        #expect(outcome.output.contains("is mounted with noexec") == (option == "noexec"), "\(outcome)")
+      }
+    }
+  }
+
   @Test func librariesAreFoundUnderRHELsNamesAndOneThatIsTooOldIsNamed() async throws {
     try await Scratch.with { scratch in
       let agent = try Agent(scratch, .server)
