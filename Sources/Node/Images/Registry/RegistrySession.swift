@@ -74,7 +74,8 @@ actor RegistrySession {
   ) async throws -> HTTPClientResponse {
     var challengers: Set<RegistryTransport.Origin> = []
     while true {
-      let (answer, isOwn): (RegistryTransport.Answer, Bool) = try await send(path, method, headers)
+      let (answer, isOwn): (RegistryTransport.Answer, Bool) = try await send(
+        "\(endpoint.repository)/\(path)", method, headers)
       // Each server on the way is answered once. Only the registry itself gets credentials.
       if answer.response.status == .unauthorized, challengers.count < Self.mostChallengers,
         challengers.insert(answer.origin).inserted,
@@ -83,18 +84,34 @@ actor RegistrySession {
         if isOwn { authorization = header } else { foreignTokens[answer.origin] = header }
         continue
       }
-      if !isOwn, answer.response.status == .unauthorized {
+      if isOwn, credentials != nil, authorization == nil, [401, 403, 404].contains(answer.response.status.rawValue),
+        let header = try await authorizationAtRoot()
+      {
+        authorization = header
+        continue
+      }
+      if !isOwn, [401, 403].contains(answer.response.status.rawValue) {
+        let advice: String =
+          answer.response.status == .unauthorized
+          ? "credentials do not follow a redirect; name a private image by the registry that has it"
+          : "check that this node may reach that host too"
         throw ImageError(
           .denied,
-          "\(endpoint.host) redirects to \(answer.origin.host), which answered \(answer.response.status): credentials "
-            + "do not follow a redirect; name a private image by the registry that has it")
+          "\(endpoint.host) redirects to \(answer.origin.host), which answered \(answer.response.status): \(advice)")
       }
       try await check(answer.response, from: endpoint.host.description)
       return answer.response
     }
   }
 
-  /// The final response, and whether the registry itself gave it.
+  /// Some registries hide private images from strangers, and tell only at `/v2/` how to log in.
+  private func authorizationAtRoot() async throws -> String? {
+    let (answer, isOwn): (RegistryTransport.Answer, Bool) = try await send("", .get, [:])
+    guard isOwn, answer.response.status == .unauthorized else { return nil }
+    return try await authorization(for: answer, as: credentials, isAtRoot: true)
+  }
+
+  /// The final response for a path below `/v2/`, and whether the registry itself gave it.
   private func send(
     _ path: String, _ method: HTTPMethod, _ headers: HTTPHeaders
   ) async throws -> (answer: RegistryTransport.Answer, isOwn: Bool) {
@@ -102,7 +119,7 @@ actor RegistrySession {
     var failure: ImageError?
     for scheme in candidates {
       let request = HTTPClientRequest(
-        method: method, url: "\(scheme)://\(endpoint.host)/v2/\(endpoint.repository)/\(path)", headers: headers)
+        method: method, url: "\(scheme)://\(endpoint.host)/v2/\(path)", headers: headers)
       let own: RegistryTransport.Origin = try RegistryTransport.Origin(of: request.url)
       do {
         let result = try await transport.send(request) { [authorization, foreignTokens] in
@@ -132,18 +149,22 @@ actor RegistrySession {
 
   /// The `Authorization` header that a challenge asks for; nil if there is none to give.
   private func authorization(
-    for answer: RegistryTransport.Answer, as credentials: RegistryCredentials?
+    for answer: RegistryTransport.Answer, as credentials: RegistryCredentials?, isAtRoot: Bool = false
   ) async throws -> String? {
     let challenges = answer.response.headers.all("WWW-Authenticate").flatMap(Challenge.all)
-    guard let bearer = challenges.first(where: { $0.scheme == "bearer" }) else {
+    guard var bearer = challenges.first(where: { $0.scheme == "bearer" }) else {
       return challenges.contains { $0.scheme == "basic" } ? credentials?.basicAuthorization : nil
     }
     if let token = credentials?.registryToken, !token.isEmpty { return "Bearer \(token)" }
+    // A scope that is named there is not this repository's.
+    if isAtRoot { bearer.parameters["scope"] = nil }
     let request: HTTPClientRequest = try tokenRequest(bearer, for: repository(in: answer.url), as: credentials)
     let response: HTTPClientResponse = try await transport.send(request).response
     try await check(response, from: "the token service of \(endpoint.host)")
     let json = try? JSON.decode(JSONValue.self, from: try await response.bytes(upTo: 1 << 20))
-    guard let token = ["token", "access_token"].compactMap({ json?[$0]?.stringValue }).first(where: { !$0.isEmpty })
+    guard
+      let token = ["token", "access_token"].compactMap({ json?[anyCase: $0]?.stringValue }).first(where: { !$0.isEmpty }
+      )
     else { throw ImageError(.temporary, "the token service of \(endpoint.host) returned no token") }
     return "Bearer \(token)"
   }

@@ -137,6 +137,23 @@ import Testing
     try await setup.pull(request)
   }
 
+  @Test(arguments: [401, 403, 404]) func aRegistryMayAskForCredentialsOnlyAtItsRoot(else status: Int) async throws {
+    let setup = try Setup()
+    let request = try setup.registry.add("app", layers: [layer])
+    setup.registry.intercept { [unowned registry = setup.registry] request, _ in
+      if request.target.path == "/token" {
+        let isRight = request.headers["Authorization"] != nil && request.query["scope"] == "repository:app:pull"
+        return .text(isRight ? #"{"Token":"t"}"# : #"{"Token":"other"}"#)
+      }
+      if request.headers["Authorization"] == "Bearer t" { return nil }
+      guard request.target.path == "/v2/" else { return .text("", status: HTTPStatus(status)) }
+      let challenge = #"Bearer realm="http://\#(registry.address)/token",scope="*""#
+      return .text("", status: .unauthorized, headers: ["WWW-Authenticate": challenge])
+    }
+    try await setup.pull(request, as: alice)
+    await expectFailure(status == 404 ? .notFound : .denied, "answered \(status)") { try await setup.pull(request) }
+  }
+
   @Test func anIDNamesAnImageOfTheNodeForThoseWhoMayUseIt() async throws {
     let setup = try Setup()
     setup.registry.requirePassword()
