@@ -32,7 +32,7 @@ extension BodyDecoder {
         result.items += (schema.blocks[block.type].map { normalized(block, $0) } ?? [block]).map { .block($0) }
       case .attribute(var attribute):
         attribute.name = known(attribute.name)
-        if let nested = schema.blocks[attribute.name], !Self.isFree(nested),
+        if let nested = schema.blocks[attribute.name], !Self.isFree(nested) || Self.isList(attribute),
           let blocks = bodies(from: attribute, nested)
         {
           result.items += blocks.flatMap { normalized($0, nested) }.map { .block($0) }
@@ -49,6 +49,10 @@ extension BodyDecoder {
   }
 
   private static func isFree(_ nested: NestedSchema) -> Bool { if case .free = nested.kind { true } else { false } }
+
+  private static func isList(_ attribute: HCL.Attribute) -> Bool {
+    if case .tuple = attribute.expression.unwrapped.kind { true } else { false }
+  }
 
   private func normalized(_ block: Block, _ nested: NestedSchema) -> [Block] {
     switch nested.kind {

@@ -18,6 +18,6 @@ extension SourceFile {
   /// The body of a `-var-file`, which is HCL or JSON.
   var parsedAsVariables: Parsed<Body> {
     let isJSON = name.hasSuffix(".json") || looksLikeJSON
-    return isJSON ? HCLParser.parseJSON(self) : HCLParser.parse(self)
+    return isJSON ? HCLParser.parseJSONValues(self) : HCLParser.parse(self)
   }
 }

@@ -33,6 +33,15 @@ struct VariableDeclarations {
     var hasType = false
     var defaultValue: Value?
     var rules: [Rule] = []
+
+    /// Without a `type`, a value gets that of a primitive default, unless its text would change: 1.10 may be a version.
+    func likeDefault(_ value: Value) -> Value {
+      guard !hasType, let type: ValueType = defaultValue?.type, [.bool, .number, .string].contains(type), !value.isNull,
+        let converted: Value = try? Conversion.convert(value, to: type),
+        (try? Conversion.convert(converted, to: .string)) == (try? Conversion.convert(value, to: .string))
+      else { return value }
+      return converted
+    }
   }
 
   struct Rule {
@@ -183,7 +192,8 @@ struct VariableValues {
   /// A value given as text: for a string variable the text itself, otherwise an HCL expression.
   mutating func set(_ name: String, text: String, origin: String, _ functions: [String: Function]) {
     guard let declaration = declarations.first(where: { $0.name == name }) else { return }
-    if declaration.type == .string || !declaration.hasType, !looksLikeCollection(text) {
+    let isText: Bool = (declaration.hasType ? declaration.type : declaration.defaultValue?.type) == .string
+    if isText || (!declaration.hasType && !looksLikeCollection(text)) {
       assign(declaration, .string(text), origin, nil)
       return
     }
@@ -224,6 +234,7 @@ struct VariableValues {
   private mutating func assign(
     _ declaration: VariableDeclarations.Declaration, _ value: Value, _ origin: String, _ range: SourceRange?
   ) {
+    let value: Value = declaration.likeDefault(value)
     do throws(Conversion.Failure) {
       values[declaration.name] = value.isNull ? value : try Conversion.convert(value, to: declaration.type)
     } catch {

@@ -10,14 +10,21 @@ extension HCLParser {
   /// - Parameter hasTemplates: false for the JSON form of HCL 1, in which strings are plain text, commas are optional and a
   ///   property may be repeated.
   public static func parseJSON(_ source: SourceFile, hasTemplates: Bool = true) -> Parsed<Body> {
+    parseJSON(source, as: hasTemplates ? .templates : .version1)
+  }
+
+  /// Parses a JSON file of values as a body. Its strings stand for themselves.
+  public static func parseJSONValues(_ source: SourceFile) -> Parsed<Body> { parseJSON(source, as: .values) }
+
+  private static func parseJSON(_ source: SourceFile, as dialect: JSONProfile.Dialect) -> Parsed<Body> {
     if let problem = TextEncoding.wideEncodingProblem(source.bytes) ?? TextEncoding.utf8Problem(source.bytes) {
       return source.refused(because: problem)
     }
     let empty = SourceRange(file: source.name, start: .start, end: .start)
     do throws(Diagnostic) {
       let root = try JSONReader.parse(
-        source, from: TextEncoding.byteOrderMarkLength(source.bytes), hasLooseCommas: !hasTemplates)
-      var profile = JSONProfile(source, hasTemplates: hasTemplates)
+        source, from: TextEncoding.byteOrderMarkLength(source.bytes), hasLooseCommas: dialect == .version1)
+      var profile = JSONProfile(source, dialect)
       let body = profile.body(root)
       return Parsed(result: body, diagnostics: profile.diagnostics)
     } catch {
@@ -27,13 +34,15 @@ extension HCLParser {
 }
 
 private struct JSONProfile {
+  enum Dialect { case templates, version1, values }
+
   let source: SourceFile
-  let hasTemplates: Bool
+  let dialect: Dialect
   var diagnostics: [Diagnostic] = []
 
-  init(_ source: SourceFile, hasTemplates: Bool) {
+  init(_ source: SourceFile, _ dialect: Dialect) {
     self.source = source
-    self.hasTemplates = hasTemplates
+    self.dialect = dialect
   }
 
   mutating func body(_ root: JSONNode) -> Body {
@@ -49,7 +58,7 @@ private struct JSONProfile {
       return body
     }
     for member in members where member.key != "//" {
-      if hasTemplates, let earlier = known[member.key] {
+      if dialect != .version1, let earlier = known[member.key] {
         diagnostics.append(
           Diagnostic(
             .error, "Argument set twice",
@@ -82,8 +91,9 @@ private struct JSONProfile {
   }
 
   private mutating func template(_ text: String, _ range: SourceRange) -> Expression {
-    guard hasTemplates else { return .constant(.string(text.withoutTemplateEscapes), range: range) }
-    guard text.utf8.contains(where: { $0 == UInt8(ascii: "$") || $0 == UInt8(ascii: "%") }) else {
+    if dialect == .version1 { return .constant(.string(text.withoutTemplateEscapes), range: range) }
+    guard dialect == .templates, text.utf8.contains(where: { $0 == UInt8(ascii: "$") || $0 == UInt8(ascii: "%") })
+    else {
       return .constant(.string(text), range: range)
     }
     // Places inside of the string can't be told exactly once escapes are resolved: they all point to the string.

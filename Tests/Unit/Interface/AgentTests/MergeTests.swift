@@ -42,4 +42,12 @@ import Testing
     #expect(error?.description.contains("/nonexistent/agent.hcl") == true)
     #expect(error?.description.contains("No such file") == true)
   }
+
+  @Test func aPluginsConfigInJSONMayBeAListOfBlocks() throws {
+    let folder = try TemporaryFolder(files: [
+      "a.json": #"{"plugin": [{"docker": [{"config": [{"allow_privileged": true}, {"pids_limit": 9}]}]}]}"#
+    ])
+    let plugin = try #require(try configuration(try ConfigurationFiles.read([folder.path])).plugins.first)
+    #expect(plugin.config["allow_privileged"] == true && plugin.config["pids_limit"] == 9)
+  }
 }
