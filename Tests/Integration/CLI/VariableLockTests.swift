@@ -53,4 +53,20 @@ import Testing
       try await agent.succeeds("var", "lock", "-max-retry", "1", "leader", "true")
     }
   }
+
+  @Test func aCommandAndItsChildrenEndWhenRenewalsHang() async throws {
+    try await Scratch.with { scratch in
+      let agent = try await Agent.development(scratch)
+      try await agent.succeeds("var", "lock", "-shell=false", "other", "true")
+      let file = "\(scratch.folder)/pid"
+      async let holder = agent.serai("var", "lock", "-ttl", "10s", "leader", "sleep 600 & echo $! > \(file); wait")
+      try await until("the command runs") { HostProcess.text(file).hasSuffix("\n") }
+      let pid = HostProcess.text(file).dropLast()
+      try agent.signal(SIGSTOP)
+      let ended = try? await holder
+      try agent.signal(SIGCONT)
+      try #require(ended?.errors.contains("was lost") == true)
+      #expect(HostProcess.text("/proc/\(pid)/cmdline").isEmpty)
+    }
+  }
 }

@@ -174,14 +174,22 @@ struct APIClient: Sendable {
   // MARK: requests
 
   /// Any request, with whatever answer it gets.
+  func exchange(_ method: HTTPMethod, _ path: String) throws -> HTTPClient.Result {
+    try HTTPClient.perform(request(method, path, [:], nil), configuration: try configuration())
+  }
+
+  /// The same for an answer that is used while it arrives, and may never end.
   /// - Parameter path: may have a query of its own.
   func exchange(
-    _ method: HTTPMethod, _ path: String, _ query: [String: String], headers: [(String, String)], body: [UInt8]?
-  ) throws -> HTTPClient.Result {
+    _ method: HTTPMethod, _ path: String, _ query: [String: String], headers: [(String, String)], body: [UInt8]?,
+    onHead: (HTTPClientResponseHead) -> Void, onChunk: ([UInt8]) -> Void
+  ) throws -> HTTPStatus {
     let (path, items) = try Self.split(path)
     var request = try request(method, path, query, nil, body: body, repeating: items)
     for (name, value) in headers { request.headers[name] = value }
-    return try HTTPClient.perform(request, configuration: try configuration())
+    request.timeout = nil
+    return try HTTPClient.performStreaming(request, configuration: try configuration(), head: onHead, chunk: onChunk)
+      .status
   }
 
   /// What such a request goes to.

@@ -1,7 +1,15 @@
+internal import Glibc
 internal import Linux
 
 /// Files that a command names on its command line.
 enum LocalFile {
+  /// The first of these programs that exists, by its path or in `PATH`.
+  static func program(among names: some Sequence<String>, environment: [String: String]) -> String? {
+    let folders: [Substring] = (environment["PATH"] ?? "").split(separator: ":")
+    let paths: [String] = names.flatMap { name in name.contains("/") ? [name] : folders.map { "\($0)/\(name)" } }
+    return paths.first { access($0, X_OK) == 0 }
+  }
+
   static func exists(_ path: String) -> Bool { Files.exists(path) }
 
   /// The whole file; "-" is standard input.

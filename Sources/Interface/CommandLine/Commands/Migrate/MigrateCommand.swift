@@ -32,7 +32,7 @@ let migrate = Command(
 ) { invocation in
   let (source, target) = (try sourceClient(invocation), invocation.client)
   // NOMAD_ADDR often still names the old cluster.
-  let health = try target.exchange(.get, "/v1/agent/health", [:], headers: [], body: nil)
+  let health = try target.exchange(.get, "/v1/agent/health")
   guard health.headers["X-Serai-Version"] != nil else {
     throw CommandFailure(
       "\(target.settings.address) is not a Serai agent that can take a migration: name one with -address or NOMAD_ADDR")

@@ -38,15 +38,18 @@ let operatorAPI = Command(
     if let body { terminal.write("\n" + String(decoding: body, as: UTF8.self) + "\n") }
     return 0
   }
-  let result = try invocation.client.exchange(method, path, query, headers: headers, body: body)
-  if invocation.has("verbose") {
-    terminal.print("HTTP \(result.status)")
-    for field in result.headers { terminal.print("\(field.name): \(field.value)") }
+  var last: UInt8?
+  let status: HTTPStatus = try invocation.client.exchange(method, path, query, headers: headers, body: body) { head in
+    guard invocation.has("verbose") else { return }
+    terminal.print("HTTP \(head.status)")
+    for field in head.headers { terminal.print("\(field.name): \(field.value)") }
     terminal.print("")
+  } onChunk: { chunk in
+    terminal.write(bytes: chunk)
+    last = chunk.last ?? last
   }
-  terminal.write(bytes: result.body)
-  if let last = result.body.last, last != 0x0A { terminal.print("") }
-  return result.status.isSuccess ? 0 : 1
+  if let last, last != 0x0A { terminal.print("") }
+  return status.isSuccess ? 0 : 1
 }
 
 let operatorMetrics = Command(

@@ -6,9 +6,7 @@ enum Browser {
   /// Starts it on a URL and does not wait for it.
   static func open(_ url: String, environment: [String: String]) throws(CommandFailure) {
     let names: [String] = (environment["BROWSER"] ?? "").split(separator: ":").map(String.init) + ["xdg-open"]
-    let folders: [Substring] = (environment["PATH"] ?? "").split(separator: ":")
-    let paths: [String] = names.flatMap { name in name.contains("/") ? [name] : folders.map { "\($0)/\(name)" } }
-    guard let program = paths.first(where: { access($0, X_OK) == 0 }) else {
+    guard let program = LocalFile.program(among: names, environment: environment) else {
       throw CommandFailure("Found no browser: install xdg-open or set BROWSER, or open \(url) yourself")
     }
     var request = SpawnRequest(

@@ -44,7 +44,7 @@ let variableGet = Command(
     .value("item", "key", "Print only the value of this key, without a trailing newline."), uiFlag,
   ]
 ) { invocation in
-  let path = try invocation.onlyArgument()
+  let path: String = try intendedPath(try invocation.onlyArgument(), invocation)
   let output = try VariableOutput(invocation, VariableOutput.ofOne)
   let bytes = try invocation.client.raw(variablePath(path))
   let variable = try JSON.decode(Variable.self, from: bytes)
@@ -85,7 +85,8 @@ let variablePut = Command(
     the path in the specification.
 
     A value of "@file" is read from that file, and a value of "-" from standard
-    input. Existing items that are not given are removed.
+    input; "\\@" begins a value with "@". Existing items that are not given are
+    removed.
 
     The write succeeds only if the variable has the modify index from -check-index
     or the specification; -force ignores the specification's. It needs no right to
@@ -105,9 +106,12 @@ let variablePut = Command(
   let path = variable.path
   let namespace = invocation.namespace(or: variable.namespace)
   for (key, value) in try keyValues(rest, flag: "put") {
-    variable.items[key] =
-      value == "-" || value.hasPrefix("@")
-      ? String(decoding: try LocalFile.read(value == "-" ? "-" : String(value.dropFirst())), as: UTF8.self) : value
+    if value == "-" || value.hasPrefix("@") {
+      let file: String = value == "-" ? "-" : String(value.dropFirst())
+      variable.items[key] = String(decoding: try LocalFile.read(file), as: UTF8.self)
+    } else {
+      variable.items[key] = value.hasPrefix("\\@") ? String(value.dropFirst()) : value
+    }
   }
   guard !variable.items.isEmpty else { throw UsageError("give at least one key=value") }
   let client = invocation.client
@@ -163,19 +167,36 @@ func givenVariable(_ invocation: Invocation) throws -> (variable: Variable, rest
   guard !variable.path.isEmpty else {
     throw CommandFailure("The specification names no path: write one into it, or give it before \(first)")
   }
+  variable.path = try intendedPath(variable.path, invocation, namespace: variable.namespace)
   return (variable, Array(rest))
+}
+
+/// A path without the slashes around it, as templates read it. The API keeps them, so a variable that has them is meant.
+private func intendedPath(_ written: String, _ invocation: Invocation, namespace: String = "") throws -> String {
+  var path: Substring = written.drop { $0 == "/" }
+  while path.last == "/" { path.removeLast() }
+  if path.isEmpty || path == written { return written }
+  do {
+    _ = try invocation.client.raw(variablePath(written), namespace: invocation.namespace(or: namespace))
+    return written
+  } catch let error as APIError where error.status == .notFound || error.status == .forbidden {
+    return String(path)
+  }
 }
 
 let variablePurge = Command(
   path: ["var", "purge"], arguments: "<path>", summary: "Delete a variable permanently",
   flags: [.value("check-index", "index", "Delete only if the variable's modify index equals this.")]
 ) { invocation in
-  let path = try invocation.onlyArgument()
+  let path: String = try intendedPath(try invocation.onlyArgument(), invocation)
   var query: [String: String] = [:]
   if let index = try invocation.parsed.unsigned("check-index") { query["cas"] = "\(index)" }
   do {
     try invocation.client.remove(variablePath(path), query)
   } catch let error as APIError where error.status == .conflict {
+    guard query["cas"] != nil else {
+      throw CommandFailure("Variable \"\(path)\" is locked: it can be deleted when the lock is released or has expired")
+    }
     throw CommandFailure("Variable \"\(path)\" has another modify index: look at it and try again")
   }
   invocation.terminal.print("Successfully purged variable \"\(path)\"!")

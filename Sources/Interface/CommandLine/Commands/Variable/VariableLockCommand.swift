@@ -10,8 +10,9 @@ let variableLock = Command(
   summary: "Run a command while holding a variable's lock",
   details: """
     Acquires the lock, runs the command, releases the lock and returns the
-    command's exit status. The lock is renewed while the command runs. If renewal
-    fails, the command receives SIGTERM and, after five seconds, SIGKILL.
+    command's exit status. The lock is renewed while the command runs. If the
+    lock is lost, or no renewal succeeds within its TTL, the command and its
+    descendants receive SIGTERM and, after five seconds, SIGKILL.
     """,
   flags: [
     .value("ttl", "time", "The lock expires if it is not renewed within this time: 10s to 24h. Default: 15s."),
@@ -59,6 +60,8 @@ private struct VariableLockHolder {
   private static let pollMicroseconds: UInt32 = 50_000
   /// Nanoseconds between SIGTERM and SIGKILL.
   private static let killTimeout: Int64 = 5_000_000_000
+  /// Nanoseconds before a failed renewal is repeated, and the least that one may take.
+  private static let retryPause: Int64 = 1_000_000_000
 
   /// - Returns: nil when another holds the lock and `-early-return` is given.
   func acquire(_ variable: Variable, attempts: Int, pause: Nanoseconds) throws -> Variable? {
@@ -77,14 +80,23 @@ private struct VariableLockHolder {
         if attempts > 0, attempt >= attempts {
           throw CommandFailure("Variable \"\(variable.path)\" is locked by another: gave up after \(attempt) attempts")
         }
-        // The holder tells nobody when it is done.
-        Clock.sleep(nanoseconds: pause.count)
+      } catch let error where attempt > 1 && (attempts <= 0 || attempt < attempts) && Self.isOutage(error) {
+        // A standby outlasts a restart of the agent or an election. A failure of the first attempt is likelier a wrong address.
       }
+      // The holder tells nobody when it is done.
+      Clock.sleep(nanoseconds: pause.count)
     }
   }
 
-  private func change(_ variable: Variable, _ operation: String) throws -> Variable {
-    try invocation.client.put(
+  private static func isOutage(_ error: any Error) -> Bool {
+    error is HTTPClientError || ((error as? APIError)?.status.rawValue ?? 0) >= 500
+  }
+
+  /// - Parameter limit: nanoseconds that the request may take.
+  private func change(_ variable: Variable, _ operation: String, within limit: Int64? = nil) throws -> Variable {
+    var client: APIClient = invocation.client
+    if let limit { client.timeout = .nanoseconds(limit) }
+    return try client.put(
       variablePath(variable.path), [operation: ""], body: variable,
       namespace: invocation.namespace(or: variable.namespace))
   }
@@ -101,21 +113,26 @@ private struct VariableLockHolder {
     // What the variable has is not sent again.
     holding.items = [:]
     let child: ProcessHandle
+    var family: ProcessFamily
     do {
-      child = try start(command, usesShell: usesShell)
+      let pid: Int32 = try start(command, usesShell: usesShell)
+      family = ProcessFamily(of: pid)
+      child = try ProcessHandle.open(pid: pid)
     } catch {
       release(holding)
       throw error
     }
     let ttl = Nanoseconds(parsing: variable.lock?.ttl ?? "") ?? .seconds(15)
-    // Three chances before it is lost.
     let interval = ttl.count / 3
     var next = Clock.monotonicNanoseconds + interval
-    var failures = 0
+    var expiry: Int64 = Clock.monotonicNanoseconds + ttl.count
+    var ended: WaitStatus?
     var lost: (any Error)?
     var killedAt: Int64?
     while true {
-      if let status = try child.reap() {
+      if ended == nil { ended = try child.reap() }
+      // A shell that is told to end leaves its children running, and they must not work beside the next holder.
+      if let status = ended, killedAt == nil || !family.isAlive() {
         if let lost {
           throw CommandFailure("The lock on \"\(variable.path)\" was lost, the command was ended: \(lost)")
         }
@@ -124,34 +141,35 @@ private struct VariableLockHolder {
       }
       let now = Clock.monotonicNanoseconds
       if lost != nil || isInterrupted.load(ordering: .relaxed) {
-        if killedAt == nil { try child.signal(SIGTERM) }
-        if let killedAt, now > killedAt { try child.signal(SIGKILL) }
+        if let signal: Int32 = killedAt.map({ now > $0 ? SIGKILL : nil }) ?? SIGTERM {
+          // Without /proc the family is empty.
+          if !family.signal(signal), ended == nil { try child.signal(signal) }
+        }
         killedAt = killedAt ?? now + Self.killTimeout
       } else if now >= next {
         do {
-          _ = try change(holding, "lock-renew")
-          failures = 0
+          _ = try change(holding, "lock-renew", within: max(expiry - now, Self.retryPause))
+          (next, expiry) = (now + interval, now + ttl.count)
         } catch {
-          failures += 1
-          if (error as? APIError)?.status == .conflict || failures >= 3 { lost = error }
+          next = Clock.monotonicNanoseconds + Self.retryPause
+          if (error as? APIError)?.status == .conflict || next >= expiry { lost = error }
         }
-        next = now + interval
       }
       usleep(Self.pollMicroseconds)
     }
   }
 
-  private func start(_ command: [String], usesShell: Bool) throws -> ProcessHandle {
+  private func start(_ command: [String], usesShell: Bool) throws -> Int32 {
     let shell = invocation.environment["SHELL"].flatMap { $0.hasPrefix("/") ? $0 : nil } ?? "/bin/sh"
     let program = usesShell ? [shell, "-c", command.joined(separator: " ")] : command
-    guard let path = program.first, path.hasPrefix("/") || usesShell else {
-      throw CommandFailure("Without a shell the command must be an absolute path, not \"\(program.first ?? "")\"")
+    guard let path = LocalFile.program(among: program.prefix(1), environment: invocation.environment) else {
+      throw CommandFailure("Failed to start the command: found no program \"\(program.first ?? "")\"")
     }
     var request = SpawnRequest(
       path: path, arguments: program, environment: invocation.environment.map { "\($0.key)=\($0.value)" }.sorted())
     request.streams = [0, 1, 2]
     do throws(SystemError) {
-      let child = try ProcessHandle.open(pid: try request.start())
+      let child: Int32 = try request.start()
       // The child has these signals as they were: one of the terminal ends it, and then us in order.
       signal(SIGINT, SIG_IGN)
       signal(SIGTERM) { _ in isInterrupted.store(true, ordering: .relaxed) }
