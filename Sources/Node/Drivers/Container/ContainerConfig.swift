@@ -163,7 +163,9 @@ struct ContainerConfig: Sendable {
       let paths: [String] = [host, target ?? host].map { $0.hasPrefix("${") ? $0 : $0.normalizedPath }
       func isInDev(_ path: String) -> Bool { path.hasPrefix("${") || path.path(below: "/dev") != nil }
       var node: DeviceNode = DeviceNode(paths[0], at: paths[1], readOnly: !permissions.contains("w"))
-      if !isInDev(node.source) || !(host.isAbsolutePath || host.hasPrefix("${")) {
+      if host.hasPrefix("nvidia.com/gpu=") {
+        decoder.refuse("devices: \"\(host)\" is a CDI name: request GPUs with resources { device \"nvidia/gpu\" {} }")
+      } else if !isInDev(node.source) || !(host.isAbsolutePath || host.hasPrefix("${")) {
         decoder.refuse("devices: \"\(host)\" must lie below /dev on the host")
       } else if !isInDev(node.target) {
         node.target = "/dev/.devices/\(devices.count)"

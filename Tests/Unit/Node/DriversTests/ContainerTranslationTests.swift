@@ -138,7 +138,7 @@ import Testing
       (["volumes": ["a:/b:odd"]], "\"odd\""), (["volumes": ["../.layers:/l"]], "writable layers"),
       (["tmpfs": ["/proc/meminfo"]], "/proc/meminfo"), (["devices": ["/dev/zero:/proc/stat"]], "/proc/stat"),
       (["devices": ["/dev/zero:/z"], "volumes": ["/dev:/dev"]], "a mount at /dev"),
-      (["devices": ["/etc:/z"]], "below /dev"),
+      (["devices": ["/etc:/z"]], "below /dev"), (["devices": ["nvidia.com/gpu=all"]], "device \"nvidia/gpu\""),
       (["volumes": ["a:/proc/sys"]], "/proc/sys"), (["shm_size": "99999999999999999999"], "shm_size"),
       (["memory_hard_limit": -1], "memory_hard_limit"), (["port_map": ["a": 70000]], "port_map.a"),
       (["mount": ["source": "../up", "target": "/d"]], "volume name"), (["devices": [""]], "below /dev"),
