@@ -182,7 +182,12 @@ public actor DeviceManager {
 
   /// Lends a task the GPUs that it names and that nobody holds alone; nil on a node that lends none.
   public func borrow(_ names: [String], for task: String) async throws(DeviceError) -> Loan? {
-    guard let process = active.first(where: { $0.value.plugin.isBundled })?.value.process else { return nil }
+    guard let lender = active.first(where: { $0.value.plugin.isBundled })?.value else { return nil }
+    guard let process = lender.process else {
+      let lends: Bool = [.bool(true), .string("true")].contains(lender.plugin.config["lend_gpus"])
+      guard lends, !lender.isUnavailable else { return nil }
+      throw DeviceError(lender.plugin.file.name, "it is being restarted, and lends no GPU until it runs")
+    }
     var request = DevicePluginRequest()
     (request.method, request.deviceIDs) = ("Select", names)
     let selected: DevicePluginAnswer = try await process.call(request, timeout: Self.answerTime)

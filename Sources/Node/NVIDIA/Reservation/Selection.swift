@@ -9,8 +9,10 @@ extension Inventory {
         name == "all" || CDIRegistry.names(of: $0).contains(name)
           || (name.utf8.count > 4 && $0.id.hasPrefix(name + "-"))
       }
-      if named.isEmpty && name != "all" {
-        throw PluginError("NVIDIA_VISIBLE_DEVICES names \"\(name.prefix(80))\", and this node offers no such GPU")
+      guard named.contains(where: { $0.problem == nil }) else {
+        let reason: String =
+          named.first?.problem.map { "which is unhealthy: \($0)" } ?? "and this node offers no such GPU"
+        throw PluginError("NVIDIA_VISIBLE_DEVICES names \"\(name.prefix(80))\", \(reason)")
       }
       ids += named.filter { $0.problem == nil && !ids.contains($0.id) }.map(\.id)
     }

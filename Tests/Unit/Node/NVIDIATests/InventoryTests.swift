@@ -40,6 +40,8 @@ import Testing
     #expect(inventory.cudaVariables(for: inventory.offers)["CUDA_VISIBLE_DEVICES"] == "1,0,2")
     inventory.failed(.lost, at: 0, identity: nil)
     #expect(try inventory.select(["all"]) == ["GPU-a-1", "GPU-c-1"])
+    let refusal = #expect(throws: PluginError.self) { try inventory.select(["GPU-b-1"]) }
+    #expect(refusal?.description.contains("which is unhealthy") == true)
     #expect(inventory.cudaVariables(for: [inventory.offers[0]])["CUDA_VISIBLE_DEVICES"] == "GPU-a-1")
   }
 
