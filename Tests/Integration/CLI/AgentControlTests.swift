@@ -70,6 +70,13 @@ import Testing
       let failed = try await server.serai("job", "dispatch", "-wait", "-meta", "code=3", "exit")
       #expect(failed.code == 1 && failed.output.contains("failed"), "\(failed)")
 
+      // The stream never ends, so its beginning is read from a pipe.
+      let listen =
+        "mkfifo pipe; $0 operator api '/v1/event/stream?index=1' >pipe & grep -m 1 Events pipe; kill $! 2>/dev/null"
+      let streamed = try await scratch.run(
+        "/bin/sh", ["-c", listen, try Programs.path("serai")], environment: ["NOMAD_ADDR": server.address])
+      #expect(streamed.output.contains("\"Events\""), "\(streamed)")
+
       let saved = scratch.folder + "/saved.snap"
       try await server.succeeds("operator", "snapshot", "save", saved)
       let state = try JSON.decode(

@@ -1,5 +1,6 @@
 import Codec
 import HTTP
+import TestKit
 import Testing
 
 @testable import CommandLine
@@ -12,6 +13,16 @@ import Testing
       ["var", "put", "/a/b/", #"k=\@x"#], ["GET /v1/var//a/b/": missing, "PUT /v1/var/a/b": ["{}"]])
     #expect(outcome.status == 0, "\(outcome)")
     #expect(try agent.body(1)["Path"] == "a/b" && agent.body(1)["Items"]?["k"] == "@x")
+  }
+
+  @Test func aFileAmongTheItemsAddsThoseOfItsObject() async throws {
+    let folder = try TemporaryFolder(files: ["flat.json": #"{"a": "1", "b": "2"}"#, "deep.json": #"{"a": {}}"#])
+    let (outcome, agent) = try await FakeAgent.run(
+      ["var", "put", "p", "x=y", "@" + folder.file("flat.json"), "b=3"], ["PUT /v1/var/p": ["{}"]])
+    #expect(outcome.status == 0, "\(outcome)")
+    #expect(try ["x", "a", "b"].map { try agent.body(0)["Items"]?[$0] } == ["y", "1", "3"])
+    let (refused, unasked) = try await FakeAgent.run(["var", "put", "p", "x=y", "@" + folder.file("deep.json")])
+    #expect(refused.errors.contains("must be a string") && unasked.requests.isEmpty, "\(refused)")
   }
 
   @Test(arguments: [true, false]) func aVariableThatHasTheSlashesIsMeant(exists: Bool) async throws {

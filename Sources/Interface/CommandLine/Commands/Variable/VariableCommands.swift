@@ -85,8 +85,8 @@ let variablePut = Command(
     the path in the specification.
 
     A value of "@file" is read from that file, and a value of "-" from standard
-    input; "\\@" begins a value with "@". Existing items that are not given are
-    removed.
+    input; "\\@" begins a value with "@". After the first item, "@file" or "-" alone
+    adds the items of a JSON object. Existing items that are not given are removed.
 
     The write succeeds only if the variable has the modify index from -check-index
     or the specification; -force ignores the specification's. It needs no right to
@@ -105,13 +105,8 @@ let variablePut = Command(
   var (variable, rest) = try givenVariable(invocation)
   let path = variable.path
   let namespace = invocation.namespace(or: variable.namespace)
-  for (key, value) in try keyValues(rest, flag: "put") {
-    if value == "-" || value.hasPrefix("@") {
-      let file: String = value == "-" ? "-" : String(value.dropFirst())
-      variable.items[key] = String(decoding: try LocalFile.read(file), as: UTF8.self)
-    } else {
-      variable.items[key] = value.hasPrefix("\\@") ? String(value.dropFirst()) : value
-    }
+  for argument in rest {
+    for (key, value) in try items(in: argument) { variable.items[key] = value }
   }
   guard !variable.items.isEmpty else { throw UsageError("give at least one key=value") }
   let client = invocation.client
@@ -145,6 +140,28 @@ let variablePut = Command(
     try output.print(stored, JSON.encode(stored))
   }
   return 0
+}
+
+/// What one argument of `var put` sets: `key=value`, or a file with a JSON object of texts.
+private func items(in argument: String) throws -> [(key: String, value: String)] {
+  func contents(_ word: String) throws -> [UInt8]? {
+    word == "-" || word.hasPrefix("@") ? try LocalFile.read(word == "-" ? word : String(word.dropFirst())) : nil
+  }
+  if !argument.contains("="), let bytes = try contents(argument) {
+    guard let object = (try? JSON.decode(JSONValue.self, from: bytes))?.objectValue else {
+      throw CommandFailure("\(argument) is no JSON object: a specification must come before the items")
+    }
+    return try object.members.map { member in
+      guard let text = member.value.stringValue else {
+        throw CommandFailure("\(argument): the value of \"\(member.key)\" must be a string")
+      }
+      return (member.key, text)
+    }
+  }
+  return try keyValues([argument], flag: "put").map { key, value in
+    let literal: String = value.hasPrefix("\\@") ? String(value.dropFirst()) : value
+    return (key, try contents(value).map { String(decoding: $0, as: UTF8.self) } ?? literal)
+  }
 }
 
 /// The variable that a command's first arguments name, with what its specification says, and the arguments behind them.
