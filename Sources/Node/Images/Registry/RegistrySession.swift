@@ -104,7 +104,7 @@ actor RegistrySession {
     }
   }
 
-  /// Some registries hide private images from strangers, and tell only at `/v2/` how to log in.
+  /// Some registries hide private images from anonymous callers, and tell only at `/v2/` how to log in.
   private func authorizationAtRoot() async throws -> String? {
     let (answer, isOwn): (RegistryTransport.Answer, Bool) = try await send("", .get, [:])
     guard isOwn, answer.response.status == .unauthorized else { return nil }
