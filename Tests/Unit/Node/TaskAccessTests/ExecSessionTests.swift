@@ -41,6 +41,8 @@ import Testing
   }
 
   @Test func aCallerThatLeavesBehindUnreadInputEndsItsCommand() async throws {
+    // As in an agent: input may still be written when the command's end of the pipe closes.
+    signal(SIGPIPE, SIG_IGN)
     var session = ExecSession(
       driver: SleepingDriver(), handle: TaskHandle(),
       request: ExecRequest(task: "", command: ["sleep"], hasTerminal: false), environment: [])
