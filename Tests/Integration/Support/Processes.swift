@@ -71,7 +71,12 @@ struct AgentCgroups {
       return left.isEmpty
     }
     try await until("the cgroup \(name) can be removed", within: 30) {
-      for path in places.flatMap(Self.below) { rmdir(path) }
+      for path in places.flatMap(Self.below) {
+        // `HostProcess` passes over a process without a command line, such as a keeper that waits for its output to be read.
+        let members = HostProcess.text(path + "/cgroup.procs").split(separator: "\n").compactMap { Int32($0) }
+        for pid in members where pid > 0 { kill(pid, SIGKILL) }
+        rmdir(path)
+      }
       return places.isEmpty
     }
   }
