@@ -60,6 +60,7 @@ public struct ExecSession: Sendable {
     }
     // Input that the command does not read hides the end of the caller's stream. Only sending shows that the caller has gone.
     let beating: Task<Void, Never> = Task {
+      // The heartbeat's period: no event tells of a caller that has gone.
       while await sleep(for: heartbeat) {
         do { try await channel.send(ExecOutput()) } catch { return running.cancel() }
       }

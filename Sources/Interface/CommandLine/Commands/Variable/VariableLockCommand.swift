@@ -83,7 +83,7 @@ private struct VariableLockHolder {
       } catch let error where attempt > 1 && (attempts <= 0 || attempt < attempts) && Self.isOutage(error) {
         // A standby outlasts a restart of the agent or an election. A failure of the first attempt is likelier a wrong address.
       }
-      // The holder tells nobody when it is done.
+      // The user's -backoff. No blocking query can replace it: a lock that expires, or whose delay ends, changes no index.
       Clock.sleep(nanoseconds: pause.count)
     }
   }
