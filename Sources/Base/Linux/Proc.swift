@@ -38,7 +38,7 @@ public enum Proc {
 
   /// What follows the command's name, which may hold spaces and brackets: it ends at the last ")". That is looked for among
   /// the bytes, because a process may end its name with a character that makes one with the bracket.
-  private static func fields(inStat text: String) -> [Substring] {
+  public static func fields(inStat text: String) -> [Substring] {
     guard let end = text.utf8.lastIndex(of: UInt8(ascii: ")")) else { return [] }
     return text[text.utf8.index(after: end)...].split(whereSeparator: \.isWhitespace)
   }

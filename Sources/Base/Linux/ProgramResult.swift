@@ -1,5 +1,14 @@
 internal import Glibc
 
+extension WaitStatus {
+  /// Reaps a child. Blocks until it has ended.
+  public init(reaping pid: Int32) {
+    var status: Int32 = 0
+    while waitpid(pid, &status, 0) < 0, errno == EINTR {}
+    self.init(rawValue: status)
+  }
+}
+
 /// How a program that was run to its end has ended, and the beginning of what it printed.
 public struct ProgramResult: Sendable {
   /// Its exit code or signal.
@@ -26,11 +35,10 @@ extension SpawnRequest {
     withExtendedLifetime(input) {}
     let ended: Result<Void, SystemError> = Result { () throws(SystemError) in try wait(for: pid, timeout: timeout) }
     if case .failure = ended { kill(-pid, SIGKILL) }
-    var status: Int32 = 0
-    while waitpid(pid, &status, 0) < 0, errno == EINTR {}
+    let status: WaitStatus = WaitStatus(reaping: pid)
     try ended.get()
     return ProgramResult(
-      status: WaitStatus(rawValue: status), output: try output.descriptor.read(upTo: 1 << 20, at: 0),
+      status: status, output: try output.descriptor.read(upTo: 1 << 20, at: 0),
       errors: try errors.descriptor.read(upTo: 4096, at: 0))
   }
 

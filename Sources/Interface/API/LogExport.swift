@@ -121,7 +121,7 @@ struct LogExport: Sendable {
     defer {
       if !isReaped {
         kill(pid, SIGKILL)
-        BlockingPool.shared.submit { _ = Self.reap(pid) }
+        BlockingPool.shared.submit { _ = WaitStatus(reaping: pid) }
       }
     }
     var backoff: Backoff = Backoff(first: .milliseconds(1), limit: .milliseconds(250), jitter: false)
@@ -140,15 +140,9 @@ struct LogExport: Sendable {
     }
     isReaped = true
     // The status is sent already. An answer that breaks off is the one way left to tell the reader.
-    guard await BlockingPool.shared.run({ Self.reap(pid) }).exitCode == 0 else {
+    guard await BlockingPool.shared.run({ WaitStatus(reaping: pid) }).exitCode == 0 else {
       throw APIError(.internalServerError, "journalctl failed for \(unit): its output says why")
     }
-  }
-
-  private static func reap(_ pid: Int32) -> WaitStatus {
-    var status: Int32 = 0
-    while waitpid(pid, &status, 0) < 0, errno == EINTR {}
-    return WaitStatus(rawValue: status)
   }
 
   /// Its errors are part of its output, where the reader sees them.

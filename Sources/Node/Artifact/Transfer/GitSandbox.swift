@@ -144,9 +144,8 @@ final class GitSandbox: Sendable {
     }
     // Until the leader is reaped, its number cannot belong to another process group.
     kill(-pid, SIGKILL)
-    var status: Int32 = 0
-    while waitpid(pid, &status, 0) < 0, errno == EINTR {}
+    let status: WaitStatus = WaitStatus(reaping: pid)
     if let failure { throw failure }
-    return WaitStatus(rawValue: status)
+    return status
   }
 }

@@ -41,11 +41,10 @@ struct ProcessFamily {
 
   /// nil for a process that has ended.
   private static func entry(_ pid: Int32) -> Entry? {
-    guard let text: String = try? Files.readText("/proc/\(pid)/stat"), let start: UInt64 = Proc.startTime(inStat: text),
-      let end: String.Index = text.utf8.lastIndex(of: UInt8(ascii: ")"))
+    guard let text: String = try? Files.readText("/proc/\(pid)/stat"), let start: UInt64 = Proc.startTime(inStat: text)
     else { return nil }
-    let fields: [Substring] = text[end...].split(separator: " ", maxSplits: 3)
-    guard fields.count > 2, fields[1] != "Z", let parent = Int32(String(fields[2]), in: 0...Int32.max) else {
+    let fields: [Substring] = Proc.fields(inStat: text)
+    guard fields.count > 1, fields[0] != "Z", let parent = Int32(String(fields[1]), in: 0...Int32.max) else {
       return nil
     }
     return Entry(pid: pid, parent: parent, startTime: start)
