@@ -1,19 +1,21 @@
-// Charts of what an allocation or a task uses, against what it was given.
+// Charts of what a node, an allocation or a task uses, against what it has.
 import { Component, h } from "preact";
 import { bytes, mebibytes, megahertz, sum } from "../core/format";
-import { live } from "../core/live";
+import { Live, live } from "../core/live";
 import { clientRoute } from "../core/queries";
 import { Allocation, AllocationUsage, DeviceStats } from "../core/types";
 import type { Sample, TimeChart } from "../vendor/chart";
 import { attempt } from "./action";
-import { loaded } from "./basics";
+import { loaded, Notice } from "./basics";
 
-interface Figure {
+export interface Figure {
   label: string;
   value: number;
   limit: number;
   /** What the limit is called. */
   bound: string;
+  /** A second line below the limit: what allocations have reserved. */
+  reserved?: number;
   unit: (value: number) => string;
 }
 
@@ -37,7 +39,7 @@ class UsageChart extends Component<{ figure: Figure; reading: unknown }, unknown
     if (!this.chart || reading === this.reading) return;
     this.reading = reading;
     this.samples = [...this.samples.slice(1 - keptSamples), { time: Date.now(), value: figure.value }];
-    this.chart.show(this.samples, figure.limit, figure.unit);
+    this.chart.show(this.samples, figure.limit, figure.unit, figure.reserved);
   }
 
   componentWillUnmount(): void {
@@ -45,17 +47,28 @@ class UsageChart extends Component<{ figure: Figure; reading: unknown }, unknown
   }
 
   render(): JSX.Element {
-    const { label, value, limit, bound, unit } = this.props.figure;
+    const { label, value, limit, bound, reserved, unit } = this.props.figure;
     return (
       <figure class="card">
-        <figcaption><strong>{label}</strong> <span class="muted">{unit(value)} of {unit(limit)} {bound}</span></figcaption>
+        <figcaption><strong>{label}</strong> <span class="muted">{unit(value)} of {unit(limit)} {bound}</span>{reserved !== undefined && <span class="reserved">{unit(reserved)} reserved</span>}</figcaption>
         <div class="chart"><canvas role="img" aria-label={`${label} over time`} /></div>
       </figure>
     );
   }
 }
 
-function deviceFigures(group: DeviceStats): Figure[] {
+/** Use over time. Each new answer of `stats`, a query with `every`, adds a point to each figure's chart. */
+export function usageCharts<T>(stats: Live<T>, figures: (reading: T) => Figure[]): JSX.Element {
+  const charts = (reading: T): JSX.Element[] => figures(reading).map((figure) => <UsageChart key={figure.label} figure={figure} reading={reading} />);
+  return (
+    <div>
+      <div>{stats.data && stats.error && <Notice tone="warning">These figures are not current. {stats.error.message}</Notice>}</div>
+      <div class="cards charts">{loaded(stats, charts)}</div>
+    </div>
+  );
+}
+
+export function deviceFigures(group: DeviceStats): Figure[] {
   return Object.entries(group.InstanceStats ?? {}).flatMap(([id, { Summary, Stats }]) => {
     const name = `${group.Name} ${id.slice(0, 12)}`;
     const figures: Figure[] = [];
@@ -82,14 +95,12 @@ export function Usage({ allocation, task }: { allocation: Allocation; task?: str
     .map(([, resources]) => resources);
   const cpu = sum(given, ({ Cpu }) => Cpu.CpuShares);
   const memory = sum(given, ({ Memory }) => Math.max(Memory.MemoryMB, Memory.MemoryMaxMB)) * 2 ** 20;
-  function charts(reading: AllocationUsage): JSX.Element[] {
+  return usageCharts(stats, (reading) => {
     const usage = (task === undefined ? reading : reading.Tasks?.[task])?.ResourceUsage;
-    const figures: Figure[] = [
+    return [
       { label: "CPU", value: usage?.CpuStats?.TotalTicks ?? 0, limit: cpu, bound: "reserved", unit: megahertz },
       { label: "Memory", value: usage?.MemoryStats?.Usage || usage?.MemoryStats?.RSS || 0, limit: memory, bound: "limit", unit: bytes },
       ...(usage?.DeviceStats ?? []).flatMap(deviceFigures),
     ];
-    return figures.map((figure) => <UsageChart key={figure.label} figure={figure} reading={reading} />);
-  }
-  return <div class="cards charts">{loaded(stats, charts)}</div>;
+  });
 }

@@ -3,7 +3,7 @@ import { h } from "preact";
 import { Action } from "../components/action";
 import { Reason } from "../components/allocations";
 import { AllocationLink, Badge, Content, Empty, ExternalLink, Facts, loaded, Notice, Page, Section, Tabs, Time } from "../components/basics";
-import { Search, Select } from "../components/inputs";
+import { Select } from "../components/inputs";
 import { LogView } from "../components/log";
 import { table } from "../components/table";
 import { Usage } from "../components/usage";
@@ -114,14 +114,11 @@ function logsView(allocation: Allocation, task: string): Content {
   if (refusal) return <Notice tone="warning">{refusal}</Notice>;
   const type = parameter("type") || "stdout";
   const path = withQuery(encoded`/v1/client/fs/logs/${allocation.ID}`, { task, type, plain: true });
-  return [
-    <div class="tools">
-      <Select label="Stream" value={type} options={["stdout", "stderr"]} change={(value) => setParameters({ type: value })} />
-      <Search label="Search the log" value={parameter("search")} change={(value) => setParameters({ search: value })} />
-      <Action label="Download" run={() => download(path, `${task}.${type}.log`)} />
-    </div>,
-    <LogView key={path} path={path} search={parameter("search")} />,
+  const tools = [
+    <Select label="Stream" value={type} options={["stdout", "stderr"]} change={(value) => setParameters({ type: value })} />,
+    <Action label="Download" run={() => download(path, `${task}.${type}.log`)} />,
   ];
+  return <LogView key={path} path={path} source="task" tools={tools} />;
 }
 
 function taskOverview(allocation: Allocation, name: string, state: TaskState): Content {

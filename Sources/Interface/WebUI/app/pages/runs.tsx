@@ -2,9 +2,10 @@
 import { h } from "preact";
 import { Badge, Content, Facts, loaded, Section, Time } from "../components/basics";
 import { Select } from "../components/inputs";
+import { Output } from "../components/log";
 import { table } from "../components/table";
 import { jobRoute, withQuery } from "../core/api";
-import { bytes, duration, epoch, fromBase64, shortID, withoutEscapes } from "../core/format";
+import { bytes, duration, epoch, fromBase64, shortID } from "../core/format";
 import { Live, live } from "../core/live";
 import { denied } from "../core/rights";
 import { jobPage, parameter, setParameters } from "../core/router";
@@ -60,8 +61,7 @@ function wallTime(run: Run): string {
 
 function logTail(name: string, encoded: string | null): Content {
   if (!encoded) return null;
-  const text = withoutEscapes(new TextDecoder().decode(fromBase64(encoded)));
-  return [<h3>End of {name}</h3>, <pre class="log tail" tabIndex={0}><span>{text}</span></pre>];
+  return [<h3>End of {name}</h3>, <Output text={new TextDecoder().decode(fromBase64(encoded))} />];
 }
 
 function details(title: string, run: Run): Content {
