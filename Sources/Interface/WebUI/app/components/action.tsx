@@ -3,7 +3,9 @@ import { Component, h } from "preact";
 import { messageOf } from "../core/api";
 import { refresh } from "../core/live";
 import { redraw } from "../core/redraw";
-import { Notice } from "./basics";
+import { onNavigation } from "../core/router";
+import { Content, Notice } from "./basics";
+import { Icon, IconName } from "./icons";
 import { Field, FieldStyle, submitting } from "./inputs";
 
 export type Values = Record<string, string>;
@@ -12,6 +14,8 @@ export interface FormField extends FieldStyle {
   /** Also its key in `Values`. */
   label: string;
   value?: string;
+  /** Whether it applies, given the other fields. */
+  when?: (values: Values) => boolean;
 }
 
 export interface ActionProps {
@@ -19,10 +23,15 @@ export interface ActionProps {
   /** Why it cannot be done; the button is then disabled and says so. */
   denied?: string;
   tone?: "primary" | "danger";
+  icon?: IconName;
   /** Asked in a dialog first. */
   question?: string;
   /** The dialog's inputs. */
   fields?: FormField[] | (() => Promise<FormField[]>);
+  /** Shown below the inputs, and drawn again as they change. It may call `live`. */
+  details?: (values: Values) => Content;
+  /** The dialog has room for code or rows. */
+  isWide?: boolean;
   /** Does it. A text that it returns is shown. */
   run: (values: Values) => Promise<unknown>;
   done?: string;
@@ -39,6 +48,13 @@ interface Form {
 let form: Form | undefined;
 let message: { text: string; tone: string } | undefined;
 let messageTimer = 0;
+let navigations = 0;
+
+// A dialog must not act on something that is no longer shown.
+onNavigation(() => {
+  navigations += 1;
+  closeDialog();
+});
 
 /** Shows a message in the corner for a while. */
 export function announce(text: string, tone: string = "good"): void {
@@ -73,7 +89,9 @@ async function perform(action: ActionProps, values: Values): Promise<void> {
 async function begin(action: ActionProps): Promise<void> {
   if (action.denied) return announce(action.denied, "warning");
   if (!action.question) return perform(action, {});
+  const began = navigations;
   const fields = typeof action.fields === "function" ? await action.fields() : action.fields ?? [];
+  if (navigations !== began) return;
   const values = Object.fromEntries(fields.map((field) => [field.label, field.value ?? field.options?.[0] ?? ""]));
   form = { action, fields, values, isBusy: false };
 }
@@ -96,7 +114,7 @@ export function Action(action: ActionProps): JSX.Element {
   // Unlike `disabled`, this leaves the reason within reach of keyboards and fingers.
   return (
     <button type="button" class={action.tone} aria-disabled={action.denied ? "true" : undefined} title={action.denied} onClick={() => attempt(() => begin(action))}>
-      {action.label}
+      {action.icon && <Icon name={action.icon} />}{action.label}
     </button>
   );
 }
@@ -117,11 +135,14 @@ class Dialog extends Component<{ current: Form }, unknown> {
     const { current } = this.props;
     const { action, fields, values } = current;
     return (
-      <dialog aria-label={action.label} {...{ onCancel: closeDialog }}>
+      <dialog aria-label={action.label} class={action.isWide ? "wide" : undefined} {...{ onCancel: closeDialog }}>
         <form onSubmit={submitting(() => submit(current))}>
           <h2>{action.label}</h2>
           <p>{action.question}</p>
-          {fields.map((field) => <Field {...field} value={values[field.label]} change={(value) => (values[field.label] = value)} />)}
+          {fields.filter((field) => field.when?.(values) ?? true).map((field) => (
+            <Field {...field} key={field.label} value={values[field.label]} change={(value) => (values[field.label] = value)} />
+          ))}
+          {action.details && <div key="details">{action.details(values)}</div>}
           {current.error && <Notice tone="bad">{current.error}</Notice>}
           <div class="actions">
             <button type="button" onClick={closeDialog}>Cancel</button>

@@ -107,6 +107,15 @@ export function Empty({ children }: { children?: Content }): JSX.Element {
   return <p class="empty">{children}</p>;
 }
 
+/** The page of an address that names nothing. A page returns it for segments that it does not know. */
+export function notFound(): JSX.Element {
+  return (
+    <Page title="Not found">
+      <Empty>There is no such page: <code>{location.pathname}</code>. Go to the <a href="/ui/">overview</a>, or press / to search.</Empty>
+    </Page>
+  );
+}
+
 interface MeterProps {
   used: number;
   total: number;

@@ -1,6 +1,7 @@
 // Form controls. Each shows the value that it is given and reports changes.
 import { h } from "preact";
 import { redraw } from "../core/redraw";
+import { Icon, IconName } from "./icons";
 
 export interface InputProps {
   label: string;
@@ -19,8 +20,19 @@ export function Search({ label, value, change }: InputProps): JSX.Element {
   return <input type="search" aria-label={label} placeholder={label} value={value} onInput={reporting(change)} />;
 }
 
+export function IconButton({ icon, label, press }: { icon: IconName; label: string; press: () => unknown }): JSX.Element {
+  return <button type="button" class="bare" aria-label={label} title={label} onClick={reporting(() => press())}><Icon name={icon} /></button>;
+}
+
 /** Options are values, or values with labels. */
-export function Select({ label, value, change, options }: InputProps & { options: (string | [string, string])[] }): JSX.Element {
+type SelectProps = InputProps & { options: (string | [string, string])[] };
+
+/** A selector with its label before it. */
+export function Select(props: SelectProps): JSX.Element {
+  return <label class="select"><span>{props.label}</span><Choice {...props} /></label>;
+}
+
+function Choice({ label, value, change, options }: SelectProps): JSX.Element {
   const pairs = options.map((option) => (typeof option === "string" ? [option, option] : option));
   return (
     <select aria-label={label} onChange={reporting(change)}>
@@ -35,10 +47,12 @@ export interface FieldStyle {
   options?: string[];
   hint?: string;
   required?: boolean;
+  /** A control of another kind, which names itself with the label. */
+  control?: (input: InputProps) => JSX.Element;
 }
 
 /** A control with its label. */
-export function Field({ label, value, change, kind = "text", options, hint, required }: InputProps & FieldStyle): JSX.Element {
+export function Field({ label, value, change, kind = "text", options, hint, required, control: custom }: InputProps & FieldStyle): JSX.Element {
   const common = { value, required, "aria-label": label, autocomplete: "off", onInput: reporting(change) };
   if (kind === "checkbox") {
     return (
@@ -47,9 +61,10 @@ export function Field({ label, value, change, kind = "text", options, hint, requ
       </label>
     );
   }
+  if (custom) return <div class="field"><span>{label}</span>{custom({ label, value, change })}{hint && <small class="muted">{hint}</small>}</div>;
   let control = <input type={kind} {...common} />;
   if (kind === "lines") control = <textarea rows={8} {...common} />;
-  if (options) control = <Select label={label} value={value} change={change} options={options} />;
+  if (options) control = <Choice label={label} value={value} change={change} options={options} />;
   return (
     <label class="field">
       <span>{label}</span>

@@ -4,6 +4,8 @@ import { redraw } from "./redraw";
 import { namespace, region } from "./session";
 import { JobName } from "./types";
 
+const listeners: (() => void)[] = [];
+
 function decoded(text: string): string {
   try {
     return decodeURIComponent(text);
@@ -35,7 +37,13 @@ export function navigate(address: string): void {
   queueMicrotask(() => document.querySelector("main")?.focus({ preventScroll: true }));
 }
 
+/** Calls `listener` whenever a link, Back or Forward changes the page. */
+export function onNavigation(listener: () => void): void {
+  listeners.push(listener);
+}
+
 function arrive(): void {
+  for (const listener of listeners) listener();
   if (parameter("namespace")) namespace.value = parameter("namespace");
   if (parameter("region")) region.value = parameter("region");
   redraw();

@@ -3,10 +3,9 @@ import { h } from "preact";
 import { Badge, JobLink, loaded, Page, Time } from "../components/basics";
 import { Select } from "../components/inputs";
 import { PlacementFailures } from "../components/placement";
-import { pageSize, ServerPages, table } from "../components/table";
+import { ServerPages, table } from "../components/table";
 import { withQuery } from "../core/api";
 import { shortID } from "../core/format";
-import { live } from "../core/live";
 import { denied } from "../core/rights";
 import { jobOf, parameter, setParameters } from "../core/router";
 import { namespace } from "../core/session";
@@ -14,9 +13,10 @@ import { Evaluation } from "../core/types";
 
 const pages = new ServerPages();
 
-export function evaluationTable(rows: Evaluation[]): JSX.Element {
+export function evaluationTable(rows: Evaluation[], paging?: ServerPages): JSX.Element {
   return table({
     rows,
+    pages: paging,
     empty: "There are no such evaluations. Finished ones are garbage collected.",
     columns: [
       ["ID", (each) => <code title={each.ID}>{shortID(each.ID)}</code>],
@@ -31,8 +31,8 @@ export function evaluationTable(rows: Evaluation[]): JSX.Element {
 
 export function evaluationsPage(): JSX.Element {
   const [status, prefix] = [parameter("status"), parameter("currentEval")];
-  const path = withQuery("/v1/evaluations", { namespace: namespace.value, status, prefix, per_page: pageSize, reverse: true });
-  const evaluations = live<Evaluation[]>(withQuery(path, { next_token: pages.token(path) }), {
+  const path = withQuery("/v1/evaluations", { namespace: namespace.value, status, prefix, reverse: true });
+  const evaluations = pages.live<Evaluation[]>(path, {
     tables: ["evaluations"],
     denied: denied("read-job", namespace.value),
   });
@@ -41,7 +41,7 @@ export function evaluationsPage(): JSX.Element {
       <div class="tools">
         <Select label="Status" value={status} options={[["", "Any status"], "pending", "blocked", "complete", "failed", "canceled"]} change={(value) => setParameters({ status: value })} />
       </div>
-      {loaded(evaluations, evaluationTable)}
+      {loaded(evaluations, (rows) => evaluationTable(rows, pages))}
       {pages.pager(evaluations.next)}
     </Page>
   );

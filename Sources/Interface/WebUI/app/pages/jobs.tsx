@@ -4,10 +4,9 @@ import { Action } from "../components/action";
 import { StateBar } from "../components/allocations";
 import { Badge, Content, Empty, JobLink, loaded, Page, Time } from "../components/basics";
 import { Search, Select } from "../components/inputs";
-import { pageSize, ServerPages, table } from "../components/table";
+import { ServerPages, table } from "../components/table";
 import { quoted, withQuery } from "../core/api";
 import { jobHealth } from "../core/health";
-import { live } from "../core/live";
 import { jobStatusTables } from "../core/queries";
 import { denied } from "../core/rights";
 import { navigate, parameter, setParameters } from "../core/router";
@@ -25,8 +24,8 @@ function launches(statuses: string[]): Content {
 export function jobList(conditions: string[], empty: Content, parent?: JobName): Content {
   const space = parent?.Namespace ?? namespace.value;
   const filter = [...conditions, ...(parent ? [`ParentID == ${quoted(parent.ID)}`] : [])].join(" and ");
-  const path = withQuery("/v1/jobs/statuses", { namespace: space, filter, per_page: pageSize, include_children: parent && true });
-  const jobs = live<JobStatus[]>(withQuery(path, { next_token: pages.token(path) }), {
+  const path = withQuery("/v1/jobs/statuses", { namespace: space, filter, include_children: parent && true });
+  const jobs = pages.live<JobStatus[]>(path, {
     tables: jobStatusTables,
     denied: denied("read-job", space),
   });
@@ -34,6 +33,7 @@ export function jobList(conditions: string[], empty: Content, parent?: JobName):
     rows.length === 0 ? <Empty>{empty}</Empty> : table({
       rows,
       empty,
+      pages,
       columns: [
         ["Job", (job) => <JobLink job={job} />],
         ["Status", (job) => <Badge status={jobHealth(job)} />],
