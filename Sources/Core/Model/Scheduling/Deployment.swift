@@ -41,6 +41,8 @@ public struct Deployment: Record {
   public var isHeld: Bool = false
   /// The version that the region goes on running while the deployment is held; absent for a new job.
   public var precedingVersion: UInt64?
+  /// What was wrong at the moment when it failed. It outlives the allocations, and holds nothing of their logs.
+  public var failures: [DeploymentFailure] = []
 
   /// The description of a multiregion deployment that has just become complete in its own region.
   public static let blockedDescription: String = "Deployment is complete, waiting for other regions"
@@ -71,6 +73,7 @@ public struct Deployment: Record {
     v.field(135, "RolloutID", &rolloutID, .omitEmpty)
     v.field(136, "IsHeld", &isHeld, .binaryOnly)
     v.field(137, "PrecedingVersion", &precedingVersion, .binaryOnly)
+    v.field(138, "Failures", &failures, .binaryOnly)
   }
 }
 

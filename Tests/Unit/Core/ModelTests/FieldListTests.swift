@@ -88,7 +88,7 @@ struct FieldListTests {
     CSITopologyRequest.self, CSIVolume.self, CSIVolumeCapability.self, CSIVolumeListStub.self, CSIVolumes.self,
     DynamicHostVolume.self, HostVolumeAccess.self, HostVolumeCapability.self, HostVolumeClaim.self,
     HostVolumeMessage.self, HostVolumeOutcome.self, NodeRecordRunsRequest.self, NodeRecordRunsResponse.self,
-    TaskRun.self,
+    TaskRun.self, DeploymentFailure.self,
     WaitConfig.self,
     WorkloadIdentity.self,
   ]

@@ -1,3 +1,4 @@
+import Model
 import Testing
 
 @testable import CommandLine
@@ -48,7 +49,7 @@ import Testing
       (0, "0s"), (59, "59s"), (60, "1m"), (797, "13m17s"), (7200, "2h"), (90_061, "1d1h"), (34_300_800, "1y1mo"),
     ] as [(Int64, String)])
   func spansShowTheirTwoLargestUnits(seconds: Int64, expected: String) {
-    #expect(TimeText.span(seconds: seconds) == expected)
+    #expect(spanText(seconds: seconds) == expected)
   }
 
   @Test func bytesUseBinaryUnits() {

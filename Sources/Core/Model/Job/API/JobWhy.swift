@@ -12,6 +12,8 @@ public struct JobWhyResponse: Record {
   public var index: UInt64 = 0
   /// Why allocations that are placed cannot start until a lost node returns or an operator acts.
   public var waiting: [String] = []
+  /// Sentences about the job as a whole: that it is stopped, or only launches other jobs.
+  public var reasons: [String] = []
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -23,6 +25,7 @@ public struct JobWhyResponse: Record {
     v.field(3, "Groups", &groups, .emptyCollection)
     v.field(4, "Index", &index)
     v.field(150, "Waiting", &waiting, .omitEmpty)
+    v.field(151, "Reasons", &reasons, .emptyCollection)
   }
 }
 
@@ -39,6 +42,8 @@ public struct JobWhyGroup: Record {
   /// The smallest sets of requirements that would have to be relaxed, smallest first. One without requirements stands for
   /// nodes that are open now.
   public var relaxations: [JobWhyRelaxation] = []
+  /// The answer in sentences without a full stop, the most important first. There is at least one.
+  public var reasons: [String] = []
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -50,6 +55,7 @@ public struct JobWhyGroup: Record {
     v.field(3, "Placed", &placed)
     v.field(4, "Nodes", &nodes)
     v.field(5, "Relaxations", &relaxations, .emptyCollection)
+    v.field(6, "Reasons", &reasons, .emptyCollection)
   }
 }
 

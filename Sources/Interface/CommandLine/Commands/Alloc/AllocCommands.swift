@@ -107,7 +107,7 @@ private func reschedulingPairs(_ allocation: Allocation, _ invocation: Invocatio
 /// How long an evaluation waits for its time, such as "25s from now"; nil for one that doesn't.
 func waitText(_ evaluation: Evaluation, now: Int64) -> String? {
   guard evaluation.status == .pending, let until = evaluation.waitUntil, until.nanoseconds > now else { return nil }
-  return "\(TimeText.span(seconds: (until.nanoseconds - now) / 1_000_000_000)) from now"
+  return "\(spanText(seconds: (until.nanoseconds - now) / 1_000_000_000)) from now"
 }
 
 /// What was looked at to place the allocation.

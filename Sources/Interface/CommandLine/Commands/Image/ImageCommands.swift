@@ -1,6 +1,7 @@
 internal import Codec
 internal import Images
 internal import Linux
+internal import Model
 
 let imageCommands: [Command] = [imageList, imagePull, imageLoad, imagePrune, imageImportVolume]
 

@@ -104,7 +104,7 @@ private func jobPairs(_ job: Job, now: Int64) -> [(key: String, value: String)] 
 func nextLaunch(of job: Job, now: Int64) -> String? {
   guard let next = TimeZoneDatabase.nextLaunch(of: job, after: Timestamp(nanoseconds: now)) else { return nil }
   let seconds = (next.nanoseconds - now) / 1_000_000_000
-  return "\(TimeText.absolute(nanoseconds: next.nanoseconds)) (\(TimeText.span(seconds: seconds)) from now)"
+  return "\(TimeText.absolute(nanoseconds: next.nanoseconds)) (\(spanText(seconds: seconds)) from now)"
 }
 
 /// The jobs that were launched from a periodic or parameterized one, the newest first.
