@@ -436,6 +436,8 @@ public struct AllocationClientUpdate: Record {
   public var modifyTime: Timestamp = .zeroValue
   /// The services that it offers now.
   public var services: [OfferedService] = []
+  /// Its checks and the tasks that keep failing. Clients before 0.3 leave it empty.
+  public var condition: AllocationCondition = AllocationCondition()
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -451,6 +453,7 @@ public struct AllocationClientUpdate: Record {
     v.field(7, "NetworkStatus", &_networkStatus)
     v.field(8, "ModifyTime", &modifyTime)
     v.field(9, "Services", &services)
+    v.field(10, "Condition", &condition)
   }
 }
 

@@ -19,6 +19,7 @@ struct FieldListTests {
     AllocationDataRequest.self, AllocationListStub.self, AutopilotConfiguration.self, OperatorHealth.self,
     RaftConfiguration.self, ServerHealth.self,
     CNIConfig.self, CSIMountOptions.self, ChangeScript.self, CheckRestart.self,
+    AllocationCondition.self, ReportedCheck.self, JobHealth.self, JobHealth.Group.self,
     CheckResult.self, Constraint.self, Consul.self, ConsulConnect.self, ConsulExposeConfig.self,
     ConsulExposePath.self, ConsulGateway.self, ConsulGatewayBindAddress.self, ConsulGatewayProxy.self,
     ConsulGatewayTLSConfig.self, ConsulGatewayTLSSDSConfig.self, ConsulHTTPHeaderModifiers.self,
