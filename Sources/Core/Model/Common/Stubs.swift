@@ -107,6 +107,7 @@ extension NodeListStub {
     nodeClass = node.nodeClass
     nodePool = node.nodePool
     version = node.attributes["nomad.version"] ?? ""
+    seraiVersion = node.attributes["serai.version"] ?? ""
     drain = node.drain
     schedulingEligibility = node.schedulingEligibility
     status = node.status

@@ -280,8 +280,10 @@ public struct NodeListStub: Record {
   public var nodeClass = ""
   /// The pool that the node belongs to.
   public var nodePool = ""
-  /// Version of the client's program.
+  /// The version of Nomad whose interface the client has, which Nomad's tools compare.
   public var version = ""
+  /// Version of the client's program.
+  public var seraiVersion: String = ""
   /// Whether it is being drained.
   public var drain = false
   /// Whether new allocations may be placed here.
@@ -329,5 +331,6 @@ public struct NodeListStub: Record {
     v.field(17, "LastDrain", &_lastDrain)
     v.field(18, "CreateIndex", &createIndex)
     v.field(19, "ModifyIndex", &modifyIndex)
+    v.field(20, "SeraiVersion", &seraiVersion)
   }
 }

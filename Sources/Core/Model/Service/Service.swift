@@ -42,6 +42,8 @@ public struct Service: Record {
   public var cluster = ""
   /// Consul's kind of service; empty for a plain one.
   public var kind = ""
+  /// Has no effect. Registration warns of it and does not keep it.
+  public var ignoredID: String = ""
 
   /// Whether something can be found under a name: a DNS label (RFC 1123).
   public static func isValidName(_ name: String) -> Bool {
@@ -79,6 +81,7 @@ public struct Service: Record {
     v.field(18, "Provider", &provider)
     v.field(19, "Cluster", &cluster)
     v.field(20, "Kind", &kind)
+    v.field(21, "ID", &ignoredID, [.jsonOnly, .omitEmpty, .diffIgnore])
   }
 }
 
@@ -155,6 +158,8 @@ public struct ServiceCheck: Record {
   public var body = ""
   /// As the service's `onUpdate`, for this check alone.
   public var onUpdate = ""
+  /// Has no effect. Registration warns of it and does not keep it.
+  public var ignoredID: String = ""
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -188,6 +193,7 @@ public struct ServiceCheck: Record {
     v.field(25, "FailuresBeforeWarning", &failuresBeforeWarning)
     v.field(26, "Body", &body)
     v.field(27, "OnUpdate", &onUpdate)
+    v.field(28, "ID", &ignoredID, [.jsonOnly, .omitEmpty, .diffIgnore])
   }
 }
 

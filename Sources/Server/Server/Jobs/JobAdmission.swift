@@ -112,12 +112,14 @@ public final class JobAdmission: Subsystem {
 
   /// The job with its defaults, when nothing is wrong with it.
   func admitted(_ given: Job?, namespace: String) throws(ServerError) -> (job: Job, warnings: String) {
-    let (job, errors) = try examined(given, namespace: namespace)
+    var (job, errors) = try examined(given, namespace: namespace)
     guard errors.isEmpty else {
       throw ServerError(
         .invalid, "\(errors.count) error(s) in the job:\n" + errors.map { "* \($0)" }.oneEachLine)
     }
-    return (job, warnings(about: job))
+    let warnings: String = warnings(about: job)
+    job.removeIgnoredIDs()
+    return (job, warnings)
   }
 
   /// The job with its defaults and what servers add to it, and everything that is wrong with it.

@@ -30,6 +30,7 @@ struct FieldListTests {
     DeploymentPauseRequest.self, DeploymentPromoteRequest.self, DeploymentState.self,
     DeploymentUpdateResponse.self, DesiredTransition.self, DesiredUpdates.self, DeviceAttribute.self,
     DisconnectStrategy.self, DispatchPayloadConfig.self, DrainMetadata.self, DrainSpec.self, DrainStrategy.self,
+    DrainPreview.self, StrandedAllocation.self,
     DriverInfo.self, EphemeralDisk.self, EvalOptions.self, Evaluation.self, EvaluationStub.self, FieldDiff.self,
     ExecHandshake.self, ExecInput.self, ExecOutput.self, ExecResult.self, ExecStreamData.self, ExecTerminalSize.self,
     FuzzyMatch.self, FuzzySearchRequest.self, FuzzySearchResponse.self, GaugeValue.self, HostCPUStats.self,

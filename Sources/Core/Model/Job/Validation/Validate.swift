@@ -37,7 +37,7 @@ extension Job {
     var validator = JobValidator(job: self)
     validator.validateJob()
     validator.errors = validator.tolerated
-    validator.warnJob()
+    validator.warnOfIneffectiveFields()
     validator.warnOfUnknownVariables()
     return validator.errors
   }
@@ -208,35 +208,6 @@ struct JobValidator {
       } else if key.isEmpty || key.utf8.contains(0) {
         within("meta") {
           $0.warn("a key is empty or has a NUL character; tasks see it as \(JobTask.variableName("NOMAD_META_" + key))")
-        }
-      }
-    }
-  }
-
-  mutating func warnJob() {
-    let isCounted = !job.runsOnEveryNode
-    for group in job.taskGroups {
-      within("group", group.name) {
-        if isCounted, let update = group.update, let count = group.count, count > 0,
-          (update.maxParallel ?? 0) > count
-        {
-          $0.within("update") {
-            $0.fail("max_parallel is \(update.maxParallel ?? 0), more than the \(count) instances there are")
-          }
-        }
-        for network in group.networks where (network.mBits ?? 0) > 0 {
-          $0.within("network") { $0.fail("mbits has no effect; remove it") }
-        }
-        if group.stopAfterClientDisconnect != nil || group.maxClientDisconnect != nil {
-          $0.fail("stop_after_client_disconnect and max_client_disconnect are superseded; use a disconnect block")
-        }
-        for task in group.tasks {
-          $0.within("task", task.name) {
-            if !(task.resources?.networks.isEmpty ?? true) {
-              $0.fail("a network in a task's resources is superseded; move it to the group")
-            }
-            if (task.resources?.iops ?? 0) > 0 { $0.fail("iops has no effect; remove it") }
-          }
         }
       }
     }
