@@ -19,6 +19,7 @@
   DO(gnutls_certificate_get_peers)                                                                                    \
   DO(gnutls_certificate_send_x509_rdn_sequence)                                                                       \
   DO(gnutls_certificate_server_set_request)                                                                           \
+  DO(gnutls_certificate_set_retrieve_function2)                                                                       \
   DO(gnutls_certificate_set_x509_key_mem)                                                                             \
   DO(gnutls_certificate_set_x509_system_trust)                                                                        \
   DO(gnutls_certificate_set_x509_trust_mem)                                                                           \
@@ -50,6 +51,16 @@
   DO(gnutls_mac_get_name)                                                                                             \
   DO(gnutls_pcert_deinit)                                                                                             \
   DO(gnutls_pcert_list_import_x509_raw)                                                                               \
+  DO(gnutls_pkcs12_bag_deinit)                                                                                        \
+  DO(gnutls_pkcs12_bag_init)                                                                                          \
+  DO(gnutls_pkcs12_bag_set_data)                                                                                      \
+  DO(gnutls_pkcs12_bag_set_friendly_name)                                                                             \
+  DO(gnutls_pkcs12_bag_set_key_id)                                                                                    \
+  DO(gnutls_pkcs12_deinit)                                                                                            \
+  DO(gnutls_pkcs12_export2)                                                                                           \
+  DO(gnutls_pkcs12_generate_mac2)                                                                                     \
+  DO(gnutls_pkcs12_init)                                                                                              \
+  DO(gnutls_pkcs12_set_bag)                                                                                           \
   DO(gnutls_priority_deinit)                                                                                          \
   DO(gnutls_priority_init)                                                                                            \
   DO(gnutls_priority_set)                                                                                             \
@@ -82,7 +93,7 @@
   DO(gnutls_session_is_resumed)                                                                                       \
   DO(gnutls_session_set_data)                                                                                         \
   DO(gnutls_session_set_ptr)                                                                                          \
-  DO(gnutls_session_set_verify_cert2)                                                                                 \
+  DO(gnutls_session_set_verify_function)                                                                              \
   DO(gnutls_session_ticket_enable_server)                                                                             \
   DO(gnutls_session_ticket_send)                                                                                      \
   DO(gnutls_strerror)                                                                                                 \
@@ -119,6 +130,7 @@
   DO(gnutls_x509_crt_set_subject_key_id)                                                                              \
   DO(gnutls_x509_crt_set_version)                                                                                     \
   DO(gnutls_x509_crt_sign2)                                                                                           \
+  DO(gnutls_x509_crt_verify)                                                                                          \
   DO(gnutls_x509_name_constraints_add_permitted)                                                                      \
   DO(gnutls_x509_name_constraints_deinit)                                                                             \
   DO(gnutls_x509_name_constraints_init)                                                                               \

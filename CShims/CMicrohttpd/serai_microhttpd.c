@@ -64,14 +64,11 @@ struct MHD_Daemon *serai_mhd_start(const struct serai_mhd_settings *settings) {
   struct MHD_OptionItem pool[] = {
       {settings->thread_count > 1 ? MHD_OPTION_THREAD_POOL_SIZE : MHD_OPTION_END, settings->thread_count, NULL},
       {MHD_OPTION_END, 0, NULL}};
-  struct MHD_OptionItem tls[4] = {{MHD_OPTION_END, 0, NULL}};
+  struct MHD_OptionItem tls[3] = {{MHD_OPTION_END, 0, NULL}};
   if (settings->priorities) {
     tls[0] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_PRIORITIES, 0, (void *)settings->priorities};
     tls[1] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_CERT_CALLBACK, 0, (void *)settings->retrieve_certificate};
-    tls[2] = settings->client_authority
-                 ? (struct MHD_OptionItem){MHD_OPTION_HTTPS_MEM_TRUST, 0, (void *)settings->client_authority}
-                 : (struct MHD_OptionItem){MHD_OPTION_END, 0, NULL};
-    tls[3] = (struct MHD_OptionItem){MHD_OPTION_END, 0, NULL};
+    tls[2] = (struct MHD_OptionItem){MHD_OPTION_END, 0, NULL};
   }
   return loaded.MHD_start_daemon(
       (settings->priorities ? MHD_USE_TLS : 0) | MHD_USE_POLL | MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_ITC | MHD_ALLOW_SUSPEND_RESUME | MHD_ALLOW_UPGRADE |

@@ -3,6 +3,7 @@
 #include <gnutls/abstract.h>
 #include <gnutls/crypto.h>
 #include <gnutls/gnutls.h>
+#include <gnutls/pkcs12.h>
 #include <gnutls/x509.h>
 #include <stdint.h>
 
@@ -37,11 +38,3 @@ void serai_gnutls_free(void *_Nullable memory);
 
 /// Loads the library, once; from any thread. NULL, or a message that names the package to install and stays valid.
 const char *_Nullable serai_gnutls_try_load(void);
-
-/// Makes the handshake fail unless the peer's certificate is from a trusted CA and may be used by a TLS client.
-static inline void serai_gnutls_require_client_certificate(gnutls_session_t _Nonnull session) {
-  // The session keeps the pointer.
-  static gnutls_typed_vdata_st purpose = {GNUTLS_DT_KEY_PURPOSE_OID, (unsigned char *)GNUTLS_KP_TLS_WWW_CLIENT, 0};
-  gnutls_certificate_server_set_request(session, GNUTLS_CERT_REQUIRE);
-  gnutls_session_set_verify_cert2(session, &purpose, 1, 0);
-}

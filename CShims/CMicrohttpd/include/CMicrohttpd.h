@@ -25,8 +25,6 @@ struct serai_mhd_settings {
   const char *_Nullable priorities;
   /// Tells which certificate to show; needed with TLS.
   gnutls_certificate_retrieve_function2 *_Nullable retrieve_certificate;
-  /// PEM of the CA of clients' certificates, which must outlive the server; NULL to ask for none.
-  const char *_Nullable client_authority;
 };
 
 /// MHD_start_daemon: threads that serve what MHD_add_connection gives them. NULL on failure.

@@ -409,17 +409,13 @@ final class Agent: Sendable {
     {
       logger.warn("enabling or disabling TLS requires a restart; the TLS configuration is unchanged")
     } else {
-      running.endpoint?.security = rpc
-      certificates.watch(files)
-      if let http, let server = running.http {
-        server.replaceCertificate(http.certificate)
-        running.consulAPI?.replaceCertificate(http.certificate)
-        if !server.letsInTheSame(as: http) {
-          logger.warn(
-            "reloaded the HTTP certificate; changes to verify_https_client, its ca_file, TLS versions and "
-              + "cipher suites require a restart")
+      if let http {
+        try ConfigurationError.wrapping("tls") {
+          for server in [running.http, running.consulAPI] { try server?.replaceSecurity(http) }
         }
       }
+      running.endpoint?.security = rpc
+      certificates.watch(files)
     }
     if let level = LogLevel(named: configuration.logLevel) { logger.level = level }
     await running.autoscaler?.reload()

@@ -205,6 +205,8 @@ package actor ServerLink {
         if isClosed { return }
         if let error = error as? RPCError, error.code == .cancelled {
           log.info("going to another server", ["reason": error.message])
+        } else if let error = error as? RPCError, error.code == .certificate {
+          log.error("no server is reachable until a certificate is replaced", ["error": error.message])
         } else if let error = error as? RPCError, error.code == .unauthenticated {
           log.error(
             "the servers refuse this node: write the output of `serai node intro create` to client/intro_token.jwt in its "

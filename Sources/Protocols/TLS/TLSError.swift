@@ -10,6 +10,8 @@ public struct TLSError: Error, Sendable, Equatable, CustomStringConvertible {
   public let reason: String
   /// What to change; empty when the reason says it all.
   public let advice: String
+  /// What is wrong with a certificate, our own or the peer's, where that is the cause.
+  public internal(set) var problem: CertificateProblem.Kind?
 
   /// An error of one operation.
   public init(_ operation: String, _ object: String = "", reason: String, advice: String = "") {

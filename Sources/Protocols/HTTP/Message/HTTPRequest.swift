@@ -1,3 +1,5 @@
+public import TLS
+
 /// One request as the handler sees it: head and whole body.
 public struct HTTPRequest: Sendable {
   /// The method.
@@ -10,6 +12,8 @@ public struct HTTPRequest: Sendable {
   public var body: [UInt8]
   /// The peer's numeric address without port, "" on a Unix socket.
   public var remoteAddress: String
+  /// The verified certificate of the peer; nil where the server asks for none.
+  public var clientCertificate: CertificateSummary?
 
   /// A request with everything given, as tests make it.
   public init(

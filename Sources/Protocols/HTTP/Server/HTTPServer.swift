@@ -3,7 +3,6 @@ internal import CMicrohttpd
 internal import CNet
 internal import Glibc
 internal import Synchronization
-public import TLS
 
 /// An HTTP/1.1 server.
 ///
@@ -64,14 +63,9 @@ public final class HTTPServer: Sendable {
   /// Where the server listens; empty before `start` and after `stop`.
   public var addresses: [HTTPListenAddress] { core.addresses }
 
-  /// Shows another certificate to connections that begin from now on. Does nothing without TLS.
-  public func replaceCertificate(_ certificate: ServedCertificate) { core.security?.replace(certificate) }
-
-  /// Whether this server lets in the clients that `security` lets in. That is settled when a server is made: only its
-  /// certificate can be replaced.
-  public func letsInTheSame(as security: HTTPServerSecurity) -> Bool {
-    core.security?.clientAuthority == security.clientAuthority
-      && core.security?.priorities == security.protocols.priorities
+  /// Protects the connections that begin from now on with another certificate, CA and protocols. Does nothing without TLS.
+  public func replaceSecurity(_ security: HTTPServerSecurity) throws(HTTPServerError) {
+    try core.security?.replace(security)
   }
 
   /// Open connections, idle ones included.
@@ -111,7 +105,7 @@ final class ServerCore: Sendable {
   init(configuration: HTTPServerConfiguration, dispatch: @escaping HTTPServer.Dispatch) throws(HTTPServerError) {
     self.configuration = configuration
     self.dispatch = dispatch
-    security = configuration.security.map { ServerSecurity($0) }
+    security = try configuration.security.map(ServerSecurity.init)
     connections = try ConnectionTable(configuration, security)
   }
 
@@ -198,14 +192,9 @@ final class ServerCore: Sendable {
       idle_timeout: UInt32(clamping: configuration.idleTimeout.components.seconds),
       connection_memory: configuration.maxHeaderBytes, context: Unmanaged.passUnretained(self).toOpaque(),
       access: serveRequest, request_begins: requestBegins, request_completed: requestCompleted,
-      connection_changed: connectionChanged, priorities: nil, retrieve_certificate: nil, client_authority: nil)
+      connection_changed: connectionChanged, priorities: nil, retrieve_certificate: nil)
     guard let security else { return serai_mhd_start(&settings) }
     settings.retrieve_certificate = retrieveCertificate
-    // The library keeps the pointer to the CA as long as it runs, and so for the rest of the process: a few kilobytes
-    // for each server that is started.
-    if let authority = security.clientAuthority {
-      settings.client_authority = UnsafePointer(strdup(String(decoding: authority, as: UTF8.self)))
-    }
     return security.priorities.withCString { priorities in
       settings.priorities = priorities
       return serai_mhd_start(&settings)

@@ -20,7 +20,7 @@ public enum HTTPListenAddress: Sendable, Hashable, CustomStringConvertible {
 
 /// How an HTTP server's connections are protected.
 public struct HTTPServerSecurity: Sendable {
-  /// What the server shows; replaced while it runs by `HTTPServer.replaceCertificate`.
+  /// What the server shows; replaced while it runs by `HTTPServer.replaceSecurity`.
   public var certificate: ServedCertificate
   /// PEM of the CA that clients' certificates must come from; nil to ask for none.
   public var clientAuthority: [UInt8]?

@@ -55,7 +55,7 @@ func connectionChanged(
   if change == SERAI_MHD_CONNECTION_STARTED {
     guard let connection = server.connections.started(descriptor: serai_mhd_socket(native)) else { return }
     slot.pointee = Unmanaged.passRetained(connection).toOpaque()
-    if connection.security != nil { meterHandshake(of: connection, native) }
+    if connection.security != nil { secureHandshake(of: connection, native) }
   } else if let stored = slot.pointee {
     slot.pointee = nil
     server.connections.closed(Unmanaged<ServerConnection>.fromOpaque(stored).takeRetainedValue())

@@ -1,4 +1,5 @@
 internal import Synchronization
+internal import TLS
 
 /// What the server knows of one open connection beside the library's own state.
 final class ServerConnection: Sendable {
@@ -17,6 +18,8 @@ final class ServerConnection: Sendable {
   let security: ServerSecurity?
   /// How far a TLS connection is. Written under the table's lock.
   let handshake: Atomic<Handshake>
+  /// What the peer has shown, once it is verified.
+  let clientCertificate: Mutex<CertificateSummary?> = Mutex(nil)
   /// Outlives its connections.
   unowned let table: ConnectionTable
   /// What answers the request at hand. `gone` is sticky: a task that begins after it is cancelled at once.

@@ -180,9 +180,10 @@ final class ServerExchange {
     if case .refuse(let response) = verdict { return refuse(response) }
     if case .holdIn(let room) = verdict { room.shrink(to: body.count) }
     guard let task = beginTask(native) else { return refuse(.shuttingDown) }
-    task.start(
-      HTTPRequest(method: method, target: target, headers: headers, body: body, remoteAddress: connection.remoteAddress)
-    )
+    var request: HTTPRequest = HTTPRequest(
+      method: method, target: target, headers: headers, body: body, remoteAddress: connection.remoteAddress)
+    if connection.security != nil { request.clientCertificate = connection.clientCertificate.withLock { $0 } }
+    task.start(request)
     (headers, body) = ([:], [])
     phase = .handling(task)
     return proceed(task)

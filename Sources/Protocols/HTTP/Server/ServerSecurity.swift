@@ -5,28 +5,60 @@ internal import Glibc
 internal import Synchronization
 internal import TLS
 
-/// TLS of one HTTP server: the library does the handshakes and asks here which certificate to show.
+/// TLS of one HTTP server: the library does the handshakes, with the settings that were current when each began.
 final class ServerSecurity: Sendable {
-  let priorities: String
-  /// PEM of the CA that clients' certificates must come from; nil to ask for none.
-  let clientAuthority: [UInt8]?
-  /// The last one is shown. Those before stay: a handshake in progress may still use them.
-  private let certificates: Mutex<[ServedCertificate]>
+  struct Settings: Sendable {
+    let certificate: ServedCertificate
+    /// The CAs that clients' certificates must come from; nil to ask for none.
+    let clientTrust: TLSCredentials?
+    let priorities: String
 
-  init(_ security: HTTPServerSecurity) {
-    priorities = security.protocols.priorities
-    clientAuthority = security.clientAuthority
-    certificates = Mutex([security.certificate])
+    init(_ security: HTTPServerSecurity) throws(HTTPServerError) {
+      certificate = security.certificate
+      priorities = security.protocols.priorities
+      do throws(TLSError) {
+        clientTrust = try security.clientAuthority.map { (authority: [UInt8]) throws(TLSError) in
+          try TLSCredentials(authority: authority, certificate: nil, key: nil)
+        }
+      } catch {
+        throw HTTPServerError(operation: "protect", object: "the HTTP server", errno: 0, advice: error.description)
+      }
+      if let clientTrust { gnutls_certificate_set_retrieve_function2(clientTrust.pointer, retrieveCertificate) }
+    }
   }
 
-  var current: ServedCertificate? { certificates.withLock { $0.last } }
+  /// What the library was started with.
+  let priorities: String
+  /// The last ones are current. Those before stay: a session may still use them.
+  private let settings: Mutex<[Settings]>
 
-  func replace(_ certificate: ServedCertificate) { certificates.withLock { $0.append(certificate) } }
+  init(_ security: HTTPServerSecurity) throws(HTTPServerError) {
+    priorities = security.protocols.priorities
+    settings = Mutex([try Settings(security)])
+  }
+
+  var current: Settings? { settings.withLock { $0.last } }
+
+  func replace(_ security: HTTPServerSecurity) throws(HTTPServerError) {
+    let next: Settings = try Settings(security)
+    settings.withLock { $0.append(next) }
+  }
+}
+
+/// Gives a new session the current settings. The library's own credentials trust nobody.
+func secureHandshake(of connection: ServerConnection, _ native: OpaquePointer) {
+  guard let session = serai_mhd_tls_session(native).map(OpaquePointer.init), let security = connection.security,
+    let settings = security.current
+  else { return }
+  if let trust = settings.clientTrust {
+    gnutls_credentials_set(session, GNUTLS_CRD_CERTIFICATE, UnsafeMutableRawPointer(trust.pointer))
+  }
+  if settings.priorities != security.priorities { gnutls_priority_set_direct(session, settings.priorities, nil) }
+  meterHandshake(of: connection, session)
 }
 
 /// Has GnuTLS read through a function that counts: by itself it collects a handshake message of any announced length.
-func meterHandshake(of connection: ServerConnection, _ native: OpaquePointer) {
-  guard let session = serai_mhd_tls_session(native).map(OpaquePointer.init) else { return }
+private func meterHandshake(of connection: ServerConnection, _ session: gnutls_session_t) {
   gnutls_transport_set_ptr2(
     session, Unmanaged.passUnretained(connection).toOpaque(),
     UnsafeMutableRawPointer(bitPattern: Int(connection.descriptor)))
@@ -50,15 +82,29 @@ func retrieveCertificate(
   _ chain: UnsafeMutablePointer<UnsafeMutablePointer<gnutls_pcert_st>?>?, _ count: UnsafeMutablePointer<UInt32>?,
   _ key: UnsafeMutablePointer<gnutls_privkey_t?>?
 ) -> Int32 {
-  // The library keeps its connection in the session, and the connection keeps ours.
-  guard let session, let native = gnutls_session_get_ptr(session),
-    let slot = serai_mhd_connection_context(OpaquePointer(native))
-  else { return -1 }
-  let connection = Unmanaged<ServerConnection>.fromOpaque(slot).takeUnretainedValue()
-  guard let security = connection.security, let certificate = security.current else { return -1 }
-  if security.clientAuthority != nil { serai_gnutls_require_client_certificate(session) }
-  chain?.pointee = certificate.chain
-  count?.pointee = certificate.count
-  key?.pointee = certificate.key
+  guard let session, let settings = connection(of: session)?.security?.current else { return -1 }
+  if settings.clientTrust != nil {
+    gnutls_certificate_server_set_request(session, GNUTLS_CERT_REQUIRE)
+    gnutls_session_set_verify_function(session, verifyClient)
+  }
+  chain?.pointee = settings.certificate.chain
+  count?.pointee = settings.certificate.count
+  key?.pointee = settings.certificate.key
   return 0
+}
+
+/// Makes the handshake fail unless the peer's certificate is from a trusted CA and may be used by a TLS client.
+private func verifyClient(_ session: gnutls_session_t?) -> Int32 {
+  guard let session, TLSSession.verifyPeer(of: session, name: nil, purpose: GNUTLS_KP_TLS_WWW_CLIENT) == (0, 0) else {
+    return GNUTLS_E_CERTIFICATE_ERROR
+  }
+  connection(of: session)?.clientCertificate.withLock { $0 = CertificateSummary.shown(in: session).first }
+  return 0
+}
+
+/// The library keeps its connection in the session, and the connection keeps ours.
+private func connection(of session: gnutls_session_t) -> ServerConnection? {
+  guard let native = gnutls_session_get_ptr(session), let slot = serai_mhd_connection_context(OpaquePointer(native))
+  else { return nil }
+  return Unmanaged<ServerConnection>.fromOpaque(slot).takeUnretainedValue()
 }

@@ -1,11 +1,14 @@
-internal import CGnuTLS
+package import CGnuTLS
 
 /// A certificate with its key, and the CA that others' certificates must come from.
 ///
 /// `@unchecked Sendable`: GnuTLS only reads credentials once they are set up, which the initialiser does; sessions of any
 /// thread may share them (GnuTLS manual, "Thread safety").
 public final class TLSCredentials: @unchecked Sendable {
-  let pointer: gnutls_certificate_credentials_t
+  package let pointer: gnutls_certificate_credentials_t
+  /// As PEM, to explain a refusal.
+  let authority: [UInt8]?
+  let certificate: [UInt8]?
 
   /// - Parameters:
   ///   - authority: PEM of one or more CA certificates; nil for the system's.
@@ -20,6 +23,8 @@ public final class TLSCredentials: @unchecked Sendable {
     try check(gnutls_certificate_allocate_credentials(&credentials), "allocate TLS credentials")
     guard let credentials else { throw TLSError("allocate TLS credentials", reason: "no memory") }
     pointer = credentials
+    self.authority = authority
+    self.certificate = certificate
     if let authority {
       let count = withDatum(authority) {
         gnutls_certificate_set_x509_trust_mem(credentials, &$0, GNUTLS_X509_FMT_PEM)

@@ -1,4 +1,4 @@
-internal import CGnuTLS
+package import CGnuTLS
 internal import Glibc
 
 /// One TLS connection over memory: encrypted bytes in and out by hand, no socket, never blocking.
@@ -157,14 +157,10 @@ public final class TLSSession {
   /// DNS names in the peer's certificate; empty for a peer without one.
   public var peerNames: [String] { isEstablished ? certificateNames : [] }
 
-  private var certificateNames: [String] {
-    var count: UInt32 = 0
-    guard let list = gnutls_certificate_get_peers(session, &count), count > 0 else { return [] }
-    let bytes = Array(UnsafeBufferPointer(start: list[0].data, count: Int(list[0].size)))
-    // It was read once already, when it was verified.
-    guard let certificate = try? Certificate(der: bytes) else { return [] }
-    return certificate.dnsNames
-  }
+  /// What the peer has shown, its own certificate first; also when it was refused.
+  public var peerCertificates: [CertificateSummary] { CertificateSummary.shown(in: session) }
+
+  private var certificateNames: [String] { peerCertificates.first?.dnsNames ?? [] }
 
   // MARK: the handshake
 
@@ -208,6 +204,25 @@ public final class TLSSession {
 
   /// - Parameter purpose: the object identifier that the certificate's extended key usage must allow (RFC 5280 §4.2.1.12).
   private func verify(name: String?, purpose: String, _ kind: String) throws(TLSError) {
+    let (code, status): (Int32, UInt32) = Self.verifyPeer(of: session, name: name, purpose: purpose)
+    guard code < 0 || status != 0 else { return }
+    var problem: CertificateProblem? = self.problem(of: peerCertificates, trusting: credentials.authority)
+    if problem == nil, status & GNUTLS_CERT_UNEXPECTED_OWNER.rawValue != 0, let name {
+      problem = CertificateProblem(.wrongName, "is for \(certificateNames.joined(separator: ", ")), not for \(name)")
+    }
+    var error: TLSError = TLSError(
+      "verify the \(kind)'s certificate",
+      reason: problem.map { "the certificate \($0.text)" } ?? (code < 0 ? TLSError.text(code) : Self.text(of: status)),
+      advice: "it must be signed by the CA in ca_file, be valid today, and have the name and key usage of a \(kind)")
+    error.problem = problem?.kind
+    throw error
+  }
+
+  /// Verifies the peer's certificate, and tells the peer in an alert why it is refused.
+  /// - Returns: GnuTLS' result and the flags of what is wrong; both 0 for a certificate that is accepted.
+  package static func verifyPeer(
+    of session: gnutls_session_t, name: String?, purpose: String
+  ) -> (code: Int32, status: UInt32) {
     var status: UInt32 = 0
     let code: Int32
     if let name {
@@ -215,16 +230,33 @@ public final class TLSSession {
     } else {
       code = serai_gnutls_verify(session, nil, purpose, &status)
     }
-    guard code < 0 || status != 0 else { return }
-    _ = gnutls_alert_send(session, GNUTLS_AL_FATAL, GNUTLS_A_BAD_CERTIFICATE)
-    let names = certificateNames
-    var reason = code < 0 ? TLSError.text(code) : Self.text(of: status)
-    if status & GNUTLS_CERT_UNEXPECTED_OWNER.rawValue != 0, let name {
-      reason = "the certificate is for \(names.joined(separator: ", ")), not for \(name)"
+    guard code < 0 || status != 0 else { return (0, 0) }
+    let isUntrusted: Bool =
+      status & (GNUTLS_CERT_SIGNER_NOT_FOUND.rawValue | GNUTLS_CERT_SIGNATURE_FAILURE.rawValue) != 0
+    let isOutOfDate: Bool = status & (GNUTLS_CERT_EXPIRED.rawValue | GNUTLS_CERT_NOT_ACTIVATED.rawValue) != 0
+    let alert: gnutls_alert_description_t =
+      isUntrusted ? GNUTLS_A_UNKNOWN_CA : isOutOfDate ? GNUTLS_A_CERTIFICATE_EXPIRED : GNUTLS_A_BAD_CERTIFICATE
+    _ = gnutls_alert_send(session, GNUTLS_AL_FATAL, alert)
+    return (code, status)
+  }
+
+  private func problem(of chain: [CertificateSummary], trusting authority: [UInt8]?) -> CertificateProblem? {
+    CertificateProblem(
+      chain: chain, authorities: authority.flatMap { try? CertificateSummary.all(in: $0) }, now: time(nil))
+  }
+
+  /// What the peer has against our certificate, if its alert is about that.
+  private func ownProblem(_ alert: gnutls_alert_description_t) -> CertificateProblem? {
+    guard let chain = credentials.certificate.flatMap({ try? CertificateSummary.all(in: $0) }) else { return nil }
+    switch alert {
+    case GNUTLS_A_UNKNOWN_CA, GNUTLS_A_CERTIFICATE_REQUIRED:
+      return CertificateProblem(.untrusted, "is not trusted there: the peer does not know its CA (\(chain[0].issuer))")
+    case GNUTLS_A_CERTIFICATE_EXPIRED:
+      return problem(of: chain, trusting: credentials.authority)
+        ?? CertificateProblem(.notYetValid, "is valid by this host's clock, but expired or not yet valid by the peer's")
+    case GNUTLS_A_BAD_CERTIFICATE: return problem(of: chain, trusting: credentials.authority)
+    default: return nil
     }
-    throw TLSError(
-      "verify the \(kind)'s certificate", reason: reason,
-      advice: "it must be signed by the CA in ca_file, be valid today, and have the name and key usage of a \(kind)")
   }
 
   private static func text(of status: UInt32) -> String {
@@ -242,6 +274,11 @@ public final class TLSSession {
   /// Tells the peer, as far as it can be told.
   private func failure(_ code: Int32, _ operation: String) -> TLSError {
     if code == GNUTLS_E_FATAL_ALERT_RECEIVED {
+      if let problem = ownProblem(gnutls_alert_get(session)) {
+        var error: TLSError = TLSError(operation, reason: "the peer refused our certificate, which \(problem.text)")
+        error.problem = problem.kind
+        return error
+      }
       let alert = gnutls_alert_get_name(gnutls_alert_get(session)).map { String(cString: $0) } ?? "an alert"
       return TLSError(
         operation, reason: "the peer answered \"\(alert)\"",
@@ -258,6 +295,13 @@ public final class TLSSession {
       case GNUTLS_E_NO_CIPHER_SUITES, GNUTLS_E_NO_PRIORITIES_WERE_SET: "no cipher suite is common to both sides"
       default: ""
       }
-    return TLSError(operation, code: code, advice: advice)
+    guard code == GNUTLS_E_NO_CERTIFICATE_FOUND || code == GNUTLS_E_CERTIFICATE_REQUIRED else {
+      return TLSError(operation, code: code, advice: advice)
+    }
+    // A peer does not even show a certificate of a CA that was not named to it.
+    var error: TLSError = TLSError(
+      operation, reason: "the peer's certificate is missing or not trusted", advice: advice)
+    error.problem = .untrusted
+    return error
   }
 }

@@ -72,7 +72,7 @@ public struct Certificate: ~Copyable {
     return bytes.map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined()
   }
 
-  private func names(_ kind: gnutls_x509_subject_alt_name_t) -> [[UInt8]] {
+  func names(_ kind: gnutls_x509_subject_alt_name_t) -> [[UInt8]] {
     var found: [[UInt8]] = []
     for index in 0..<256 as Range<UInt32> {
       var bytes = [UInt8](repeating: 0, count: 1024)

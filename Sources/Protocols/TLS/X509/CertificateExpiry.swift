@@ -16,35 +16,20 @@ public struct CertificateExpiry: Sendable, Equatable {
   public static func of(
     chain: [UInt8], authorities: [UInt8]
   ) throws(TLSError) -> (certificate: CertificateExpiry, authority: CertificateExpiry) {
-    let (members, bundle) = (try entries(in: chain), try entries(in: authorities))
-    let issuers: [Entry] = bundle.filter { authority in members.contains { $0.issuer == authority.subject } }
+    let (members, bundle) = (try CertificateSummary.all(in: chain), try CertificateSummary.all(in: authorities))
+    let issuers: [CertificateSummary] = CertificateSummary.signer(of: members, among: bundle).map { [$0] } ?? bundle
     guard let certificate = members.map(\.expiry).min(by: { $0.notAfter < $1.notAfter }),
-      let authority = (issuers.isEmpty ? bundle : issuers).map(\.expiry).max(by: { $0.notAfter < $1.notAfter })
+      let authority = issuers.map(\.expiry).max(by: { $0.notAfter < $1.notAfter })
     else { throw TLSError("read the certificate", reason: "the file has no PEM certificate") }
     return (certificate, authority)
   }
 
-  private typealias Entry = (subject: String, issuer: String, expiry: CertificateExpiry)
-
-  private static func entries(in pem: [UInt8]) throws(TLSError) -> [Entry] {
-    var entries: [Entry] = []
-    var block: [UInt8] = []
-    for line in pem.split(separator: UInt8(ascii: "\n")) {
-      block += line + [UInt8(ascii: "\n")]
-      guard line.drop(while: { $0 <= 0x20 }).starts(with: "-----END CERTIFICATE".utf8) else { continue }
-      let certificate = try Certificate(pem: block)
-      let expiry = CertificateExpiry(notBefore: certificate.notBefore, notAfter: certificate.notAfter)
-      entries.append((certificate.subject, certificate.issuer, expiry))
-      block = []
-    }
-    return entries
-  }
-
-  /// Soon is within 30 days, or within the last third of a short-lived certificate's life.
+  /// Soon is within 30 days. A certificate of less than four days is renewed by a program: for it, soon is its last third.
   public func status(at now: Int) -> Status {
     if now > notAfter { return .expired }
     if now < notBefore { return .notYetValid }
-    return notAfter - now < min(30 * 86400, (notAfter - notBefore) / 3) ? .expiresSoon : .valid
+    let life: Int = notAfter - notBefore
+    return notAfter - now < (life < 4 * 86400 ? life / 3 : 30 * 86400) ? .expiresSoon : .valid
   }
 
   /// Such as "expires in 12 days".

@@ -34,6 +34,8 @@ public struct RPCError: Error, Sendable, Equatable, CustomStringConvertible {
     public static let unimplemented = Code(rawValue: 12)
     /// The peer broke the protocol, or speaks another one.
     public static let protocolViolation = Code(rawValue: 13)
+    /// One side refused the other's certificate: asking again does not help.
+    public static let certificate = Code(rawValue: 14)
 
     /// The kind in words.
     public var description: String {
@@ -51,6 +53,7 @@ public struct RPCError: Error, Sendable, Equatable, CustomStringConvertible {
       case .noLeader: "no leader"
       case .unimplemented: "unimplemented"
       case .protocolViolation: "protocol violation"
+      case .certificate: "certificate refused"
       default: "error \(rawValue)"
       }
     }

@@ -56,7 +56,10 @@ extension RPCEndpoint {
       group.cancelAll()
       return .failure(
         failures.count == 1
-          ? failures[0] : RPCError(.unavailable, failures.map(\.message).joined(separator: "; ")))
+          ? failures[0]
+          : RPCError(
+            failures.contains { $0.code == .certificate } ? .certificate : .unavailable,
+            failures.map(\.message).joined(separator: "; ")))
     }
     return try result.get()
   }

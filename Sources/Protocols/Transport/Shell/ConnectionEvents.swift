@@ -133,6 +133,7 @@ extension RPCConnection {
     waiter?.resume(returning: .failure(error))
     isUnproven.store(false, ordering: .relaxed)
     endpoint.closed(self)
+    if error.code == .certificate { endpoint.configuration.onRefusedCertificate?(remoteHost, error) }
     for action in actions { action(error) }
     flush()
   }

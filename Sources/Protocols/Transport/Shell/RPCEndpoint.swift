@@ -32,6 +32,8 @@ public struct RPCConfiguration: Sendable {
   public var admit: @Sendable (RPCPeer) -> RPCError?
   /// TLS on every connection; nil for none. It may be replaced while the endpoint runs.
   public var security: RPCSecurity?
+  /// Is told of each connection, either way, that ends because a certificate was refused. It must not block.
+  public var onRefusedCertificate: (@Sendable (_ host: String, RPCError) -> Void)?
 
   /// The defaults for an agent.
   public init(ourselves: RPCPeer) {

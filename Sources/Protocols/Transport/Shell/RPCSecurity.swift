@@ -92,7 +92,8 @@ enum ConnectionSecurity {
     do throws(TLSError) {
       try session.receive(bytes, into: &plaintext)
     } catch {
-      throw RPCError(.unauthenticated, error.description)
+      guard let problem = error.problem else { throw RPCError(.unauthenticated, error.description) }
+      throw RPCError(.certificate, TLSError(error.operation, reason: error.reason, advice: problem.remedy).description)
     }
     return .decrypted(plaintext)
   }

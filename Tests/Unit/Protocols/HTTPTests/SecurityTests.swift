@@ -38,6 +38,40 @@ import Testing
     await server.stop()
   }
 
+  @Test func theCAOfClientsIsReplacedWhileTheServerRuns() async throws {
+    let folder = try TemporaryFolder()
+    let authorities: [CertificateAndKey] = try ["old", "new"].map { try .authority(Self.subject($0)) }
+    let own = try authorities[0].issue(Self.subject("server"), isServer: true, isClient: false)
+    var security = HTTPServerSecurity(
+      certificate: try ServedCertificate(certificate: own.certificate, key: own.key),
+      clientAuthority: authorities[0].certificate)
+    var configuration = HTTPServerConfiguration(addresses: [.tcp(host: "127.0.0.1", port: 0)])
+    configuration.security = security
+    let server = try HTTPServer(configuration: configuration) { .text($0.clientCertificate?.commonName ?? "nobody") }
+    guard case .tcp(_, let port)? = try server.start().first else { throw HTTPClientError(.other, "no port") }
+    var callers: [HTTPClientConfiguration] = Array(repeating: HTTPClientConfiguration(), count: 3)
+    for index in 0..<3 { (callers[index].tls.skipVerify, callers[index].keepsConnections) = (true, false) }
+    for (index, name) in ["old", "new"].enumerated() {
+      let shown = try authorities[index].issue(Self.subject("of-\(name)"), isServer: false, isClient: true)
+      try Files.replace("\(folder.path)/\(name).pem", with: shown.certificate + shown.key)
+      callers[index].tls.certificateFile = "\(folder.path)/\(name).pem"
+    }
+    let both: [UInt8] = authorities.flatMap(\.certificate)
+    let steps: [([UInt8]?, [String])] = [
+      (authorities[0].certificate, ["of-old"]), (both, ["of-old", "of-new"]), (authorities[1].certificate, ["of-new"]),
+      (nil, ["nobody", "nobody", "nobody"]), (authorities[0].certificate, ["of-old"]),
+    ]
+    for (trusted, expected) in steps {
+      security.clientAuthority = trusted
+      try server.replaceSecurity(security)
+      let admitted: [String] = callers.compactMap {
+        try? HTTPClient.perform(HTTPClientRequest(url: "https://127.0.0.1:\(port)/"), configuration: $0)
+      }.map { String(decoding: $0.body.filter { $0 != 10 }, as: UTF8.self) }
+      #expect(admitted == expected)
+    }
+    await server.stop()
+  }
+
   /// A caller that is killed sends neither a WebSocket's nor TLS's goodbye.
   @Test func aWebSocketOverTLSEndsWhenItsCallerVanishes() async throws {
     let own = try CertificateAndKey.authority(Self.subject("ca")).issue(

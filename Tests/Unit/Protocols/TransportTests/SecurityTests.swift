@@ -125,7 +125,7 @@ import Testing
     let port = try server.listen(address: "127.0.0.1", port: 0)
     // Another CA, either way.
     let outsider = try endpoint("o", .client, stranger.security("client.global.nomad"))
-    #expect(try #require(await refusal(of: outsider, port)).code == .unauthenticated)
+    #expect(try #require(await refusal(of: outsider, port)).code == .certificate)
     // A client that listens in a server's place.
     let impostor = try endpoint("i", .server, cluster.security("client.global.nomad"))
     let impostorPort = try impostor.listen(address: "127.0.0.1", port: 0)
