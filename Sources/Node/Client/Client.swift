@@ -23,6 +23,8 @@ public actor Client {
   let configuration: ClientConfiguration
   /// `configuration` with the metadata, host volumes and host networks of the latest reload.
   private var reloaded: ClientConfiguration
+  /// What the agent knows and the client does not.
+  private var addedAttributes: [String: String] = [:]
   private let endpoint: RPCEndpoint
   let store: ClientStore
   let log: Logger
@@ -203,6 +205,7 @@ public actor Client {
     // Servers keep the eligibility of a node that they know.
     if configuration.startsIneligible { node.schedulingEligibility = .ineligible }
     fingerprint.apply(to: &node, configuration: reloaded)
+    node.attributes.merge(addedAttributes) { own, _ in own }
     await cloud.describe(&node)
     await drivers.describe(&node)
     await features?.describe(&node)
@@ -224,6 +227,9 @@ public actor Client {
     context?.nodeValues = NodeValues.all(of: node, region: configuration.region)
     await servers?.registerAgain()
   }
+
+  /// Gives the node these attributes too, from its start or its next `reload` on.
+  public func addAttributes(_ attributes: [String: String]) { addedAttributes = attributes }
 
   /// Replaces the configured metadata, host volumes and host networks, reads the CNI configurations again, and tells the servers
   /// what has changed. Allocations that are here keep the volumes and networks that they began with.

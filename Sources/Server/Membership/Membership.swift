@@ -157,6 +157,11 @@ public final class Membership: Sendable {
     }
   }
 
+  /// Tells the pool these tags beside the configured ones, instead of those that were added before.
+  public func addTags(_ tags: [String: String]) {
+    driver.give(.setTags(configuration.tags.merging(tags) { configured, _ in configured }))
+  }
+
   /// Takes a failed server for one that left; one that lives objects and stays.
   /// - Parameter prune: forgets it, too.
   /// - Returns: false if there is no such server.
