@@ -25,6 +25,12 @@ public struct TaskEvent: Record {
     self.details = details
   }
 
+  /// Whether it announces a restart that the restart policy decided, and not one that was asked for.
+  public var isRestartAfterFailure: Bool {
+    let reason: String = detail("restart_reason")
+    return type == .restarting && (reason == "Restart within policy" || reason.hasPrefix("Exceeded allowed attempts"))
+  }
+
   /// Each field once, with the tag of the binary format and the name in JSON.
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
     visitEvent(&v)
