@@ -119,13 +119,14 @@ class BrowserTest(unittest.TestCase):
     def link(self, name: str) -> Locator:
         return self.page.get_by_role("link", name=name, exact=True).first
 
-    def act(self, name: str, values: dict[str, str] | None = None) -> None:
+    def act(self, name: str, values: dict[str, str | bool] | None = None) -> None:
         """Presses a button, fills in its dialog and confirms it."""
         self.button(name).first.click()
         dialog = self.page.get_by_role("dialog")
         for label, value in (values or {}).items():
-            dialog.get_by_label(label, exact=True).fill(value)
-        dialog.get_by_role("button", name=name, exact=True).click()
+            field = dialog.get_by_label(label, exact=True)
+            field.set_checked(value) if isinstance(value, bool) else field.fill(value)
+        dialog.locator("[type=submit]").click()
         expect(dialog).to_have_count(0)
 
     def see(self, text: str | re.Pattern[str], within: str = "main") -> None:

@@ -28,11 +28,15 @@ class AccessTests(BrowserTest):
         lacking = {
             "jobs/web@default/runs": "read-logs", f"{task}/logs": "read-logs", f"{task}/fs": "read-fs", f"{task}/exec": "alloc-exec",
             "": "node:read", "topology": "node:read", "servers": "operator:read", "storage": "plugin:list",
-            "administration": "management token",
+            "administration": "management token", "intentions": "operator:read", "servers/a/monitor": "agent:read",
+            f"clients/{allocation['NodeID']}/monitor": "agent:read",
         }  # fmt: skip
         for path, right in lacking.items():
             self.visit(path)
             self.see(right)
+        self.link("Namespaces").click()
+        self.see("default", "table")
+        expect(self.button("Create namespace")).to_be_disabled()
         self.assertIn("403", self.serai("job", "history", "-runs", "web", NOMAD_TOKEN=weak["SecretID"]).stderr)
         self.expect_failures("403")
         self.agent.call("DELETE", f"/v1/acl/token/{weak['AccessorID']}")
@@ -46,17 +50,27 @@ class AccessTests(BrowserTest):
         self.see("Bootstrap Token", "header")
         self.assertNotIn("ott", self.page.url)
         self.link("Access").click()
-        self.act("Create policy", {"Name": "operator", "Rules": 'namespace "*" { policy = "write" }'})
+        self.button("Create policy").click()
+        self.page.get_by_label("Name", exact=True).fill("operator")
+        self.page.locator("dialog .CodeMirror", has_text="default").click()
+        self.page.keyboard.press("Control+A")
+        self.page.keyboard.insert_text('namespace "*" { policy = "write" }')
+        self.see("write", "dialog .CodeMirror")
+        self.page.locator("dialog [type=submit]").click()
         self.link("operator").click()
         self.act("Edit", {"Description": "Runs jobs"})
         self.see("Runs jobs")
         self.link("Policies").click()
         self.link("Roles").click()
-        self.act("Create role", {"Name": "on-call", "Policies": "operator"})
+        self.act("Create role", {"Name": "on-call", "operator": True})
         self.see("on-call")
         self.link("Tokens").click()
-        self.act("Create token", {"Name": "pager", "Roles": "on-call", "Lifetime": "1h"})
-        secret = self.page.locator(".notice code").inner_text()
+        self.act("Create token", {"Name": "pager", "on-call": True, "Lifetime": "1h"})
+        self.context.grant_permissions(["clipboard-read", "clipboard-write"])
+        self.button("Copy secret ID").click()
+        expect(self.button("Copied")).to_be_visible()
+        secret = self.page.evaluate("navigator.clipboard.readText()")
+        self.assertNotIn(secret, self.page.content())
         self.link("Bootstrap Token").click()
         self.button("Sign out").click()
         self.sign_in(secret)

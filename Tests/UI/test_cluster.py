@@ -1,17 +1,24 @@
-"""Nodes, servers, variables and storage, and how the UI behaves as a web application."""
+"""Nodes, servers, services, variables and namespaces, and how the UI behaves as a web application."""
 
 import json
 import re
 import sys
 import urllib.request
 
-from harness import ORIGIN, REPOSITORY, BrowserTest, expect, serving, shell_job
+from harness import ORIGIN, REPOSITORY, BrowserTest, agents, expect, serving, shell_job
+
+
+def mesh_job(name, upstreams, count):
+    job = shell_job(name, "sleep 600", count=count)
+    proxy = {"Upstreams": [{"DestinationName": each, "LocalBindPort": 9000 + at} for at, each in enumerate(upstreams)]}
+    service = {"Name": name, "PortLabel": "8000", "Connect": {"SidecarService": {"Proxy": proxy}}}
+    job["TaskGroups"][0] |= {"Networks": [{"Mode": "bridge"}], "Services": [service]}
+    return job
 
 
 class ClusterTests(BrowserTest):
     configuration = """
         ui {
-          label { text = "<staging>" }
           consul { ui_url = "http://127.0.0.1:8500/ui" }
         }
     """
@@ -24,8 +31,14 @@ class ClusterTests(BrowserTest):
         self.page.locator("canvas.map").click(position={"x": 0, "y": 10})
         self.see(allocation["ID"][:8], "h1")
         self.link("Nodes").click()
+        version = self.agent.call("GET", f"/v1/node/{allocation['NodeID']}")["Attributes"]["serai.version"]
+        self.see(re.compile(rf"{re.escape(version)}.*Hz used.*20 MHz reserved.*iB used.*32 MiB reserved"), "tbody")
         self.link(allocation["NodeName"]).click()
-        self.act("Drain")
+        self.see(f"Serai version{version}", ".facts")
+        self.see(re.compile("in use.*20 MHz reserved.*in use.*32 MiB reserved"), ".charts")
+        self.button("Drain").click()
+        self.see(re.compile(f"1 allocation has nowhere to go.*{allocation['ID'][:8]}"), "dialog")
+        self.page.get_by_role("dialog").get_by_role("button", name="Drain").click()
         self.allocations("web", "complete")
         self.see("ineligible", ".heading")
         self.button("Make eligible").click()
@@ -35,40 +48,104 @@ class ClusterTests(BrowserTest):
         self.link("Servers").click()
         self.see("leader", "table")
 
-    def test_a_variable_is_not_fetched_until_asked_for(self):
-        self.expect_failures("409")
-        self.visit("variables")
-        self.act("Create variable", {"Path": "app/db", "Items": "password=a=b"})
-        self.see("The values are hidden")
-        requests = []
-        self.page.on("request", lambda request: requests.append(request.url))
-        self.page.reload()
-        self.see("The values are hidden")
-        self.assertEqual([url for url in requests if "/v1/var/" in url], [])
-        self.button("Show values").click()
-        self.see("a=b")
+    def test_a_variable_is_rows_of_masked_values(self):
+        self.expect_failures("409", "404")
+        # Only a page of a loopback address or of HTTPS has the clipboard's API.
+        self.visit("variables/new?path=app/db", f"http://{agents.HOST}:{agents.PORT}")
+        self.assertFalse(self.page.evaluate("'clipboard' in navigator"))
+        field = self.page.get_by_role("dialog").get_by_label
+        field("Key 1").fill("password")
+        field("Value 1", exact=True).fill("a=b\nc")
+        expect(field("Value 1", exact=True)).to_have_css("-webkit-text-security", "disc")
+        self.button("Add row").click()
+        self.page.keyboard.type("password")
+        self.page.keyboard.press("Enter")
+        self.see("Two rows have the key password", "dialog")
+        field("Key 2").fill("user")
+        self.page.keyboard.press("Enter")
+        self.button("Copy password").click()
+        self.assertNotIn("a=b", self.page.content())
+        self.button("Show password").click()
+        self.see("a=b c", "table")
         self.button("Edit").click()
-        expect(self.page.get_by_label("Items")).to_have_value("password=a=b")
-        self.agent.call("PUT", "/v1/var/app/db", {"Items": {"password": "theirs"}})
-        self.page.get_by_role("dialog").get_by_role("button", name="Edit").click()
-        self.see("changed meanwhile", "dialog")
-        self.page.keyboard.press("Escape")
-        self.act("Edit", {"Items": "password=mine"})
-        self.assertEqual(self.agent.call("GET", "/v1/var/app/db")["Items"], {"password": "mine"})
-        self.page.reload()
+        self.button("Remove row 1").click()
+        field("Value 1", exact=True).press("Control+V")
+        self.button("Save").click()
+        expect(self.page.locator("tbody tr")).to_have_count(1)
+        self.assertEqual(self.agent.call("GET", "/v1/var/app/db")["Items"], {"user": "a=b\nc"})
+        for opens, confirms in (("Edit", "Save"), ("Delete", "Delete")):
+            self.button(opens).click()
+            expect(self.page.get_by_role("dialog")).to_be_visible()
+            self.agent.call("PUT", "/v1/var/app/db", {"Items": {opens.lower(): "theirs"}})
+            self.page.get_by_role("dialog").get_by_role("button", name=confirms).click()
+            self.see("changed meanwhile", "dialog")
+            self.page.keyboard.press("Escape")
+            self.see(opens.lower(), "table")
         self.act("Delete")
         self.see("There are no variables")
 
-    def test_a_service_of_the_built_in_catalog_shows_its_failing_check(self):
-        job = shell_job("shop", "sleep 600")
+    def test_services_show_their_health_with_sidecars_folded_in(self):
+        job = shell_job("shop", "sleep 600", count=2)
         check = {"Name": "alive", "Type": "tcp", "Interval": 1_000_000_000, "Timeout": 1_000_000_000}
-        service = {"Name": "checkout", "PortLabel": "http", "Checks": [check]}
-        job["TaskGroups"][0] |= {"Networks": [{"DynamicPorts": [{"Label": "http"}]}], "Services": [service]}
+        services = [{"Name": "checkout", "PortLabel": "http", "Checks": [check]}, {"Name": "cart", "Provider": "nomad"}]
+        job["TaskGroups"][0] |= {"Networks": [{"DynamicPorts": [{"Label": "http"}]}], "Services": services[:1]}
         self.agent.register(job)
+        job = shell_job("carts", "sleep 600")
+        job["TaskGroups"][0]["Services"] = services[1:]
+        self.agent.register(job)
+        self.agent.register(mesh_job("api", [], count=1))
+        self.visit("services")
+        expect(self.page.locator("tbody tr")).to_have_text(
+            [re.compile("^apipassing1 of 1.*with sidecar"), re.compile("^cartpassing1 of 1"), re.compile("^checkoutcritical0 of 2.*alive")]
+        )
         self.visit("jobs/shop@default/services")
+        expect(self.page.locator("tbody tr")).to_have_count(1)
         self.link("checkout").click()
-        self.see(re.compile("unhealthy.*alive"), "table")
-        self.see(self.allocations("shop", "running")[0]["ID"][:8], "table")
+        self.see(self.allocations("shop", "running", 2)[0]["ID"][:8], "table")
+        self.see(re.compile("critical.*alive"), "table")
+
+    def test_the_map_of_intentions_shows_an_upstream_that_none_allows(self):
+        self.agent.register(mesh_job("shop", ["api", "db"], count=0))
+        self.agent.call("PUT", "/v1/intentions", {"SourceName": "*", "DestinationName": "db", "Action": "deny"})
+        self.visit("intentions")
+        lines = self.page.locator(".calls title")
+        expect(lines).to_have_text(["shop → api: allowed", "any service → db: denied", "shop → db: declared but denied"])
+        self.see("1 call that no intention allows: shop → db")
+        self.act("Create intention", {"Caller": "shop", "Service": "db"})
+        expect(lines.first).to_have_text("shop → db: allowed")
+        self.assertTrue(self.agent.call("GET", "/v1/intentions/check?source=shop&destination=db")["Allowed"])
+        self.act("Delete")
+        expect(lines).to_have_count(2)
+        self.assertEqual([each["SourceName"] for each in self.agent.call("GET", "/v1/intentions")], ["shop"])
+
+    def test_a_namespace_is_created_changed_and_deleted(self):
+        self.visit("administration/namespaces")
+        self.button("Create namespace").click()
+        self.page.get_by_label("Name", exact=True).fill("default")
+        self.page.keyboard.press("Enter")
+        self.see("exists already", "dialog")
+        self.page.keyboard.press("Escape")
+        self.act("Create namespace", {"Name": "pay", "Key 1": "owner", "Value 1": "ada"})
+        self.link("pay").click()
+        self.button("Edit").click()
+        self.page.get_by_label("Limit drivers").check()
+        self.page.get_by_role("group", name="Never these drivers").get_by_label("raw_exec").check()
+        self.button("Save").click()
+        self.see("Never these driversraw_exec", ".facts")
+        self.assertEqual(self.agent.call("GET", "/v1/namespace/pay")["Meta"], {"owner": "ada"})
+        self.act("Delete")
+        self.assertNotIn("pay", [each["Name"] for each in self.agent.call("GET", "/v1/namespaces")])
+
+    def test_the_logs_of_a_node_and_a_server_are_followed_at_a_level(self):
+        node = self.agent.call("GET", "/v1/nodes")[0]["ID"]
+        server = self.agent.call("GET", "/v1/agent/members")["Members"][0]["Name"]
+        for page in (f"clients/{node}", f"servers/{server}"):
+            self.visit(f"{page}/monitor?level=error")
+            self.see("Waiting for the next line")
+            with self.page.expect_response(re.compile("log_level=debug")):
+                self.page.get_by_label("Level").select_option("debug")
+            self.agent.call("GET", "/v1/status/peers")
+            self.see("/v1/status/peers", ".log")
 
     def test_the_namespace_switcher_narrows_lists(self):
         self.agent.call("PUT", "/v1/namespace/team", {"Name": "team"})
@@ -80,21 +157,6 @@ class ClusterTests(BrowserTest):
         expect(self.page.locator("tbody tr")).to_have_count(1)
         self.link("theirs").click()
         self.see("scaled to 0", ".heading")
-
-    def test_every_section_fits_a_phone_in_the_dark(self):
-        self.agent.register(shell_job("a-job-with-quite-a-long-name-that-has-to-wrap-somewhere", "sleep 600"))
-        self.page.set_viewport_size({"width": 360, "height": 740})
-        self.page.emulate_media(color_scheme="dark")
-        self.visit("")
-        self.see("<staging>", "header")
-        expect(self.page.locator("body")).to_have_css("background-color", "rgb(22, 24, 28)")
-        for name in self.page.locator(".sections a").all_inner_texts():
-            with self.subTest(name):
-                self.link(name).click()
-                self.see(name, "h1")
-                expect(self.page.locator(".loading")).to_have_count(0)
-                self.assertEqual(self.page.locator(".notice.bad").all_inner_texts(), [])
-                self.assertLessEqual(self.page.evaluate("document.documentElement.scrollWidth"), 360)
 
     def test_behind_the_documented_nginx_with_an_outage(self):
         self.expect_failures("net")

@@ -1,7 +1,7 @@
 // Starts the UI and maps addresses to pages.
 import { h, render } from "preact";
 import { attempt } from "./components/action";
-import { Content, Empty, loaded, Page } from "./components/basics";
+import { Content, loaded, notFound } from "./components/basics";
 import { Frame } from "./components/frame";
 import { followIndexes, tracking } from "./core/live";
 import { redraw, startDrawing } from "./core/redraw";
@@ -11,9 +11,12 @@ import { settings, theme, token } from "./core/session";
 import { accessPage } from "./pages/access";
 import { allocationDetailPage } from "./pages/allocation";
 import { evaluationsPage } from "./pages/evaluations";
+import { intentionsPage } from "./pages/intentions";
 import { jobDetailPage } from "./pages/job";
 import { jobsPage } from "./pages/jobs";
-import { nodeDetailPage, nodesPage } from "./pages/nodes";
+import { namespacesPage } from "./pages/namespaces";
+import { nodeDetailPage } from "./pages/node";
+import { nodesPage } from "./pages/nodes";
 import { overviewPage } from "./pages/overview";
 import { runPage } from "./pages/run";
 import { serversPage } from "./pages/servers";
@@ -25,28 +28,36 @@ import { topologyPage } from "./pages/topology";
 import { variablesPage } from "./pages/variables";
 import "./style.css";
 
-const routes = new Map<string, (path: string[]) => JSX.Element>([
+/** Gets the segments that follow its own. */
+type Route = (path: string[]) => JSX.Element;
+
+/** A page that has nothing below it. */
+const leaf = (page: () => JSX.Element): Route => (path) => (path.length === 0 ? page() : notFound());
+const administration: Route = (path) => (path[0] === "namespaces" ? namespacesPage(path.slice(1)) : accessPage(path));
+
+const routes = new Map<string, Route>([
   ["", overviewPage],
-  ["jobs", (path) => (path.length === 0 ? jobsPage() : path[0] === "run" ? runPage() : jobDetailPage(path))],
+  ["jobs", (path) => (path.length === 0 ? jobsPage() : path[0] === "run" ? leaf(runPage)(path.slice(1)) : jobDetailPage(path))],
   ["allocations", allocationDetailPage],
   ["exec", execPage],
   ["clients", (path) => (path.length === 0 ? nodesPage() : nodeDetailPage(path))],
-  ["topology", topologyPage],
+  ["topology", leaf(topologyPage)],
   ["servers", serversPage],
-  ["evaluations", evaluationsPage],
+  ["evaluations", leaf(evaluationsPage)],
   ["services", servicesPage],
+  ["intentions", leaf(intentionsPage)],
   ["variables", variablesPage],
   ["storage", storagePage],
   ["csi", storagePage],
-  ["administration", accessPage],
-  ["access-control", accessPage],
-  ["settings", signInPage],
+  ["administration", administration],
+  ["access-control", administration],
+  ["settings", (path) => (["", "tokens", "user-settings"].includes(path.join("/")) ? signInPage() : notFound())],
 ]);
 
 function currentPage(): Content {
   const [section = "", ...path] = segments();
   const page = routes.get(section);
-  if (!page) return <Page title="Not found"><Empty>There is no such page. Go to the <a href="/ui/">overview</a>, or press / to search.</Empty></Page>;
+  if (!page) return notFound();
   if (!settings.ACLEnabled) return page(path);
   // Pages ask only for what the token may read, so they wait for its rights.
   const held = rights();

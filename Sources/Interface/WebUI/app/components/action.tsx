@@ -3,7 +3,7 @@ import { Component, h } from "preact";
 import { messageOf } from "../core/api";
 import { refresh } from "../core/live";
 import { redraw } from "../core/redraw";
-import { onNavigation } from "../core/router";
+import { onNavigation, replaceAddress } from "../core/router";
 import { Content, Notice } from "./basics";
 import { Icon, IconName } from "./icons";
 import { Field, FieldStyle, submitting } from "./inputs";
@@ -28,8 +28,12 @@ export interface ActionProps {
   question?: string;
   /** The dialog's inputs. */
   fields?: FormField[] | (() => Promise<FormField[]>);
-  /** Shown below the inputs, and drawn again as they change. It may call `live`. */
+  /** Shown above the inputs, and drawn again as they change. It may call `live`. */
   details?: (values: Values) => Content;
+  /** The dialog's button, if not the same as `label`. */
+  submit?: string;
+  /** The page's address names this dialog: it opens at once, and the address becomes this one. */
+  opensOver?: string | false;
   /** The dialog has room for code or rows. */
   isWide?: boolean;
   /** Does it. A text that it returns is shown. */
@@ -111,6 +115,10 @@ async function submit(current: Form): Promise<void> {
 }
 
 export function Action(action: ActionProps): JSX.Element {
+  if (action.opensOver && !action.denied) {
+    replaceAddress(action.opensOver);
+    void attempt(() => begin(action));
+  }
   // Unlike `disabled`, this leaves the reason within reach of keyboards and fingers.
   return (
     <button type="button" class={action.tone} aria-disabled={action.denied ? "true" : undefined} title={action.denied} onClick={() => attempt(() => begin(action))}>
@@ -139,15 +147,17 @@ class Dialog extends Component<{ current: Form }, unknown> {
         <form onSubmit={submitting(() => submit(current))}>
           <h2>{action.label}</h2>
           <p>{action.question}</p>
+          {action.details && <div key="details">{action.details(values)}</div>}
           {fields.filter((field) => field.when?.(values) ?? true).map((field) => (
             <Field {...field} key={field.label} value={values[field.label]} change={(value) => (values[field.label] = value)} />
           ))}
-          {action.details && <div key="details">{action.details(values)}</div>}
-          {current.error && <Notice tone="bad">{current.error}</Notice>}
-          <div class="actions">
-            <button type="button" onClick={closeDialog}>Cancel</button>
-            <button type="submit" class={action.tone ?? "primary"} disabled={current.isBusy}>{action.label}</button>
-          </div>
+          <footer>
+            <div>{current.error && <Notice tone="bad">{current.error}</Notice>}</div>
+            <div class="actions">
+              <button type="button" onClick={closeDialog}>Cancel</button>
+              <button type="submit" class={action.tone ?? "primary"} disabled={current.isBusy}>{action.submit ?? action.label}</button>
+            </div>
+          </footer>
         </form>
       </dialog>
     );

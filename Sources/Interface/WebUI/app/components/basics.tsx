@@ -8,9 +8,9 @@ import { JobName } from "../core/types";
 export type Content = JSX.Element | string | number | false | null | undefined | Content[];
 
 const tones: Record<string, string[]> = {
-  good: ["running", "healthy", "ready", "alive", "successful", "succeeded", "success", "active", "schedulable"],
-  bad: ["failed", "failing", "failure", "lost", "down", "unhealthy", "memory-limit", "host-memory", "not-started"],
-  warning: ["blocked", "degraded", "unknown", "disconnected", "draining", "ineligible", "paused", "unavailable"],
+  good: ["running", "healthy", "ready", "alive", "successful", "succeeded", "success", "active", "schedulable", "passing"],
+  bad: ["failed", "failing", "failure", "lost", "down", "unhealthy", "memory-limit", "host-memory", "not-started", "critical"],
+  warning: ["blocked", "degraded", "unknown", "disconnected", "draining", "ineligible", "paused", "unavailable", "warning"],
   busy: ["pending", "starting", "deploying", "initializing", "canary", "leader"],
 };
 
@@ -138,13 +138,16 @@ export function Meter({ used, total, unit, label, isProgress }: MeterProps): JSX
   );
 }
 
+/** Says which right is missing. */
+export function refused(reason: string): JSX.Element {
+  return <Notice tone="warning">{reason} <a href="/ui/settings/tokens">Change token</a></Notice>;
+}
+
 /** Shows an answer, or why there is none. */
 export function loaded<T>({ data, error }: Live<T>, view: (data: T) => Content, whenMissing?: Content): Content {
   if (data !== undefined) return view(data);
   if (!error) return <p class="loading" role="status">Loading…</p>;
-  if (error.status === 403) {
-    return <Notice tone="warning">{error.message} <a href="/ui/settings/tokens">Change token</a></Notice>;
-  }
+  if (error.status === 403) return refused(error.message);
   if (error.status === 404) {
     return whenMissing ?? <Empty>{error.message}. It may have been garbage collected; press / to search.</Empty>;
   }

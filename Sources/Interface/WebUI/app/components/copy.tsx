@@ -2,6 +2,7 @@
 import { Component, h } from "preact";
 import { redraw } from "../core/redraw";
 import { attempt } from "./action";
+import { Icon } from "./icons";
 import { IconButton } from "./inputs";
 
 /** A page that came over plain HTTP has no `navigator.clipboard`, only the command that copies a selection. */
@@ -22,7 +23,7 @@ function copyBySelection(text: string, button: HTMLElement): boolean {
 }
 
 /** `what` completes the label: "Copy secret ID". */
-export class CopyButton extends Component<{ text: string; what: string }, unknown> {
+export class CopyButton extends Component<{ text: string; what: string; isLabelled?: boolean }, unknown> {
   private timer = 0;
 
   private async copy(): Promise<void> {
@@ -37,7 +38,9 @@ export class CopyButton extends Component<{ text: string; what: string }, unknow
   }
 
   render(): JSX.Element {
-    return <IconButton icon={this.timer ? "check" : "copy"} label={this.timer ? "Copied" : `Copy ${this.props.what}`} press={() => attempt(() => this.copy())} />;
+    const [icon, label] = this.timer ? ["check" as const, "Copied"] : ["copy" as const, `Copy ${this.props.what}`];
+    const press = (): Promise<void> => attempt(() => this.copy());
+    return this.props.isLabelled ? <button type="button" onClick={press}><Icon name={icon} />{label}</button> : <IconButton icon={icon} label={label} press={press} />;
   }
 }
 

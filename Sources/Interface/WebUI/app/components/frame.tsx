@@ -1,24 +1,35 @@
-// What surrounds every page: the header, the navigation, and the warning that the agent is unreachable.
+// What surrounds every page: the header, the menu, and warnings about the whole cluster.
 import { h } from "preact";
-import { Live, live, outage } from "../core/live";
-import { rights } from "../core/rights";
-import { segments, setParameters } from "../core/router";
+import { live, outage } from "../core/live";
+import { namespaceNames } from "../core/queries";
+import { redraw } from "../core/redraw";
+import { onNavigation, segments, setParameters } from "../core/router";
 import { namespace, region, settings, theme, token } from "../core/session";
 import { Overlays } from "./action";
 import { Content, Notice } from "./basics";
+import { Icon, IconName, Mark } from "./icons";
 import { Select } from "./inputs";
 import { JumpBox } from "./jump";
 
-const pages: [string, string][] = [
-  ["Overview", "/ui/"], ["Jobs", "/ui/jobs"], ["Services", "/ui/services"], ["Variables", "/ui/variables"],
-  ["Storage", "/ui/storage"], ["Nodes", "/ui/clients"], ["Topology", "/ui/topology"], ["Servers", "/ui/servers"],
-  ["Evaluations", "/ui/evaluations"], ["Access", "/ui/administration"],
-];
+type Entry = [label: string, path: string, icon: IconName];
 
-function namespaceNames(): string[] {
-  if (settings.ACLEnabled) return Object.keys(rights().data?.Namespaces ?? {});
-  const all: Live<{ Name: string }[]> = live("/v1/namespaces", { tables: ["namespaces"] });
-  return (all.data ?? []).map((each) => each.Name);
+const groups: [string, Entry[]][] = [
+  ["", [["Overview", "", "overview"]]],
+  ["Workloads", [["Jobs", "jobs", "job"], ["Services", "services", "service"], ["Intentions", "intentions", "intention"], ["Variables", "variables", "variable"], ["Storage", "storage", "storage"]]],
+  ["Cluster", [["Nodes", "clients", "node"], ["Topology", "topology", "topology"], ["Servers", "servers", "server"], ["Evaluations", "evaluations", "evaluation"]]],
+  ["Administration", [["Namespaces", "administration/namespaces", "namespace"], ["Access", "administration", "key"]]],
+];
+const entries = groups.flatMap(([, own]) => own);
+/** The entries of pages that have none of their own. */
+const parents = new Map([["allocations", "jobs"], ["exec", "jobs"], ["csi", "storage"], ["access-control", "administration"]]);
+/** On a narrow screen. A wide one always shows the menu. */
+let isMenuOpen = false;
+
+onNavigation(() => (isMenuOpen = false));
+
+function toggleMenu(): void {
+  isMenuOpen = !isMenuOpen;
+  redraw();
 }
 
 function switchers(): Content {
@@ -33,28 +44,40 @@ function switchers(): Content {
     setParameters({ region: region.value });
   }
   return [
-    <Select label="Namespace" value={namespace.value} options={[["*", "All namespaces"], ...spaces]} change={chooseNamespace} />,
-    <Select label="Region" value={region.value || settings.Region} options={[...regions]} change={chooseRegion} />,
-    <Select label="Theme" value={theme.value} options={[["system", "Auto"], ["light", "Light"], ["dark", "Dark"]]} change={(value) => (theme.value = value)} />,
+    <Select label="Namespace" value={namespace.value} options={[["*", "All"], ...spaces]} change={chooseNamespace} />,
+    regions.size > 1 && <Select label="Region" value={region.value || settings.Region} options={[...regions]} change={chooseRegion} />,
   ];
 }
 
+function menu(): JSX.Element {
+  const [first = "", second] = segments();
+  const section = parents.get(first) ?? first;
+  const current = entries.find(([, path]) => path === section || path === `${section}/${second}`);
+  const link = (entry: Entry): JSX.Element => <a href={`/ui/${entry[1]}`} aria-current={entry === current ? "page" : undefined}><Icon name={entry[2]} />{entry[0]}</a>;
+  return (
+    <nav id="sections" class={isMenuOpen ? "sections open" : "sections"} aria-label="Sections">
+      {groups.map(([title, own]) => <div role="group" aria-label={title || undefined}>{title && <p aria-hidden="true">{title}</p>}{own.map(link)}</div>)}
+      <Select label="Theme" value={theme.value} options={[["system", "Auto"], ["light", "Light"], ["dark", "Dark"]]} change={(value) => (theme.value = value)} />
+    </nav>
+  );
+}
+
 export function Frame({ user, children }: { user?: string; children?: Content }): JSX.Element {
-  const section = "/ui/" + (segments()[0] ?? "").replace(/^(allocations|exec)$/, "jobs");
   const { Text, BackgroundColor, TextColor } = settings.Label;
   return (
     <div class="frame">
       <button class="skip" onClick={() => document.querySelector("main")?.focus()}>Skip to content</button>
       <header>
-        <a class="brand" href="/ui/">Serai</a>
+        <a class="brand" href="/ui/"><Mark />Serai</a>
         {Text && <span class="badge quiet" style={{ backgroundColor: BackgroundColor, color: TextColor }}>{Text}</span>}
-        <JumpBox pages={[...pages, ["Run a job", "/ui/jobs/run"]]} />
-        {switchers()}
-        {settings.ACLEnabled && <a href="/ui/settings/tokens">{token.value ? user || "Your token" : "Sign in"}</a>}
+        <div class="scope">
+          <JumpBox pages={[...entries.map(([label, path]): [string, string] => [label, `/ui/${path}`]), ["Run a job", "/ui/jobs/run"]]} />
+          {switchers()}
+        </div>
+        {settings.ACLEnabled && <a class="user" href="/ui/settings/tokens"><Icon name="user" /> {token.value ? user || "Your token" : "Sign in"}</a>}
+        <button class="menu" aria-controls="sections" aria-expanded={String(isMenuOpen)} onClick={toggleMenu}><Icon name={isMenuOpen ? "close" : "menu"} />Menu</button>
       </header>
-      <nav class="sections" aria-label="Sections">
-        {pages.map(([label, address]) => <a href={address} aria-current={address === section ? "page" : undefined}>{label}</a>)}
-      </nav>
+      {menu()}
       <main tabIndex={-1}>
         <div class="outage">
           {outage && (
@@ -64,6 +87,7 @@ export function Frame({ user, children }: { user?: string; children?: Content })
             </Notice>
           )}
         </div>
+        <div class="expiry"></div>
         {children}
       </main>
       <Overlays />

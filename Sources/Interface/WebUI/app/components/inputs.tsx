@@ -9,7 +9,7 @@ export interface InputProps {
   change: (value: string) => void;
 }
 
-function reporting(change: (value: string) => void): (event: Event) => void {
+export function reporting(change: (value: string) => void): (event: Event) => void {
   return (event) => {
     change((event.target as HTMLInputElement).value);
     redraw();
@@ -45,6 +45,8 @@ export interface FieldStyle {
   /** A checkbox has the value "true" or "". */
   kind?: "text" | "number" | "password" | "lines" | "checkbox";
   options?: string[];
+  /** Offered while typing; other values are taken too. */
+  suggestions?: string[];
   hint?: string;
   required?: boolean;
   /** A control of another kind, which names itself with the label. */
@@ -52,7 +54,7 @@ export interface FieldStyle {
 }
 
 /** A control with its label. */
-export function Field({ label, value, change, kind = "text", options, hint, required, control: custom }: InputProps & FieldStyle): JSX.Element {
+export function Field({ label, value, change, kind = "text", options, suggestions, hint, required, control: custom }: InputProps & FieldStyle): JSX.Element {
   const common = { value, required, "aria-label": label, autocomplete: "off", onInput: reporting(change) };
   if (kind === "checkbox") {
     return (
@@ -62,13 +64,15 @@ export function Field({ label, value, change, kind = "text", options, hint, requ
     );
   }
   if (custom) return <div class="field"><span>{label}</span>{custom({ label, value, change })}{hint && <small class="muted">{hint}</small>}</div>;
-  let control = <input type={kind} {...common} />;
+  const list = suggestions && `suggestions-${encodeURIComponent(label)}`;
+  let control = <input type={kind} list={list} {...common} />;
   if (kind === "lines") control = <textarea rows={8} {...common} />;
   if (options) control = <Choice label={label} value={value} change={change} options={options} />;
   return (
     <label class="field">
       <span>{label}</span>
       {control}
+      {suggestions && <datalist id={list}>{suggestions.map((each) => <option value={each} />)}</datalist>}
       {hint && <small class="muted">{hint}</small>}
     </label>
   );

@@ -34,6 +34,13 @@ export function duration(milliseconds: number): string {
   return seconds < 172_800 ? `${Math.floor(seconds / 3600)} h` : `${Math.floor(seconds / 86_400)} days`;
 }
 
+/** Milliseconds of the API's nanoseconds, or of its text such as "1m3.5s". */
+export function parsedDuration(span: number | string): number {
+  if (typeof span === "number") return span / 1e6;
+  const units: Record<string, number> = { h: 3600e3, m: 60e3, s: 1e3, ms: 1, µs: 1e-3, us: 1e-3, ns: 1e-6 };
+  return sum([...span.matchAll(/([\d.]+)([a-zµ]+)/g)], ([, count, unit]) => Number(count) * (units[unit] ?? 0));
+}
+
 /** Milliseconds since 1970 of the API's nanoseconds or RFC 3339 text; 0 for none. */
 export function epoch(time: number | string | null | undefined): number {
   return Math.max((typeof time === "string" ? Date.parse(time) : (time ?? 0) / 1e6) || 0, 0);

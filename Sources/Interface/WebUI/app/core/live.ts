@@ -67,7 +67,8 @@ export function live<T>(path: string, options: LiveOptions = {}): Live<T> {
     entry = { path, options, value: {}, drawing, index: -1, isFetching: false, fetchedAt: 0, notBefore: 0 };
     entries.set(key, entry);
   }
-  entry.drawing = drawing;
+  // Two pages may want the same answer at different rates.
+  [entry.drawing, entry.options] = [drawing, options];
   return entry.value as Live<T>;
 }
 

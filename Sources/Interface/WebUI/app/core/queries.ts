@@ -1,8 +1,9 @@
 // Live queries that several pages share.
 import { encoded, jobRoute, withQuery } from "./api";
 import { Live, live } from "./live";
-import { denied } from "./rights";
-import { AllocationStub, Job, JobName, JobStatus, NodeStub, NodeUsage, ServerHealth } from "./types";
+import { denied, rights } from "./rights";
+import { settings } from "./session";
+import { AllocationStub, HostStats, Job, JobName, JobStatus, Namespace, NodeStub, NodeUsage, ServerHealth } from "./types";
 
 export const jobStatusTables: string[] = ["jobs", "allocations", "deployments"];
 
@@ -31,6 +32,20 @@ export function nodes(): Live<NodeStub[]> {
 export function nodeUsage(): Map<string, NodeUsage> {
   const usage = live<NodeUsage[]>("/v1/nodes/usage", { tables: ["nodes", "allocations"], denied: denied("node:read") });
   return new Map((usage.data ?? []).map((each) => [each.ID, each]));
+}
+
+/** What a node's machine uses now. The node itself is asked, every so many milliseconds. */
+export function hostStats(node: string, every: number): Live<HostStats> {
+  return live(withQuery("/v1/client/stats", { node_id: node }), { every, denied: denied("node:read") });
+}
+
+export function namespaces(): Live<Namespace[]> {
+  return live("/v1/namespaces", { tables: ["namespaces"] });
+}
+
+/** Those in which the token has any right. */
+export function namespaceNames(): string[] {
+  return settings.ACLEnabled ? Object.keys(rights().data?.Namespaces ?? {}) : (namespaces().data ?? []).map((each) => each.Name);
 }
 
 export function serverHealth(): Live<ServerHealth> {

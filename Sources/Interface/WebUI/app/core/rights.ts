@@ -35,10 +35,13 @@ export function denied(capabilities: string | string[], namespace?: string): str
   return lacks(wanted[0] + place);
 }
 
+/** What `deniedVariable` says until it knows. */
+export const checking: string = "Checking your token…";
+
 /** The same for one variable; the capability is "read", "write" or "destroy". */
 export function deniedVariable(capability: string, namespace: string, path: string): string | undefined {
   if (!settings.ACLEnabled || rights().data?.Management) return undefined;
   const held = rights(namespace, path).data;
-  if (!held) return "Checking your token…";
+  if (!held) return checking;
   return held.Variables?.includes(`variables:${capability}`) ? undefined : lacks(`${capability} on variable ${path}`);
 }

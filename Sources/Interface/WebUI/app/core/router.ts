@@ -26,7 +26,12 @@ export function parameter(name: string): string {
 /** Changes items of the query in place; empty values are removed. */
 export function setParameters(query: Query): void {
   const all = { ...Object.fromEntries(new URLSearchParams(location.search)), ...query };
-  history.replaceState(null, "", withQuery(location.pathname, all));
+  replaceAddress(withQuery(location.pathname, all));
+}
+
+/** Changes the address without a new step for Back. */
+export function replaceAddress(address: string): void {
+  history.replaceState(null, "", address);
   redraw();
 }
 

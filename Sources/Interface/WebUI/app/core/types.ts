@@ -11,6 +11,10 @@ export interface JobName {
 export interface Service {
   Name: string;
   Provider: string;
+  Connect: {
+    SidecarService: { Proxy: { Upstreams: List<{ DestinationName: string }> } | null } | null;
+    Gateway: { Ingress: { Listeners: List<{ Services: List<{ Name: string }> }> } | null } | null;
+  } | null;
 }
 
 export interface Task {
@@ -242,7 +246,7 @@ export interface NodeStub {
   ID: string;
   Name: string;
   Address?: string;
-  Version?: string;
+  SeraiVersion?: string;
   Datacenter: string;
   NodePool: string;
   NodeClass: string;
@@ -272,6 +276,24 @@ export interface NodeUsage {
   DiskMB: number;
 }
 
+export interface HostStats {
+  /** MHz. */
+  CPUTicksConsumed: number;
+  Memory: { Total: number; Used: number };
+  AllocDirStats: { Size: number; Used: number } | null;
+  DeviceStats: List<DeviceStats>;
+  /** Seconds. */
+  Uptime: number;
+}
+
+export interface Namespace {
+  Name: string;
+  Description: string;
+  Capabilities: Dictionary<List<string>>;
+  Meta: Dictionary<string>;
+  ModifyIndex: number;
+}
+
 export interface ServerHealth {
   Healthy: boolean;
   FailureTolerance: number;
@@ -287,18 +309,6 @@ export interface ServerHealth {
     LastIndex: number;
     StableSince: string;
   }>;
-}
-
-export interface ServiceInstance {
-  ID: string;
-  ServiceName: string;
-  Namespace: string;
-  JobID: string;
-  AllocID: string;
-  NodeID: string;
-  Address: string;
-  Port: number;
-  Tags: List<string>;
 }
 
 export interface Token {

@@ -1,12 +1,15 @@
-// The servers, with the health of Raft.
+// The servers, with the health of Raft, and one server.
 import { h } from "preact";
-import { Badge, Content, loaded, Notice, Page, Section } from "../components/basics";
+import { Badge, Content, Empty, Facts, loaded, notFound, Notice, Page, Section, Tabs } from "../components/basics";
+import { certificateSection } from "../components/certificates";
+import { agentLog } from "../components/monitor";
 import { keyValueTable, table } from "../components/table";
 import { encoded } from "../core/api";
-import { counted, duration, hostAndPort } from "../core/format";
-import { live } from "../core/live";
+import { counted, duration, hostAndPort, parsedDuration } from "../core/format";
+import { Live, live } from "../core/live";
 import { serverHealth } from "../core/queries";
 import { denied } from "../core/rights";
+import { region, settings } from "../core/session";
 import { ServerHealth } from "../core/types";
 
 interface Member {
@@ -15,6 +18,12 @@ interface Member {
   Port: number;
   Status: string;
   Tags: Record<string, string>;
+}
+
+const serverPage = (name: string): string => encoded`/ui/servers/${name}`;
+
+function members(): Live<{ Members: Member[] }> {
+  return live("/v1/agent/members", { every: 5000, denied: denied("node:read") });
 }
 
 function raft({ Healthy, FailureTolerance, Servers }: ServerHealth): Content {
@@ -27,11 +36,11 @@ function raft({ Healthy, FailureTolerance, Servers }: ServerHealth): Content {
       rows: Servers,
       empty: "The leader knows no servers.",
       columns: [
-        ["Server", (server) => [server.Name, " ", server.Leader && <Badge status="leader" />]],
+        ["Server", (server) => [<a href={serverPage(server.Name)}>{server.Name}</a>, " ", server.Leader && <Badge status="leader" />]],
         ["Health", (server) => <Badge status={server.Healthy ? "healthy" : "unhealthy"} />],
         ["Address", (server) => server.Address],
         ["Voter", (server) => (server.Voter ? "yes" : "no")],
-        ["Last contact", ({ LastContact }) => (typeof LastContact === "number" ? duration(LastContact / 1e6) : LastContact)],
+        ["Last contact", (server) => duration(parsedDuration(server.LastContact)), (server) => parsedDuration(server.LastContact)],
         ["Term", (server) => server.LastTerm],
         ["Index", (server) => server.LastIndex],
       ],
@@ -39,27 +48,51 @@ function raft({ Healthy, FailureTolerance, Servers }: ServerHealth): Content {
   ];
 }
 
-export function serversPage([name]: string[]): JSX.Element {
-  const members = live<{ Members: Member[] }>("/v1/agent/members", { every: 5000, denied: denied("node:read") });
-  const chosen = members.data?.Members.find((member) => member.Name === name);
+function serverOverview({ Addr, Port, Tags }: Member): Content {
+  return [
+    <Facts facts={[["Gossip address", hostAndPort(Addr, Port)], ["HTTP address", Tags.http_addr], ["Region", Tags.region], ["Datacenter", Tags.dc], ["Serai version", Tags.build]]} />,
+    <Section title="Tags">{keyValueTable(Tags, "It has no tags.")}</Section>,
+  ];
+}
+
+function serverDetailPage(name: string, tab: string): JSX.Element {
+  const all = members();
+  const found = all.data?.Members.find((member) => member.Name === name);
+  const tabs = <Tabs base={serverPage(name)} tabs={[["Overview", ""], ["Logs", "monitor"]]} current={tab} />;
+  function content(): Content {
+    if (!found) return <Empty>There is no such server. <a href="/ui/servers">See all servers</a>.</Empty>;
+    if (tab === "") return [tabs, serverOverview(found)];
+    const home = found.Tags.region;
+    if (home === (region.value || settings.Region)) return [tabs, agentLog({ server_id: name })];
+    return [tabs, <Empty>This server is in another region. <a href={serverPage(name) + encoded`/monitor?region=${home}`}>Switch to {home}</a>.</Empty>];
+  }
+  // The log needs another right than the list of members.
+  const isUnlisted = tab === "monitor" && all.error?.status === 403;
+  return <Page title={name} trail={[["Servers", "/ui/servers"]]} status={found?.Status}>{isUnlisted ? agentLog({ server_id: name }) : loaded(all, content)}</Page>;
+}
+
+export function serversPage([name, tab = "", ...rest]: string[]): JSX.Element {
+  if (rest.length > 0 || !["", "monitor"].includes(tab)) return notFound();
+  if (name) return serverDetailPage(name, tab);
   return (
     <Page title="Servers">
       <Section title="Raft">{loaded(serverHealth(), raft)}</Section>
       <Section title="Gossip">
-        {loaded(members, ({ Members }) => table({
+        {loaded(members(), ({ Members }) => table({
           rows: Members,
           empty: "No server is known. Join one with serai server join.",
           columns: [
-            ["Member", (member) => <a href={encoded`/ui/servers/${member.Name}`}>{member.Name}</a>, (member) => member.Name],
+            ["Member", (member) => <a href={serverPage(member.Name)}>{member.Name}</a>],
             ["Status", (member) => <Badge status={member.Status} />],
             ["Address", (member) => hostAndPort(member.Addr, member.Port)],
             ["Region", (member) => member.Tags.region],
             ["Datacenter", (member) => member.Tags.dc],
-            ["Version", (member) => member.Tags.build],
+            ["Serai version", (member) => member.Tags.build],
+            ["", (member) => <a href={`${serverPage(member.Name)}/monitor`}>Logs</a>],
           ],
         }))}
       </Section>
-      {chosen && <Section title={`Tags of ${chosen.Name}`}>{keyValueTable(chosen.Tags, "It has no tags.")}</Section>}
+      {certificateSection()}
     </Page>
   );
 }

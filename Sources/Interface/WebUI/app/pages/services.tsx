@@ -1,124 +1,144 @@
-// The services that allocations have registered.
+// The services that allocations have registered, with their health. A sidecar is shown as a part of its service.
 import { h } from "preact";
-import { AllocationLink, Badge, Content, ExternalLink, JobLink, loaded, Page, Section } from "../components/basics";
+import { AllocationLink, Badge, Content, ExternalLink, Facts, JobLink, loaded, notFound, Page, Section } from "../components/basics";
 import { table } from "../components/table";
-import { encoded, jobRoute, withQuery } from "../core/api";
-import { hostAndPort } from "../core/format";
+import { encoded, Query, withQuery } from "../core/api";
+import { groupBy, hostAndPort } from "../core/format";
 import { Live, live } from "../core/live";
 import { denied } from "../core/rights";
-import { jobOf, splitName } from "../core/router";
+import { nodePage, splitName } from "../core/router";
 import { namespace, settings } from "../core/session";
-import { Dictionary, Job, List, ServiceInstance } from "../core/types";
+import { JobName, List } from "../core/types";
 
-interface NamespaceServices {
+interface Instance {
+  AllocID: string;
+  JobID: string;
+  NodeID: string;
+  NodeName: string;
+  Address: string;
+  Port: number;
+  Tags: List<string>;
+  Status: string;
+  Reason: string;
+}
+
+interface Service {
   Namespace: string;
-  Services: List<{ ServiceName: string; Tags: List<string> }>;
+  Name: string;
+  Provider: string;
+  Tags: List<string>;
+  Status: string;
+  SidecarOf: string;
+  Instances: List<Instance>;
 }
 
-/** An instance of a service of provider "consul", in Consul's format. */
-interface CatalogEntry {
-  Node: { Node: string };
-  Service: { ID: string; Address: string; Port: number; Tags: List<string> };
-  Checks: List<{ Name: string; Status: string; Output: string }>;
+/** An instance whose status and reason count its sidecar in: the mesh sends no calls past a failing sidecar. */
+interface FoldedInstance extends Instance {
+  service: Service;
+  sidecar?: Instance;
 }
 
-const trail: [string, string][] = [["Services", "/ui/services"]];
-const empty = 'None is registered. A service block with provider = "nomad" registers one while its allocation runs.';
-
-function addressLink({ Address, Port }: { Address: string; Port: number }): Content {
-  return <ExternalLink url={`http://${hostAndPort(Address, Port)}`} label={hostAndPort(Address, Port)} />;
+interface FoldedService extends Service {
+  instances: FoldedInstance[];
+  passing: number;
 }
 
-function instanceTable(rows: List<ServiceInstance>): JSX.Element {
+/** From worst to best. */
+const statuses = ["critical", "warning", "unknown", "pending", "passing"];
+const rank = ({ Status }: { Status: string }): number => statuses.indexOf(Status);
+const empty = "No service is registered. A service block registers one while its allocation runs. Those in a real Consul are not listed here.";
+
+function services(space: string, query: Query = {}): Live<Service[]> {
+  const tables = ["services", "catalog", "allocations", "nodes"];
+  return live(withQuery("/v1/services/health", { namespace: space, ...query }), { tables, denied: denied("read-job", space) });
+}
+
+function withSidecars(service: Service, sidecars: Service | undefined): FoldedService {
+  const byAllocation = new Map((sidecars?.Instances ?? []).map((each) => [each.AllocID, each]));
+  const instances = (service.Instances ?? []).map((own): FoldedInstance => {
+    const sidecar = byAllocation.get(own.AllocID);
+    const worse = sidecar && rank(sidecar) < rank(own) ? { Status: sidecar.Status, Reason: sidecar.Reason && `sidecar: ${sidecar.Reason}` } : {};
+    return { ...own, ...worse, service, sidecar };
+  });
+  const passing = instances.filter((each) => each.Status === "passing").length;
+  const worst = statuses.find((status) => instances.some((each) => each.Status === status));
+  const Status = !sidecars || !worst ? service.Status : passing > 0 && passing < instances.length ? "warning" : worst;
+  return { ...service, Status, instances, passing };
+}
+
+function folded(all: Service[]): FoldedService[] {
+  return [...groupBy(all, (each) => `${each.Namespace} ${each.Provider} ${each.SidecarOf || each.Name}`).values()].map((group) => {
+    const own = group.find((each) => !each.SidecarOf);
+    return own ? withSidecars(own, group.find((each) => each.SidecarOf)) : withSidecars(group[0], undefined);
+  });
+}
+
+const tagList = (tags: List<string>): Content => tags?.map((tag) => <span class="tag">{tag}</span>);
+const counts = ({ passing, instances }: FoldedService): string => `${passing} of ${instances.length}`;
+const serviceLink = ({ Name, Namespace }: Service): Content => [<a href={encoded`/ui/services/${Name}@${Namespace}`}>{Name}</a>, Namespace !== "default" && <span class="muted">@{Namespace}</span>];
+
+function serviceTable(all: Service[]): JSX.Element {
   return table({
-    rows,
+    rows: folded(all),
     empty,
-    search: (each) => [each.ServiceName, each.Address, each.AllocID, each.Tags].join(" "),
+    search: (each) => [each.Name, each.Namespace, each.Status, ...(each.Tags ?? [])].join(" "),
     columns: [
-      ["Service", (each) => each.ServiceName, (each) => each.ServiceName],
-      ["Address", addressLink],
-      ["Job", (each) => <JobLink job={jobOf(each)} />],
-      ["Allocation", (each) => <AllocationLink id={each.AllocID} />],
-      ["Tags", (each) => each.Tags?.join(", ")],
+      ["Service", serviceLink],
+      ["Health", (each) => <Badge status={each.Status} />, rank],
+      ["Passing", counts, (each) => each.passing],
+      ["Provider", (each) => each.Provider + (each.instances.some(({ sidecar }) => sidecar) ? ", with sidecar" : "")],
+      ["Tags", (each) => tagList(each.Tags)],
+      ["Reason", (each) => each.instances.find(({ Status, Reason }) => Status !== "passing" && Reason)?.Reason],
     ],
   });
 }
 
-/** The built-in catalog, which is one for all namespaces. */
-function catalog<T>(path: string): Live<T> {
-  return live(`/v1/consul/${path}`, { tables: ["services", "catalog", "allocations", "nodes"], denied: denied("read-job", "*") });
+function instanceTable(found: FoldedService[]): JSX.Element {
+  const rows = found.flatMap((service) => service.instances).sort((left, right) => rank(left) - rank(right));
+  const address = ({ Address, Port }: Instance): string => hostAndPort(Address, Port);
+  return table({
+    rows,
+    empty: "No instance of this service is registered.",
+    search: (each) => [address(each), each.AllocID, each.NodeName, each.Status, each.Tags].join(" "),
+    columns: [
+      ["Address", (each) => [<ExternalLink url={`http://${address(each)}`} label={address(each)} />, each.sidecar && <div class="muted">sidecar {address(each.sidecar)}</div>]],
+      ["Health", (each) => [<Badge status={each.Status} />, each.Reason], rank],
+      ["Job", (each) => <JobLink job={{ ID: each.JobID, Namespace: each.service.Namespace }} />],
+      ["Allocation", (each) => <AllocationLink id={each.AllocID} />],
+      ["Node", (each) => <a href={nodePage(each.NodeID)}>{each.NodeName}</a>],
+      ["Tags", (each) => tagList(each.Tags)],
+    ],
+  });
 }
 
-/** With `names`, only those services. */
-function catalogSection(names?: string[]): Content {
+function serviceDetailPage(name: string, space: string): JSX.Element {
+  const [own, sidecars] = [services(space, { name }), services(space, { name: `${name}-sidecar-proxy` })];
+  const found = own.data && sidecars.data && folded([...own.data.filter((each) => each.Name === name), ...sidecars.data]);
+  const only = found?.length === 1 ? found[0] : undefined;
+  const isInMesh = only?.instances.some(({ sidecar }) => sidecar);
   return (
-    <Section title="Provider consul" actions={settings.ConsulURL && <ExternalLink url={settings.ConsulURL} label="Open Consul" />}>
-      {loaded(catalog<Dictionary<string[]>>("catalog/services"), (all) => table({
-        rows: Object.entries(all ?? {}).filter(([name]) => names?.includes(name) ?? true),
-        empty: "None is in the built-in catalog. Nodes that use a real Consul register theirs there.",
-        search: (pair) => pair.join(" "),
-        columns: [["Service", ([name]) => <a href={encoded`/ui/services/catalog/${name}`}>{name}</a>, ([name]) => name], ["Tags", ([, tags]) => tags.join(", ")]],
-      }))}
-    </Section>
-  );
-}
-
-function catalogServicePage(name: string): JSX.Element {
-  function health({ Checks }: CatalogEntry): Content {
-    const failing = Checks?.find((check) => check.Status !== "passing");
-    return failing ? [<Badge status="unhealthy" />, `${failing.Name}: ${failing.Output.slice(0, 500)}`] : <Badge status="healthy" />;
-  }
-  return (
-    <Page title={name} trail={trail}>
-      {loaded(catalog<List<CatalogEntry>>(encoded`health/service/${name}`), (rows) => table({
-        rows,
-        empty: "No instance of this service is registered.",
-        columns: [
-          ["Address", (each) => addressLink(each.Service)],
-          ["Health", health],
-          ["Allocation", (each) => /[0-9a-f]{8}-[0-9a-f-]{27}/.exec(each.Service.ID)?.map((id) => <AllocationLink id={id} />)],
-          ["Node", (each) => each.Node.Node],
-          ["Tags", (each) => each.Service.Tags?.join(", ")],
-        ],
-      }))}
+    <Page title={name} trail={[["Services", "/ui/services"]]} status={only?.Status} actions={isInMesh && <a href={withQuery("/ui/intentions", { service: name })}>Who may call it</a>}>
+      {loaded({ data: found, error: own.error ?? sidecars.error }, (all) => [
+        only && <Facts facts={[["Passing", counts(only)], ["Namespace", only.Namespace], ["Provider", only.Provider]]} />,
+        <Section title="Instances">{instanceTable(all)}</Section>,
+      ])}
     </Page>
   );
 }
 
-export function servicesTab(job: Job): Content {
-  const declared = job.TaskGroups.flatMap((group) => [group, ...group.Tasks]).flatMap((owner) => owner.Services ?? []);
-  const inCatalog = declared.filter((service) => service.Provider !== "nomad").map((service) => service.Name);
-  return [
-    <Section title="Provider nomad">{loaded(live<ServiceInstance[]>(jobRoute(job, "/services"), { tables: ["services"] }), instanceTable)}</Section>,
-    inCatalog.length > 0 && catalogSection(inCatalog),
-  ];
+export function servicesTab(job: JobName): Content {
+  return loaded(services(job.Namespace, { job: job.ID }), serviceTable);
 }
 
 export function servicesPage(path: string[]): JSX.Element {
-  if (path[0] === "catalog" && path.length === 2) return catalogServicePage(path[1]);
+  if (path[0] === "catalog" && path.length === 2) return serviceDetailPage(path[1], "*");
   if (path.length > 0) {
-    const [{ ID, Namespace }] = splitName(path);
-    const route = withQuery(encoded`/v1/service/${ID}`, { namespace: Namespace });
-    const instances = live<ServiceInstance[]>(route, { tables: ["services"], denied: denied("read-job", Namespace) });
-    return <Page title={ID} trail={trail}>{loaded(instances, instanceTable)}</Page>;
+    const [{ ID, Namespace }, rest] = splitName(path);
+    return rest.length > 0 ? notFound() : serviceDetailPage(ID, Namespace);
   }
-  const route = withQuery("/v1/services", { namespace: namespace.value });
-  const lists = live<NamespaceServices[]>(route, { tables: ["services"], denied: denied("read-job", namespace.value) });
   return (
-    <Page title="Services">
-      <Section title="Provider nomad">
-        {loaded(lists, (all) => table({
-          rows: all.flatMap(({ Namespace, Services }) => (Services ?? []).map((service) => ({ Namespace, ...service }))),
-          empty,
-          search: (each) => `${each.ServiceName} ${each.Tags?.join(" ")}`,
-          columns: [
-            ["Service", (each) => <a href={encoded`/ui/services/${each.ServiceName}@${each.Namespace}`}>{each.ServiceName}</a>, (each) => each.ServiceName],
-            ["Namespace", (each) => each.Namespace, (each) => each.Namespace],
-            ["Tags", (each) => each.Tags?.join(", ")],
-          ],
-        }))}
-      </Section>
-      {catalogSection()}
+    <Page title="Services" actions={settings.ConsulURL && <ExternalLink url={settings.ConsulURL} label="Open Consul" />}>
+      {loaded(services(namespace.value), serviceTable)}
     </Page>
   );
 }

@@ -1,7 +1,8 @@
 // Signing in: with a token, a JWT, an OIDC provider, or the one-time token of `serai ui -authenticate`.
 import { h } from "preact";
 import { Action, attempt } from "../components/action";
-import { Content, Facts, Notice, Page, Section, Time } from "../components/basics";
+import { Content, Facts, loaded, Notice, Page, Section, Time } from "../components/basics";
+import { Copyable, Secret } from "../components/copy";
 import { Field, submitting } from "../components/inputs";
 import { table } from "../components/table";
 import { call } from "../core/api";
@@ -92,10 +93,11 @@ function profile(own: Token): Content {
   return [
     <Facts
       facts={[
-        ["Name", own.Name], ["Type", own.Type], ["Accessor ID", <code>{own.AccessorID}</code>], ["Policies", own.Policies?.join(", ")],
+        ["Name", own.Name], ["Type", own.Type], ["Accessor ID", <Copyable text={own.AccessorID} what="accessor ID" />], ["Policies", own.Policies?.join(", ")],
         ["Roles", own.Roles?.map((role) => role.Name).join(", ")], ["Expires", own.ExpirationTime ? <Time at={own.ExpirationTime} /> : "never"],
       ]}
     />,
+    <div class="card narrow"><strong>Your secret</strong> <span class="muted">for NOMAD_TOKEN</span><Secret text={token.value} what="your secret" /></div>,
     !held?.Management && (
       <Section title="What it may do">
         {table({ rows, empty: "", columns: [["Where", ([place]) => place], ["Capabilities", ([, list]) => list?.join(", ") || "none"]] })}
@@ -109,12 +111,13 @@ export const aclsDisabled: string = "ACLs are disabled, so whoever reaches this 
 
 export function signInPage(): JSX.Element {
   if (!settings.ACLEnabled) return <Page title="Sign in"><Notice tone="warning">{aclsDisabled}</Notice></Page>;
-  const own = ownToken().data;
+  const own = ownToken();
+  const isSignedIn = token.value !== "" && !rights().error && !own.error;
   const signOut = token.value !== "" && <Action label="Sign out" run={async () => void (token.value = "")} />;
   return (
-    <Page title={own ? "Your token" : "Sign in"} actions={signOut}>
+    <Page title={isSignedIn ? "Your token" : "Sign in"} actions={signOut}>
       {token.value !== "" && rights().error?.status === 403 && <Notice tone="warning">Your token has expired or was deleted. Sign in again.</Notice>}
-      {own ? profile(own) : signInForm()}
+      {isSignedIn ? loaded(own, profile) : signInForm()}
     </Page>
   );
 }

@@ -1,7 +1,7 @@
 // CSI volumes and plugins, and host volumes.
 import { h } from "preact";
 import { AllocationTable } from "../components/allocations";
-import { Badge, Content, Facts, loaded, Page, Section } from "../components/basics";
+import { Badge, Content, Facts, loaded, notFound, Page, Section } from "../components/basics";
 import { table } from "../components/table";
 import { encoded, withQuery } from "../core/api";
 import { bytes, shortID } from "../core/format";
@@ -68,7 +68,8 @@ function users(allocations: List<AllocationStub> | undefined): Content {
 }
 
 function csiVolumePage(path: string[]): JSX.Element {
-  const [{ ID, Namespace }] = splitName(path);
+  const [{ ID, Namespace }, rest] = splitName(path);
+  if (rest.length > 0) return notFound();
   const found = storage<CSIVolume>(withQuery(encoded`/v1/volume/csi/${ID}`, { namespace: Namespace }), denied(["csi-read-volume", "csi-mount-volume", "read-job"], Namespace));
   return (
     <Page title={ID} trail={trail} status={found.data && csiState(found.data)}>
@@ -81,7 +82,8 @@ function csiVolumePage(path: string[]): JSX.Element {
 }
 
 function hostVolumePage(path: string[]): JSX.Element {
-  const [{ ID, Namespace }] = splitName(path);
+  const [{ ID, Namespace }, rest] = splitName(path);
+  if (rest.length > 0) return notFound();
   const found = storage<HostVolume>(withQuery(encoded`/v1/volume/host/${ID}`, { namespace: Namespace }), denied("host-volume-read", Namespace));
   return (
     <Page title={found.data?.Name ?? ID} trail={trail} status={found.data?.State}>
@@ -111,12 +113,11 @@ function pluginPage(id: string): JSX.Element {
   );
 }
 
-export function storagePage([kind, ...path]: string[]): JSX.Element {
-  if (kind === "plugins" && path.length > 0) return pluginPage(path[0]);
-  if (kind === "volumes" && path.length > 0) {
-    if (path[0] === "dynamic") return hostVolumePage(path.slice(1));
-    return csiVolumePage(path[0] === "csi" ? path.slice(1) : path);
-  }
+export function storagePage([kind = "", ...path]: string[]): JSX.Element {
+  if (!["", "plugins", "volumes"].includes(kind)) return notFound();
+  if (kind === "plugins" && path.length > 0) return ["", "allocations"].includes(path.slice(1).join("/")) ? pluginPage(path[0]) : notFound();
+  if (path[0] === "dynamic" && path.length > 1) return hostVolumePage(path.slice(1));
+  if (path.length > 0) return csiVolumePage(path[0] === "csi" && path.length > 1 ? path.slice(1) : path);
   const space = namespace.value;
   const volumes = (type: string): string => withQuery("/v1/volumes", { type, namespace: space });
   const link = (type: string, volume: Volume, label: string): Content => <a href={encoded`/ui/storage/volumes/${type}/${volume.ID}@${volume.Namespace}`}>{label}</a>;

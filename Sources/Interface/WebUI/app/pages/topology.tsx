@@ -121,7 +121,7 @@ function map(all: NodeStub[], allocations: AllocationStub[], dimension: Dimensio
         <div class="caption">
           <a href={nodePage(node.ID)}>{node.Name}</a>
           {nodeState(node) !== "ready" && <Badge status={nodeState(node)} />}
-          <span class="muted">{units[dimension](used)} of {units[dimension](capacity)}</span>
+          <span class="muted">{usage.has(node.ID) && `${units[dimension](used)} of ${units[dimension](capacity)} reserved`}</span>
         </div>
         <div style={{ width: `${Math.max((100 * capacity) / largest, 5)}%` }}>
           <NodeMap allocations={placed.get(node.ID) ?? none} capacity={capacity} used={used} dimension={dimension} search={node.Name.toLowerCase().includes(search) ? "" : search} />
@@ -152,9 +152,12 @@ export function topologyPage(): JSX.Element {
     <Page title="Topology" actions={allocations.data && <span class="muted">{counted(allocations.data.length, "allocation")}</span>}>
       <div class="tools">
         <Search label="Find a node or job" value={parameter("search")} change={(value) => setParameters({ search: value, page: "" })} />
-        <Select label="Size by" value={dimension} options={[["memory", "Sized by memory"], ["cpu", "Sized by CPU"]]} change={(value) => setParameters({ by: value })} />
+        <Select label="Size by" value={dimension} options={[["memory", "Memory"], ["cpu", "CPU"]]} change={(value) => setParameters({ by: value })} />
       </div>
-      {loaded(nodes(), (all) => map(all, allocations.data ?? none, dimension, parameter("search").toLowerCase()))}
+      {loaded(nodes(), (all) => {
+        const draw = (placed: AllocationStub[]): Content => map(all, placed, dimension, parameter("search").toLowerCase());
+        return allocations.error?.status === 403 ? draw(none) : loaded(allocations, draw);
+      })}
     </Page>
   );
 }

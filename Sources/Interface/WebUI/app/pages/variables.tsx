@@ -1,18 +1,24 @@
-// Variables. Their values are not fetched until the user asks for them.
+// Variables. A list fetches no values, and a variable's page masks them.
 import { Component, h } from "preact";
 import { Action, FormField, Values } from "../components/action";
-import { Content, Empty, ExternalLink, Facts, loaded, Page, Time } from "../components/basics";
+import { Content, Empty, ExternalLink, Facts, JobLink, loaded, notFound, Page, Time } from "../components/basics";
+import { CopyButton, Secret } from "../components/copy";
+import { itemsOf, rowsField } from "../components/fields";
 import { table } from "../components/table";
 import { APIError, call, withQuery } from "../core/api";
 import { Live, live } from "../core/live";
-import { denied, deniedVariable } from "../core/rights";
-import { navigate, splitName, variablePage } from "../core/router";
+import { namespaceNames } from "../core/queries";
+import { checking, denied, deniedVariable } from "../core/rights";
+import { navigate, parameter, splitName, variablePage } from "../core/router";
 import { concreteNamespace, namespace, settings } from "../core/session";
 import { Dictionary } from "../core/types";
 
-interface Metadata {
+interface Name {
   Namespace: string;
   Path: string;
+}
+
+interface Metadata extends Name {
   ModifyTime: number;
   ModifyIndex: number;
 }
@@ -21,107 +27,134 @@ interface Variable extends Metadata {
   Items: Dictionary<string>;
 }
 
-const trail: [string, string][] = [["Variables", "/ui/variables"]];
-const itemsField: FormField = { label: "Items", kind: "lines", required: true, hint: "Lines of key=value, or a JSON object for values with line breaks." };
+const base = "/ui/variables";
+const escaped = (path: string): string => path.split("/").map(encodeURIComponent).join("/");
+
+/** The folders above a path. */
+function trailOf(path: string): [string, string][] {
+  const folders = path.split("/").slice(0, -1);
+  return [["Variables", base], ...folders.map((name, at): [string, string] => [name, `${base}/path/${escaped(folders.slice(0, at + 1).join("/"))}`])];
+}
 
 function list(space: string, prefix: string): Live<Metadata[]> {
   return live(withQuery("/v1/vars", { namespace: space, prefix }), { tables: ["variables"], denied: denied("variables:list", space) });
 }
 
-function route({ Namespace, Path }: Pick<Metadata, "Namespace" | "Path">, cas?: number): string {
-  return withQuery("/v1/var/" + Path.split("/").map(encodeURIComponent).join("/"), { namespace: Namespace, cas });
+function route({ Namespace, Path }: Name, cas?: number): string {
+  return withQuery(`/v1/var/${escaped(Path)}`, { namespace: Namespace, cas });
 }
 
-function parseItems(text: string): Record<string, string> {
-  if (text.trimStart().startsWith("{")) return JSON.parse(text);
-  return Object.fromEntries(text.split("\n").filter((line) => line.trim() !== "").map((line, at) => {
-    const equals = line.indexOf("=");
-    if (equals < 1) throw new Error(`Item ${at + 1} is not key=value.`);
-    return [line.slice(0, equals).trim(), line.slice(equals + 1)];
-  }));
-}
-
-function itemsText(items: Record<string, string>): string {
-  const isPlain = Object.entries(items).every(([key, value]) => /^[\w.-]+$/.test(key) && !/[\r\n]/.test(value));
-  return isPlain ? Object.entries(items).map((pair) => pair.join("=")).join("\n") : JSON.stringify(items, null, 2);
-}
-
-/** Writes only if the variable still has this modify index; 0 if it must not exist. */
-async function save(name: Pick<Metadata, "Namespace" | "Path">, text: string, index: number): Promise<void> {
+/** Writes or deletes only if the variable still has this modify index; 0 if it must not exist. */
+async function change(name: Name, index: number, rows?: string): Promise<void> {
   try {
-    await call("PUT", route(name, index), { Namespace: name.Namespace, Path: name.Path, Items: parseItems(text) });
+    if (rows === undefined) await call("DELETE", route(name, index));
+    else await call("PUT", route(name, index), { Namespace: name.Namespace, Path: name.Path, Items: itemsOf(rows) });
   } catch (error) {
     // The answer to a conflict is the variable, values and all.
     if (!(error instanceof APIError) || error.status !== 409) throw error;
-    throw new Error(index === 0 ? "This variable exists already." : "The variable is locked, or was changed meanwhile. Cancel and edit it again.");
+    throw new Error(index === 0 ? "This variable exists already." : "The variable is locked, or was changed meanwhile. Cancel and look at it again.");
   }
 }
 
-class VariableView extends Component<{ metadata: Metadata }, unknown> {
-  private revealed?: Variable;
+/** Who reads a variable without a policy. */
+function readers({ Namespace, Path }: Name): Content {
+  if (Path === "nomad/jobs") return "every job of the namespace";
+  const [, ID, group, task] = /^nomad\/jobs\/([^/]+)(?:\/([^/]+))?(?:\/([^/]+))?$/.exec(Path) ?? [];
+  return ID && [task && `task ${task} of `, group && `group ${group} of `, "job ", <JobLink job={{ ID, Namespace }} />];
+}
+
+class VariableView extends Component<{ metadata: Metadata; isEdited: boolean }, unknown> {
+  private areShown = false;
   private editedIndex = 0;
 
-  private actions(metadata: Metadata, isShown: boolean): Content {
-    const may = (capability: string): string | undefined => deniedVariable(capability, metadata.Namespace, metadata.Path);
-    const read = (): Promise<Variable> => call("GET", route(metadata));
+  render({ metadata, isEdited }: { metadata: Metadata; isEdited: boolean }): JSX.Element {
+    const { Path, Namespace } = metadata;
+    const may = (capability: string): string | undefined => deniedVariable(capability, Namespace, Path);
+    const variable: Live<Variable> = may("read") === checking ? {} : live(route(metadata), { tables: ["variables"], denied: may("read") });
     const fields = async (): Promise<FormField[]> => {
-      const variable = await read();
-      this.editedIndex = variable.ModifyIndex;
-      return [{ ...itemsField, value: itemsText(variable.Items ?? {}) }];
+      const current = await call<Variable>("GET", route(metadata));
+      this.editedIndex = current.ModifyIndex;
+      return [rowsField("Items", current.Items, true)];
     };
-    const remove = (): Promise<void> => call("DELETE", route(metadata, metadata.ModifyIndex)).then(() => navigate("/ui/variables"));
-    return [
-      <Action label={isShown ? "Hide values" : "Show values"} tone="primary" denied={may("read")} run={async () => (this.revealed = isShown ? undefined : await read())} />,
-      <Action label="Edit" denied={may("read") ?? may("write")} question={metadata.Path} fields={fields} run={({ Items }) => save(metadata, Items, this.editedIndex)} done="Saved." />,
-      <Action label="Delete" tone="danger" denied={may("destroy")} question={`Delete ${metadata.Path}? This cannot be undone.`} run={remove} done="Deleted." />,
+    const actions = [
+      variable.data && <CopyButton text={JSON.stringify(variable.data.Items ?? {}, null, 2)} what="as JSON" isLabelled />,
+      <Action label={this.areShown ? "Hide values" : "Show values"} denied={may("read")} run={async () => (this.areShown = !this.areShown)} />,
+      <Action
+        label="Edit"
+        submit="Save"
+        tone="primary"
+        isWide
+        opensOver={isEdited && variablePage(Path, Namespace)}
+        denied={may("read") ?? may("write")}
+        question={`${Path} in namespace ${Namespace}`}
+        fields={fields}
+        run={({ Items }) => change(metadata, this.editedIndex, Items)}
+        done="Saved."
+      />,
+      <Action label="Delete" tone="danger" denied={may("destroy")} question={`Delete ${Path}? This cannot be undone.`} run={() => change(metadata, metadata.ModifyIndex).then(() => navigate(base))} done="Deleted." />,
     ];
-  }
-
-  render({ metadata }: { metadata: Metadata }): JSX.Element {
-    const shown = this.revealed?.ModifyIndex === metadata.ModifyIndex ? this.revealed : undefined;
     return (
-      <Page title={metadata.Path} trail={trail} actions={this.actions(metadata, shown !== undefined)}>
-        <Facts facts={[["Namespace", metadata.Namespace], ["Modified", <Time at={metadata.ModifyTime} />]]} />
-        {!shown ? <Empty>The values are hidden.</Empty> : table({
-          rows: Object.entries(shown.Items ?? {}),
+      <Page title={Path} trail={trailOf(Path)} actions={actions}>
+        <Facts facts={[["Namespace", Namespace], ["Modified", <Time at={metadata.ModifyTime} />], ["Readable without a policy by", readers(metadata)]]} />
+        {loaded(variable, ({ Items }) => table({
+          rows: Object.entries(Items ?? {}).sort(),
           empty: "It has no items.",
-          columns: [["Key", ([key]) => <code>{key}</code>], ["Value", ([, value]) => <pre class="plain">{value}</pre>]],
-        })}
+          search: ([key]) => key,
+          // The order of masked values would tell something about them.
+          columns: [["Key", ([key]) => <code>{key}</code>], ["Value", ([key, value]) => <Secret key={key} text={value} what={key} isShown={this.areShown} />, false]],
+        }))}
       </Page>
     );
   }
 }
 
 function variableDetailPage(path: string[]): JSX.Element {
-  const [{ ID, Namespace }] = splitName(path);
+  // Without a namespace, everything is the variable's path.
+  const [{ ID, Namespace }, rest] = splitName(path.some((part) => part.includes("@")) ? path : [path.join("/")]);
+  if (!["", "edit"].includes(rest.join("/"))) return notFound();
   const found = list(Namespace, ID);
   const metadata = found.data?.find((each) => each.Path === ID);
-  if (metadata) return <VariableView metadata={metadata} />;
-  return <Page title={ID} trail={trail}>{loaded(found, () => <Empty>Namespace {Namespace} has no such variable, or your token may not list it.</Empty>)}</Page>;
+  if (metadata) return <VariableView metadata={metadata} isEdited={rest.length > 0} />;
+  return <Page title={ID} trail={trailOf(ID)}>{loaded(found, () => <Empty>Namespace {Namespace} has no such variable, or your token may not list it.</Empty>)}</Page>;
 }
 
-export function variablesPage([kind, ...path]: string[]): JSX.Element {
-  if (kind === "var") return variableDetailPage(path);
-  const prefix = kind === "path" ? path.join("/") : "";
+function createAction(path: string, opens: boolean): JSX.Element {
   async function create({ Path, Namespace, Items }: Values): Promise<void> {
-    await save({ Path, Namespace }, Items, 0);
+    await change({ Path, Namespace }, 0, Items);
     navigate(variablePage(Path, Namespace));
   }
-  const fields = [{ label: "Path", value: prefix, required: true }, { label: "Namespace", value: concreteNamespace(), required: true }, itemsField];
-  const actions = [
-    settings.VaultURL && <ExternalLink url={settings.VaultURL} label="Secrets in Vault" />,
-    <Action label="Create variable" tone="primary" denied={denied("variables:write", namespace.value)} question="A job's tasks can read the variable at nomad/jobs/JOB." fields={fields} run={create} done="Created." />,
-  ];
+  const known = namespaceNames();
+  const spaces = [...new Set([concreteNamespace(), ...known])].filter((name) => !denied("variables:write", name));
   return (
-    <Page title={prefix || "Variables"} trail={prefix ? trail : undefined} actions={actions}>
+    <Action
+      label="Create variable"
+      tone="primary"
+      isWide
+      opensOver={opens && known.length > 0 && base}
+      denied={denied("variables:write", namespace.value)}
+      question="A job's tasks can read the variable at nomad/jobs/JOB."
+      fields={[{ label: "Path", value: path, required: true }, { label: "Namespace", options: spaces }, rowsField("Items", null, true)]}
+      run={create}
+      done="Created."
+    />
+  );
+}
+
+export function variablesPage([kind = "", ...path]: string[]): JSX.Element {
+  if (kind === "var" && path.length > 0) return variableDetailPage(path);
+  if (kind !== "path" && (path.length > 0 || !["", "new"].includes(kind))) return notFound();
+  const prefix = path.join("/");
+  const actions = [settings.VaultURL && <ExternalLink url={settings.VaultURL} label="Secrets in Vault" />, createAction(parameter("path") || (prefix && `${prefix}/`), kind === "new")];
+  return (
+    <Page title={prefix || "Variables"} trail={prefix ? trailOf(prefix) : undefined} actions={actions}>
       {loaded(list(namespace.value, prefix), (rows) => table({
         rows,
         empty: "There are no variables here. Create one to hand configuration or secrets to a job's templates.",
         search: (each) => each.Path,
         columns: [
-          ["Path", (each) => <a href={variablePage(each.Path, each.Namespace)}>{each.Path}</a>, (each) => each.Path],
-          ["Namespace", (each) => each.Namespace, (each) => each.Namespace],
-          ["Modified", (each) => <Time at={each.ModifyTime} />, (each) => each.ModifyTime],
+          ["Path", (each) => <a href={variablePage(each.Path, each.Namespace)}>{each.Path}</a>],
+          ["Namespace", (each) => each.Namespace],
+          ["Modified", (each) => <Time at={each.ModifyTime} />],
         ],
       }))}
     </Page>
