@@ -30,6 +30,7 @@ final class GossipDriver: Pollable {
     case keyRing(KeyRingOperation, CheckedContinuation<KeyRingReport, Never>)
     case leave(CheckedContinuation<Void, Never>)
     case forceLeave(String, prune: Bool)
+    case setTags([String: String])
     case stop(CheckedContinuation<Void, Never>)
   }
 
@@ -104,7 +105,7 @@ final class GossipDriver: Pollable {
         returning: JoinOutcome(reached: 0, failures: Dictionary(reasons, uniquingKeysWith: { first, _ in first })))
     case .keyRing(_, let continuation): continuation.resume(returning: KeyRingReport())
     case .leave(let continuation), .stop(let continuation): continuation.resume()
-    case .forceLeave: break
+    case .forceLeave, .setTags: break
     }
   }
 
@@ -139,6 +140,7 @@ final class GossipDriver: Pollable {
       state.withLock { $0.leaves.append(continuation) }
       step(.leave)
     case .forceLeave(let name, let prune): step(.forceLeave(name, prune: prune))
+    case .setTags(let tags): step(.setTags(tags))
     case .stop(let continuation):
       end()
       continuation.resume()
