@@ -87,6 +87,12 @@ public enum LogEntry: Sendable, Equatable {
     case .variableChange(var value):
       value.keepsModifyIndex = false
       return .variableChange(value)
+    case .deploymentStatusUpdates(var value):
+      for place in value.updates.indices { value.updates[place].failures = [] }
+      return .deploymentStatusUpdates(value)
+    case .deploymentHealth(var value):
+      value.update?.failures = []
+      return .deploymentHealth(value)
     default: return self
     }
   }
@@ -111,9 +117,9 @@ public enum LogEntry: Sendable, Equatable {
     case .planResult: (kind: 11, format: 1)
     case .allocationClientUpdates: (kind: 12, format: 1)
     case .allocationTransitions(let value): (kind: 13, format: value.transition.migrateDisablePlacement == nil ? 1 : 3)
-    case .deploymentStatusUpdates: (kind: 14, format: 1)
+    case .deploymentStatusUpdates(let value): (kind: 14, format: value.updates.allSatisfy(\.failures.isEmpty) ? 1 : 4)
     case .deploymentPromotion: (kind: 15, format: 1)
-    case .deploymentHealth: (kind: 16, format: 1)
+    case .deploymentHealth(let value): (kind: 16, format: value.update?.failures.isEmpty == false ? 4 : 1)
     case .hostVolumeChange: (kind: 66, format: 3)
     case .namespaceUpsert: (kind: 17, format: 1)
     case .namespaceDeletion: (kind: 18, format: 1)

@@ -48,6 +48,7 @@ extension Deployment {
   mutating func take(_ update: DeploymentStatusChange) {
     let isBlocked: Bool = isMultiregion && update.status == .successful && status != .blocked
     (status, statusDescription) = isBlocked ? (.blocked, Self.blockedDescription) : (update.status, update.description)
+    failures = update.failures
     if status == .initializing { (isHeld, precedingVersion) = (false, nil) }
   }
 }

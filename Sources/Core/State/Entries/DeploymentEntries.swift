@@ -31,6 +31,8 @@ public struct DeploymentStatusChange: Record {
   public var status: DeploymentStatus = .running
   /// That status in words.
   public var description: String = ""
+  /// What made it fail.
+  public var failures: [DeploymentFailure] = []
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -45,6 +47,7 @@ public struct DeploymentStatusChange: Record {
     v.field(1, "Deployment", &deployment)
     v.field(2, "Status", &status)
     v.field(3, "Description", &description)
+    v.field(4, "Failures", &failures, .omitEmpty)
   }
 }
 
