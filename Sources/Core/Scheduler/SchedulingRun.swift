@@ -51,13 +51,7 @@ struct SchedulingRun {
 
   // MARK: What can be asked of nodes
 
-  func condition(of node: Identifier) -> GroupReconciler.NodeCondition {
-    guard let record = state.node(node) else { return .gone }
-    switch record.value.status {
-    case .down, .disconnected: return .down(Timestamp(nanoseconds: record.value.statusUpdatedAt * 1_000_000_000))
-    case .initializing, .ready: return .available
-    }
-  }
+  func condition(of node: Identifier) -> GroupReconciler.NodeCondition { state.condition(ofNode: node) }
 
   /// The algorithm of the job's pool, or the region's.
   func usesSpreadAlgorithm(_ job: Job) -> Bool {
@@ -69,15 +63,7 @@ struct SchedulingRun {
   /// Whether the job may preempt others.
   func mayPreempt(_ job: Job) -> Bool { PreemptionSwitch.isOn(for: job, state) }
 
-  /// Whether the job's current version is what a failed deployment has gone back to. That one has proven itself before, and
-  /// canaries of it would only keep the failed one running until somebody promotes them.
-  var isReturn: Bool {
-    guard let job, let latest = latestDeployment, latest.status == .failed,
-      latest.taskGroups.values.contains(where: \.autoRevert), latest.jobCreateIndex == job.value.createIndex,
-      latest.jobVersion + 1 == job.value.version, let stored = state.job(key)
-    else { return false }
-    return stored.versions.dropFirst().contains { $0.stable && stored.repeats($0) }
-  }
+  var isReturn: Bool { job.map { state.isReturn($0.value, after: latestDeployment) } ?? false }
 
   // MARK: Building the plan
 
@@ -286,5 +272,25 @@ struct SchedulingRun {
     plan.evaluations = [done] + (blocked.map { [$0] } ?? []) + followUps
     plan.evaluations += evaluationsOfPreemptedJobs(random: &random)
     return SchedulingResult(plan: plan, annotations: annotations, placementMetrics: placementMetrics)
+  }
+}
+
+extension StateReader {
+  func condition(ofNode id: Identifier) -> GroupReconciler.NodeCondition {
+    guard let record = node(id) else { return .gone }
+    switch record.value.status {
+    case .down, .disconnected: return .down(Timestamp(nanoseconds: record.value.statusUpdatedAt * 1_000_000_000))
+    case .initializing, .ready: return .available
+    }
+  }
+
+  /// Whether the job's version is what a failed deployment has gone back to. That one has proven itself before, and
+  /// canaries of it would only keep the failed one running until somebody promotes them.
+  func isReturn(_ job: Job, after latest: Deployment?) -> Bool {
+    guard let latest, latest.status == .failed, latest.taskGroups.values.contains(where: \.autoRevert),
+      latest.jobCreateIndex == job.createIndex, latest.jobVersion + 1 == job.version,
+      let stored = self.job(JobKey(job.namespace ?? "default", job.id))
+    else { return false }
+    return stored.versions.dropFirst().contains { $0.stable && stored.repeats($0) }
   }
 }

@@ -76,6 +76,8 @@ public struct StoredAllocation: Sendable {
     var startsAfter: [Identifier] = []
     /// As the client reported them last, also while they don't count.
     var services: [OfferedService] = []
+    /// As the client reported it last; dropped when the allocation ends.
+    var condition: AllocationCondition = AllocationCondition()
 
     mutating func visit<V: FieldVisitor>(_ v: inout V) {
       v.field(1, "RescheduleTracker", &rescheduleTracker)
@@ -86,6 +88,7 @@ public struct StoredAllocation: Sendable {
       v.field(6, "Grants", &grants)
       v.field(7, "StartsAfter", &startsAfter)
       v.field(8, "Services", &services)
+      v.field(9, "Condition", &condition)
     }
   }
 
@@ -128,6 +131,8 @@ public struct StoredAllocation: Sendable {
   public var preemptedAllocations: [Identifier] { rare?.value.preemptedAllocations ?? [] }
   /// The allocation that it was evicted for.
   public var preemptedByAllocation: Identifier { rare?.value.preemptedByAllocation ?? .none }
+  /// Its checks and the tasks that keep failing; empty once its client has ended it.
+  public var condition: AllocationCondition { rare?.value.condition ?? AllocationCondition() }
   /// Cores and devices by task.
   public var grants: [String: TaskGrant] { rare?.value.grants ?? [:] }
 

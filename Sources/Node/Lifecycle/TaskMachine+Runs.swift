@@ -2,6 +2,20 @@ package import Codec
 internal import Drivers
 package import Model
 
+extension AllocationMachine {
+  /// The records, still without logs, of the runs that `input` is about to end. What fails the whole allocation before its
+  /// start ends one of each task.
+  package func runs(endedBy input: Input, now: Timestamp) -> [TaskRun] {
+    switch input {
+    case .task(let name, let input): return members[name]?.machine.run(endedBy: input, now: now).map { [$0] } ?? []
+    case .setUpFailed(let problem):
+      let kill: TaskMachine.Input = .kill(event: .setupFailure(problem, at: now), fails: true)
+      return order.compactMap { members[$0]?.machine.run(endedBy: kill, now: now) }
+    default: return []
+    }
+  }
+}
+
 extension TaskMachine {
   /// The record, still without logs, of the run that `input` is about to end; nil if it ends none.
   package func run(endedBy input: Input, now: Timestamp) -> TaskRun? {
@@ -11,6 +25,8 @@ extension TaskMachine {
     case .recovered(.unknown, let attempt): return hasLostRun(attempt) ? run(endedBy: Self.lostRun(at: now)) : nil
     case .startFailed(let error) where isBeingStarted: return failedStart(error.message, at: now)
     case .setUpFailed(let event) where isBeingStarted, .setUpFailedForNow(let event) where isBeingStarted:
+      return failedStart("\(event.type.rawValue): \(event.displayMessage)", at: now)
+    case .kill(let event?, fails: true) where !mayHaveProcess && !isDead && !killAsked:
       return failedStart("\(event.type.rawValue): \(event.displayMessage)", at: now)
     default: return nil
     }

@@ -56,7 +56,7 @@ package struct TaskMachine: Sendable {
     /// The task's schedule, or a user, pauses it or lets it run.
     case schedule(ScheduleState)
     /// A check of its service says that it is ill: it starts again as if it had failed, so the restart policy decides.
-    case unhealthy(reason: String)
+    case unhealthy(reason: String, checkOutput: String = "")
     /// The agent came back and the driver says what became of the task's latest attempt; 0 when it knows of none.
     case recovered(RecoveredTask, attempt: Int)
   }
@@ -160,10 +160,14 @@ package struct TaskMachine: Sendable {
       emit(.signaling(name, reason: reason, at: now.wall))
       return [.signal(name)]
     case .schedule(let new): return reschedule(new, now)
-    case .unhealthy(let reason):
+    case .unhealthy(let reason, let checkOutput):
       guard phase == .running, !killAsked, !restartAsked else { return [] }
       isUnhealthy = true
-      emit(.restartSignaled(reason, at: now.wall))
+      var event: TaskEvent = .restartSignaled(reason, at: now.wall)
+      if !checkOutput.isEmpty {
+        event.details["check_output"] = String(decoding: checkOutput.utf8.prefix(256), as: UTF8.self)
+      }
+      emit(event)
       return beginKilling(now)
     case .recovered(let found, let attempt):
       return recovered(found, attempt: attempt, now, random)

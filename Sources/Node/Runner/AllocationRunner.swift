@@ -145,10 +145,11 @@ package actor AllocationRunner: HookContext {
 
   package func handle(_ input: AllocationMachine.Input) {
     guard !isDestroyed else { return }
-    recordRun(endedBy: input)
+    let input: AllocationMachine.Input = redacted(input)
+    recordRuns(endedBy: input)
     var generator = SystemRandomNumberGenerator()
     let standings: [TaskStanding] = taskStandings
-    let effects = machine.handle(redacted(input), now: .now, random: generator.next())
+    let effects = machine.handle(input, now: .now, random: generator.next())
     countChanges(from: standings, by: input)
     for hook in hooks.all(with: machine.order) { hook.tasksChanged(in: self) }
     store()

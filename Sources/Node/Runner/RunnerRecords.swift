@@ -7,15 +7,17 @@ internal import Workload
 
 /// Makes the run records of an allocation's tasks.
 extension AllocationRunner {
-  /// Reports the run that `input` ends, if any. Call it before the machine handles the input.
-  func recordRun(endedBy input: AllocationMachine.Input) {
-    guard case .task(let name, let taskInput) = input,
-      var run = machine.members[name]?.machine.run(endedBy: taskInput, now: Moment.now.wall)
-    else { return }
-    run.allocationID = id
+  /// Reports the runs that `input` ends. Call it before the machine handles the input.
+  func recordRuns(endedBy input: AllocationMachine.Input) {
+    for run in machine.runs(endedBy: input, now: Moment.now.wall) { record(run) }
+  }
+
+  private func record(_ run: TaskRun) {
+    let name: String = run.task
     let files = AllocationFiles(directory: directory.path, tasks: [name])
-    Task.detached { [run, reporter = context.runs] in
+    Task.detached { [id, reporter = context.runs] in
       var run = run
+      run.allocationID = id
       if !run.startedAt.isZero {
         run.stdout = await Self.endOfLog(.stdout, of: name, in: files)
         run.stderr = await Self.endOfLog(.stderr, of: name, in: files)

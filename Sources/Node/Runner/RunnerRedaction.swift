@@ -15,6 +15,7 @@ extension AllocationRunner {
 
   /// The same for all that an input would put into an event.
   package func redacted(_ input: AllocationMachine.Input) -> AllocationMachine.Input {
+    if case .setUpFailed(let problem) = input { return .setUpFailed(URLCredentials.redacted(in: problem)) }
     guard case .task(let name, let input) = input else { return input }
     func cleaned(_ event: TaskEvent) -> TaskEvent {
       var event = event

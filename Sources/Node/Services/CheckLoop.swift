@@ -58,7 +58,7 @@ extension HookContext {
     log.info("restarting because a check is failing", ["check": check.name, "output": output])
     let reason = "healthcheck: check \"\(check.name)\" unhealthy"
     for name in check.restarts.isEmpty ? machine.order : [check.restarts] {
-      handle(.task(name, .unhealthy(reason: reason)))
+      handle(.task(name, .unhealthy(reason: reason, checkOutput: output)))
     }
   }
 }

@@ -287,7 +287,7 @@ import Testing
 
       try await agent.submit("waits", job("waits", count: 1))
       try await until("job why names the slots") {
-        try await agent.succeeds("job", "why", "waits").contains("each with a free slot (at most 0 free)")
+        try await agent.succeeds("job", "why", "waits").contains("with a free slot; the emptiest node has none free")
       }
       try await agent.submit("urgent", job("urgent", priority: 90))
       _ = try await agent.allocation(of: "urgent", being: "running")

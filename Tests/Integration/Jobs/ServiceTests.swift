@@ -147,7 +147,9 @@ import Testing
           && running[0].json["DeploymentStatus"]?["Healthy"] == true
       }
       let deployments = try await agent.get("/v1/job/web/deployments").arrayValue ?? []
-      #expect(deployments.contains { $0["Status"] == "failed" }, "\(deployments)")
+      let id = try #require(deployments.first { $0["Status"] == "failed" }?["ID"]?.stringValue, "\(deployments)")
+      let status = try await agent.succeeds("deployment", "status", id)
+      #expect(status.contains("the check of service \"web\" fails\n  Output:\n  | "), "\(status)")
     }
   }
 

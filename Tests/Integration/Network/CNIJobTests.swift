@@ -64,6 +64,10 @@ struct CNIJobTests {
 
       let garbage = try await agent.failure(of: "garbage", group: networkBlock("cni/garbage"))
       #expect(garbage.contains("out of ideas"), "\(garbage)")
+      try await until("the failure has its run record") {
+        let run = try await agent.get("/v1/job/garbage/runs").arrayValue?.first
+        return run?["Outcome"] == "not-started" && run?["Message"]?.stringValue?.contains("out of ideas") == true
+      }
       let odd = try await agent.failure(
         of: "odd", group: networkBlock("cni/good", "cni {\n args = { a = \"${meta.odd}\" }\n}"))
       #expect(odd.contains("cni args \"a\" is \"a;b\""), "\(odd)")

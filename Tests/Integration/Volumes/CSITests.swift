@@ -14,7 +14,7 @@ import Testing
       let server = cluster.server
       try await server.submit("app", cluster.job())
       try await until("job why names the volume") {
-        try await server.serai("job", "why", "app").output.contains("CSI volume \"data\" is registered")
+        try await server.serai("job", "why", "app").output.contains("CSI volume \"data\" is not registered")
       }
       try await cluster.startPlugin()
       let options = "mount_options { mount_flags = [\"nodiratime\"] }"

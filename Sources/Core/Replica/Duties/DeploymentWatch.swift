@@ -38,14 +38,14 @@ public struct DeploymentWatch: Sendable {
   }
 
   /// The next entry that a deployment needs; nil when none does.
-  mutating func next(_ state: StateReader, now: Timestamp, random: inout RandomBits) -> LogEntry? {
+  mutating func next(_ state: State, now: Timestamp, random: inout RandomBits) -> LogEntry? {
     while let id = changed.first {
       changed.removeFirst()
       guard let deployment = active[id], deployment.status == .running else { continue }
       if let entry = step(deployment, state, random: &random) { return entry }
     }
     guard let nextDeadline, nextDeadline <= now else { return nil }
-    let deadlines: [Identifier: Timestamp] = active.compactMapValues { deadline(of: $0, state, now: now) }
+    let deadlines: [Identifier: Timestamp] = active.compactMapValues { deadline(of: $0, state.reader, now: now) }
     guard let id = deadlines.filter({ $0.value <= now }).keys.min(), let deployment = active[id] else {
       self.nextDeadline = deadlines.values.min()
       return nil
@@ -68,14 +68,15 @@ public struct DeploymentWatch: Sendable {
     }.min()
   }
 
-  private func step(_ deployment: Deployment, _ state: StateReader, random: inout RandomBits) -> LogEntry? {
+  private func step(_ deployment: Deployment, _ whole: State, random: inout RandomBits) -> LogEntry? {
+    let state: StateReader = whole.reader
     let groups = deployment.taskGroups.values
     // Where progress has a deadline, what is unhealthy is tried again until then, as often as its job allows.
     let unhealthy = groups.filter { $0.unhealthyAllocs > 0 }
     if unhealthy.contains(where: { $0.progressDeadline == .zero })
       || !unhealthy.isEmpty && Self.isGivenUp(deployment, state)
     {
-      return failed(deployment, state, "Failed due to unhealthy allocations", random: &random)
+      return failed(deployment, whole, "Failed due to unhealthy allocations", random: &random)
     }
     let needsPromotion = groups.contains { $0.desiredCanaries > 0 && !$0.promoted }
     let isDone = groups.allSatisfy { $0.healthyAllocs >= $0.desiredTotal } && !needsPromotion
@@ -114,15 +115,17 @@ public struct DeploymentWatch: Sendable {
   }
 
   private func failed(
-    _ deployment: Deployment, _ state: StateReader, _ reason: String, random: inout RandomBits
+    _ deployment: Deployment, _ state: State, _ reason: String, random: inout RandomBits
   ) -> LogEntry {
-    .deploymentStatusUpdates(Self.failure(of: deployment, state, reason, random: &random).update)
+    .deploymentStatusUpdates(
+      Self.failure(of: deployment, state.reader, reason, columns: state.columns, random: &random).update)
   }
 
   /// Ends a deployment as failed. Where a group asks for it, the job goes back to its last stable version.
+  /// - Parameter columns: to record why a group has found no node.
   /// - Returns: the entry's payload, and the version that the job goes back to.
   public static func failure<G: RandomNumberGenerator>(
-    of deployment: Deployment, _ state: StateReader, _ reason: String, random: inout G
+    of deployment: Deployment, _ state: StateReader, _ reason: String, columns: NodeColumns? = nil, random: inout G
   ) -> (update: DeploymentStatusUpdates, revertsTo: UInt64?) {
     var update = DeploymentStatusUpdates()
     var description = reason
@@ -149,6 +152,7 @@ public struct DeploymentWatch: Sendable {
       }
     }
     update.updates = [DeploymentStatusChange(deployment.id, .failed, description)]
+    update.updates[0].failures = DeploymentFailures.atFailure(of: deployment, state: state, columns: columns)
     update.evaluations = evaluations(deployment, state, &random)
     return (update, version)
   }

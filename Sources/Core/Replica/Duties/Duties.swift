@@ -88,7 +88,7 @@ struct Duties {
       }
       return .propose(.nodeStatusUpdate(withEvaluations(silence.update, state.reader)))
     }
-    if let entry = deployments.next(state.reader, now: now, random: &random) { return .propose(entry) }
+    if let entry = deployments.next(state, now: now, random: &random) { return .propose(entry) }
     if let entry = drains.next(state.reader, now: now, random: &random) { return .propose(entry) }
     switch launches.next(state.reader, now: now, random: &random) {
     case .launch(let launch)?: return .propose(.childJobLaunch(launch))

@@ -12,8 +12,10 @@ struct CSIFeasibility {
   struct Obstacle {
     /// As metrics name it.
     let reason: String
-    /// What would have to hold, as `job why` says it.
+    /// What would have to hold.
     let requirement: String
+    /// As `job why` says it.
+    let shortfall: Shortfall
     /// The node has no such plugin or is in the wrong place, so it is not worth waiting for.
     var rulesNodeOut: Bool = false
   }
@@ -36,7 +38,9 @@ struct CSIFeasibility {
         obstacles.append(
           Obstacle(
             reason: "missing CSI Volume \(claim.volumeID)",
-            requirement: "CSI volume \"\(claim.volumeID)\" is registered in namespace \"\(claim.namespace)\""))
+            requirement: "CSI volume \"\(claim.volumeID)\" is registered in namespace \"\(claim.namespace)\"",
+            shortfall: Shortfall(
+              clause: "CSI volume \"\(claim.volumeID)\" is not registered in namespace \"\(claim.namespace)\"")))
         continue
       }
       volumes.append(stored.volume)
@@ -53,28 +57,34 @@ struct CSIFeasibility {
       let modes: String = "\(claim.capability.accessMode), \(claim.capability.attachmentMode)"
       return Obstacle(
         reason: "CSI volume \(volume.id) lacks the capability \(modes)",
-        requirement: "CSI volume \"\(volume.id)\" has the capability \(modes)")
+        requirement: "CSI volume \"\(volume.id)\" has the capability \(modes)",
+        shortfall: Shortfall(clause: "CSI volume \"\(volume.id)\" lacks the capability \(modes)"))
     }
     let existing: [CSIClaim] = state.csiClaims(on: claim.key.volume)
     if let lost = existing.first(where: { claim.conflicts(with: $0) && state.isLostWriter($0) }) {
       let remedy: String = state.remedy(forLostWriter: lost, isGivenUp: leaving.contains(lost.allocationID))
       return Obstacle(
         reason: "CSI volume \(volume.id) may still be written by lost node \(lost.shortNodeID): \(remedy)",
-        requirement: "CSI volume \"\(volume.id)\" is released by lost node \(lost.shortNodeID) (\(remedy))")
+        requirement: "CSI volume \"\(volume.id)\" is released by lost node \(lost.shortNodeID) (\(remedy))",
+        shortfall: Shortfall(
+          clause: "lost node \(lost.shortNodeID) may still write to CSI volume \"\(volume.id)\": \(remedy)"))
     }
     let others: [CSIClaim] = existing.filter(stays) + planned.filter { $0.volumeID == claim.volumeID }
     if let other = others.first(where: claim.conflicts) {
       let holder: String = state.allocation(other.allocationID).map { " (\($0.value.name) has it)" } ?? ""
       return Obstacle(
         reason: "CSI volume \(volume.id) has exhausted its available \(claim.readOnly ? "reader" : "writer") claims",
-        requirement: "CSI volume \"\(volume.id)\" is free for a \(claim.capability.accessMode) claim\(holder)")
+        requirement: "CSI volume \"\(volume.id)\" is free for a \(claim.capability.accessMode) claim\(holder)",
+        shortfall: Shortfall(
+          clause: "CSI volume \"\(volume.id)\" takes no further \(claim.capability.accessMode) claim\(holder)"))
     }
     if state.csiPlugins[Name(volume.pluginID)]?.value.needsAttach == true,
       state.csiControllers(of: volume.pluginID).isEmpty
     {
       return Obstacle(
         reason: "CSI plugin \(volume.pluginID) has no healthy controller",
-        requirement: "CSI plugin \"\(volume.pluginID)\" has a healthy controller")
+        requirement: "CSI plugin \"\(volume.pluginID)\" has a healthy controller",
+        shortfall: Shortfall(clause: "CSI plugin \"\(volume.pluginID)\" has no healthy controller"))
     }
     return nil
   }
@@ -87,13 +97,15 @@ struct CSIFeasibility {
     guard let info = node.csiNodePlugins[plugin], info.healthy else {
       return Obstacle(
         reason: "CSI plugin \(plugin) is \(node.csiNodePlugins[plugin] == nil ? "missing" : "unhealthy")",
-        requirement: "CSI plugin \"\(plugin)\" is healthy on the node", rulesNodeOut: true)
+        requirement: "CSI plugin \"\(plugin)\" is healthy on the node",
+        shortfall: Shortfall(needs: "CSI plugin \"\(plugin)\"", .have, "no healthy instance of it"), rulesNodeOut: true)
     }
     let place: CSITopology? = info.nodeInfo?.accessibleTopology
     guard volume.topologies.isEmpty || volume.topologies.contains(where: { $0.contains(place) }) else {
       return Obstacle(
         reason: "did not meet topology requirement",
-        requirement: "the node is in the topology of CSI volume \"\(volume.id)\"", rulesNodeOut: true)
+        requirement: "the node is in the topology of CSI volume \"\(volume.id)\"",
+        shortfall: Shortfall(needs: "CSI volume \"\(volume.id)\"", .be, "outside its topology"), rulesNodeOut: true)
     }
     guard let limit = info.nodeInfo?.maxVolumes, limit > 0, limit < .max else { return nil }
     let claims: [CSIClaim] = state.csiClaims(onNode: node.id).filter(stays) + planned.filter { $0.nodeID == node.id }
@@ -102,7 +114,8 @@ struct CSIFeasibility {
     guard all.count(where: { state.csiVolumes[$0]?.value.volume.pluginID == plugin }) > limit else { return nil }
     return Obstacle(
       reason: "CSI plugin \(plugin) has the maximum number of volumes",
-      requirement: "the node is within the limit of \(limit) volumes of CSI plugin \"\(plugin)\"")
+      requirement: "the node is within the limit of \(limit) volumes of CSI plugin \"\(plugin)\"",
+      shortfall: Shortfall(.be, "at the limit of \(limit) volumes of CSI plugin \"\(plugin)\""))
   }
 }
 

@@ -50,7 +50,7 @@ extension GroupRequirement {
     return waiting.contains { node.hostVolumes[$0.volumeName]?.id == $0.volumeID.description } ? nil : waiting.first
   }
 
-  private func finds(_ volume: VolumeRequest, named name: String, on node: Node) -> Bool {
+  func finds(_ volume: VolumeRequest, named name: String, on node: Node) -> Bool {
     guard volume.type != "csi", let offered = node.hostVolumes[name] else { return false }
     guard offered.id.isEmpty else { return offered.access?.admits(volume, namespace: namespace) == true }
     return volume.readOnly || volume.accessMode == "single-node-reader-only" || !offered.readOnly

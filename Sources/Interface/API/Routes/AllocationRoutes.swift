@@ -98,12 +98,22 @@ let evaluationRoutes: [Route] = [
     let (state, index) = try await request.read(context, watching: [.evaluationAllocations(id)]) {
       $0.allocations(ofEvaluation: id).map(\.value.modifyIndex).max() ?? $0.lastChange(of: .allocations)
     }
-    let stubs = request.readable(state.allocations(ofEvaluation: id)).map { AllocationListStub(of: $0.value) }
+    let stubs = request.readable(state.allocations(placedOrUpdatedBy: id)).map { AllocationListStub(of: $0.value) }
     return try request.json(stubs, headers: request.indexHeaders(index))
   }.measured("eval.allocations", "eval.list"),
 ]
 
 extension StateReader {
+  /// An allocation also belongs to the evaluation that stopped it, delayed its replacement or found its node silent. Nomad
+  /// lists none of those, and its command line would call them modified.
+  fileprivate func allocations(placedOrUpdatedBy id: Identifier) -> [Shared<StoredAllocation>] {
+    let created: UInt64 = evaluation(id)?.value.createIndex ?? 0
+    return allocations(ofEvaluation: id).filter {
+      let isOnlyMarked: Bool = $0.value.clientStatus == .unknown || !$0.value.followupEvalID.isNone
+      return $0.value.desiredStatus != .stop && !(isOnlyMarked && $0.value.createIndex < created)
+    }
+  }
+
   /// All evaluations that one leads to, from each to the next, the previous and the blocked one; the oldest first.
   fileprivate func related(to evaluation: Evaluation) -> [EvaluationStub] {
     var found: [Identifier: Evaluation] = [:]
@@ -146,6 +156,22 @@ let deploymentRoutes: [Route] = [
     let stubs = request.readable(state.allocations(ofDeployment: id)).map { AllocationListStub(of: $0.value) }
     return try request.json(stubs, headers: request.indexHeaders(index))
   }.measured("deployment.allocations", "deployment.list"),
+  Route([.get], "/v1/deployment/failures/:id", .server, .deployment(.readJob)) { request, context in
+    let id = try request.identifier("id", "deployment")
+    let keys: [WatchKey] = [.deployment(id), .deploymentAllocations(id), .table(.runs)]
+    let (state, index) = try await request.read(context, watching: keys) { state in
+      let own: UInt64 = state.deployment(id)?.value.modifyIndex ?? state.index(of: .deployments)
+      return state.allocations(ofDeployment: id).reduce(max(own, state.index(of: .runs))) {
+        max($0, $1.value.modifyIndex)
+      }
+    }
+    guard let deployment = state.deployment(id)?.value else {
+      return request.missing("deployment not found", index: index)
+    }
+    let failures: [DeploymentFailure] = try await context.theServer().dryRuns.failures(
+      of: deployment, in: state, withLogs: request.allows(.readLogs, on: deployment.namespace))
+    return try request.json(failures, headers: request.indexHeaders(index))
+  },
   Route([.put, .post], "/v1/deployment/fail/:id", .server, .deployment(.submitJob, .failDeployment)) {
     request, context in
     let response = try await context.theServer().deployments.failDeployment(try request.identifier("id", "deployment"))

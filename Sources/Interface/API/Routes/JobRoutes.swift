@@ -59,7 +59,8 @@ let jobRoutes: [Route] = [
   Route([.get], "/v1/job/:id*/versions", .server, .namespace(.readJob), jobVersions).measured(
     "job.get_job_versions", "job.read"),
   Route([.get], "/v1/job/:id*/why", .server, .namespace(.readJob)) { request, context in
-    let answer = try await context.theServer().dryRuns.explainPlacement(of: request.jobKey)
+    let answer = try await context.theServer().dryRuns.explainPlacement(
+      of: request.jobKey, showsNodes: request.allows(.nodeRead))
     return try request.json(answer, headers: request.indexHeaders(answer.index))
   },
   Route(put, "/v1/job/:id*/plan", .server, .plan) { request, context in

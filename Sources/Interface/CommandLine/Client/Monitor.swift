@@ -97,6 +97,7 @@ struct Monitor {
       say("Deployment \"\(invocation.shown(id))\" \(deployment.status.rawValue)")
       if !deployment.statusDescription.isEmpty { line(deployment.statusDescription) }
       if deployment.status == .successful { return 0 }
+      for row in invocation.failureReport(deployment, waitsForLogs: true).lines.dropFirst() { line(row.text) }
       // What becomes of the job is told, and that its version has failed all the same.
       if let next = try rollback(of: deployment) { _ = try self.deployment(next, pause: pause) }
       return 1
@@ -105,9 +106,7 @@ struct Monitor {
 
   /// The deployment of the version that a job goes back to; nil when it doesn't.
   private func rollback(of deployment: Deployment) throws -> Identifier? {
-    guard deployment.status == .failed, deployment.statusDescription.contains("rolling back to job version") else {
-      return nil
-    }
+    guard deployment.wasRolledBack else { return nil }
     let path = "/v1/job/\(deployment.jobID.pathEncoded)/deployment"
     var index: UInt64 = 0
     // It begins with the evaluation that the failure has made: a moment later.
@@ -151,8 +150,9 @@ struct Monitor {
             "Allocation \"\(id)\" status changed: \"\(before.rawValue)\" -> \"\(allocation.clientStatus.rawValue)\"")
         }
       } else {
-        let isNew = allocation.desiredStatus == .run && allocation.createIndex >= evaluation.createIndex
-        let verb = isNew ? "created" : "modified"
+        // "Modified" is an update in place. Servers of older releases also list what the evaluation has stopped.
+        guard allocation.desiredStatus == .run else { return }
+        let verb: String = allocation.createIndex >= evaluation.createIndex ? "created" : "modified"
         monitor.line(
           "Allocation \"\(id)\" \(verb): node \"\(monitor.invocation.shown(allocation.nodeID))\", group \"\(allocation.taskGroup)\""
         )

@@ -14,11 +14,13 @@ public struct DeploymentEndpoints: Subsystem {
   public func failDeployment(_ id: Identifier) async throws(ServerError) -> DeploymentUpdateResponse {
     // Known in the turn that makes the entry; the version that the entry makes of it has another number.
     let revertsTo = Mutex<UInt64?>(nil)
+    let columns: NodeColumns = await core.currentState.columns
     let applied = try await core.propose { state throws(ServerError) in
       guard let deployment = state.deployment(id)?.value else { throw ServerError(.notFound, "deployment not found") }
       try requireActive(deployment, "fail")
       var random = RandomSource()
-      let failure = DeploymentWatch.failure(of: deployment, state, "Deployment marked as failed", random: &random.bits)
+      let failure = DeploymentWatch.failure(
+        of: deployment, state, "Deployment marked as failed", columns: columns, random: &random.bits)
       revertsTo.withLock { $0 = failure.revertsTo }
       return .deploymentStatusUpdates(failure.update)
     }
@@ -91,6 +93,8 @@ public struct DeploymentEndpoints: Subsystem {
         let failure = DeploymentWatch.failure(
           of: deployment, state, "Failed due to unhealthy allocations", random: &random.bits)
         payload.update = failure.update.updates.first
+        // The reason is this request, which the allocations will show.
+        payload.update?.failures = []
         payload.revertedJob = failure.update.revertedJob
         payload.evaluations = failure.update.evaluations
         revertsTo.withLock { $0 = failure.revertsTo }

@@ -48,11 +48,27 @@ public struct DryRuns: Subsystem {
     return response
   }
 
-  /// What keeps a job's groups from being placed: for each that isn't fully placed the smallest sets of requirements whose
-  /// relaxation would place it.
-  public func explainPlacement(of key: JobKey) async throws(ServerError) -> JobWhyResponse {
-    let response: JobWhyResponse? = try await run { state, cancellation in
-      PlacementExplanation.explain(key, state: state.reader, columns: state.columns) { cancellation.isCancelled }
+  /// What is or was wrong with a deployment.
+  /// - Parameter withLogs: whether the caller may read what tasks wrote.
+  public func failures(
+    of deployment: Deployment, in state: StateReader, withLogs: Bool
+  ) async throws(ServerError) -> [DeploymentFailure] {
+    guard deployment.isActive else {
+      return DeploymentFailures.report(deployment, state: state, columns: nil, withLogs: withLogs)
+    }
+    return try await run { current, _ in
+      DeploymentFailures.report(deployment, state: state, columns: current.columns, withLogs: withLogs)
+    }
+  }
+
+  /// What keeps a job's groups from being placed: for each that isn't fully placed what holds it back, and the smallest sets
+  /// of requirements whose relaxation would place it.
+  /// - Parameter showsNodes: whether the caller may read the attributes of nodes.
+  public func explainPlacement(of key: JobKey, showsNodes: Bool = false) async throws(ServerError) -> JobWhyResponse {
+    let response: JobWhyResponse? = try await run { [now] state, cancellation in
+      PlacementExplanation.explain(key, state: state.reader, columns: state.columns, now: now, showsNodes: showsNodes) {
+        cancellation.isCancelled
+      }
     }
     guard let response else { throw ServerError(.notFound, "job \"\(key.id)\" not found") }
     return response

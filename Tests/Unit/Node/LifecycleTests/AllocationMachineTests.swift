@@ -74,6 +74,19 @@ private struct Rig {
     #expect(rig.phase("web") == (steps == 1 ? .killing : .paused))
   }
 
+  @Test func aFailedSetUpOfTheAllocationEndsOneRunOfEachTask() {
+    var rig = Rig()
+    rig.add("a")
+    rig.add("b", .prestart)
+    let failure: AllocationMachine.Input = .setUpFailed("no bridge")
+    let runs: [TaskRun] = rig.machine.runs(endedBy: failure, now: rig.now.wall)
+    #expect(runs.map(\.task) == ["a", "b"])
+    #expect(runs.allSatisfy { $0.outcome == "not-started" && $0.attempt == 1 && $0.message.hasSuffix("no bridge") })
+    #expect(rig.machine.runs(endedBy: .task("a", .kill(event: nil, fails: false)), now: rig.now.wall).isEmpty)
+    rig.handle(failure)
+    #expect(rig.machine.runs(endedBy: failure, now: rig.now.wall).isEmpty)
+  }
+
   @Test func aStopEndsPausedTasks() {
     var rig = Rig()
     rig.add("web")

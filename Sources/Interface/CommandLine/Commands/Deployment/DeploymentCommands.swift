@@ -42,6 +42,12 @@ let deploymentStatus = Command(
   return try show(deployment, invocation)
 }
 
+/// What follows a deployment's status: its groups, its failures, and those that it is a rollback from.
+func deploymentDetails(_ deployment: Deployment, _ invocation: Invocation) -> Printed {
+  invocation.rolloutTable(deployment) + "\n\n" + deployedTable(deployment) + invocation.failureReport(deployment)
+    + invocation.rollbackReport(before: deployment)
+}
+
 /// One deployment with all that is known of it.
 func show(_ deployment: Deployment, _ invocation: Invocation) throws -> Int32 {
   if try invocation.printedRaw(JSON.encode(deployment)) { return 0 }
@@ -50,7 +56,7 @@ func show(_ deployment: Deployment, _ invocation: Invocation) throws -> Int32 {
       ("ID", invocation.shown(deployment.id)), ("Job ID", deployment.jobID),
       ("Job Version", "\(deployment.jobVersion)"),
       ("Status", deployment.status.rawValue), ("Description", deployment.statusDescription),
-    ]) + invocation.rolloutTable(deployment) + "\n\n" + deployedTable(deployment))
+    ]) + deploymentDetails(deployment, invocation))
   if invocation.has("verbose") {
     let allocations: [AllocationListStub] = try invocation.client.get("/v1/deployment/allocations/\(deployment.id)")
     invocation.terminal.print("\n" + invocation.terminal.bold("Allocations"))

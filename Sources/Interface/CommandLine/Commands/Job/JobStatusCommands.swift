@@ -204,8 +204,7 @@ private func printDeployment(_ deployment: Deployment, _ invocation: Invocation)
     Table.keyValues([
       ("ID", invocation.shown(deployment.id)), ("Status", deployment.status.rawValue),
       ("Description", deployment.statusDescription),
-    ]) + invocation.rolloutTable(deployment))
-  terminal.print("\n" + deployedTable(deployment))
+    ]) + deploymentDetails(deployment, invocation))
 }
 
 /// The table of allocations that `job status`, `node status` and others show, newest first.

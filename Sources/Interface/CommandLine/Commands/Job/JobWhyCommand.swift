@@ -10,35 +10,25 @@ let jobWhy = Command(
   let bytes = try client.raw("/v1/job/\(identity.id.pathEncoded)/why", namespace: identity.namespace)
   guard let response = try invocation.decode(JobWhyResponse.self, bytes) else { return 0 }
   let terminal = invocation.terminal
-  if response.groups.isEmpty { terminal.print("All groups of job \"\(response.jobID)\" are placed") }
+  if response.groups.isEmpty, response.reasons.isEmpty {
+    terminal.print("All groups of job \"\(response.jobID)\" are placed")
+  }
+  for text in response.reasons { terminal.print("* " + text) }
   for group in response.groups {
     terminal.print(
       terminal.bold("Task Group \"\(group.name)\"")
         + ": \(group.placed) of \(group.desired) placed, \(counted(group.nodes, "node"))")
-    for text in relaxationLines(group, invocation) { terminal.print("  " + text) }
+    for text in group.reasons { terminal.print("  * " + text) }
+    // A server of an older release sends no sentences.
+    guard invocation.has("verbose") || group.reasons.isEmpty else { continue }
+    for relaxation in group.relaxations where !relaxation.requirements.isEmpty {
+      let texts: String = relaxation.requirements.map(\.text).joined(separator: "; ")
+      terminal.print("  Not met on \(counted(relaxation.opensNodes, "node")): \(texts)")
+      for id in relaxation.examples { terminal.print("    \(id)") }
+    }
   }
   for text in response.waiting { terminal.print("* " + text) }
   return 0
-}
-
-private func relaxationLines(_ group: JobWhyGroup, _ invocation: Invocation) -> [String] {
-  if group.nodes == 0 { return ["* There are no nodes"] }
-  if group.relaxations.isEmpty { return ["* Every node has one already"] }
-  return group.relaxations.flatMap { relaxation -> [String] in
-    let opened = counted(relaxation.opensNodes, "node")
-    var lines: [String] = []
-    if relaxation.requirements.isEmpty {
-      lines.append("* \(opened) would take one now: the next evaluation places it")
-    } else {
-      let texts = relaxation.requirements.map { requirement in
-        requirement.available < 0
-          ? requirement.text : "\(requirement.text) (at most \(requirement.available) free)"
-      }
-      lines.append("* Without \(texts.joined(separator: " and ")): \(opened)")
-    }
-    if invocation.has("verbose") { lines += relaxation.examples.map { "    \($0)" } }
-    return lines
-  }
 }
 
 private func counted(_ count: Int, _ noun: String) -> String { count == 1 ? "1 \(noun)" : "\(count) \(noun)s" }

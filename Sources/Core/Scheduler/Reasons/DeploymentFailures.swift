@@ -1,0 +1,124 @@
+import Codec
+public import Model
+public import State
+
+/// Finds what is wrong with a deployment. What is found when it fails is stored with it.
+public enum DeploymentFailures {
+  /// Allocations that fail alike are told once, and no more than so many of a group.
+  static let mostOfGroup: Int = 3
+  static let most: Int = 12
+  /// Of a sentence, and of an output.
+  static let longestText: Int = 2 << 10
+  static let outputLines: Int = 15
+
+  /// What is wrong now, newest first, without anything from logs.
+  /// - Parameter columns: to say why a group finds no node.
+  public static func find(in deployment: Deployment, state: StateReader, columns: NodeColumns?) -> [DeploymentFailure] {
+    let allocations: [String: [StoredAllocation]] = newestByGroup(deployment, state)
+    var found: [DeploymentFailure] = []
+    for (name, group) in deployment.taskGroups.sorted(by: { $0.key < $1.key }) where found.count < most {
+      let isProven: Bool = group.healthyAllocs >= (group.awaitsPromotion ? group.desiredCanaries : group.desiredTotal)
+      if isProven { continue }
+      let unproven: [StoredAllocation] = (allocations[name] ?? []).filter { $0.deploymentStatus?.healthy != true }
+      var own: [DeploymentFailure] = distinct(unproven, deployment, TaskFailure.init(of:))
+      if let reason = lackOfPlace(for: name, deployment, state, columns) {
+        var failure = DeploymentFailure()
+        (failure.group, failure.jobVersion, failure.reason) = (name, deployment.jobVersion, shortened(reason))
+        own.insert(failure, at: 0)
+      }
+      found += own.prefix(mostOfGroup)
+    }
+    return found
+  }
+
+  /// What is stored with a deployment that fails now: `find`, or else what its allocations still wait for.
+  public static func atFailure(
+    of deployment: Deployment, state: StateReader, columns: NodeColumns?
+  ) -> [DeploymentFailure] {
+    let found: [DeploymentFailure] = find(in: deployment, state: state, columns: columns)
+    guard found.isEmpty else { return found }
+    let undecided: [StoredAllocation] = newestByGroup(deployment, state).sorted { $0.key < $1.key }.flatMap(\.value)
+      .filter { !$0.isTerminal && $0.deploymentStatus?.healthy == nil }
+    return distinct(undecided, deployment, TaskFailure.delay(of:))
+  }
+
+  /// The answer of the API for a deployment in any state.
+  /// - Parameter withLogs: whether the caller may read what tasks wrote.
+  public static func report(
+    _ deployment: Deployment, state: StateReader, columns: NodeColumns?, withLogs: Bool
+  ) -> [DeploymentFailure] {
+    var failures: [DeploymentFailure] = deployment.failures
+    if deployment.isActive {
+      failures = find(in: deployment, state: state, columns: columns)
+    } else if failures.isEmpty, deployment.status != .successful {
+      // It was cancelled, failed by the API's word on an allocation, or failed while a server of an older release was there.
+      failures = newestByGroup(deployment, state).sorted { $0.key < $1.key }.flatMap { _, all in
+        distinct(all.filter { $0.deploymentStatus?.healthy == false }, deployment, TaskFailure.init(of:))
+      }
+    }
+    let runs: [Shared<TaskRun>] = withLogs ? state.runs(ofJob: JobKey(deployment.namespace, deployment.jobID)) : []
+    return failures.prefix(most).map { failure in
+      guard failure.outputSource == DeploymentFailure.stderr else { return failure }
+      var failure: DeploymentFailure = failure
+      let own: [TaskRun] = runs.map(\.value).filter {
+        $0.allocationID == failure.allocationID && $0.task == failure.task
+      }
+      if let run = own.first(where: \.isFailure) ?? own.first {
+        let (source, log) = run.stderr.bytes.isEmpty ? ("stdout", run.stdout) : (DeploymentFailure.stderr, run.stderr)
+        failure.output = end(of: log.bytes)
+        failure.outputSource = failure.output.isEmpty ? "" : source
+      } else if !withLogs {
+        failure.outputSource = ""
+      }
+      return failure
+    }
+  }
+
+  private static func newestByGroup(_ deployment: Deployment, _ state: StateReader) -> [String: [StoredAllocation]] {
+    let all: [StoredAllocation] = state.allocations(ofDeployment: deployment.id).map(\.value)
+    return Dictionary(grouping: all.sorted { ($1.createIndex, $0.id) < ($0.createIndex, $1.id) }, by: \.groupName)
+  }
+
+  private static func distinct(
+    _ allocations: [StoredAllocation], _ deployment: Deployment, _ examine: (StoredAllocation) -> TaskFailure?
+  ) -> [DeploymentFailure] {
+    var found: [DeploymentFailure] = []
+    for allocation in allocations where found.count < mostOfGroup {
+      guard let problem = examine(allocation) else { continue }
+      var failure = DeploymentFailure()
+      (failure.allocationID, failure.group, failure.task) = (allocation.id, allocation.groupName, problem.task)
+      (failure.nodeName, failure.jobVersion) = (allocation.nodeName, deployment.jobVersion)
+      (failure.reason, failure.output) = (shortened(problem.reason), shortened(problem.output))
+      failure.outputSource = problem.outputSource
+      if !found.contains(where: { $0.reason == failure.reason && $0.group == failure.group }) { found.append(failure) }
+    }
+    return found
+  }
+
+  private static func lackOfPlace(
+    for group: String, _ deployment: Deployment, _ state: StateReader, _ columns: NodeColumns?
+  ) -> String? {
+    guard let job = state.job(JobKey(deployment.namespace, deployment.jobID)),
+      job.spec.value.version == deployment.jobVersion, let count = job.queued[group], count > 0
+    else { return nil }
+    let cause: String? = columns.flatMap { PlacementExplanation.lackOfRoom(for: group, of: job, state, $0) }
+    return "\(counted(count, "allocation")) could not be placed" + (cause.map { ": \($0)" } ?? "")
+  }
+
+  private static func shortened(_ text: String) -> String {
+    String(decoding: text.utf8.prefix(longestText), as: UTF8.self)
+  }
+
+  private static func end(of log: [UInt8]) -> String {
+    let newline = UInt8(ascii: "\n")
+    var tail: ArraySlice<UInt8> = log.suffix(longestText)
+    while tail.last == newline { tail.removeLast() }
+    let lines: [ArraySlice<UInt8>] = tail.split(separator: newline, omittingEmptySubsequences: false)
+    return String(decoding: Array(lines.suffix(outputLines).joined(separator: [newline])), as: UTF8.self)
+  }
+}
+
+extension DeploymentState {
+  /// Its canaries have to be promoted before the rest is replaced.
+  var awaitsPromotion: Bool { desiredCanaries > 0 && !promoted }
+}
