@@ -225,7 +225,7 @@ let modules: [Target] = [
     "Node/Doctor",
     [
       "CArchive", "CCrypt", "CCurl", "CGnuTLS", "CMicrohttpd", "CNI", "CNIPlugins", "CNghttp2", "CTimex", "CYAML",
-      "ClientConfig", "Codec", "Drivers", "Isolation", "Linux", "Supervisor", "TLS",
+      "ClientConfig", "Codec", "Drivers", "Isolation", "Linux", "Supervisor",
     ]),
 
   module(
@@ -246,7 +246,7 @@ let modules: [Target] = [
     [
       "ACL", "Async", "Client", "Codec", "ConsulAPI", "Digests", "FilterExpression", "Gossip", "HCL", "HTTP", "Images",
       "Jobspec", "Lifecycle", "Linux", "Log", "Login", "Membership", "Model", "Net", "Server", "Services", "State",
-      "TaskAccess", "Telemetry", "Transport", "Workload",
+      "TLS", "TaskAccess", "Telemetry", "Transport", "Workload",
     ]),
   module(
     "Interface/Agent",
@@ -427,7 +427,7 @@ let testTargets: [Target] = [
   tests(
     "Node/SecretsTests",
     ["Codec", "Lifecycle", "Model", "Secrets", "TemplateEngine", "Templates", "VaultAPI", "Workload"]),
-  tests("Node/DoctorTests", ["ClientConfig", "Doctor", "Linux", "TLS", "TestKit"]),
+  tests("Node/DoctorTests", ["ClientConfig", "Doctor", "Linux", "TestKit"]),
   tests("Node/DevicesTests", ["Codec", "Devices", "Linux", "Model", "TestKit", "serai-device-test"]),
   tests("Node/PluginsTests", ["Codec", "GRPC", "HCL", "Isolation", "Plugins", "TestKit"]),
   tests("Node/NVIDIATests", ["Codec", "Devices", "Linux", "Model", "NVIDIA", "TestKit"]),
@@ -437,14 +437,15 @@ let testTargets: [Target] = [
   tests(
     "Integrations/CloudTests", ["AWS", "BaseEncoding", "Cloud", "Codec", "Digests", "HTTP", "JWT", "Linux", "TestKit"]),
 
-  tests("Interface/CommandLineTests", ["Codec", "CommandLine", "HTTP", "Linux", "Model", "TestKit"]),
+  tests("Interface/CommandLineTests", ["Codec", "CommandLine", "HTTP", "Linux", "Model", "TLS", "TestKit"]),
   tests("Interface/WebUITests", ["Codec", "HTTP", "WebUI"]),
   tests(
     "Interface/APITests", ["API", "Codec", "HTTP", "Linux", "Log", "Model", "Server", "State", "TestKit", "Transport"]),
   tests(
     "Interface/AgentTests",
     [
-      "Agent", "ClientConfig", "Codec", "ConsulAPI", "HCL", "Linux", "Model", "Server", "Telemetry", "TestKit",
+      "Agent", "ClientConfig", "Codec", "ConsulAPI", "HCL", "Linux", "Log", "Model", "Server", "TLS", "Telemetry",
+      "TestKit",
       "VaultAPI",
     ]),
 

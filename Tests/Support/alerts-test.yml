@@ -43,6 +43,7 @@ tests:
       - {series: nomad_nomad_rpc_request, values: 0+100x30}
       - {series: nomad_nomad_rpc_request_error, values: 0+10x30}
       - {series: nomad_agent_tls_ca_expiration_seconds, values: 1000x30}
+      - {series: nomad_agent_tls_cert_expiration_seconds, values: 2500000x30}
       - {series: 'process_open_fds{job="serai"}', values: 900x30}
       - {series: 'process_max_fds{job="serai"}', values: 1024x30}
       - {series: nomad_nomad_broker_total_ready, values: 90x30}
@@ -63,4 +64,4 @@ tests:
     promql_expr_test:
       - expr: count(count by (alertname) (ALERTS{alertstate="firing"}))
         eval_time: 30m
-        exp_samples: [{labels: "{}", value: 21}]
+        exp_samples: [{labels: "{}", value: 22}]

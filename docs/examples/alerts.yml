@@ -45,10 +45,15 @@ groups:
         annotations:
           summary: "More than 5% of the requests to {{ $labels.instance }} fail. See its log."
       - alert: SeraiCertificateExpiring
-        expr: nomad_agent_tls_cert_expiration_seconds < 14 * 86400 or nomad_agent_tls_ca_expiration_seconds < 30 * 86400
+        expr: nomad_agent_tls_cert_expiration_seconds < 30 * 86400
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.instance }}, or its CA, expires soon."
+          summary: "The certificate of {{ $labels.instance }} expires within 30 days. Run `serai tls renew`."
+      - alert: SeraiCAExpiring
+        expr: nomad_agent_tls_ca_expiration_seconds < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The CA of {{ $labels.instance }} expires within 30 days. Run `serai tls ca replace trust`."
       - alert: SeraiFileDescriptorsLow
         expr: process_open_fds{job="serai"} / process_max_fds{job="serai"} > 0.8
         for: 5m

@@ -23,7 +23,7 @@ public struct API: Sendable {
     + evaluationRoutes
     + deploymentRoutes + nodeRoutes + namespaceRoutes + serviceRoutes + catalogRoutes + meshRoutes
     + clientRoutes + imageRoutes + agentRoutes
-    + membershipRoutes + metricsRoutes
+    + membershipRoutes + metricsRoutes + certificateRoutes
     + operatorRoutes + searchRoutes + eventRoutes + variableRoutes + hostVolumeRoutes + volumeRoutes + jobStatusRoutes
     + identityRoutes + authMethodRoutes + loginRoutes + aclRoutes
 
@@ -120,7 +120,7 @@ public struct API: Sendable {
       if requiresToken { try await context.requireToken(request) }
       return try await answer(request, found, &outcome)
     } catch {
-      let failure = APIError(error)
+      let failure = APIError(error, refusedCertificate: context.agent.refusedCertificate)
       outcome.error = failure.message
       outcome.isServerError = failure.status.rawValue >= 500
       // Whoever handed it on asks again, many times a second, and says so itself when it gives up.
@@ -159,7 +159,7 @@ public struct API: Sendable {
         outcome.wasRefused = true
         throw route.bodyIsTooLarge
       }
-      var request = APIRequest(http: request, parameters: parameters, onlyReads: route.onlyReads)
+      var request = APIRequest(http: route.completing(request), parameters: parameters, onlyReads: route.onlyReads)
       let region: String = route.region(of: &request, context)
       if region != context.agent.region {
         outcome.wasHandedOn = true

@@ -109,6 +109,10 @@ public protocol AgentInformation: Sendable {
   var isDebugging: Bool { get }
   /// Seconds until the TLS certificate (`cert`) and its CA (`ca`) expire; empty without TLS.
   var certificateSecondsLeft: [String: Int] { get }
+  /// Why a connection to another agent has just failed, if a certificate was the cause.
+  var refusedCertificate: String? { get }
+  /// Tells this agent from those that have the same data directory on other hosts.
+  var instance: String { get }
   /// Which metrics it publishes.
   var telemetry: TelemetryOptions { get }
   /// The file that it logs to; nil without `log_file`.
@@ -121,6 +125,10 @@ public protocol AgentInformation: Sendable {
 extension AgentInformation {
   /// The defaults.
   public var telemetry: TelemetryOptions { TelemetryOptions() }
+  /// None.
+  public var refusedCertificate: String? { nil }
+  /// None.
+  public var instance: String { "" }
   /// None.
   public var logFile: String? { nil }
   /// An API that is embedded in another program has no files.

@@ -34,6 +34,15 @@ public struct APIError: Error, Sendable, CustomStringConvertible {
 
   var response: HTTPResponse { .text(message, status: status) }
 
+  /// Where the servers cannot be reached while a certificate is being refused, that is the reason to give.
+  init(_ error: any Error, refusedCertificate: @autoclosure () -> String?) {
+    self.init(error)
+    guard (error as? ServerError)?.kind == .notLeader || (error as? RPCError)?.code == .unavailable,
+      let refusal = refusedCertificate()
+    else { return }
+    self.init(.internalServerError, "\(message). A connection between agents failed over a certificate: \(refusal)")
+  }
+
   /// The one translation from the errors below to HTTP.
   init(_ error: any Error) {
     switch error {

@@ -1,4 +1,5 @@
 internal import HTTP
+internal import TLS
 
 /// One path of the API and what answers it.
 struct Route: Sendable {
@@ -63,6 +64,8 @@ struct Route: Sendable {
   var subjectsInBody: (@Sendable (inout APIRequest) throws -> [AuditSubject])?
   /// Whether a GET may have a body, as in Nomad.
   var takesBodyWithGET: Bool = false
+  /// Whether the caller's certificate goes along in a header, wherever the request is answered.
+  var isToldOfCallersCertificate: Bool = false
   var metrics: RouteMetrics = RouteMetrics()
   let handle: @Sendable (APIRequest, APIContext) async throws -> HTTPResponse
 
@@ -90,6 +93,21 @@ struct Route: Sendable {
     var route = self
     route.metrics = RouteMetrics(timer: timer, rate: rate, clientTimer: clientTimer)
     return route
+  }
+
+  /// The same route, which finds a `CertificateNote` of the caller among the headers.
+  func toldOfCallersCertificate() -> Route {
+    var route = self
+    route.isToldOfCallersCertificate = true
+    return route
+  }
+
+  /// The request with what the route needs to know of its connection.
+  func completing(_ request: HTTPRequest) -> HTTPRequest {
+    guard isToldOfCallersCertificate, let shown = request.clientCertificate else { return request }
+    var request: HTTPRequest = request
+    request.headers[CertificateNote.header] = CertificateNote(name: shown.commonName, expiry: shown.expiry).text
+    return request
   }
 
   /// The same route, which acts on `?filter=`.

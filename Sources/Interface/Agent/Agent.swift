@@ -83,7 +83,7 @@ final class Agent: Sendable {
     let endpoint = try makeEndpoint()
     parts.withLock { $0.endpoint = endpoint }
     if let files = try TLSFiles(configuration) {
-      certificates.watch(files)
+      certificates.watch(files.contents)
       parts.withLock { $0.joining.append(Task { [certificates] in await certificates.run() }) }
     }
     var rpcPort = UInt16(clamping: configuration.ports.rpc)
@@ -108,6 +108,7 @@ final class Agent: Sendable {
       server.attach(endpoint)
       let membership = try await startMembership(server, endpoint, identity, paths.directory.serverPath, rpcPort)
       parts.withLock { $0.membership = membership }
+      membership.addTags(certificates.published.tags)
       let autoscaler: AutoscalerService? = try await AutoscalerService.start(
         configuration.server.autoscaler, server: server, logger: logger.named("autoscaler"))
       parts.withLock { $0.autoscaler = autoscaler }
@@ -124,6 +125,7 @@ final class Agent: Sendable {
     let (server, client, membership) = parts.withLock { ($0.server, $0.client, $0.membership) }
     let information = Information(
       settings: settings, object: object, server: server, membership: membership, certificates: certificates,
+      instance: Installation.agentInstance(in: configuration.dataDir) ?? "",
       reloading: { [onReload] in
         guard let reload = onReload.action else { return "this agent cannot reload" }
         return await reload()
@@ -177,6 +179,9 @@ final class Agent: Sendable {
     var configuration = RPCConfiguration(ourselves: peer)
     configuration.limits.maxConnectionsPerPeer = settings.configuration.limits.rpcMaxConnsPerClient
     configuration.security = try TLSFiles(settings.configuration)?.rpc()
+    configuration.onRefusedCertificate = { [certificates] in
+      certificates.refused($1, host: $0, isLogged: role == .server)
+    }
     return try RPCEndpoint(
       configuration: configuration,
       handler: { [weak self] request in
@@ -258,6 +263,7 @@ final class Agent: Sendable {
     let store = try ClientState.open(statePath, in: folder, logger: logger)
     let client = Client(configuration: configuration, endpoint: endpoint, store: store, log: logger)
     parts.withLock { ($0.client, $0.clientStore) = (client, store) }
+    await client.addAttributes(certificates.published.attributes)
     try await client.start()
     ClientState.markInitialized(folder)
     if section.drain != nil, !settings.configuration.leaveOnInt, !settings.configuration.leaveOnTerm {
@@ -415,7 +421,9 @@ final class Agent: Sendable {
         }
       }
       running.endpoint?.security = rpc
-      certificates.watch(files)
+      if let files { certificates.watch(files.contents) }
+      running.membership?.addTags(certificates.published.tags)
+      await running.client?.addAttributes(certificates.published.attributes)
     }
     if let level = LogLevel(named: configuration.logLevel) { logger.level = level }
     await running.autoscaler?.reload()

@@ -4,53 +4,114 @@ internal import Glibc
 internal import Linux
 internal import Log
 internal import Model
+internal import Net
+internal import TLS
 
 /// The `serai doctor` command: finds the configuration that applies to this host, and checks the host against it.
 public struct DoctorCommand {
-  /// A GET of the agent's API: the body, or nil for a 404.
-  public typealias Get = (_ path: String) throws -> [UInt8]?
+  /// A GET of an agent's API: the body, or nil for a 404.
+  /// - Parameter flags: values for the general flags, such as `address`, in the place of those that were given.
+  public typealias Get = (_ path: String, _ query: [String: String], _ flags: [String: String]) throws -> [UInt8]?
+
+  /// An agent that has answered, and runs on this host.
+  private struct LocalAgent {
+    let configuration: AgentConfiguration
+    /// How it is reached.
+    let flags: [String: String]
+  }
 
   private static let packagedConfiguration: String = "/etc/serai.d"
-  private let paths: [String]
+  private let flags: [String: [String]]
   private let get: Get
 
-  /// - Parameter paths: what `-config` names.
-  public init(paths: [String], get: @escaping Get) {
-    self.paths = paths
+  /// - Parameter flags: the command's; `address` and `client-cert` also where the environment gives them.
+  public init(flags: [String: [String]], get: @escaping Get) {
+    self.flags = flags
     self.get = get
   }
 
   /// Prints the findings. Returns the exit status: 1 if one is a fault.
-  public func run(printsJSON: Bool) -> Int32 {
-    let answer: Result<AgentConfiguration, any Error> = Result { try runningConfiguration() }
-    let (configuration, source) = self.configuration(running: try? answer.get())
+  public func run() -> Int32 {
+    var (configuration, source): (AgentConfiguration, Finding) = configurationInFiles()
+    let agent: Result<LocalAgent, any Error> = Result {
+      try localAgent(configuredAs: source.severity == .ok ? configuration : nil)
+    }
+    if flags["config"] == nil, case .success(let running) = agent {
+      (configuration, source) = (running.configuration, .ok("configuration", "that of the running agent"))
+    }
     let installation: Installation = Self.installation(configuration)
     let report = Report(
-      [source] + installation.findings() + Self.certificates(configuration) + leftovers(installation, answer))
+      [source] + installation.findings() + certificates(configuration, try? agent.get())
+        + leftovers(installation, agent))
     DescriptorSink(descriptor: STDOUT_FILENO).write(
-      line: printsJSON ? JSON.text(report.json, pretty: true) : report.text)
+      line: flags["json"]?.last == "true" ? JSON.text(report.json, pretty: true) : report.text)
     return report.hasFault ? 1 : 0
   }
 
-  private func runningConfiguration() throws -> AgentConfiguration {
-    let answer = try JSON.decode(JSONValue.self, from: try get("/v1/agent/self") ?? [])
-    let configuration = try JSON.decode(AgentConfiguration.self, from: JSON.encode(answer["config"] ?? .null))
-    guard Installation.isAgentRunning(in: configuration.dataDir) else {
-      throw ConfigurationError("the agent that answers does not run on this host")
+  /// Tries the address that was named, the one in this host's configuration, and the default.
+  private func localAgent(configuredAs configuration: AgentConfiguration?) throws -> LocalAgent {
+    var ways: [[String: String]] = flags["address"] == nil ? [] : [[:]]
+    if let configuration, Installation.isAgentRunning(in: configuration.dataDir) {
+      ways.append(Self.way(to: configuration))
     }
-    return configuration
+    if ways.isEmpty, flags["config"] == nil { ways = [[:]] }
+    var failure: any Error = ConfigurationError("no agent runs on this host")
+    for way in ways {
+      do {
+        let agent: LocalAgent = try ask(way)
+        guard flags["config"] == nil || agent.configuration.dataDir == configuration?.dataDir else {
+          throw ConfigurationError("the agent that answers has another data_dir")
+        }
+        return agent
+      } catch {
+        failure = error
+      }
+    }
+    throw failure
   }
 
-  /// `-config`, else the running agent's, else the package's, else the defaults of a server with a client.
-  private func configuration(running: AgentConfiguration?) -> (AgentConfiguration, Finding) {
-    if paths.isEmpty, let running { return (running, .ok("configuration", "that of the running agent")) }
+  private func ask(_ way: [String: String]) throws -> LocalAgent {
+    let answer = try JSON.decode(JSONValue.self, from: try get("/v1/agent/self", [:], way) ?? [])
+    let configuration = try JSON.decode(AgentConfiguration.self, from: JSON.encode(answer["config"] ?? .null))
+    let isHere: Bool
+    if let instance = answer["stats"]?["serai"]?["instance"]?.stringValue {
+      isHere = instance == Installation.agentInstance(in: configuration.dataDir)
+    } else {
+      // An agent before 0.3 does not say which it is.
+      let host: String? = flags["address"]?.last.flatMap { HostPort.split(URLParts($0).hostAndPort)?.host }
+      isHere = !way.isEmpty || host.map { $0 == "localhost" || IPAddress($0)?.isLoopback == true } ?? true
+    }
+    guard isHere, Installation.isAgentRunning(in: configuration.dataDir) else {
+      throw ConfigurationError("the agent that answers does not run on this host")
+    }
+    return LocalAgent(configuration: configuration, flags: way)
+  }
+
+  /// The flags that reach an agent of this host: with TLS, by its own CA and certificate.
+  private static func way(to configuration: AgentConfiguration) -> [String: String] {
+    let listener: String =
+      Settings(configuration, isDevelopment: false, version: SeraiVersion.text).httpHosts.first ?? ""
+    let host: String = IPAddress(listener)?.isUnspecified == true ? "127.0.0.1" : listener
+    let tls: TLSSection = configuration.tls
+    var flags: [String: String] = [
+      "address": (tls.enableHTTP ? "https://" : "http://") + hostPort(host, configuration.ports.http)
+    ]
+    guard tls.enableHTTP else { return flags }
+    (flags["ca-cert"], flags["client-cert"], flags["client-key"]) = (tls.caFile, tls.certFile, tls.keyFile)
+    // The certificate need not be for the address that it is reached at from here.
+    flags["tls-server-name"] = (try? TLSFiles(configuration))?.contents.chain[0].dnsNames.first ?? ""
+    return flags
+  }
+
+  /// `-config`, else the package's, else the defaults of a server with a client.
+  private func configurationInFiles() -> (AgentConfiguration, Finding) {
     var defaults: AgentConfiguration = AgentConfiguration()
     (defaults.dataDir, defaults.server.enabled, defaults.client.enabled) = ("/var/lib/serai", true, true)
-    if paths.isEmpty, !Files.exists(Self.packagedConfiguration) {
+    if flags["config"] == nil, !Files.exists(Self.packagedConfiguration) {
       let message: String = "there is no \(Self.packagedConfiguration): checking for a server and client with defaults"
       return (defaults, Finding(.note, "configuration", message, fix: "name the agent's files with -config"))
     }
-    let paths: [String] = paths.isEmpty ? [Self.packagedConfiguration] : paths
+    let paths: [String] = flags["config"] ?? [Self.packagedConfiguration]
     do throws(ConfigurationError) {
       let (configuration, object) = try AgentCommand.load(["config": paths], isDevelopment: false)
       try ConfigurationCheck.run(configuration, object)
@@ -85,37 +146,28 @@ public struct DoctorCommand {
     return installation
   }
 
-  private static func certificates(_ configuration: AgentConfiguration) -> [Finding] {
-    do {
-      guard let files = try TLSFiles(configuration) else { return [] }
-      _ = (try files.rpc(), try files.http())
-      let (certificate, authority) = try files.expiry()
-      let now: Int = Int(Clock.realtimeNanoseconds / 1_000_000_000)
-      return [
-        .certificate(certificate, at: configuration.tls.certFile, isAuthority: false, now: now),
-        .certificate(authority, at: configuration.tls.caFile, isAuthority: true, now: now),
-      ]
-    } catch {
-      let fix: String = "correct the files of the tls block, or run doctor as the agent's user"
-      return [Finding(.fault, "certificates", "\(error)", fix: fix)]
-    }
+  private func certificates(_ configuration: AgentConfiguration, _ agent: LocalAgent?) -> [Finding] {
+    var findings: [Finding] = DoctorCertificates.ofAgent(configuration)
+    if let path = flags["client-cert"]?.last { findings += DoctorCertificates.ofCommandLine(path) }
+    guard let way = agent?.flags ?? (flags["address"] == nil ? nil : [:]),
+      let bytes = try? get("/v1/operator/certificates", ["expiring": "true", "stale": "true"], way),
+      let expiring = try? JSON.decode(JSONValue.self, from: bytes).arrayValue
+    else { return findings }
+    return findings + DoctorCertificates.ofCluster(expiring)
   }
 
-  private func leftovers(_ installation: Installation, _ answer: Result<AgentConfiguration, any Error>) -> [Finding] {
+  private func leftovers(_ installation: Installation, _ answer: Result<LocalAgent, any Error>) -> [Finding] {
     guard let client = installation.client, geteuid() == 0, Installation.isAgentRunning(in: installation.dataDirectory)
     else { return [] }
     do {
-      guard try answer.get().dataDir == installation.dataDirectory else {
-        throw ConfigurationError("the agent that answers has another data_dir")
-      }
+      let agent: LocalAgent = try answer.get()
       return try Leftovers(client: client) { [get] id in
-        guard let bytes = try get("/v1/allocation/\(id)") else { return .unknown }
+        guard let bytes = try get("/v1/allocation/\(id)", [:], agent.flags) else { return .unknown }
         let status: String? = try JSON.decode(JSONValue.self, from: bytes)["ClientStatus"]?.stringValue
         return ["complete", "failed", "lost"].contains(status) ? .ended : .live
       }.findings()
     } catch {
-      let fix: String =
-        "point NOMAD_ADDR at this host's agent; with TLS or ACLs set the certificates and NOMAD_TOKEN too"
+      let fix: String = "with ACLs, set NOMAD_TOKEN and run `sudo -E serai doctor`; name the agent's files with -config"
       return [Finding(.warning, "leftovers", "not checked: \(error)", fix: fix)]
     }
   }

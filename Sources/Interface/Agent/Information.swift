@@ -16,6 +16,7 @@ struct Information: AgentInformation {
   let server: Server?
   let membership: Membership?
   let certificates: CertificateWatch
+  let instance: String
   /// Reads the files again; returns why that failed.
   let reloading: @Sendable () async -> String?
 
@@ -25,6 +26,7 @@ struct Information: AgentInformation {
   var version: String { settings.version }
   var isDebugging: Bool { settings.configuration.enableDebug }
   var certificateSecondsLeft: [String: Int] { certificates.secondsLeft }
+  var refusedCertificate: String? { certificates.recentRefusal }
   var telemetry: TelemetryOptions { settings.telemetry }
   var logFile: String? {
     settings.configuration.logFile.isEmpty ? nil : FileSink.file(at: settings.configuration.logFile)

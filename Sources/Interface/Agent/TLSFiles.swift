@@ -6,6 +6,7 @@ internal import Transport
 /// The files of the `tls` block, read: what RPC and HTTP are protected with.
 struct TLSFiles {
   let section: TLSSection
+  let contents: Contents
   private let region: String
   private let authority: [UInt8]
   private let certificate: [UInt8]
@@ -21,6 +22,9 @@ struct TLSFiles {
     authority = try Self.read(section.caFile, "ca_file")
     certificate = try Self.read(section.certFile, "cert_file")
     key = try Self.read(section.keyFile, "key_file")
+    contents = try ConfigurationError.wrapping("tls") { [certificate, authority] in
+      try Contents(configuration, certificate: certificate, authority: authority)
+    }
     protocols = try ConfigurationError.wrapping("tls") { [section] in
       try TLSProtocols(minimumVersion: section.minVersion, cipherSuites: section.cipherSuites)
     }
@@ -54,11 +58,6 @@ struct TLSFiles {
     } catch {
       throw ConfigurationError("tls: \(error)")
     }
-  }
-
-  /// When the certificate and its CA end.
-  func expiry() throws(TLSError) -> (certificate: CertificateExpiry, authority: CertificateExpiry) {
-    try CertificateExpiry.of(chain: certificate, authorities: authority)
   }
 
   private static func read(_ path: String, _ name: String) throws(ConfigurationError) -> [UInt8] {

@@ -84,17 +84,31 @@ public struct ExternalCommand: Sendable {
     }
   }
 
+  /// A GET of an agent's API, which returns nil for a 404 and gives up after ten seconds.
+  /// - Parameter flags: values for the general flags, in the place of those that were given.
+  public typealias Get = (_ path: String, _ query: [String: String], _ flags: [String: String]) throws -> [UInt8]?
+
   /// A command without arguments that also takes the flags that name an agent.
-  /// - Parameter run: also gets a GET of that agent's API, which returns nil for a 404 and gives up after ten seconds.
+  /// - Parameter run: finds `address` and `client-cert` among the flags also where the environment gives them.
   public init(
     path: [String], summary: String, details: String, flags: [Flag],
-    askingAgent run: @escaping @Sendable ([String: [String]], @escaping (String) throws -> [UInt8]?) -> Int32
+    askingAgent run: @escaping @Sendable ([String: [String]], @escaping Get) -> Int32
   ) {
     command = Command(path: path, summary: summary, details: details, flags: flags.map(\.declared)) { invocation in
-      var client: APIClient = invocation.client
-      client.timeout = .seconds(10)
-      return run(invocation.parsed.values) { [client] path in
-        do { return try client.raw(path) } catch let error as APIError where error.status == .notFound { return nil }
+      var given: [String: [String]] = invocation.parsed.values
+      if invocation.environment["NOMAD_ADDR"]?.isEmpty == false { given["address"] = [invocation.settings.address] }
+      given["client-cert"] = invocation.settings.clientCertificate.map { [$0] }
+      return run(given) { path, query, flags in
+        var settings: ConnectionSettings = ConnectionSettings(parsed: invocation.parsed.replacing(flags)) {
+          invocation.environment[$0]
+        }
+        if !flags.isEmpty { settings.region = nil }
+        if settings.tlsServerName == "" { settings.tlsServerName = nil }
+        do {
+          return try APIClient(settings: settings, timeout: .seconds(10)).raw(path, query)
+        } catch let error as APIError where error.status == .notFound {
+          return nil
+        }
       }
     }
   }

@@ -50,14 +50,14 @@ enum CommandRegistry {
     ],
     [namespaceList, namespaceStatus, namespaceInspect, namespaceApply, namespaceDelete],
     [serverMembers, serverJoin, serverForceLeave],
-    [tlsCACreate, tlsCAInfo, tlsCertCreate, tlsCertInfo],
+    [tlsCACreate, tlsCAInfo, tlsCAReplace, tlsCertCreate, tlsCertInfo, tlsRenew, tlsStatus],
     [
       login, authMethodCreate, authMethodUpdate, authMethodList, authMethodInfo, authMethodDelete, bindingRuleCreate,
       bindingRuleUpdate, bindingRuleList, bindingRuleInfo, bindingRuleDelete,
     ],
     [migrate],
     imageCommands,
-    [setupCluster],
+    [setupCluster, setupAdd, setupRemove],
     [check, monitor, monitorExport, format, status, openUI, version, completion],
   ]
 }

@@ -2,7 +2,6 @@ internal import CTimex
 internal import ClientConfig
 internal import Glibc
 internal import Linux
-public import TLS
 
 /// The clock and the disks.
 enum HostChecks {
@@ -74,23 +73,5 @@ enum HostChecks {
       return Finding(.warning, "disk", message + ", so the logs of ended allocations are deleted at once", fix: fix)
     }
     return bytes.free < 1 << 30 ? Finding(.warning, "disk", message, fix: fix) : .ok("disk", message)
-  }
-}
-
-extension Finding {
-  /// How near a certificate is to its end.
-  /// - Parameter now: seconds since 1970-01-01 UTC.
-  public static func certificate(_ expiry: CertificateExpiry, at path: String, isAuthority: Bool, now: Int) -> Finding {
-    let message: String = "\(path) \(expiry.text(at: now))"
-    let fix: String =
-      isAuthority
-      ? "add a new CA (`serai tls ca create`) to ca_file on all agents, then issue new certificates"
-      : "issue a new one with `serai tls cert create`, then run `systemctl reload serai`"
-    return switch expiry.status(at: now) {
-    case .valid: .ok("certificates", message)
-    case .expiresSoon: Finding(.warning, "certificates", message, fix: fix)
-    case .expired: Finding(.fault, "certificates", message, fix: fix)
-    case .notYetValid: Finding(.fault, "certificates", message, fix: "correct the clock of this host or of the issuer")
-    }
   }
 }

@@ -31,6 +31,12 @@ public struct Installation: Sendable {
     return hostText("/proc/locks").split(separator: "\n").contains { $0.contains("FLOCK") && $0.contains(":\(inode) ") }
   }
 
+  /// Names the agent that runs in this directory of this host, and no other anywhere: the boot and the file that it has locked.
+  public static func agentInstance(in dataDirectory: String) -> String? {
+    guard let lock = try? FileStatus.of(dataDirectory + "/agent.lock") else { return nil }
+    return "\(hostText("/proc/sys/kernel/random/boot_id").prefix(36)):\(lock.device):\(lock.inode)"
+  }
+
   /// Checks this host for this installation. Blocks, and changes nothing outside a temporary directory.
   public func findings() -> [Finding] {
     let isRunning: Bool = Self.isAgentRunning(in: dataDirectory)

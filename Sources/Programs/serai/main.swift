@@ -51,9 +51,7 @@ private let doctor = ExternalCommand(
       help: "The agent's configuration file or directory. Default: that of the running agent, else /etc/serai.d."),
     .init(name: "json", help: "Print the findings as JSON."),
   ],
-  askingAgent: { flags, get in
-    DoctorCommand(paths: flags["config"] ?? [], get: get).run(printsJSON: flags["json"]?.last == "true")
-  })
+  askingAgent: { DoctorCommand(flags: $0, get: $1).run() })
 
 /// The process' environment by name; of a name that is set twice the first counts, as for getenv(3).
 private func environment() -> [String: String] {

@@ -206,7 +206,7 @@ import Testing
       "serai setup cluster": "SetupClusterTests", "serai doctor": "DoctorTests", "serai version": "ToolTests",
       "serai tls cert create": "everyCommandOfTLSAndGossipWorks",
       "serai server force-leave": "MembershipTests, ClusterTests", "serai operator raft remove-peer": "ClusterTests",
-      "serai operator raft recover": "ClusterTests", "serai -autocomplete-install": "ToolTests",
+      "serai tls status": "RunbookTests", "serai ui": "Tests/UI", "serai -autocomplete-install": "ToolTests",
     ]
     let inline = manual.sections.flatMap(\.inline)
     for text in inline where text.contains("serai ") {

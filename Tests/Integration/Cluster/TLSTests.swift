@@ -163,13 +163,15 @@ import Testing
       try await eventuallySucceeds(scratch, other.environment(server), "server", "members", containing: "server.global")
       try #require(try await run(scratch, known, "server", "members").code == 1)
 
-      // Whom the API lets in is settled when it starts, and nobody is to think otherwise.
-      try #require(!server.logText.contains("changes to verify_https_client"))
+      try #require(server.logText.contains("the TLS certificate was replaced"))
+      try #require(server.logText.contains("tls.cert_file is not trusted"))
+      // Whom the API lets in changes too: the CLI's certificate is not from ca_file.
       let text = try Files.readText("\(scratch.folder)/server.hcl")
       let hostname = "verify_server_hostname = true"
       try scratch.write("server.hcl", text.replacing(hostname, with: hostname + "\nverify_https_client = true"))
       kill(try server.pid, SIGHUP)
-      try await until("what waits is logged") { server.logText.contains("changes to verify_https_client") }
+      try await until("the reload is logged") { server.logText.contains("the TLS certificate is unchanged") }
+      try #require(try await run(scratch, other.environment(server), "server", "members").code == 1)
     }
   }
 

@@ -37,6 +37,53 @@ import Testing
     }
   }
 
+  @Test(FakeClock.isThere) func aClusterWhoseCertificatesHaveExpiredSaysSoAndIsRenewed() async throws {
+    try await Scratch.with { scratch in
+      let serai = try Programs.path("serai")
+      let net = "127.\(Int.random(in: 1...250)).\(Int.random(in: 1...250))"
+      func run(_ command: String) async throws -> Outcome {
+        let prelude = "serai=$0; [ ! -e serai-cluster ] || . serai-cluster/cli/env.sh; "
+        return try await scratch.run("/bin/sh", ["-c", prelude + command, serai])
+      }
+      let setUp = "$serai setup cluster -in-place -region eu -server s=\(net).1 -client w=\(net).2"
+      try #require(try await run("LD_PRELOAD=\(FakeClock.preloaded) FAKETIME=-400d \(setUp)").code == 0)
+      try scratch.write("serai-cluster/w/cgroup.hcl", "client { cgroup_parent = \"\(scratch.name)\" }")
+      let agents = try ["s", "w"].map {
+        try scratch.launch(serai, ["agent", "-config", "\(scratch.folder)/serai-cluster/\($0)"])
+      }
+      func waitFor(_ text: String, inLogOf agent: Int) async throws {
+        try await until("\(text) is logged") { try Files.readText(agents[agent].log).contains(text) }
+      }
+      try await waitFor("the server's certificate failed: the certificate expired 35 days ago; renew it", inLogOf: 1)
+      let refused = try await run("$serai node status").errors
+      #expect(
+        refused.contains("the agent's certificate expired 35 days ago") && refused.contains("tls renew"), "\(refused)")
+
+      try #require(try await run("$serai tls renew s cli").code == 0)
+      kill(agents[0].pid, SIGHUP)
+      try await waitFor("the client's certificate failed: the certificate expired", inLogOf: 0)
+      try await waitFor("the peer refused our certificate, which expired", inLogOf: 1)
+      try await waitFor("agent is ready", inLogOf: 1)
+      let relayed = try await run("$serai job status -tls-skip-verify -address https://\(net).2:4646").errors
+      #expect(relayed.contains("serai tls renew") && !relayed.contains("try again"), "\(relayed)")
+
+      try #require(try await run("$serai tls renew w").code == 0)
+      kill(agents[1].pid, SIGHUP)
+      let token = String(try await run("$serai acl bootstrap -t '{{.SecretID}}'").output.prefix(36))
+      try await until("the node is ready", every: .milliseconds(200)) {
+        try await run("$serai node status -token \(token)").output.contains("ready")
+      }
+      let forBrowsers = "openssl pkcs12 -in eu-cli-nomad.p12 -passin file:p12-password -nodes"
+      let check =
+        "\(forBrowsers) >both.pem && $serai tls status -client-cert both.pem -client-key both.pem -token \(token)"
+      let status = try await run("cd serai-cluster/cli && " + check)
+      #expect(status.code == 0 && status.output.contains("cli.eu.nomad"), "\(status)")
+      let byHand = try await run("cd serai-cluster/ca && $serai tls cert create -server")
+      #expect(byHand.output.contains("server.eu.nomad"), "\(byHand)")
+      #expect(try await run("cd serai-cluster/ca && $serai tls cert create -cli -region us").errors.contains("Warning"))
+    }
+  }
+
   @Test func aServerThatIsAdvertisedByNameGossipsUnderItsAddress() async throws {
     try await Scratch.with { scratch in
       let agent = try Agent(scratch, .server, settings: "advertise { serf = \"localhost\" }")

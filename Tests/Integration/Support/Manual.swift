@@ -71,11 +71,12 @@ struct Manual {
 
   var sections: [Section] = []
 
-  init() throws {
-    let pages = [
+  init(
+    pages: [String] = [
       "README.md", "docs/start/first-job.md", "docs/operate/cluster.md", "docs/operate/security.md",
       "docs/operate/upgrading.md", "docs/develop/contributing.md",
     ]
+  ) throws {
     for page in pages {
       read(try Files.readText("\(Programs.packageFolder)/\(page)"))
     }

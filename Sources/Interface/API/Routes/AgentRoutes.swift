@@ -129,6 +129,7 @@ private func statistics(_ context: APIContext) async -> [String: [String: String
   var stats: [String: [String: String]] = [
     "serai": [
       "version": context.agent.version, "server": "\(context.server != nil)", "client": "\(context.client != nil)",
+      "instance": context.agent.instance,
     ],
     "nomad": [
       "server": "\(context.server != nil)", "leader": "\(context.server?.raftStatus.isLeading ?? false)",

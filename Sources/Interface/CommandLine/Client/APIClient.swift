@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import HTTP
 internal import Net
@@ -94,7 +95,7 @@ struct APIClient: Sendable {
     request.timeout = nil
     var isSuccess = false
     var refusal: [UInt8] = []
-    let head = try HTTPClient.performStreaming(request, configuration: try configuration()) { head in
+    let head = try performStreaming(request) { head in
       isSuccess = head.status.isSuccess
     } chunk: { chunk in
       if isSuccess {
@@ -168,6 +169,8 @@ struct APIClient: Sendable {
       return try await WebSocket.connect(request, configuration: try configuration())
     } catch let refusal as WebSocketRefusal {
       throw APIError(request, refusal.status, refusal.body)
+    } catch {
+      throw await BlockingPool.shared.run { [settings] in settings.explaining(error) }
     }
   }
 
@@ -175,7 +178,7 @@ struct APIClient: Sendable {
 
   /// Any request, with whatever answer it gets.
   func exchange(_ method: HTTPMethod, _ path: String) throws -> HTTPClient.Result {
-    try HTTPClient.perform(request(method, path, [:], nil), configuration: try configuration())
+    try exchange(request(method, path, [:], nil))
   }
 
   /// The same for an answer that is used while it arrives, and may never end.
@@ -188,8 +191,7 @@ struct APIClient: Sendable {
     var request = try request(method, path, query, nil, body: body, repeating: items)
     for (name, value) in headers { request.headers[name] = value }
     request.timeout = nil
-    return try HTTPClient.performStreaming(request, configuration: try configuration(), head: onHead, chunk: onChunk)
-      .status
+    return try performStreaming(request, head: onHead, chunk: onChunk).status
   }
 
   /// What such a request goes to.
@@ -204,8 +206,24 @@ struct APIClient: Sendable {
     return (String(path[..<mark]), query.items.map { ($0.name, $0.value) })
   }
 
+  private func exchange(_ request: HTTPClientRequest) throws -> HTTPClient.Result {
+    do { return try HTTPClient.perform(request, configuration: try configuration()) } catch {
+      throw settings.explaining(error)
+    }
+  }
+
+  private func performStreaming(
+    _ request: HTTPClientRequest, head: (HTTPClientResponseHead) -> Void, chunk: ([UInt8]) -> Void
+  ) throws -> HTTPClientResponseHead {
+    do {
+      return try HTTPClient.performStreaming(request, configuration: try configuration(), head: head, chunk: chunk)
+    } catch {
+      throw settings.explaining(error)
+    }
+  }
+
   private func perform(_ request: HTTPClientRequest, also status: HTTPStatus? = nil) throws -> HTTPClient.Result {
-    let result = try HTTPClient.perform(request, configuration: try configuration())
+    let result = try exchange(request)
     guard result.status.isSuccess || result.status == status else {
       throw APIError(request, result.status, result.body)
     }

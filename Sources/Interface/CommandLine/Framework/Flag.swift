@@ -111,6 +111,13 @@ struct ParsedArguments: Sendable {
     }
   }
 
+  /// The same with other values for these flags.
+  func replacing(_ given: [String: String]) -> ParsedArguments {
+    var other: ParsedArguments = self
+    for (name, value) in given { other.values[name] = [value] }
+    return other
+  }
+
   /// Whether a boolean flag is on.
   func has(_ name: String) -> Bool { values[name]?.last == "true" }
 

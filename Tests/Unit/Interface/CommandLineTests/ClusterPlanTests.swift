@@ -9,7 +9,8 @@ import Testing
     #expect(plan.hosts.map(\.name) == ["a", "b.example.net", "fd00-3", "10.0.0.4"])
     #expect(plan.hosts.map(\.isServer) == [true, true, true, false])
     #expect(plan.hosts.map(\.isClient) == [true, false, true, true])
-    let client = plan.configuration(of: plan.hosts[3], directory: "/c", dataDirectory: "/d", gossipKey: "secret")
+    let client = plan.configuration(
+      of: plan.hosts[3], datacenter: "dc1", directory: "/c", dataDirectory: "/d", gossipKey: "secret")
     #expect(client.contains(#"servers = ["10.0.0.1:4647", "b.example.net:4647", "[fd00::3]:4647"]"#))
     #expect(!client.contains("secret"))
   }

@@ -1,6 +1,5 @@
 import ClientConfig
 import Linux
-import TLS
 import TestKit
 import Testing
 
@@ -89,30 +88,6 @@ import Testing
     #expect(SoftwareChecks.gpus(count: 0, hasDriver: false, libraryFailure: nil).severity == .ok)
     #expect(SoftwareChecks.gpus(count: 2, hasDriver: false, libraryFailure: nil).fix.contains("modprobe nvidia"))
     #expect(SoftwareChecks.gpus(count: 2, hasDriver: true, libraryFailure: "missing").fix.contains("NVML"))
-  }
-
-  @Test(arguments: [
-    (365, 100, Finding.Severity.ok), (365, 340, .warning), (365, 366, .fault), (365, -1, .fault), (3, 1, .ok),
-    (9, 7, .warning),
-  ]) func certificatesWarnInTheirLastMonthOrThird(days: Int, age: Int, severity: Finding.Severity) {
-    let expiry = CertificateExpiry(notBefore: 0, notAfter: days * 86400)
-    #expect(Finding.certificate(expiry, at: "c.pem", isAuthority: false, now: age * 86400).severity == severity)
-  }
-
-  @Test func ofABundleOnlyTheIssuerCounts() throws {
-    let now = 1_800_000_000
-    func authority(_ name: String, days: Int) throws -> CertificateAndKey {
-      try .authority(CertificateSubject(commonName: name, days: days, now: now))
-    }
-    let (old, issuer, next) = (
-      try authority("old", days: 1), try authority("now", days: 50), try authority("next", days: 900)
-    )
-    let leaf = try issuer.issue(CertificateSubject(commonName: "a", days: 10, now: now), isServer: true, isClient: true)
-    let bundle = old.certificate + Array("# a comment\r\n".utf8) + issuer.certificate + next.certificate
-    let expiry = try CertificateExpiry.of(chain: leaf.key + leaf.certificate, authorities: bundle)
-    #expect(expiry.certificate.text(at: now) == "expires in 10 days")
-    #expect(expiry.authority.text(at: now) == "expires in 50 days")
-    #expect(throws: TLSError.self) { try CertificateExpiry.of(chain: leaf.key, authorities: bundle) }
   }
 
   @Test func everyLibraryThatAShimLoadsIsCheckedAndPackaged() throws {

@@ -1,7 +1,7 @@
 internal import Linux
 internal import Net
 
-/// The machines of a new cluster and the text of their configurations. Pure.
+/// The machines of a cluster and the text of their configurations. Pure.
 struct ClusterPlan {
   struct Host: Equatable {
     let name: String
@@ -20,7 +20,6 @@ struct ClusterPlan {
 
   private(set) var hosts: [Host] = []
   var region: String = "global"
-  var datacenter: String = "dc1"
 
   var servers: [Host] { hosts.filter(\.isServer) }
 
@@ -32,13 +31,36 @@ struct ClusterPlan {
       guard clients.isEmpty else { throw UsageError("-client needs at least one -server") }
       hosts = [Host(name: "local", address: "127.0.0.1", isServer: true, isClient: true)]
     }
+    try add(servers: servers, clients: clients)
+    try requireReachable(hosts)
+  }
+
+  init(hosts: [Host], region: String) { (self.hosts, self.region) = (hosts, region) }
+
+  /// The machines that these lists name. One that is here already must be named as it is.
+  func newcomers(servers: [String], clients: [String]) throws(UsageError) -> [Host] {
+    var named: ClusterPlan = ClusterPlan(hosts: [], region: region)
+    try named.add(servers: servers, clients: clients)
+    for host in named.hosts where !hosts.contains(host) {
+      guard let known = hosts.first(where: { $0.name == host.name || $0.address == host.address }) else { continue }
+      throw UsageError(
+        "\(known.name)=\(known.address) is a \(known.role) of this cluster already: to change it, first run "
+          + "`serai setup remove \(known.name)`")
+    }
+    try requireReachable(hosts + named.hosts)
+    return named.hosts
+  }
+
+  private func requireReachable(_ all: [Host]) throws(UsageError) {
+    guard let local = all.first(where: \.isLoopback), !all.allSatisfy(\.isLoopback) else { return }
+    throw UsageError("the other machines cannot reach \(local.address): name the address that they know it by")
+  }
+
+  private mutating func add(servers: [String], clients: [String]) throws(UsageError) {
     for (list, role) in [(servers, \Host.isServer), (clients, \Host.isClient)] {
       for entry in list.flatMap({ $0.split(separator: ",", omittingEmptySubsequences: false) }) {
         try add(String(entry.drop { $0 == " " }), as: role)
       }
-    }
-    if hosts.count > 1, let local = hosts.first(where: \.isLoopback), !hosts.allSatisfy(\.isLoopback) {
-      throw UsageError("the other machines cannot reach \(local.address): name the address that they know it by")
     }
   }
 
@@ -78,7 +100,9 @@ struct ClusterPlan {
 
   /// A machine's `serai.hcl`.
   /// - Parameter directory: where the file and its `tls` folder will be on that machine.
-  func configuration(of host: Host, directory: String, dataDirectory: String, gossipKey: String) -> String {
+  func configuration(of host: Host, datacenter: String, directory: String, dataDirectory: String, gossipKey: String)
+    -> String
+  {
     func list(port: Int) -> String { servers.map { "\"\(hostPort($0.address, port))\"" }.joined(separator: ", ") }
     // A machine behind NAT does not have the address that the others know it by.
     let bind: String = host.isLoopback ? host.address : host.numericAddress?.isIPv6 == true ? "::" : "0.0.0.0"

@@ -1,7 +1,5 @@
 internal import Codec
 internal import Linux
-internal import Net
-internal import TLS
 
 let setupCluster = Command(
   path: ["setup", "cluster"], summary: "Write certificates and configurations for a secure cluster",
@@ -12,11 +10,11 @@ let setupCluster = Command(
 
     Without -server, the cluster is this machine alone, on 127.0.0.1. A machine
     that is named with both -server and -client is both.
+
+    Keep the directory: `setup add`, `setup remove`, `tls renew` and
+    `tls ca replace` work on it.
     """,
-  flags: [
-    .repeated(
-      "server", "[name=]address", "A server's IP address or DNS name. May be repeated or list several with commas."),
-    .repeated("client", "[name=]address", "A client, in the same form."),
+  flags: machineFlags + [
     .value("output", "path", "The directory to create. Default: serai-cluster.", completion: .files),
     .value("region", "name", "The cluster's region. Default: global."),
     .value("datacenter", "name", "The machines' datacenter. Default: dc1."),
@@ -24,140 +22,94 @@ let setupCluster = Command(
     .bool("in-place", "Run the agents from the new directory, with their data in it, not from /etc/serai.d."),
   ], usesAgent: false
 ) { invocation in
-  var plan = try ClusterPlan(servers: invocation.parsed.all("server"), clients: invocation.parsed.all("client"))
-  plan.region = invocation.parsed.value("region") ?? plan.region
-  plan.datacenter = invocation.parsed.value("datacenter") ?? plan.datacenter
-  for (flag, value) in [("region", plan.region), ("datacenter", plan.datacenter)] where !ClusterPlan.isName(value) {
-    throw UsageError("flag -\(flag) takes letters, digits and -_. but not \"\(value)\"")
-  }
-  let given: String = invocation.parsed.value("output") ?? "serai-cluster"
-  let path: String = given.isAbsolutePath ? given : try CurrentProcess.workingDirectory() + "/" + given
-  let setup = ClusterSetup(
-    plan: plan, output: "/" + path.pathSegments.filter { $0 != "." }.joined(separator: "/"),
-    isInPlace: invocation.has("in-place"))
-  try setup.write(
-    try setup.files(days: try validityDays(invocation, 365), now: Int(invocation.clock() / 1_000_000_000)))
-  invocation.terminal.print(Printed(lines: setup.instructions))
-  if plan.servers.count % 2 == 0 {
-    invocation.terminal.printError(
-      "Warning: \(plan.servers.count) servers tolerate no more failures than \(plan.servers.count - 1).")
-  }
+  let plan = try ClusterPlan(servers: invocation.parsed.all("server"), clients: invocation.parsed.all("client"))
+  var folder = ClusterFolder(path: try ClusterFolder.absolute(invocation.parsed.value("output") ?? "serai-cluster"))
+  folder.region = try plainName(invocation, "region") ?? folder.region
+  let datacenter: String = try plainName(invocation, "datacenter") ?? "dc1"
+  folder.gossipKey = Blob(try Randomness.bytes(32)).base64
+  folder.machines = plan.hosts.map { folder.machine($0, datacenter: datacenter, isInPlace: invocation.has("in-place")) }
+  try folder.create(days: try validityDays(invocation, 365), now: invocation.seconds)
+  invocation.terminal.print(Printed(lines: folder.firstSteps))
+  warnOfEvenServers(plan, invocation)
   return 0
 }
 
-/// The directory that `setup cluster` makes.
-private struct ClusterSetup {
-  typealias File = (path: String, bytes: [UInt8], isSecret: Bool)
+let machineFlags: [Flag] = [
+  .repeated(
+    "server", "[name=]address", "A server's IP address or DNS name. May be repeated or list several with commas."),
+  .repeated("client", "[name=]address", "A client, in the same form."),
+]
 
-  let plan: ClusterPlan
-  /// An absolute path.
-  let output: String
-  let isInPlace: Bool
-
-  /// With the names of `tls ca create` and `tls cert create`, so that those commands renew them.
-  func files(days: Int, now: Int) throws -> [File] {
-    let authority = try CertificateAndKey.authority(
-      CertificateSubject(commonName: "Nomad Agent CA", days: days * 5, now: now))
-    func certificate(_ role: String, for host: ClusterPlan.Host?, in folder: String) throws -> [File] {
-      let name: String = "\(role).\(plan.region).nomad"
-      var subject = CertificateSubject(commonName: name, days: days, now: now)
-      (subject.dnsNames, subject.addresses) = ([name, "localhost"], [[127, 0, 0, 1]])
-      if let host, !["localhost", "127.0.0.1"].contains(host.address) {
-        if let bytes = host.numericAddress?.bytes {
-          subject.addresses.append(bytes)
-        } else {
-          subject.dnsNames.append(host.address)
-        }
-      }
-      let made = try authority.issue(subject, isServer: host != nil, isClient: true)
-      let stem: String = "\(folder)/\(plan.region)-\(role)-nomad"
-      return [
-        (folder + "/nomad-agent-ca.pem", authority.certificate, false), (stem + ".pem", made.certificate, false),
-        (stem + "-key.pem", made.key, true),
-      ]
-    }
-    var files: [File] = [
-      ("ca/nomad-agent-ca.pem", authority.certificate, false), ("ca/nomad-agent-ca-key.pem", authority.key, true),
-      ("cli/env.sh", Array(environment.utf8), false),
-    ]
-    files += try certificate("cli", for: nil, in: "cli")
-    let gossipKey: String = Blob(try Randomness.bytes(32)).base64
-    for host in plan.hosts {
-      let own: String = "\(output)/\(host.name)"
-      let text: String = plan.configuration(
-        of: host, directory: isInPlace ? own : "/etc/serai.d",
-        dataDirectory: isInPlace ? own + "/data" : "/var/lib/serai",
-        gossipKey: gossipKey)
-      files.append((host.name + "/serai.hcl", Array(text.utf8), host.isServer))
-      files += try certificate(host.role, for: host, in: host.name + "/tls")
-    }
-    return files
+/// The value of a flag that goes into configurations and certificates.
+func plainName(_ invocation: Invocation, _ flag: String) throws(UsageError) -> String? {
+  guard let value = invocation.parsed.value(flag) else { return nil }
+  guard ClusterPlan.isName(value) else {
+    throw UsageError("flag -\(flag) takes letters, digits and -_. but not \"\(value)\"")
   }
+  return value
+}
 
-  private var environment: String {
-    [
-      ("NOMAD_ADDR", "https://" + hostPort(plan.servers[0].address, 4646)),
-      ("NOMAD_CACERT", "\(output)/cli/nomad-agent-ca.pem"),
-      ("NOMAD_CLIENT_CERT", "\(output)/cli/\(plan.region)-cli-nomad.pem"),
-      ("NOMAD_CLIENT_KEY", "\(output)/cli/\(plan.region)-cli-nomad-key.pem"),
-    ].map { "export \($0)=\(Self.shellWord($1))\n" }.joined()
-  }
+func warnOfEvenServers(_ plan: ClusterPlan, _ invocation: Invocation) {
+  guard plan.servers.count % 2 == 0 else { return }
+  invocation.terminal.printError(
+    "Warning: \(plan.servers.count) servers tolerate no more failures than \(plan.servers.count - 1).")
+}
 
+extension ClusterFolder {
   /// Writes all files or none, and never over another cluster's keys.
-  func write(_ files: [File]) throws {
-    if LocalFile.exists(output), !(try LocalFile.isFolder(output) && LocalFile.names(in: output).isEmpty) {
-      throw CommandFailure("\(output) is there already: move it away, or name another directory with -output")
+  fileprivate func create(days: Int, now: Int) throws {
+    if LocalFile.exists(path), !(try LocalFile.isFolder(path) && LocalFile.names(in: path).isEmpty) {
+      throw CommandFailure(
+        "\(path) is there already: move it away, or name another directory with -output. To add a machine to it, use "
+          + "`serai setup add`")
     }
-    let staging: String = "\(output).\(try Proc.ownPID()).new"
-    do throws(SystemError) {
-      for file in files {
-        try Files.makeDirectories(Files.parent(of: "\(staging)/\(file.path)"))
-        try Files.replace(
-          "\(staging)/\(file.path)", with: file.bytes, permissions: file.isSecret ? 0o600 : 0o644, durable: true)
+    var staging: ClusterFolder = ClusterFolder(path: "\(path).\(try Proc.ownPID()).new")
+    staging.region = region
+    do {
+      let authority: ClusterAuthority = try ClusterAuthority(region: region, days: days * 5, now: now)
+      try staging.store(authority, at: .current)
+      for holder in holders { try staging.issue(to: holder, by: authority, days: days, now: now) }
+      for machine in machines {
+        try staging.write(
+          machine.host.name + "/serai.hcl", Array(configuration(of: machine).utf8), isSecret: machine.host.isServer)
       }
-      try Files.rename(staging, to: output)
+      try staging.write("cli/env.sh", Array(environment.utf8))
+      try CommandFailure.wrapping("Error writing \(path)") { try Files.rename(staging.path, to: path) }
     } catch {
       // The first error is the one to report.
-      try? Files.removeTree(staging)
-      throw CommandFailure("Error writing \(output): \(error)")
+      try? Files.removeTree(staging.path)
+      throw error
     }
   }
 
-  var instructions: String {
-    let isLocal: Bool = plan.hosts.count == 1 && plan.hosts[0].isLoopback
-    let start: String = "sudo systemctl enable serai && sudo systemctl restart serai"
-    let commands: [String] = plan.hosts.flatMap { host -> [String] in
-      let folder: String = Self.shellWord("\(output)/\(host.name)")
-      if isInPlace { return ["\(host.isClient ? "sudo " : "")serai agent -config \(folder)"] }
-      if isLocal { return ["sudo cp -r --remove-destination \(folder)/. /etc/serai.d/", start] }
-      return ["tar -C \(folder) -c . | ssh \(host.address) 'sudo tar -C /etc/serai.d -xo && \(start)'"]
-    }
+  fileprivate var firstSteps: String {
     let advice: String =
-      plan.servers.count == 1 || isInPlace
+      plan.servers.count == 1 || machines[0].isInPlace
       ? "" : "\n   A server that has run on its own must start with an empty /var/lib/serai."
     return """
-      Wrote the CA, certificates and configurations to \(output).
+      Wrote the CA, certificates and configurations to \(path).
       Keep ca/nomad-agent-ca-key.pem off the agents: it can issue server certificates.
 
-      1. Start the agent\(plan.hosts.count == 1 ? "" : "s").\(advice)
+      1. Start the agent\(machines.count == 1 ? "" : "s").\(advice)
 
-      \(Help.indented(commands.joined(separator: "\n"), by: 5))
+      \(Help.indented(machines.flatMap(startCommands).joined(separator: "\n"), by: 5))
 
       2. Create the first ACL token, and keep its secret ID.
 
-           . \(Self.shellWord(output + "/cli/env.sh"))
+           . \(shellWord(path + "/cli/env.sh"))
            serai acl bootstrap
            export NOMAD_TOKEN=<secret ID>
 
-      3. Look at the cluster.
+      3. Look at the cluster. The last command opens the web UI, signed in.
 
            serai server members
            serai node status
-      """
-  }
+           serai ui
 
-  private static func shellWord(_ text: String) -> String {
-    let isPlain: Bool = text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "/-_.:".contains($0)) }
-    return isPlain ? text : "'" + text.replacing("'", with: "'\\''") + "'"
+      A browser that goes to an agent directly needs \(commandLine.authority) and
+      \(browserFile), whose password is in \(Self.passwordFile).
+
+      Keep this directory: `serai setup add` adds machines, and `serai tls renew` renews the certificates.
+      """
   }
 }

@@ -30,7 +30,7 @@ let tlsCACreate = Command(
   try refuseExisting([certificatePath, keyPath])
   var subject = CertificateSubject(
     commonName: invocation.parsed.value("common-name") ?? "Nomad Agent CA", days: try validityDays(invocation, 1825),
-    now: seconds(invocation))
+    now: invocation.seconds)
   subject.organization = invocation.parsed.value("organization") ?? ""
   subject.country = invocation.parsed.value("country") ?? ""
   subject.province = invocation.parsed.value("province") ?? ""
@@ -58,10 +58,12 @@ let tlsCertCreate = Command(
     Writes <region>-<kind>-<domain>.pem and its key to the current directory. The
     certificate is valid for server.<region>.<domain>, client.<region>.<domain> or
     cli.<region>.<domain>, and for localhost and 127.0.0.1.
+
+    For a cluster from `setup cluster`, use `tls renew` and `setup add`.
     """,
   flags: [
     .bool("server", "For a server."), .bool("client", "For a client."), .bool("cli", "Create a CLI certificate."),
-    .value("region", "name", "The cluster's region. Default: global."),
+    .value("region", "name", "The cluster's region. Default: that of a CA from setup cluster, else global."),
     .value("cluster-region", "name", "Same as -region."),
     .value("domain", "name", "The domain of the names in the cluster's certificates. Default: nomad."),
     .value("ca", "path", "The CA's certificate. Default: <domain>-agent-ca.pem.", completion: .files),
@@ -76,21 +78,30 @@ let tlsCertCreate = Command(
     throw UsageError("tls cert create needs one of -server, -client and -cli")
   }
   // As the region is named for other commands, which take it for the one to ask.
-  let region = invocation.parsed.value("cluster-region") ?? invocation.parsed.value("region") ?? "global"
+  let named: String? = invocation.parsed.value("cluster-region") ?? invocation.parsed.value("region")
   let domain = invocation.parsed.value("domain") ?? "nomad"
+  let authorityPath: String = invocation.parsed.value("ca") ?? "\(domain)-agent-ca.pem"
+  let own: String? = authorityPath == "-" ? nil : ClusterAuthority.region(ofFile: authorityPath)
+  let region: String = named ?? own ?? "global"
   let prefix = "\(region)-\(kind)-\(domain)"
   let (certificatePath, keyPath) = ("\(prefix).pem", "\(prefix)-key.pem")
   try refuseExisting([certificatePath, keyPath])
   let name = "\(kind).\(region).\(domain)"
-  var subject = CertificateSubject(commonName: name, days: try validityDays(invocation, 365), now: seconds(invocation))
+  var subject = CertificateSubject(commonName: name, days: try validityDays(invocation, 365), now: invocation.seconds)
   subject.dnsNames = [name, "localhost"] + invocation.parsed.all("additional-dnsname")
   subject.addresses = [[127, 0, 0, 1]]
   for text in invocation.parsed.all("additional-ipaddress") { subject.addresses.append(try address(text)) }
   let authority = CertificateAndKey(
-    certificate: try read(invocation.parsed.value("ca") ?? "\(domain)-agent-ca.pem"),
+    certificate: try read(authorityPath),
     key: try read(invocation.parsed.value("key") ?? "\(domain)-agent-ca-key.pem"))
   let made = try authority.issue(subject, isServer: kind != "cli", isClient: true)
   try write(made, certificatePath, keyPath, invocation, "\(kind.capitalizedASCII) certificate")
+  if let own, own != region {
+    invocation.terminal.printError(
+      "Warning: this CA was made for region \(own), whose agents need certificates for \(kind).\(own).\(domain).")
+  } else if named == nil {
+    invocation.terminal.print("==> It is for region \(region): \(name)")
+  }
   return 0
 }
 
@@ -110,8 +121,8 @@ private func info(_ path: [String], _ summary: String, _ defaultPath: String?) -
       "IsAuthority": .bool(certificate.isAuthority), "Fingerprint": .string(certificate.fingerprint),
       "DNSNames": .array(certificate.dnsNames.map { .string($0) }),
       "IPAddresses": .array(certificate.addresses.map { .string($0) }),
-      "NotBefore": .string(TimeText.absolute(nanoseconds: Int64(certificate.notBefore) * 1_000_000_000, inUTC: true)),
-      "NotAfter": .string(TimeText.absolute(nanoseconds: Int64(certificate.notAfter) * 1_000_000_000, inUTC: true)),
+      "NotBefore": .string(certificateTime(certificate.notBefore)),
+      "NotAfter": .string(certificateTime(certificate.notAfter)),
     ]
     if try invocation.printedRaw(value: value) { return 0 }
     invocation.terminal.print(
@@ -120,14 +131,22 @@ private func info(_ path: [String], _ summary: String, _ defaultPath: String?) -
         ("Certificate Authority", "\(certificate.isAuthority)"), ("Fingerprint (SHA-256)", certificate.fingerprint),
         ("DNS Names", certificate.dnsNames.joined(separator: ", ")),
         ("IP Addresses", certificate.addresses.joined(separator: ", ")),
-        ("Not Before", TimeText.absolute(nanoseconds: Int64(certificate.notBefore) * 1_000_000_000, inUTC: true)),
-        ("Not After", TimeText.absolute(nanoseconds: Int64(certificate.notAfter) * 1_000_000_000, inUTC: true)),
+        ("Not Before", certificateTime(certificate.notBefore)),
+        ("Not After", certificateTime(certificate.notAfter)),
       ]))
     return 0
   }
 }
 
-private func seconds(_ invocation: Invocation) -> Int { Int(invocation.clock() / 1_000_000_000) }
+extension Invocation {
+  /// The time, as certificates count it: since 1970-01-01 UTC.
+  var seconds: Int { Int(clock() / 1_000_000_000) }
+}
+
+/// A certificate's date. One beyond the year 2262 is shown as that.
+func certificateTime(_ seconds: Int) -> String {
+  TimeText.absolute(nanoseconds: Nanoseconds.seconds(Int64(seconds)).count, inUTC: true)
+}
 
 /// The value of `-days`.
 func validityDays(_ invocation: Invocation, _ usual: Int) throws(UsageError) -> Int {
