@@ -76,19 +76,21 @@ extension Client {
     try await runner(id).usage(task: task, coreMHz: coreMHz)
   }
 
-  /// What the whole host uses; rates since the call before.
+  /// What the whole host uses now. Rates are since the call before, or over a moment if that was too long or short ago.
   public func hostStats() async -> HostStats {
-    let configuration = configuration
-    let coreMHz = coreMHz
-    var statistics = hostStatistics
-    let (stats, after) = await BlockingPool.node.run { [statistics] in
-      var copy = statistics
-      let stats = copy.sample(configuration: configuration, coreMHz: coreMHz)
-      return (stats, copy)
+    func look(after before: HostStatistics) async -> (stats: HostStats, after: HostStatistics) {
+      await BlockingPool.node.run { [configuration, coreMHz] in
+        var copy: HostStatistics = before
+        return (copy.sample(configuration: configuration, coreMHz: coreMHz), copy)
+      }
     }
-    statistics = after
-    hostStatistics = statistics
-    var all = stats
+    var before: HostStatistics = hostStatistics
+    if !before.tellsThePresent() {
+      before = await look(after: before).after
+      await sleep(for: HostStatistics.span.lowerBound)
+    }
+    var all: HostStats
+    (all, hostStatistics) = await look(after: before)
     all.deviceStats = await drivers.deviceStatistics
     return all
   }

@@ -9,11 +9,21 @@ package import Model
 /// rates since then.
 package struct HostStatistics: Sendable {
   private var before: [String: ProcessorTimes] = [:]
+  private var lookedAt: ContinuousClock.Instant?
+
+  /// The time between two looks over which a rate tells the present. The kernel counts in hundredths of a second.
+  package static let span: ClosedRange<Duration> = .milliseconds(250)...(.seconds(15))
 
   package init() {}
 
+  /// Whether the rates of a look at that time would be those of the present.
+  package func tellsThePresent(at now: ContinuousClock.Instant = .now) -> Bool {
+    lookedAt.map { Self.span.contains(now - $0) } ?? false
+  }
+
   /// Looks once. Blocks on /proc. Percentages are since the look before, or since boot at the first.
   package mutating func sample(configuration: ClientConfiguration, coreMHz: Int) -> HostStats {
+    lookedAt = .now
     var stats = HostStats()
     stats.timestamp = Moment.now.wall.nanoseconds
     let memory = MemoryInfo(meminfo: HostFiles.text("/proc/meminfo") ?? "")
