@@ -100,12 +100,13 @@ class FrameTests(BrowserTest):
             end = (datetime.now(UTC) + timedelta(days=days, hours=1)).isoformat()
             return {"Kind": "server", "Name": name, "NodeID": "", "NotAfter": end, "Expiring": days < 30, "Fix": f"renew {name}"}
 
-        with self.page.expect_response("**/v1/operator/certificates"):
+        with self.page.expect_response("**/v1/operator/certificates?expiring=true"):
             self.visit("servers")
         self.see("leader", "table")
         expect(self.page.locator(".expiry")).to_have_text("")
-        answer = [certificate("late", 300), certificate("next", 20), certificate("soon", 3)]
+        answer = [certificate("soon", 3), certificate("next", 20), certificate("late", 300)]
         self.page.route("**/v1/operator/certificates", lambda route: route.fulfill(json=answer))
+        self.page.route("**/v1/operator/certificates?expiring=true", lambda route: route.fulfill(json=answer[:2]))
         self.page.reload()
         self.see(re.compile("soon expires in 3 days, and 1 more.*renew soon"), ".expiry")
         expect(self.page.get_by_role("row", name=re.compile("^late"))).to_contain_text("valid")

@@ -1,5 +1,6 @@
 // The certificates of the agents' mutual TLS, and the warning before they expire.
 import { h } from "preact";
+import { Query, withQuery } from "../core/api";
 import { counted, epoch } from "../core/format";
 import { live } from "../core/live";
 import { denied, rights } from "../core/rights";
@@ -22,14 +23,13 @@ const kinds: Record<string, string> = { ca: "CA", cli: "CLI" };
 const hasExpired = (certificate: Certificate): boolean => epoch(certificate.NotAfter) < Date.now();
 
 /** The soonest to expire first. None without TLS, or without the right to know. */
-function certificates(): Certificate[] {
+function certificates(query: Query = {}): Certificate[] {
   if (settings.ACLEnabled && !rights().data) return [];
-  const all = live<List<Certificate>>("/v1/operator/certificates", { every: 60_000, denied: denied("operator:read") }).data;
-  return [...(all ?? [])].sort((left, right) => epoch(left.NotAfter) - epoch(right.NotAfter));
+  return live<List<Certificate>>(withQuery("/v1/operator/certificates", query), { every: 60_000, denied: denied("node:read") }).data ?? [];
 }
 
 export function certificateWarning(): Content {
-  const [first, ...others] = certificates().filter((each) => each.Expiring);
+  const [first, ...others] = certificates({ expiring: true });
   return first && (
     <Notice tone={hasExpired(first) ? "bad" : "warning"}>
       <strong>The {kinds[first.Kind] ?? first.Kind} certificate of {first.Name} {hasExpired(first) ? "expired" : "expires"} <Time at={first.NotAfter} /></strong>

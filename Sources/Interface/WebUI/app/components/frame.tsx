@@ -7,6 +7,7 @@ import { onNavigation, segments, setParameters } from "../core/router";
 import { namespace, region, settings, theme, token } from "../core/session";
 import { Overlays } from "./action";
 import { Content, Notice } from "./basics";
+import { certificateWarning } from "./certificates";
 import { Icon, IconName, Mark } from "./icons";
 import { Select } from "./inputs";
 import { JumpBox } from "./jump";
@@ -87,7 +88,7 @@ export function Frame({ user, children }: { user?: string; children?: Content })
             </Notice>
           )}
         </div>
-        <div class="expiry"></div>
+        <div class="expiry">{certificateWarning()}</div>
         {children}
       </main>
       <Overlays />

@@ -26,8 +26,9 @@ interface DrainPreview {
 const tabs: [string, string][] = [["Overview", ""], ["Logs", "monitor"], ["Drivers and devices", "drivers"], ["Attributes", "attributes"]];
 const deadlines: Record<string, number> = { "1 hour": 3600e9, "10 minutes": 600e9, "4 hours": 14_400e9, "None": 0, "Now (force)": -1 };
 
-function drainPreview(node: ClientNode, keepsSystemJobs: boolean): Content {
-  const preview = live<DrainPreview>(withQuery(encoded`/v1/node/${node.ID}/drain/preview`, { ignore_system: keepsSystemJobs }), { tables: ["nodes", "allocations", "jobs"] });
+function drainPreview(node: ClientNode, values: Values): Content {
+  const query = { ignore_system: values["Keep system jobs"] !== "", no_deadline: deadlines[values.Deadline] === 0 };
+  const preview = live<DrainPreview>(withQuery(encoded`/v1/node/${node.ID}/drain/preview`, query), { tables: ["nodes", "allocations", "jobs"] });
   return loaded(preview, ({ Allocations, Stranded, Hidden }) => {
     const count = (Stranded?.length ?? 0) + Hidden;
     if (count === 0) return <Notice tone="good">It stops {counted(Allocations, "allocation")} here. None is left without a place.</Notice>;
@@ -64,7 +65,7 @@ function nodeActions(node: ClientNode): Content {
       question={`Move all allocations off ${node.Name}? At the deadline the rest are stopped.`}
       fields={[{ label: "Deadline", options: Object.keys(deadlines) }, { label: "Keep system jobs", kind: "checkbox" }]}
       isWide
-      details={(values) => drainPreview(node, values["Keep system jobs"] !== "")}
+      details={(values) => drainPreview(node, values)}
       run={drain}
       done="The drain has begun."
     />,
