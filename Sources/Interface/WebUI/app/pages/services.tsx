@@ -62,7 +62,8 @@ function withSidecars(service: Service, sidecars: Service | undefined): FoldedSe
   });
   const passing = instances.filter((each) => each.Status === "passing").length;
   const worst = statuses.find((status) => instances.some((each) => each.Status === status));
-  const Status = !sidecars || !worst ? service.Status : passing > 0 && passing < instances.length ? "warning" : worst;
+  const isServed = instances.some((each) => ["passing", "warning"].includes(each.Status));
+  const Status = !sidecars || !worst ? service.Status : isServed && worst !== "passing" ? "warning" : worst;
   return { ...service, Status, instances, passing };
 }
 
@@ -113,7 +114,7 @@ function instanceTable(found: FoldedService[]): JSX.Element {
 
 function serviceDetailPage(name: string, space: string): JSX.Element {
   const [own, sidecars] = [services(space, { name }), services(space, { name: `${name}-sidecar-proxy` })];
-  const found = own.data && sidecars.data && folded([...own.data.filter((each) => each.Name === name), ...sidecars.data]);
+  const found = own.data && sidecars.data && folded([...own.data, ...sidecars.data]);
   const only = found?.length === 1 ? found[0] : undefined;
   const isInMesh = only?.instances.some(({ sidecar }) => sidecar);
   return (
