@@ -21,12 +21,12 @@ extension RaftCore {
     (answeredContact, unansweredRounds) = (0, 0)
   }
 
-  mutating func endLeadership(_ why: String) {
+  mutating func endLeadership(_ why: String, isPlanned: Bool) {
     transfer = nil
     uncommittedBytes = 0
     for id in reads.takeAll() { refuseRead(id) }
     rebuildPeers()
-    output.events.append(.steppedDown(term: term, why: why))
+    output.events.append(.steppedDown(term: term, why: why, isPlanned: isPlanned))
     if log.last > commit { output.events.append(.uncertain(after: commit)) }
   }
 

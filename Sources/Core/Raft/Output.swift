@@ -63,8 +63,8 @@ public struct Output: Sendable {
   public enum Event: Hashable, Sendable {
     /// This server leads from now on. Entries of earlier terms are not all applied yet: `RaftCore.isSettled`.
     case elected(term: UInt64)
-    /// This server does not lead any more.
-    case steppedDown(term: UInt64, why: String)
+    /// This server does not lead any more; planned if it was handing over.
+    case steppedDown(term: UInt64, why: String, isPlanned: Bool)
     /// This leader wants another server to lead; why.
     case handingOver(String)
     /// Who leads, as far as this server knows.

@@ -402,6 +402,7 @@ public struct RaftCore: Sendable {
   /// Takes part in a term as a follower.
   mutating func follow(term newTerm: UInt64, leader newLeader: ServerID?, why: String = "a newer term") {
     let wasLeader = role == .leader
+    let wasHandedOver: Bool = transfer != nil && newTerm > term
     role = .follower
     preVotes = []
     votes = []
@@ -411,7 +412,7 @@ public struct RaftCore: Sendable {
       vote = nil
       writeHardState()
     }
-    if wasLeader { endLeadership(why) }
+    if wasLeader { endLeadership(why, isPlanned: wasHandedOver) }
     setLeader(newLeader)
     resetElectionTimer()
   }

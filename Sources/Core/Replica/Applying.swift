@@ -231,7 +231,8 @@ extension Replica {
     case .quarantined(let reason), .withdrawn(let reason): output.notices.append(Notice(.error, reason))
     case .givenUp(let reason), .handingOver(let reason): output.notices.append(Notice(.warning, reason))
     case .contradiction(let reason): output.notices.append(Notice(.error, reason))
-    case .steppedDown(_, let why): output.notices.append(Notice(.warning, "lost leadership: \(why)"))
+    case .steppedDown(_, _, isPlanned: true): output.notices.append(Notice(.info, "handed over leadership"))
+    case .steppedDown(_, let why, isPlanned: false): output.notices.append(Notice(.warning, "lost leadership: \(why)"))
     case .elected, .leader, .membership, .membershipCommitted, .uncertain: break
     }
   }

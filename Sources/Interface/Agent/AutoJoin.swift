@@ -13,6 +13,8 @@ struct AutoJoin: Sendable {
   private let sources: [JoinSource]
   private let interval: Nanoseconds
   private let logger: Logger
+  /// Until then it is no fault that no server answers: the machines of a cluster are started one after the other.
+  private let patience: ContinuousClock.Instant = .now + .seconds(120)
 
   init(_ entries: [String], every interval: Nanoseconds, logger: Logger) throws(CloudError) {
     addresses = entries.filter { !JoinSource.isSource($0) }
@@ -49,7 +51,7 @@ struct AutoJoin: Sendable {
     repeat {
       guard await client.server == nil else { continue }
       let (found, failures) = await lookUp(defaultPort: 4647)
-      if !failures.isEmpty { warn("failed to look up servers, retrying", failures) }
+      if !failures.isEmpty { report("failed to look up servers, retrying", failures) }
       await client.addServers(found)
     } while await pause()
   }
@@ -73,12 +75,13 @@ struct AutoJoin: Sendable {
         }
         if !hasJoined {
           if attempts > 0, attempt >= attempts {
-            warn("failed to reach a server", failures, isLast: true)
+            report("failed to reach a server", failures, isLast: true)
             return false
           }
-          warn("failed to reach a server, retrying", failures)
+          let isEarly: Bool = failedSources.isEmpty && ContinuousClock.now < patience
+          report("failed to reach a server, retrying", failures, level: isEarly ? .info : .warn)
         } else if !failedSources.isEmpty {
-          warn("failed to look up servers, retrying", failedSources)
+          report("failed to look up servers, retrying", failedSources)
         } else if membership.servers.count(where: { $0.region == region }) >= expected {
           break
         }
@@ -102,14 +105,10 @@ struct AutoJoin: Sendable {
     return (found, failures)
   }
 
-  private func warn(_ message: String, _ failures: [String: String], isLast: Bool = false) {
+  private func report(_ message: String, _ failures: [String: String], level: LogLevel = .warn, isLast: Bool = false) {
     guard !Task.isCancelled else { return }
     let errors: String = failures.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value)" }.joined(separator: "; ")
-    if isLast {
-      logger.warn(message, ["errors": errors])
-    } else {
-      logger.warn(message, ["after": "\(interval)", "errors": errors])
-    }
+    logger.log(level, message, (isLast ? [] : [("after", "\(interval)")]) + [("errors", errors)])
   }
 
   /// False when the agent stops.

@@ -79,11 +79,11 @@ public final class Membership: Sendable {
     } catch {
       throw MembershipError("gossip can't start: \(error)")
     }
-    if !keys.isEncrypting {
+    if keys.isEncrypting {
+      if !Files.exists(keyFile) { disk.write(keyFile, KeyRingFile.encode(driver.view.keys)) }
+    } else if configuration.bindHost != "localhost", IPAddress(configuration.bindHost)?.isLoopback != true {
       logger.warn(
         "gossip is not encrypted: anyone who can reach the port can change the server membership (server.encrypt)")
-    } else if !Files.exists(keyFile) {
-      disk.write(keyFile, KeyRingFile.encode(driver.view.keys))
     }
   }
 

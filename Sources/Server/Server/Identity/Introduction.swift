@@ -6,8 +6,9 @@ internal import Transport
 
 /// The `client_introduction` block: what a node must show when it first registers.
 public struct IntroductionConfiguration: Record {
-  /// What happens to a node without a valid token: `none` admits it, `warn` also logs it, `strict` refuses it.
-  public var enforcement: String = "warn"
+  /// What happens to a node without a valid token: `none` admits it, `warn` also logs it, `strict` refuses it. Empty is
+  /// `warn` for a node that shows a token, which is then meant to be valid, and `none` for others.
+  public var enforcement: String = ""
   /// The lifetime of a token for which none is asked.
   public var defaultLifetime: Nanoseconds = .minutes(5)
   /// A longer lifetime is cut to this one.
@@ -27,7 +28,7 @@ public struct IntroductionConfiguration: Record {
   public var problems: [String] {
     [
       (
-        ["none", "warn", "strict"].contains(enforcement),
+        ["", "none", "warn", "strict"].contains(enforcement),
         "enforcement must be none, warn or strict, not \"\(enforcement)\""
       ),
       (defaultLifetime >= .seconds(1), "default_identity_ttl must be at least 1s"),
@@ -68,7 +69,7 @@ extension IdentityEndpoints {
   /// is checked when its entry is applied.
   func requireIntroduction(_ request: NodeRegisterRequest) async throws(RPCError) {
     let enforcement: String = configuration.introduction.enforcement
-    if enforcement == "none" { return }
+    if enforcement == "none" || enforcement.isEmpty && request.introductionToken.isEmpty { return }
     let node: Node = request.node
     let known: Node? = await core.node(node.id)
     if let known, Self.pool(of: known) == Self.pool(of: node) { return }
