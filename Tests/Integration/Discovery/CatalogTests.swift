@@ -32,7 +32,7 @@ import Testing
         service: "tags = [\"index-${NOMAD_ALLOC_INDEX}\"]\nmeta {\nkind = \"w\"\n}\nweights {\npassing = 7\n}",
         check: "success_before_passing = 2")
       let run = try await agent.serai("job", "run", try scratch.write("web.hcl", job))
-      #expect(run.code == 0 && (run.output + run.errors).ranges(of: "Serai's own catalog").count == 1, "\(run)")
+      #expect(run.code == 0 && !(run.output + run.errors).contains("Warning"), "\(run)")
       #expect(try await agent.get("/v1/services").arrayValue == [], "provider nomad has a registry of its own")
 
       try await until("both are in DNS") { try await catalog.dig("web.service.consul", "SRV").count == 2 }

@@ -1,7 +1,6 @@
 public import Codec
 public import Model
 internal import Replica
-internal import Scheduler
 internal import State
 internal import Synchronization
 
@@ -26,17 +25,20 @@ public final class JobAdmission: Subsystem {
     do throws(ServerError) {
       var (job, problems) = try examined(request.job, namespace: namespace)
       (response.driverConfigValidated, response.validationErrors) = (true, problems)
-      response.warnings = warnings(about: job)
-      if problems.isEmpty {
-        try reconcile(&job, with: reader.job(job.key))
-        let (bytes, limit): (Int, Int) = (Binary.encode(job).count, ReplicaConfiguration().maximumEntryBytes)
-        if bytes > limit { throw ServerError.tooLarge(bytes: bytes, limit: limit) }
-      }
+      response.warnings = warnings(about: job).oneEachLine
+      if problems.isEmpty { try rehearse(&job) }
     } catch {
       response.validationErrors = [error.message]
     }
     response.error = response.validationErrors.oneEachLine
     return response
+  }
+
+  /// What a job that is not registered now would be refused for later: by the version before it, and by the log.
+  func rehearse(_ job: inout Job) throws(ServerError) {
+    try reconcile(&job, with: reader.job(job.key))
+    let (bytes, limit): (Int, Int) = (Binary.encode(job).count, ReplicaConfiguration().maximumEntryBytes)
+    if bytes > limit { throw ServerError.tooLarge(bytes: bytes, limit: limit) }
   }
 
   /// A multiregion job as all its regions get it: one that was read from this region loses this region's values.
@@ -117,9 +119,10 @@ public final class JobAdmission: Subsystem {
       throw ServerError(
         .invalid, "\(errors.count) error(s) in the job:\n" + errors.map { "* \($0)" }.oneEachLine)
     }
-    let warnings: String = warnings(about: job)
+    // Not for `validate`: who may only read jobs learns nothing of intentions.
+    let warnings: [String] = warnings(about: job) + (hasConsulClients ? [] : deniedCalls(of: job))
     job.removeIgnoredIDs()
-    return (job, warnings)
+    return (job, warnings.oneEachLine)
   }
 
   /// The job with its defaults and what servers add to it, and everything that is wrong with it.
@@ -136,19 +139,13 @@ public final class JobAdmission: Subsystem {
     job.addConsulRequirements(configuration.consulIdentities)
     job.fillRegistrationDefaults()
     job.addIdentityRequirements(configuration.identity)
-    var errors = problems(of: job)
-    // What only servers set.
-    if given.dispatched { errors.append("job: only servers may set Dispatched: remove it") }
-    if given.payload != nil { errors.append("job: it has a payload: dispatch it with that payload instead") }
-    return (job, errors)
+    return (job, StandaloneChecks.problems(of: job, given: given) + problems(of: job))
   }
 
-  /// What is allowed and yet probably not meant, one sentence a line.
-  private func warnings(about job: Job) -> String {
-    (job.warnings().map(\.description) + ConstraintCheck.warnings(about: job) + oversubscriptionWarnings(job)
-      + disconnectWarnings(job) + catalogWarnings(job) + meshWarnings(job) + (autoscaler?.warnings(about: job) ?? [])
-      + configuration.driverFindings(job).warnings)
-      .oneEachLine
+  /// What is allowed and yet probably not meant, one sentence each.
+  private func warnings(about job: Job) -> [String] {
+    StandaloneChecks.warnings(about: job) + oversubscriptionWarnings(job) + disconnectWarnings(job) + meshWarnings(job)
+      + (autoscaler?.warnings(about: job) ?? []) + configuration.driverFindings(job).warnings
   }
 
   /// Names groups that a short network outage would stop for good.
@@ -175,9 +172,9 @@ public final class JobAdmission: Subsystem {
     }
   }
 
-  /// Everything that keeps a canonical job from being registered here.
+  /// What keeps a canonical job from being registered in this cluster.
   private func problems(of job: Job) -> [String] {
-    var errors = job.validate().map(\.description) + ConstraintCheck.problems(of: job)
+    var errors: [String] = []
     if let priority = job.priority, priority > configuration.jobMaxPriority, JobLimits.priorities.contains(priority) {
       errors.append(
         "job: priority is \(priority); it must be from 1 to \(configuration.jobMaxPriority) (job_max_priority of the servers)"
@@ -197,7 +194,7 @@ public final class JobAdmission: Subsystem {
     }
     let capabilities = reader.namespace(job.namespace ?? "default")?.value.capabilities
     if let capabilities { errors += capabilities.problems(of: job) }
-    return errors + UnsupportedFeatures.sentences(for: job) + configuration.driverFindings(job).problems
+    return errors + configuration.driverFindings(job).problems
   }
 
   /// What keeps a job from running in the regions that it names.
@@ -216,17 +213,6 @@ public final class JobAdmission: Subsystem {
     reader.nodes.contains { $0.value.value.status != .down && $0.value.value.attributes["consul.configured"] == "true" }
   }
 
-  /// Says once for a job that its services of provider `consul` stay in Serai, unless some client uses a real Consul.
-  private func catalogWarnings(_ job: Job) -> [String] {
-    guard job.taskGroups.contains(where: { $0.allServices.contains(where: \.isConsul) }), !hasConsulClients else {
-      return []
-    }
-    return [
-      "no client is configured for Consul, so services of provider \"consul\" are registered in Serai's own catalog; "
-        + "templates and DNS (<name>.service.consul) find them there"
-    ]
-  }
-
   /// Names what will not work as the job says.
   private func meshWarnings(_ job: Job) -> [String] {
     job.taskGroups.flatMap { group in
@@ -236,7 +222,6 @@ public final class JobAdmission: Subsystem {
       }
     }
   }
-
 }
 
 extension Job {

@@ -5,10 +5,7 @@ internal import State
 /// Requests about intentions.
 extension MeshEndpoints {
   /// What holds for a call that no intention matches.
-  public var allowsCallsByDefault: Bool {
-    let action = configuration.mesh.defaultIntention
-    return action.isEmpty ? !configuration.acl.isEnabled : action == "allow"
-  }
+  public var allowsCallsByDefault: Bool { configuration.allowsCallsByDefault }
 
   /// Writes an intention.
   /// - Parameter replaces: whether one with the same source and destination may exist.
@@ -46,4 +43,9 @@ extension MeshEndpoints {
     logger.info("deleted an intention", ["source": source, "destination": destination])
     return applied.index
   }
+}
+
+extension ServerConfiguration {
+  /// Whether a call that no intention matches is allowed.
+  var allowsCallsByDefault: Bool { mesh.defaultIntention.isEmpty ? !acl.isEnabled : mesh.defaultIntention == "allow" }
 }

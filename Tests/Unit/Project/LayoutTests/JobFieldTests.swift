@@ -30,13 +30,15 @@ import Testing
     ),
     ("PeriodicConfig.enabled", "read through Job.isPeriodic"),
     ("PeriodicConfig.specType", "validation allows one value"),
-    ("Template.vaultGrace", "has no effect in Nomad either"),
+    (
+      "Template.vaultGrace ServiceCheck.advertise Service.ignoredID ServiceCheck.ignoredID",
+      "validation warns that it has no effect; it has none in Nomad either"
+    ),
     ("Vault.policies", "validation warns that it has no effect, as in Nomad"),
     ("Vault.cluster", "read through Vault.clusterName"),
     ("TaskSecret.env WorkloadIdentity.serviceName", "validation refuses them in a task"),
     ("TaskArtifact.chown", "fetched files always belong to the task's user"),
     ("Service.cluster Consul.cluster Consul.namespace", "read through TaskGroup.consulCluster and Job.consulNamespace"),
-    ("ServiceCheck.advertise", "has no effect in Nomad either"),
   ]
 
   @Test func everyFieldOfAJobIsActedOnOrRefused() throws {

@@ -38,4 +38,17 @@ import Testing
     #expect(planned?.message == registered?.message)
     try await cluster.remove()
   }
+
+  @Test func whatEveryClusterRefusesIsRefusedWithoutOne() {
+    func problems(_ change: (inout Job) -> Void) -> String {
+      StandaloneChecks.validate(makeJob("a", change)) { _ in ([], []) }.problems.joined(separator: "\n")
+    }
+    #expect(problems { _ in } == "")
+    #expect(problems { $0.dispatched = true }.contains("only servers may set Dispatched"))
+    #expect(problems { $0.payload = Blob([1]) }.contains("it has a payload"))
+    let gateway: Service = .with { ($0.name, $0.kind) = ("s", "mesh-gateway") }
+    #expect(problems { $0.taskGroups[0].services = [gateway] }.contains("does not run kind"))
+    let unreadable: Constraint = .with { ($0.lTarget, $0.operand, $0.rTarget) = ("${attr.os.name}", "regexp", "(") }
+    #expect(problems { $0.constraints = [unreadable] }.contains("constraint"))
+  }
 }

@@ -3,6 +3,7 @@ internal import Drivers
 internal import HTTP
 internal import Jobspec
 internal import Model
+internal import Server
 
 /// Flags of the commands that read a jobspec.
 private let jobspecFlags: [Flag] = [
@@ -219,16 +220,11 @@ private func validated(_ request: JobValidateRequest, _ invocation: Invocation) 
   do {
     return try invocation.client.put("/v1/validate/job", body: request, namespace: request.job?.namespace)
   } catch let error as HTTPClientError where [.unreachable, .nameNotFound, .timedOut].contains(error.kind) {
-    guard var job = request.job else { throw error }
+    guard let job = request.job else { throw error }
     invocation.terminal.printError("No agent answers, so only the jobspec itself was checked: \(error)")
-    job.canonicalize()
+    let (problems, warnings) = StandaloneChecks.validate(job, driverFindings: DriverAdmission.findings)
     var response = JobValidateResponse()
-    // Servers add the ports of the mesh, which tasks may name.
-    var whole: Job = job
-    whole.addMeshTasks()
-    let drivers: (problems: [String], warnings: [String]) = DriverAdmission.findings(in: whole)
-    response.validationErrors = job.validate().map(\.description) + drivers.problems
-    response.warnings = Printed(list: job.warnings().map(\.description) + drivers.warnings).text
+    (response.validationErrors, response.warnings) = (problems, Printed(list: warnings).text)
     return response
   }
 }

@@ -1,0 +1,89 @@
+import Codec
+import Model
+import State
+import TestJobfiles
+import Testing
+
+@testable import Server
+
+@Suite(.timeLimit(.minutes(10))) struct JobWarningTests {
+  /// The warnings of a plan, which are those of the registration that follows.
+  private func warnings(_ file: Jobfile, on cluster: TestServer) async throws -> String {
+    let job = try file.parsed()
+    let planned = try await cluster.server.dryRuns.plan(.with { $0.job = job }, namespace: "default")
+    let registered = try await cluster.server.jobs.register(.with { $0.job = job }, namespace: "default")
+    #expect(planned.warnings == registered.warnings)
+    return registered.warnings
+  }
+
+  private func mesh(_ connect: String) -> Jobfile {
+    let blocks = "network { mode = \"bridge\" };service {;name = \"web\";port = \"80\";connect {;\(connect);};}"
+    return Jobfile(group: blocks.replacing(";", with: "\n"))
+  }
+
+  private var caller: Jobfile {
+    mesh("sidecar_service {;proxy {;upstreams {;destination_name = \"api\";local_bind_port = 81;};};}")
+  }
+
+  @Test func aCallThatNoIntentionAllowsIsNamedWithTheCommandThatAllowsIt() async throws {
+    let cluster = try await TestServer { $0.mesh.defaultIntention = "deny" }
+    func intend(_ source: String, _ destination: String, allows: Bool) async throws {
+      _ = try await cluster.server.mesh.write(
+        Intention(from: source, to: destination, allows: allows), replaces: true)
+    }
+    #expect(
+      try await warnings(caller, on: cluster)
+        == "group \"web\" > service \"web\": no intention allows it to call \"api\", so its connections are refused; "
+        + "allow them with `serai intention create web api`")
+    let job = try caller.parsed()
+    let validation = cluster.server.admission.validate(.with { $0.job = job }, namespace: "default")
+    #expect(validation.warnings == "", "reading jobs is no right to learn of intentions")
+    try await intend("web", "*", allows: true)
+    #expect(try await warnings(caller, on: cluster) == "")
+    try await intend("*", "api", allows: false)
+    #expect(try await warnings(caller, on: cluster).hasSuffix("`serai intention create web api`"))
+    try await intend("web", "api", allows: false)
+    #expect(try await warnings(caller, on: cluster).hasSuffix("`serai intention create -replace web api`"))
+
+    let gateway = mesh("gateway {;ingress {;listener {;port = 8080;protocol = \"tcp\";service { name = \"api\" };};};}")
+    #expect(try await warnings(gateway, on: cluster).contains("no intention allows it to call \"api\""))
+    try await intend("web", "api", allows: true)
+    #expect(try await warnings(caller, on: cluster) == "")
+    try await cluster.remove()
+  }
+
+  @Test func nothingIsSaidWhereTheDefaultAllowsOrConsulDecides() async throws {
+    let open = try await TestServer()
+    #expect(try await warnings(caller, on: open) == "")
+    try await open.remove()
+    let closed = try await TestServer { $0.mesh.defaultIntention = "deny" }
+    let node = try await FakeNode(closed, "n") { $0.attributes["consul.configured"] = "true" }
+    #expect(try await warnings(caller, on: closed) == "")
+    await node.close()
+    try await closed.remove()
+  }
+
+  @Test func aFieldWithoutEffectIsNamed() async throws {
+    func service(_ own: String = "", check: String = "") -> Jobfile {
+      let script = "name = \"c\"\ntype = \"script\"\ncommand = \"x\"\ninterval = \"5s\"\ntimeout = \"1s\""
+      return Jobfile(task: "service {\nname = \"s\"\n\(own)\ncheck {\n\(script)\n\(check)\n}\n}")
+    }
+    let cluster = try await TestServer()
+    for (file, says) in [
+      (Jobfile(task: "logs { enabled = false }"), "logs: enabled has no effect; write disabled = true"),
+      (Jobfile(resources: "disk = 500"), "resources: disk has no effect"),
+      (Jobfile(task: "template {\ndata = \"x\"\ndestination = \"x\"\nvault_grace = \"5s\"\n}"), "vault_grace has no"),
+      (Jobfile(group: "prevent_reschedule_on_lost = true\ndisconnect {}"), "prevent_reschedule_on_lost has no effect"),
+      (service(check: "advertise = \"x\""), "check \"c\": advertise has no effect"),
+      (service("id = \"x\""), "service \"s\": id has no effect"),
+      (service(check: "id = \"x\""), "check \"c\": id has no effect"),
+    ] {
+      let said = try await warnings(file, on: cluster)
+      #expect(said.contains(says) && !said.contains("\n"), "\(said)")
+    }
+    let version = cluster.job("a")?.spec.value.version
+    #expect(try await warnings(service(), on: cluster) == "")
+    #expect(cluster.job("a")?.spec.value.version == version, "an id is not kept")
+    try await cluster.remove()
+  }
+}
