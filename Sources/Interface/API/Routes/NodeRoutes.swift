@@ -98,6 +98,16 @@ let nodeRoutes: [Route] = [
     let result = try await context.theServer().nodes.drain(try request.identifier("id", "node"), body)
     return try request.nodeUpdate(result.evaluations, result.index)
   }.measured("client.update_drain", "node.write").inline(),
+  Route([.get], "/v1/node/:id/drain/preview", .server, .cluster(.nodeWrite)) { request, context in
+    var spec = DrainSpec()
+    spec.ignoreSystemJobs = try request.flag("ignore_system")
+    // Only whether there is a deadline matters.
+    spec.deadline = try request.flag("no_deadline") ? .zero : .hours(1)
+    let preview = try await context.theServer().dryRuns.previewDrain(of: try request.identifier("id", "node"), spec) {
+      request.allows(.readJob, on: $0)
+    }
+    return try request.json(preview)
+  },
   Route([.put, .post], "/v1/node/:id/purge", .server, .cluster(.nodeWrite)) { request, context in
     let result = try await context.theServer().nodes.purgeNode(try request.identifier("id", "node"))
     return try request.nodeUpdate(result.evaluations, result.index)

@@ -1,5 +1,5 @@
 public import Async
-internal import Codec
+public import Codec
 public import Model
 internal import Replica
 internal import Scheduler
@@ -33,7 +33,7 @@ public struct DryRuns: Subsystem {
   /// What registering the job would do.
   public func plan(_ request: JobPlanRequest, namespace: String) async throws(ServerError) -> JobPlanResponse {
     var (job, warnings) = try admission.admitted(request.job, namespace: namespace)
-    try admission.reconcile(&job, with: reader.job(job.key))
+    try admission.rehearse(&job)
     // The state keeps a job that is not stopped without this field, and the diff must not see a change there.
     if job.stop == false { job.stop = nil }
     var response: JobPlanResponse = try await run { [job, now] state, cancellation throws(ServerError) in
@@ -46,6 +46,18 @@ public struct DryRuns: Subsystem {
       response.nextPeriodicLaunch = PeriodicLaunches.next(schedule, after: now) ?? .zeroValue
     }
     return response
+  }
+
+  /// Which of a node's allocations a drain would leave without a place.
+  /// - Parameter mayRead: whether the caller may see the allocations of a namespace.
+  public func previewDrain(of node: Identifier, _ spec: DrainSpec, mayRead: @escaping @Sendable (String) -> Bool)
+    async throws(ServerError) -> DrainPreview
+  {
+    try await run { [now] state, cancellation throws(ServerError) in
+      guard state.reader.node(node) != nil else { throw ServerError(.notFound, "node not found") }
+      var rehearsal = DrainRehearsal(of: node, spec, on: state, now: now) { cancellation.isCancelled }
+      do throws(StateError) { return try rehearsal.preview(mayRead: mayRead) } catch { throw ServerError(error) }
+    }
   }
 
   /// What is or was wrong with a deployment.

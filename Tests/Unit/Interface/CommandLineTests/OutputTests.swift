@@ -208,6 +208,7 @@ import Testing
         Drain           = false
         Eligibility     = eligible
         Status          = ready
+        Version         = <none>
         CSI Controllers = <none>
         CSI Drivers     = <none>
         Host Volumes    = <none>

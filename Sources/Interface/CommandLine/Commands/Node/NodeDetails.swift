@@ -50,6 +50,7 @@ struct NodeDetails {
       ("ID", node.id.description), ("Name", node.name), ("Node Pool", node.nodePool), ("Class", node.nodeClass),
       ("DC", node.datacenter), ("Drain", "\(node.drain)"), ("Eligibility", node.schedulingEligibility.rawValue),
       ("Status", node.status.rawValue),
+      ("Version", node.attributes["serai.version"] ?? node.attributes["nomad.version"] ?? ""),
       ("CSI Controllers", node.csiControllerPlugins.keys.sorted().joined(separator: ",")),
       ("CSI Drivers", node.csiNodePlugins.keys.sorted().joined(separator: ",")),
     ] + (stats.map { [("Uptime", Nanoseconds.seconds(Int64(clamping: $0.uptime)).description)] } ?? [])

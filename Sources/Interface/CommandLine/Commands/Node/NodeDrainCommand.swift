@@ -7,12 +7,18 @@ let nodeDrain = Command(
     A draining node accepts no new allocations. Services migrate as their migrate
     blocks allow, batch jobs may run until the deadline, and system jobs stop
     last.
+
+    -enable first names the allocations that no other node would take, and why,
+    on standard error.
+
+    Exit status with -dry-run: 0 if every allocation has a place, 2 if not.
     """,
   flags: [
     .bool("enable", "Start a drain, or update the one in progress."), .bool("disable", "Cancel the drain in progress."),
     .value("deadline", "time", "The time after which all remaining allocations are stopped, such as 30m. Default: 1h."),
     .bool("force", "Stop all allocations immediately."), .bool("no-deadline", "Drain without a deadline."),
     .bool("ignore-system", "Leave system jobs running."),
+    .bool("dry-run", "With -enable: only say which allocations have nowhere to go."),
     .bool("keep-ineligible", "With -disable: keep the node ineligible for scheduling."),
     .repeated("meta", "key=value", "Metadata to record with the drain. May be repeated."),
     .value("m", "message", "Short for -meta message=<message>. With -disable it sets cancel_message."),
@@ -29,6 +35,7 @@ let nodeDrain = Command(
   }
   let node = try client.node(prefixOrName: try nodeArgument(invocation))
   if actions == ["monitor"] {
+    if invocation.has("dry-run") { throw UsageError("-dry-run goes with -enable") }
     // Nothing to follow is what was hoped for: scripts wait with this until a node is empty.
     guard node.drainStrategy != nil else {
       invocation.terminal.print("No drain strategy set")
@@ -43,7 +50,10 @@ let nodeDrain = Command(
     request.meta[invocation.has("enable") ? "message" : "cancel_message"] = message
   }
   if invocation.has("enable") {
-    request.drainSpec = try drainSpec(invocation)
+    let spec: DrainSpec = try drainSpec(invocation)
+    request.drainSpec = spec
+    if invocation.has("dry-run") { return try DrainForecast(invocation, node, spec).printAlone() }
+    DrainForecast(invocation, node, spec).warn()
   } else {
     try refuseDrainFlags(invocation)
   }
@@ -106,7 +116,7 @@ private func drainSpec(_ invocation: Invocation) throws(UsageError) -> DrainSpec
 }
 
 private func refuseDrainFlags(_ invocation: Invocation) throws(UsageError) {
-  for flag in ["force", "no-deadline", "ignore-system"] where invocation.has(flag) {
+  for flag in ["force", "no-deadline", "ignore-system", "dry-run"] where invocation.has(flag) {
     throw UsageError("-\(flag) goes with -enable")
   }
   if invocation.parsed.value("deadline") != nil { throw UsageError("-deadline goes with -enable") }

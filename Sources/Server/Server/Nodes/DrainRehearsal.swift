@@ -1,0 +1,115 @@
+internal import Codec
+internal import Model
+internal import Replica
+internal import Scheduler
+internal import State
+
+/// Drains a node in a copy of the state, with the real scheduler. Pure.
+///
+/// Each plan is applied before the next is made, so the allocations compete for the room that there is. Those of drains in
+/// progress go first, then the node's own by priority. What they preempt is placed too, and can be what is left over.
+struct DrainRehearsal {
+  private let node: Identifier
+  private let spec: DrainSpec
+  private let now: Timestamp
+  private let shouldStop: () -> Bool
+  private var state: State
+  private var random: RandomBits = RandomBits(seed: 1)
+
+  /// - Parameter shouldStop: once it is true the result is incomplete, and must not be used.
+  init(of node: Identifier, _ spec: DrainSpec, on state: State, now: Timestamp, shouldStop: @escaping () -> Bool) {
+    (self.node, self.spec, self.state, self.now, self.shouldStop) = (node, spec, state, now, shouldStop)
+  }
+
+  mutating func preview(mayRead: (String) -> Bool) throws(StateError) -> DrainPreview {
+    let own: [StoredAllocation] = running(on: node).filter { !(spec.ignoreSystemJobs && $0.job.value.type == .system) }
+    let others: [Identifier] = state.reader.nodes.map(\.1.value).filter { $0.drainStrategy != nil && $0.id != node }
+      .map(\.id)
+    var update = NodeDrainUpdate()
+    (update.node, update.strategy) = (node, DrainStrategy())
+    try apply(.nodeDrainUpdate(update))
+    _ = try move(others.flatMap(running))
+    var stranded: [(allocation: StoredAllocation, reason: String)] = try move(own)
+    if spec.deadline != .zero {
+      let reason: String = "batch work is not moved: it is stopped for good if it still runs at the deadline"
+      stranded += own.filter { $0.job.value.type == .batch }.map { ($0, reason) }
+    }
+
+    var preview = DrainPreview()
+    preview.allocations = own.count { mayRead($0.jobKey.namespace) }
+    for (allocation, reason) in stranded.sorted(by: { Self.order($0.allocation) < Self.order($1.allocation) }) {
+      var entry = StrandedAllocation()
+      (entry.allocationID, entry.name, entry.reason) = (allocation.id, allocation.name, reason)
+      (entry.namespace, entry.jobID) = (allocation.jobKey.namespace, allocation.jobKey.id)
+      entry.taskGroup = allocation.groupName
+      if mayRead(entry.namespace) { preview.stranded.append(entry) } else { preview.hidden += 1 }
+    }
+    return preview
+  }
+
+  private static func order(_ allocation: StoredAllocation) -> (JobKey, String, UInt32, Identifier) {
+    (allocation.jobKey, allocation.groupName, allocation.nameIndex, allocation.id)
+  }
+
+  private func running(on node: Identifier) -> [StoredAllocation] {
+    state.reader.allocations(onNode: node).map(\.value).filter { !$0.isTerminal }
+  }
+
+  private mutating func apply(_ entry: LogEntry) throws(StateError) {
+    _ = try state.apply(entry, index: state.reader.index + 1, time: now).get()
+  }
+
+  /// Migrates the services among `allocations`.
+  /// - Returns: those that found no place, and those that they preempted and that found none.
+  private mutating func move(_ allocations: [StoredAllocation]) throws(StateError)
+    -> [(allocation: StoredAllocation, reason: String)]
+  {
+    let services: [StoredAllocation] = allocations.filter { $0.job.value.type == .service }
+    if services.isEmpty { return [] }
+    var transitions = AllocationTransitions()
+    (transitions.allocations, transitions.transition.migrate) = (services.map(\.id), true)
+    try apply(.allocationTransitions(transitions))
+
+    var waiting: [JobKey: [StoredAllocation]] = Dictionary(grouping: services, by: \.jobKey)
+    var preempted: Set<Identifier> = []
+    var stranded: [(allocation: StoredAllocation, reason: String)] = []
+    // A job preempts only jobs of lower priority, whose turn is still to come.
+    while !shouldStop(), let key = waiting.keys.min(by: { (-priority($0), $0) < (-priority($1), $1) }) {
+      let leaving: [StoredAllocation] = waiting.removeValue(forKey: key) ?? []
+      guard let job = state.reader.job(key)?.spec.value else { continue }
+      let result: SchedulingResult = Scheduler.schedule(
+        Evaluation(of: job, because: .nodeDrain, random: &random), state: state.reader, columns: state.columns,
+        now: now,
+        random: &random, shouldStop: shouldStop)
+      if shouldStop() { break }
+      for id in result.plan.placements.flatMap(\.preempted) {
+        guard let victim = state.reader.allocation(id)?.value, preempted.insert(id).inserted else { continue }
+        waiting[victim.jobKey, default: []].append(victim)
+      }
+      try apply(.planResult(result.plan))
+      // By name, because a canary or a preempted allocation is made up for without being anybody's predecessor.
+      let placed: Set<Slot> = Set(
+        result.plan.placements.compactMap { state.reader.allocation($0.id).map { Slot($0.value) } })
+      let replaced: Set<Identifier> = Set(result.plan.placements.map(\.previous))
+      for allocation in leaving where !replaced.contains(allocation.id) && !placed.contains(Slot(allocation)) {
+        guard let metric = result.evaluation.failedTGAllocs[allocation.groupName] else { continue }
+        let isVictim: Bool = preempted.contains(allocation.id) && allocation.nodeID != node
+        let cause: String = isVictim ? "it would be preempted on node \(allocation.nodeName), and " : ""
+        stranded.append((allocation, cause + PlacementFailure(metric, job, group: allocation.groupName).sentence))
+      }
+    }
+    return stranded
+  }
+
+  private func priority(_ key: JobKey) -> Int { state.reader.job(key)?.spec.value.priority ?? 0 }
+
+  /// What an allocation and the one that makes up for it have in common.
+  private struct Slot: Hashable {
+    let name: String
+    let isCanary: Bool
+
+    init(_ allocation: StoredAllocation) {
+      (name, isCanary) = (allocation.name, allocation.deploymentStatus?.canary == true)
+    }
+  }
+}

@@ -1,0 +1,70 @@
+import Codec
+import Testing
+
+@testable import CommandLine
+
+@Suite(.timeLimit(.minutes(10))) struct NodeCommandTests {
+  private static let stranded: FakeAgent.Answer = FakeAgent.Answer(
+    """
+    {"Allocations": 3, "Hidden": 1, "Stranded": [{"AllocID": "\(Canned.allocation)", "Namespace": "default",
+     "Name": "db.main[0]", "Reason": "no other node takes it"}]}
+    """)
+  private static let text: String = """
+    2 allocations have nowhere to go
+    ID        Namespace  Name        Reason
+    \(Canned.allocation.prefix(8))  default    db.main[0]  no other node takes it
+    In namespaces that this token may not read: 1
+
+    """
+
+  private func drain(_ flags: [String], preview: FakeAgent.Answer?) async throws -> (FakeAgent.Outcome, [String]) {
+    let node = #"{"ID": "\#(Canned.node)", "Name": "client1"}"#
+    var answers: [String: [FakeAgent.Answer]] = [
+      "GET /v1/nodes": [.init("[\(node)]")], "GET /v1/node/\(Canned.node)": [.init(node)],
+      "PUT /v1/node/\(Canned.node)/drain": ["{}"],
+    ]
+    answers["GET /v1/node/\(Canned.node)/drain/preview"] = preview.map { [$0] }
+    let (outcome, agent) = try await FakeAgent.run(["node", "drain", "-enable"] + flags + ["0959"], answers)
+    return (
+      outcome, agent.asked.filter { $0.contains("/drain") }.map { $0.replacing("/v1/node/\(Canned.node)", with: "") }
+    )
+  }
+
+  @Test func aDrainSaysFirstWhatHasNowhereToGoAndGoesOn() async throws {
+    let (outcome, asked) = try await drain(["-detach", "-ignore-system"], preview: Self.stranded)
+    #expect(asked == ["GET /drain/preview?ignore_system=true", "PUT /drain"])
+    #expect(outcome.errors == "Warning: \(Self.text)\n")
+    #expect(outcome.status == 0 && outcome.output == "Node \"\(Canned.node)\" drain strategy set\n")
+  }
+
+  @Test(
+    arguments: [(nil, ""), ("{}", ""), (.init("busy", status: .badRequest), "Could not check")]
+      as [(FakeAgent.Answer?, String)])
+  func noPreviewHoldsUpADrain(preview: FakeAgent.Answer?, says: String) async throws {
+    let (outcome, asked) = try await drain(["-detach"], preview: preview)
+    #expect(outcome.status == 0 && asked.last == "PUT /drain")
+    #expect(outcome.errors.prefix(15) == says)
+  }
+
+  @Test func aDryRunChangesNothing() async throws {
+    let (outcome, asked) = try await drain(["-dry-run", "-no-deadline"], preview: Self.stranded)
+    #expect(asked == ["GET /drain/preview?no_deadline=true"])
+    #expect(outcome.status == 2 && outcome.output == Self.text)
+    #expect(try await drain(["-dry-run"], preview: "{}").0.status == 0)
+    let (old, askedOfOld) = try await drain(["-dry-run"], preview: nil)
+    #expect(old.status == 1 && askedOfOld == ["GET /drain/preview"])
+  }
+
+  /// The lists of older servers have no `SeraiVersion`.
+  @Test(arguments: [#""SeraiVersion": "0.2.0""#, #""Drain": false"#])
+  func nodesShowTheirOwnVersion(member: String) async throws {
+    let attributes = #"{"nomad.version": "1.11.3", "serai.version": "0.2.0"}"#
+    let (outcome, _) = try await FakeAgent.run(
+      ["node", "status", "-verbose"],
+      [
+        "GET /v1/nodes": [.init(#"[{"ID": "\#(Canned.node)", "Version": "1.11.3", \#(member)}]"#)],
+        "GET /v1/node/\(Canned.node)": [.init(#"{"ID": "\#(Canned.node)", "Attributes": \#(attributes)}"#)],
+      ])
+    #expect(outcome.output.contains("  0.2.0  ") && !outcome.output.contains("1.11.3"), "\(outcome)")
+  }
+}
