@@ -40,9 +40,35 @@ public struct Changes: Sendable {
   /// Everything is different: the state of a snapshot has taken the place of the one before.
   public internal(set) var isRestoration = false
 
+  /// Jobs whose health has changed. Such a `Changes` is no entry's and has no records.
+  public private(set) var jobHealth: [JobHealth] = []
+
   init(index: UInt64, entryKind: UInt8) {
     self.index = index
     self.entryKind = entryKind
+  }
+
+  /// The health that some jobs were found to have in the state at `index`.
+  public init(index: UInt64, jobHealth: [JobHealth]) {
+    self.init(index: index, entryKind: 0)
+    self.jobHealth = jobHealth
+  }
+
+  /// Calls `body` with each job that has changed, or whose allocations, evaluations or deployments have; perhaps repeatedly.
+  public func forEachJob(_ body: (JobKey) -> Void) {
+    // The allocations of a plan are mostly of one job.
+    var last: Shared<Job>?
+    for record in records {
+      switch record {
+      case .job(let key, _), .jobRemoved(let key): body(key)
+      case .evaluation(let row): body(JobKey(row.value.namespace, row.value.jobID))
+      case .deployment(let row): body(JobKey(row.value.namespace, row.value.jobID))
+      case .allocation(let row), .allocationRemoved(let row):
+        if last !== row.value.job { body(row.value.jobKey) }
+        last = row.value.job
+      default: break
+      }
+    }
   }
 
   /// A job as the entry left it; nil when it changed no such job.

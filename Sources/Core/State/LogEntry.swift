@@ -78,6 +78,9 @@ public enum LogEntry: Sendable, Equatable {
     case .jobDeregistration(var value):
       value.keepsSubmission = false
       return .jobDeregistration(value)
+    case .allocationClientUpdates(var value):
+      for place in value.updates.indices { value.updates[place].condition = nil }
+      return .allocationClientUpdates(value)
     case .allocationTransitions(var value):
       value.transition.migrateDisablePlacement = nil
       return .allocationTransitions(value)
@@ -115,7 +118,7 @@ public enum LogEntry: Sendable, Equatable {
     case .nodeDrainUpdate: (kind: 9, format: 1)
     case .evaluationUpdate: (kind: 10, format: 1)
     case .planResult: (kind: 11, format: 1)
-    case .allocationClientUpdates: (kind: 12, format: 1)
+    case .allocationClientUpdates(let value): (kind: 12, format: value.updates.contains { $0.condition != nil } ? 4 : 1)
     case .allocationTransitions(let value): (kind: 13, format: value.transition.migrateDisablePlacement == nil ? 1 : 3)
     case .deploymentStatusUpdates(let value): (kind: 14, format: value.updates.allSatisfy(\.failures.isEmpty) ? 1 : 4)
     case .deploymentPromotion: (kind: 15, format: 1)

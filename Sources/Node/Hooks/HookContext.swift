@@ -39,6 +39,8 @@ package protocol HookContext: Actor {
   func hookStateChanged()
   /// Has the allocation's health judged again if the checks have begun or ceased to pass.
   func reportChecks()
+  /// Tells the servers that a check has another status or output.
+  func checksChanged()
   /// Takes note of new checks, which are pending, without judging the allocation's health.
   func checksWerePlanned()
 }

@@ -44,6 +44,8 @@ package struct AllocationMachine: Sendable {
   package enum Timer: Hashable, Sendable {
     case task(String, TaskMachine.Timer)
     case minimumHealthyTime, healthyDeadline
+    /// A task has run long enough after a crash loop.
+    case settled
   }
 
   package enum Effect: Equatable, Sendable {
@@ -89,7 +91,7 @@ package struct AllocationMachine: Sendable {
         tell(name, .kill(event: .setupFailure(problem, at: now.wall), fails: true), now, random, &effects)
       }
     case .timer(.task(let name, let timer)): tell(name, .timer(timer), now, random, &effects)
-    case .timer(.minimumHealthyTime), .timer(.healthyDeadline): break
+    case .timer(.minimumHealthyTime), .timer(.healthyDeadline), .timer(.settled): break
     case .watchHealth(let watch):
       health = watch
       if let watch { effects.append(.setTimer(.healthyDeadline, after: max(watch.deadline - now.steady, .zero))) }

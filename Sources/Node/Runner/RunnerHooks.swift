@@ -36,6 +36,8 @@ extension AllocationRunner {
     if hooks.checksPass != machine.checksPass { handle(.checks(pass: hooks.checksPass)) }
   }
 
+  package func checksChanged() { if !isDestroyed { report() } }
+
   // MARK: - Setting up
 
   /// Runs the allocation hooks, unless that is under way or has succeeded. Returns the first failure.

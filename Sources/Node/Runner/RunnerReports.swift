@@ -82,6 +82,7 @@ extension AllocationRunner {
       update.clientDescription += "; the allocation exceeds its ephemeral_disk of \(diskLimitMB) MiB"
     }
     update.deploymentID = watchedDeployment
+    update.condition.unsettledTasks = machine.unsettledTasks(at: Moment.now.wall).keys.sorted()
     for hook in hooks.all(with: machine.order) { hook.apply(to: &update) }
     if let watch = machine.health, let verdict = watch.verdict {
       var status = allocation.deploymentStatus ?? AllocDeploymentStatus()
@@ -110,7 +111,7 @@ extension AllocationRunner {
     return update.clientStatus != last.clientStatus
       || update.deploymentStatus?.healthy != last.deploymentStatus?.healthy
       || update.taskStates.mapValues(\.state) != last.taskStates.mapValues(\.state)
-      || update.services != last.services
+      || update.services != last.services || update.condition != last.condition
   }
 
   /// The servers' record with this client's newest knowledge in it.

@@ -24,6 +24,7 @@ package struct CheckBoard: Sendable {
     var status: CheckStatus
     /// What the check said when it reached `status`.
     var reason = ""
+    var finding: CheckFinding = CheckFinding()
     /// Outcomes in a row, for the thresholds.
     var successStreak = 0
     var failureStreak = 0
@@ -44,9 +45,6 @@ package struct CheckBoard: Sendable {
 
     var isHealthy: Bool { status == .passing || status == .warning && check.isHealthyWithWarning }
   }
-
-  /// So many bytes of an output go into the catalog, and with it into the log.
-  private static let longestReason: Int = 256
 
   /// The checks that the allocation's health depends on, whether their services run or not.
   private var needed: Set<String> = []
@@ -86,7 +84,10 @@ package struct CheckBoard: Sendable {
     result.check = check.name
     let known = inherited.first { $0.id == check.catalogID }
     let status = known.flatMap { CheckStatus(rawValue: $0.status) } ?? check.initialStatus
-    return Entry(check: check, result: result, since: now, status: status, reason: known?.output ?? "")
+    var entry = Entry(check: check, result: result, since: now, status: status, reason: known?.output ?? "")
+    // Without an output, a critical check had not run yet.
+    if known != nil, status != .critical || !entry.reason.isEmpty { entry.finding.note(status, entry.reason, now: now) }
+    return entry
   }
 
   /// Writes down what asking has shown; passed over when the check has ended or changed meanwhile.
@@ -97,7 +98,11 @@ package struct CheckBoard: Sendable {
     defer { entries[place] = entry }
     let status = entry.status(after: outcome.status)
     if status != entry.status || entry.reason.isEmpty && status == outcome.status {
-      entry.reason = String(decoding: outcome.output.utf8.prefix(Self.longestReason), as: UTF8.self)
+      entry.reason = CheckFinding.excerpt(outcome.output)
+    }
+    if status != entry.status || status == outcome.status {
+      let isFailure: Bool = status == .warning && !check.isConsul && !check.isHealthyWithWarning
+      entry.finding.note(isFailure ? .critical : status, outcome.output, now: now)
     }
     entry.status = status
     // Provider nomad knows no warning.
@@ -134,6 +139,9 @@ package struct CheckBoard: Sendable {
     result.output = entry?.reason ?? "nomad: the task is not running"
     return result
   }
+
+  /// What the servers are told of a check; nil while it is not being asked.
+  func finding(of check: PlannedCheck) -> CheckFinding? { entries.first { $0.check.id == check.id }?.finding }
 
   /// What the next agent inherits.
   var bequest: [CatalogCheck] { inherited + entries.filter(\.check.isConsul).map { catalogCheck($0.check) } }

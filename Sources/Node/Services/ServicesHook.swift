@@ -20,6 +20,8 @@ package final class ServicesHook: AllocationHook {
   /// All that the job declares.
   package private(set) var services: [PlannedService] = []
   private var checks: CheckBoard = CheckBoard()
+  /// Those whose checks run here, and not in Consul.
+  private var own: [PlannedService] = []
   /// Those that are registered now.
   private var offered: [PlannedService] = []
   /// The loop of each running check, by its id.
@@ -76,11 +78,11 @@ package final class ServicesHook: AllocationHook {
   }
 
   package func tasksChanged(in context: isolated any HookContext) {
-    if services.isEmpty && offered.isEmpty { return }
+    if services.isEmpty && own.isEmpty { return }
     let machine = context.machine
-    let valid = services.filter { $0.problem == nil && !isExternal($0, in: context) }
-    offered = valid.filter { $0.offered.task.isEmpty ? machine.offers($0.follows) : machine.serves($0.follows) }
-    let due = valid.filter { machine.serves($0.follows) }.flatMap(\.checks)
+    own = services.filter { $0.problem == nil && !isExternal($0, in: context) }
+    offered = own.filter { $0.offered.task.isEmpty ? machine.offers($0.follows) : machine.serves($0.follows) }
+    let due = own.filter { machine.serves($0.follows) }.flatMap(\.checks)
     let (ended, begun) = checks.follow(due, allocation: context.plan.allocation.name, now: .now)
     for id in ended { checking.removeValue(forKey: id)?.cancel() }
     for check in begun {
@@ -98,15 +100,20 @@ package final class ServicesHook: AllocationHook {
       reported.catalog?.checks = service.checks.map(checks.catalogCheck)
       return reported
     }
+    update.condition.checks += own.flatMap { service in
+      service.checks.map { ReportedCheck($0, of: service, checks.finding(of: $0)) }
+    }
   }
 
   package func detach() { for check in checking.values { check.cancel() } }
 
   private func record(_ outcome: CheckBoard.Outcome, of check: PlannedCheck, in context: isolated any HookContext) {
     let before: CatalogCheck = checks.catalogCheck(check)
+    let finding: CheckFinding? = checks.finding(of: check)
     let restarts: Bool = checks.record(outcome, of: check, now: .now)
     if check.isConsul, checks.catalogCheck(check) != before { context.hookStateChanged() }
     context.reportChecks()
+    if checks.finding(of: check) != finding { context.checksChanged() }
     if restarts { context.restart(for: check, output: outcome.output) }
   }
 }

@@ -26,6 +26,11 @@ extension State {
         let known = old.value.rare?.value.services ?? []
         allocation.changeRare { $0.services = merged(services, known) }
       }
+      if let condition = allocation.isClientTerminal ? AllocationCondition() : update.condition,
+        condition != allocation.condition
+      {
+        allocation.changeRare { $0.condition = condition }
+      }
       let health = (old.value.deploymentStatus?.healthy, update.deploymentStatus?.healthy)
       if let healthy = health.1, health.0 != healthy {
         setHealth(healthy, at: update.deploymentStatus?.timestamp ?? reader.time, of: &allocation)

@@ -38,6 +38,8 @@ public struct AllocationStatusChange: Record {
   public var allocStates: [AllocState] = []
   /// Replaces them; nil leaves them as they are.
   public var services: OfferedServices?
+  /// Replaces it; nil leaves it as it is.
+  public var condition: AllocationCondition?
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -52,6 +54,7 @@ public struct AllocationStatusChange: Record {
     v.field(6, "NetworkStatus", &networkStatus)
     v.field(7, "AllocStates", &allocStates)
     v.field(8, "Services", &services)
+    v.field(9, "Condition", &condition)
   }
 }
 

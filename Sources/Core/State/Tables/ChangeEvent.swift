@@ -40,9 +40,12 @@ public struct ChangeEvent: Sendable {
   /// Services are a view of the allocations, not a stored table.
   fileprivate static let serviceTopic: StaticString = "Service"
 
+  /// A job's health is derived, too.
+  public static let healthTopic: StaticString = "JobHealth"
+
   /// All topics that have events, sorted.
   public static let topics: [String] =
-    (Table.stored.compactMap { $0.eventTopic } + [serviceTopic]).map(\.description).sorted()
+    (Table.stored.compactMap { $0.eventTopic } + [serviceTopic, healthTopic]).map(\.description).sorted()
 }
 
 extension Changes.Change {

@@ -11,7 +11,10 @@ extension Changes {
       default: false
       }
     }
-    var found: [ChangeEvent] = []
+    var found: [ChangeEvent] = jobHealth.map { health in
+      let subject = EventSubject(key: health.jobID, namespace: health.namespace, record: health)
+      return ChangeEvent(topic: ChangeEvent.healthTopic, subject: subject, type: "JobHealthChanged")
+    }
     var places: [[String]: Int] = [:]
     func add(_ event: ChangeEvent, as type: String) {
       var event: ChangeEvent = event

@@ -78,6 +78,20 @@ package final class ConsulServicesHook: AllocationHook {
     followScripts(of: offered, context)
   }
 
+  package func apply(to update: inout AllocationClientUpdate) { update.condition.checks += reportedChecks }
+
+  private var reportedChecks: [ReportedCheck] {
+    services.flatMap { service in
+      service.checks.map { id, check in
+        let doubt = reported[service.registration.id].map { _ in
+          CheckFinding(status: .unknown, output: "its service is not registered in Consul")
+        }
+        let finding: CheckFinding? = checks.finding(of: id)
+        return ReportedCheck(check, of: service.planned, finding?.status == .pending ? doubt ?? finding : finding)
+      }
+    }
+  }
+
   package func postrun(in context: isolated any HookContext) async throws(HookFailure) {
     if consul.clusters.isEmpty { return }
     tasksChanged(in: context)
@@ -204,6 +218,7 @@ package final class ConsulServicesHook: AllocationHook {
   }
 
   private func record(_ observation: ConsulObservation, in cluster: String, _ context: isolated any HookContext) {
+    let before: [ReportedCheck] = reportedChecks
     let ids = Set((wanted[cluster] ?? []).map(\.registration.id))
     let offered = services.filter { ids.contains($0.registration.id) }
     for service in offered {
@@ -221,6 +236,7 @@ package final class ConsulServicesHook: AllocationHook {
     }
     let failed = checks.record(observation, of: offered.flatMap(\.checks).map(\.id), now: .now)
     context.reportChecks()
+    if reportedChecks != before { context.checksChanged() }
     for (check, output) in failed { context.restart(for: check, output: output) }
   }
 

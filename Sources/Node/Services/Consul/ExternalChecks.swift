@@ -19,6 +19,8 @@ struct ExternalChecks: Sendable {
   private var needed: Set<String> = []
   /// Those whose services run, by id.
   private var entries: [String: Entry] = [:]
+  /// By id. They outlast a restart of the task, after which Consul may have nothing new to say.
+  private var findings: [String: CheckFinding] = [:]
 
   var isPassing: Bool {
     needed.allSatisfy { id in
@@ -26,12 +28,16 @@ struct ExternalChecks: Sendable {
     }
   }
 
+  /// What the servers are told of a check; nil while its service does not run.
+  func finding(of id: String) -> CheckFinding? { entries[id].map { _ in findings[id] ?? CheckFinding() } }
+
   /// - Parameters:
   ///   - all: the checks of the job.
   ///   - running: the ids of those whose services run.
   mutating func follow(_ all: [(id: String, check: PlannedCheck)], running: Set<String>, now: Moment) {
     needed = Set(all.filter(\.check.countsForHealth).map(\.id))
     entries = entries.filter { running.contains($0.key) }
+    findings = findings.filter { id, _ in all.contains { $0.id == id } }
     for (id, check) in all where running.contains(id) {
       entries[id, default: Entry(check: check, graceEnd: now.steady + check.restartGrace)].check = check
     }
@@ -45,6 +51,7 @@ struct ExternalChecks: Sendable {
   )] {
     var failed: [(check: PlannedCheck, output: String)] = []
     for id in ids {
+      note(observation, of: id, now: now)
       guard var entry = entries[id] else { continue }
       defer { entries[id] = entry }
       let check = entry.check
@@ -70,5 +77,16 @@ struct ExternalChecks: Sendable {
       failed.append((check, found?.output ?? ""))
     }
     return failed
+  }
+
+  private mutating func note(_ observation: ConsulObservation, of id: String, now: Moment) {
+    guard observation.outage == nil else {
+      return findings[id] = CheckFinding(status: .unknown, output: "Consul does not answer")
+    }
+    let (output, status) = (observation.checks[id]?.output ?? "", observation.checks[id]?.status ?? "")
+    let result: CheckStatus = CheckStatus(rawValue: status) ?? .critical
+    // Without an output, a critical check has not run yet.
+    if result == .critical, output.isEmpty { return findings[id] = nil }
+    findings[id, default: CheckFinding()].note(result, output, now: now)
   }
 }

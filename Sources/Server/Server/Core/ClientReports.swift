@@ -97,6 +97,9 @@ extension NodeUpdateAllocationsRequest {
       // Every report has all of them, and few change any: the log gets what is new.
       let known = state.allocation(update.id)?.value.reportedServices ?? []
       if known.map(\.asReported) != update.services { change.services = OfferedServices(update.services) }
+      if !update.clientStatus.isTerminal, update.condition != state.allocation(update.id)?.value.condition {
+        change.condition = update.condition
+      }
       // What it says of the health of another deployment's time is late.
       if update.deploymentID == state.allocation(update.id)?.value.deploymentID {
         change.deploymentStatus = update.deploymentStatus
