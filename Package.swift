@@ -245,8 +245,8 @@ let modules: [Target] = [
     "Interface/API",
     [
       "ACL", "Async", "Client", "Codec", "ConsulAPI", "Digests", "FilterExpression", "Gossip", "HCL", "HTTP", "Images",
-      "Jobspec", "Lifecycle", "Linux", "Log", "Login", "Membership", "Model", "Net", "Server", "Services", "State",
-      "TLS", "TaskAccess", "Telemetry", "Transport", "Workload",
+      "Jobspec", "Lifecycle", "Linux", "Log", "Login", "Membership", "Model", "Net", "Scheduler", "Server", "Services",
+      "State", "TLS", "TaskAccess", "Telemetry", "Transport", "Workload",
     ]),
   module(
     "Interface/Agent",

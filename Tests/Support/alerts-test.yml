@@ -18,6 +18,9 @@ tests:
       - {series: nomad_nomad_rpc_request_error, values: 0+1x30}
       - {series: nomad_agent_tls_cert_expiration_seconds, values: 9000000x30}
       - {series: 'nomad_nomad_job_summary_queued{job="web"}', values: 0x25 1x4}
+      - {series: 'nomad_nomad_job_health_status{job="web", status="healthy"}', values: 1x26 stale}
+      - {series: 'nomad_nomad_job_health_status{job="web", status="degraded"}', values: _x27 1x3}
+      - {series: 'nomad_nomad_job_health_status{job="slow", status="deploying"}', values: 1x30}
       - {series: 'nomad_client_allocs_failed{job="old"}', values: 0 1x29}
       - {series: 'nomad_client_allocs_restart{job="web"}', values: 0x20 1x9}
       - {series: 'nomad_nomad_nodes{status="ready"}', values: 3x30}
@@ -49,6 +52,8 @@ tests:
       - {series: nomad_nomad_broker_total_ready, values: 90x30}
       - {series: nomad_nomad_broker_total_pending, values: 20x30}
       - {series: 'nomad_nomad_job_summary_queued{job="web"}', values: 1x30}
+      - {series: 'nomad_nomad_job_health_status{job="web", status="failing"}', values: 1x27 stale}
+      - {series: 'nomad_nomad_job_health_status{job="web", status="starting"}', values: _x28 1x2}
       - {series: 'nomad_client_allocs_failed{job="at-first-scrape"}', values: _x28 1x2}
       - {series: 'nomad_client_allocs_oom_killed{job="later"}', values: 0x25 1x4}
       - {series: 'nomad_client_allocs_restart{job="web"}', values: 0+1x30}

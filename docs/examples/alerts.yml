@@ -69,6 +69,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The scheduler is behind, or paused."
+      # Without `status` in the result, a job that moves between these does not begin the wait anew.
+      - alert: SeraiJobUnhealthy
+        expr: max by (namespace, job) (nomad_nomad_job_health_status{status=~"failing|degraded|blocked|starting"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Job {{ $labels.job }} is not healthy. `serai job status` says why."
       - alert: SeraiJobQueued
         expr: nomad_nomad_job_summary_queued > 0
         for: 10m

@@ -10,7 +10,7 @@ public typealias ServiceKey = JobKey
 /// Who offers a service.
 public struct ServiceOffers: Sendable {
   /// The allocations, each with one instance or more.
-  public internal(set) var allocations = StateReader.IdentifierSet()
+  var allocations = StateReader.IdentifierSet()
   /// Log index of the last change of any instance, removals included.
   public internal(set) var modifyIndex: UInt64 = 0
 }

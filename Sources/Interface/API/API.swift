@@ -25,6 +25,7 @@ public struct API: Sendable {
     + clientRoutes + imageRoutes + agentRoutes
     + membershipRoutes + metricsRoutes + certificateRoutes
     + operatorRoutes + searchRoutes + eventRoutes + variableRoutes + hostVolumeRoutes + volumeRoutes + jobStatusRoutes
+    + healthRoutes
     + identityRoutes + authMethodRoutes + loginRoutes + aclRoutes
 
   /// The API over an agent's parts.

@@ -57,11 +57,13 @@ final class EncodedEvents: Sendable {
       lines[wanted] = made
       return (made, true)
     }
-    if isNew { contents.withLock { $0.add(line.count, for: changes.index, within: budget) } }
+    if isNew, changes.jobHealth.isEmpty { contents.withLock { $0.add(line.count, for: changes.index, within: budget) } }
     return line
   }
 
   private func entry(of changes: Changes) -> Entry {
+    // A change of health shares its index with an entry, and is not kept.
+    if !changes.jobHealth.isEmpty { return Entry(events(of: changes)) }
     if let known = contents.withLock({ $0.entries[changes.index] }) { return known }
     // Outside of the lock, as the encoding above: at worst each thread does it once.
     let made = Entry(events(of: changes))

@@ -110,6 +110,7 @@ import Testing
         let found = alerts.map { alert in ["alertname", "job"].map { alert["labels"]?[$0]?.stringValue ?? "" } }
         return Set(found).isSuperset(of: [
           ["SeraiTaskFailed", "fails"], ["SeraiTaskOutOfMemory", "hog"], ["SeraiJobQueued", "large"],
+          ["SeraiJobUnhealthy", "large"],
         ])
       }
       try await agent.stop("web")

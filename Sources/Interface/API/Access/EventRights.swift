@@ -10,7 +10,7 @@ enum EventRights {
     "Allocation": .readJob, "Deployment": .readJob, "Evaluation": .readJob, "Job": .readJob, "Service": .readJob,
     "Node": .nodeRead, "NodeDrain": .nodeRead, "NodePool": .nodePoolRead, "Operator": .operatorRead,
     "HostVolume": .hostVolumeRead, "CSIVolume": .csiReadVolume, "CSIPlugin": .pluginRead,
-    "Variable": .variableList,
+    "Variable": .variableList, "JobHealth": .readJob,
   ]
 
   /// Whether a caller may see an event.

@@ -18,7 +18,8 @@ let eventRoutes: [Route] = [
         let encoded = context.encodedEvents
         encoded.followerCame()
         defer { encoded.followerLeft() }
-        try await follow(broker.follow(from: index), to: writer, pulse: "{}\n") { entry in
+        try await follow(broker.follow(from: index, withHealth: filter.wantsHealth), to: writer, pulse: "{}\n") {
+          entry in
           // The rights of this moment: the entry may be the one that took some away.
           guard let rights = try? server.acl.refreshed(request.caller).rights else { return nil }
           return encoded.message(of: entry) { filter.includes($0) && EventRights.allows($0, rights) }
@@ -53,6 +54,9 @@ private struct EventFilter: Sendable {
     }
     if wanted.isEmpty { wanted = [("*", "*")] }
   }
+
+  /// Only who names the topic gets it: Nomad's clients expect each index once, and in order.
+  var wantsHealth: Bool { wanted.contains { $0.topic == ChangeEvent.healthTopic.description } }
 
   func includes(_ event: Event) -> Bool {
     guard namespace == "*" || event.namespace.isEmpty || event.namespace == namespace else { return false }

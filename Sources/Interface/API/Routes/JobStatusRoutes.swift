@@ -1,6 +1,7 @@
 internal import Codec
 internal import HTTP
 internal import Model
+internal import Scheduler
 internal import State
 
 /// `/v1/jobs/statuses`: jobs with their allocations and latest deployment in one answer, the last changed first.
@@ -8,9 +9,7 @@ let jobStatusRoutes: [Route] = [
   Route([.get, .post], "/v1/jobs/statuses", .server, .listing(.readJob)) { request, context in
     let body = try request.body(JobStatusesRequest.self)
     if !request.http.body.isEmpty, body.jobs.isEmpty { throw APIError.badRequest("no jobs in request") }
-    let (state, index) = try await request.read(
-      context, watching: [.table(.jobs), .table(.allocations), .table(.deployments)]
-    ) { max($0.index(of: .jobs), $0.index(of: .allocations), $0.index(of: .deployments)) }
+    let (state, index) = try await request.read(context, watching: healthTables.map(WatchKey.table)) { $0.healthIndex }
     let jobs = try request.selected(try body.jobs(in: state, request).filter { request.sees($0.key.namespace) }) {
       $0.job
     }
@@ -112,6 +111,7 @@ private struct JobStatusEntry: Record {
     show(16, "Stop", stored.isStopped)
     show(17, "IsPack", job.meta["pack.name"] != nil)
     show(18, "Status", stored.status)
+    show(19, "Health", JobHealth(of: stored, in: state))
   }
 
   private static func childStatuses(of key: JobKey, _ state: StateReader) -> [JobStatus] {

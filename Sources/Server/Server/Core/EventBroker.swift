@@ -19,6 +19,9 @@ public final class EventBroker: Sendable {
     var first = 0
     var records = 0
     var followers: [UInt64: AsyncStream<Changes>.Continuation] = [:]
+    /// The followers that also want the health of jobs, and its newest changes, which take no room from the others.
+    var healthFollowers: Set<UInt64> = []
+    var keptHealth: [Changes] = []
     var next: UInt64 = 0
     var isClosed = false
   }
@@ -27,13 +30,19 @@ public final class EventBroker: Sendable {
 
   /// Everything from `index` on: what is kept of it at once, the rest as it happens. Ends when the server stops, or when
   /// more waits than a follower may leave waiting.
-  public func follow(from index: UInt64) -> AsyncStream<Changes> {
+  /// - Parameter withHealth: changes of jobs' health, too. They come some moments after the entry whose index they have.
+  public func follow(from index: UInt64, withHealth: Bool = false) -> AsyncStream<Changes> {
     let (stream, continuation) = AsyncStream.makeStream(
-      of: Changes.self, bufferingPolicy: .bufferingOldest(Self.waitingEntries + Self.keptRecords))
+      of: Changes.self, bufferingPolicy: .bufferingOldest(Self.waitingEntries + Self.keptRecords * (withHealth ? 2 : 1))
+    )
     let token = contents.withLock { contents -> UInt64? in
       if contents.isClosed { return nil }
-      for changes in contents.kept[contents.first...] where changes.index >= index { continuation.yield(changes) }
+      let kept: [Changes] = contents.kept[contents.first...] + (withHealth ? contents.keptHealth : [])
+      for changes in kept.sorted(by: { $0.index < $1.index }) where changes.index >= index {
+        continuation.yield(changes)
+      }
       contents.next += 1
+      if withHealth { contents.healthFollowers.insert(contents.next) }
       contents.followers[contents.next] = continuation
       return contents.next
     }
@@ -42,7 +51,10 @@ public final class EventBroker: Sendable {
       return stream
     }
     continuation.onTermination = { [weak self] _ in
-      self?.contents.withLock { _ = $0.followers.removeValue(forKey: token) }
+      self?.contents.withLock { contents in
+        contents.followers[token] = nil
+        contents.healthFollowers.remove(token)
+      }
     }
     return stream
   }
@@ -74,6 +86,24 @@ public final class EventBroker: Sendable {
     for follower in late { follower.finish() }
   }
 
+  func publish(health: Changes) {
+    let late = contents.withLock { contents -> [AsyncStream<Changes>.Continuation] in
+      contents.keptHealth.append(health)
+      var count: Int = contents.keptHealth.reduce(0) { $0 + $1.jobHealth.count }
+      while count > Self.keptRecords, contents.keptHealth.count > 1 {
+        count -= contents.keptHealth.removeFirst().jobHealth.count
+      }
+      var late: [AsyncStream<Changes>.Continuation] = []
+      for token in contents.healthFollowers {
+        guard let follower = contents.followers[token], case .dropped = follower.yield(health) else { continue }
+        late.append(follower)
+        contents.followers[token] = nil
+      }
+      return late
+    }
+    for follower in late { follower.finish() }
+  }
+
   /// Rows without events, such as locks that are renewed all the time, must not evict the changes that followers return for.
   private func isTold(_ record: Changes.Change) -> Bool {
     if case .row(let row) = record { row.hasEvents } else { true }
@@ -82,7 +112,7 @@ public final class EventBroker: Sendable {
   /// Ends every stream and forgets what is kept: changes are missing between them and what comes next.
   func dropFollowers() {
     let followers = contents.withLock { contents in
-      (contents.kept, contents.first, contents.records) = ([], 0, 0)
+      (contents.kept, contents.first, contents.records, contents.keptHealth) = ([], 0, 0, [])
       defer { contents.followers = [:] }
       return Array(contents.followers.values)
     }

@@ -106,10 +106,12 @@ extension ServerCore {
         // Whoever follows changes has missed some: it begins anew.
         feeds.closeAll()
         events.dropFollowers()
+        jobHealth.noteReplacement(by: state)
         watches.wakeAll()
       }
     }
     tell(of: changes)
+    jobHealth.note(changes, leadingTo: state)
   }
 
   /// Hands on what was changed to those who follow it.

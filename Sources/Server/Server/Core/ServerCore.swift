@@ -40,6 +40,7 @@ actor ServerCore {
   nonisolated let committed: CommittedState
   nonisolated let watches = WatchList()
   nonisolated let events = EventBroker()
+  nonisolated let jobHealth: JobHealthWatch = JobHealthWatch()
   nonisolated let raftStatus = RaftStatusCache()
   nonisolated let inbox: CoreInbox
 

@@ -1,5 +1,6 @@
 internal import Codec
 internal import Model
+internal import Scheduler
 internal import State
 public import Telemetry
 
@@ -23,7 +24,7 @@ public struct ServerMetrics: Subsystem {
     let expected: Int = status.isLeading ? state.nodes.count { $0.1.value.status != .down } : 0
     readings.gauge("nomad.heartbeat.active", count: expected)
     guard status.isLeading else { return }
-    Self.addJobs(of: state, to: &readings, includingDispatched: options.publishesDispatchedJobs)
+    addJobs(of: state, to: &readings, includingDispatched: options.publishesDispatchedJobs)
     addNodesAndLocks(of: state, to: &readings)
     // It fails on a server that has just lost the lead.
     guard let servers = try? await operations.health() else { return }
@@ -33,13 +34,14 @@ public struct ServerMetrics: Subsystem {
       "nomad.autopilot.failure_tolerance", count: max(0, voters.count { $0.healthy } - (voters.count / 2 + 1)))
   }
 
-  private static func addJobs(of state: StateReader, to readings: inout MetricReadings, includingDispatched: Bool) {
+  private func addJobs(of state: StateReader, to readings: inout MetricReadings, includingDispatched: Bool) {
     var counts: [JobStatus: Int] = [.pending: 0, .running: 0, .dead: 0]
     for (key, job) in state.jobs {
       counts[job.status, default: 0] += 1
       var labels: MetricLabels = ["job": key.id, "namespace": key.namespace]
       labels.addParent(job.spec.value.parentID, ofJob: key.id)
       guard includingDispatched || labels["dispatch_id"] == nil else { continue }
+      addHealth(core.jobHealth.current(key) ?? JobHealth(of: job, in: state), to: &readings, labels)
       for (group, summary) in state.summary(ofJob: key)?.summary ?? [:] {
         labels["task_group"] = group
         readings.gauge("nomad.job_summary.queued", count: summary.queued, labels)
@@ -52,6 +54,19 @@ public struct ServerMetrics: Subsystem {
       }
     }
     for (status, count) in counts { readings.gauge("nomad.job_status.\(status.rawValue)", count: count) }
+  }
+
+  private func addHealth(_ health: JobHealth, to readings: inout MetricReadings, _ job: MetricLabels) {
+    var labels: MetricLabels = job
+    labels["status"] = health.status.rawValue
+    readings.gauge("nomad.job_health.status", 1, labels)
+    labels = job
+    for group in health.groups {
+      labels["task_group"] = group.name
+      readings.gauge("nomad.job_health.wanted", count: group.wanted, labels)
+      readings.gauge("nomad.job_health.running", count: group.running, labels)
+      readings.gauge("nomad.job_health.passing", count: group.passing, labels)
+    }
   }
 
   private func addNodesAndLocks(of state: StateReader, to readings: inout MetricReadings) {

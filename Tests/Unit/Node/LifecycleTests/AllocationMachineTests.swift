@@ -46,6 +46,30 @@ private struct Rig {
   func texts(_ name: String) -> [String] { machine.members[name]?.machine.state.events.map(\.displayMessage) ?? [] }
 }
 
+@Suite struct CrashLoopTests {
+  @Test func aTaskThatFailedTwiceMustOutlastItsLastRun() {
+    var rig = Rig()
+    rig.add("web", attempts: 9)
+    rig.handle(.begin)
+    rig.run("web")
+    func pass(_ time: Nanoseconds) { rig.now = Moment(wall: rig.now.wall + time, steady: rig.now.steady + time) }
+    /// How long the task is in doubt after a run of that length.
+    func crash(after length: Nanoseconds) -> Nanoseconds? {
+      pass(length)
+      rig.exit("web", 1)
+      pass(.seconds(4))
+      rig.handle(.timer(.task("web", .restart)))
+      rig.run("web")
+      return rig.machine.unsettledTasks(at: rig.now.wall)["web"]
+    }
+    let doubts = [Nanoseconds.seconds(1), .seconds(1), .minutes(5), .seconds(30)].map(crash)
+    #expect(doubts == [nil, .seconds(10), nil, .seconds(60)])
+    #expect(rig.machine.unsettledTasks(at: rig.now.wall + .seconds(60)).isEmpty)
+    rig.handle(.restart(tasks: ["web"], all: false, reason: "asked"))
+    #expect(crash(after: .zero) == nil, "a restart that was asked for is no failure")
+  }
+}
+
 @Suite struct PauseTests {
   @Test func aPausedTaskStopsAndResumesWithoutUsingARestart() {
     var rig = Rig()

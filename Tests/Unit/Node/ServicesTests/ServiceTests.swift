@@ -132,6 +132,20 @@ import Testing
   private static let good = CheckBoard.Outcome(isSuccess: true, output: "ok")
   private static let bad = CheckBoard.Outcome(isSuccess: false, output: "refused")
 
+  @Test func theServersLearnOfEachStatusButNotOfEachOutput() {
+    var (board, check) = (CheckBoard(), Self.check("a"))
+    check.initialStatus = .passing
+    _ = board.follow([check], allocation: "x", now: Self.begin)
+    var told: [CheckFinding?] = [board.finding(of: check)]
+    for second in 0...600 {
+      let now = Moment(wall: Self.begin.wall, steady: Self.begin.steady + .seconds(Int64(second)))
+      _ = board.record(CheckBoard.Outcome(isSuccess: second == 600, output: "at \(second)"), of: check, now: now)
+      if board.finding(of: check) != told.last { told.append(board.finding(of: check)) }
+    }
+    #expect(told.first??.status == .pending && told.last??.status == .passing)
+    #expect(told.compactMap { $0?.output } == [""] + [0, 2, 6, 14, 30, 62, 126, 254, 510].map { "at \($0)" } + [""])
+  }
+
   @Test func healthNeedsEveryCheckOfTheJobAlsoOfServicesThatDoNotRunYet() {
     let rig = Rig()
     #expect(rig.board.isPassing)

@@ -26,7 +26,8 @@ private func listJobs(_ invocation: Invocation) throws -> Int32 {
     invocation.terminal.print("No running jobs")
     return 0
   }
-  invocation.terminal.print(jobTable(jobs, showsNamespace: client.settings.namespace == "*"))
+  invocation.terminal.print(
+    jobTable(jobs, showsNamespace: client.settings.namespace == "*", health: HealthColumns(invocation)))
   return 0
 }
 
@@ -39,20 +40,21 @@ private func statusDocument(_ id: String, _ namespace: String?, _ invocation: In
     "Summary": try part("summary"),
     "Allocations": try part("allocations", invocation.has("all-allocs") ? ["all": "true"] : [:]),
     "LatestDeployment": try part("deployment"), "Evaluations": try part("evaluations"),
+    "Health": (try? part("health")) ?? .null,
   ]
 }
 
 /// The table of jobs that `job status` and `node pool jobs` show.
-func jobTable(_ jobs: [JobListStub], showsNamespace: Bool) -> Printed {
+func jobTable(_ jobs: [JobListStub], showsNamespace: Bool, health: HealthColumns = HealthColumns()) -> Printed {
   var header = ["ID"]
   if showsNamespace { header.append("Namespace") }
-  header += ["Type", "Priority", "Status", "Submit Date"]
+  header += ["Type", "Priority", "Status", "Submit Date"] + health.header
   let rows = jobs.map { job -> [String] in
     let type = job.type + (job.periodic ? "/periodic" : "") + (job.parameterizedJob ? "/parameterized" : "")
     let status = job.stop ? "\(job.status) (stopped)" : job.status
     return [job.id] + (showsNamespace ? [job.namespace] : []) + [
       type, "\(job.priority)", status, TimeText.absolute(nanoseconds: job.submitTime),
-    ]
+    ] + health.cells(of: job)
   }
   return Table.columns(header, rows)
 }
@@ -66,12 +68,14 @@ private func showJob(_ prefix: String, _ invocation: Invocation) throws -> Int32
   }
   let job: Job = try client.get(path, namespace: identity.namespace)
   let terminal = invocation.terminal
-  terminal.print(Table.keyValues(jobPairs(job, now: invocation.clock())))
+  let health: JobHealth? = try? client.get(path + "/health", namespace: identity.namespace)
+  terminal.print(Table.keyValues(jobPairs(job, now: invocation.clock()) + healthPairs(health, invocation)))
   if invocation.has("short") { return 0 }
 
   let summary: JobSummary = try client.get(path + "/summary", namespace: identity.namespace)
   printSummary(job, summary, terminal)
   if job.launchesChildren { return try printChildren(of: job, invocation) }
+  printGroupHealth(health, terminal)
   let evaluations: [Evaluation] = try client.get(path + "/evaluations", namespace: identity.namespace)
   if invocation.has("evals") { printEvaluations(evaluations, invocation) }
   printPlacementFailures(evaluations, terminal)
@@ -112,13 +116,14 @@ private func printChildren(of job: Job, _ invocation: Invocation) throws -> Int3
   let all: [JobListStub] = try invocation.client.get(
     "/v1/jobs", ["prefix": job.id + "/"], namespace: job.namespace)
   let children = all.filter { $0.parentID == job.id }.sorted { $0.createIndex > $1.createIndex }
+  let health = HealthColumns(invocation, prefix: job.id + "/", namespace: job.namespace)
   let title = job.isParameterized ? "Dispatched Jobs" : "Previously Launched Jobs"
   invocation.terminal.print("\n" + invocation.terminal.bold(Printed(title)))
   invocation.terminal.print(
     children.isEmpty
       ? (job.isParameterized
         ? "No dispatched instances of parameterized job found" : "No instances of periodic job found")
-      : Table.columns(["ID", "Status"], children.map { [$0.id, $0.status] }))
+      : Table.columns(["ID", "Status"] + health.header, children.map { [$0.id, $0.status] + health.cells(of: $0) }))
   return 0
 }
 

@@ -1,0 +1,206 @@
+import Codec
+import Model
+import State
+
+/// Counts a group's allocations and finds what is most wrong with it.
+struct GroupCensus {
+  private(set) var counts: JobHealth.Group = JobHealth.Group()
+  private(set) var trouble: Trouble?
+  /// Allocations that are to run and have not ended.
+  private(set) var placed: Int = 0
+  /// Those that run and are not known to be out of service.
+  private(set) var serving: Int = 0
+
+  private let job: StoredJob
+  /// Of the job's current version.
+  private let deployment: Deployment?
+  private let state: StateReader
+  private var version: UInt64? { job.spec.value.version }
+  private var isBatch: Bool { job.spec.value.type == .batch || job.spec.value.type == .sysbatch }
+
+  /// - Parameter all: the group's allocations of any version.
+  init(
+    _ group: TaskGroup, of job: StoredJob, _ all: [Shared<StoredAllocation>], deployment: Deployment?,
+    _ state: StateReader
+  ) {
+    (self.job, self.deployment, self.state) = (job, deployment, state)
+    counts.name = group.name
+    if job.isStopped {
+      counts.running = all.count { $0.value.clientStatus == .running }
+      return
+    }
+    guard group.count != 0 else { return }
+    let isOnEveryNode: Bool = job.spec.value.runsOnEveryNode
+    let present: [Shared<StoredAllocation>] = isOnEveryNode ? lastOnEachNode(all) : all
+    let live: [Shared<StoredAllocation>] = present.filter { !$0.value.isTerminal }
+    // Canaries of a service run beside its count, those of a system job in the place of the old ones.
+    let regular = isOnEveryNode ? live : live.filter { !isCanary($0.value) }
+    let outdated: Int = regular.count { $0.value.job.value.version != version }
+    let queued: Int = job.queued[group.name] ?? 0
+    let done: Int = isBatch ? present.count { isDone($0.value) } : 0
+    let total: Int = isOnEveryNode ? present.count + max(queued - outdated, 0) : group.count ?? 1
+    counts.wanted = max(total - done, 0)
+    placed = regular.count
+
+    count(regular)
+    if placed < counts.wanted { explainMissing(counts.wanted - placed, among: present, queued: queued) }
+    if isOnEveryNode, total == 0 { explainNoNode() }
+    for canary in live where !isOnEveryNode && isCanary(canary.value) {
+      guard let found = AllocationHealth(canary.value, state).trouble, found.kind > .unreported else { continue }
+      note(Trouble(found.kind == .waiting ? .waiting : .rollout, "a canary: \(found.text())", of: found.allocation))
+    }
+    if !isBatch { judgeRollout(outdated: outdated, queued: queued) }
+    counts.reason = trouble?.text() ?? ""
+  }
+
+  private mutating func note(_ found: Trouble) { if (trouble?.kind).isBelow(found.kind) { trouble = found } }
+
+  /// For each place on a node the newest allocation, if the job still wants that place. A node that is lost or closed is no lack.
+  private func lastOnEachNode(_ all: [Shared<StoredAllocation>]) -> [Shared<StoredAllocation>] {
+    struct Place: Hashable {
+      let node: Identifier
+      let index: UInt32
+    }
+    var seen: Set<Place> = []
+    return all.sorted { ($0.value.createIndex, $0.value.id) > ($1.value.createIndex, $1.value.id) }.filter { shared in
+      let allocation: StoredAllocation = shared.value
+      guard seen.insert(Place(node: allocation.nodeID, index: allocation.nameIndex)).inserted,
+        !allocation.isServerTerminal, allocation.clientStatus != .lost
+      else { return false }
+      guard allocation.isClientTerminal else { return true }
+      guard allocation.job.value.version == version else { return false }
+      let node: Node? = state.node(allocation.nodeID)?.value
+      return isBatch || node?.status == .ready && node?.schedulingEligibility == .eligible
+    }
+  }
+
+  private func isCanary(_ allocation: StoredAllocation) -> Bool {
+    allocation.deploymentStatus?.canary == true
+      && state.deployment(allocation.deploymentID)?.value.taskGroups[counts.name]?.promoted == false
+  }
+
+  /// A batch allocation that has done its work.
+  private func isDone(_ allocation: StoredAllocation) -> Bool {
+    allocation.job.value.version == version && allocation.clientStatus == .complete && !allocation.isServerTerminal
+  }
+
+  private mutating func count(_ allocations: [Shared<StoredAllocation>]) {
+    var unready: [Trouble] = []
+    for allocation in allocations {
+      let health = AllocationHealth(allocation.value, state)
+      if health.isRunning { counts.running += 1 }
+      if health.isRunning, health.trouble?.kind != .fault { serving += 1 }
+      guard var found = health.trouble else {
+        if health.isRunning { counts.passing += 1 }
+        if let check = health.unready { unready.append(Trouble(.impaired, check.sentence, of: allocation.value.id)) }
+        continue
+      }
+      if found.kind == .paused { (counts.wanted, placed) = (max(counts.wanted - 1, 0), placed - 1) }
+      // Checks may fail while a new version comes up: its deployment says for how long.
+      if health.isOfCheck, found.kind > .rollout, deployment?.isActive == true,
+        allocation.value.deploymentID == deployment?.id, allocation.value.deploymentStatus?.healthy == nil
+      {
+        found.kind = .rollout
+      }
+      note(found)
+    }
+    guard counts.passing >= counts.wanted else { return }
+    // What is wrong with a surplus allocation, such as a disconnected one that was replaced, takes nothing away.
+    if trouble?.kind != .paused { trouble = nil }
+    // Some may stand by, but not all.
+    if let first = unready.first, unready.count == counts.passing {
+      let isNew: Bool = deployment?.isActive == true
+      note(Trouble(isNew ? .rollout : .impaired, "no allocation is ready: \(first.text())", of: first.allocation))
+    }
+  }
+
+  // MARK: Allocations that are missing
+
+  private mutating func explainMissing(_ missing: Int, among all: [Shared<StoredAllocation>], queued: Int) {
+    let (key, name, state) = (job.key, counts.name, state)
+    // What was replaced, or stopped, is history.
+    let ended: StoredAllocation? = all.lazy.map(\.value).filter { [self] allocation in
+      // A drain's deadline ends batch work for good.
+      let isGivenUp: Bool =
+        allocation.clientStatus == .lost || allocation.desiredTransition.migrateDisablePlacement == true
+      return allocation.isClientTerminal && allocation.nextAllocation.isNone && !isCanary(allocation)
+        && (isGivenUp || !allocation.isServerTerminal) && !(isBatch && isDone(allocation))
+        && (allocation.job.value.version == version || deployment?.status == .failed)
+    }.max { ($0.modifyIndex, $0.id) < ($1.modifyIndex, $1.id) }
+    let hasFailed: Bool = ended.map { $0.clientStatus != .lost } ?? false
+    if queued > 0 {
+      let cause: String = ended.map { Self.end(of: $0) + "; " } ?? ""
+      let text: String = cause + "\(counted(min(missing, queued), "allocation")) cannot be placed" + obstacle
+      note(Trouble(hasFailed ? .fault : .unplaced, text, of: ended?.id ?? .none))
+      return
+    }
+    let hold: String? = PlacementHold.reasons(group: name, of: key, state: state, now: nil).first
+    if let ended, hasFailed || job.status == .dead {
+      note(Trouble(.fault, hold ?? Self.end(of: ended), of: ended.id))
+    } else if job.status == .dead, isBatch {
+      // Its allocations were collected.
+      counts.wanted = 0
+    } else if let hold {
+      note(Trouble(deployment?.isActive == true ? .rollout : .unplaced, hold))
+    } else {
+      note(Trouble(.waiting, "\(counted(missing, "allocation")) to be placed"))
+    }
+  }
+
+  private static func end(of allocation: StoredAllocation) -> String {
+    TaskFailure(of: allocation)?.sentence ?? "its tasks have ended"
+  }
+
+  private mutating func explainNoNode() {
+    let evaluations = state.evaluations(ofJob: job.key)
+    if evaluations.contains(where: { $0.value.status == .pending }) {
+      note(Trouble(.waiting, "the scheduler has not looked at it yet"))
+    } else if !isBatch || !evaluations.isEmpty {
+      note(Trouble(.unplaced, "no ready and eligible node suits it"))
+    }
+  }
+
+  /// Why the scheduler last found no node, beginning with a colon; empty if that is forgotten.
+  private var obstacle: String {
+    let evaluations = state.evaluations(ofJob: job.key).filter { $0.value.failedTGAllocs[counts.name] != nil }
+    guard
+      let metric = evaluations.max(by: { $0.value.modifyIndex < $1.value.modifyIndex })?.value
+        .failedTGAllocs[counts.name]
+    else { return "" }
+    func mostCommon(_ causes: [String: Int]) -> [String] {
+      causes.sorted { ($1.value, $0.key) < ($0.value, $1.key) }.prefix(3).map(\.key)
+    }
+    let lacking: [String] = mostCommon(metric.dimensionExhausted)
+    if lacking.contains(where: { !["cpu", "memory", "disk"].contains($0) }) {
+      return ": the nodes that suit have no room (\(lacking.joined(separator: "; ")))"
+    }
+    if !lacking.isEmpty { return ": the nodes that suit have too little free \(lacking.joined(separator: " or "))" }
+    let filters: [String] = mostCommon(metric.constraintFiltered)
+    if !filters.isEmpty { return ": no node suits (\(filters.joined(separator: "; ")))" }
+    return metric.nodesEvaluated == 0 ? ": no node in its datacenters and node pool is ready and eligible" : ""
+  }
+
+  // MARK: The deployment
+
+  private mutating func judgeRollout(outdated: Int, queued: Int) {
+    let isActive: Bool = deployment?.isActive == true
+    if queued > 0, placed >= counts.wanted, isActive || outdated > 0 {
+      let text: String = "version \(version ?? 0) cannot be placed" + obstacle
+      note(Trouble(isActive ? .rollout : .impaired, text))
+    }
+    guard let deployment, let group = deployment.taskGroups[counts.name] else { return }
+    if deployment.status == .failed, outdated > 0 {
+      let cause: String = deployment.failures.first.map { ": \($0.reason)" } ?? ""
+      note(
+        Trouble(
+          .impaired,
+          "an earlier version still runs, because the deployment of version \(deployment.jobVersion) failed\(cause)"))
+    } else if deployment.status == .pending || deployment.status == .blocked {
+      note(Trouble(.rollout, "the deployment waits for other regions"))
+    } else if let pause = PlacementHold.pause(of: deployment, group: counts.name, state) {
+      // What a canary itself waits for says more.
+      let isWaitingForOperator: Bool = deployment.status == .paused || group.healthyAllocs >= group.desiredCanaries
+      note(Trouble(isWaitingForOperator ? .rollout : .waiting, pause))
+    }
+  }
+}

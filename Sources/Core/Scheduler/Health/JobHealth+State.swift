@@ -1,0 +1,90 @@
+import Codec
+public import Model
+public import State
+
+/// The one judgement of a job. It depends on the state alone, not on the time, and costs as much as the job has allocations.
+extension JobHealth {
+  /// How a job of `state` is doing.
+  public init(of stored: StoredJob, in state: StateReader) {
+    self.init()
+    (namespace, jobID) = (stored.key.namespace, stored.key.id)
+    let job: Job = stored.spec.value
+    if job.launchesChildren {
+      status = stored.isStopped ? .stopped : .active
+      if !stored.isStopped, !job.isParameterized { judgeLaunches(of: stored.key, state) }
+      return
+    }
+    // Those of a job that was purged are not this one's.
+    let allocations = state.allocations(ofJob: stored.key).filter { $0.value.job.value.createIndex == job.createIndex }
+    let byGroup: [String: [Shared<StoredAllocation>]] = Dictionary(grouping: allocations) { $0.value.groupName }
+    let deployment: Deployment? = state.latestDeployment(ofJob: stored.key).map(\.value).flatMap {
+      $0.jobVersion == job.version && $0.jobCreateIndex == job.createIndex ? $0 : nil
+    }
+    let censuses: [GroupCensus] = job.taskGroups.map {
+      GroupCensus($0, of: stored, byGroup[$0.name] ?? [], deployment: deployment, state)
+    }
+    groups = censuses.map(\.counts)
+    for group in groups {
+      (wanted, running, passing) = (wanted &+ group.wanted, running + group.running, passing + group.passing)
+    }
+    if stored.isStopped {
+      status = .stopped
+      return
+    }
+    let worst: GroupCensus? = censuses.filter { $0.trouble != nil }.max { ($0.trouble?.kind).isBelow($1.trouble?.kind) }
+    if let worst, let trouble = worst.trouble {
+      reason = (groups.count > 1 ? "group \"\(worst.counts.name)\": " : "") + worst.counts.reason
+      allocID = trouble.allocation
+    }
+    let kind: Trouble.Kind? = worst?.trouble?.kind
+    if deployment?.isActive != true, job.taskGroups.allSatisfy({ $0.count == 0 }) {
+      status = .scaledToZero
+    } else if job.type == .batch || job.type == .sysbatch {
+      status = statusOfBatch(kind, censuses, hasEnded: stored.status == .dead)
+    } else {
+      status = statusOfService(kind, censuses, isDeploying: deployment?.isActive == true)
+    }
+  }
+
+  private func statusOfService(_ kind: Trouble.Kind?, _ censuses: [GroupCensus], isDeploying: Bool) -> Status {
+    switch kind {
+    case .fault: censuses.contains { $0.serving > 0 } ? .degraded : .failing
+    case .unplaced: censuses.contains { $0.placed > 0 } ? .degraded : .blocked
+    case .impaired: .degraded
+    case .paused where wanted == 0: .active
+    case _ where isDeploying: .deploying
+    case .waiting, .rollout: .starting
+    case .unreported: .running
+    case .paused, nil: .healthy
+    }
+  }
+
+  private func statusOfBatch(_ kind: Trouble.Kind?, _ censuses: [GroupCensus], hasEnded: Bool) -> Status {
+    switch kind {
+    case .fault where hasEnded: .failed
+    case .fault: passing > 0 ? .degraded : .failing
+    case .impaired: .degraded
+    // Work that waits its turn behind the job's own is in order.
+    case .unplaced where !censuses.contains { $0.placed > 0 }: .blocked
+    case _ where hasEnded: .complete
+    case .paused where wanted == 0: .active
+    default: running > 0 ? .running : .starting
+    }
+  }
+
+  /// A periodic job does as its last launch does, or the one before while that has no outcome.
+  private mutating func judgeLaunches(of key: JobKey, _ state: StateReader) {
+    // Their ids end in the time of the launch.
+    for (name, _) in Array(state.jobsByParent[key]?.suffix(2) ?? []).reversed() {
+      guard let launch = state.job(JobKey(key.namespace, name.text)), !launch.spec.value.launchesChildren else {
+        return
+      }
+      let health = JobHealth(of: launch, in: state)
+      if health.status == .running || health.status == .starting { continue }
+      guard [.failed, .failing, .degraded, .blocked].contains(health.status) else { return }
+      status = health.status == .failed ? .failing : health.status
+      (reason, allocID) = ("launch \"\(name.text)\": \(health.reason)", health.allocID)
+      return
+    }
+  }
+}

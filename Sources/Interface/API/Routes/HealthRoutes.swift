@@ -1,0 +1,58 @@
+internal import Codec
+internal import HTTP
+internal import Model
+internal import Scheduler
+internal import Server
+internal import State
+
+/// How jobs and services are doing. Nomad has none of these.
+let healthRoutes: [Route] = [
+  Route([.get], "/v1/job/:id*/health", .server, .namespace(.readJob)) { request, context in
+    let key = request.jobKey
+    // A periodic job's health follows its launches, which are jobs of their own.
+    let isPeriodic: Bool = try context.theServer().reader.job(key)?.spec.value.periodic != nil
+    let own: [WatchKey] = [
+      .job(key), .jobAllocations(key), .jobEvaluations(key), .jobDeployments(key), .table(.schedulerConfiguration),
+    ]
+    let (state, index) = try await request.read(context, watching: isPeriodic ? healthTables.map(WatchKey.table) : own)
+    {
+      isPeriodic ? $0.healthIndex : $0.healthIndex(of: key)
+    }
+    guard let job = state.job(key) else { return request.missing("job not found", index: index) }
+    return try request.json(JobHealth(of: job, in: state), headers: request.indexHeaders(index))
+  },
+  Route([.get], "/v1/jobs/health", .server, .listing(.readJob)) { request, context in
+    let (state, index) = try await request.read(context, watching: healthTables.map(WatchKey.table)) { $0.healthIndex }
+    let prefix: String = request.query["prefix"] ?? ""
+    let jobs: [StoredJob] =
+      request.namespace == "*"
+      ? state.jobs.filter { request.sees($0.key.namespace) && $0.key.id.utf8.starts(with: prefix.utf8) }.map {
+        $0.value
+      }
+      : state.jobs(inNamespace: request.namespace, prefix: prefix).filter { request.sees($0.key.namespace) }
+    let all: [JobHealth] = try request.selected(jobs.map { JobHealth(of: $0, in: state) }) { $0 }
+    return try request.json(all, headers: request.indexHeaders(index))
+  }.filtered(),
+  Route([.get], "/v1/services/health", .server, .listing(.readServices, mayBeEmpty: true)) { request, context in
+    // The checks of provider `nomad` are part of their allocations.
+    let (state, index) = try await request.read(context, tables: .services, .catalog, .allocations)
+    let all: [ServiceHealth] = try request.selected(ServiceHealth.all(in: state, for: request)) { $0 }
+    return try request.json(all, headers: request.indexHeaders(index))
+  }.filtered(),
+]
+
+/// What the health of jobs is derived from. A node that goes or returns gives its jobs an evaluation.
+let healthTables: [Table] = [.jobs, .allocations, .deployments, .evaluations, .schedulerConfiguration]
+
+extension StateReader {
+  /// The index of the last change that may have changed any job's health.
+  var healthIndex: UInt64 { healthTables.reduce(1) { max($0, index(of: $1)) } }
+
+  fileprivate func healthIndex(of key: JobKey) -> UInt64 {
+    guard let job = job(key) else { return index(of: .jobs) }
+    let indexes: [UInt64] =
+      allocations(ofJob: key).map(\.value.modifyIndex) + evaluations(ofJob: key).map(\.value.modifyIndex)
+      + deployments(ofJob: key).map(\.value.modifyIndex)
+    return max(indexes.max() ?? 0, job.modifyIndex, job.summaryIndex, index(of: .schedulerConfiguration))
+  }
+}

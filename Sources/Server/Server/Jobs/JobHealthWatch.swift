@@ -1,0 +1,104 @@
+internal import Async
+internal import Codec
+internal import Model
+internal import Scheduler
+internal import State
+internal import Synchronization
+
+/// Follows the health of jobs, for events and metrics. The core only notes which jobs an entry has touched. They are judged
+/// on another thread, once for many entries.
+final class JobHealthWatch: Sendable {
+  private struct Contents {
+    /// Jobs that may be doing otherwise than `known` says.
+    var touched: Set<JobKey> = []
+    /// Those that are being judged.
+    var judging: Set<JobKey> = []
+    /// The state was replaced, or is the first.
+    var isAllTouched: Bool = true
+    /// The state after the last change that was noted; nil once that is judged.
+    var state: Shared<StateReader>?
+    var known: [JobKey: Known] = [:]
+  }
+
+  private struct Known {
+    let health: JobHealth
+    /// The periodic job whose health follows this one's.
+    let parent: JobKey?
+  }
+
+  private let contents: Mutex<Contents> = Mutex(Contents())
+  private let noted: Signal = Signal()
+  private let pool: BlockingPool = BlockingPool(named: "job-health", threads: 1)
+
+  /// Takes in what has become durable.
+  func note(_ all: [Changes], leadingTo state: Shared<StateReader>) {
+    let isNews: Bool = contents.withLock { contents in
+      var isTouched: Bool = false
+      for changes in all {
+        changes.forEachJob {
+          contents.touched.insert($0)
+          isTouched = true
+        }
+      }
+      guard isTouched else { return false }
+      defer { contents.state = state }
+      return contents.state == nil
+    }
+    if isNews { noted.notify() }
+  }
+
+  /// Every job may have changed.
+  func noteReplacement(by state: Shared<StateReader>) {
+    contents.withLock { ($0.isAllTouched, $0.state) = (true, state) }
+    noted.notify()
+  }
+
+  /// The last judgement of a job, if nothing has touched the job since.
+  func current(_ key: JobKey) -> JobHealth? {
+    contents.withLock {
+      $0.touched.contains(key) || $0.judging.contains(key) || $0.isAllTouched ? nil : $0.known[key]?.health
+    }
+  }
+
+  /// Publishes each change of a job's health, until the task is cancelled.
+  func run(from committed: CommittedState, to events: EventBroker) async {
+    contents.withLock { $0.state = $0.state ?? Shared(committed.reader) }
+    while await noted.wait(until: { contents.withLock { $0.state != nil } }) {
+      let began: ContinuousClock.Instant = .now
+      await pool.run { self.judge(to: events) }
+      // However large and busy the jobs are, this takes a twentieth of a thread at most.
+      guard await sleep(for: max((.now - began) * 19, .milliseconds(100))) else { return }
+    }
+  }
+
+  private func judge(to events: EventBroker) {
+    let (taken, isAll, touched) = contents.withLock { contents in
+      defer { (contents.state, contents.judging, contents.touched) = (nil, contents.touched, []) }
+      if contents.isAllTouched { contents.known = [:] }
+      defer { contents.isAllTouched = false }
+      return (contents.state, contents.isAllTouched, contents.touched)
+    }
+    guard let state = taken?.value else { return }
+    var keys: [JobKey] = isAll ? state.jobs.map { $0.key } : touched.sorted()
+    var (parents, changed): (Set<JobKey>, [JobHealth]) = ([], [])
+    var next: Int = 0
+    while next < keys.count {
+      let key: JobKey = keys[next]
+      next += 1
+      let new: Known? = state.job(key).map { job in
+        let parent: JobKey? = job.spec.value.parentID.flatMap { $0.isEmpty ? nil : JobKey(key.namespace, $0) }
+        return Known(health: JobHealth(of: job, in: state), parent: parent)
+      }
+      let old: Known? = contents.withLock { contents in
+        defer { contents.known[key] = new }
+        return contents.known[key]
+      }
+      guard old?.health != new?.health else { continue }
+      if let new { changed.append(new.health) }
+      if let parent = (new ?? old)?.parent, parents.insert(parent).inserted { keys.append(parent) }
+    }
+    contents.withLock { $0.judging = [] }
+    // Whoever followed before the state was replaced has been let go.
+    if !isAll, !changed.isEmpty { events.publish(health: Changes(index: state.index, jobHealth: changed)) }
+  }
+}
