@@ -33,7 +33,7 @@ export function certificateWarning(): Content {
   return first && (
     <Notice tone={hasExpired(first) ? "bad" : "warning"}>
       <strong>The {kinds[first.Kind] ?? first.Kind} certificate of {first.Name} {hasExpired(first) ? "expired" : "expires"} <Time at={first.NotAfter} /></strong>
-      {others.length > 0 && `, and ${counted(others.length, "more certificate")} must be renewed`}. <code>{first.Fix}</code> <a href="/ui/servers">All certificates</a>
+      {others.length > 0 && `, and ${counted(others.length, "more certificate")} must be renewed`}. Start with <code>{first.Fix}</code>, or see <a href="/ui/servers">all certificates</a>.
     </Notice>
   );
 }
