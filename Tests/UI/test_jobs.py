@@ -39,6 +39,12 @@ class JobTests(BrowserTest):
         self.button("Plan").click()
         self.see("1 to place")
         self.see("+ Group g", ".diff")
+        # The job sets nothing else, so any other line is a default that the UI does not know.
+        shown = {line.split()[1].rstrip(":") for line in self.page.locator(".diff div").all_inner_texts()}
+        self.assertEqual(shown, {"Name", "Type", "Group", "Count", "Task", "Driver", "Config", "args[0]", "args[1]", "command", "Resources", "CPU", "Memory"})
+        self.see(re.compile("CPU: 100 MHz.*Memory: 300 MiB"), ".diff")
+        self.page.get_by_role("button", name="lines of defaults").click()
+        self.see("HealthyDeadline: 5 min", ".diff")
         self.button("Run").click()
         self.see("healthy", ".heading")
         self.page.locator("a.id").first.click()
@@ -59,6 +65,18 @@ class JobTests(BrowserTest):
         self.visit(f"allocations/{self.allocations('shell', 'running')[0]['ID']}/task/exec")
         self.type_in_terminal("echo sum-$((6*7)) | tee /local/answer")
         self.see("sum-42", ".xterm")
+        # Text without keys, a composition, a phone's Backspace and a paste each arrive once, in order.
+        self.page.keyboard.type("echo a b")
+        self.page.keyboard.insert_text("cX")
+        self.page.evaluate("document.activeElement.dispatchEvent(new InputEvent('beforeinput', {inputType: 'deleteContentBackward'}))")
+        devtools = self.context.new_cdp_session(self.page)
+        devtools.send("Input.imeSetComposition", {"text": "ni", "selectionStart": 2, "selectionEnd": 2})
+        devtools.send("Input.insertText", {"text": "你"})
+        self.context.grant_permissions(["clipboard-read", "clipboard-write"])
+        self.page.evaluate("navigator.clipboard.writeText('d')")
+        self.page.keyboard.press("Shift+Insert")
+        self.page.keyboard.insert_text("e >/local/typed; busybox od -An -tx1 /local/typed\n")
+        self.see("a bc你de\n".encode().hex(" "), ".xterm")
         self.page.keyboard.type("exit 3\n")
         self.see("exited with status 3")
         for name in ("Files", "local/", "answer"):
@@ -82,7 +100,9 @@ class JobTests(BrowserTest):
         self.visit("")
         self.see("Nothing is failing")
         register(601)
-        self.link("Its canaries need promotion.").click()
+        self.link("See the canaries").click()
+        expect(self.page.locator(".cell")).to_have_text([re.compile("healthy v1 canary"), "not placed", re.compile("healthy v0"), re.compile("healthy v0")])
+        self.see("2 of 2 running, 2 passing", ".facts")
         self.button("Promote canaries").click()
         deployment_is("successful")
         register(602)
@@ -127,23 +147,105 @@ class JobTests(BrowserTest):
         huge = shell_job("huge", "sleep 600")
         huge["TaskGroups"][0]["Tasks"][0]["Resources"]["MemoryMB"] = 9_000_000
         self.agent.register(huge)
-        expect(self.page.locator("li", has_text="broken").first).to_contain_text("Exit Code: 7")
-        expect(self.page.locator("li", has_text="huge").first).to_contain_text(re.compile("Without .*memory.*1 node would fit"))
+        expect(self.page.locator("li", has_text="broken").first).to_contain_text("exited with status 7")
+        expect(self.page.locator("li", has_text="huge").first).to_contain_text(re.compile("Needs .* of memory; .* has"))
         self.link("huge").click()
         self.see("has 0 of 1 placed")
         self.link("Evaluations").click()
         self.see("is exhausted on 1 node")
 
-    def test_the_plan_names_what_it_would_preempt(self):
+    def test_failing_checks_show_on_every_page(self):
+        job = shell_job("payments", "touch /local/ok; sleep 600")
+        check = {"Name": "ready", "Type": "script", "TaskName": "task", "Command": "/bin/busybox", "Args": ["ls", "/local/ok"], "Interval": 10**9, "Timeout": 30 * 10**9}
+        job["TaskGroups"][0]["Services"] = [{"Name": "payments", "Checks": [check]}]
+        self.agent.register(job)
+        self.visit("")
+        self.see("1 healthy", ".heading")
+        self.serai("alloc", "exec", "-i=false", "-job", "payments", "/bin/busybox", "rm", "/local/ok")
+        for link, within in ((None, ".findings li"), ("Jobs", "tbody tr"), ("payments", "main")):
+            if link:
+                self.link(link).click()
+            for text in ("failing", "1 of 1 running, 0 passing", '"ready" of service "payments" fails'):
+                self.see(text, within)
+        row = self.page.locator("tr", has=self.page.locator("a.id"))
+        row.scroll_into_view_if_needed()
+        expect(row).to_contain_text(re.compile(r"unhealthy.*\d MHz[\d.]+ [KM]iB"))
+        row.locator("a.id").click()
+        expect(self.page.get_by_role("row", name="Received")).to_contain_text(re.compile(r"\d\d:\d\d:\d\d"))
+
+    def test_a_failed_deployment_says_why_after_its_rollback(self):
+        def register(script):
+            job = shell_job("api", script)
+            job["TaskGroups"][0]["Update"] |= {"AutoRevert": True, "MinHealthyTime": 10**6 if "sleep" in script else 60 * 10**9, "ProgressDeadline": 0}
+            self.agent.register(job)
+
+        register("sleep 600")
+        self.visit("jobs/api@default")
+        self.see("healthy", ".heading")
+        register("echo no database >&2; exit 7")
+        self.see("Version 1 failed and was rolled back")
+        self.see("healthy", ".heading")
+        self.see(re.compile("exited with status 7.*no database", re.S), ".failure")
+        self.see("1 of 1 running, 1 passing", ".facts")
+        expect(self.page.locator(".notice.bad")).to_have_count(0)
+        self.link("Its deployment").click()
+        expect(self.page.locator(".cell")).to_have_text([re.compile("failed v1")])
+        self.link("Versions").click()
+        self.see("MinHealthyTime: 1 min → 1 ms", ".diff")
+
+    def test_actions_variables_logs_and_unknown_addresses(self):
+        job = shell_job("web", "touch /local/in; tail -f /local/in")
+        script = r"printf '\033[31m<b>red\033[0m plain\n' | tee -a /local/in; exit 3"
+        job["TaskGroups"][0]["Tasks"][0]["Actions"] = [{"Name": "say", "Command": "/bin/busybox", "Args": ["sh", "-c", script]}]
+        self.agent.register(job)
+        self.agent.call("PUT", "/v1/var/nomad/jobs/web", {"Items": {"a": "b"}})
+        self.agent.call("PUT", "/v1/var/nomad/jobs/website", {"Items": {"a": "b"}})
+        own = f"allocations/{self.allocations('web', 'running')[0]['ID']}"
+        self.visit(f"{own}/task/logs")
+        self.see("This log is empty")
+        self.button("Pause").click()
+        self.serai("action", "-i=false", "-job", "web", "say")
+        self.see("1 new line waiting")
+        expect(self.page.locator(".log")).to_have_text("")
+        self.button("Resume").click()
+        expect(self.page.locator(".log")).to_have_text("<b>red plain")
+        expect(self.page.locator(".log span")).to_have_css("color", "rgb(244, 112, 103)")
+
+        # A stream whose first bytes are late is loading, not empty.
+        self.page.add_init_script("""{
+            const real = fetch;
+            window.fetch = async (url, options) => {
+                if (url.includes("follow=true")) return new Response(new ReadableStream());
+                const answer = await real(url, options);
+                if (url.includes("offset=1")) answer.clone().text().then(() => setTimeout(() => document.body.classList.add("asked"), 50));
+                return answer;
+            };
+        }""")
+        self.page.reload()
+        expect(self.page.locator("body.asked .log-status")).to_have_text("Loading…")
+
+        self.link("web").click()
+        self.link("Actions").click()
+        self.act("Run")
+        self.see(re.compile("exited with status 3.*<b>red plain"))
+        self.page.locator(".tabs").get_by_role("link", name="Variables").click()
+        expect(self.page.locator("tbody a")).to_have_text(["Create", "nomad/jobs/web", "Create", "Create"])
+        for path in ("jobs/web@default/nonsense", "jobs/web@default/versions/1", "allocations", f"{own}/nonsense", f"{own}/task/nonsense", "exec"):
+            self.visit(path)
+            self.see("Not found", "h1")
+
+    def test_the_plan_names_its_warnings_and_what_it_would_preempt(self):
         self.agent.call("PUT", "/v1/operator/scheduler/configuration", {"PreemptionConfig": {"ServiceSchedulerEnabled": True}})
         job = shell_job("humble", "sleep 600")
         job["TaskGroups"][0]["Tasks"][0]["Resources"]["CPU"] = 60_000
         self.agent.register(job | {"Priority": 10})
         self.allocations("humble", "running")
         self.visit("jobs/run")
+        job["TaskGroups"][0]["Tasks"][0]["Resources"]["IOPS"] = 5
         self.write(json.dumps({"Job": job | {"ID": "urgent", "Name": "urgent", "Priority": 90}}))
         self.button("Plan").click()
         expect(self.page.locator("section", has_text="Preemptions")).to_contain_text("humble")
+        self.see("iops has no effect", ".notice.warning")
 
     def test_jobs_are_searched_filtered_and_paged(self):
         for number in range(30):

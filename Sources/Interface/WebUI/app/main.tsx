@@ -27,6 +27,7 @@ import { execPage } from "./pages/terminal";
 import { topologyPage } from "./pages/topology";
 import { variablesPage } from "./pages/variables";
 import "./style.css";
+import "./jobs.css";
 
 /** Gets the segments that follow its own. */
 type Route = (path: string[]) => JSX.Element;

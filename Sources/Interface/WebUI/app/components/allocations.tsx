@@ -1,27 +1,15 @@
-// Allocations in bulk: a bar of their states, a table, and what is wrong with one.
+// Allocations in bulk: a table, and what is wrong with one.
 import { h } from "preact";
-import { groupBy } from "../core/format";
 import { allocationProblem } from "../core/health";
 import { allocationPage, jobOf, nodePage, parameter, setParameters, taskPage } from "../core/router";
 import { AllocationStub } from "../core/types";
-import { AllocationLink, Badge, JobLink, Time, toneOf } from "./basics";
+import { AllocationLink, Badge, Content, JobLink, Time } from "./basics";
+import { CurrentUse, lastUse } from "./current-use";
+import { brief } from "./health";
 import { Select } from "./inputs";
 import { Column, table } from "./table";
 
 export const clientStatuses: string[] = ["running", "pending", "unknown", "failed", "lost", "complete"];
-
-export function StateBar({ allocations }: { allocations: { ClientStatus: string }[] }): JSX.Element {
-  const groups = groupBy(allocations, (each) => each.ClientStatus);
-  const counts = clientStatuses.map((status) => ({ status, count: groups.get(status)?.length ?? 0 })).filter(({ count }) => count > 0);
-  return (
-    <div class="meter">
-      <div class="muted">{counts.map(({ status, count }) => `${count} ${status}`).join(", ") || "none"}</div>
-      <div class="bar">
-        {counts.map(({ status, count }) => <span class={toneOf(status)} style={{ width: `${(100 * count) / allocations.length}%` }} />)}
-      </div>
-    </div>
-  );
-}
 
 /** What is wrong with an allocation, with a link to where the details are. */
 export function Reason({ allocation }: { allocation: AllocationStub }): JSX.Element | null {
@@ -36,16 +24,45 @@ export function Reason({ allocation }: { allocation: AllocationStub }): JSX.Elem
   );
 }
 
-/** `context` is what the page is about, and so needs no column. */
-export function AllocationTable({ allocations, context }: { allocations: AllocationStub[]; context: "job" | "node" }): JSX.Element {
+function isLive({ ClientStatus }: AllocationStub): boolean {
+  return ["running", "pending", "unknown"].includes(ClientStatus);
+}
+
+function note(allocation: AllocationStub, failingCheck: string | undefined): Content {
+  const [task, ...others] = Object.keys(allocation.TaskStates ?? {});
+  if (allocationProblem(allocation)) return <Reason allocation={allocation} />;
+  if (failingCheck) return brief(failingCheck);
+  if (allocation.DesiredDescription) return <span class="muted">{allocation.DesiredDescription}</span>;
+  return task !== undefined && others.length === 0 && <a href={`${taskPage(allocation.ID, task)}/logs`}>Logs</a>;
+}
+
+function useColumn(title: string, of: "cpu" | "memory"): Column<AllocationStub> {
+  return [title, (each) => each.ClientStatus === "running" && <CurrentUse key={each.ID} allocation={each} of={of} />, (each) => lastUse(each, of)];
+}
+
+interface Props {
+  allocations: AllocationStub[];
+  /** What the page is about, and so needs no column. */
+  context: "job" | "node";
+  /** By allocation, the reason of a check that fails now. */
+  failing?: Map<string, string>;
+}
+
+export function AllocationTable({ allocations, context, failing }: Props): JSX.Element {
+  const failingCheck = (each: AllocationStub): string | undefined => (each.ClientStatus === "running" ? failing?.get(each.ID) : undefined);
+  const badges = (each: AllocationStub): Content => [
+    <Badge status={each.ClientStatus} />,
+    failingCheck(each) !== undefined && <Badge status="unhealthy" />,
+    each.DeploymentStatus?.Canary && <Badge status="canary" />,
+  ];
   const [status, version] = [parameter("status"), parameter("version")];
   const rows = allocations
     .filter((each) => (!status || each.ClientStatus === status) && (!version || String(each.JobVersion) === version))
-    .sort((left, right) => right.CreateTime - left.CreateTime);
+    .sort((left, right) => Number(isLive(right)) - Number(isLive(left)) || right.CreateTime - left.CreateTime);
   const versions = [...new Set(allocations.map((each) => each.JobVersion ?? 0))].sort((a, b) => b - a);
   const ofJob: Column<AllocationStub>[] = [
     ["Version", (each) => each.JobVersion, (each) => each.JobVersion ?? 0],
-    ["Node", (each) => <a href={nodePage(each.NodeID)}>{each.NodeName}</a>, (each) => each.NodeName],
+    ["Node", (each) => <a class="name" href={nodePage(each.NodeID)}>{each.NodeName}</a>, (each) => each.NodeName],
   ];
   const ofNode: Column<AllocationStub>[] = [["Job", (each) => <JobLink job={jobOf(each)} />, (each) => each.JobID]];
   return table({
@@ -66,10 +83,12 @@ export function AllocationTable({ allocations, context }: { allocations: Allocat
     columns: [
       ["ID", (each) => <AllocationLink id={each.ID} />],
       ["Group", (each) => each.TaskGroup + each.Name.slice(each.Name.lastIndexOf("[")), (each) => each.Name],
-      ["Status", (each) => [<Badge status={each.ClientStatus} />, each.DeploymentStatus?.Canary && <Badge status="canary" />], (each) => each.ClientStatus],
+      ["Status", badges],
       ...(context === "job" ? ofJob : ofNode),
+      useColumn("CPU", "cpu"),
+      useColumn("Memory", "memory"),
       ["Created", (each) => <Time at={each.CreateTime} />, (each) => each.CreateTime],
-      ["Note", (each) => (allocationProblem(each) ? <Reason allocation={each} /> : <span class="muted">{each.DesiredDescription}</span>)],
+      ["Note", (each) => note(each, failingCheck(each)), (each) => allocationProblem(each)?.text ?? failingCheck(each) ?? each.DesiredDescription],
     ],
   });
 }

@@ -7,7 +7,6 @@ import { redraw } from "../core/redraw";
 import { parameter, setParameters } from "../core/router";
 import { Content, Notice } from "./basics";
 import { Search } from "./inputs";
-import "../jobs.css";
 
 interface Props {
   /** A route that streams plain text. Give it as the key too. */
@@ -147,7 +146,7 @@ export class LogView extends Component<Props, unknown> {
       const piece = await reader?.read();
       if (!piece?.value) return void (isFirst = false);
       // A task's stream repeats what the last one had.
-      const isRepeat = isFirst && source === "task";
+      const isRepeat = isFirst && source === "task" && this.spans.length > 0;
       if (isRepeat) [this.spans, this.characters, this.shown] = [[], 0, -1];
       if (this.spans.length === 0) this.status = "Following.";
       const added = colours.read(decoder.decode(piece.value, { stream: true }));

@@ -5,46 +5,24 @@ import { counted } from "../core/format";
 import { live } from "../core/live";
 import { denied } from "../core/rights";
 import { Dictionary, JobName, List, PlacementMetric } from "../core/types";
+import { Content } from "./basics";
+import { prose } from "./health";
 
-interface Relaxation {
-  Requirements: List<{ Text: string; Available: number }>;
-  OpensNodes: number;
+interface Why {
+  Reasons?: List<string>;
+  Groups: List<{ Name: string; Desired: number; Placed: number; Reasons?: List<string> }>;
+  Waiting?: List<string>;
 }
 
-export interface UnplacedGroup {
-  Name: string;
-  Desired: number;
-  Placed: number;
-  Nodes: number;
-  Relaxations: List<Relaxation>;
-}
-
-/** The answer of `job why`. */
-export function unplacedGroups(job: JobName): UnplacedGroup[] {
-  const options = { tables: ["jobs", "allocations", "nodes"], denied: denied("read-job", job.Namespace) };
-  return live<{ Groups: UnplacedGroup[] }>(jobRoute(job, "/why"), options).data?.Groups ?? [];
-}
-
-function sentence({ Requirements, OpensNodes }: Relaxation): string {
-  const texts = (Requirements ?? []).map(({ Text, Available }) => (Available < 0 ? Text : `${Text} (at most ${Available} free)`));
-  if (texts.length === 0) return `${counted(OpensNodes, "node")} would take one now; the next evaluation places it.`;
-  return `Without ${texts.join(" and ")}, ${counted(OpensNodes, "node")} would fit.`;
-}
-
-export function Why({ groups }: { groups: UnplacedGroup[] }): JSX.Element {
-  return (
-    <div>
-      {groups.map((group) => {
-        const reasons = (group.Relaxations ?? []).map(sentence);
-        const fallback = group.Nodes === 0 ? "There are no nodes. Start an agent with -client." : "Every node has one already.";
-        return (
-          <div>
-            Group <strong>{group.Name}</strong> has {group.Placed} of {group.Desired} placed. {reasons.join(" ") || fallback}
-          </div>
-        );
-      })}
-    </div>
-  );
+/** The sentences of `job why`, without the one that `said` holds already. */
+export function whyUnplaced(job: JobName, said: string): Content {
+  const why = live<Why>(jobRoute(job, "/why"), { tables: ["jobs", "allocations", "nodes", "evaluations"], denied: denied("read-job", job.Namespace) }).data;
+  const sentences = (all: List<string> | undefined): Content => (all ?? []).filter((each) => !said.includes(each)).map((each) => [prose(each), " "]);
+  return why && [
+    <div>{sentences(why.Reasons)}</div>,
+    (why.Groups ?? []).map((group) => <div>Group <strong>{group.Name}</strong> has {group.Placed} of {group.Desired} placed. {sentences(group.Reasons)}</div>),
+    <div>{sentences(why.Waiting)}</div>,
+  ];
 }
 
 /** What an evaluation or a plan could not place. */

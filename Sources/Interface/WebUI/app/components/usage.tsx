@@ -88,6 +88,13 @@ export function deviceFigures(group: DeviceStats): Figure[] {
   });
 }
 
+/** MHz and bytes of an allocation or a task; undefined until the node has measured them. */
+export function amountsUsed(reading: AllocationUsage, task?: string): { cpu: number; memory: number } | undefined {
+  const usage = (task === undefined ? reading : reading.Tasks?.[task])?.ResourceUsage;
+  if (!usage || Object.keys(reading.Tasks ?? {}).length === 0) return undefined;
+  return { cpu: usage.CpuStats?.TotalTicks ?? 0, memory: usage.MemoryStats?.Usage || usage.MemoryStats?.RSS || 0 };
+}
+
 export function Usage({ allocation, task }: { allocation: Allocation; task?: string }): JSX.Element {
   const stats = live<AllocationUsage>(clientRoute(allocation.ID, "stats"), { every: 2000 });
   const given = Object.entries(allocation.AllocatedResources?.Tasks ?? {})
@@ -97,9 +104,10 @@ export function Usage({ allocation, task }: { allocation: Allocation; task?: str
   const memory = sum(given, ({ Memory }) => Math.max(Memory.MemoryMB, Memory.MemoryMaxMB)) * 2 ** 20;
   return usageCharts(stats, (reading) => {
     const usage = (task === undefined ? reading : reading.Tasks?.[task])?.ResourceUsage;
-    return [
-      { label: "CPU", value: usage?.CpuStats?.TotalTicks ?? 0, limit: cpu, bound: "reserved", unit: megahertz },
-      { label: "Memory", value: usage?.MemoryStats?.Usage || usage?.MemoryStats?.RSS || 0, limit: memory, bound: "limit", unit: bytes },
+    const used = amountsUsed(reading, task);
+    return !used ? [] : [
+      { label: "CPU", value: used.cpu, limit: cpu, bound: "reserved", unit: megahertz },
+      { label: "Memory", value: used.memory, limit: memory, bound: "limit", unit: bytes },
       ...(usage?.DeviceStats ?? []).flatMap(deviceFigures),
     ];
   });

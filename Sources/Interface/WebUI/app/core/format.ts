@@ -41,6 +41,18 @@ export function parsedDuration(span: number | string): number {
   return sum([...span.matchAll(/([\d.]+)([a-zµ]+)/g)], ([, count, unit]) => Number(count) * (units[unit] ?? 0));
 }
 
+/** Nanoseconds without rounding: "1 min 30 s". */
+export function exactDuration(nanoseconds: number): string {
+  const units: [string, number][] = [["h", 3600e9], ["min", 60e9], ["s", 1e9], ["ms", 1e6], ["ns", 1]];
+  const parts = units.map(([unit, size], at) => [Math.floor((nanoseconds % (units[at - 1]?.[1] ?? Infinity)) / size), unit]);
+  return parts.filter(([count]) => count !== 0).flat().join(" ") || "0 s";
+}
+
+/** One of the servers' reasons, with a capital and a full stop. */
+export function sentence(reason: string): string {
+  return reason.replace(/^[a-z]+(?= )/, (word) => word[0].toUpperCase() + word.slice(1)).replace(/[^.!?]$/, "$&.");
+}
+
 /** Milliseconds since 1970 of the API's nanoseconds or RFC 3339 text; 0 for none. */
 export function epoch(time: number | string | null | undefined): number {
   return Math.max((typeof time === "string" ? Date.parse(time) : (time ?? 0) / 1e6) || 0, 0);

@@ -1,44 +1,8 @@
-// Judgements: how a job, an allocation or a node is doing, and why.
-import { AllocationState, AllocationStub, JobStatus, NodeStub, TaskEvent, TaskState } from "./types";
+// How an allocation or a node is doing, and why. A job's health comes from the servers.
+import { AllocationStub, NodeStub, TaskEvent, TaskState } from "./types";
 
 export function runsOnEveryNode(job: { Type: string }): boolean {
   return job.Type === "system" || job.Type === "sysbatch";
-}
-
-/** How many allocations a job that runs on every node should have: one for each group and node where one runs or has failed. */
-function placesTried(allocations: AllocationState[], version: number): number {
-  const tried = allocations.filter(
-    (each) => ["running", "pending"].includes(each.ClientStatus) || (each.ClientStatus === "failed" && each.JobVersion === version),
-  );
-  return new Set(tried.map((each) => each.NodeID + each.Group)).size;
-}
-
-/** One word for a job, which tells more than its status. */
-export function jobHealth(job: JobStatus): string {
-  if (job.Stop) return "stopped";
-  if (job.ChildStatuses) return "active";
-  const deployment = job.LatestDeployment;
-  if (deployment?.IsActive && (job.Allocs ?? []).length > 0) return "deploying";
-  const all = job.Allocs ?? [];
-  const current = all.filter((each) => each.JobVersion === job.Version);
-  const running = all.filter((each) => each.ClientStatus === "running").length;
-  const pending = all.filter((each) => each.ClientStatus === "pending").length;
-  const complete = current.filter((each) => each.ClientStatus === "complete").length;
-  const hasFailures = current.some((each) => ["failed", "lost", "unknown"].includes(each.ClientStatus));
-  const wanted = runsOnEveryNode(job) ? Math.max(placesTried(all, job.Version), 1) : job.GroupCountSum;
-  if (wanted === 0) return "scaled to 0";
-  if (job.Type.endsWith("batch")) {
-    if (running > 0) return "running";
-    if (pending > 0) return "starting";
-    if (complete >= wanted && !runsOnEveryNode(job)) return "complete";
-    if (job.Status === "dead") return hasFailures ? "failed" : "complete";
-    if (complete > 0 && !hasFailures && runsOnEveryNode(job)) return "complete";
-  } else {
-    if (running >= wanted) return "healthy";
-    if (running + pending >= wanted) return "starting";
-    if (running > 0) return "degraded";
-  }
-  return hasFailures ? "failing" : "blocked";
 }
 
 function isFault(event: TaskEvent): boolean {

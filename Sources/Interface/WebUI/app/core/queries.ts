@@ -3,9 +3,9 @@ import { encoded, jobRoute, withQuery } from "./api";
 import { Live, live } from "./live";
 import { denied, rights } from "./rights";
 import { settings } from "./session";
-import { AllocationStub, HostStats, Job, JobName, JobStatus, Namespace, NodeStub, NodeUsage, ServerHealth } from "./types";
+import { AllocationStub, HostStats, Job, JobName, JobStatus, List, Namespace, NodeStub, NodeUsage, ServerHealth } from "./types";
 
-export const jobStatusTables: string[] = ["jobs", "allocations", "deployments"];
+export const jobStatusTables: string[] = ["jobs", "allocations", "deployments", "evaluations"];
 
 export function jobDefinition(job: JobName): Live<Job> {
   return live(jobRoute(job), { tables: ["jobs"], denied: denied("read-job", job.Namespace) });
@@ -15,6 +15,19 @@ export function jobStatuses(jobs: JobName[], namespace: string): Live<JobStatus[
   if (jobs.length === 0) return { data: [] };
   const body = { Jobs: jobs.map(({ ID, Namespace }) => ({ ID, Namespace })), IncludeChildren: true };
   return live(withQuery("/v1/jobs/statuses", { namespace }), { tables: jobStatusTables, body });
+}
+
+export function jobAllocations(job: JobName): Live<AllocationStub[]> {
+  return live(jobRoute(job, "/allocations"), { tables: ["allocations"], denied: denied("read-job", job.Namespace) });
+}
+
+/** By allocation, why a check of one of the job's services is critical. */
+export function failingChecks(job: Job): Map<string, string> {
+  if (job.TaskGroups.every((group) => [group, ...group.Tasks].every((each) => !each.Services?.length))) return new Map();
+  type Services = { Instances: List<{ AllocID: string; Status: string; Reason: string }> }[];
+  const services = live<Services>(withQuery("/v1/services/health", { namespace: job.Namespace, job: job.ID }), { tables: ["services", "catalog", "allocations"] });
+  const instances = (services.data ?? []).flatMap((each) => each.Instances ?? []);
+  return new Map(instances.filter((each) => each.Status === "critical").map((each) => [each.AllocID, each.Reason]));
 }
 
 /** Newest first. */

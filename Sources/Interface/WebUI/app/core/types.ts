@@ -17,7 +17,14 @@ export interface Service {
   } | null;
 }
 
+export interface TaskAction {
+  Name: string;
+  Command: string;
+  Args: List<string>;
+}
+
 export interface Task {
+  Actions: List<TaskAction>;
   Name: string;
   Driver: string;
   Services: List<Service>;
@@ -30,6 +37,7 @@ export interface TaskGroup {
   Count: number;
   Tasks: Task[];
   Services: List<Service>;
+  Update: { MaxParallel: number; MinHealthyTime: number; HealthyDeadline: number } | null;
   Scaling: { Min: number; Max: number } | null;
 }
 
@@ -64,6 +72,19 @@ export interface AllocationState {
   JobVersion: number;
 }
 
+export interface HealthCounts {
+  Wanted: number;
+  Running: number;
+  Passing: number;
+  Reason: string;
+}
+
+export interface JobHealth extends HealthCounts {
+  Status: string;
+  AllocID: string;
+  Groups: List<HealthCounts & { Name: string }>;
+}
+
 /** An entry of `/v1/jobs/statuses`. */
 export interface JobStatus extends JobName {
   Name: string;
@@ -73,7 +94,7 @@ export interface JobStatus extends JobName {
   SubmitTime: number;
   Status: string;
   Stop: boolean;
-  GroupCountSum: number;
+  Health?: JobHealth;
   Allocs: List<AllocationState>;
   ChildStatuses: List<string>;
   LatestDeployment: {
@@ -182,6 +203,7 @@ export interface Deployment {
   CreateTime: number;
   TaskGroups: Dictionary<{
     AutoRevert: boolean;
+    AutoPromote: boolean;
     Promoted: boolean;
     DesiredCanaries: number;
     DesiredTotal: number;
@@ -212,10 +234,18 @@ export interface Evaluation {
   FailedTGAllocs: Dictionary<PlacementMetric>;
 }
 
+export interface FieldDiff {
+  Type: string;
+  Name: string;
+  Old: string;
+  New: string;
+  Annotations: List<string>;
+}
+
 export interface Diff {
   Type: string;
   Name?: string;
-  Fields: List<{ Type: string; Name: string; Old: string; New: string; Annotations: List<string> }>;
+  Fields: List<FieldDiff>;
   Objects: List<Diff>;
   TaskGroups?: List<Diff>;
   Tasks?: List<Diff>;

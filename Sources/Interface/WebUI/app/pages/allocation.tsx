@@ -2,19 +2,21 @@
 import { h } from "preact";
 import { Action } from "../components/action";
 import { Reason } from "../components/allocations";
-import { AllocationLink, Badge, Content, Empty, ExternalLink, Facts, loaded, Notice, Page, Section, Tabs, Time } from "../components/basics";
+import { AllocationLink, Badge, Content, Empty, ExternalLink, Facts, loaded, notFound, Notice, Page, refused, Section, Tabs, Time } from "../components/basics";
+import { Copyable } from "../components/copy";
+import { eventTable } from "../components/events";
 import { Select } from "../components/inputs";
 import { LogView } from "../components/log";
 import { table } from "../components/table";
 import { Usage } from "../components/usage";
 import { call, download, encoded, withQuery } from "../core/api";
-import { hostAndPort, shortID } from "../core/format";
+import { hostAndPort, sentence, shortID } from "../core/format";
 import { allocationProblem, taskProblem } from "../core/health";
 import { Live, live } from "../core/live";
-import { clientRoute } from "../core/queries";
+import { clientRoute, failingChecks } from "../core/queries";
 import { denied } from "../core/rights";
 import { allocationPage, jobOf, jobPage, nodePage, parameter, setParameters, taskPage } from "../core/router";
-import { Allocation, Dictionary, TaskState } from "../core/types";
+import { Allocation, Dictionary, Task, TaskState } from "../core/types";
 import { filesView } from "./files";
 import { terminalView } from "./terminal";
 
@@ -27,19 +29,6 @@ interface Check {
 
 function allocationRecord(id: string): Live<Allocation> {
   return live(encoded`/v1/allocation/${id}`, { tables: ["allocations"], denied: denied("read-job", "*") });
-}
-
-function events(tasks: [string, TaskState][]): Content {
-  const rows = tasks.flatMap(([task, state]) => (state.Events ?? []).map((event) => ({ task, ...event })));
-  return (
-    <Section title="Events">
-      {table({
-        rows: rows.reverse().sort((left, right) => right.Time - left.Time),
-        empty: "The node has reported nothing yet.",
-        columns: [["Time", (each) => <Time at={each.Time} />], ["Task", (each) => each.task], ["Event", (each) => each.Type], ["Description", (each) => each.DisplayMessage]],
-      })}
-    </Section>
-  );
 }
 
 function ports(allocation: Allocation): Content {
@@ -57,7 +46,9 @@ function ports(allocation: Allocation): Content {
 }
 
 function checks(allocation: Allocation): Content {
-  const rows = Object.values(live<Dictionary<Check>>(clientRoute(allocation.ID, "checks"), { every: 3000 }).data ?? {});
+  const { data, error } = live<Dictionary<Check>>(clientRoute(allocation.ID, "checks"), { every: 3000 });
+  const rows = Object.values(data ?? {});
+  if (error) return <Section title="Checks"><Notice tone="warning">Their state is not known. {error.message}</Notice></Section>;
   return rows.length > 0 && (
     <Section title="Checks">
       {table({
@@ -76,12 +67,13 @@ function stateOf(task: TaskState): string {
 function allocationOverview(allocation: Allocation): Content {
   const tasks = Object.entries(allocation.TaskStates ?? {});
   const isRunning = allocation.ClientStatus === "running";
+  const failingCheck = isRunning && failingChecks(allocation.Job).get(allocation.ID);
   const related = (id: string): Content => id && <AllocationLink id={id} />;
   const page = (task: string): string => taskPage(allocation.ID, task);
   return [
     <Facts
       facts={[
-        ["Group", allocation.TaskGroup], ["Version", allocation.Job.Version],
+        ["ID", <Copyable text={allocation.ID} shown={shortID(allocation.ID)} what="allocation ID" />], ["Group", allocation.TaskGroup], ["Version", allocation.Job.Version],
         ["Node", <a href={nodePage(allocation.NodeID)}>{allocation.NodeName}</a>], ["Created", <Time at={allocation.CreateTime} />],
         ["Desired", [allocation.DesiredStatus, allocation.DesiredDescription].filter(Boolean).join(": ")],
         ["Replaces", related(allocation.PreviousAllocation)], ["Replaced by", related(allocation.NextAllocation)],
@@ -89,6 +81,7 @@ function allocationOverview(allocation: Allocation): Content {
       ]}
     />,
     allocationProblem(allocation) && <Notice tone="bad"><Reason allocation={allocation} /></Notice>,
+    <div>{failingCheck && <Notice tone="bad">{sentence(failingCheck)}</Notice>}</div>,
     <div>{isRunning && <Usage allocation={allocation} />}</div>,
     <Section title="Tasks">
       {table({
@@ -105,31 +98,35 @@ function allocationOverview(allocation: Allocation): Content {
     </Section>,
     ports(allocation),
     isRunning && checks(allocation),
-    events(tasks),
+    <Section title="Events">{eventTable([allocation])}</Section>,
   ];
 }
 
 function logsView(allocation: Allocation, task: string): Content {
   const refusal = denied(["read-logs", "read-fs"], allocation.Namespace);
-  if (refusal) return <Notice tone="warning">{refusal}</Notice>;
+  if (refusal) return refused(refusal);
   const type = parameter("type") || "stdout";
   const path = withQuery(encoded`/v1/client/fs/logs/${allocation.ID}`, { task, type, plain: true });
   const tools = [
     <Select label="Stream" value={type} options={["stdout", "stderr"]} change={(value) => setParameters({ type: value })} />,
-    <Action label="Download" run={() => download(path, `${task}.${type}.log`)} />,
+    <Action label="Download" icon="download" run={() => download(path, `${task}.${type}.log`)} />,
   ];
   return <LogView key={path} path={path} source="task" tools={tools} />;
 }
 
+function taskOf(allocation: Allocation, name: string): Task | undefined {
+  return allocation.Job.TaskGroups.find((group) => group.Name === allocation.TaskGroup)?.Tasks.find((each) => each.Name === name);
+}
+
 function taskOverview(allocation: Allocation, name: string, state: TaskState): Content {
-  const task = allocation.Job.TaskGroups.find((group) => group.Name === allocation.TaskGroup)?.Tasks.find((each) => each.Name === name);
+  const task = taskOf(allocation, name);
   const problem = taskProblem(state);
   const text = (key: string): string => String(task?.Config?.[key] ?? "");
   return [
     <Facts facts={[["Driver", task?.Driver], ["Image", text("image")], ["Command", text("command")], ["Started", <Time at={state.StartedAt} />], ["Restarts", state.Restarts]]} />,
     problem && <Notice tone="bad">{problem}</Notice>,
     <div>{state.State === "running" && <Usage allocation={allocation} task={name} />}</div>,
-    events([[name, state]]),
+    <Section title="Events">{eventTable([allocation], name)}</Section>,
   ];
 }
 
@@ -150,7 +147,8 @@ function trailOf(allocation: Allocation): [string, string][] {
 }
 
 function taskDetailPage(allocation: Allocation, name: string, [tab = "", ...file]: string[]): JSX.Element {
-  const state = allocation.TaskStates?.[name];
+  const state = Object.entries(allocation.TaskStates ?? {}).find(([each]) => each === name)?.[1];
+  if (!(state || taskOf(allocation, name)) || !(tab === "fs" || (["", "logs", "exec"].includes(tab) && file.length === 0))) return notFound();
   const base = taskPage(allocation.ID, name);
   function content(state: TaskState): Content {
     if (tab === "logs") return logsView(allocation, name);
@@ -160,12 +158,13 @@ function taskDetailPage(allocation: Allocation, name: string, [tab = "", ...file
   return (
     <Page title={name} trail={[...trailOf(allocation), [shortID(allocation.ID), allocationPage(allocation.ID)]]} status={state && stateOf(state)} actions={lifecycleActions(allocation, name)}>
       <Tabs base={base} tabs={[["Overview", ""], ["Logs", "logs"], ["Files", "fs"], ["Terminal", "exec"]]} current={tab} />
-      {state ? content(state) : <Empty>The node has reported no task of this name.</Empty>}
+      {state ? content(state) : <Empty>The node has not reported on this task yet.</Empty>}
     </Page>
   );
 }
 
 export function allocationDetailPage([id = "", ...rest]: string[]): JSX.Element {
+  if (!/^[0-9a-f-]{2,36}$/.test(id)) return notFound();
   const record = allocationRecord(id);
   const allocation = record.data;
   const title = `Allocation ${shortID(id)}`;

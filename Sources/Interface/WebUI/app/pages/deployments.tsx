@@ -1,20 +1,51 @@
-// A job's deployments: the live one with its controls, and the history.
+// A job's deployments: one with its allocations, failures and controls, and the history.
 import { h } from "preact";
 import { Action } from "../components/action";
-import { Badge, Content, loaded, Meter, Section, Time } from "../components/basics";
+import { AllocationLink, Badge, Content, loaded, Section, Time } from "../components/basics";
+import { Cells } from "../components/cells";
+import { eventTable, Moment } from "../components/events";
+import { prose } from "../components/health";
+import { Output } from "../components/log";
 import { table } from "../components/table";
 import { call, encoded, jobRoute, withQuery } from "../core/api";
-import { shortID } from "../core/format";
-import { live } from "../core/live";
+import { counted, exactDuration, groupBy, shortID, sum } from "../core/format";
+import { Live, live } from "../core/live";
+import { failingChecks, jobAllocations } from "../core/queries";
 import { denied } from "../core/rights";
-import { Deployment, Job } from "../core/types";
+import { jobPage, parameter, setParameters } from "../core/router";
+import { AllocationStub, Deployment, Job, List } from "../core/types";
 import { revertAction } from "./job-actions";
 import { jobVersions } from "./versions";
+
+interface Failure {
+  AllocID: string;
+  TaskGroup: string;
+  NodeName: string;
+  Reason: string;
+  Output: string;
+  OutputSource: string;
+}
+
+type GroupState = NonNullable<Deployment["TaskGroups"]>[string];
+
+function isOver({ Status }: Deployment): boolean {
+  return ["successful", "cancelled", "failed"].includes(Status);
+}
+
+function route(kind: string, { ID, Namespace }: Deployment): string {
+  return withQuery(encoded`/v1/deployment/${kind}/${ID}`, { namespace: Namespace });
+}
+
+/** Newest first. */
+function deployments(job: Job): Live<Deployment[]> {
+  const all = live<List<Deployment>>(jobRoute(job, "/deployments"), { tables: ["deployments"] });
+  return { ...all, data: all.data === undefined ? undefined : [...(all.data ?? [])].sort((left, right) => right.CreateTime - left.CreateTime) };
+}
 
 function controls(job: Job, deployment: Deployment): Content {
   const may = (verb: string): string | undefined => denied(["submit-job", `${verb}-deployment`], job.Namespace);
   const send = (verb: string, body: Record<string, unknown>) => (): Promise<unknown> =>
-    call("POST", withQuery(encoded`/v1/deployment/${verb}/${deployment.ID}`, { namespace: job.Namespace }), { DeploymentID: deployment.ID, ...body });
+    call("POST", route(verb, deployment), { DeploymentID: deployment.ID, ...body });
   const waiting = Object.values(deployment.TaskGroups ?? {}).filter((group) => group.DesiredCanaries > 0 && !group.Promoted);
   const unready = waiting.some((group) => group.HealthyAllocs < group.DesiredCanaries) ? "Not all canaries are healthy yet." : undefined;
   const earlier = (jobVersions(job).data?.Versions ?? []).filter((each) => each.Version < deployment.JobVersion && !each.Stop);
@@ -34,43 +65,125 @@ function controls(job: Job, deployment: Deployment): Content {
   ];
 }
 
-/** The latest deployment, while it is going on or if it has failed. */
-export function liveDeployment(job: Job): Content {
-  const deployment = live<Deployment | null>(jobRoute(job, "/deployment"), { tables: ["deployments"] }).data;
-  if (!deployment || deployment.JobVersion !== job.Version || ["successful", "cancelled"].includes(deployment.Status)) return null;
+/** What has gone wrong. Allocations that fail alike are told once. */
+function failures(job: Job, deployment: Deployment): Content {
+  const answer = live<List<Failure>>(route("failures", deployment), { tables: ["deployments", "allocations", "evaluations", "runs"] });
+  const refusal = denied("read-logs", job.Namespace);
+  const list = (all: List<Failure>): Content => [...groupBy(all ?? [], (each) => `${each.TaskGroup}\n${each.Reason}`).values()].map((alike) => {
+    const { TaskGroup, Reason, Output: output, OutputSource } = alike.find((each) => each.Output) ?? alike[0];
+    const places = alike.filter((each) => each.AllocID).map((each, at) => [at > 0 ? ", " : ", in ", <AllocationLink id={each.AllocID} />, ` on ${each.NodeName}`]);
+    return (
+      <div class="card failure">
+        <strong>{prose(Reason)}</strong> <span class="muted">Group {TaskGroup}{places}.</span>
+        {output && [<h3>{OutputSource === "check" ? "Output of the check" : "End of stderr"}</h3>, <Output text={output} />]}
+        {OutputSource === "stderr" && refusal && <p class="muted">Its stderr is not shown. {refusal}</p>}
+      </div>
+    );
+  });
+  // While it goes on, the job's health says what finds no place.
+  return deployment.Status === "failed" ? loaded(answer, list, <span />) : list(answer.data?.filter((each) => each.AllocID) ?? null);
+}
+
+/** How a group is rolled out, in one line. */
+function rules(job: Job, name: string, state: GroupState): string {
+  const update = job.TaskGroups.find((group) => group.Name === name)?.Update;
+  return [
+    update && `${update.MaxParallel} at a time, each healthy for ${exactDuration(update.MinHealthyTime)} within ${exactDuration(update.HealthyDeadline)}`,
+    state.DesiredCanaries > 0 && !state.Promoted && (state.AutoPromote ? "promotes by itself" : "waits for promotion"),
+    state.AutoRevert && "reverts if it fails",
+  ].filter(Boolean).join("; ");
+}
+
+function groupCells(job: Job, deployment: Deployment, own: AllocationStub[]): Content {
+  const ids = new Set(own.map((each) => each.ID));
+  const isCurrent = deployment.JobVersion === job.Version;
+  const isLive = (each: AllocationStub): boolean => ["running", "pending", "unknown"].includes(each.ClientStatus);
+  const earlier = isCurrent ? (jobAllocations(job).data ?? []).filter((each) => !ids.has(each.ID) && isLive(each) && each.JobVersion !== job.Version) : [];
+  const failing = failingChecks(job);
+  return Object.entries(deployment.TaskGroups ?? {}).map(([name, state]) => {
+    // A replacement takes the cell of the allocation that it replaces.
+    const placed = own.filter((each) => each.TaskGroup === name && !ids.has(each.NextAllocation));
+    const old = earlier.filter((each) => each.TaskGroup === name);
+    const counts = [
+      `${state.HealthyAllocs} of ${state.DesiredTotal} ${isOver(deployment) ? "became " : ""}healthy`,
+      state.UnhealthyAllocs > 0 && `${state.UnhealthyAllocs} unhealthy`,
+      state.DesiredCanaries > 0 && `${state.DesiredCanaries} ${state.DesiredCanaries === 1 ? "canary" : "canaries"}${state.Promoted ? " promoted" : ""}`,
+    ];
+    // Healthy canaries may wait for their promotion for any time.
+    const hasDeadline = deployment.Status === "running" && state.HealthyAllocs < ((!state.Promoted && state.DesiredCanaries) || state.DesiredTotal);
+    return (
+      <div class="card rollout">
+        <div class="caption">
+          <strong>{name}</strong>
+          <span>{counts.filter(Boolean).join(", ")}{hasDeadline && state.RequireProgressBy && ["; deadline ", <Time at={state.RequireProgressBy} />]}</span>
+          {isCurrent && !isOver(deployment) && <span class="muted">{rules(job, name, state)}</span>}
+        </div>
+        <Cells allocations={placed} failing={failing} areJudged={!isOver(deployment)} unplaced={isOver(deployment) ? 0 : Math.max(state.DesiredTotal - placed.length, 0)} />
+        {old.length > 0 && [<h3>{counted(old.length, "allocation")} of earlier versions</h3>, <Cells allocations={old} failing={failing} />]}
+      </div>
+    );
+  });
+}
+
+function deploymentView(job: Job, deployment: Deployment): Content {
+  const allocations = live<List<AllocationStub>>(route("allocations", deployment), { tables: ["allocations"] });
+  const showsEvents = parameter("events") !== "";
+  const hasControls = deployment.JobVersion === job.Version && !["successful", "cancelled"].includes(deployment.Status);
   return (
-    <Section title={`Deployment of version ${deployment.JobVersion}`} actions={controls(job, deployment)}>
+    <Section key={deployment.ID} title={`Deployment of version ${deployment.JobVersion}`} actions={hasControls && controls(job, deployment)}>
       <p><Badge status={deployment.Status === "running" ? "deploying" : deployment.Status} /> {deployment.StatusDescription}</p>
-      {table({
-        rows: Object.entries(deployment.TaskGroups ?? {}),
-        empty: "It has no groups.",
-        columns: [
-          ["Group", ([name]) => name],
-          ["Healthy", ([, group]) => <Meter used={group.HealthyAllocs} total={group.DesiredTotal} unit={String} isProgress />],
-          ["Placed", ([, group]) => group.PlacedAllocs],
-          ["Unhealthy", ([, group]) => group.UnhealthyAllocs],
-          ["Canaries", ([, group]) => `${group.DesiredCanaries}${group.Promoted ? ", promoted" : ""}`],
-          ["Deadline", ([, group]) => <Time at={group.RequireProgressBy} />],
+      <div>{deployment.Status !== "successful" && failures(job, deployment)}</div>
+      {loaded(allocations, (own) => [
+        groupCells(job, deployment, own ?? []),
+        own && own.length > 0 && [
+          <p><button type="button" aria-expanded={String(showsEvents)} onClick={() => setParameters({ events: showsEvents ? "" : "shown" })}>{showsEvents ? "Hide" : "Show"} events</button></p>,
+          showsEvents && eventTable(own),
         ],
-      })}
+      ])}
     </Section>
   );
 }
 
-export function deploymentsTab(job: Job): Content {
-  const deployments = live<Deployment[]>(jobRoute(job, "/deployments"), { tables: ["deployments"] });
+/** The deployment that is going on or has failed, and the failure that the job's present version is the rollback of. */
+export function currentDeployment(job: Job): Content {
+  const all = deployments(job).data ?? [];
+  const undone = all.find((each) => each.Status === "failed" && each.JobVersion === job.Version - 1 && each.StatusDescription.includes("rolling back to job version"));
+  const latest = all[0]?.JobVersion === job.Version && !["successful", "cancelled"].includes(all[0].Status) ? all[0] : undefined;
   return [
-    liveDeployment(job),
-    loaded(deployments, (rows) => table({
-      rows,
-      empty: "There are no deployments. Service and system jobs get one when they change.",
-      columns: [
-        ["ID", (each) => <code>{shortID(each.ID)}</code>],
-        ["Version", (each) => each.JobVersion],
-        ["Status", (each) => <Badge status={each.Status} />],
-        ["Started", (each) => <Time at={each.CreateTime} />],
-        ["Description", (each) => each.StatusDescription],
-      ],
-    })),
+    latest && deploymentView(job, latest),
+    undone && !job.Stop && (
+      <Section key="undone" title={`Version ${undone.JobVersion} failed and was rolled back`} actions={<a href={deploymentPage(job, undone)}>Its deployment</a>}>
+        <p class="muted">{undone.StatusDescription}</p>
+        {failures(job, undone)}
+      </Section>
+    ),
   ];
+}
+
+function deploymentPage(job: Job, { ID }: Deployment): string {
+  return withQuery(`${jobPage(job)}/deployments`, { deployment: ID });
+}
+
+export function deploymentsTab(job: Job): Content {
+  const total = (each: Deployment, count: "HealthyAllocs" | "DesiredTotal"): number => sum(Object.values(each.TaskGroups ?? {}), (group) => group[count]);
+  return loaded(deployments(job), (rows) => {
+    const chosen = rows.find((each) => each.ID === parameter("deployment"));
+    return [
+      <div>{chosen ? deploymentView(job, chosen) : [rows[0] && ["successful", "cancelled"].includes(rows[0].Status) && deploymentView(job, rows[0]), currentDeployment(job)]}</div>,
+      <Section title="All deployments">
+        {table({
+          rows,
+          empty: "There are no deployments. Service and system jobs get one when they change.",
+          columns: [
+            ["ID", (each) => <a class="id" href={deploymentPage(job, each)}>{shortID(each.ID)}</a>],
+            ["Version", (each) => each.JobVersion],
+            ["Status", (each) => <Badge status={each.Status} />],
+            ["Healthy", (each) => `${total(each, "HealthyAllocs")} of ${total(each, "DesiredTotal")}`],
+            ["Started", (each) => <Moment at={each.CreateTime} />, (each) => each.CreateTime],
+            ["Description", (each) => each.StatusDescription],
+          ],
+        })}
+      </Section>,
+    ];
+  });
 }

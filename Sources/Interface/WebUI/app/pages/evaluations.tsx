@@ -1,6 +1,7 @@
 // The scheduler's evaluations.
 import { h } from "preact";
-import { Badge, JobLink, loaded, Page, Time } from "../components/basics";
+import { Badge, JobLink, loaded, Page } from "../components/basics";
+import { Moment } from "../components/events";
 import { Select } from "../components/inputs";
 import { PlacementFailures } from "../components/placement";
 import { ServerPages, table } from "../components/table";
@@ -23,7 +24,7 @@ export function evaluationTable(rows: Evaluation[], paging?: ServerPages): JSX.E
       ["Job", (each) => <JobLink job={jobOf(each)} />],
       ["Status", (each) => <Badge status={each.Status} />],
       ["Triggered by", (each) => each.TriggeredBy],
-      ["Created", (each) => <Time at={each.CreateTime} />],
+      ["Created", (each) => <Moment at={each.CreateTime} />, (each) => each.CreateTime],
       ["Result", (each) => [each.StatusDescription, <PlacementFailures failures={each.FailedTGAllocs} />]],
     ],
   });

@@ -42,10 +42,13 @@ export function filesView(allocation: Allocation, base: string, root: string[], 
     const text = live<string>(withQuery(route("readat"), { offset: 0, limit: shownBytes }), { isText: true, every: 5000 });
     return [
       <div class="tools">
-        <Action label="Download" run={() => download(route("cat"), info.Name)} />
+        <Action label="Download" icon="download" run={() => download(route("cat"), info.Name)} />
         <span class="muted">{bytes(info.Size)}{info.Size > shownBytes && `, of which the first ${bytes(shownBytes)} are shown`}</span>
       </div>,
-      loaded(text, (content) => (content.includes("\0") ? <Empty>This is not text. Download it to see it.</Empty> : <pre tabIndex={0}>{content}</pre>)),
+      loaded(text, (content) => {
+        if (content === "") return <Empty>This file is empty.</Empty>;
+        return content.includes("\0") ? <Empty>This is not text. Download it to see it.</Empty> : <pre tabIndex={0}>{content}</pre>;
+      }),
     ];
   }
 

@@ -100,6 +100,7 @@ export function jobActions(job: Job): Content {
       <Action label="Launch now" tone="primary" denied={may("dispatch-job", "force-periodic-job")} run={() => call("POST", jobRoute(job, "/periodic/force"), {})} done="Launched." />
     ),
     !job.ParentID && edit,
+    !isTemplate(job) && <Action label="Terminal" denied={denied("alloc-exec", job.Namespace)} run={async () => navigate(encoded`/ui/exec/${job.ID}@${job.Namespace}`)} />,
     !isTemplate(job) && (
       <Action label="Restart" denied={denied("alloc-lifecycle", job.Namespace)} question="Restart the running tasks in place, one allocation at a time? Keep this tab open until it is done." run={() => restart(job)} />
     ),

@@ -1,12 +1,11 @@
 // The list of jobs, searched and paged by the server.
 import { h } from "preact";
 import { Action } from "../components/action";
-import { StateBar } from "../components/allocations";
 import { Badge, Content, Empty, JobLink, loaded, Page, Time } from "../components/basics";
+import { brief, HealthBar, healthName, passingShare } from "../components/health";
 import { Search, Select } from "../components/inputs";
 import { ServerPages, table } from "../components/table";
 import { quoted, withQuery } from "../core/api";
-import { jobHealth } from "../core/health";
 import { jobStatusTables } from "../core/queries";
 import { denied } from "../core/rights";
 import { navigate, parameter, setParameters } from "../core/router";
@@ -15,9 +14,10 @@ import { JobName, JobStatus } from "../core/types";
 
 const pages = new ServerPages();
 
-function launches(statuses: string[]): Content {
-  const active = statuses.filter((status) => status !== "dead").length;
-  return <span class="muted">Launches: {active} active, {statuses.length - active} ended</span>;
+function counts({ ChildStatuses, Health }: JobStatus): Content {
+  const active = ChildStatuses?.filter((status) => status !== "dead").length ?? 0;
+  if (ChildStatuses) return <span class="muted">Launches: {active} active, {ChildStatuses.length - active} ended</span>;
+  return Health && Health.Wanted + Health.Running > 0 && <HealthBar counts={Health} />;
 }
 
 /** One page of the jobs that match a filter; with a parent, of the jobs that it launched. */
@@ -36,11 +36,12 @@ export function jobList(conditions: string[], empty: Content, parent?: JobName):
       pages,
       columns: [
         ["Job", (job) => <JobLink job={job} />],
-        ["Status", (job) => <Badge status={jobHealth(job)} />],
+        ["Status", (job) => <Badge status={healthName(job)} />],
+        ["Allocations", counts, (job) => passingShare(job.Health)],
         ["Type", (job) => job.Type],
         ["Node pool", (job) => job.NodePool],
         ["Submitted", (job) => <Time at={job.SubmitTime} />],
-        ["Allocations", (job) => (job.ChildStatuses ? launches(job.ChildStatuses) : <StateBar allocations={job.Allocs ?? []} />)],
+        ["Reason", (job) => brief(job.Health?.Reason)],
       ],
     }),
     pages.pager(jobs.next),

@@ -3,6 +3,7 @@ import { h } from "preact";
 import { Action, Values } from "../components/action";
 import { AllocationTable } from "../components/allocations";
 import { AllocationLink, Badge, Content, Empty, Facts, JobLink, loaded, Meter, notFound, Notice, Page, Section, Tabs, Time } from "../components/basics";
+import { Moment } from "../components/events";
 import { Copyable } from "../components/copy";
 import { agentLog } from "../components/monitor";
 import { keyValueTable, table } from "../components/table";
@@ -116,7 +117,7 @@ function nodeOverview(node: ClientNode): Content {
       {table({
         rows: [...(node.Events ?? [])].reverse(),
         empty: "There are no events.",
-        columns: [["Time", (event) => <Time at={event.Timestamp} />], ["Subsystem", (event) => event.Subsystem], ["Message", (event) => event.Message]],
+        columns: [["Time", (event) => <Moment at={event.Timestamp} />, (event) => epoch(event.Timestamp)], ["Subsystem", (event) => event.Subsystem], ["Message", (event) => event.Message]],
       })}
     </Section>,
   ];

@@ -2,80 +2,58 @@
 import { h } from "preact";
 import { Reason } from "../components/allocations";
 import { Badge, Content, Empty, JobLink, loaded, Meter, Notice, Page, Section, Time } from "../components/basics";
-import { unplacedGroups, Why } from "../components/placement";
-import { encoded, withQuery } from "../core/api";
+import { HealthBar, healthName, healthReason } from "../components/health";
+import { whyUnplaced } from "../components/placement";
+import { withQuery } from "../core/api";
 import { counted, groupBy, mebibytes, megahertz, sum } from "../core/format";
-import { allocationProblem, jobHealth, nodeCapacity, nodeState } from "../core/health";
+import { allocationProblem, nodeCapacity, nodeState } from "../core/health";
 import { Live, live } from "../core/live";
 import { allocationsWhere, jobStatusTables, nodes, nodeUsage, serverHealth } from "../core/queries";
 import { denied } from "../core/rights";
 import { jobOf, jobPage, nodePage } from "../core/router";
 import { namespace } from "../core/session";
-import { AllocationStub, Deployment, Evaluation, JobName, JobStatus, NodeStub } from "../core/types";
+import { AllocationStub, JobStatus, NodeStub } from "../core/types";
 
 /** The view is made only for the findings that are shown, because it may ask the agent for more. */
 interface Finding {
   status: string;
   subject: Content;
   view: () => Content;
+  figure?: Content;
 }
 
-const shownFindings = 12;
-const troubled = 'DesiredStatus == "run" and NextAllocation == "" and ClientStatus != "running" and ClientStatus != "complete"';
+const shownFindings = 25;
 
-function ofJob(status: string, job: JobName, view: () => Content): Finding {
-  return { status, subject: <JobLink job={job} />, view };
+function jobFindings(jobs: JobStatus[], statuses: string[]): Finding[] {
+  return statuses.flatMap((status) => jobs.flatMap((job) => {
+    const { Health: health, LatestDeployment: deployment } = job;
+    if (health?.Status !== status) return [];
+    const view = (): Content => [
+      status === "deploying" && !health.Reason && `Version ${job.Version} is being rolled out.`,
+      healthReason(health),
+      status === "deploying" && deployment?.RequiresPromotion && !deployment.AllAutoPromote && [" ", <a href={jobPage(job)}>See the canaries</a>],
+      status === "blocked" && !job.ChildStatuses && <div class="muted">{whyUnplaced(job, health.Reason)}</div>,
+    ];
+    return { status, subject: <JobLink job={job} />, view, figure: health.Wanted > 0 && <HealthBar counts={health} /> };
+  }));
 }
 
-function reasons(allocations: AllocationStub[]): Content {
-  return [<Reason allocation={allocations[0]} />, allocations.length > 1 && <span class="muted"> and {allocations.length - 1} more</span>];
+/** A parameterized job's health says nothing of its dispatches, which may each fail for a reason of their own. */
+function failedDispatches(jobs: JobStatus[]): Live<AllocationStub[]> {
+  if (!jobs.some((job) => job.ChildStatuses?.length)) return { data: [] };
+  const failed = 'DesiredStatus == "run" and NextAllocation == "" and ClientStatus != "running" and ClientStatus != "complete"';
+  return allocationsWhere(namespace.value, `JobID contains "/dispatch-" and ${failed}`, 500);
 }
 
-function failingJobs(jobs: JobStatus[], allocations: AllocationStub[]): Finding[] {
-  const known = new Map(jobs.map((job) => [jobPage(job), job]));
-  // A launched job is reported as its parent.
-  const byJob = groupBy(allocations, (each) =>
-    jobPage(known.has(jobPage(jobOf(each))) ? jobOf(each) : { ...jobOf(each), ID: each.JobID.replace(/\/(periodic|dispatch)-.*/, "") }),
-  );
+function dispatchFindings(jobs: JobStatus[], allocations: AllocationStub[]): Finding[] {
+  const byParent = groupBy(allocations.filter(allocationProblem), (each) => jobPage({ ...jobOf(each), ID: each.JobID.replace(/\/dispatch-.*/, "") }));
   return jobs.flatMap((job) => {
-    const health = jobHealth(job);
-    const own = byJob.get(jobPage(job));
-    const deployment = job.LatestDeployment;
-    if (job.Stop) return [];
-    if (own && health === "active") {
-      return ofJob("failed", job, () => ["A launch failed ", <Time at={own[0].ModifyTime} />, ". ", reasons(own)]);
-    }
-    if (own && !["healthy", "complete", "scaled to 0"].includes(health)) {
-      return ofJob(health === "failed" ? health : "failing", job, () => reasons(own));
-    }
-    if (deployment?.Status === "failed" && deployment.JobVersion === job.Version) {
-      return ofJob("failed", job, () => `Deployment of version ${job.Version}: ${deployment.StatusDescription}`);
-    }
-    if (health !== "failing" && health !== "failed") return [];
-    return ofJob(health, job, () => ["Nothing runs. ", <a href={`${jobPage(job)}/runs`}>Recorded runs</a>]);
-  });
-}
-
-function blockedEvaluations(): Live<Evaluation[]> {
-  const path = withQuery("/v1/evaluations", { namespace: namespace.value, status: "blocked" });
-  return live<Evaluation[]>(path, { tables: ["evaluations"], denied: denied("read-job", namespace.value) });
-}
-
-function deploymentProgress(job: JobName, id: string, version: number, waits: boolean): Content {
-  const path = withQuery(encoded`/v1/deployment/${id}`, { namespace: job.Namespace });
-  const deployment = live<Deployment>(path, { tables: ["deployments"], denied: denied("read-job", job.Namespace) }).data;
-  const groups = Object.values(deployment?.TaskGroups ?? {});
-  const healthy = `${sum(groups, (each) => each.HealthyAllocs)} of ${sum(groups, (each) => each.DesiredTotal)} healthy. `;
-  return [`Version ${version}: `, deployment && healthy, waits && <a href={jobPage(job)}>Its canaries need promotion.</a>];
-}
-
-function deployingJobs(jobs: JobStatus[]): Finding[] {
-  return jobs.flatMap((job) => {
-    const deployment = job.LatestDeployment;
-    if (!deployment || jobHealth(job) !== "deploying") return [];
-    const waits = deployment.RequiresPromotion && !deployment.AllAutoPromote;
-    const status = deployment.Status === "paused" ? "paused" : "deploying";
-    return ofJob(status, job, () => deploymentProgress(job, deployment.ID, deployment.JobVersion, waits));
+    const [latest, ...others] = (!job.Stop && byParent.get(jobPage(job))) || [];
+    const view = (): Content => [
+      "A launch failed ", <Time at={latest.ModifyTime} />, ". ", <Reason allocation={latest} />,
+      others.length > 0 && <span class="muted"> and {others.length} more</span>,
+    ];
+    return latest ? { status: "failed", subject: <JobLink job={job} />, view } : [];
   });
 }
 
@@ -104,8 +82,8 @@ function findingList(title: string, findings: Finding[]): Content {
   return findings.length > 0 && (
     <Section title={title}>
       <ul class="findings">
-        {findings.slice(0, shownFindings).map(({ status, subject, view }) => (
-          <li><div><Badge status={status} /></div><strong>{subject}</strong><div>{view()}</div></li>
+        {findings.slice(0, shownFindings).map(({ status, subject, view, figure }) => (
+          <li><div><Badge status={status} /></div><strong>{subject}</strong><div class="finding"><div>{view()}</div>{figure}</div></li>
         ))}
       </ul>
       {findings.length > shownFindings && <p class="muted">And {findings.length - shownFindings} more.</p>}
@@ -119,6 +97,7 @@ function capacity(all: NodeStub[]): Content {
   const total = ready.map(nodeCapacity);
   const used = ready.flatMap((node) => usage.get(node.ID) ?? []);
   if (all.length === 0) return <Empty>There are no nodes. Start an agent with <code>-client</code> to run jobs.</Empty>;
+  if (usage.size === 0) return loaded({}, () => null);
   return (
     <div class="cards">
       <div class="card"><Meter label="CPU" used={sum(used, (each) => each.CPU)} total={sum(total, (each) => each.cpu)} unit={megahertz} /></div>
@@ -138,22 +117,26 @@ export function overviewPage(): JSX.Element {
     denied: denied("read-job", namespace.value),
   });
   const [jobs, allNodes] = [statuses.data ?? [], nodes()];
-  const [allocations, evaluations] = [allocationsWhere(namespace.value, troubled, 500), blockedEvaluations()];
-  const failing = failingJobs(jobs, (allocations.data ?? []).filter(allocationProblem));
-  const blocked = (evaluations.data ?? []).map(jobOf).map((job) => ofJob("blocked", job, () => <Why groups={unplacedGroups(job)} />));
+  const dispatches = failedDispatches(jobs);
+  const failing = [...jobFindings(jobs, ["failing", "failed", "degraded"]), ...dispatchFindings(jobs, dispatches.data ?? [])];
+  const blocked = jobFindings(jobs, ["blocked"]);
   const hosts = [...serverFindings(), ...nodeFindings(allNodes.data ?? [])];
-  const isWell = failing.length + blocked.length + hosts.length === 0;
-  const counts = [...groupBy(jobs, jobHealth)].sort().map(([health, each]) => `${each.length} ${health}`);
+  const counts = [...groupBy(jobs, healthName)].sort().map(([health, each]) => `${each.length} ${health}`);
+  function verdict(): Content {
+    if (jobs.length === 0) return <Empty>There are no jobs yet. <a href="/ui/jobs/run">Run your first job</a>.</Empty>;
+    if (jobs.some((job) => !job.Health)) return <Notice tone="warning">The servers do not report the health of jobs until they are upgraded.</Notice>;
+    if (failing.length + blocked.length + hosts.length > 0) return null;
+    // All is well only when every answer is there. What the token may not read is left out.
+    const awaited = [dispatches, allNodes, serverHealth()].find(({ data, error }) => !data && error?.status !== 403);
+    return loaded<unknown>(awaited ?? { data: true }, () => <Notice tone="good">Nothing is failing or blocked.</Notice>);
+  }
   return (
     <Page title="Overview" actions={jobs.length > 0 && <a href="/ui/jobs">{counted(jobs.length, "job")}: {counts.join(", ")}</a>}>
-      {loaded(statuses, () => {
-        if (jobs.length === 0) return <Empty>There are no jobs yet. <a href="/ui/jobs/run">Run your first job</a>.</Empty>;
-        return isWell && loaded(allocations, () => loaded(evaluations, () => <Notice tone="good">Nothing is failing or blocked.</Notice>));
-      })}
+      {loaded(statuses, verdict)}
       {findingList("Failing", failing)}
       {findingList("Blocked", blocked)}
       {findingList("Nodes and servers", hosts)}
-      {findingList("Deploying", deployingJobs(jobs))}
+      {findingList("Deploying or starting", jobFindings(jobs, ["deploying", "starting"]))}
       <Section title="Capacity reserved">{loaded(allNodes, capacity)}</Section>
     </Page>
   );

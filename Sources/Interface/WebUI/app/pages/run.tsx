@@ -1,7 +1,7 @@
 // Writes a job, plans it and runs it.
 import { h } from "preact";
 import { Action, announce, attempt } from "../components/action";
-import { AllocationLink, Content, JobLink, Notice, Page, Section } from "../components/basics";
+import { AllocationLink, Content, JobLink, loaded, Notice, Page, Section } from "../components/basics";
 import { DiffView } from "../components/diff";
 import { Editor } from "../components/editor";
 import { Field } from "../components/inputs";
@@ -32,6 +32,8 @@ interface Draft {
   variables: Record<string, string>;
   /** The job that it was loaded from. */
   origin?: JobName;
+  /** Until the source of `origin` has come: why not, or "" while it is asked for. */
+  missing?: string;
   failure?: string;
   errors?: LineError[];
   planned?: { job: Job; submission: Submission; plan: Plan };
@@ -87,9 +89,9 @@ function draftFor(edited: string): Draft {
   const known = drafts.get(edited);
   if (known) return known;
   const origin = edited ? splitName([edited])[0] : undefined;
-  const draft: Draft = { source: origin ? "" : example, variableFile: "", variables: {}, origin };
+  const draft: Draft = { source: origin ? "" : example, variableFile: "", variables: {}, origin, missing: origin && "" };
   drafts.set(edited, draft);
-  if (origin) void attempt(() => load(draft, origin));
+  if (origin) void load(draft, origin).then(() => (draft.missing = undefined), (error) => (draft.missing = messageOf(error))).then(redraw);
   return draft;
 }
 
@@ -171,7 +173,7 @@ function planView(draft: Draft, { job, submission, plan }: NonNullable<Draft["pl
       <Notice tone={isPlaced ? "good" : "warning"}>
         {isPlaced ? `Everything can be placed, in namespace ${job.Namespace}.` : <PlacementFailures failures={plan.FailedTGAllocs} />}
       </Notice>
-      {plan.Warnings && <Notice tone="warning">{plan.Warnings}</Notice>}
+      {plan.Warnings && <Notice tone="warning"><div class="lines">{plan.Warnings.trim().replace(/\n+/g, "\n")}</div></Notice>}
       {Object.entries(plan.Annotations?.DesiredTGUpdates ?? {}).map(([group, counts]) => (
         <p>
           Group <strong>{group}</strong>: {Object.keys(changes).filter((kind) => counts[kind] > 0).map((kind) => `${counts[kind]} ${changes[kind]}`).join(", ") || "no change"}.
@@ -186,7 +188,7 @@ function planView(draft: Draft, { job, submission, plan }: NonNullable<Draft["pl
           })}
         </Section>
       )}
-      <Section title="Changes"><DiffView diff={plan.Diff} /></Section>
+      <Section title="Changes"><DiffView diff={plan.Diff} job={job} isAsWritten={submission.Format === "hcl2"} /></Section>
     </Page>
   );
 }
@@ -204,6 +206,11 @@ function variablesView(draft: Draft): Content {
 export function runPage(): JSX.Element {
   const draft = draftFor(parameter("edit"));
   if (draft.planned) return planView(draft, draft.planned);
+  const reload = draft.origin && <Action label="Reload" run={async () => drafts.delete(parameter("edit"))} />;
+  const title = draft.origin ? `Edit ${draft.origin.ID}` : "Run a job";
+  if (draft.missing !== undefined) {
+    return <Page title={title} trail={[["Jobs", "/ui/jobs"]]} actions={reload}>{draft.missing ? <Notice tone="bad">{draft.missing}</Notice> : loaded({}, () => null)}</Page>;
+  }
   const open = (event: Event): Promise<void> => attempt(async () => {
     draft.source = (await (event.target as HTMLInputElement).files?.[0]?.text()) ?? draft.source;
   });
@@ -212,12 +219,12 @@ export function runPage(): JSX.Element {
     redraw();
   };
   const actions = [
-    draft.origin && <Action label="Reload" run={async () => drafts.delete(parameter("edit"))} />,
+    reload,
     <label class="button">Open file<input class="hidden" type="file" onChange={open} /></label>,
     <Action label="Plan" tone="primary" denied={denied(["submit-job", "plan-job"], draft.origin?.Namespace ?? namespace.value)} run={() => makePlan(draft)} />,
   ];
   return (
-    <Page title={draft.origin ? `Edit ${draft.origin.ID}` : "Run a job"} trail={[["Jobs", "/ui/jobs"]]} actions={actions}>
+    <Page title={title} trail={[["Jobs", "/ui/jobs"]]} actions={actions}>
       <div>{draft.failure && <Notice tone="bad"><pre class="plain">{draft.failure}</pre></Notice>}</div>
       <div class="split">
         <Editor key={parameter("edit")} label="Job source" text={draft.source} errors={draft.errors} change={edit} />

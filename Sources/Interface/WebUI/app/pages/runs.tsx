@@ -1,6 +1,7 @@
 // Run records: how a job's tasks ended, also after their allocations are gone.
 import { h } from "preact";
 import { Badge, Content, Facts, loaded, Section, Time } from "../components/basics";
+import { Moment } from "../components/events";
 import { Select } from "../components/inputs";
 import { Output } from "../components/log";
 import { table } from "../components/table";
@@ -70,7 +71,7 @@ function details(title: string, run: Run): Content {
       <p><Badge status={run.Outcome} /> <strong>{run.Task}:</strong> {explanation(run)}</p>
       <Facts
         facts={[
-          ["Ended", new Date(epoch(run.FinishedAt)).toLocaleString()], ["Job", run.JobID], ["Version", run.JobVersion],
+          ["Ended", <Moment at={run.FinishedAt} />], ["Job", run.JobID], ["Version", run.JobVersion],
           ["Allocation", <code>{shortID(run.AllocID)}</code>], ["Node", run.NodeName], ["Attempt", run.Attempt],
           ["Duration", wallTime(run)], ["CPU time", wallTime(run) && duration(run.CPUTime / 1e6)], ["Peak memory", memory(run)],
         ]}
@@ -81,11 +82,11 @@ function details(title: string, run: Run): Content {
   );
 }
 
-/** One line about the job's latest failure, if one is recorded. */
-export function latestFailure(job: JobName): Content {
+/** One line about the latest recorded failure: of one version, or without it of any launch. */
+export function latestFailure(job: JobName, version?: number): Content {
   const path = jobRoute(job, "/runs", { logs: false });
   const run = live<Run[]>(path, { tables: ["runs"], denied: denied("read-logs", job.Namespace) }).data?.find(isFailure);
-  return run && (
+  return run && run.JobVersion === (version ?? run.JobVersion) && (
     <p>
       Latest failure, <Time at={run.FinishedAt} />: <strong>{run.Task}</strong>. {explanation(run)}{" "}
       <a href={`${jobPage(job)}/runs`}>Run record</a>
@@ -108,10 +109,11 @@ export function runsTab(job: JobName): Content {
           tools: <Select label="Outcome" value={only} options={[["", "Any outcome"], ["failed", "Failures"]]} change={(value) => setParameters({ outcome: value })} />,
           columns: [
             ["Ended", (run) => <a href={withQuery(`${jobPage(job)}/runs`, { run: nameOf(run), outcome: only })}><Time at={run.FinishedAt} /></a>, (run) => epoch(run.FinishedAt)],
-            ["Task", (run) => run.Task, (run) => run.Task],
+            ["Task", (run) => run.Task],
+            ["Version", (run) => run.JobVersion],
             ["Outcome", (run) => <Badge status={run.Outcome} />, (run) => run.Outcome],
             ["Exit", (run) => (run.Signal > 0 ? `signal ${run.Signal}` : run.ExitCode >= 0 && run.ExitCode)],
-            ["Duration", wallTime],
+            ["Duration", wallTime, (run) => wallTime(run) && epoch(run.FinishedAt) - epoch(run.StartedAt)],
             ["CPU time", (run) => wallTime(run) && duration(run.CPUTime / 1e6), (run) => run.CPUTime],
             ["Peak memory", memory, (run) => run.PeakMemoryBytes],
             ["Node", (run) => run.NodeName, (run) => run.NodeName],

@@ -1,16 +1,15 @@
 // A command in a running task, with a terminal.
 import { Component, h } from "preact";
 import { Action, attempt } from "../components/action";
-import { AllocationLink, Content, loaded, Notice, Page } from "../components/basics";
+import { AllocationLink, Content, loaded, notFound, Notice, Page } from "../components/basics";
 import { Field, submitting } from "../components/inputs";
 import { table } from "../components/table";
-import { encoded, jobRoute, withQuery } from "../core/api";
-import { live } from "../core/live";
+import { withQuery } from "../core/api";
+import { clientRoute, jobAllocations } from "../core/queries";
 import { redraw } from "../core/redraw";
 import { denied } from "../core/rights";
 import { jobPage, parameter, splitName, taskPage } from "../core/router";
-import { region, token } from "../core/session";
-import { Allocation, AllocationStub } from "../core/types";
+import { Allocation } from "../core/types";
 
 interface Props {
   allocation: Allocation;
@@ -36,10 +35,9 @@ class TerminalView extends Component<Props, unknown> {
     if (!this.base) return;
     this.screen = Object.assign(document.createElement("div"), { className: "screen" });
     this.base.lastElementChild?.append(this.screen);
-    const query = { task, tty: true, ws_handshake: true, command: JSON.stringify(words(this.command)), region: region.value };
-    const url = location.origin.replace(/^http/, "ws") + withQuery(encoded`/v1/client/allocation/${allocation.ID}/exec`, query);
+    const path = withQuery(clientRoute(allocation.ID, "exec"), { task, tty: true, command: JSON.stringify(words(this.command)) });
     this.status = "";
-    this.close = openTerminal(this.screen, url, token.value, (how) => {
+    this.close = openTerminal(this.screen, path, (how) => {
       this.status = how;
       redraw();
     });
@@ -73,17 +71,18 @@ export function terminalView(allocation: Allocation, task: string): Content {
 
 /** Nomad's `/ui/exec/JOB/GROUP/TASK`: the running tasks to choose from. */
 export function execPage(path: string[]): JSX.Element {
-  const [job, [group, task]] = splitName(path);
-  const allocations = live<AllocationStub[]>(jobRoute(job, "/allocations"), { tables: ["allocations"], denied: denied("read-job", job.Namespace) });
+  const [job, [group, task, ...unknown]] = splitName(path);
+  if (path.length === 0 || unknown.length > 0) return notFound();
+  const allocations = jobAllocations(job);
   return (
     <Page title="Open a terminal" trail={[[job.ID, jobPage(job)]]}>
       {loaded(allocations, (all) => table({
         rows: all
           .filter((each) => each.ID.startsWith(parameter("allocation")) && (!group || each.TaskGroup === group))
-          .flatMap((each) => Object.entries(each.TaskStates ?? {}).map(([name, state]) => ({ id: each.ID, name, state })))
+          .flatMap((each) => Object.entries(each.TaskStates ?? {}).map(([name, state]) => ({ id: each.ID, node: each.NodeName, name, state })))
           .filter(({ name, state }) => state.State === "running" && (!task || name === task)),
         empty: "No such task is running.",
-        columns: [["Task", ({ id, name }) => <a href={`${taskPage(id, name)}/exec`}>{name}</a>], ["Allocation", ({ id }) => <AllocationLink id={id} />]],
+        columns: [["Task", ({ id, name }) => <a href={`${taskPage(id, name)}/exec`}>{name}</a>], ["Allocation", ({ id }) => <AllocationLink id={id} />], ["Node", ({ node }) => node]],
       }))}
     </Page>
   );

@@ -1,8 +1,9 @@
 // A job's versions and its source.
 import { h } from "preact";
-import { Badge, Content, loaded, Notice, Section, Time } from "../components/basics";
+import { Badge, Content, loaded, Notice, Section } from "../components/basics";
 import { DiffView } from "../components/diff";
 import { Editor } from "../components/editor";
+import { Moment } from "../components/events";
 import { Select } from "../components/inputs";
 import { keyValueTable } from "../components/table";
 import { jobRoute } from "../core/api";
@@ -24,9 +25,9 @@ export function versionsTab(job: Job): Content {
           {version.Stable && <Badge status="stable" tone="good" />}
           {version.Stop && <Badge status="stopped" />}
           {version.VersionTag && <Badge status={version.VersionTag.Name} tone="quiet" />}
-          <span class="muted">Submitted <Time at={version.SubmitTime} /></span>
+          <span class="muted">Submitted <Moment at={version.SubmitTime} /></span>
         </p>
-        {Diffs?.[at] && <DiffView diff={Diffs[at]} />}
+        {Diffs?.[at] && <DiffView diff={Diffs[at]} job={version} />}
       </Section>
     )),
   );
