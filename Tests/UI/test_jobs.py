@@ -156,7 +156,7 @@ class JobTests(BrowserTest):
 
     def test_failing_checks_show_on_every_page(self):
         job = shell_job("payments", "touch /local/ok; sleep 600")
-        check = {"Name": "ready", "Type": "script", "TaskName": "task", "Command": "/bin/busybox", "Args": ["ls", "/local/ok"], "Interval": 10**9, "Timeout": 30 * 10**9}
+        check = {"Name": "ready", "Type": "script", "TaskName": "task", "Command": "/bin/busybox", "Args": ["sh", "-c", "test -e /local/ok || exit 2"], "Interval": 10**9, "Timeout": 30 * 10**9}
         job["TaskGroups"][0]["Services"] = [{"Name": "payments", "Checks": [check]}]
         self.agent.register(job)
         self.visit("")
