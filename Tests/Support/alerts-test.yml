@@ -69,4 +69,4 @@ tests:
     promql_expr_test:
       - expr: count(count by (alertname) (ALERTS{alertstate="firing"}))
         eval_time: 30m
-        exp_samples: [{labels: "{}", value: 22}]
+        exp_samples: [{labels: "{}", value: 23}]

@@ -19,13 +19,12 @@ public struct API: Sendable {
 
   /// All there is. Routes below /v1/job/:id* stand before those that take all of the rest for the id.
   static let routes =
-    jobLaunchRoutes + jobActionRoutes + scalingRoutes + runRoutes + dashboardRoutes + jobRoutes + allocationRoutes
-    + evaluationRoutes
+    jobLaunchRoutes + jobActionRoutes + scalingRoutes + runRoutes + dashboardRoutes + healthRoutes + jobRoutes
+    + allocationRoutes + evaluationRoutes
     + deploymentRoutes + nodeRoutes + namespaceRoutes + serviceRoutes + catalogRoutes + meshRoutes
     + clientRoutes + imageRoutes + agentRoutes
     + membershipRoutes + metricsRoutes + certificateRoutes
     + operatorRoutes + searchRoutes + eventRoutes + variableRoutes + hostVolumeRoutes + volumeRoutes + jobStatusRoutes
-    + healthRoutes
     + identityRoutes + authMethodRoutes + loginRoutes + aclRoutes
 
   /// The API over an agent's parts.

@@ -33,7 +33,7 @@ import Testing
       for (path, status) in [
         ("hidden/health", 403), ("marker/health?namespace=dev", 200), ("x/health?namespace=dev", 404),
       ] {
-        #expect(try await api.open(.get, "/v1/job/" + path, as: token.secret).status.rawValue == status)
+        #expect(try await api.open(.get, "/v1/job/" + path, as: token.secret).status.rawValue == status, "\(path)")
       }
     }
   }
