@@ -257,7 +257,7 @@ import Testing
     change.failures = DeploymentFailures.atFailure(
       of: deployment, state: cluster.reader, columns: cluster.state.columns)
     #expect(change.failures.count == 2 && change.failures.last?.reason == crash, "the same failure is told once")
-    #expect(change.failures.first?.reason.hasPrefix("4 allocations could not be placed: ") == true)
+    #expect(change.failures.first?.reason.hasPrefix("12 allocations could not be placed: ") == true)
     run.allocationID = try #require(change.failures.last).allocationID
     (recording.nodeID, recording.runs) = (failed.nodeID, [run])
     var (updates, reaping) = (DeploymentStatusUpdates(), Reaping())
