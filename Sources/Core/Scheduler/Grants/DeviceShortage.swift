@@ -42,7 +42,7 @@ extension DeviceShortage {
       DeviceShortage(text: name(request) + suffix, shortfall: Shortfall(needs: need(request), .have, fact))
     }
     let groups: [NodeDeviceResource] = (node.nodeResources?.devices ?? []).filter(request.isNamed)
-    let few: String = request.count == 1 ? "none" : "too few"
+    let few: String = request.count == 1 ? "no such device" : "too few such devices"
     if groups.contains(where: { request.matching(in: $0, comparing: &comparison).count >= request.count }) {
       return shortage(", healthy", "\(few) in good health")
     }

@@ -19,7 +19,9 @@ public enum DeploymentFailures {
     for (name, group) in deployment.taskGroups.sorted(by: { $0.key < $1.key }) where found.count < most {
       let isProven: Bool = group.healthyAllocs >= (group.awaitsPromotion ? group.desiredCanaries : group.desiredTotal)
       if isProven { continue }
-      let unproven: [StoredAllocation] = (allocations[name] ?? []).filter { $0.deploymentStatus?.healthy != true }
+      let unproven: [StoredAllocation] = (allocations[name] ?? []).filter {
+        $0.deploymentStatus?.healthy != true || $0.clientStatus == .failed || $0.clientStatus == .lost
+      }
       var own: [DeploymentFailure] = distinct(unproven, deployment, TaskFailure.init(of:))
       if let reason = lackOfPlace(for: name, deployment, state, columns) {
         var failure = DeploymentFailure()

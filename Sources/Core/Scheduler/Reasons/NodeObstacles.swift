@@ -160,7 +160,7 @@ struct NodeObstacles {
       if constraint.holds(on: node, comparing: &comparison) { continue }
       let shortfall = Shortfall(needs: constraint.text, .fail, "match") { node in
         if case .literal = constraint.left { return nil }
-        return constraint.left.value(on: node).map { "\"\($0)\"" } ?? "no such attribute"
+        return constraint.left.value(on: node).map { "\"\($0)\"" } ?? "no \(constraint.text.prefix { $0 != " " })"
       }
       found.append(number(.constraint, constraint.text, shortfall))
     }
@@ -179,7 +179,7 @@ struct NodeObstacles {
       let text: String = "driver \"\(driver)\""
       let shortfall = Shortfall(needs: text, .have, "no such driver that works") { node in
         guard let problem = node.drivers[driver]?.healthDescription, !problem.isEmpty else { return "no such driver" }
-        return "it out of order (\(problem))"
+        return "no such driver that works (\(problem))"
       }
       found.append(number(.driver, text, shortfall))
     }
@@ -250,7 +250,9 @@ struct NodeObstacles {
       found.append(number(.volume, text, Shortfall(needs: text, .have, "no such volume")))
     }
     for volume in requirement.writtenVolumes {
-      guard let claim = VolumeClaim(volume, index: UInt32(clamping: nameIndex)), !columns.named[slot].admits(claim, on: node) else {
+      guard let claim = VolumeClaim(volume, index: UInt32(clamping: nameIndex)),
+        !columns.named[slot].admits(claim, on: node)
+      else {
         continue
       }
       let text: String = "host volume \"\(volume.source)\" without another writer"

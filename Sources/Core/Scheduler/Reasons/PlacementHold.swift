@@ -74,7 +74,8 @@ public struct PlacementHold {
   }
 
   private var failedDeployment: String {
-    "the deployment of version \(job.version ?? 0) failed; run a corrected job, or `serai job revert` to an earlier version"
+    "the deployment of version \(job.version ?? 0) failed; run a corrected job"
+      + (job.version == 0 ? "" : ", or `serai job revert` to an earlier version")
   }
 
   // MARK: Services and batch jobs

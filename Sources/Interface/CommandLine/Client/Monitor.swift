@@ -40,9 +40,12 @@ struct Monitor {
     let failed = evaluation.failedTGAllocs.sorted { $0.key < $1.key }
     if !failed.isEmpty {
       say("Some allocations could not be placed:")
+      let why: JobWhyResponse? = try? client.get(
+        "/v1/job/\(evaluation.jobID.pathEncoded)/why", namespace: evaluation.namespace)
       for (group, metric) in failed {
         line("Task Group \"\(group)\" (failed to place \(metric.coalescedFailures + 1) allocation(s)):")
         for text in placementFailureLines(metric) { line("  \(text)") }
+        for text in why?.groups.first(where: { $0.name == group })?.reasons.prefix(3) ?? [] { line("  Why: \(text)") }
       }
       if !evaluation.blockedEval.isNone {
         line(

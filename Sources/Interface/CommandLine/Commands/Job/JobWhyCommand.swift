@@ -12,6 +12,8 @@ let jobWhy = Command(
   let terminal = invocation.terminal
   if response.groups.isEmpty, response.reasons.isEmpty {
     terminal.print("All groups of job \"\(response.jobID)\" are placed")
+    let health: JobHealth? = try? client.get("/v1/job/\(identity.id.pathEncoded)/health", namespace: identity.namespace)
+    if let reason = health?.reason, !reason.isEmpty { terminal.print("* " + reason) }
   }
   for text in response.reasons { terminal.print("* " + text) }
   for group in response.groups {
