@@ -162,11 +162,11 @@ struct GroupCensus {
 
   /// Why the scheduler last found no node, beginning with a colon; empty if that is forgotten.
   private var obstacle: String {
-    let evaluations = state.evaluations(ofJob: job.key).filter { $0.value.failedTGAllocs[counts.name] != nil }
-    guard
-      let metric = evaluations.max(by: { $0.value.modifyIndex < $1.value.modifyIndex })?.value
-        .failedTGAllocs[counts.name]
-    else { return "" }
+    let evaluations = state.evaluations(ofJob: job.key).map(\.value).filter {
+      $0.status != .canceled && $0.failedTGAllocs[counts.name] != nil
+    }
+    let last: Evaluation? = evaluations.max { ($0.modifyIndex, $0.createIndex) < ($1.modifyIndex, $1.createIndex) }
+    guard let metric = last?.failedTGAllocs[counts.name] else { return "" }
     func mostCommon(_ causes: [String: Int]) -> [String] {
       causes.sorted { ($1.value, $0.key) < ($0.value, $1.key) }.prefix(3).map(\.key)
     }

@@ -41,11 +41,11 @@ import Testing
 
   /// The clients report some allocations, by default all that are to run.
   private mutating func report(
-    _ allocations: (some Sequence<StoredAllocation>)?, _ status: AllocationClientStatus = .running,
+    _ allocations: ArraySlice<StoredAllocation>?, _ status: AllocationClientStatus = .running,
     checks: [ReportedCheck] = [], healthy: Bool? = nil, _ change: (inout TaskState, inout AllocationCondition) -> Void
   ) throws {
     var payload = AllocationClientUpdates()
-    for allocation in allocations.map(Array.init) ?? cluster.running("a") {
+    for allocation in allocations ?? cluster.running("a")[...] {
       var (update, task, condition) = (AllocationStatusChange(), TaskState(), AllocationCondition())
       (task.state, task.failed, task.finishedAt) = (
         status == .running ? .running : .dead, status == .failed, cluster.now
