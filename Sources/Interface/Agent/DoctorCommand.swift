@@ -48,13 +48,14 @@ public struct DoctorCommand {
     return report.hasFault ? 1 : 0
   }
 
-  /// Tries the address that was named, the one in this host's configuration, and the default.
+  /// Tries the address that was named, or without TLS the default, and then the one in this host's configuration.
   private func localAgent(configuredAs configuration: AgentConfiguration?) throws -> LocalAgent {
-    var ways: [[String: String]] = flags["address"] == nil ? [] : [[:]]
+    var ways: [[String: String]] = flags["address"] == nil && configuration?.tls.enableHTTP == true ? [] : [[:]]
     if let configuration, Installation.isAgentRunning(in: configuration.dataDir) {
       ways.append(Self.way(to: configuration))
+    } else if flags["config"] != nil {
+      ways = []
     }
-    if ways.isEmpty, flags["config"] == nil { ways = [[:]] }
     var failure: any Error = ConfigurationError("no agent runs on this host")
     for way in ways {
       do {

@@ -36,7 +36,7 @@ extension ConnectionSettings {
     let check: String = first.kind == .untrusted ? "check NOMAD_CACERT and NOMAD_CLIENT_CERT, or " : ""
     return HTTPClientError(
       .tls,
-      "TLS with the agent at \(place) failed: "
+      "the request to \(place) failed in TLS: "
         + found.map { "\($0.whose) \($0.problem.text)" }.joined(separator: ", and ")
         + ": \(check)\(first.kind.remedy)")
   }
