@@ -25,7 +25,7 @@ export function evaluationTable(rows: Evaluation[], paging?: ServerPages): JSX.E
       ["Status", (each) => <Badge status={each.Status} />],
       ["Triggered by", (each) => each.TriggeredBy],
       ["Created", (each) => <Moment at={each.CreateTime} />, (each) => each.CreateTime],
-      ["Result", (each) => [each.StatusDescription, <PlacementFailures failures={each.FailedTGAllocs} />]],
+      ["Result", (each) => [each.StatusDescription, Object.keys(each.FailedTGAllocs ?? {}).length > 0 && <PlacementFailures failures={each.FailedTGAllocs} />]],
     ],
   });
 }
