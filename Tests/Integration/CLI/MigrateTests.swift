@@ -51,6 +51,7 @@ private let nomadProgram = Programs.packageFolder + "/.build/nomad/bin/nomad"
       try await nomad.start()
       let old = try await Operator.bootstrapping(nomad)
       try await fill(old)
+      let secrets = try await fillAccess(old)
       let index = try await old.request(.get, "/v1/jobs?namespace=*").index
 
       let serai = try Agent(scratch, .development, settings: "acl { enabled = true }")
@@ -63,17 +64,47 @@ private let nomadProgram = Programs.packageFolder + "/.build/nomad/bin/nomad"
       new.environment = ["SERAI_MIGRATE_TOKEN": old.token]
       func migrate(_ flags: String...) async throws -> [String: JSONValue] {
         let outcome = try await new.run(["migrate", "-json", "-from", nomad.address] + flags)
-        try #require(outcome.code == 2 && !outcome.output.contains("hunter2"), "\(outcome)")
+        try #require(outcome.code == 2 && !secrets.values.contains { outcome.output.contains($0) }, "\(outcome)")
         let results = try JSON.decode([JSONValue].self, from: outcome.output)
-        return Dictionary(uniqueKeysWithValues: results.map { ($0["Name"]?.stringValue ?? "", $0) })
+        // Tokens and rules have an id in their names.
+        let names: [String] = results.map { result in
+          let name: String = result["Name"]?.stringValue ?? ""
+          return result["Kind"] == "binding rule" ? "rule" : String(name.split(separator: " (").first ?? "")
+        }
+        return Dictionary(uniqueKeysWithValues: zip(names, results))
+      }
+      /// Runs a command of a result's list as it is printed.
+      func obey(_ result: JSONValue?, _ words: String, _ variables: [String: String] = [:]) async throws {
+        let commands = (result?["ToDo"]?.arrayValue ?? []).flatMap { $0["Commands"]?.arrayValue ?? [] }
+        let command = try #require(
+          commands.compactMap(\.stringValue).first { $0.contains(words) }, "\(result ?? .null)")
+        let folders = [try Programs.path("serai"), nomadProgram].map { $0.dropLast("/serai".count) }
+        let environment = [
+          "PATH": folders.joined(separator: ":") + ":/usr/bin:/bin", "NOMAD_ADDR": serai.address,
+          "NOMAD_TOKEN": new.token,
+          "SERAI_MIGRATE_TOKEN": old.token, "CHECKPOINT_DISABLE": "1",
+        ]
+        let outcome = try await scratch.run(
+          "/bin/sh", ["-c", command], environment: environment.merging(variables) { $1 })
+        try #require(outcome.code == 0, "\(command): \(outcome)")
+      }
+      func status(of token: String) async throws -> HTTPStatus {
+        try await Operator(agent: serai, token: secrets[token] ?? "").request(.get, "/v1/jobs?namespace=prod").status
       }
 
+      // Nomad has no such policy, so its token that names one must not gain this one's rights.
+      try await new.succeeds("acl", "policy", "apply", "local", scratch.folder + "/policy.hcl")
       let plan = try await migrate("-dry-run")
+      let differences: String = JSON.text(plan["web"]?["Differences"] ?? .null)
+      #expect(differences.contains("own catalog"))
+      #expect(!JSON.text(plan["canary"] ?? .null).contains("oversubscription"))
       let expected: [String: JSONValue] = [
         "web": "would run", "nightly": "would run", "stopped": "would run", "huge": "would not run",
         "pooled": "would not run",
         "labelled": "refused", "prod": "would copy", "gpu": "would copy", "reader": "would copy", "ops": "would copy",
-        "nomad/jobs/web": "would copy",
+        "nomad/jobs/web": "would copy", "configuration": "would copy", "canary": "would run", "bound": "would copy",
+        "Bootstrap Token": "unchanged", "ci": "would copy", "admin": "left", "stray": "left", "sso": "would copy",
+        "rule": "would copy",
       ]
       #expect(plan.filter { $0.key != "default" }.compactMapValues { $0["Status"] } == expected, "\(plan)")
       #expect(
@@ -87,17 +118,64 @@ private let nomadProgram = Programs.packageFolder + "/.build/nomad/bin/nomad"
       }
       #expect(try await new.request(.get, "/v1/job/stopped").json["Stop"] == true)
       #expect(try await new.succeeds("job", "inspect", "-hcl", "nightly").contains("@yearly"))
-      #expect(try await migrate().filter { $0.value["Status"] != "unchanged" }.map(\.key) == ["labelled"])
+      let again = try await migrate()
+      #expect(again.filter { $0.value["Status"] != "unchanged" }.keys.sorted() == ["admin", "labelled", "stray"])
+
+      let scheduler = try await new.request(.get, "/v1/operator/scheduler/configuration").json["SchedulerConfig"]
+      #expect(scheduler?["MemoryOversubscriptionEnabled"] == true && scheduler?["SchedulerAlgorithm"] == "spread")
+      #expect(try await new.request(.get, "/v1/acl/policy/bound").json["JobACL"]?["JobID"] == "web")
+      #expect(try await [status(of: "ci"), status(of: "stray"), status(of: "admin")] == [.ok, .forbidden, .forbidden])
+      let canary = try await new.request(.get, "/v1/job/canary").json
+      #expect(canary["Meta"]?["v"] == "1" && canary["VersionTag"]?["Name"] == "good")
+      try await obey(again["canary"], "-version 1")
+      try await obey(again["admin"], "acl token create")
+      try await obey(again["sso"], "auth-method update", ["OIDC_CLIENT_SECRET": "sesame"])
+      let ci = try await Operator(agent: serai, token: secrets["ci"] ?? "").request(.get, "/v1/acl/token/self").json
+      #expect(ci["ExpirationTime"]?.stringValue != nil)
+      try await new.succeeds("acl", "token", "delete", ci["AccessorID"]?.stringValue ?? "")
 
       let planned = try await new.run(["job", "plan", scratch.folder + "/web.hcl"])
       #expect(planned.code == 0 && !planned.output.contains("create/destroy"), "\(planned)")
 
       try await new.succeeds("var", "put", "-force", "-namespace", "prod", "nomad/jobs/web", "password=other")
       #expect(try await migrate()["nomad/jobs/web"]?["Status"] == "kept")
-      #expect(try await migrate("-overwrite")["nomad/jobs/web"]?["Status"] == "copied")
+      let last = try await migrate("-overwrite")
+      #expect(last["nomad/jobs/web"]?["Status"] == "copied" && last["admin"]?["Status"] == "unchanged")
+      #expect(last["sso"]?["ToDo"] == [] && last["rule"]?["Status"] == "unchanged")
+      // Neither the revocation nor the newer version is undone.
+      #expect(try await status(of: "ci") == .forbidden)
+      #expect(try await new.request(.get, "/v1/job/canary").json["Meta"]?["v"] == "2")
+      let weak = try await new.run(["migrate", "-dry-run", "-from", nomad.address, "-from-token", secrets["ci"] ?? ""])
+      #expect(weak.output.contains("unread ACL tokens") && weak.output.contains("unread the scheduler"), "\(weak)")
       #expect(try await old.request(.get, "/v1/jobs?namespace=*").index == index)
+      try await obey(last["nightly"], "nomad job stop")
+      #expect(try await old.request(.get, "/v1/job/nightly").json["Stop"] == true)
+      try await new.succeeds("job", "stop", "-detach", "canary")
       try await new.succeeds("job", "stop", "-detach", "-namespace", "prod", "web")
     }
+  }
+
+  /// - Returns: the secrets that no output may have, those of tokens by their names.
+  private func fillAccess(_ nomad: Operator) async throws -> [String: String] {
+    try await nomad.succeeds(
+      "acl", "policy", "apply", "-namespace", "prod", "-job", "web", "bound", nomad.agent.scratch.folder + "/policy.hcl"
+    )
+    try await nomad.succeeds(
+      "acl", "auth-method", "create", "-name", "sso", "-type", "OIDC", "-max-token-ttl", "1h", "-token-locality",
+      "local",
+      "-config",
+      #"{"OIDCDiscoveryURL": "\#(nomad.agent.address)", "OIDCClientID": "it's", "OIDCClientSecret": "sesame"}"#)
+    try await nomad.succeeds(
+      "acl", "binding-rule", "create", "-auth-method", "sso", "-bind-type", "role", "-bind-name", "ops")
+    var secrets: [String: String] = ["variable": "hunter2", "client": "sesame", "bootstrap": nomad.token]
+    for (name, rights) in [
+      "ci": #""Type": "client", "Roles": [{"Name": "ops"}], "ExpirationTTL": "2h""#,
+      "stray": #""Type": "client", "Policies": ["local"]"#, "admin": #""Type": "management""#,
+    ] {
+      let answer = try await nomad.request(.post, "/v1/acl/token", body: #"{"Name": "\#(name)", \#(rights)}"#)
+      secrets[name] = try #require(answer.json["SecretID"]?.stringValue)
+    }
+    return secrets
   }
 
   private func fill(_ nomad: Operator) async throws {
@@ -142,6 +220,21 @@ private let nomadProgram = Programs.packageFolder + "/.build/nomad/bin/nomad"
       task: template)
     try await job("nightly", "type = \"batch\"\nperiodic { crons = [\"@yearly\"] }")
     try await nomad.succeeds("job", "periodic", "force", "-detach", "nightly")
+    try await nomad.succeeds(
+      "operator", "scheduler", "set-config", "-memory-oversubscription=true", "-scheduler-algorithm=spread")
+    for version in [1, 2] {
+      try await job(
+        "canary", "meta { v = \"\(version)\" }", group: "update { canary = 1 }",
+        task: "resources {\n memory = 20\n memory_max = 200\n}")
+      try await until("Nomad deploys it") {
+        try await nomad.request(.get, "/v1/job/canary/deployments").json.arrayValue?.count == version
+      }
+      guard version == 1 else { break }
+      // No node is there to make it stable.
+      _ = try await nomad.request(
+        .post, "/v1/job/canary/stable", body: #"{"JobID": "canary", "JobVersion": 0, "Stable": true}"#)
+      try await nomad.succeeds("job", "tag", "apply", "-name", "good", "canary")
+    }
     try await job("stopped")
     try await nomad.succeeds("job", "stop", "-detach", "stopped")
     try await job("huge", task: "resources { memory = 100000000 }")

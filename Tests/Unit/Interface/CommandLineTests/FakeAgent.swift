@@ -67,6 +67,7 @@ final class FakeAgent: Sendable {
       return next
     }
     var headers: HTTPHeaders = ["X-Nomad-Index": "\(answer.index)"]
+    if request.target.rawPath == "/v1/agent/health" { headers["X-Serai-Version"] = "0" }
     if let next = answer.next { headers["X-Nomad-NextToken"] = next }
     return HTTPResponse(status: answer.status, headers: headers, bytes: Array(answer.text.utf8))
   }
@@ -77,17 +78,28 @@ final class FakeAgent: Sendable {
     _ arguments: [String], _ answers: [String: [Answer]] = [:], environment: [String: String] = [:],
     as variable: String = "NOMAD_ADDR"
   ) async throws -> (outcome: Outcome, agent: FakeAgent) {
+    try await serving(answers) { address in
+      var environment = environment.merging(["NOMAD_CLI_SHOW_HINTS": "false"]) { given, _ in given }
+      for name in ["NOMAD_ADDR", variable] { environment[name] = address }
+      return await runTool(arguments, environment: environment)
+    }
+  }
+
+  /// Runs an agent for as long as `body`, which gets its address.
+  static func serving<Value>(
+    _ answers: [String: [Answer]], _ body: (String) async throws -> Value
+  ) async throws -> (Value, FakeAgent) {
     let agent = FakeAgent(answers)
     let server = try HTTPServer(configuration: HTTPServerConfiguration(addresses: [.tcp(host: "127.0.0.1", port: 0)])) {
       agent.answer($0)
     }
     try server.start()
-    let address = try #require(server.addresses.first)
-    var environment = environment.merging(["NOMAD_CLI_SHOW_HINTS": "false"]) { given, _ in given }
-    for name in ["NOMAD_ADDR", variable] { environment[name] = "http://\(address)" }
-    let outcome = await runTool(arguments, environment: environment)
+    let result: Result<Value, any Error>
+    do { result = .success(try await body("http://\(try #require(server.addresses.first))")) } catch {
+      result = .failure(error)
+    }
     await server.stop(drain: .zero)
-    return (outcome, agent)
+    return (try result.get(), agent)
   }
 }
 

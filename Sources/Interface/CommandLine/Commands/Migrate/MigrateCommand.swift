@@ -2,18 +2,22 @@ internal import Codec
 internal import HTTP
 internal import Model
 
-private let tokenVariable: String = "SERAI_MIGRATE_TOKEN"
+private let tokenVariable: String = MigrationCommands.tokenVariable
 
 let migrate = Command(
   path: ["migrate"], summary: "Copy jobs and their configuration from a running Nomad",
   details: """
-    Copies namespaces, node pools, ACL policies and roles, variables and jobs to
-    the cluster that -address names. Nomad is only read, so its jobs keep running
-    and copied jobs start here too, unless -stopped is given. What exists here is
-    kept, so the command can be repeated. -namespace limits it to one namespace.
+    Copies the scheduler's settings, namespaces, node pools, ACLs with client
+    tokens, variables, node metadata, volumes and jobs to the cluster that
+    -address names, and ends with a list of what is left to do. Of a job in
+    mid-deployment it takes the stable version.
 
-    The exit status is 2 if something was not copied, or if -dry-run finds a job
-    that would not run.
+    Nomad is only read, so its jobs keep running and copied jobs start here too,
+    unless -stopped is given. What exists here is kept, so the command can be
+    repeated. -namespace limits it to one namespace.
+
+    The exit status is 2 if something was refused or is here and differs, or if
+    -dry-run finds a job that would not run.
     """,
   flags: [
     .value("from", "addr", "The address of a Nomad agent. Required."),
@@ -23,14 +27,18 @@ let migrate = Command(
     .value("from-client-cert", "path", "A client certificate for it.", completion: .files),
     .value("from-client-key", "path", "The key of -from-client-cert.", completion: .files),
     .value("from-tls-server-name", "name", "The name expected in its certificate."),
-    .bool("dry-run", "Change nothing, and say for each job whether it would run here."),
+    .bool("dry-run", "Change nothing. Say for each job whether it would run here, and what would differ."),
     .repeated("job", "id", "Copy only this job, with all that is not a job. May be repeated."),
+    .value("version", "number", "Copy this version of the one -job, in place of the job that is here."),
+    .repeated("node", "old=new", "The node here that replaces one of Nomad's with another name. May be repeated."),
+    .bool("no-tokens", "Do not copy ACL tokens."),
     .bool("stopped", "Register the jobs as stopped; `job start` runs one."),
     .bool("overwrite", "Replace what exists here and differs."),
     .bool("json", "Print the results as JSON."),
   ]
 ) { invocation in
   let (source, target) = (try sourceClient(invocation), invocation.client)
+  let options: MigrationOptions = try MigrationOptions(invocation)
   // NOMAD_ADDR often still names the old cluster.
   let health = try target.exchange(.get, "/v1/agent/health")
   guard health.headers["X-Serai-Version"] != nil else {
@@ -39,8 +47,7 @@ let migrate = Command(
   }
   let inventory: MigrationInventory
   do {
-    inventory = try MigrationInventory(
-      reading: source, namespace: invocation.parsed.value("namespace"), jobs: invocation.parsed.all("job"))
+    inventory = try MigrationInventory(reading: source, options)
   } catch let error as APIError where error.status == .forbidden {
     throw CommandFailure(
       "Error reading \(error.path) from \(source.settings.address): \(error.text); give its management token with "
@@ -48,14 +55,15 @@ let migrate = Command(
   } catch {
     throw CommandFailure("Error reading from \(source.settings.address): \(error)")
   }
-  for warning in inventory.warnings { invocation.terminal.printError("Warning: \(warning)") }
-  var migration = Migration(
-    target: target, isDryRun: invocation.has("dry-run"), overwrites: invocation.has("overwrite"),
-    stopsJobs: invocation.has("stopped")
-  ) { result in if !invocation.has("json") { invocation.terminal.print(result.text) } }
-  try migration.copy(inventory)
+  if inventory.isFiltered { invocation.terminal.printError("Warning: \(MigrationInventory.filtering)") }
+  let migration = Migration(of: inventory, into: target, options) { result in
+    if !invocation.has("json") { invocation.terminal.print(result.text) }
+  }
+  try migration.run()
   invocation.terminal.print(
-    Printed(lines: invocation.has("json") ? JSON.text(migration.results, pretty: true) : "\n" + migration.summary))
+    invocation.has("json")
+      ? Printed(lines: JSON.text(migration.results, pretty: true))
+      : migration.results.conclusion(isDryRun: options.isDryRun))
   return migration.results.contains(where: \.status.isProblem) ? 2 : 0
 }
 

@@ -12,8 +12,22 @@ struct MigrationResult: Record {
     /// The job is valid, but the nodes that are here now cannot run all of it.
     case wouldNotRun = "would not run"
     case refused
+    /// It is not copied, or not yet, and the operator is told what to do about it.
+    case left
 
     var isProblem: Bool { self == .kept || self == .wouldNotRun || self == .refused }
+  }
+
+  /// Something that only the operator can do.
+  struct Chore: Record {
+    var text: String = ""
+    /// Lines for a shell, in their order.
+    var commands: [String] = []
+
+    mutating func visit<V: FieldVisitor>(_ v: inout V) {
+      v.field(1, "Text", &text)
+      v.field(2, "Commands", &commands, .emptyCollection)
+    }
   }
 
   var kind: String = ""
@@ -24,6 +38,16 @@ struct MigrationResult: Record {
   /// What stands in the way.
   var obstacles: [String] = []
   var notes: [String] = []
+  var chores: [Chore] = []
+  /// Of a job in a dry run.
+  var differences: [JobDifference.Finding] = []
+
+  /// Whether the object is here as it is in Nomad, or would be after a real run.
+  var isHere: Bool { ![.kept, .refused, .left].contains(status) }
+
+  var title: String {
+    "\(kind) \(name)" + (namespace.isEmpty || namespace == "default" ? "" : " (namespace \(namespace))")
+  }
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Kind", &kind)
@@ -34,13 +58,25 @@ struct MigrationResult: Record {
     status = Status(rawValue: word) ?? status
     v.field(5, "Obstacles", &obstacles, .emptyCollection)
     v.field(6, "Notes", &notes, .emptyCollection)
+    v.field(7, "ToDo", &chores, .emptyCollection)
+    v.field(8, "Differences", &differences, .emptyCollection)
   }
 
   var text: Printed {
     let status: String = status.rawValue + String(repeating: " ", count: 15 - status.rawValue.count)
-    let head: String =
-      "\(status)\(kind) \(name)" + (namespace.isEmpty || namespace == "default" ? "" : " (namespace \(namespace))")
-    return Printed(list: [head] + (obstacles + notes.map { "note: \($0)" }).map { "    \($0)" })
+    let lines: [String] = obstacles + notes.map { "note: \($0)" } + differences.map { "differs: \($0.line)" }
+    return Printed(list: [status + title] + lines.map { "    \($0)" })
+  }
+
+  /// Adds to the operator's list. Objects with the same `text` share an item there, so it should name none.
+  mutating func ask(_ text: String, _ commands: [String] = []) {
+    chores.append(Chore(text: text, commands: commands))
+  }
+
+  /// Leaves the whole object to the operator.
+  mutating func leave(_ text: String, _ commands: [String] = []) {
+    ask(text, commands)
+    status = .left
   }
 
   /// Takes a server's refusal as the obstacles.
@@ -49,5 +85,44 @@ struct MigrationResult: Record {
     let items: [Substring] = lines.filter { $0.hasPrefix("* ") }.map { $0.dropFirst(2) }
     obstacles += (items.isEmpty ? lines : items).map(String.init)
     status = .refused
+  }
+}
+
+extension [MigrationResult] {
+  /// The list of what is left to do, and a last line with the counts.
+  func conclusion(isDryRun: Bool) -> Printed {
+    var texts: [String] = []
+    var items: [String: (titles: [String], commands: [String])] = [:]
+    for result in self {
+      let problem = MigrationResult.Chore(text: "See the reasons above, and migrate again when they are gone.")
+      for chore in (result.status.isProblem ? [problem] : []) + result.chores {
+        if items[chore.text] == nil { texts.append(chore.text) }
+        if items[chore.text]?.titles.last != result.title {
+          items[chore.text, default: ([], [])].titles.append(result.title)
+        }
+        items[chore.text]?.commands += chore.commands
+      }
+    }
+    var lines: [String] = texts.isEmpty ? [] : ["", isDryRun ? "Left to do after a real run:" : "Left to do:"]
+    for (place, text) in texts.enumerated() {
+      guard let item = items[text] else { continue }
+      // A command that several objects share comes once, after those that must precede it.
+      var seen: Set<String> = []
+      let commands: [String] = item.commands.reversed().filter { seen.insert($0).inserted }.reversed()
+      lines += ["", "\(place + 1). \(item.titles.joined(separator: ", "))", "   \(text)"]
+      lines += commands.map { "     \($0)" }
+    }
+    if contains(where: { !$0.differences.isEmpty }) {
+      lines += ["", "The differences are explained in \(JobDifference.page)."]
+    }
+    let counts: [String] = MigrationResult.Status.allCases.compactMap { status in
+      let number: Int = count { $0.status == status }
+      return number == 0 ? nil : "\(number) \(status.rawValue)"
+    }
+    let head: String = isDryRun ? "Dry run, nothing was changed: " : texts.isEmpty ? "Done: " : "Not finished: "
+    let rest: String =
+      texts.isEmpty ? "" : "; \(texts.count) \(texts.count == 1 ? "thing" : "things") to do, listed above"
+    return Printed(
+      list: lines + ["", head + (counts.isEmpty ? "nothing found" : counts.joined(separator: ", ")) + rest])
   }
 }

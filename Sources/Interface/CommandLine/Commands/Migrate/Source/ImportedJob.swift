@@ -31,7 +31,7 @@ struct ImportedJob {
       notes.append("it has finished in Nomad, so it is registered as stopped; `serai job start` runs it again")
       job.stop = true
     }
-    (job.region, job.nomadTokenID, job.dispatchIdempotencyToken) = (nil, nil, nil)
+    (job.region, job.nomadTokenID, job.dispatchIdempotencyToken, job.versionTag) = (nil, nil, nil, nil)
     // Nomad keeps only two fields of the job's own block. The groups have all of theirs.
     if let old = job.update, old.healthCheck == "", old.stagger != .zero {
       job.update = UpdateStrategy()
