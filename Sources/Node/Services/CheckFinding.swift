@@ -13,8 +13,11 @@ struct CheckFinding: Sendable, Equatable {
 
   init(status: ReportedCheck.Status = .pending, output: String = "") { (self.status, self.output) = (status, output) }
 
-  /// As much of an output as may go into the servers' log.
-  static func excerpt(_ output: String) -> String { String(decoding: output.utf8.prefix(256), as: UTF8.self) }
+  /// So many bytes of an output go into the servers' log.
+  private static let longestReason: Int = 256
+
+  /// As much of an output as the servers get.
+  static func excerpt(_ output: String) -> String { String(decoding: output.utf8.prefix(longestReason), as: UTF8.self) }
 
   /// Takes over a result.
   mutating func note(_ result: CheckStatus, _ text: String, now: Moment) {
