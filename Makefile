@@ -18,7 +18,7 @@ EXCLUSIVE_SUITES := SupervisorTests.HogTests IntegrationTests.NeighbourTests Sup
   IntegrationTests.AgentCycleTests SupervisorTests.SpareTests
 # The longest of the others start first.
 SLOW_SUITES := $(addprefix IntegrationTests.,DockerConformanceTests AutoscalingTests OutageTests ClusterOperationTests ClusterTests ChaosTests DrainCommandTests ManualTests \
-  NumericFieldTests MeshExampleTests HookCrashTests PowerCutTests BatchChaosTests ImageJobTests ContainerJobTests VaultTests WorkloadIdentityTests) \
+  NumericFieldTests IngressTests MeshExampleTests HookCrashTests PowerCutTests BatchChaosTests ImageJobTests ContainerJobTests VaultTests WorkloadIdentityTests) \
   ServerTests OracleTests HCLTests ClientTests CNITests TemplateEngineTests SupervisorTests.RaceTests
 
 PACKAGES := pkg-config make tzdata libseccomp-dev libcap-dev libnl-3-dev libsqlite3-dev libgnutls28-dev \
@@ -112,7 +112,7 @@ test-oracles: setup ## four times as many generated cases beside the reference i
 	$(SWIFT) build --build-tests
 	SERAI_ORACLE_ALL_CASES=1 $(SWIFT) test --skip-build --no-parallel --filter '^OracleTests[.]'
 
-LONG_TESTS ?= sim failover chaos soak race test-mesh test-regions test-numbers test-oracles csi-crashes network-leaks test-far \
+LONG_TESTS ?= sim failover chaos soak race test-mesh test-ingress test-regions test-numbers test-oracles csi-crashes network-leaks test-far \
   test-jobs-nomad test-cni-nomad test-acl-nomad test-metrics-nomad test-regions-nomad test-plugins test-docker \
   test-gpu-programs test-upgrade test-old-libraries test-packages test-v2 test-install test-hosts test-terraform $(FUZZ_TARGETS)
 test-long: ## what takes too long for CI, each part to its end, then a list of what failed; LONG_TESTS selects parts; as root

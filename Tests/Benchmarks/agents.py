@@ -5,12 +5,14 @@ Benchmarks and the conformance comparison share this module. Everything here nee
 
 import argparse
 import contextlib
+import functools
 import http.client
 import json
 import os
 import re
 import shutil
 import signal
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -132,10 +134,12 @@ class Agent:
         self.process: subprocess.Popen[bytes] = process
         self.is_nomad: bool = program.name == "nomad"
         self.headers: dict[str, str] = {}
+        self.tls: ssl.SSLContext | None = None
 
     def call(self, method: str, path: str, body: Any = None) -> Any:
         """Sends one API request and returns the decoded answer."""
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", PORT, timeout=120)) as connection:
+        connect = functools.partial(http.client.HTTPSConnection, context=self.tls) if self.tls else http.client.HTTPConnection
+        with contextlib.closing(connect("127.0.0.1", PORT, timeout=120)) as connection:
             connection.request(method, path, None if body is None else json.dumps(body), self.headers)
             response = connection.getresponse()
             text = response.read()
@@ -201,12 +205,13 @@ def running_agent(
     drivers: str = "exec,raw_exec",
     has_acls: bool = False,
     bootstraps: bool = True,
+    tls: ssl.SSLContext | None = None,
 ) -> Iterator[Agent]:
     """A new agent with its data on disk and its node ready. Call `enter_namespaces` first; one agent runs at a time.
 
     `configuration` is merged into the agent's. `root` (its `chroot_env`) and `drivers` apply only to Nomad, which is
     recognised by the name of `program`. With `has_acls`, ACLs are on and `call` uses ROOT_TOKEN, which
-    is created unless `bootstraps` is false.
+    is created unless `bootstraps` is false. `tls` is for a configuration that turns HTTPS on.
     """
     folder = Path(tempfile.mkdtemp(prefix="agent."))
     folder.chmod(0o755)
@@ -238,6 +243,7 @@ def running_agent(
         with (folder / "log").open("ab") as log:
             started = Agent(program, folder, subprocess.Popen([*command, *flags], env=ENVIRONMENT, stdout=log, stderr=log))
         started.headers = {"X-Nomad-Token": ROOT_TOKEN} if has_acls else {}
+        started.tls = tls
         return started
 
     def bootstrap(first: Agent) -> None:

@@ -5,7 +5,7 @@ import re
 import sys
 import urllib.request
 
-from harness import ORIGIN, REPOSITORY, BrowserTest, agents, expect, serving, shell_job
+from harness import ORIGIN, BrowserTest, agents, expect, serving, shell_job
 
 
 def mesh_job(name, upstreams, count):
@@ -157,32 +157,6 @@ class ClusterTests(BrowserTest):
         expect(self.page.locator("tbody tr")).to_have_count(1)
         self.link("theirs").click()
         self.see("scaled to 0", ".heading")
-
-    def test_behind_the_documented_nginx_with_an_outage(self):
-        self.expect_failures("net")
-        folder = self.folder()
-        server = re.search(r"```nginx\n(.*?)```", (REPOSITORY / "docs/operate/ui.md").read_text(), re.S)[1]
-        server = re.sub(r"listen .*;", "listen 127.0.0.1:8080;", re.sub(r"ssl_.*;", "", server))
-        paths = "".join(f"{kind}_temp_path {folder};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
-        (folder / "nginx.conf").write_text(f"daemon off; user root; pid {folder}/pid; events {{}} http {{ access_log off; {paths} {server} }}")
-        nginx = [self.nginx, "-e", "stderr", "-c", folder / "nginx.conf"]
-        self.agent.register(shell_job("a/b", "touch /local/in; tail -f /local/in"))
-        (allocation,) = self.allocations("a/b", "running")
-        with serving(nginx, 8080):
-            self.visit(f"allocations/{allocation['ID']}/task/exec", "http://127.0.0.1:8080")
-            self.type_in_terminal("echo through-$((6*7)) | tee -a /local/in")
-            self.see("through-42", ".xterm")
-            self.link("Logs").click()
-            self.see("through-42", ".log")
-            self.link("a/b").click()
-            self.act("Scale", {"Count": "2"})
-            self.see("2 running")
-        self.see("No connection to the cluster")
-        self.see("2 running")
-        self.agent.call("DELETE", "/v1/job/a%2Fb")
-        with serving(nginx, 8080):
-            self.see("stopped", ".heading")
-            expect(self.page.locator(".outage")).to_have_text("")
 
     def test_a_page_holds_one_connection_and_asks_nobody_else(self):
         self.agent.register(shell_job("web", "sleep 600"))

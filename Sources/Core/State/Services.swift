@@ -25,6 +25,18 @@ extension StoredAllocation {
     return services.filter { !$0.isDeleted && $0.catalog == nil }
   }
 
+  /// Those of `services` that have a registration. An ingress proxy sends requests to whatever is registered, so an instance
+  /// that asks for them is left out while a check of it does not pass.
+  fileprivate var listedServices: [OfferedService] {
+    services.filter { service in
+      !service.isRouted
+        || !condition.checks.contains { check in
+          (check.service, check.task, check.portLabel) == (service.name, service.task, service.portLabel)
+            && check.status != .passing && check.status != .warning
+        }
+    }
+  }
+
   /// The services as the client reported them last, also those that don't count.
   public var reportedServices: [OfferedService] { rare?.value.services ?? [] }
 
@@ -50,7 +62,7 @@ extension StoredAllocation {
 extension StateReader {
   /// What an allocation has registered.
   public func registrations(of allocation: StoredAllocation) -> [ServiceRegistration] {
-    let services = allocation.services
+    let services = allocation.listedServices
     if services.isEmpty { return [] }
     let datacenter = node(allocation.nodeID)?.value.datacenter ?? ""
     return services.map { allocation.registration(of: $0, datacenter: datacenter) }
@@ -63,7 +75,7 @@ extension StateReader {
     for (id, _) in offers.allocations {
       guard let allocation = allocations[id]?.value else { continue }
       let datacenter = node(allocation.nodeID)?.value.datacenter ?? ""
-      for service in allocation.services where service.name == key.id {
+      for service in allocation.listedServices where service.name == key.id {
         found.append(allocation.registration(of: service, datacenter: datacenter))
       }
     }
@@ -103,12 +115,15 @@ extension State {
   /// Keeps the registrations in step with an allocation's change.
   mutating func register(_ old: StoredAllocation?, _ new: StoredAllocation?, _ changes: inout Changes) {
     updateCatalog(old, new, &changes)
-    let before = old?.services ?? []
-    let after = new?.services ?? []
-    if before == after { return }
+    let (before, after) = (old?.listedServices ?? [], new?.listedServices ?? [])
+    let (wereOffered, offered) = (old?.services ?? [], new?.services ?? [])
+    if before == after, wereOffered == offered { return }
     let datacenter = (new ?? old).flatMap { reader.node($0.nodeID)?.value.datacenter } ?? ""
     var names: [String] = []
     func note(_ name: String) { if !names.contains(name) { names.append(name) } }
+    for service in wereOffered + offered where wereOffered.contains(service) != offered.contains(service) {
+      note(service.name)
+    }
     if let old {
       for service in before where !after.contains(where: { $0.isSameService(as: service) }) {
         note(service.name)
@@ -123,7 +138,7 @@ extension State {
     }
     guard let allocation = new ?? old else { return }
     for name in names {
-      if after.contains(where: { $0.name == name }) {
+      if offered.contains(where: { $0.name == name }) {
         offer(name, by: allocation, at: reader.index)
       } else {
         reader.services.modify(ServiceKey(allocation.jobKey.namespace, name), initial: ServiceOffers()) { offers in

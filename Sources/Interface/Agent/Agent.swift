@@ -221,7 +221,8 @@ final class Agent: Sendable {
     let origins = CrossOriginGuard(responseHeaders: settings.configuration.httpHeaders)
     let ui = WebUI(
       settings.configuration.ui, files: getenv("SERAI_UI_DIR").map { .directory(String(cString: $0)) } ?? .embedded,
-      region: settings.configuration.region, enforcesACLs: settings.configuration.acl.enabled)
+      region: settings.configuration.region, enforcesACLs: settings.configuration.acl.enabled,
+      verifiesClients: configuration.security?.clientAuthority != nil)
     return try HTTPServer(configuration: configuration) { [weak self] request in
       if let refusal = origins.refusal(of: request) {
         return self?.parts.withLock { $0.api }?.refusing(request, with: refusal) ?? .inline { refusal }

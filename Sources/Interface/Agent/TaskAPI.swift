@@ -15,7 +15,7 @@ enum TaskAPI {
       api()?.screen(head, length: length, requiresToken: true) ?? .decided(.refuse(.agentIsStarting))
     }
     let server = try HTTPServer(configuration: configuration) { request in
-      api()?.handling(of: request, requiresToken: true) ?? .inline { .agentIsStarting }
+      api()?.taskHandling(of: request) ?? .inline { .agentIsStarting }
     }
     try server.startWithoutAddresses()
     return server

@@ -175,6 +175,7 @@ struct Tool: Sendable {
         command: command, parsed: parsed, environment: environment, terminal: output, clock: clock)
       let status = try command.run(invocation)
       if parsed.has("ui") { try WebPage(showing: invocation)?.open(invocation) }
+      UIProxy.serveUntilInterrupted(output)
       return status
     } catch let error as UsageError {
       let name = "\(Help.program) \(command.path.joined(separator: " "))"

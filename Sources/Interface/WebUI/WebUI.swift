@@ -12,7 +12,10 @@ public struct WebUI: Sendable {
   static let settingsPlaceholder: String = "SERAI_SETTINGS"
 
   /// The UI of an agent.
-  public init(_ configuration: UIConfiguration, files: UIFiles, region: String, enforcesACLs: Bool) {
+  /// - Parameter verifiesClients: whether the HTTP port asks for a client certificate.
+  public init(
+    _ configuration: UIConfiguration, files: UIFiles, region: String, enforcesACLs: Bool, verifiesClients: Bool = false
+  ) {
     self.configuration = configuration
     self.files = files
     let label: JSONValue = [
@@ -22,6 +25,7 @@ public struct WebUI: Sendable {
     let shown: JSONValue = [
       "Region": .string(region), "ACLEnabled": .bool(enforcesACLs), "ShowCLIHints": .bool(configuration.showsCLIHints),
       "Label": label, "ConsulURL": .string(configuration.consul.url), "VaultURL": .string(configuration.vault.url),
+      "VerifiesClients": .bool(verifiesClients),
     ]
     settings = JSON.text(shown, pretty: false)
   }

@@ -144,7 +144,7 @@ package struct CheckBoard: Sendable {
   func finding(of check: PlannedCheck) -> CheckFinding? { entries.first { $0.check.id == check.id }?.finding }
 
   /// What the next agent inherits.
-  var bequest: [CatalogCheck] { inherited + entries.filter(\.check.isConsul).map { catalogCheck($0.check) } }
+  var bequest: [CatalogCheck] { inherited + entries.filter(\.check.isInherited).map { catalogCheck($0.check) } }
 }
 
 extension CheckBoard.Outcome {

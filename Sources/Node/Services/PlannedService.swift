@@ -32,6 +32,8 @@ package struct PlannedCheck: Sendable, Equatable {
   package var source: ServiceCheck = ServiceCheck()
   /// Whether its service has provider `consul`, whose rules for HTTP statuses differ.
   var isConsul: Bool = false
+  /// Whether its service is listed only while it passes.
+  var isRouted: Bool = false
   /// The same for the same check of the same allocation, also under the next agent.
   package var id = ""
   package var name = ""
@@ -67,6 +69,9 @@ package struct PlannedCheck: Sendable, Equatable {
     source: ServiceCheck = ServiceCheck(), isConsul: Bool = false, id: String = "", name: String = "",
     service: String = ""
   ) { (self.source, self.isConsul, self.id, self.name, self.service) = (source, isConsul, id, name, service) }
+
+  /// Whether the next agent goes on from its status, so that a restart takes no instance off a list.
+  var isInherited: Bool { isConsul || isRouted }
 
   /// Its id in the catalog.
   var catalogID: String { "_nomad-check-" + id }
@@ -162,7 +167,7 @@ package struct ServicePlanner {
     at place: (address: String, port: Int), _ task: JobTask?, _ text: Interpolation
   ) -> PlannedCheck {
     var result = PlannedCheck(source: check, isConsul: service.isConsul)
-    result.service = planned.offered.name
+    (result.service, result.isRouted) = (planned.offered.name, planned.offered.isRouted)
     result.name = check.name.isEmpty ? "service: \"\(planned.offered.name)\" check" : text(check.name)
     result.task = planned.offered.task
     result.id = Self.id(

@@ -111,7 +111,7 @@ package final class ServicesHook: AllocationHook {
     let before: CatalogCheck = checks.catalogCheck(check)
     let finding: CheckFinding? = checks.finding(of: check)
     let restarts: Bool = checks.record(outcome, of: check, now: .now)
-    if check.isConsul, checks.catalogCheck(check) != before { context.hookStateChanged() }
+    if check.isInherited, checks.catalogCheck(check) != before { context.hookStateChanged() }
     context.reportChecks()
     if checks.finding(of: check) != finding { context.checksChanged() }
     if restarts { context.restart(for: check, output: outcome.output) }

@@ -44,6 +44,9 @@ package struct AllocationPlan: Sendable {
     return machine
   }
 
+  /// Time for an ingress proxy to learn that an instance has left, and for the requests that it has sent until then.
+  private static let routedShutdownDelay: Nanoseconds = .seconds(5)
+
   package func settings(of task: JobTask, maxKillTimeout: Nanoseconds) -> TaskMachine.Settings {
     var settings = TaskMachine.Settings()
     settings.name = task.name
@@ -57,6 +60,9 @@ package struct AllocationPlan: Sendable {
       // Callers learn in this time that the instance is leaving, and the requests that it has get their answers.
       if group.services.contains(where: { $0.meshRole == .sidecar }), !task.isBuiltInProxy {
         settings.groupShutdownDelay = max(settings.groupShutdownDelay, .seconds(1) - task.shutdownDelay)
+      }
+      if group.shutdownDelay == nil, (group.services + group.tasks.flatMap(\.services)).contains(where: \.isRouted) {
+        settings.groupShutdownDelay = max(settings.groupShutdownDelay, Self.routedShutdownDelay - task.shutdownDelay)
       }
     }
     return settings

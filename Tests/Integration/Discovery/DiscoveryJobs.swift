@@ -3,6 +3,7 @@ import HTTP
 import Linux
 import Testing
 
+let traefik: String = Programs.packageFolder + "/.build/traefik/bin/traefik"
 let hasDig: Bool = Files.exists("/usr/bin/dig")
 let needsDig: Comment = "asks DNS: needs bind9-dnsutils"
 

@@ -2,8 +2,6 @@ import HTTP
 import Linux
 import Testing
 
-private let traefik: String = Programs.packageFolder + "/.build/traefik/bin/traefik"
-
 /// A real Traefik in front of services of both providers.
 @Suite(.enabled(if: isRoot, needsRoot), .enabled(if: Files.exists(traefik), "needs Traefik"), .timeLimit(.minutes(20)))
 struct TraefikTests {

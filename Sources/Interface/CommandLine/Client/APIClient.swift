@@ -238,6 +238,16 @@ struct APIClient: Sendable {
     items += query.map { HTTPQuery.Item(name: $0.key, value: $0.value) }.sorted { $0.name < $1.name }
     if let region = settings.region { items.append(.init(name: "region", value: region)) }
     if let namespace = namespace ?? settings.namespace { items.append(.init(name: "namespace", value: namespace)) }
+    var headers: HTTPHeaders = [:]
+    if let token = settings.token { headers["X-Nomad-Token"] = token }
+    if body != nil { headers["Content-Type"] = "application/json" }
+    let suffix = items.isEmpty ? "" : "?" + HTTPQuery(items).encoded
+    return HTTPClientRequest(
+      method: method, url: try base() + path + suffix, headers: headers, body: body, timeout: timeout)
+  }
+
+  /// What stands before the path in every URL.
+  func base() throws(HTTPClientError) -> String {
     var base: URLParts = URLParts(try HTTPAddress(parsing: settings.address).base)
     if let auth = settings.httpAuth {
       let parts = auth.split(atASCII: ":", maxSplits: 1, omittingEmptySubsequences: false).map {
@@ -245,15 +255,11 @@ struct APIClient: Sendable {
       }
       base.userInfo = parts.joined(separator: ":")
     }
-    var headers: HTTPHeaders = [:]
-    if let token = settings.token { headers["X-Nomad-Token"] = token }
-    if body != nil { headers["Content-Type"] = "application/json" }
-    let suffix = items.isEmpty ? "" : "?" + HTTPQuery(items).encoded
-    return HTTPClientRequest(
-      method: method, url: base.description + path + suffix, headers: headers, body: body, timeout: timeout)
+    return base.description
   }
 
-  private func configuration() throws(HTTPClientError) -> HTTPClientConfiguration {
+  /// How the agent is reached and trusted.
+  func configuration() throws(HTTPClientError) -> HTTPClientConfiguration {
     var configuration = HTTPClientConfiguration()
     configuration.isForAgent = true
     configuration.unixSocketPath = try HTTPAddress(parsing: settings.address).unixSocketPath

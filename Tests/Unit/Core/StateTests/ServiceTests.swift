@@ -26,9 +26,15 @@ import Testing
 
   private func offer(
     _ services: [OfferedService]?, by allocation: UInt64, in cluster: inout Cluster,
-    _ status: AllocationClientStatus = .running
+    _ status: AllocationClientStatus = .running, check: ReportedCheck.Status? = nil
   ) throws -> Changes {
     var update = AllocationStatusChange()
+    if let check {
+      var (condition, reported) = (AllocationCondition(), ReportedCheck())
+      (reported.service, reported.portLabel, reported.status) = ("web", "http", check)
+      condition.checks = [reported]
+      update.condition = condition
+    }
     update.id = identifier(allocation)
     update.clientStatus = status
     update.services = services.map { OfferedServices($0) }
@@ -60,6 +66,22 @@ import Testing
     _ = try offer([], by: 100, in: &cluster)
     #expect(cluster.state.reader.registrations(ofService: Self.web).map(\.port) == [20_002])
     #expect(cluster.state.reader.index(ofService: Self.web) == cluster.index)
+  }
+
+  @Test func aRoutedInstanceIsListedOnlyWhileItsChecksPass() throws {
+    var cluster = try Self.cluster()
+    _ = try offer([Self.service(1)], by: 100, in: &cluster, check: .critical)
+    _ = try offer([Self.service(2, tags: ["traefik.enable=true"])], by: 101, in: &cluster, check: .pending)
+    #expect(cluster.state.reader.registrations(ofService: Self.web).map(\.port) == [1])
+    let steps: [(ReportedCheck.Status, [Int], String)] = [
+      (.passing, [1, 2], "ServiceRegistration"), (.critical, [1], "ServiceDeregistration"),
+    ]
+    for (status, ports, event) in steps {
+      let changes = try offer(nil, by: 101, in: &cluster, check: status)
+      #expect(cluster.state.reader.registrations(ofService: Self.web).map(\.port).sorted() == ports)
+      #expect(cluster.state.reader.index(ofService: Self.web) == cluster.index)
+      #expect(changes.events.contains { $0.type == event })
+    }
   }
 
   @Test(arguments: [AllocationClientStatus.complete, .failed, .lost, .unknown])

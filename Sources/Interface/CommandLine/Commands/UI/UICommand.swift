@@ -5,14 +5,28 @@ let openUI = Command(
   details: """
     With the ID or ID prefix of a job, allocation, node or evaluation, opens its
     page. The browser is the program in BROWSER, or xdg-open.
+
+    Where a browser cannot connect by itself, because the agent asks for a client
+    certificate or is on a Unix socket, the command serves the UI on 127.0.0.1
+    until it is interrupted, signed in with your token. Only a browser with the
+    printed URL is let in, also through an SSH port forward.
     """,
   flags: [
     .bool("authenticate", "Sign the browser in with a one-time token that stands for your ACL token."),
+    .value("port", "number", "The proxy's port. Implies -proxy. Default: any free one."),
+    .bool("proxy", "Always serve the UI through the local proxy; with -proxy=false, never."),
     .bool("show-url", "Print the URL instead of opening it."),
   ], completes: .jobs
 ) { invocation in
   try invocation.expectArguments(0...1)
   let page: WebPage = try invocation.arguments.first.map { try WebPage(identifier: $0, invocation) } ?? .overview
+  let (port, wish): (String?, String?) = (invocation.parsed.value("port"), invocation.parsed.value("proxy"))
+  if port != nil, wish == "false" { throw UsageError("-port is the proxy's: leave out -proxy=false") }
+  if try port != nil || wish == "true" || wish == nil && WebPage.needsProxy(invocation) {
+    guard let number = UInt16(port ?? "0") else { throw UsageError("-port is a number from 0 to 65535") }
+    try UIProxy.start(page, invocation, port: number, showsOnly: invocation.has("show-url"))
+    return 0
+  }
   var query: [String: String] = [:]
   if invocation.has("authenticate") {
     let answer: JSONValue = try invocation.client.put("/v1/acl/token/onetime", body: JSONObject())

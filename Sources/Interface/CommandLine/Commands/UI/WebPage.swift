@@ -1,5 +1,6 @@
 internal import Codec
 internal import HTTP
+internal import Log
 internal import Model
 
 /// A page of the web UI.
@@ -7,42 +8,82 @@ struct WebPage {
   /// Below `/ui/`, percent-encoded.
   let path: String
   var query: [String: String] = [:]
+  /// The arguments of `serai ui` that lead here; none for a list.
+  var arguments: [String] = []
 
   static let overview = WebPage(path: "")
 
   static func job(_ id: String, namespace: String) -> WebPage {
-    WebPage(path: "jobs/\(id.pathEncoded)@\(namespace.pathEncoded)")
+    WebPage(
+      path: "jobs/\(id.pathEncoded)@\(namespace.pathEncoded)",
+      arguments: ["-namespace", namespace] + (id.hasPrefix("-") ? ["--", id] : [id]))
   }
 
-  /// The page's address at the agent that the command asks.
-  func url(_ invocation: Invocation, query more: [String: String] = [:]) throws -> String {
+  /// Whether a browser lacks what the command reaches the agent with.
+  /// - Parameter settings: the UI's, if they have been read.
+  static func needsProxy(_ invocation: Invocation, settings: JSONValue? = nil) throws -> Bool {
+    if try HTTPAddress(parsing: invocation.settings.address).unixSocketPath != nil { return true }
+    guard invocation.settings.clientCertificate != nil, invocation.settings.address.lowercased().hasPrefix("https:")
+    else { return false }
+    if let settings { return settings["VerifiesClients"] != false }
+    // An agent before 0.3 does not say.
+    let bytes: [UInt8] = try invocation.client.raw("/ui/settings.json", also: .notFound)
+    return try needsProxy(invocation, settings: (try? JSON.decode(JSONValue.self, from: bytes)) ?? .null)
+  }
+
+  /// The page's path and query.
+  func target(_ invocation: Invocation, query more: [String: String] = [:]) -> String {
     var items: [String: String] = query.merging(more) { $1 }
     items["region"] = invocation.settings.region
     if !path.contains("@") { items["namespace"] = invocation.settings.namespace }
     let encoded: String = HTTPQuery(items.sorted { $0.key < $1.key }.map { .init(name: $0.key, value: $0.value) })
       .encoded
-    return try HTTPAddress(parsing: invocation.settings.address).base + "/ui/" + path
-      + (encoded.isEmpty ? "" : "?" + encoded)
+    return "/ui/" + path + (encoded.isEmpty ? "" : "?" + encoded)
+  }
+
+  /// The page's address at the agent that the command asks.
+  func url(_ invocation: Invocation, query: [String: String] = [:]) throws -> String {
+    try HTTPAddress(parsing: invocation.settings.address).base + target(invocation, query: query)
+  }
+
+  /// The command that opens the page. It repeats the flags that name the agent, but no token.
+  private func command(_ invocation: Invocation) -> String {
+    let flags: [String] = generalFlags.flatMap { flag -> [String] in
+      guard flag.name != "token", !arguments.contains("-" + flag.name), let value = invocation.parsed.value(flag.name)
+      else { return [] }
+      return flag.kind != .bool ? ["-" + flag.name, value] : value == "true" ? ["-" + flag.name] : []
+    }
+    return URLCredentials.redacted(
+      in: ([Help.program, "ui"] + flags + arguments).map(shellWord).joined(separator: " "))
   }
 
   /// Opens the page for `-ui`. The command has done its work, so a failure is only reported.
   func open(_ invocation: Invocation) {
     do {
-      try Browser.open(try url(invocation), environment: invocation.environment)
+      guard try Self.needsProxy(invocation) else {
+        return try Browser.open(try url(invocation), environment: invocation.environment)
+      }
+      // A proxy would keep a script waiting.
+      guard invocation.terminal.isInteractive else {
+        throw CommandFailure(
+          "A browser cannot connect to this agent by itself. For the web UI, run: \(command(invocation))")
+      }
+      try UIProxy.start(self, invocation)
     } catch {
       invocation.terminal.printError("\(error)")
     }
   }
 
-  /// Prints the link on standard error, if the agent serves a UI and neither it nor the user has turned hints off.
+  /// Prints the way here on standard error, if the agent serves a UI and neither it nor the user has turned hints off.
   func printHint(_ invocation: Invocation) {
     let wish: String? = invocation.environment["NOMAD_CLI_SHOW_HINTS"]?.lowercased()
     if ["0", "f", "false"].contains(wish) { return }
     // An agent without a UI does not answer with these settings.
     guard let settings: JSONValue = try? invocation.client.get("/ui/settings.json"),
-      settings["ShowCLIHints"] == true || ["1", "t", "true"].contains(wish), let url = try? url(invocation)
+      settings["ShowCLIHints"] == true || ["1", "t", "true"].contains(wish),
+      let way = try? Self.needsProxy(invocation, settings: settings) ? command(invocation) : url(invocation)
     else { return }
-    invocation.terminal.write("==> View this job in the Web UI: \(Printed(url).text)\n", to: 2)
+    invocation.terminal.write("==> View this job in the Web UI: \(Printed(way).text)\n", to: 2)
   }
 }
 
@@ -88,12 +129,19 @@ extension WebPage {
 
   private init(kind: String, _ prefix: String, _ client: APIClient) throws {
     switch kind {
-    case "allocs": self.init(path: "allocations/\(try client.allocation(prefix: prefix).id)")
-    case "nodes": self.init(path: "clients/\(try client.node(prefixOrName: prefix).id)")
-    case "evals": self.init(path: "evaluations", query: ["currentEval": "\(try client.evaluation(prefix: prefix).id)"])
+    case "allocs":
+      let id: String = "\(try client.allocation(prefix: prefix).id)"
+      self.init(path: "allocations/\(id)", arguments: [id])
+    case "nodes":
+      let id: String = "\(try client.node(prefixOrName: prefix).id)"
+      self.init(path: "clients/\(id)", arguments: [id])
+    case "evals":
+      let id: String = "\(try client.evaluation(prefix: prefix).id)"
+      self.init(path: "evaluations", query: ["currentEval": id], arguments: [id])
     case "deployments":
       let deployment: Deployment = try client.deployment(prefix: prefix)
-      self.init(path: Self.job(deployment.jobID, namespace: deployment.namespace).path + "/deployments")
+      let job: WebPage = .job(deployment.jobID, namespace: deployment.namespace)
+      self.init(path: job.path + "/deployments", arguments: job.arguments)
     default:
       let job = try client.jobIdentity(prefix: prefix)
       self = .job(job.id, namespace: job.namespace)

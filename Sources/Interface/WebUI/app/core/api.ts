@@ -1,5 +1,5 @@
 // Requests to the agent that served this page.
-import { region, settings, token } from "./session";
+import { proxyKey, region, settings, token } from "./session";
 import { JobName } from "./types";
 
 export type Query = Record<string, string | number | boolean | undefined>;
@@ -51,7 +51,7 @@ export async function request(path: string, options: Options = {}): Promise<Resp
     response = await fetch(withQuery(path, { region: region.value }), {
       method: options.method ?? (options.body === undefined ? "GET" : "POST"),
       body: options.body === undefined ? undefined : JSON.stringify(options.body),
-      headers: secret === "" ? {} : { "X-Nomad-Token": secret },
+      headers: [["X-Nomad-Token", secret], ["X-Serai-Proxy-Key", proxyKey.value]].filter(([, value]) => value !== "") as [string, string][],
       signal: options.signal,
       cache: "no-store",
     });

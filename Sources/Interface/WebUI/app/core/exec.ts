@@ -1,7 +1,7 @@
 // A command that runs in a task, over a WebSocket.
 import { withQuery } from "./api";
 import { fromBase64, toBase64 } from "./format";
-import { region, token } from "./session";
+import { proxyKey, region, token } from "./session";
 
 interface Frame {
   stdout?: { data?: string } | null;
@@ -26,7 +26,7 @@ export class Session {
   constructor(path: string, write: (text: string) => void, ended: (how: Ending) => void) {
     const decoders = { stdout: new TextDecoder(), stderr: new TextDecoder() };
     let exitCode: number | undefined;
-    this.socket = new WebSocket(location.origin.replace(/^http/, "ws") + withQuery(path, { ws_handshake: true, region: region.value }));
+    this.socket = new WebSocket(location.origin.replace(/^http/, "ws") + withQuery(path, { ws_handshake: true, region: region.value, proxy_key: proxyKey.value }));
     this.socket.onopen = () => this.unsent.splice(0).forEach((message) => this.send(message));
     this.socket.onmessage = (event) => {
       const frame: Frame = JSON.parse(event.data);

@@ -51,6 +51,8 @@ export class Stored {
 }
 
 export const token = new Stored("serai.token", "localStorage");
+/** What the proxy of `serai ui` has stored, and wants to see in every request; empty without one. */
+export const proxyKey = new Stored("serai.proxy", "localStorage");
 export const theme = new Stored("serai.theme", "localStorage", "system");
 /** "*" stands for all. */
 export const namespace = new Stored("serai.namespace", "sessionStorage", "*");
