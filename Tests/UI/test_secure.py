@@ -148,6 +148,21 @@ class SecureClusterTests(BrowserTest):
         direct = self.serai("ui", "-proxy=false", "-show-url", **self.variables).stdout
         self.assertEqual(direct, f"URL for web UI: {self.variables['NOMAD_ADDR']}/ui/\n")
 
+    def test_a_script_gets_the_url_at_once_unless_it_asks_for_the_proxy(self):
+        # No agent listens at the second address.
+        for address in (self.variables["NOMAD_ADDR"], "https://127.0.0.1:8647"):
+            shown = self.serai("ui", "-show-url", **self.variables | {"NOMAD_ADDR": address})
+            self.assertEqual(shown.stdout, f"URL for web UI: {address}/ui/\n")
+            self.assertIn("-proxy", shown.stderr)
+        for flag in ("-proxy", "-port=8646"):
+            command = [self.programs / "serai", "ui", "-show-url", flag]
+            with subprocess.Popen(command, env=agents.ENVIRONMENT | self.variables, stdout=subprocess.PIPE, text=True) as process:
+                try:
+                    url = process.stdout.readline().split()[-1]
+                    self.assertEqual(self.status(url, "/ui/?" + urlsplit(url).query), 200)
+                finally:
+                    process.terminate()
+
     def sign_in(self) -> None:
         self.page.get_by_label("Secret ID").fill(agents.ROOT_TOKEN)
         self.button("Sign in").click()

@@ -15,14 +15,17 @@ let openUI = Command(
     .bool("authenticate", "Sign the browser in with a one-time token that stands for your ACL token."),
     .value("port", "number", "The proxy's port. Implies -proxy. Default: any free one."),
     .bool("proxy", "Always serve the UI through the local proxy; with -proxy=false, never."),
-    .bool("show-url", "Print the URL instead of opening it."),
+    .bool(
+      "show-url", "Print the URL instead of opening it. Into a pipe or a file, start no proxy without -proxy or -port."),
   ], completes: .jobs
 ) { invocation in
   try invocation.expectArguments(0...1)
   let page: WebPage = try invocation.arguments.first.map { try WebPage(identifier: $0, invocation) } ?? .overview
   let (port, wish): (String?, String?) = (invocation.parsed.value("port"), invocation.parsed.value("proxy"))
   if port != nil, wish == "false" { throw UsageError("-port is the proxy's: leave out -proxy=false") }
-  if try port != nil || wish == "true" || wish == nil && WebPage.needsProxy(invocation) {
+  // `url=$(serai ui -show-url)` waits for the command's end.
+  let isCaptured: Bool = invocation.has("show-url") && !invocation.terminal.isScreen
+  if try port != nil || wish == "true" || wish == nil && !isCaptured && WebPage.needsProxy(invocation) {
     guard let number = UInt16(port ?? "0") else { throw UsageError("-port is a number from 0 to 65535") }
     try UIProxy.start(page, invocation, port: number, showsOnly: invocation.has("show-url"))
     return 0
@@ -38,6 +41,12 @@ let openUI = Command(
   let url: String = try page.url(invocation, query: query)
   if invocation.has("show-url") {
     invocation.terminal.print("URL for web UI: \(url)")
+    // With settings given, the agent is not asked: the URL is printed also while it is down.
+    if wish == nil, isCaptured, try WebPage.needsProxy(invocation, settings: .null) {
+      invocation.terminal.write(
+        "A browser may not be able to connect to this agent by itself. Add -proxy to serve the UI on 127.0.0.1.\n",
+        to: 2)
+    }
     return 0
   }
   invocation.terminal.print("Opening URL \"\(url)\"")
