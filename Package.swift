@@ -259,8 +259,8 @@ let modules: [Target] = [
   module(
     "Interface/CommandLine",
     [
-      "Async", "CCommit", "Codec", "ConsulAPI", "Drivers", "FilterExpression", "HCL", "HCLSchema", "HTTP", "Images",
-      "Jobspec", "Linux", "Log", "Model", "Net", "Server", "TLS", "TemplateEngine", "VaultAPI",
+      "ACL", "Async", "CCommit", "Codec", "ConsulAPI", "Drivers", "FilterExpression", "HCL", "HCLSchema", "HTTP",
+      "Images", "Jobspec", "Linux", "Log", "Model", "Net", "Server", "TLS", "TemplateEngine", "VaultAPI",
     ]),
 
   module("CNIPlugins", ["Codec", "Linux", "Net", "Netlink"], path: "cni-plugins/Plugins"),

@@ -15,6 +15,7 @@ import Testing
     /// The latest deployment: the version, its status and the job's CreateIndex.
     let deployment: (version: Int, status: String, job: Int)?
     var running: [Int] = []
+    var maxParallel: Int = 1
     let chosen: UInt64
     var says: String?
   }
@@ -35,6 +36,13 @@ import Testing
     Rollout(
       testDescription: "not begun", versions: ["a!", "b"], deployment: (0, "successful", 1), running: [0], chosen: 0,
       says: "nowhere"),
+    Rollout(testDescription: "dead and collected", versions: ["a!", "b"], deployment: nil, chosen: 0, says: "nowhere"),
+    Rollout(
+      testDescription: "stopped and collected", versions: ["a!", "b", "b"], deployment: nil, chosen: 0, says: "nowhere"),
+    Rollout(testDescription: "stopped when stable", versions: ["a!", "b!", "b"], deployment: nil, chosen: 2),
+    Rollout(
+      testDescription: "stopped, without deployments", versions: ["a!", "b", "b"], deployment: nil, maxParallel: 0,
+      chosen: 2),
     Rollout(testDescription: "never stable", versions: ["a"], deployment: (0, "failed", 1), chosen: 0, says: "failed"),
     Rollout(
       testDescription: "reverting or scaling", versions: ["a!", "b", "a"], deployment: (2, "running", 1), chosen: 2),
@@ -49,7 +57,8 @@ import Testing
       try Self.json(
         """
         {"CreateIndex": 1, "Version": \(number), "Stable": \(spec.hasSuffix("!")),
-         "TaskGroups": [{"Name": "\(spec.prefix(1))", "Count": \(number)}]}
+         "TaskGroups": [{"Name": "\(spec.prefix(1))", "Count": \(number),
+                         "Update": {"MaxParallel": \(rollout.maxParallel)}}]}
         """)
     }
     var job = SourceJob(
@@ -93,6 +102,7 @@ import Testing
       "reserves for itself"
     ),
     (#""Services": [{"Name": "s", "Provider": "consul"}],"#, #""Leader": false"#, "own catalog"),
+    (#""Services": [{"Name": "s", "Tags": ["traefik.enable=true"]}],"#, #""Leader": false"#, "for Traefik"),
   ])
   func aDifferenceIsNamedWithItsPlace(group: String, task: String, says: String) throws {
     let found: [String] = try Self.findings(group: group, task: #""Driver": "raw_exec", \#(task)"#)
@@ -107,6 +117,35 @@ import Testing
       task: #""Driver": "docker", "Config": {"image": "app", "volumes": ["/run/docker.sock:/s"]}"#)
     #expect(!plain.contains { $0.contains("daemon's socket") } && watcher.contains { $0.contains("daemon's socket") })
     #expect(try Self.findings(task: #""Driver": "docker", "Config": {"image": "${meta.connect.sidecar_image}"}"#) == [])
+  }
+
+  @Test func aDryRunForeseesWhatBecomesOfPoliciesAndRoles() async throws {
+    let roles: [(name: String, policies: [String])] = [
+      ("half", ["read", "deleted"]), ("empty", ["deleted"]), ("misspelt", ["read", "typo"]),
+    ]
+    var nomad: [String: [FakeAgent.Answer]] = [
+      "GET /v1/acl/token/self": [#"{"Type": "management"}"#], "GET /v1/namespaces": ["[]"], "GET /v1/jobs": ["[]"],
+      "GET /v1/acl/policies": [#"[{"Name": "read"}, {"Name": "typo"}]"#],
+      "GET /v1/acl/policy/read": [#"{"Name": "read", "Rules": "node { policy = \"read\" }"}"#],
+      "GET /v1/acl/policy/typo": [#"{"Name": "typo", "Rules": "node { polcy = \"read\" }"}"#],
+    ]
+    let records: [String] = roles.map { name, policies in
+      #"{"Name": "\#(name)", "Policies": [\#(policies.map { #"{"Name": "\#($0)"}"# }.joined(separator: ","))]}"#
+    }
+    nomad["GET /v1/acl/roles"] = [.init("[\(records.joined(separator: ","))]")]
+    let serai: [String: [FakeAgent.Answer]] = [
+      "GET /v1/acl/auth-methods": ["[]"], "GET /v1/acl/tokens": ["[]"], "GET /v1/acl/binding-rules": ["[]"],
+      "GET /v1/nodes": ["[]"],
+    ]
+    let ((outcome, _), _) = try await FakeAgent.serving(nomad) { address in
+      try await FakeAgent.run(["migrate", "-dry-run", "-json", "-from", address], serai)
+    }
+    let results: [MigrationResult] = try JSON.decode([MigrationResult].self, from: outcome.output)
+    #expect(
+      Dictionary(uniqueKeysWithValues: results.filter { $0.kind.hasPrefix("ACL ") }.map { ($0.name, $0.status) })
+        == ["read": .wouldCopy, "typo": .refused, "half": .wouldCopy, "empty": .left, "misspelt": .refused],
+      "\(outcome)")
+    #expect(results.first { $0.name == "half" }?.notes == ["its policy deleted is left out: Nomad no longer has it"])
   }
 
   @Test func doneIsSaidOnlyWhenNothingIsLeft() {

@@ -1,3 +1,4 @@
+internal import ACL
 internal import Codec
 internal import HTTP
 internal import Model
@@ -79,6 +80,11 @@ extension Migration {
           && $0.jobACL ?? JobACL() == policy.jobACL ?? JobACL()
       }
       try settle(&result, isSame: isSame) { try target.send(path, body: policy) }
+      guard result.status == .wouldCopy else { return }
+      do { _ = try Policy(parsing: policy.rules) } catch {
+        result.obstacles.append("its rules are not valid here: \(error)")
+        result.status = .refused
+      }
     }
   }
 
@@ -88,11 +94,24 @@ extension Migration {
       let old: ACLRole? = try target.optional("/v1/acl/role/name/\(given.name.pathEncoded)")
       var role: ACLRole = given
       role.id = old?.id ?? .none
+      // Nomad's roles go on naming a policy that was deleted, and no role can be stored so.
+      let gone: [String] = given.policies.map(\.name).filter { name in
+        !inventory.isFiltered && inventory.unread.isEmpty && !inventory.policies.contains { $0.name == name }
+      }
+      role.policies.removeAll { gone.contains($0.name) }
+      result.notes += gone.map { "its policy \($0) is left out: Nomad no longer has it" }
+      guard !role.policies.isEmpty else { return result.status = .left }
       let isSame: Bool? = old.map {
         $0.description == role.description && Set($0.policies.map(\.name)) == Set(role.policies.map(\.name))
       }
       try settle(&result, isSame: isSame) {
         try target.send("/v1/acl/role" + (old.map { "/\($0.id)" } ?? ""), body: role)
+      }
+      guard result.status == .wouldCopy else { return }
+      for name in role.policies.map(\.name) where self.result("ACL policy", name)?.status == .refused {
+        guard try target.optional("/v1/acl/policy/\(name.pathEncoded)") as JSONValue? == nil else { continue }
+        result.obstacles.append("its policy \(name) is refused")
+        result.status = .refused
       }
     }
   }

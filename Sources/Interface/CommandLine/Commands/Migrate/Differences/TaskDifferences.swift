@@ -70,6 +70,10 @@ extension JobDifference {
       tasks.task("also applies when a task is restarted", say: "shutdown_delay also applies to restarts") {
         $0.shutdownDelay > .zero
       },
+      tasks.service(
+        "A service with `traefik.` tags",
+        say: "for Traefik, shutdown_delay defaults to 5 s, and provider nomad lists only instances whose checks pass"
+      ) { $0.isRouted },
       tasks.task("is also set as `my_var`", say: "an env name with other signs is also set with underscores") { task in
         task.env.keys.contains { name in name.contains { !($0.isLetter || $0.isNumber || $0 == "_" || $0 == ".") } }
       },

@@ -68,11 +68,18 @@ struct SourceJob {
     if let latest, alike.contains(latest.number("JobVersion")) {
       guard latest["Status"] != "successful" else { return }
       rollout = Self.state(of: latest)
-    } else if let stable, running.contains(stable.number("Version")), alike.isDisjoint(with: running) {
-      // The deployment has not begun, or has failed and was collected.
-      rollout = "runs nowhere"
+    } else if let stable, alike.isDisjoint(with: running),
+      running.contains(stable.number("Version")) || getsDeployments
+    {
+      // The deployment has not begun, or Nomad has collected it, an hour after it failed or was cancelled.
+      rollout = "has never been stable and runs nowhere"
     }
     if rollout != nil, let stable { chosen = stable }
+  }
+
+  /// Whether rolling the current version out would have made it stable.
+  private var getsDeployments: Bool {
+    current.list("TaskGroups").contains { $0.number("Count") > 0 && $0["Update"]?.number("MaxParallel") ?? 0 > 0 }
   }
 
   private static func state(of deployment: JSONValue) -> String {
