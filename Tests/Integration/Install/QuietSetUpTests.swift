@@ -1,4 +1,5 @@
 import Codec
+import HTTP
 import Linux
 import Model
 import Testing
