@@ -13,6 +13,12 @@ package struct CheckBoard: Sendable {
     var output: String
 
     var isSuccess: Bool { status == .passing }
+
+    /// The output, after the HTTP status of an answer that does not pass: an error page need not name it.
+    var explanation: String {
+      guard !isSuccess, statusCode != 0, output != "nomad: http status \(statusCode)" else { return output }
+      return "HTTP \(statusCode): " + output.drop(while: \.isWhitespace)
+    }
   }
 
   private struct Entry {
@@ -98,11 +104,11 @@ package struct CheckBoard: Sendable {
     defer { entries[place] = entry }
     let status = entry.status(after: outcome.status)
     if status != entry.status || entry.reason.isEmpty && status == outcome.status {
-      entry.reason = CheckFinding.excerpt(outcome.output)
+      entry.reason = CheckFinding.excerpt(outcome.explanation)
     }
     if status != entry.status || status == outcome.status {
       let isFailure: Bool = status == .warning && !check.isConsul && !check.isHealthyWithWarning
-      entry.finding.note(isFailure ? .critical : status, outcome.output, now: now)
+      entry.finding.note(isFailure ? .critical : status, outcome.explanation, now: now)
     }
     entry.status = status
     // Provider nomad knows no warning.

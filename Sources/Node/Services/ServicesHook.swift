@@ -114,7 +114,7 @@ package final class ServicesHook: AllocationHook {
     if check.isInherited, checks.catalogCheck(check) != before { context.hookStateChanged() }
     context.reportChecks()
     if checks.finding(of: check) != finding { context.checksChanged() }
-    if restarts { context.restart(for: check, output: outcome.output) }
+    if restarts { context.restart(for: check, output: outcome.explanation) }
   }
 }
 

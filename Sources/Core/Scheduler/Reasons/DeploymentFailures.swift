@@ -108,7 +108,9 @@ public enum DeploymentFailures {
   }
 
   private static func shortened(_ text: String) -> String {
-    String(decoding: text.utf8.prefix(longestText), as: UTF8.self)
+    var text: String = String(decoding: text.utf8.prefix(longestText), as: UTF8.self)
+    while text.last?.isNewline == true { text.removeLast() }
+    return text
   }
 
   private static func end(of log: [UInt8]) -> String {
@@ -116,7 +118,9 @@ public enum DeploymentFailures {
     var tail: ArraySlice<UInt8> = log.suffix(longestText)
     while tail.last == newline { tail.removeLast() }
     let lines: [ArraySlice<UInt8>] = tail.split(separator: newline, omittingEmptySubsequences: false)
-    return String(decoding: Array(lines.suffix(outputLines).joined(separator: [newline])), as: UTF8.self)
+    let beginsInALine: Bool = lines.count <= outputLines && log[..<tail.startIndex].last.map { $0 != newline } ?? false
+    let shown: [UInt8] = Array(lines.suffix(outputLines).joined(separator: [newline]))
+    return (beginsInALine ? "…" : "") + String(decoding: shown, as: UTF8.self)
   }
 }
 

@@ -29,7 +29,8 @@ public struct TaskFailure: Sendable, Equatable {
 
   /// `reason`, and the first line of `output`.
   public var sentence: String {
-    output.split(whereSeparator: \.isNewline).first.map { "\(reason): \($0)" } ?? reason
+    let line: String = output.firstLine
+    return line.isEmpty ? reason : "\(reason): \(line)"
   }
 
   /// What an allocation waits for that has not failed and is not running; nil if all its tasks have started.

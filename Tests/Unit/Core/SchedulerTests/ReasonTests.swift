@@ -223,7 +223,7 @@ import Testing
     ([event(.failedArtifactDownload, "404")], .pending, "task \"main\" could not be set up: 404"),
     ([event(.driverFailure, "no such file")], .failed, "task \"main\" could not start: no such file"),
     (
-      [event(.restartSignaled, "healthcheck: check \"up\" unhealthy", ["check_output": "503\nsorry"]), exit(130)],
+      [event(.restartSignaled, "healthcheck: check \"up\" unhealthy", ["check_output": " \n503\nsorry"]), exit(130)],
       .failed, "task \"main\" was restarted because check \"up\" failed: 503"
     ),
   ]
@@ -244,7 +244,17 @@ import Testing
         == "task \"main\" has not started: Missing: db")
   }
 
-  @Test mutating func aDeploymentKeepsItsFailuresAndOnlyLogReadersSeeStderr() throws {
+  @Test mutating func aChecksOutputEndsWithoutAnEmptyLine() throws {
+    try cluster.addNodes(1)
+    try cluster.run(job())
+    let restart = Self.event(.restartSignaled, "healthcheck: check \"up\" unhealthy", ["check_output": "a\nb\r\n\n"])
+    try report([restart, Self.exit(130)], healthy: false)
+    let deployment: Deployment = try #require(cluster.deployment("a"))
+    #expect(DeploymentFailures.find(in: deployment, state: cluster.reader, columns: nil).last?.output == "a\nb")
+  }
+
+  @Test(arguments: [false, true])
+  mutating func aDeploymentKeepsItsFailuresAndOnlyLogReadersSeeStderr(isOneLine: Bool) throws {
     try cluster.addNodes(1)
     try cluster.run(job(count: 20))
     let failed: StoredAllocation = try report(healthy: false)
@@ -252,6 +262,7 @@ import Testing
     var (recording, run) = (RunRecording(), TaskRun())
     (run.allocationID, run.task, run.outcome) = (failed.id, "main", "failed")
     run.stderr.bytes = Array((String(repeating: "noise\n", count: 100) + "no such table\n").utf8)
+    if isOneLine { run.stderr.bytes = Array(repeating: UInt8(ascii: "a"), count: 3000) }
     var deployment: Deployment = try #require(cluster.deployment("a"))
     var change = DeploymentStatusChange(deployment.id, .failed, "")
     change.failures = DeploymentFailures.atFailure(
@@ -270,6 +281,8 @@ import Testing
       DeploymentFailures.report(deployment, state: cluster.reader, columns: nil, withLogs: $0)
     }
     #expect(shown.map { $0.last?.reason } == [crash, crash] && shown[1].last?.output == "")
-    #expect(shown[0].last?.output == String(repeating: "noise\n", count: 14) + "no such table")
+    let end: String =
+      isOneLine ? "…" + String(repeating: "a", count: 2048) : String(repeating: "noise\n", count: 14) + "no such table"
+    #expect(shown[0].last?.output == end)
   }
 }

@@ -146,6 +146,20 @@ import Testing
     #expect(told.compactMap { $0?.output } == [""] + [0, 2, 6, 14, 30, 62, 126, 254, 510].map { "at \($0)" } + [""])
   }
 
+  @Test(arguments: [
+    (404, "\n<html>", "HTTP 404: <html>"), (503, "nomad: http status 503", "nomad: http status 503"),
+    (0, "refused", "refused"),
+  ])
+  func theServersLearnTheStatusOfAFailingAnswer(code: Int, body: String, told: String) {
+    let (rig, check) = (Rig(), Self.check("a"))
+    _ = rig.follow([check])
+    _ = rig.record(.init(isSuccess: false, statusCode: code, output: body), of: check, now: Self.begin)
+    #expect(rig.board.finding(of: check)?.output == told && rig.board.catalogCheck(check).output == told)
+    #expect(rig.board.results.map(\.output) == [body])
+    _ = rig.record(.init(isSuccess: true, statusCode: 200, output: "ok"), of: check, now: Self.begin)
+    #expect(rig.board.catalogCheck(check).output == "ok")
+  }
+
   @Test func healthNeedsEveryCheckOfTheJobAlsoOfServicesThatDoNotRunYet() {
     let rig = Rig()
     #expect(rig.board.isPassing)
