@@ -65,7 +65,8 @@ class AccessTests(BrowserTest):
         self.act("Create role", {"Name": "on-call", "operator": True})
         self.see("on-call")
         self.link("Tokens").click()
-        self.act("Create token", {"Name": "pager", "on-call": True, "Lifetime": "1h"})
+        self.act("Create token", {"Name": "pager", "on-call": True, "Lifetime": "0.5d"})
+        self.see("in 11 h", ".facts")
         self.context.grant_permissions(["clipboard-read", "clipboard-write"])
         self.button("Copy secret ID").click()
         expect(self.button("Copied")).to_be_visible()
@@ -78,6 +79,28 @@ class AccessTests(BrowserTest):
         self.visit(f"allocations/{self.allocations('web', 'running')[0]['ID']}/task/exec")
         self.type_in_terminal("echo sum-$((6*7))")
         self.see("sum-42", ".xterm")
+
+    def test_saving_undoes_no_change_that_was_made_meanwhile(self):
+        bound = {"Namespace": "default", "JobID": "web", "Group": "", "Task": ""}
+        self.agent.call("PUT", "/v1/acl/policy/raced", {"Name": "raced", "Rules": 'node { policy = "read" }', "JobACL": bound})
+        role = self.agent.call("PUT", "/v1/acl/role", {"Name": "raced", "Policies": [{"Name": "raced"}]})["ID"]
+        token = self.agent.call("PUT", "/v1/acl/token", {"Type": "client", "Policies": ["raced"]})["AccessorID"]
+        self.page.goto(self.serai("ui", "-authenticate", "-show-url").stdout.split()[-1])
+        self.see("Bootstrap Token", "header")
+        records = (("tokens", f"token/{token}", "Name"), ("roles", f"role/{role}", "Description"), ("policies", "policy/raced", "Description"))
+        for tab, record, field in records:
+            route = f"/v1/acl/{record}"
+            self.visit(f"administration/{tab}/{record.split('/')[1]}")
+            self.button("Edit").click()
+            expect(self.page.get_by_role("dialog")).to_be_visible()
+            self.agent.call("PUT", route, self.agent.call("GET", route) | {field: "theirs"})
+            self.button("Save").click()
+            self.see("changed meanwhile", "dialog")
+            self.button("Cancel").click()
+            self.see("theirs")
+            self.act("Edit", {field: "ours"})
+            self.assertEqual(self.agent.call("GET", route)[field], "ours")
+        self.see("Attached tojob web", ".facts")
 
     def test_an_oidc_provider_signs_the_user_in(self):
         self.enterContext(serving([self.oidc_provider, "--port", "9400"], 9400))

@@ -28,11 +28,11 @@ class ClusterTests(BrowserTest):
         (allocation,) = self.allocations("web", "running")
         self.visit("topology")
         self.see("1 allocation", ".heading")
-        self.page.locator("canvas.map").click(position={"x": 0, "y": 10})
+        self.page.locator("canvas.map").first.click(position={"x": 0, "y": 10})
         self.see(allocation["ID"][:8], "h1")
         self.link("Nodes").click()
         version = self.agent.call("GET", f"/v1/node/{allocation['NodeID']}")["Attributes"]["serai.version"]
-        self.see(re.compile(rf"{re.escape(version)}.*Hz used.*20 MHz reserved.*iB used.*32 MiB reserved"), "tbody")
+        self.see(re.compile(rf"{re.escape(version)}.*Hz used.*20 MHz reserved of .*iB used.*32 MiB reserved of "), "tbody")
         self.link(allocation["NodeName"]).click()
         self.see(f"Serai version{version}", ".facts")
         self.see(re.compile("in use.*20 MHz reserved.*in use.*32 MiB reserved"), ".charts")
@@ -47,6 +47,8 @@ class ClusterTests(BrowserTest):
         expect(self.page.get_by_role("row", name=re.compile("^exec"))).to_contain_text("healthy")
         self.link("Servers").click()
         self.see("leader", "table")
+        self.page.locator("tbody a").first.click()
+        self.see("leader", ".facts")
 
     def test_a_variable_is_rows_of_masked_values(self):
         self.expect_failures("409", "404")
@@ -84,6 +86,29 @@ class ClusterTests(BrowserTest):
         self.act("Delete")
         self.see("There are no variables")
 
+    def test_a_variable_keeps_what_was_pasted_and_its_line_ends(self):
+        self.agent.call("PUT", "/v1/var/mail/a", {"Items": {"text": "a\r\nb"}})
+        self.agent.call("PUT", "/v1/var/mailer", {"Items": {"a": "b"}})
+        for path in ("mail/a", "mailer"):
+            self.addCleanup(self.serai, "var", "purge", path)
+        self.visit("variables/path/mail")
+        expect(self.page.locator("tbody a")).to_have_text(["mail/a"])
+        self.link("mail/a").click()
+        self.button("Edit").click()
+        self.page.get_by_label("Value 1", exact=True).fill("a\nc")
+        self.button("Add row").click()
+        pasted = {"id": "12345678901234567890", "version": "1.10", "list": '[1.0, {"a": "}"}]'}
+        text = "{" + "".join(f'"{key}": {value}, ' for key, value in pasted.items()) + r'"a:b": "\",\n"}'
+        self.context.grant_permissions(["clipboard-read", "clipboard-write"])
+        self.page.evaluate("text => navigator.clipboard.writeText(text)", text)
+        self.page.get_by_label("Key 2").press("Control+V")
+        expect(self.page.get_by_label("Key 5")).to_have_value("a:b")
+        self.page.keyboard.press("Escape")
+        self.see("not saved", "dialog")
+        self.button("Save").click()
+        expect(self.page.get_by_role("dialog")).to_have_count(0)
+        self.assertEqual(self.agent.call("GET", "/v1/var/mail/a")["Items"], pasted | {"a:b": '",\n', "text": "a\r\nc"})
+
     def test_services_show_their_health_with_sidecars_folded_in(self):
         job = shell_job("shop", "sleep 600", count=2)
         check = {"Name": "alive", "Type": "tcp", "Interval": 1_000_000_000, "Timeout": 1_000_000_000}
@@ -96,7 +121,7 @@ class ClusterTests(BrowserTest):
         self.agent.register(mesh_job("api", [], count=1))
         self.visit("services")
         expect(self.page.locator("tbody tr")).to_have_text(
-            [re.compile("^apipassing1 of 1.*with sidecar"), re.compile("^cartpassing1 of 1"), re.compile("^checkoutcritical0 of 2.*alive")]
+            [re.compile("^checkoutcritical.*alive.*0 of 2"), re.compile("^apipassing1 of 1.*with sidecar"), re.compile("^cartpassing1 of 1")]
         )
         self.visit("jobs/shop@default/services")
         expect(self.page.locator("tbody tr")).to_have_count(1)
@@ -114,6 +139,12 @@ class ClusterTests(BrowserTest):
         self.act("Create intention", {"Caller": "shop", "Service": "db"})
         expect(lines.first).to_have_text("shop → db: allowed")
         self.assertTrue(self.agent.call("GET", "/v1/intentions/check?source=shop&destination=db")["Allowed"])
+        self.button("Create intention").click()
+        self.page.get_by_label("Caller").fill("shop")
+        self.page.get_by_role("dialog").get_by_label("Service").fill("db")
+        self.page.locator("dialog [type=submit]").click()
+        self.see("Change it in its row", "dialog")
+        self.button("Cancel").click()
         self.act("Delete")
         expect(lines).to_have_count(2)
         self.assertEqual([each["SourceName"] for each in self.agent.call("GET", "/v1/intentions")], ["shop"])

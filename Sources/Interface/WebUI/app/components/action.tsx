@@ -24,6 +24,8 @@ export interface ActionProps {
   denied?: string;
   tone?: "primary" | "danger";
   icon?: IconName;
+  /** The dialog's heading, if not the same as `label`. */
+  heading?: string;
   /** Asked in a dialog first. */
   question?: string;
   /** The dialog's inputs. */
@@ -46,6 +48,8 @@ interface Form {
   fields: FormField[];
   values: Values;
   isBusy: boolean;
+  /** Escape would throw away what was typed since it was last pressed. */
+  isEdited?: boolean;
   error?: string;
 }
 
@@ -142,14 +146,25 @@ class Dialog extends Component<{ current: Form }, unknown> {
   render(): JSX.Element {
     const { current } = this.props;
     const { action, fields, values } = current;
+    function onCancel(event: Event): void {
+      if (!current.isEdited || !event.cancelable) return closeDialog();
+      event.preventDefault();
+      [current.isEdited, current.error] = [false, "Your changes are not saved. Press Escape again to discard them."];
+      redraw();
+    }
+    function change(field: FormField, value: string): void {
+      if (field.control && value !== values[field.label]) current.isEdited = true;
+      values[field.label] = value;
+    }
+    const heading = action.heading ?? action.label;
     return (
-      <dialog aria-label={action.label} class={action.isWide ? "wide" : undefined} {...{ onCancel: closeDialog }}>
+      <dialog aria-label={heading} class={action.isWide ? "wide" : undefined} {...{ onCancel }}>
         <form onSubmit={submitting(() => submit(current))}>
-          <h2>{action.label}</h2>
+          <h2>{heading}</h2>
           <p>{action.question}</p>
           {action.details && <div key="details">{action.details(values)}</div>}
           {fields.filter((field) => field.when?.(values) ?? true).map((field) => (
-            <Field {...field} key={field.label} value={values[field.label]} change={(value) => (values[field.label] = value)} />
+            <Field {...field} key={field.label} value={values[field.label]} change={(value) => change(field, value)} />
           ))}
           <footer>
             <div>{current.error && <Notice tone="bad">{current.error}</Notice>}</div>

@@ -12,13 +12,34 @@ interface Row {
   key: string;
   value: string;
   isShown?: boolean;
+  /** Its lines end with CR LF, which a text area turns into LF. */
+  hasReturns: boolean;
+}
+
+/** The members of a JSON object. A value that is no string stays as it was written, because parsing rounds numbers. */
+function members(text: string): [string, string][] {
+  JSON.parse(text);
+  const found: [string, string][] = [];
+  let [depth, start, key] = [0, 0, ""];
+  for (const { 0: mark, index = 0 } of text.matchAll(/"(?:[^"\\]|\\.)*"|[[\]{},:]/g)) {
+    if (depth === 1 && ":,}".includes(mark)) {
+      const source = text.slice(start, index).trim();
+      const value = source.startsWith('"') ? JSON.parse(source) : source;
+      if (mark === ":") key = value;
+      else if (source !== "") found.push([key, value]);
+      start = index + 1;
+    }
+    if (depth === 0) start = index + 1;
+    depth += Number("{[".includes(mark)) - Number("}]".includes(mark));
+  }
+  return found;
 }
 
 /** The items of a pasted JSON object or of pasted lines of `key=value`; undefined for any other text. */
 function pastedItems(text: string): [string, string][] | undefined {
   if (text.trimStart().startsWith("{")) {
     try {
-      return Object.entries(JSON.parse(text)).map(([key, value]) => [key, typeof value === "string" ? value : JSON.stringify(value)]);
+      return members(text);
     } catch {
       return undefined;
     }
@@ -34,7 +55,7 @@ class Rows extends Component<InputProps & { isSecret: boolean }, unknown> {
   private rows: Row[] = (JSON.parse(this.props.value) as [string, string][]).map((pair) => this.row(pair));
 
   private row([key, value]: [string, string] = ["", ""]): Row {
-    return { id: (this.made += 1), key, value };
+    return { id: (this.made += 1), key, value, hasReturns: value.includes("\r\n") && !/(^|[^\r])\n/.test(value) };
   }
 
   private replace(old: Row, rows: Row[]): void {
@@ -52,7 +73,8 @@ class Rows extends Component<InputProps & { isSecret: boolean }, unknown> {
   private line(row: Row, number: number): JSX.Element {
     const { isSecret } = this.props;
     const isMasked = isSecret && !row.isShown;
-    const edit = (part: "key" | "value"): ((event: Event) => void) => reporting((text) => this.replace(row, [{ ...row, [part]: text }]));
+    const edit = (part: "key" | "value"): ((event: Event) => void) =>
+      reporting((text) => this.replace(row, [{ ...row, [part]: row.hasReturns ? text.replace(/\n/g, "\r\n") : text }]));
     const paste = (event: ClipboardEvent): void => {
       const items = row.key + row.value === "" ? pastedItems(event.clipboardData?.getData("text/plain") ?? "") : undefined;
       if (!items?.length) return;

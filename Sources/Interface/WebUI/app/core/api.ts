@@ -71,6 +71,14 @@ export async function call<T = unknown>(method: string, path: string, body?: unk
   return JSON.parse(text || "null");
 }
 
+/** For records whose write replaces whatever is there: throws unless the list at `path` still has `seen`, or still lacks a new one. */
+export async function requireUnchanged<T extends { ModifyIndex?: number }>(noun: string, path: string, seen: T | undefined, matches: (record: T) => boolean): Promise<void> {
+  const present = (await call<T[] | null>("GET", path))?.find(matches);
+  if (present?.ModifyIndex === seen?.ModifyIndex) return;
+  if (!seen) throw new Error(`A ${noun} of this name exists already.`);
+  throw new Error(`The ${noun} was ${present ? "changed" : "deleted"} meanwhile. Cancel and look at it again.`);
+}
+
 /** Saves an answer as a file. A plain link would not carry the token. */
 export async function download(path: string, name: string): Promise<void> {
   const bytes = new Blob([await (await request(path)).blob()], { type: "application/octet-stream" });

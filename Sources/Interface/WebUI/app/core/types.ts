@@ -342,6 +342,7 @@ export interface ServerHealth {
 }
 
 export interface Token {
+  ModifyIndex: number;
   AccessorID: string;
   SecretID: string;
   Name: string;

@@ -1,13 +1,13 @@
 // ACL policies, roles and tokens.
 import { h } from "preact";
 import { Action, FormField, Values } from "../components/action";
-import { Content, Empty, Facts, loaded, notFound, Notice, Page, Section, Tabs, Time } from "../components/basics";
+import { Badge, Content, Empty, Facts, JobLink, loaded, notFound, Notice, Page, Section, Tabs, Time } from "../components/basics";
 import { Copyable, Secret } from "../components/copy";
 import { Editor } from "../components/editor";
 import { codeField, Option, picksField, picksOf } from "../components/fields";
 import { table } from "../components/table";
-import { call, encoded } from "../core/api";
-import { shortID } from "../core/format";
+import { call, encoded, requireUnchanged, withQuery } from "../core/api";
+import { epoch, shortID } from "../core/format";
 import { Live, live } from "../core/live";
 import { denied } from "../core/rights";
 import { navigate } from "../core/router";
@@ -19,6 +19,8 @@ interface Policy {
   Name: string;
   Description: string;
   Rules?: string;
+  JobACL?: { Namespace: string; JobID: string; Group: string; Task: string } | null;
+  ModifyIndex: number;
 }
 
 interface Role {
@@ -26,6 +28,7 @@ interface Role {
   Name: string;
   Description: string;
   Policies: List<{ Name: string }>;
+  ModifyIndex: number;
 }
 
 /** One of the three tabs. */
@@ -50,6 +53,19 @@ const policyLinks = (policies: List<string>): Content => commas((policies ?? [])
 const roleLinks = (roles: List<{ ID: string; Name: string }>): Content => commas((roles ?? []).map((role) => link("roles", role.ID, role.Name)));
 const tokenName = (token: Token): string => token.Name || shortID(token.AccessorID);
 
+function expiry({ ExpirationTime }: Token): Content {
+  if (!ExpirationTime) return "never";
+  return [epoch(ExpirationTime) < Date.now() && <Badge status="expired" tone="bad" />, <Time at={ExpirationTime} />];
+}
+
+/** Who has a policy's rights although no token names it. */
+function holders({ Name, JobACL }: Pick<Policy, "Name" | "JobACL">): Content {
+  if (Name === "anonymous") return "every request that has no token";
+  if (!JobACL?.Namespace) return undefined;
+  const { Namespace, JobID, Group, Task } = JobACL;
+  return JobID ? [Task && `task ${Task} of `, Group && `group ${Group} of `, "job ", <JobLink job={{ ID: JobID, Namespace }} />] : `every job of namespace ${Namespace}`;
+}
+
 async function choice(label: "Policies" | "Roles", picked: string[]): Promise<FormField> {
   const all = (await call<List<Option>>("GET", `/v1/acl/${label.toLowerCase()}`)) ?? [];
   return picksField(label, all.sort((left, right) => left.Name.localeCompare(right.Name)), picked, "does not exist");
@@ -63,13 +79,11 @@ function policyAction(policy?: Policy, opensOver?: string | false): JSX.Element 
   ];
   async function save(values: Values): Promise<void> {
     const body = { ...policy, ...values } as Policy;
-    // Writing a policy replaces one of the same name.
-    const existing = policy ? [] : (await call<List<Policy>>("GET", "/v1/acl/policies")) ?? [];
-    if (existing.some((each) => each.Name === body.Name)) throw new Error("A policy of this name exists already.");
+    await requireUnchanged("policy", "/v1/acl/policies", policy, (each) => each.Name === body.Name);
     await call("POST", encoded`/v1/acl/policy/${body.Name}`, body);
   }
   const question = "A policy grants capabilities to the tokens and roles that name it.";
-  return <Action label={policy ? "Edit" : "Create policy"} submit={policy && "Save"} tone="primary" isWide opensOver={opensOver} denied={denied("management")} question={question} fields={fields} run={save} done="Saved." />;
+  return <Action label={policy ? "Edit" : "Create policy"} heading={policy && `Edit policy ${policy.Name}`} submit={policy && "Save"} tone="primary" isWide opensOver={opensOver} denied={denied("management")} question={question} fields={fields} run={save} done="Saved." />;
 }
 
 function roleAction(role?: Role, opensOver?: string | false): JSX.Element {
@@ -78,16 +92,24 @@ function roleAction(role?: Role, opensOver?: string | false): JSX.Element {
     { label: "Description", value: role?.Description },
     await choice("Policies", names(role?.Policies)),
   ];
-  const save = (values: Values): Promise<unknown> =>
-    call("POST", role ? encoded`/v1/acl/role/${role.ID}` : "/v1/acl/role", { ...values, ID: role?.ID, Policies: picksOf(values.Policies).map((Name) => ({ Name })) });
+  async function save(values: Values): Promise<void> {
+    if (role) await requireUnchanged("role", "/v1/acl/roles", role, (each) => each.ID === role.ID);
+    await call("POST", role ? encoded`/v1/acl/role/${role.ID}` : "/v1/acl/role", { ...values, ID: role?.ID, Policies: picksOf(values.Policies).map((Name) => ({ Name })) });
+  }
   const question = "A role is a named set of policies.";
-  return <Action label={role ? "Edit" : "Create role"} submit={role && "Save"} tone="primary" opensOver={opensOver} denied={denied("management")} question={question} fields={fields} run={save} done="Saved." />;
+  return <Action label={role ? "Edit" : "Create role"} heading={role && `Edit role ${role.Name}`} submit={role && "Save"} tone="primary" opensOver={opensOver} denied={denied("management")} question={question} fields={fields} run={save} done="Saved." />;
+}
+
+/** The API's duration for what was typed. The API knows no days. */
+function lifetime(text: string): string | undefined {
+  if (!/^(\d+(\.\d+)?[smhd])*$/.test(text)) throw new Error("Write the lifetime as a number with s, m, h or d, such as 90m or 30d.");
+  return text.replace(/([\d.]+)d/g, (_, days) => `${Number(days) * 24}h`) || undefined;
 }
 
 function tokenAction(old?: Token, opensOver?: string | false): JSX.Element {
   const when = ({ Type }: Values): boolean => Type === "client";
   const onlyNew: FormField[] = [
-    { label: "Lifetime", suggestions: ["10m", "1h", "8h", "24h"], hint: "Such as 8h. Empty for a token that never expires." },
+    { label: "Lifetime", suggestions: ["10m", "1h", "8h", "24h"], hint: "Such as 8h or 30d. Empty for a token that never expires." },
     { label: "Valid in all regions", kind: "checkbox" },
   ];
   const fields = async (): Promise<FormField[]> => [
@@ -100,12 +122,13 @@ function tokenAction(old?: Token, opensOver?: string | false): JSX.Element {
   async function save(values: Values): Promise<void> {
     const picked = (label: string): string[] => (when(values) ? picksOf(values[label]) : []);
     const body = { Name: values.Name, Type: values.Type, Policies: picked("Policies"), Roles: picked("Roles").map((Name) => ({ Name })) };
+    if (old) await requireUnchanged("token", withQuery("/v1/acl/tokens", { prefix: old.AccessorID }), old, (each) => each.AccessorID === old.AccessorID);
     if (old) return void (await call("POST", encoded`/v1/acl/token/${old.AccessorID}`, { ...old, ...body }));
-    const made = await call<Token>("POST", "/v1/acl/token", { ...body, ExpirationTTL: values.Lifetime || undefined, Global: values["Valid in all regions"] !== "" });
+    const made = await call<Token>("POST", "/v1/acl/token", { ...body, ExpirationTTL: lifetime(values.Lifetime.trim()), Global: values["Valid in all regions"] !== "" });
     navigate(base + encoded`/tokens/${made.AccessorID}`);
   }
   const question = "A client token has the rights of its policies and roles. A management token has all.";
-  return <Action label={old ? "Edit" : "Create token"} submit={old && "Save"} tone="primary" opensOver={opensOver} denied={denied("management")} question={question} fields={fields} run={save} done="Saved." />;
+  return <Action label={old ? "Edit" : "Create token"} heading={old && `Edit token ${tokenName(old)}`} submit={old && "Save"} tone="primary" opensOver={opensOver} denied={denied("management")} question={question} fields={fields} run={save} done="Saved." />;
 }
 
 function roleTable(rows: List<Role>, empty: string): JSX.Element {
@@ -128,7 +151,7 @@ function tokenTable(matches: (token: Token) => boolean, empty: string): Content 
       ["Policies", (each) => policyLinks(each.Policies)],
       ["Roles", (each) => roleLinks(each.Roles)],
       ["Created", (each) => <Time at={each.CreateTime} />],
-      ["Expires", (each) => <Time at={each.ExpirationTime} />],
+      ["Expires", expiry, (each) => epoch(each.ExpirationTime) || ""],
     ],
   }));
 }
@@ -154,8 +177,8 @@ function detailPage<T>(id: string, { noun, tab, title, edit, view }: Detail<T>):
 
 const policyDetail: Detail<Policy> = {
   noun: "policy", tab: "Policies", title: (policy) => policy.Name, edit: policyAction,
-  view: ({ Name, Description, Rules }) => [
-    <Facts facts={[["Description", Description]]} />,
+  view: ({ Name, Description, Rules, JobACL }) => [
+    <Facts facts={[["Description", Description], ["Attached to", holders({ Name, JobACL })]]} />,
     <div class="snug"><Editor label="The policy" text={Rules ?? ""} /></div>,
     <Section title="Roles">{loaded(records<List<Role>>("/v1/acl/roles"), (all) => roleTable((all ?? []).filter((role) => names(role.Policies).includes(Name)), "No role names it."))}</Section>,
     <Section title="Tokens">{tokenTable((token) => token.Policies?.includes(Name) ?? false, "No token names it.")}</Section>,
@@ -176,7 +199,7 @@ const tokenDetail: Detail<Token> = {
     <Facts
       facts={[
         ["Type", token.Type], ["Policies", policyLinks(token.Policies)], ["Roles", roleLinks(token.Roles)], ["Valid in", token.Global ? "all regions" : "this region"],
-        ["Created", <Time at={token.CreateTime} />], ["Expires", token.ExpirationTime ? <Time at={token.ExpirationTime} /> : "never"],
+        ["Created", <Time at={token.CreateTime} />], ["Expires", expiry(token)],
         ["Accessor ID", <Copyable text={token.AccessorID} what="accessor ID" />],
       ]}
     />,
@@ -189,7 +212,7 @@ function policies(): Content {
     rows,
     empty: "There are no policies. Create one, then a token that names it.",
     search: (policy) => `${policy.Name} ${policy.Description}`,
-    columns: [["Policy", (policy) => link("policies", policy.Name, policy.Name)], ["Description", (policy) => policy.Description]],
+    columns: [["Policy", (policy) => link("policies", policy.Name, policy.Name)], ["Description", (policy) => policy.Description], ["Attached to", holders]],
   }));
 }
 

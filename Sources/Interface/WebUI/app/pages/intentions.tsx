@@ -63,8 +63,12 @@ function map(calls: Call[]): Content {
 
 function createAction(calls: Call[]): JSX.Element {
   const suggestions = [...new Set(["*", ...serviceNames(calls)])];
-  const create = ({ Caller, Service, Action, Description }: Values): Promise<unknown> =>
-    call("PUT", "/v1/intentions", { SourceName: Caller.trim(), DestinationName: Service.trim(), Action, Description });
+  async function create({ Caller, Service, Action, Description }: Values): Promise<void> {
+    const [SourceName, DestinationName] = [Caller.trim(), Service.trim()];
+    const present = await call<{ SourceName: string; DestinationName: string }[] | null>("GET", "/v1/intentions");
+    if (present?.some((each) => each.SourceName === SourceName && each.DestinationName === DestinationName)) throw new Error("This intention exists already. Change it in its row of the table.");
+    await call("PUT", "/v1/intentions", { SourceName, DestinationName, Action, Description });
+  }
   return (
     <Action
       label="Create intention"

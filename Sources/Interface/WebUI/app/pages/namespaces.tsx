@@ -4,7 +4,7 @@ import { Action, FormField, Values } from "../components/action";
 import { Content, Empty, Facts, loaded, notFound, Page, Section } from "../components/basics";
 import { itemsOf, picksField, picksOf, rowsField } from "../components/fields";
 import { keyValueTable, table } from "../components/table";
-import { call, encoded, withQuery } from "../core/api";
+import { call, encoded, requireUnchanged, withQuery } from "../core/api";
 import { namespaces } from "../core/queries";
 import { denied } from "../core/rights";
 import { navigate } from "../core/router";
@@ -43,9 +43,7 @@ function editAction(old?: Namespace, opens?: boolean): JSX.Element {
   }
   async function save(values: Values): Promise<void> {
     const Name = old?.Name ?? values.Name;
-    // Writing a namespace replaces one of the same name.
-    const present = (await call<Namespace[]>("GET", "/v1/namespaces")).find((each) => each.Name === Name);
-    if (present?.ModifyIndex !== old?.ModifyIndex) throw new Error(old ? "The namespace was changed meanwhile. Cancel and look at it again." : "A namespace of this name exists already.");
+    await requireUnchanged("namespace", "/v1/namespaces", old, (each) => each.Name === Name);
     const Capabilities = values[isLimited] ? Object.fromEntries(limits.map(([field, label]) => [field, picksOf(values[label])])) : null;
     await call("POST", "/v1/namespace", { ...old, Name, Description: values.Description, Meta: itemsOf(values.Meta), Capabilities });
   }
@@ -56,7 +54,8 @@ function editAction(old?: Namespace, opens?: boolean): JSX.Element {
       tone="primary"
       opensOver={opens && base}
       denied={denied("management")}
-      question={old ? `Namespace ${old.Name}` : "A namespace keeps jobs, variables and volumes apart. Policies grant rights in it."}
+      heading={old && `Edit namespace ${old.Name}`}
+      question="A namespace keeps jobs, variables and volumes apart. Policies grant rights in it."
       fields={fields}
       run={save}
       done="Saved."

@@ -2,7 +2,7 @@
 import { h } from "preact";
 import { Action, Values } from "../components/action";
 import { AllocationTable } from "../components/allocations";
-import { AllocationLink, Badge, Content, Empty, Facts, JobLink, loaded, Meter, notFound, Notice, Page, Section, Tabs, Time } from "../components/basics";
+import { AllocationLink, Badge, Content, Empty, Facts, JobLink, loaded, notFound, Notice, Page, Section, Tabs, Time } from "../components/basics";
 import { Moment } from "../components/events";
 import { Copyable } from "../components/copy";
 import { agentLog } from "../components/monitor";
@@ -35,7 +35,7 @@ function drainPreview(node: ClientNode, values: Values): Content {
     if (count === 0) return <Notice tone="good">It stops {counted(Allocations, "allocation")} here. None is left without a place.</Notice>;
     return [
       <Notice tone="warning">
-        <strong>{counted(count, "allocation")} {count === 1 ? "has" : "have"} nowhere to go</strong>, and will not run again until a node has room.
+        <strong>{counted(count, "allocation")} {count === 1 ? "has" : "have"} nowhere to go</strong>, and will not run again until a node can take {count === 1 ? "it" : "them"}.
         {Hidden > 0 && ` Your token may not read ${Hidden} of them.`}
       </Notice>,
       count > Hidden && table({
@@ -61,6 +61,7 @@ function nodeActions(node: ClientNode): Content {
     <Action label={`Make ${wanted}`} denied={refusal} run={() => send("eligibility", { Eligibility: wanted })} done={`The node is ${wanted}.`} />,
     <Action
       label="Drain"
+      heading={`Drain ${node.Name}`}
       tone="danger"
       denied={refusal}
       question={`Move all allocations off ${node.Name}? At the deadline the rest are stopped.`}
@@ -73,9 +74,9 @@ function nodeActions(node: ClientNode): Content {
   ];
 }
 
-/** What the machine really uses, beside what its allocations have reserved. A node that cannot be asked shows only the latter. */
+/** What the machine really uses, beside what its allocations have reserved. */
 function load(node: ClientNode): Content {
-  const [held, total] = [nodeUsage().get(node.ID), nodeCapacity(node)];
+  const held = nodeUsage().get(node.ID);
   const stats = node.Status === "ready" ? hostStats(node.ID, 2000) : undefined;
   if (stats && (stats.data || !stats.error)) {
     return usageCharts(stats, ({ CPUTicksConsumed, Memory, DeviceStats }) => [
@@ -84,15 +85,7 @@ function load(node: ClientNode): Content {
       ...(DeviceStats ?? []).flatMap(deviceFigures),
     ]);
   }
-  return [
-    <p class="muted">Its real use is not known. {stats?.error?.message ?? `The node is ${node.Status}.`}</p>,
-    held && (
-      <div class="cards">
-        <div class="card"><Meter label="CPU reserved" used={held.CPU} total={total.cpu} unit={megahertz} /></div>
-        <div class="card"><Meter label="Memory reserved" used={held.MemoryMB} total={total.memory} unit={mebibytes} /></div>
-      </div>
-    ),
-  ];
+  return <p class="muted">Its real use is not known. {stats?.error?.message ?? `The node is ${node.Status}.`}</p>;
 }
 
 function nodeOverview(node: ClientNode): Content {
@@ -105,6 +98,8 @@ function nodeOverview(node: ClientNode): Content {
         ["ID", <Copyable text={node.ID} shown={shortID(node.ID)} what="node ID" />], ["Address", node.HTTPAddr], ["Datacenter", node.Datacenter],
         ["Pool", node.NodePool], ["Class", node.NodeClass], ["Serai version", node.Attributes?.["serai.version"]], ["Eligibility", node.SchedulingEligibility],
         ["Host up for", stats && duration(stats.Uptime * 1000)], ["Disk used", disk && `${bytes(disk.Used)} of ${bytes(disk.Size)}`],
+        ["CPU reserved", held && `${megahertz(held.CPU)} of ${megahertz(nodeCapacity(node).cpu)}`],
+        ["Memory reserved", held && `${mebibytes(held.MemoryMB)} of ${mebibytes(nodeCapacity(node).memory)}`],
         ["Disk reserved", held && `${mebibytes(held.DiskMB)} of ${mebibytes(nodeCapacity(node).disk)}`],
       ]}
     />,

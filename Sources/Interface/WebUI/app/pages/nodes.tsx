@@ -38,7 +38,7 @@ function loadCell({ used, reserved, total, offered }: Load, unit: (value: number
       <div><span>{text(used)} used</span> <span class="muted">of {unit(total)}</span></div>
       {bar(used ?? 0, total, "busy")}
       {bar(reserved ?? 0, offered, "quiet")}
-      <div class="muted">{text(reserved)} reserved</div>
+      <div class="muted"><span>{text(reserved)} reserved</span> <span>of {unit(offered)}</span></div>
     </div>
   );
 }

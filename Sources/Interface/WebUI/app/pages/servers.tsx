@@ -48,9 +48,11 @@ function raft({ Healthy, FailureTolerance, Servers }: ServerHealth): Content {
   ];
 }
 
-function serverOverview({ Addr, Port, Tags }: Member): Content {
+function serverOverview({ Name, Addr, Port, Tags }: Member): Content {
+  const peer = serverHealth().data?.Servers?.find((server) => server.Name === Name);
+  const role = peer && [<Badge status={peer.Leader ? "leader" : peer.Voter ? "follower" : "non-voter"} />, <Badge status={peer.Healthy ? "healthy" : "unhealthy"} />];
   return [
-    <Facts facts={[["Gossip address", hostAndPort(Addr, Port)], ["HTTP address", Tags.http_addr], ["Region", Tags.region], ["Datacenter", Tags.dc], ["Serai version", Tags.build]]} />,
+    <Facts facts={[["Raft", role], ["Gossip address", hostAndPort(Addr, Port)], ["HTTP address", Tags.http_addr], ["Region", Tags.region], ["Datacenter", Tags.dc], ["Serai version", Tags.build]]} />,
     <Section title="Tags">{keyValueTable(Tags, "It has no tags.")}</Section>,
   ];
 }

@@ -3,7 +3,7 @@ import { h } from "preact";
 import { AllocationLink, Badge, Content, ExternalLink, Facts, JobLink, loaded, notFound, Page, Section } from "../components/basics";
 import { table } from "../components/table";
 import { encoded, Query, withQuery } from "../core/api";
-import { groupBy, hostAndPort } from "../core/format";
+import { groupBy, hostAndPort, sentence } from "../core/format";
 import { Live, live } from "../core/live";
 import { denied } from "../core/rights";
 import { nodePage, splitName } from "../core/router";
@@ -75,21 +75,21 @@ function folded(all: Service[]): FoldedService[] {
 }
 
 const tagList = (tags: List<string>): Content => tags?.map((tag) => <span class="tag">{tag}</span>);
+const health = (status: string, reason?: string): Content => [<Badge status={status} />, reason && <div class="muted">{sentence(reason)}</div>];
 const counts = ({ passing, instances }: FoldedService): string => `${passing} of ${instances.length}`;
 const serviceLink = ({ Name, Namespace }: Service): Content => [<a href={encoded`/ui/services/${Name}@${Namespace}`}>{Name}</a>, Namespace !== "default" && <span class="muted">@{Namespace}</span>];
 
 function serviceTable(all: Service[]): JSX.Element {
   return table({
-    rows: folded(all),
+    rows: folded(all).sort((left, right) => rank(left) - rank(right)),
     empty,
     search: (each) => [each.Name, each.Namespace, each.Status, ...(each.Tags ?? [])].join(" "),
     columns: [
       ["Service", serviceLink],
-      ["Health", (each) => <Badge status={each.Status} />, rank],
-      ["Passing", counts, (each) => each.passing],
+      ["Health", (each) => health(each.Status, each.instances.find(({ Status, Reason }) => Status !== "passing" && Reason)?.Reason), rank],
+      ["Passing", (each) => <span class="whole">{counts(each)}</span>, (each) => each.passing],
       ["Provider", (each) => each.Provider + (each.instances.some(({ sidecar }) => sidecar) ? ", with sidecar" : "")],
       ["Tags", (each) => tagList(each.Tags)],
-      ["Reason", (each) => each.instances.find(({ Status, Reason }) => Status !== "passing" && Reason)?.Reason],
     ],
   });
 }
@@ -97,13 +97,18 @@ function serviceTable(all: Service[]): JSX.Element {
 function instanceTable(found: FoldedService[]): JSX.Element {
   const rows = found.flatMap((service) => service.instances).sort((left, right) => rank(left) - rank(right));
   const address = ({ Address, Port }: Instance): string => hostAndPort(Address, Port);
+  function place(each: FoldedInstance): Content {
+    // A service in the mesh is reached through its sidecar; its own port need not be open on the host.
+    if (each.sidecar) return [`port ${each.Port}`, <div class="muted">sidecar {address(each.sidecar)}</div>];
+    return each.Port > 0 ? <ExternalLink url={`http://${address(each)}`} label={address(each)} /> : each.Address;
+  }
   return table({
     rows,
     empty: "No instance of this service is registered.",
     search: (each) => [address(each), each.AllocID, each.NodeName, each.Status, each.Tags].join(" "),
     columns: [
-      ["Address", (each) => [<ExternalLink url={`http://${address(each)}`} label={address(each)} />, each.sidecar && <div class="muted">sidecar {address(each.sidecar)}</div>]],
-      ["Health", (each) => [<Badge status={each.Status} />, each.Reason], rank],
+      ["Address", place],
+      ["Health", (each) => health(each.Status, each.Reason), rank],
       ["Job", (each) => <JobLink job={{ ID: each.JobID, Namespace: each.service.Namespace }} />],
       ["Allocation", (each) => <AllocationLink id={each.AllocID} />],
       ["Node", (each) => <a href={nodePage(each.NodeID)}>{each.NodeName}</a>],

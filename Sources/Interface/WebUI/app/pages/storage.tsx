@@ -6,6 +6,7 @@ import { table } from "../components/table";
 import { encoded, withQuery } from "../core/api";
 import { bytes, shortID } from "../core/format";
 import { Live, live } from "../core/live";
+import { nodes } from "../core/queries";
 import { denied } from "../core/rights";
 import { nodePage, splitName } from "../core/router";
 import { namespace } from "../core/session";
@@ -60,7 +61,8 @@ function storage<T>(path: string, refusal: string | undefined): Live<T> {
 }
 
 const csiState = (volume: CSIVolume): string => (volume.Schedulable ? "schedulable" : "unavailable");
-const nodeLink = (id: string): Content => <a class="id" href={nodePage(id)}>{shortID(id)}</a>;
+const nodeName = (id: string): string => nodes().data?.find((node) => node.ID === id)?.Name ?? shortID(id);
+const nodeLink = (id: string): Content => <a href={nodePage(id)}>{nodeName(id)}</a>;
 const pluginLink = (id: string): Content => <a href={encoded`/ui/storage/plugins/${id}`}>{id}</a>;
 
 function users(allocations: List<AllocationStub> | undefined): Content {
@@ -123,10 +125,25 @@ export function storagePage([kind = "", ...path]: string[]): JSX.Element {
   const link = (type: string, volume: Volume, label: string): Content => <a href={encoded`/ui/storage/volumes/${type}/${volume.ID}@${volume.Namespace}`}>{label}</a>;
   return (
     <Page title="Storage">
+      <Section title="Dynamic host volumes">
+        {loaded(storage<HostVolume[]>(volumes("host"), denied("host-volume-read", space)), (rows) => table({
+          rows,
+          empty: "There are no dynamic host volumes. Those in a node's configuration are on that node's page.",
+          search: (volume) => `${volume.ID} ${volume.Name} ${volume.NodeID} ${nodeName(volume.NodeID)}`,
+          columns: [
+            ["Volume", (volume) => link("dynamic", volume, volume.Name), (volume) => volume.Name],
+            ["Namespace", (volume) => volume.Namespace],
+            ["State", (volume) => <Badge status={volume.State} />],
+            ["Plugin", (volume) => volume.PluginID],
+            ["Node", (volume) => nodeLink(volume.NodeID)],
+            ["Capacity", (volume) => volume.CapacityBytes > 0 && bytes(volume.CapacityBytes), (volume) => volume.CapacityBytes],
+          ],
+        }))}
+      </Section>
       <Section title="CSI volumes">
         {loaded(storage<CSIVolume[]>(volumes("csi"), denied(["csi-list-volume", "csi-read-volume", "csi-mount-volume", "list-jobs"], space)), (rows) => table({
           rows,
-          empty: "There are no CSI volumes. Add one with serai volume create.",
+          empty: ["There are no CSI volumes. Add one with ", <code>serai volume create</code>, "."],
           search: (volume) => `${volume.ID} ${volume.Name} ${volume.PluginID}`,
           columns: [
             ["Volume", (volume) => link("csi", volume, volume.ID), (volume) => volume.ID],
@@ -138,25 +155,10 @@ export function storagePage([kind = "", ...path]: string[]): JSX.Element {
           ],
         }))}
       </Section>
-      <Section title="Dynamic host volumes">
-        {loaded(storage<HostVolume[]>(volumes("host"), denied("host-volume-read", space)), (rows) => table({
-          rows,
-          empty: "There are no dynamic host volumes. Those in a node's configuration are on that node's page.",
-          search: (volume) => `${volume.ID} ${volume.Name} ${volume.NodeID}`,
-          columns: [
-            ["Volume", (volume) => link("dynamic", volume, volume.Name), (volume) => volume.Name],
-            ["Namespace", (volume) => volume.Namespace],
-            ["State", (volume) => <Badge status={volume.State} />],
-            ["Plugin", (volume) => volume.PluginID],
-            ["Node", (volume) => nodeLink(volume.NodeID)],
-            ["Capacity", (volume) => volume.CapacityBytes > 0 && bytes(volume.CapacityBytes), (volume) => volume.CapacityBytes],
-          ],
-        }))}
-      </Section>
       <Section title="CSI plugins">
         {loaded(storage<Plugin[]>("/v1/plugins?type=csi", denied("plugin:list")), (rows) => table({
           rows,
-          empty: "There are no CSI plugins. A task with a csi_plugin block is one.",
+          empty: ["There are no CSI plugins. A task with a ", <code>csi_plugin</code>, " block is one."],
           columns: [
             ["Plugin", (plugin) => pluginLink(plugin.ID)],
             ["Provider", (plugin) => plugin.Provider],

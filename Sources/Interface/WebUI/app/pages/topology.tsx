@@ -1,7 +1,7 @@
 // A map of nodes and their allocations by size. Allocations are drawn on canvases, so ten thousand cost no elements.
 import { Component, h } from "preact";
-import { Badge, Content, Empty, loaded, Page, Section } from "../components/basics";
-import { Search, Select } from "../components/inputs";
+import { Badge, Content, Empty, JobLink, loaded, Page, Section } from "../components/basics";
+import { Search } from "../components/inputs";
 import { Pager } from "../components/table";
 import { withQuery } from "../core/api";
 import { counted, groupBy, mebibytes, megahertz, shortID, sum } from "../core/format";
@@ -9,7 +9,7 @@ import { nodeCapacity, nodeState } from "../core/health";
 import { live } from "../core/live";
 import { nodes, nodeUsage } from "../core/queries";
 import { denied } from "../core/rights";
-import { allocationPage, navigate, nodePage, parameter, setParameters } from "../core/router";
+import { allocationPage, jobOf, navigate, nodePage, parameter, setParameters } from "../core/router";
 import { namespace } from "../core/session";
 import { AllocationStub, NodeStub } from "../core/types";
 
@@ -22,6 +22,7 @@ interface Props {
   used: number;
   dimension: Dimension;
   search: string;
+  hues: Map<string, number>;
 }
 
 const nodesPerPage = 120;
@@ -32,10 +33,8 @@ function sizeOf(allocation: AllocationStub, dimension: Dimension): number {
   return sum(Object.values(allocation.AllocatedResources?.Tasks ?? {}), (task) => (dimension === "cpu" ? task.Cpu.CpuShares : task.Memory.MemoryMB));
 }
 
-function colourOf(job: string): string {
-  const hash = [...job].reduce((value, character) => (value * 31 + character.charCodeAt(0)) % 9973, 7);
-  return `hsl(${(hash * 137.5) % 360} 52% 54%)`;
-}
+const jobKey = ({ JobID, Namespace }: AllocationStub): string => `${JobID}@${Namespace}`;
+const colourOf = (allocation: AllocationStub, hues: Map<string, number>): string => `hsl(${hues.get(jobKey(allocation))} 52% 54%)`;
 
 class NodeMap extends Component<Props, unknown> {
   componentDidMount(): void {
@@ -47,7 +46,7 @@ class NodeMap extends Component<Props, unknown> {
   }
 
   private paint(): void {
-    const { allocations, capacity, used, dimension, search } = this.props;
+    const { allocations, capacity, used, dimension, search, hues } = this.props;
     const canvas = this.base as HTMLCanvasElement;
     [canvas.width, canvas.height] = [1200, 1];
     const context = canvas.getContext("2d");
@@ -56,7 +55,7 @@ class NodeMap extends Component<Props, unknown> {
     let left = 0;
     for (const allocation of allocations) {
       const width = sizeOf(allocation, dimension) * scale;
-      context.fillStyle = allocation.JobID.toLowerCase().includes(search) ? colourOf(allocation.JobID) : "#8886";
+      context.fillStyle = allocation.JobID.toLowerCase().includes(search) ? colourOf(allocation, hues) : "#8886";
       context.fillRect(left, 0, width > 6 ? width - 2 : width, 1);
       left += width;
     }
@@ -84,55 +83,77 @@ class NodeMap extends Component<Props, unknown> {
   }
 }
 
-const grouped = new WeakMap<AllocationStub[], Map<string, AllocationStub[]>>();
-
-/** The same arrays for the same answer, so that maps are painted only when it is new. */
-function byNode(allocations: AllocationStub[]): Map<string, AllocationStub[]> {
-  const groups = grouped.get(allocations) ?? groupBy([...allocations].sort((left, right) => (left.JobID < right.JobID ? -1 : 1)), (each) => each.NodeID);
-  grouped.set(allocations, groups);
-  return groups;
+interface Layout {
+  byNode: Map<string, AllocationStub[]>;
+  byJob: Map<string, AllocationStub[]>;
+  hues: Map<string, number>;
 }
 
-function legend(allocations: AllocationStub[], dimension: Dimension): Content {
-  const jobs = [...groupBy(allocations, (each) => each.JobID)].map(([job, own]) => ({ job, size: sum(own, (each) => sizeOf(each, dimension)) }));
+const layouts = new WeakMap<AllocationStub[], Layout>();
+
+/** The same objects for the same answer, so that maps are painted only when it is new. */
+function layoutOf(allocations: AllocationStub[]): Layout {
+  const known = layouts.get(allocations);
+  if (known) return known;
+  const byJob = new Map([...groupBy(allocations, jobKey)].sort(([left], [right]) => (left < right ? -1 : 1)));
+  // Steps of the golden ratio keep neighbours far apart. Red is left out, because it would read as a failure.
+  const hues = new Map([...byJob.keys()].map((job, at) => [job, 30 + ((180 + at * 179) % 290)]));
+  const layout = { byNode: groupBy([...byJob.values()].flat(), (each) => each.NodeID), byJob, hues };
+  layouts.set(allocations, layout);
+  return layout;
+}
+
+/** The jobs that reserve the most memory. */
+function legend({ byJob, hues }: Layout): Content {
+  const jobs = [...byJob.values()].map((own) => ({ first: own[0], size: sum(own, (each) => sizeOf(each, "memory")) }));
   return (
     <p class="legend">
-      {jobs.sort((left, right) => right.size - left.size).slice(0, 12).map(({ job, size }) => (
-        <span><i style={{ background: colourOf(job) }} />{job} <span class="muted">{units[dimension](size)}</span></span>
+      {jobs.sort((left, right) => right.size - left.size).slice(0, 12).map(({ first, size }) => (
+        <span><i style={{ background: colourOf(first, hues) }} /><JobLink job={jobOf(first)} /> <span class="muted">{mebibytes(size)}</span></span>
       ))}
     </p>
   );
 }
 
-function map(all: NodeStub[], allocations: AllocationStub[], dimension: Dimension, search: string): Content {
+function map(all: NodeStub[], allocations: AllocationStub[], search: string): Content {
   if (all.length === 0) return <Empty>There are no nodes. Start an agent with -client.</Empty>;
-  const [placed, usage] = [byNode(allocations), nodeUsage()];
+  const [layout, usage] = [layoutOf(allocations), nodeUsage()];
+  const placed = layout.byNode;
+  const isNamed = (node: NodeStub): boolean => [node.Name, node.Datacenter, node.NodePool, node.NodeClass].some((name) => name.toLowerCase().includes(search));
   const matching = all
-    .filter((node) => node.Name.toLowerCase().includes(search) || placed.get(node.ID)?.some((each) => each.JobID.toLowerCase().includes(search)))
+    .filter((node) => isNamed(node) || placed.get(node.ID)?.some((each) => each.JobID.toLowerCase().includes(search)))
     .sort((left, right) => left.Datacenter.localeCompare(right.Datacenter) || left.Name.localeCompare(right.Name, "en", { numeric: true }));
-  if (matching.length === 0) return <Empty>No node or job has this name.</Empty>;
+  if (matching.length === 0) return <Empty>No node, datacenter, pool, class or job has this name.</Empty>;
   const page = Number(parameter("page")) || 0;
-  const largest = all.reduce((most, node) => Math.max(most, nodeCapacity(node)[dimension]), 1);
+  const reserved = (node: NodeStub, dimension: Dimension): number => usage.get(node.ID)?.[dimension === "cpu" ? "CPU" : "MemoryMB"] ?? 0;
+  const share = (own: NodeStub[], dimension: Dimension): string =>
+    `${units[dimension](sum(own, (node) => reserved(node, dimension)))} of ${units[dimension](sum(own, (node) => nodeCapacity(node)[dimension]))}`;
   function tile(node: NodeStub): JSX.Element {
-    const capacity = nodeCapacity(node)[dimension];
-    const used = usage.get(node.ID)?.[dimension === "cpu" ? "CPU" : "MemoryMB"] ?? 0;
+    const held = usage.get(node.ID);
+    const bar = (label: string, dimension: Dimension): Content => [
+      <small><span>{label}</span> {held && `${share([node], dimension)} reserved`}</small>,
+      <NodeMap allocations={placed.get(node.ID) ?? none} capacity={nodeCapacity(node)[dimension]} used={reserved(node, dimension)} dimension={dimension} search={isNamed(node) ? "" : search} hues={layout.hues} />,
+    ];
     return (
       <div class="card" key={node.ID}>
         <div class="caption">
           <a href={nodePage(node.ID)}>{node.Name}</a>
           {nodeState(node) !== "ready" && <Badge status={nodeState(node)} />}
-          <span class="muted">{usage.has(node.ID) && `${units[dimension](used)} of ${units[dimension](capacity)} reserved`}</span>
+          <span class="muted">{[node.NodePool !== "default" && node.NodePool, node.NodeClass, held && counted(held.Allocations, "allocation")].filter(Boolean).join(" · ")}</span>
         </div>
-        <div style={{ width: `${Math.max((100 * capacity) / largest, 5)}%` }}>
-          <NodeMap allocations={placed.get(node.ID) ?? none} capacity={capacity} used={used} dimension={dimension} search={node.Name.toLowerCase().includes(search) ? "" : search} />
-        </div>
+        {bar("Memory", "memory")}
+        {bar("CPU", "cpu")}
       </div>
     );
   }
+  function totals(datacenter: string): Content {
+    const ready = all.filter((node) => node.Datacenter === datacenter && node.Status === "ready");
+    return usage.size > 0 && <span class="muted">{counted(ready.length, "node")} up, with {share(ready, "memory")} and {share(ready, "cpu")} reserved</span>;
+  }
   const shown = matching.slice(page * nodesPerPage, (page + 1) * nodesPerPage);
   return [
-    legend(allocations, dimension),
-    [...groupBy(shown, (node) => node.Datacenter)].map(([datacenter, own]) => <Section title={datacenter}><div class="cards">{own.map(tile)}</div></Section>),
+    legend(layout),
+    [...groupBy(shown, (node) => node.Datacenter)].map(([datacenter, own]) => <Section title={datacenter} actions={totals(datacenter)}><div class="maps">{own.map(tile)}</div></Section>),
     <Pager
       label={`Page ${page + 1}`}
       previous={page > 0 ? () => setParameters({ page: page - 1 }) : undefined}
@@ -142,7 +163,6 @@ function map(all: NodeStub[], allocations: AllocationStub[], dimension: Dimensio
 }
 
 export function topologyPage(): JSX.Element {
-  const dimension: Dimension = parameter("by") === "cpu" ? "cpu" : "memory";
   const filter = 'ClientStatus == "running" or ClientStatus == "pending" or ClientStatus == "unknown"';
   const allocations = live<AllocationStub[]>(withQuery("/v1/allocations", { namespace: namespace.value, resources: true, task_states: false, filter }), {
     tables: ["allocations"],
@@ -152,10 +172,9 @@ export function topologyPage(): JSX.Element {
     <Page title="Topology" actions={allocations.data && <span class="muted">{counted(allocations.data.length, "allocation")}</span>}>
       <div class="tools">
         <Search label="Find a node or job" value={parameter("search")} change={(value) => setParameters({ search: value, page: "" })} />
-        <Select label="Size by" value={dimension} options={[["memory", "Memory"], ["cpu", "CPU"]]} change={(value) => setParameters({ by: value })} />
       </div>
       {loaded(nodes(), (all) => {
-        const draw = (placed: AllocationStub[]): Content => map(all, placed, dimension, parameter("search").toLowerCase());
+        const draw = (placed: AllocationStub[]): Content => map(all, placed, parameter("search").toLowerCase());
         return allocations.error?.status === 403 ? draw(none) : loaded(allocations, draw);
       })}
     </Page>

@@ -86,7 +86,8 @@ class VariableView extends Component<{ metadata: Metadata; isEdited: boolean }, 
         isWide
         opensOver={isEdited && variablePage(Path, Namespace)}
         denied={may("read") ?? may("write")}
-        question={`${Path} in namespace ${Namespace}`}
+        heading={`Edit variable ${Path}`}
+        question={`It is in namespace ${Namespace}.`}
         fields={fields}
         run={({ Items }) => change(metadata, this.editedIndex, Items)}
         done="Saved."
@@ -147,7 +148,7 @@ export function variablesPage([kind = "", ...path]: string[]): JSX.Element {
   const actions = [settings.VaultURL && <ExternalLink url={settings.VaultURL} label="Secrets in Vault" />, createAction(parameter("path") || (prefix && `${prefix}/`), kind === "new")];
   return (
     <Page title={prefix || "Variables"} trail={prefix ? trailOf(prefix) : undefined} actions={actions}>
-      {loaded(list(namespace.value, prefix), (rows) => table({
+      {loaded(list(namespace.value, prefix && `${prefix}/`), (rows) => table({
         rows,
         empty: "There are no variables here. Create one to hand configuration or secrets to a job's templates.",
         search: (each) => each.Path,
