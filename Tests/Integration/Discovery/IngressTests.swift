@@ -121,6 +121,8 @@ struct IngressTests {
       // Only the volume can have the certificates now.
       pebble.stop()
       try await cluster.serai("job stop -purge traefik")
+      // Its ports are taken until it has ended.
+      try await cluster.waitForAllocations(0, of: ["traefik"])
       try await cluster.serai(start)
       try await expectVersion(Self.isLong ? 5 : 1)
       try await cluster.serai((Self.providers + ["traefik"]).map { "job stop -detach -no-shutdown-delay \($0)" })
