@@ -150,11 +150,22 @@ public struct DoctorCommand {
   private func certificates(_ configuration: AgentConfiguration, _ agent: LocalAgent?) -> [Finding] {
     var findings: [Finding] = DoctorCertificates.ofAgent(configuration)
     if let path = flags["client-cert"]?.last { findings += DoctorCertificates.ofCommandLine(path) }
-    guard let way = agent?.flags ?? (flags["address"] == nil ? nil : [:]),
-      let bytes = try? get("/v1/operator/certificates", ["expiring": "true", "stale": "true"], way),
-      let expiring = try? JSON.decode(JSONValue.self, from: bytes).arrayValue
-    else { return findings }
-    return findings + DoctorCertificates.ofCluster(expiring)
+    let isRunning: Bool = configuration.tls.enableHTTP && Installation.isAgentRunning(in: configuration.dataDir)
+    let own: [String: String]? = isRunning ? Self.way(to: configuration) : nil
+    guard let way = agent?.flags ?? (flags["address"] == nil ? own : [:]) else { return findings }
+    do {
+      guard let bytes = try get("/v1/operator/certificates", ["expiring": "true", "stale": "true"], way) else {
+        return findings
+      }
+      return findings + DoctorCertificates.ofCluster(try JSON.decode(JSONValue.self, from: bytes).arrayValue ?? [])
+    } catch {
+      // Without TLS there is nothing that was missed.
+      guard !findings.isEmpty else { return [] }
+      let fix: String = "run `serai tls status` with a token that has node:read"
+      return findings + [
+        Finding(.note, "certificates", "those of the other agents were not checked: \(error)", fix: fix)
+      ]
+    }
   }
 
   private func leftovers(_ installation: Installation, _ answer: Result<LocalAgent, any Error>) -> [Finding] {

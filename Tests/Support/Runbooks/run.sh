@@ -84,6 +84,7 @@ JOB
 serai job run -detach nap.hcl
 again runs_on w1
 
+[ -z "$(node_id w2)" ]
 block "Add a client 1"
 block "Drain a node 1"
 again runs_on w2
@@ -94,6 +95,8 @@ again runs_on w1
 again awk 'END { exit NR < 3 }' starts
 allocation=$(running) starts=$(cat starts)
 
+# The servers that are added and replaced below need the new key.
+block "Rotate the gossip key 1"
 block "Add a server 1"
 grep 10.0.0.4:4647 w1/etc/serai.hcl
 block "Remove a server 1"
@@ -106,6 +109,8 @@ grep 'configuration.*that of the running agent' doctor.txt
 grep 'warning .*global-client-nomad.pem expires in 9 days' doctor.txt
 grep 'warning .*in use and expired or expiring.*server s1' doctor.txt
 fails grep 'not checked\|http://' doctor.txt
+ssh w1 'NOMAD_TOKEN= serai doctor' >doctor.txt || true
+grep 'note .*those of the other agents were not checked' doctor.txt
 # It does not take the first server for this host's agent.
 serai doctor >doctor.txt || true
 fails grep 'that of the running agent\|global-server-nomad' doctor.txt
@@ -131,6 +136,8 @@ grep 's3: its certificate is not from the new CA' refusal.txt
 # Only the client has a new certificate.
 cp serai-cluster/w1/tls/* w1/etc/tls
 all_work
+has_two_authorities() { { serai tls status 2>&1 || true; } | grep 'Nomad Agent CA .*: w1$'; }
+again has_two_authorities
 block "Replace the CA 2"
 again has_reloads 'certificate was replaced' 7
 old_cli() { NOMAD_CLIENT_CERT=old-cli/global-cli-nomad.pem NOMAD_CLIENT_KEY=old-cli/global-cli-nomad-key.pem serai node status; }

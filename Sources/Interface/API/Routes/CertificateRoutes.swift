@@ -73,6 +73,8 @@ struct ClusterCertificate: Record {
   var isExpiring: Bool = false
   /// The command that replaces it.
   var fix: String = ""
+  /// The name of an agent's CA.
+  var issuer: String = ""
 
   init() {}
 
@@ -96,6 +98,7 @@ struct ClusterCertificate: Record {
       }
       if kind == "server" { places[[name, own]] = all.count }
       all.append(Self(kind, name, note, node: node, now: now))
+      all[all.count - 1].issuer = CertificateNote(authority)?.name ?? ""
       guard !isGone, let authority, authorities.insert(authority).inserted, let signer = CertificateNote(authority)
       else { return }
       all.append(Self("ca", signer.name, signer, now: now))
@@ -119,5 +122,6 @@ struct ClusterCertificate: Record {
     v.field(4, "NotAfter", &notAfter)
     v.field(5, "Expiring", &isExpiring)
     v.field(6, "Fix", &fix)
+    v.field(7, "Issuer", &issuer)
   }
 }

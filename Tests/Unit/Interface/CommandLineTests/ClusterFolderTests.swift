@@ -1,3 +1,4 @@
+import Glibc
 import Linux
 import TLS
 import TestKit
@@ -99,6 +100,54 @@ import Testing
     #expect(try text("cli/env.sh").contains("https://10.0.0.3:4646") && text("w/serai.hcl") == edited)
     #expect(!Files.exists(path + "/s"))
     #expect(try await run("setup remove a b", status: 1).contains("no server would be left"))
+  }
+
+  private func edit(_ file: String, _ old: String, _ new: String) throws {
+    try Files.replace("\(path)/\(file)", with: Array(try text(file).replacing(old, with: new).utf8))
+  }
+
+  @Test func oneServersGossipKeyDoesNotMakeTheOthersLookEdited() async throws {
+    try await run("setup add -server y=10.0.0.2,z=10.0.0.3")
+    try edit("z/serai.hcl", "c2VjcmV0", "bmV3")
+    #expect(try await run("setup add -server n=10.0.0.4", status: 1).contains("gossip key (encrypt) of s, y"))
+    #expect(try await !run("setup remove y").contains("left alone"))
+    #expect(try text("s/serai.hcl").contains("expect = 2") && text("s/serai.hcl").contains("c2VjcmV0"))
+    try edit("s/serai.hcl", "c2VjcmV0", "bmV3")
+    try await run("setup add -server n=10.0.0.4")
+    #expect(try text("n/serai.hcl").contains("bmV3"))
+  }
+
+  @Test func newMachinesNameTheServersAtTheirOwnPorts() async throws {
+    try edit("s/serai.hcl", ":464", ":564")
+    let printed: String = try await run("setup add -server a=10.0.0.2 -client e=10.0.0.9")
+    let join: String = #"retry_join = ["10.0.0.1:5648", "10.0.0.2:4648"]"#
+    #expect(try text("a/serai.hcl").contains(join) && printed.contains(join))
+    #expect(try text("e/serai.hcl").contains(#"["10.0.0.1:5647", "10.0.0.2:4647"]"#))
+  }
+
+  @Test func oneCommandAtATimeChangesTheDirectory() async throws {
+    let other: FileDescriptor = try FileDescriptor.open(path)
+    try other.lock()
+    for line in ["tls renew", "tls ca replace trust", "setup add -client 10.0.0.9", "setup remove w"] {
+      #expect(try await run(line, status: 1).contains("another command is changing"))
+    }
+    flock(other.number, LOCK_UN)
+    try await run("tls ca replace trust")
+  }
+
+  @Test func renewalSaysWhatItHasNotMended() async throws {
+    let folder = try ClusterFolder(reading: path)
+    try folder.issue(to: folder.holders[1], by: folder.authority(.current), days: 1, now: now - 2 * 86400)
+    try Files.remove(path + "/cli/env.sh")
+    var printed: String = try await run("tls renew")
+    #expect(printed.contains("certificates of w had expired") && printed.contains("at once"))
+    #expect(try text("cli/env.sh") == folder.environment && !printed.contains("Warning"))
+    try edit("cli/env.sh", path, "/before/it/moved")
+    try Files.remove(path + "/w/serai.hcl")
+    try await run("tls ca replace trust")
+    printed = try await run("tls renew -days 1000")
+    for part in ["correct its paths", "w was not renewed", "ca replace reissue"] { #expect(printed.contains(part)) }
+    #expect(!printed.contains("had expired"))
   }
 
   @Test func theStepsOfANewCAGoInOrderAndMayBeRepeated() async throws {

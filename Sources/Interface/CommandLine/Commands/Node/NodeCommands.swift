@@ -31,7 +31,7 @@ private func listNodes(_ invocation: Invocation) throws -> Int32 {
   let (bytes, nextPage) = try client.page("/v1/nodes", query)
   guard let nodes = try invocation.decode([NodeListStub].self, bytes) else { return 0 }
   if nodes.isEmpty {
-    invocation.terminal.print("No nodes registered")
+    if !invocation.has("quiet") { invocation.terminal.print("No nodes registered") }
     return 0
   }
   invocation.terminal.print(try nodeTable(nodes, invocation))

@@ -1,4 +1,5 @@
 internal import Codec
+internal import Glibc
 internal import HCL
 internal import HCLSchema
 internal import Linux
@@ -13,6 +14,9 @@ struct ClusterFolder {
     let host: ClusterPlan.Host
     var datacenter: String
     var httpPort: UInt16 = 4646
+    var ports: ClusterPlan.Ports = ClusterPlan.Ports()
+    /// The `encrypt` of a server's configuration, once that is written.
+    var gossipKey: String?
     /// The paths in its `tls` block. The files of those names are in its `tls` directory here.
     var files: (authority: String, certificate: String, key: String)
 
@@ -33,6 +37,23 @@ struct ClusterFolder {
     let key: String
   }
 
+  /// Keeps other commands out of the directory for as long as it lives.
+  private final class Lock: Sendable {
+    private let directory: FileDescriptor
+
+    init(_ path: String) throws {
+      directory = try FileDescriptor.open(path)
+      // A file system without locks does not keep anybody from renewing.
+      do { try directory.lock() } catch {
+        guard error.errno == .wouldBlock else { return }
+        throw CommandFailure("another command is changing \(path): run this one again when it has ended")
+      }
+    }
+
+    // Closing is not enough while a child that was just forked has a copy.
+    deinit { flock(directory.number, LOCK_UN) }
+  }
+
   static let installedDirectory: String = "/etc/serai.d"
   static let authorityName: String = "nomad-agent-ca.pem"
   static let flag: Flag = .value(
@@ -42,14 +63,16 @@ struct ClusterFolder {
   /// An absolute path.
   let path: String
   var region: String = "global"
+  /// For new servers.
   var gossipKey: String = ""
   /// Servers first, in the order of the configurations' lists.
   var machines: [Machine] = []
+  private var lock: Lock?
 
   /// One that is yet to be written.
   init(path: String) { self.path = path }
 
-  /// The one that `-dir` names.
+  /// The one that `-dir` names, locked.
   init(_ invocation: Invocation) throws {
     let candidates: [String] = invocation.parsed.value("dir").map { [$0] } ?? ["serai-cluster", ".", ".."]
     guard let found = candidates.first(where: { LocalFile.exists("\($0)/ca/\(Self.authorityName)") }) else {
@@ -57,7 +80,9 @@ struct ClusterFolder {
         "there is no \(candidates[0])/ca/\(Self.authorityName): name the directory that `serai setup cluster` wrote with "
           + "-dir. Certificates that were made by hand are renewed with `serai tls cert create`")
     }
+    let held: Lock = try Lock(found)
     try self.init(reading: found)
+    lock = held
   }
 
   init(reading given: String) throws {
@@ -76,14 +101,22 @@ struct ClusterFolder {
           "\(path)/\(name)/serai.hcl lacks an address or the files of the tls block: correct it (`serai config validate` "
             + "finds mistakes), or move \(name) out of \(path)")
       }
-      let port: UInt16 = UInt16(value("ports", "http")?.integer(in: 1...65535) ?? 4646)
-      let place: HostPort = HostPort(address, defaultPort: port) ?? HostPort(host: address, port: port)
+      func port(_ kind: String, _ usual: UInt16) -> UInt16 {
+        let bound: UInt16 = value("ports", kind)?.integer(in: 1...65535).map { UInt16($0) } ?? usual
+        return value("advertise", kind)?.stringValue.flatMap { HostPort($0, defaultPort: bound) }?.port ?? bound
+      }
+      let http: UInt16 = port("http", 4646)
+      let place: HostPort = HostPort(address, defaultPort: http) ?? HostPort(host: address, port: http)
       let host = ClusterPlan.Host(
         name: name, address: place.host, isServer: value("server", "enabled") == true,
         isClient: value("client", "enabled") == true)
       let ownDatacenter: String = value("datacenter")?.stringValue ?? "dc1"
       machines.append(
-        Machine(host: host, datacenter: ownDatacenter, httpPort: place.port, files: (authority, certificate, key)))
+        Machine(
+          host: host, datacenter: ownDatacenter, httpPort: place.port,
+          ports: ClusterPlan.Ports(rpc: port("rpc", 4647), serf: port("serf", 4648)),
+          gossipKey: host.isServer ? value("server", "encrypt")?.stringValue : nil, files: (authority, certificate, key)
+        ))
       let ownRegion: String = value("region")?.stringValue ?? "global"
       guard machines.count == 1 || ownRegion == region else {
         throw CommandFailure(
@@ -100,7 +133,7 @@ struct ClusterFolder {
         "\(path) has no machine's directory with a serai.hcl: restore them from a backup or the machines")
     }
     func rank(_ machine: Machine) -> (Int, String) {
-      let place: Int = order.firstIndex(of: hostPort(machine.host.address, 4648)) ?? order.count
+      let place: Int = order.firstIndex(of: hostPort(machine.host.address, machine.ports.serf)) ?? order.count
       return (machine.host.isServer ? place : .max, machine.host.name)
     }
     machines.sort { rank($0) < rank($1) }
@@ -122,7 +155,8 @@ struct ClusterFolder {
     let join: SchemaItem = block("server_join", [HCLSchema.strings("retry_join", "retry_join")])
     let schema: BlockSchema = BlockSchema(
       strings("region", "datacenter", "bind_addr") + [
-        block("advertise", strings("http")), block("ports", [int("http", "http")]),
+        block("advertise", strings("http", "rpc", "serf")),
+        block("ports", ["http", "rpc", "serf"].map { int($0, $0) }),
         block("server", [bool("enabled", "enabled"), join] + strings("encrypt")),
         block("client", [bool("enabled", "enabled")]), block("tls", strings("ca_file", "cert_file", "key_file")),
       ])
@@ -134,7 +168,11 @@ struct ClusterFolder {
 
   // MARK: what is in it
 
-  var plan: ClusterPlan { ClusterPlan(hosts: machines.map(\.host), region: region) }
+  var plan: ClusterPlan {
+    var plan: ClusterPlan = ClusterPlan(hosts: machines.map(\.host), region: region)
+    for machine in machines { plan.ports[machine.host.name] = machine.ports }
+    return plan
+  }
 
   /// A new machine, with the file names of `tls ca create` and `tls cert create`.
   func machine(_ host: ClusterPlan.Host, datacenter: String, isInPlace: Bool) -> Machine {
@@ -162,7 +200,8 @@ struct ClusterFolder {
   func configuration(of machine: Machine) -> String {
     plan.configuration(
       of: machine.host, datacenter: machine.datacenter, directory: machine.directory,
-      dataDirectory: machine.isInPlace ? machine.directory + "/data" : "/var/lib/serai", gossipKey: gossipKey)
+      dataDirectory: machine.isInPlace ? machine.directory + "/data" : "/var/lib/serai",
+      gossipKey: machine.gossipKey ?? gossipKey)
   }
 
   /// `cli/env.sh`.

@@ -18,10 +18,24 @@ struct ClusterPlan {
     var role: String { isServer ? "server" : "client" }
   }
 
+  /// Where a server listens for the others.
+  struct Ports {
+    var rpc: UInt16 = 4647
+    var serf: UInt16 = 4648
+  }
+
   private(set) var hosts: [Host] = []
+  /// By name. A host that is not listed has the defaults.
+  var ports: [String: Ports] = [:]
   var region: String = "global"
 
   var servers: [Host] { hosts.filter(\.isServer) }
+
+  /// The servers' addresses with one of their ports, in HCL.
+  func serverList(_ port: KeyPath<Ports, UInt16>) -> String {
+    let places: [String] = servers.map { hostPort($0.address, ports[$0.name, default: Ports()][keyPath: port]) }
+    return "[" + places.map { "\"\($0)\"" }.joined(separator: ", ") + "]"
+  }
 
   /// - Parameters:
   ///   - servers: `[NAME=]ADDRESS`, also several with commas between them. Without any, this machine is server and client.
@@ -103,7 +117,6 @@ struct ClusterPlan {
   func configuration(of host: Host, datacenter: String, directory: String, dataDirectory: String, gossipKey: String)
     -> String
   {
-    func list(port: Int) -> String { servers.map { "\"\(hostPort($0.address, port))\"" }.joined(separator: ", ") }
     // A machine behind NAT does not have the address that the others know it by.
     let bind: String = host.isLoopback ? host.address : host.numericAddress?.isIPv6 == true ? "::" : "0.0.0.0"
     var blocks: [String] = [
@@ -126,7 +139,7 @@ struct ClusterPlan {
         """)
     }
     if host.isServer {
-      let join: String = servers.count == 1 ? "" : "\n\n  server_join {\n    retry_join = [\(list(port: 4648))]\n  }"
+      let join: String = servers.count == 1 ? "" : "\n\n  server_join {\n    retry_join = \(serverList(\.serf))\n  }"
       blocks.append(
         """
         server {
@@ -136,7 +149,7 @@ struct ClusterPlan {
         }
         """)
     }
-    if host.isClient { blocks.append("client {\n  enabled = true\n  servers = [\(list(port: 4647))]\n}") }
+    if host.isClient { blocks.append("client {\n  enabled = true\n  servers = \(serverList(\.rpc))\n}") }
     blocks.append("acl {\n  enabled = true\n}")
     blocks.append(
       """

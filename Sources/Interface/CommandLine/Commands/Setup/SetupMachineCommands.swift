@@ -28,6 +28,14 @@ let setupAdd = Command(
   if added.contains(where: \.host.isServer), folder.gossipKey.isEmpty {
     throw CommandFailure("no server in \(folder.path) has the gossip key (encrypt): restore a server's directory")
   }
+  let otherKeys: [ClusterFolder.Machine] = before.machines.filter {
+    $0.gossipKey ?? before.gossipKey != before.gossipKey
+  }
+  if added.contains(where: \.host.isServer), !otherKeys.isEmpty {
+    throw CommandFailure(
+      "the gossip key (encrypt) of \(names(of: otherKeys)) is not that of the other servers in \(folder.path): put the "
+        + "primary key of `serai operator gossip keyring list` into each server's serai.hcl")
+  }
   let authority: ClusterAuthority = try folder.signer(now: now)
   for machine in added {
     try folder.issue(to: folder.holder(machine), by: authority, days: days, now: now)
@@ -39,7 +47,7 @@ let setupAdd = Command(
   var parts: [String] = [
     (added.isEmpty ? "They are in \(folder.path) already." : "Wrote \(names(of: added)) to \(folder.path).")
       + (hasServers
-        ? " Start the agents with an empty data directory.\nIf the gossip key was rotated, first put the current one into `encrypt`."
+        ? " Start the agents with an empty data directory.\nIf the gossip key was rotated, first put the current one into `encrypt` of every server here."
         : " Start the agents."),
     Help.indented(started.flatMap(folder.startCommands).joined(separator: "\n"), by: 2),
   ]
@@ -120,8 +128,8 @@ extension ClusterFolder {
     if !edited.isEmpty {
       parts.append(
         "These configurations differ from what was written, and were left alone: \(names(of: edited)).\n"
-          + "Set bootstrap_expect to \(plan.servers.count) in them, and retry_join (port 4648) and servers (port 4647) to "
-          + plan.servers.map(\.address).joined(separator: ", ") + ".")
+          + "Where they have these options, set them yourself:\n\n  bootstrap_expect = \(plan.servers.count)\n"
+          + "  retry_join = \(plan.serverList(\.serf))\n  servers = \(plan.serverList(\.rpc))")
     }
     if environment != before.environment, try read("cli/env.sh") == Array(before.environment.utf8) {
       try write("cli/env.sh", Array(environment.utf8))

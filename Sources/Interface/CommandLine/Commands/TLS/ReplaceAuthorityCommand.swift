@@ -94,7 +94,7 @@ private struct AuthorityReplacement {
     }
     return [
       "Step 2 of 3: all certificates are from \"\(authority.summary.commonName)\".",
-      folder.installation(on: folder.machines), folder.commandLineAdvice,
+      folder.installation(on: folder.machines), try folder.commandLineAdvice(),
       "Replace the certificates that were made with `serai tls cert create` too. Then run\n\(command("drop")).",
     ]
   }

@@ -19,20 +19,36 @@ let tlsRenew = Command(
   func isChosen(_ name: String) -> Bool { invocation.arguments.isEmpty || invocation.arguments.contains(name) }
   let authority: ClusterAuthority = try folder.signer(now: now)
   let holders: [ClusterFolder.Holder] = folder.holders.filter { isChosen($0.name) }
+  let machines: [ClusterFolder.Machine] = folder.machines.filter { isChosen($0.host.name) }
+  let expired: [ClusterFolder.Machine] = machines.filter {
+    (try? folder.certificates(in: folder.holder($0).certificate))?.first?.expiry.status(at: now) == .expired
+  }
   var end: Int = now
   for holder in holders { end = try folder.issue(to: holder, by: authority, days: days, now: now) }
-  let machines: [ClusterFolder.Machine] = folder.machines.filter { isChosen($0.host.name) }
   var parts: [String] = [
     "Renewed \(holders.map(\.name).joined(separator: ", ")) in region \(folder.region), until \(certificateTime(end))."
   ]
   if !machines.isEmpty { parts.append(folder.installation(on: machines)) }
-  if isChosen("cli") { parts.append(folder.commandLineAdvice) }
+  if !expired.isEmpty {
+    parts.append(
+      "But the certificates of \(names(of: expired)) had expired. A client that was cut off by this counts as\n"
+        + "lost, and its allocations are replaced when it returns, unless their `disconnect` block keeps them.")
+  }
+  if isChosen("cli") { parts.append(try folder.commandLineAdvice()) }
   parts.append("Then `serai tls status` shows what the agents have in use.")
   invocation.terminal.print(Printed(lines: parts.joined(separator: "\n\n")))
+  for name in try LocalFile.names(in: folder.path)
+  where LocalFile.exists("\(folder.path)/\(name)/tls") && !folder.holders.contains(where: { $0.name == name }) {
+    invocation.terminal.printError(
+      "Warning: \(name) was not renewed, because it has no serai.hcl: copy that file back from the machine")
+  }
   if end < now + days * 86400 {
+    let isReplacing: Bool = try folder.authorityCertificate(.next) != nil
     invocation.terminal.printError(
       "Warning: they end with the CA, which \(authority.summary.expiry.text(at: now)): "
-        + CertificateProblem.Kind.authorityExpired.remedy)
+        + (isReplacing
+          ? "go on replacing it, with `\(folder.command("tls ca replace reissue", invocation))`"
+          : CertificateProblem.Kind.authorityExpired.remedy))
   }
   return 0
 }
@@ -65,13 +81,33 @@ let tlsStatus = Command(
     ]
   }
   invocation.terminal.print(Table.columns(["Kind", "Name", "Not After", "Status"], rows))
+  let agents: [JSONValue] = all.filter { $0["Issuer"]?.stringValue?.isEmpty == false }
+  let byIssuer: [String: [JSONValue]] = Dictionary(grouping: agents) { $0["Issuer"]?.stringValue ?? "" }
+  if byIssuer.count > 1 {
+    let lines: [String] = byIssuer.sorted { $0.key < $1.key }.map { issuer, holders in
+      "  \(issuer): " + holders.prefix(10).compactMap { $0["Name"]?.stringValue }.joined(separator: ", ")
+        + (holders.count > 10 ? " and \(holders.count - 10) more" : "")
+    }
+    invocation.terminal.printError(
+      Printed(
+        lines:
+          "Warning: the agents' certificates are from \(byIssuer.count) CAs. Unless the CA is being replaced, install the\n"
+          + "current files: an agent with those of a dropped CA is cut off at its next connection.\n"
+          + lines.joined(separator: "\n")))
+  }
   return status
 }
 
 extension ClusterFolder {
-  /// What to do after the CLI's files have changed.
-  var commandLineAdvice: String {
-    "Commands on this host use the new files in cli/ at once. Copy them to wherever else they are\n"
+  /// What to do after the CLI's files have changed. It first writes `env.sh`, if that is missing.
+  func commandLineAdvice() throws -> String {
+    if try read("cli/env.sh") == nil { try write("cli/env.sh", Array(environment.utf8)) }
+    let script: String = String(decoding: try read("cli/env.sh") ?? [], as: UTF8.self)
+    let use: String =
+      script.contains(shellWord("\(path)/\(commandLine.certificate)"))
+      ? "Commands on this host use the new files in cli/ at once. "
+      : "cli/env.sh does not name the new files in \(path)/cli: correct its paths.\n"
+    return use + "Copy them to wherever else they are\n"
       + "used, such as proxies and Prometheus, and import \(browserFile) into browsers again."
   }
 }
