@@ -29,7 +29,7 @@ class ClusterTests(BrowserTest):
         self.visit("topology")
         self.see("1 allocation", ".heading")
         self.page.locator("canvas.map").first.click(position={"x": 0, "y": 10})
-        self.see(allocation["ID"][:8], "h1")
+        self.see(allocation["Name"], "h1")
         self.link("Nodes").click()
         version = self.agent.call("GET", f"/v1/node/{allocation['NodeID']}")["Attributes"]["serai.version"]
         self.see(re.compile(rf"{re.escape(version)}.*Hz used.*20 MHz reserved of .*iB used.*32 MiB reserved of "), "tbody")

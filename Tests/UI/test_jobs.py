@@ -152,7 +152,11 @@ class JobTests(BrowserTest):
         self.link("huge").click()
         self.see("has 0 of 1 placed")
         self.link("Evaluations").click()
-        self.see("is exhausted on 1 node")
+        self.page.get_by_label("Search by job or ID").fill("HUG")
+        expect(self.page.locator("tbody")).not_to_contain_text("broken")
+        self.page.get_by_role("row", name="Job submitted").locator("a.id").click()
+        self.see("is exhausted on 1 node", ".notice")
+        self.see(re.compile(r"Serai \d+\.\d+"), ".sections")
 
     def test_failing_checks_show_on_every_page(self):
         job = shell_job("payments", "touch /local/ok; sleep 600")
@@ -192,6 +196,63 @@ class JobTests(BrowserTest):
         expect(self.page.locator(".cell")).to_have_text([re.compile("failed v1")])
         self.link("Versions").click()
         self.see("MinHealthyTime: 1 min → 1 ms", ".diff")
+        self.see(re.compile("automatic rollback to version 0.*Version 1.*rolled back", re.S))
+
+        def is_collected():
+            self.agent.call("PUT", "/v1/system/gc")
+            return all(each["JobVersion"] != 1 for each in self.agent.call("GET", "/v1/job/api/deployments") or [])
+
+        self.agent.require("the failed deployment is collected", is_collected, 60)
+        self.visit("jobs/api@default")
+        self.see(re.compile("Version 1 failed and was rolled back.*version 2 is a copy of version 0.*garbage collected.*status 7"))
+
+        self.link("Versions").click()
+        self.act("Tag", {"Name": "known good"})
+        self.page.get_by_label("Changes since").select_option(label="Version 2 (known good)")
+        expect(self.page.locator("section", has=self.page.get_by_role("heading", name="Version 0"))).to_contain_text("Nothing differs")
+        self.act("Remove tag")
+        expect(self.page.locator(".tag")).to_have_count(0)
+
+    def test_a_batch_job_counts_its_work_and_its_failed_allocation_says_why(self):
+        job = shell_job("work", "test $NOMAD_ALLOC_INDEX != 1 || { echo bad input >&2; exit 7; }", "batch", count=3)
+        job["TaskGroups"][0]["Networks"] = [{"DynamicPorts": [{"Label": "http"}]}]
+        self.agent.register(job)
+        self.agent.register(shell_job("later", "true", "batch") | {"ParameterizedJob": {}})
+        self.visit("jobs")
+        self.see("parameterized batch", "tbody")
+        self.page.get_by_label("Status").select_option(label="Needs attention")
+        expect(self.page.locator("tbody tr")).to_have_text([re.compile("^workfailed2 of 3 complete, 1 failed")])
+        self.link("work").click()
+        self.see("2 of 3 complete, 1 failed", ".facts")
+        self.see("bad input", ".log")
+        expect(self.page.locator(".heading button")).to_have_text(["Edit", "Stop"])
+        expect(self.page.locator(".tabs")).not_to_contain_text("Deployments")
+        self.page.locator("tr", has_text="group[1]").locator("a.id").click()
+        self.see("work.group[1]", "h1")
+        self.see("Task task exited with status 7", ".notice.bad")
+        self.see("bad input", ".log")
+        self.see(re.compile("TerminatedIt exited with status 7.*Started", re.S))
+        expect(self.page.locator("a[href^='http://10.99.0.1:'], a[href$='/exec']")).to_have_count(0)
+        self.link("task").click()
+        self.see('/bin/busybox sh -c "test $NOMAD_ALLOC_INDEX')
+
+    def test_an_allocation_shows_its_failing_check_and_not_the_past_verdict(self):
+        job = shell_job("shop", "exec /bin/busybox httpd -f -p $NOMAD_PORT_http -h /local")
+        check = {"Name": "alive", "Type": "http", "Path": "/ok", "Interval": 10**9, "Timeout": 30 * 10**9}
+        job["TaskGroups"][0] |= {"Networks": [{"DynamicPorts": [{"Label": "http"}]}], "Services": [{"Name": "shop", "Provider": "nomad", "PortLabel": "http", "Checks": [check]}]}
+        job["TaskGroups"][0]["Update"]["HealthCheck"] = "manual"
+        self.agent.register(job)
+        (allocation,) = self.allocations("shop", "running")
+        deployment = self.agent.call("GET", "/v1/job/shop/deployment")["ID"]
+        self.agent.call("PUT", f"/v1/deployment/allocation-health/{deployment}", {"DeploymentID": deployment, "UnhealthyAllocationIDs": [allocation["ID"]]})
+        for path in ("jobs/shop@default/allocations", f"clients/{allocation['NodeID']}"):
+            self.visit(path)
+            self.see('Check "alive" of service "shop" fails', "tbody")
+        self.page.locator("a.id").click()
+        self.see("HTTP 404")
+        expect(self.page.locator(".notice")).to_have_text([re.compile('^Check "alive" of service "shop" fails')])
+        self.serai("alloc", "exec", "-i=false", allocation["ID"], "/bin/busybox", "touch", "/local/ok")
+        expect(self.page.locator(".notice")).to_have_text([re.compile("^Its deployment found it unhealthy")])
 
     def test_actions_variables_logs_and_unknown_addresses(self):
         job = shell_job("web", "touch /local/in; tail -f /local/in")

@@ -1,11 +1,11 @@
 // Allocations in bulk: a table, and what is wrong with one.
 import { h } from "preact";
-import { allocationProblem } from "../core/health";
+import { allocationProblem, isLive, pastVerdict } from "../core/health";
 import { allocationPage, jobOf, nodePage, parameter, setParameters, taskPage } from "../core/router";
 import { AllocationStub } from "../core/types";
 import { AllocationLink, Badge, Content, JobLink, Time } from "./basics";
 import { CurrentUse, lastUse } from "./current-use";
-import { brief } from "./health";
+import { aboutTask, brief } from "./health";
 import { Select } from "./inputs";
 import { Column, table } from "./table";
 
@@ -16,22 +16,19 @@ export function Reason({ allocation }: { allocation: AllocationStub }): JSX.Elem
   const problem = allocationProblem(allocation);
   if (!problem) return null;
   const { task, text } = problem;
+  const address = task === undefined ? allocationPage(allocation.ID) : taskPage(allocation.ID, task) + "/logs?type=stderr";
   return (
     <span>
-      {task !== undefined && <span>Task <strong>{task}</strong>: </span>}
-      {text} <a href={task === undefined ? allocationPage(allocation.ID) : taskPage(allocation.ID, task) + "/logs?type=stderr"}>{task === undefined ? "Details" : "Logs"}</a>
+      {task === undefined ? text : aboutTask(task, text)} {address !== location.pathname && <a href={address}>{task === undefined ? "Details" : "Logs"}</a>}
     </span>
   );
-}
-
-function isLive({ ClientStatus }: AllocationStub): boolean {
-  return ["running", "pending", "unknown"].includes(ClientStatus);
 }
 
 function note(allocation: AllocationStub, failingCheck: string | undefined): Content {
   const [task, ...others] = Object.keys(allocation.TaskStates ?? {});
   if (allocationProblem(allocation)) return <Reason allocation={allocation} />;
   if (failingCheck) return brief(failingCheck);
+  if (pastVerdict(allocation)) return <div class="muted">{brief(pastVerdict(allocation))}</div>;
   if (allocation.DesiredDescription) return <span class="muted">{allocation.DesiredDescription}</span>;
   return task !== undefined && others.length === 0 && <a href={`${taskPage(allocation.ID, task)}/logs`}>Logs</a>;
 }
@@ -58,7 +55,7 @@ export function AllocationTable({ allocations, context, failing }: Props): JSX.E
   const [status, version] = [parameter("status"), parameter("version")];
   const rows = allocations
     .filter((each) => (!status || each.ClientStatus === status) && (!version || String(each.JobVersion) === version))
-    .sort((left, right) => Number(isLive(right)) - Number(isLive(left)) || right.CreateTime - left.CreateTime);
+    .sort((left, right) => Number(isLive(right)) - Number(isLive(left)) || right.CreateTime - left.CreateTime || left.Name.localeCompare(right.Name, "en", { numeric: true }));
   const versions = [...new Set(allocations.map((each) => each.JobVersion ?? 0))].sort((a, b) => b - a);
   const ofJob: Column<AllocationStub>[] = [
     ["Version", (each) => each.JobVersion, (each) => each.JobVersion ?? 0],

@@ -29,7 +29,7 @@ export function Time({ at }: { at: number | string | null | undefined }): JSX.El
 
 export function JobLink({ job }: { job: JobName }): JSX.Element {
   return (
-    <span>
+    <span class={job.ID.length <= 24 ? "name" : undefined}>
       <a href={jobPage(job)}>{job.ID}</a>
       {job.Namespace !== "default" && <span class="muted">@{job.Namespace}</span>}
     </span>

@@ -1,8 +1,9 @@
 // What surrounds every page: the header, the menu, and warnings about the whole cluster.
 import { h } from "preact";
 import { live, outage } from "../core/live";
-import { namespaceNames } from "../core/queries";
+import { members, namespaceNames } from "../core/queries";
 import { redraw } from "../core/redraw";
+import { rights } from "../core/rights";
 import { onNavigation, segments, setParameters } from "../core/router";
 import { namespace, region, settings, theme, token } from "../core/session";
 import { Overlays } from "./action";
@@ -50,6 +51,13 @@ function switchers(): Content {
   ];
 }
 
+/** What the servers run: several releases during an upgrade. */
+function release(): Content {
+  const servers = settings.ACLEnabled && !rights().data ? [] : members(60_000).data?.Members ?? [];
+  const builds = new Set(servers.filter((each) => each.Status === "alive").map((each) => each.Tags.build));
+  return builds.size > 0 && <small class="muted" title="The servers' release">Serai {[...builds].sort().join(", ")}</small>;
+}
+
 function menu(): JSX.Element {
   const [first = "", second] = segments();
   const section = parents.get(first) ?? first;
@@ -59,6 +67,7 @@ function menu(): JSX.Element {
     <nav id="sections" class={isMenuOpen ? "sections open" : "sections"} aria-label="Sections">
       {groups.map(([title, own]) => <div role="group" aria-label={title || undefined}>{title && <p aria-hidden="true">{title}</p>}{own.map(link)}</div>)}
       <Select label="Theme" value={theme.value} options={[["system", "Auto"], ["light", "Light"], ["dark", "Dark"]]} change={(value) => (theme.value = value)} />
+      {release()}
     </nav>
   );
 }

@@ -17,10 +17,15 @@ interface Why {
 /** The sentences of `job why`, without the one that `said` holds already. */
 export function whyUnplaced(job: JobName, said: string): Content {
   const why = live<Why>(jobRoute(job, "/why"), { tables: ["jobs", "allocations", "nodes", "evaluations"], denied: denied("read-job", job.Namespace) }).data;
-  const sentences = (all: List<string> | undefined): Content => (all ?? []).filter((each) => !said.includes(each)).map((each) => [prose(each), " "]);
+  // The page keeps the distance to a time current, and the answer does not.
+  const sentences = (all: List<string> | undefined): Content[] => (all ?? []).map((each) => each.replace(/ \(\w+ from now\)/, "")).filter((each) => !said.includes(each)).map((each) => [prose(each), " "]);
   return why && [
     <div>{sentences(why.Reasons)}</div>,
-    (why.Groups ?? []).map((group) => <div>Group <strong>{group.Name}</strong> has {group.Placed} of {group.Desired} placed. {sentences(group.Reasons)}</div>),
+    (why.Groups ?? []).map(({ Name, Placed, Desired, Reasons }) => {
+      // The count leaves out what was placed and has failed, so it is told only where room is what lacks.
+      if (said.includes("cannot be placed")) return <div>Group <strong>{Name}</strong> has {Placed} of {Desired} placed. {sentences(Reasons)}</div>;
+      return sentences(Reasons).length > 0 && <div>Group <strong>{Name}</strong>: {sentences(Reasons)}</div>;
+    }),
     <div>{sentences(why.Waiting)}</div>,
   ];
 }

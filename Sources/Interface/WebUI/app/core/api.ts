@@ -35,6 +35,12 @@ export function quoted(text: string): string {
   return JSON.stringify(text);
 }
 
+/** A filter for records that have a text in one of some fields, in any case; empty for no text. */
+export function containing(text: string, fields: string[]): string {
+  const pattern = quoted("(?i)" + text.trim().replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"));
+  return text.trim() && `(${fields.map((field) => `${field} matches ${pattern}`).join(" or ")})`;
+}
+
 interface Options {
   method?: string;
   body?: unknown;

@@ -4,8 +4,8 @@ export function shortID(id: string): string {
   return id.slice(0, 8);
 }
 
-export function counted(count: number, noun: string): string {
-  return `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
+export function counted(count: number, noun: string, plural: string = `${noun}s`): string {
+  return `${count.toLocaleString("en")} ${count === 1 ? noun : plural}`;
 }
 
 function scaled(value: number, step: number, units: string[]): string {
@@ -26,12 +26,14 @@ export function megahertz(count: number): string {
   return scaled(count, 1000, ["MHz", "GHz", "THz"]);
 }
 
+/** Rounded down, with a second unit while the first has one digit: "4 h 58 min". */
 export function duration(milliseconds: number): string {
   const seconds = milliseconds / 1000;
   if (seconds < 1) return `${Math.max(Math.round(milliseconds), 0)} ms`;
   if (seconds < 60) return `${Number(seconds.toFixed(seconds < 10 ? 1 : 0))} s`;
-  if (seconds < 3600) return `${Math.floor(seconds / 60)} min`;
-  return seconds < 172_800 ? `${Math.floor(seconds / 3600)} h` : `${Math.floor(seconds / 86_400)} days`;
+  const [size, unit, smallSize, smallUnit] = seconds < 3600 ? [60, "min", 1, "s"] : seconds < 172_800 ? [3600, "h", 60, "min"] : [86_400, "days", 3600, "h"];
+  const [whole, rest] = [Math.floor(seconds / size), Math.floor((seconds % size) / smallSize)];
+  return `${whole} ${unit}${whole < 10 && rest > 0 ? ` ${rest} ${smallUnit}` : ""}`;
 }
 
 /** Milliseconds of the API's nanoseconds, or of its text such as "1m3.5s". */
@@ -61,7 +63,12 @@ export function epoch(time: number | string | null | undefined): number {
 export function relative(milliseconds: number): string {
   const age = Date.now() - milliseconds;
   if (Math.abs(age) < 10_000) return "just now";
-  return age > 0 ? `${duration(age)} ago` : `in ${duration(-age)}`;
+  return age > 0 ? `${duration(age).split(" ", 2).join(" ")} ago` : `in ${duration(-age)}`;
+}
+
+/** A program and its arguments on one line. */
+export function commandLine(words: string[]): string {
+  return words.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : JSON.stringify(word))).join(" ");
 }
 
 export function hostAndPort(host: string, port: number): string {

@@ -5,6 +5,27 @@ export function runsOnEveryNode(job: { Type: string }): boolean {
   return job.Type === "system" || job.Type === "sysbatch";
 }
 
+export function isBatch(job: { Type: string }): boolean {
+  return job.Type === "batch" || job.Type === "sysbatch";
+}
+
+/** It has not ended. */
+export function isLive({ ClientStatus }: { ClientStatus: string }): boolean {
+  return ["running", "pending", "unknown"].includes(ClientStatus);
+}
+
+/** How a process ended. The status is negative if it is not known. */
+export function exitText(status: number, signal: number): string {
+  return signal > 0 ? `It was ended by signal ${signal}.` : status >= 0 ? `It exited with status ${status}.` : "It ended with an unknown status.";
+}
+
+/** An event's message, with an exit worded as in run records. */
+export function eventText({ Type, Details, DisplayMessage }: TaskEvent): string {
+  if (Type !== "Terminated" || !Details?.exit_code) return DisplayMessage;
+  if (Details.oom_killed === "true") return `It ran out of memory${Details.exit_message?.replace(/^(OOM Killed)?:? ?(?=.)/, ": ") ?? ""}.`;
+  return `${exitText(Number(Details.exit_code), Number(Details.signal))} ${Details.exit_message ?? ""}`.trim();
+}
+
 function isFault(event: TaskEvent): boolean {
   if (event.Type === "Terminated") return event.Details?.exit_code !== "0";
   return /fail|exceeded/i.test(event.Type) && event.Type !== "Sibling Task Failed";
@@ -17,7 +38,7 @@ export function taskProblem(state: TaskState): string | undefined {
   const cause = events.find(isFault) ?? (state.Failed ? events[0] : undefined);
   if (!cause) return undefined;
   const restarts = state.Restarts > 0 ? ` (restarts: ${state.Restarts})` : "";
-  const text = cause.Type === "Terminated" ? cause.Details?.exit_message || cause.DisplayMessage : `${cause.Type}: ${cause.DisplayMessage}`;
+  const text = cause.Type === "Terminated" ? eventText(cause) : `${cause.Type}: ${cause.DisplayMessage}`;
   return text.replace(/\.?$/, () => `${restarts}.`);
 }
 
@@ -33,10 +54,15 @@ export function allocationProblem(allocation: AllocationStub): Problem | undefin
     const text = taskProblem(state);
     if (text) return { task, text };
   }
-  if (allocation.ClientStatus === "failed") return { text: allocation.ClientDescription };
+  return allocation.ClientStatus === "failed" ? { text: allocation.ClientDescription } : undefined;
+}
+
+/** Why its deployment gave up on an allocation that still runs. That is never revised, so it says nothing of the present. */
+export function pastVerdict(allocation: AllocationStub): string | undefined {
   if (allocation.ClientStatus !== "running" || allocation.DeploymentStatus?.Healthy !== false) return undefined;
   const events = Object.values(allocation.TaskStates ?? {}).flatMap((state) => state.Events ?? []);
-  return { text: events.find((event) => event.Type === "Alloc Unhealthy")?.DisplayMessage ?? "It did not become healthy." };
+  const cause = events.find((event) => event.Type === "Alloc Unhealthy")?.DisplayMessage;
+  return `Its deployment found it unhealthy${cause ? `: ${cause}` : ""}`;
 }
 
 export function nodeState(node: NodeStub): string {

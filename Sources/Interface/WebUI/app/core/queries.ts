@@ -1,9 +1,9 @@
 // Live queries that several pages share.
-import { encoded, jobRoute, withQuery } from "./api";
+import { encoded, jobRoute, Query, quoted, withQuery } from "./api";
 import { Live, live } from "./live";
 import { denied, rights } from "./rights";
 import { settings } from "./session";
-import { AllocationStub, HostStats, Job, JobName, JobStatus, List, Namespace, NodeStub, NodeUsage, ServerHealth } from "./types";
+import { AllocationStub, HostStats, Job, JobName, JobStatus, List, Member, Namespace, NodeStub, NodeUsage, ServerHealth } from "./types";
 
 export const jobStatusTables: string[] = ["jobs", "allocations", "deployments", "evaluations"];
 
@@ -21,13 +21,22 @@ export function jobAllocations(job: JobName): Live<AllocationStub[]> {
   return live(jobRoute(job, "/allocations"), { tables: ["allocations"], denied: denied("read-job", job.Namespace) });
 }
 
-/** By allocation, why a check of one of the job's services is critical. */
-export function failingChecks(job: Job): Map<string, string> {
-  if (job.TaskGroups.every((group) => [group, ...group.Tasks].every((each) => !each.Services?.length))) return new Map();
+/** By allocation, why a check is critical. */
+function criticalInstances(query: Query & { namespace: string }): Map<string, string> {
   type Services = { Instances: List<{ AllocID: string; Status: string; Reason: string }> }[];
-  const services = live<Services>(withQuery("/v1/services/health", { namespace: job.Namespace, job: job.ID }), { tables: ["services", "catalog", "allocations"] });
+  const services = live<Services>(withQuery("/v1/services/health", query), { tables: ["services", "catalog", "allocations"], denied: denied("read-job", query.namespace) });
   const instances = (services.data ?? []).flatMap((each) => each.Instances ?? []);
   return new Map(instances.filter((each) => each.Status === "critical").map((each) => [each.AllocID, each.Reason]));
+}
+
+/** The same for the services of one job. */
+export function failingChecks(job: Job): Map<string, string> {
+  const hasServices = job.TaskGroups.some((group) => [group, ...group.Tasks].some((each) => each.Services?.length));
+  return hasServices ? criticalInstances({ namespace: job.Namespace, job: job.ID }) : new Map();
+}
+
+export function failingChecksOnNode(node: string): Map<string, string> {
+  return criticalInstances({ namespace: "*", filter: `any Instances as each { each.NodeID == ${quoted(node)} and each.Status == "critical" }` });
 }
 
 /** Newest first. */
@@ -59,6 +68,10 @@ export function namespaces(): Live<Namespace[]> {
 /** Those in which the token has any right. */
 export function namespaceNames(): string[] {
   return settings.ACLEnabled ? Object.keys(rights().data?.Namespaces ?? {}) : (namespaces().data ?? []).map((each) => each.Name);
+}
+
+export function members(every: number = 5000): Live<{ Members: Member[] }> {
+  return live("/v1/agent/members", { every, denied: denied("node:read") });
 }
 
 export function serverHealth(): Live<ServerHealth> {

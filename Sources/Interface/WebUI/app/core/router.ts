@@ -79,6 +79,10 @@ export function jobPage(job: JobName): string {
   return encoded`/ui/jobs/${job.ID}@${job.Namespace}`;
 }
 
+export function deploymentPage(job: JobName, id: string): string {
+  return withQuery(`${jobPage(job)}/deployments`, { deployment: id });
+}
+
 export function jobOf(record: { JobID: string; Namespace: string }): JobName {
   return { ID: record.JobID, Namespace: record.Namespace };
 }

@@ -60,7 +60,7 @@ export interface Job extends JobName {
   Meta: Dictionary<string>;
   Periodic: { Spec: string; Specs: List<string>; TimeZone: string } | null;
   ParameterizedJob: { Payload: string; MetaRequired: List<string>; MetaOptional: List<string> } | null;
-  VersionTag: { Name: string } | null;
+  VersionTag: { Name: string; Description: string } | null;
   UI: { Description: string; Links: List<{ Label: string; URL?: string; Url?: string }> } | null;
 }
 
@@ -95,6 +95,7 @@ export interface JobStatus extends JobName {
   Status: string;
   Stop: boolean;
   Health?: JobHealth;
+  GroupCountSum: number;
   Allocs: List<AllocationState>;
   ChildStatuses: List<string>;
   LatestDeployment: {
@@ -230,6 +231,12 @@ export interface Evaluation {
   StatusDescription: string;
   TriggeredBy: string;
   Priority: number;
+  NodeID: string;
+  DeploymentID: string;
+  PreviousEval: string;
+  NextEval: string;
+  BlockedEval: string;
+  WaitUntil: string | null;
   CreateTime: number;
   FailedTGAllocs: Dictionary<PlacementMetric>;
 }
@@ -322,6 +329,14 @@ export interface Namespace {
   Capabilities: Dictionary<List<string>>;
   Meta: Dictionary<string>;
   ModifyIndex: number;
+}
+
+export interface Member {
+  Name: string;
+  Addr: string;
+  Port: number;
+  Status: string;
+  Tags: Record<string, string>;
 }
 
 export interface ServerHealth {

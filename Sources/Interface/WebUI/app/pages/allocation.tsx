@@ -5,25 +5,28 @@ import { Reason } from "../components/allocations";
 import { AllocationLink, Badge, Content, Empty, ExternalLink, Facts, loaded, notFound, Notice, Page, refused, Section, Tabs, Time } from "../components/basics";
 import { Copyable } from "../components/copy";
 import { eventTable } from "../components/events";
+import { prose } from "../components/health";
 import { Select } from "../components/inputs";
 import { LogView } from "../components/log";
 import { table } from "../components/table";
 import { Usage } from "../components/usage";
 import { call, download, encoded, withQuery } from "../core/api";
-import { hostAndPort, sentence, shortID } from "../core/format";
-import { allocationProblem, taskProblem } from "../core/health";
+import { commandLine, hostAndPort, shortID } from "../core/format";
+import { allocationProblem, isLive, pastVerdict, taskProblem } from "../core/health";
 import { Live, live } from "../core/live";
 import { clientRoute, failingChecks } from "../core/queries";
 import { denied } from "../core/rights";
 import { allocationPage, jobOf, jobPage, nodePage, parameter, setParameters, taskPage } from "../core/router";
 import { Allocation, Dictionary, Task, TaskState } from "../core/types";
 import { filesView } from "./files";
+import { lastWords } from "./runs";
 import { terminalView } from "./terminal";
 
 interface Check {
   Check: string;
   Service: string;
   Status: string;
+  StatusCode?: number;
   Output: string;
 }
 
@@ -33,9 +36,9 @@ function allocationRecord(id: string): Live<Allocation> {
 
 function ports(allocation: Allocation): Content {
   const rows = allocation.AllocatedResources?.Shared.Ports ?? [];
-  const link = (address: string): Content => <ExternalLink url={`http://${address}`} label={address} />;
+  const link = (address: string): Content => (allocation.ClientStatus === "running" ? <ExternalLink url={`http://${address}`} label={address} /> : address);
   return rows.length > 0 && (
-    <Section title="Ports">
+    <Section title={isLive(allocation) ? "Ports" : "Ports that it had"}>
       {table({
         rows,
         empty: "",
@@ -54,7 +57,12 @@ function checks(allocation: Allocation): Content {
       {table({
         rows: rows.sort((left, right) => (left.Service + left.Check).localeCompare(right.Service + right.Check)),
         empty: "",
-        columns: [["Service", (each) => each.Service], ["Check", (each) => each.Check], ["Status", (each) => <Badge status={each.Status} />], ["Output", (each) => each.Output.slice(0, 500)]],
+        columns: [
+          ["Service", (each) => each.Service],
+          ["Check", (each) => each.Check],
+          ["Status", (each) => <span class="whole"><Badge status={each.Status} />{each.StatusCode ? ` HTTP ${each.StatusCode}` : ""}</span>],
+          ["Output", (each) => <div class="brief" title={each.Output}>{each.Output.slice(0, 500)}</div>],
+        ],
       })}
     </Section>
   );
@@ -64,11 +72,21 @@ function stateOf(task: TaskState): string {
   return task.Failed ? "failed" : task.State;
 }
 
+function taskViews(task: TaskState | undefined): [string, string][] {
+  const views: [string, string][] = [["Logs", "logs"], ["Files", "fs"]];
+  return task?.State === "running" ? [...views, ["Terminal", "exec"]] : views;
+}
+
 function allocationOverview(allocation: Allocation): Content {
   const tasks = Object.entries(allocation.TaskStates ?? {});
   const isRunning = allocation.ClientStatus === "running";
   const failingCheck = isRunning && failingChecks(allocation.Job).get(allocation.ID);
+  const problem = allocationProblem(allocation);
+  const verdict = pastVerdict(allocation);
   const related = (id: string): Content => id && <AllocationLink id={id} />;
+  const banner = problem || failingCheck
+    ? <Notice tone="bad">{problem ? <Reason allocation={allocation} /> : prose(failingCheck || "")}</Notice>
+    : verdict && <Notice tone="quiet">{prose(verdict)}</Notice>;
   const page = (task: string): string => taskPage(allocation.ID, task);
   return [
     <Facts
@@ -80,8 +98,8 @@ function allocationOverview(allocation: Allocation): Content {
         ["Preempted by", related(allocation.PreemptedByAllocation)],
       ]}
     />,
-    allocationProblem(allocation) && <Notice tone="bad"><Reason allocation={allocation} /></Notice>,
-    <div>{failingCheck && <Notice tone="bad">{sentence(failingCheck)}</Notice>}</div>,
+    <div>{banner}</div>,
+    <div>{problem?.task !== undefined && lastWords(jobOf(allocation), allocation.ID, problem.task)}</div>,
     <div>{isRunning && <Usage allocation={allocation} />}</div>,
     <Section title="Tasks">
       {table({
@@ -92,7 +110,7 @@ function allocationOverview(allocation: Allocation): Content {
           ["State", ([, task]) => <Badge status={stateOf(task)} />],
           ["Restarts", ([, task]) => task.Restarts],
           ["Started", ([, task]) => <Time at={task.StartedAt} />],
-          ["", ([name]) => <span class="links"><a href={`${page(name)}/logs`}>Logs</a><a href={`${page(name)}/fs`}>Files</a><a href={`${page(name)}/exec`}>Terminal</a></span>],
+          ["", ([name, task]) => <span class="links">{taskViews(task).map(([label, path]) => <a href={`${page(name)}/${path}`}>{label}</a>)}</span>],
         ],
       })}
     </Section>,
@@ -122,9 +140,11 @@ function taskOverview(allocation: Allocation, name: string, state: TaskState): C
   const task = taskOf(allocation, name);
   const problem = taskProblem(state);
   const text = (key: string): string => String(task?.Config?.[key] ?? "");
+  const words = [task?.Config?.command ?? [], task?.Config?.args ?? []].flat().map(String);
   return [
-    <Facts facts={[["Driver", task?.Driver], ["Image", text("image")], ["Command", text("command")], ["Started", <Time at={state.StartedAt} />], ["Restarts", state.Restarts]]} />,
-    problem && <Notice tone="bad">{problem}</Notice>,
+    <Facts facts={[["Driver", task?.Driver], ["Image", text("image")], ["Started", <Time at={state.StartedAt} />], ["Restarts", state.Restarts]]} />,
+    <Facts facts={[[text("command") ? "Command" : "Arguments", words.length > 0 && <code>{commandLine(words)}</code>]]} />,
+    <div>{problem && [<Notice tone="bad">{problem}</Notice>, lastWords(jobOf(allocation), allocation.ID, name)]}</div>,
     <div>{state.State === "running" && <Usage allocation={allocation} task={name} />}</div>,
     <Section title="Events">{eventTable([allocation], name)}</Section>,
   ];
@@ -157,7 +177,7 @@ function taskDetailPage(allocation: Allocation, name: string, [tab = "", ...file
   }
   return (
     <Page title={name} trail={[...trailOf(allocation), [shortID(allocation.ID), allocationPage(allocation.ID)]]} status={state && stateOf(state)} actions={lifecycleActions(allocation, name)}>
-      <Tabs base={base} tabs={[["Overview", ""], ["Logs", "logs"], ["Files", "fs"], ["Terminal", "exec"]]} current={tab} />
+      <Tabs base={base} tabs={[["Overview", ""], ...taskViews(state)]} current={tab} />
       {state ? content(state) : <Empty>The node has not reported on this task yet.</Empty>}
     </Page>
   );
@@ -167,13 +187,12 @@ export function allocationDetailPage([id = "", ...rest]: string[]): JSX.Element 
   if (!/^[0-9a-f-]{2,36}$/.test(id)) return notFound();
   const record = allocationRecord(id);
   const allocation = record.data;
-  const title = `Allocation ${shortID(id)}`;
-  if (!allocation) return <Page title={title}>{loaded(record, () => null)}</Page>;
+  if (!allocation) return <Page title={`Allocation ${shortID(id)}`}>{loaded(record, () => null)}</Page>;
   const [tab = "", ...file] = rest;
   if (tab !== "" && tab !== "fs") return taskDetailPage(allocation, tab, file);
   const base = allocationPage(allocation.ID);
   return (
-    <Page title={title} trail={trailOf(allocation)} status={allocation.ClientStatus} actions={lifecycleActions(allocation)}>
+    <Page title={`Allocation ${allocation.Name}`} trail={trailOf(allocation)} status={allocation.ClientStatus} actions={lifecycleActions(allocation)}>
       <Tabs base={base} tabs={[["Overview", ""], ["Files", "fs"]]} current={tab} />
       {tab === "fs" ? filesView(allocation, `${base}/fs`, [], file) : allocationOverview(allocation)}
     </Page>

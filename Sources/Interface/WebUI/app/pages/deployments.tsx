@@ -1,7 +1,7 @@
 // A job's deployments: one with its allocations, failures and controls, and the history.
 import { h } from "preact";
 import { Action } from "../components/action";
-import { AllocationLink, Badge, Content, loaded, Section, Time } from "../components/basics";
+import { AllocationLink, Badge, Content, loaded, Notice, Section, Time } from "../components/basics";
 import { Cells } from "../components/cells";
 import { eventTable, Moment } from "../components/events";
 import { prose } from "../components/health";
@@ -9,13 +9,15 @@ import { Output } from "../components/log";
 import { table } from "../components/table";
 import { call, encoded, jobRoute, withQuery } from "../core/api";
 import { counted, exactDuration, groupBy, shortID, sum } from "../core/format";
+import { isBatch, isLive } from "../core/health";
 import { Live, live } from "../core/live";
 import { failingChecks, jobAllocations } from "../core/queries";
 import { denied } from "../core/rights";
-import { jobPage, parameter, setParameters } from "../core/router";
+import { deploymentPage, jobPage, parameter, setParameters } from "../core/router";
 import { AllocationStub, Deployment, Job, List } from "../core/types";
 import { revertAction } from "./job-actions";
-import { jobVersions } from "./versions";
+import { latestFailure } from "./runs";
+import { jobVersions, returnOf } from "./versions";
 
 interface Failure {
   AllocID: string;
@@ -97,7 +99,6 @@ function rules(job: Job, name: string, state: GroupState): string {
 function groupCells(job: Job, deployment: Deployment, own: AllocationStub[]): Content {
   const ids = new Set(own.map((each) => each.ID));
   const isCurrent = deployment.JobVersion === job.Version;
-  const isLive = (each: AllocationStub): boolean => ["running", "pending", "unknown"].includes(each.ClientStatus);
   const earlier = isCurrent ? (jobAllocations(job).data ?? []).filter((each) => !ids.has(each.ID) && isLive(each) && each.JobVersion !== job.Version) : [];
   const failing = failingChecks(job);
   return Object.entries(deployment.TaskGroups ?? {}).map(([name, state]) => {
@@ -107,7 +108,7 @@ function groupCells(job: Job, deployment: Deployment, own: AllocationStub[]): Co
     const counts = [
       `${state.HealthyAllocs} of ${state.DesiredTotal} ${isOver(deployment) ? "became " : ""}healthy`,
       state.UnhealthyAllocs > 0 && `${state.UnhealthyAllocs} unhealthy`,
-      state.DesiredCanaries > 0 && `${state.DesiredCanaries} ${state.DesiredCanaries === 1 ? "canary" : "canaries"}${state.Promoted ? " promoted" : ""}`,
+      state.DesiredCanaries > 0 && `${counted(state.DesiredCanaries, "canary", "canaries")}${state.Promoted ? " promoted" : ""}`,
     ];
     // Healthy canaries may wait for their promotion for any time.
     const hasDeadline = deployment.Status === "running" && state.HealthyAllocs < ((!state.Promoted && state.DesiredCanaries) || state.DesiredTotal);
@@ -144,24 +145,27 @@ function deploymentView(job: Job, deployment: Deployment): Content {
   );
 }
 
-/** The deployment that is going on or has failed, and the failure that the job's present version is the rollback of. */
-export function currentDeployment(job: Job): Content {
-  const all = deployments(job).data ?? [];
-  const undone = all.find((each) => each.Status === "failed" && each.JobVersion === job.Version - 1 && each.StatusDescription.includes("rolling back to job version"));
-  const latest = all[0]?.JobVersion === job.Version && !["successful", "cancelled"].includes(all[0].Status) ? all[0] : undefined;
-  return [
-    latest && deploymentView(job, latest),
-    undone && !job.Stop && (
-      <Section key="undone" title={`Version ${undone.JobVersion} failed and was rolled back`} actions={<a href={deploymentPage(job, undone)}>Its deployment</a>}>
-        <p class="muted">{undone.StatusDescription}</p>
-        {failures(job, undone)}
-      </Section>
-    ),
-  ];
+/** The version that the present one is the rollback of. Its deployment is collected long before the versions are. */
+function rollback(job: Job, all: Deployment[]): Content {
+  const deployment = all.find((each) => each.Status === "failed" && each.JobVersion === job.Version - 1 && each.StatusDescription.includes("rolling back to job version"));
+  const versions = jobVersions(job).data?.Versions ?? [];
+  const back = versions[0]?.Version === job.Version ? returnOf(versions[0], versions) : undefined;
+  if (job.Stop || !(deployment || back?.isAutomatic)) return null;
+  const links = [deployment && <a href={deploymentPage(job, deployment.ID)}>Its deployment</a>, <a href={`${jobPage(job)}/versions`}>Its changes</a>];
+  return (
+    <Section key="undone" title={`Version ${job.Version - 1} failed and was rolled back`} actions={<span class="links">{links}</span>}>
+      <Notice tone="warning">What it changed is not part of the job now{back && `: version ${job.Version} is a copy of version ${back.origin.Version}`}.</Notice>
+      <p class="muted">{deployment?.StatusDescription ?? "Its deployment was garbage collected."}</p>
+      {deployment ? failures(job, deployment) : latestFailure(job, job.Version - 1, true)}
+    </Section>
+  );
 }
 
-function deploymentPage(job: Job, { ID }: Deployment): string {
-  return withQuery(`${jobPage(job)}/deployments`, { deployment: ID });
+/** The deployment that is going on or has failed, and the failure that the job's present version is the rollback of. */
+export function currentDeployment(job: Job): Content {
+  const all = isBatch(job) ? undefined : deployments(job).data;
+  const latest = all?.[0]?.JobVersion === job.Version && !["successful", "cancelled"].includes(all[0].Status) ? all[0] : undefined;
+  return all && [latest && deploymentView(job, latest), job.Version > 1 && rollback(job, all)];
 }
 
 export function deploymentsTab(job: Job): Content {
@@ -175,7 +179,7 @@ export function deploymentsTab(job: Job): Content {
           rows,
           empty: "There are no deployments. Service and system jobs get one when they change.",
           columns: [
-            ["ID", (each) => <a class="id" href={deploymentPage(job, each)}>{shortID(each.ID)}</a>],
+            ["ID", (each) => <a class="id" href={deploymentPage(job, each.ID)}>{shortID(each.ID)}</a>],
             ["Version", (each) => each.JobVersion],
             ["Status", (each) => <Badge status={each.Status} />],
             ["Healthy", (each) => `${total(each, "HealthyAllocs")} of ${total(each, "DesiredTotal")}`],

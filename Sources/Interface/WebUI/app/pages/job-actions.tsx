@@ -82,7 +82,7 @@ export function revertAction(job: Job, version: number): JSX.Element {
   );
 }
 
-export function jobActions(job: Job): Content {
+export function jobActions(job: Job, isRunning: boolean): Content {
   const may = (...operations: string[]): string | undefined => denied(["submit-job", ...operations], job.Namespace);
   const submit = may("register-job");
   const edit = <Action label="Edit" denied={submit} run={async () => navigate(withQuery("/ui/jobs/run", { edit: `${job.ID}@${job.Namespace}` }))} />;
@@ -100,8 +100,8 @@ export function jobActions(job: Job): Content {
       <Action label="Launch now" tone="primary" denied={may("dispatch-job", "force-periodic-job")} run={() => call("POST", jobRoute(job, "/periodic/force"), {})} done="Launched." />
     ),
     !job.ParentID && edit,
-    !isTemplate(job) && <Action label="Terminal" denied={denied("alloc-exec", job.Namespace)} run={async () => navigate(encoded`/ui/exec/${job.ID}@${job.Namespace}`)} />,
-    !isTemplate(job) && (
+    isRunning && <Action label="Terminal" denied={denied("alloc-exec", job.Namespace)} run={async () => navigate(encoded`/ui/exec/${job.ID}@${job.Namespace}`)} />,
+    isRunning && (
       <Action label="Restart" denied={denied("alloc-lifecycle", job.Namespace)} question="Restart the running tasks in place, one allocation at a time? Keep this tab open until it is done." run={() => restart(job)} />
     ),
     <Action label="Stop" tone="danger" denied={may("deregister-job", "purge-job")} question={`Stop ${job.ID} and all its allocations?`} run={() => call("DELETE", jobRoute(job))} done="Stopped." />,

@@ -2,21 +2,21 @@
 import { h } from "preact";
 import { AllocationTable } from "../components/allocations";
 import { Content, Empty, ExternalLink, Facts, JobLink, loaded, notFound, Notice, Page, Section, Tabs, Time, toneOf } from "../components/basics";
-import { HealthBar, healthName, healthReason, passingShare } from "../components/health";
+import { countsOf, healthBar, healthName, healthReason, passingShare } from "../components/health";
 import { whyUnplaced } from "../components/placement";
 import { keyValueTable, table } from "../components/table";
 import { encoded, jobRoute, withQuery } from "../core/api";
 import { groupBy, mebibytes, megahertz, sum } from "../core/format";
-import { runsOnEveryNode } from "../core/health";
+import { isBatch, runsOnEveryNode } from "../core/health";
 import { Live, live } from "../core/live";
 import { failingChecks, jobAllocations, jobDefinition, jobStatuses } from "../core/queries";
 import { jobPage, splitName } from "../core/router";
-import { Evaluation, HealthCounts, Job, JobName, JobStatus, TaskGroup } from "../core/types";
+import { Evaluation, Job, JobName, JobStatus, TaskGroup } from "../core/types";
 import { currentDeployment, deploymentsTab } from "./deployments";
 import { evaluationTable } from "./evaluations";
 import { isTemplate, jobActions, scaleAction } from "./job-actions";
 import { variablesTab } from "./job-variables";
-import { jobList } from "./jobs";
+import { jobList, typeName } from "./jobs";
 import { jobRuns, latestFailure, runsTab } from "./runs";
 import { servicesTab } from "./services";
 import { actionsOf, actionsTab } from "./task-actions";
@@ -33,15 +33,10 @@ function problem(job: Job, { Health: health }: JobStatus): Content {
 
 function groups(job: Job, status: JobStatus): Content {
   const running = groupBy((status.Allocs ?? []).filter((each) => each.ClientStatus === "running"), (each) => each.Group);
-  const counts = (group: TaskGroup): HealthCounts | undefined => status.Health?.Groups?.find((each) => each.Name === group.Name);
   const reserved = ({ Tasks }: TaskGroup, what: "CPU" | "MemoryMB"): number => sum(Tasks, (task) => task.Resources[what]);
   function versions(group: TaskGroup): Content {
     const all = [...groupBy(running.get(group.Name) ?? [], (each) => String(each.JobVersion))].sort(([a], [b]) => Number(b) - Number(a));
     return all.map(([version, each], at) => [at > 0 && ", ", <a href={withQuery(`${jobPage(job)}/allocations`, { version })}>{each.length} at v{version}</a>]);
-  }
-  function bar(group: TaskGroup): Content {
-    const own = counts(group);
-    return own && own.Wanted + own.Running > 0 && <HealthBar counts={own} />;
   }
   return table({
     rows: job.TaskGroups,
@@ -50,7 +45,7 @@ function groups(job: Job, status: JobStatus): Content {
     columns: [
       ["Group", (group) => <a href={jobPage(job) + encoded`/${group.Name}`}>{group.Name}</a>],
       ["Count", (group) => (runsOnEveryNode(job) ? "every node" : group.Count)],
-      ["Allocations", bar, (group) => passingShare(counts(group))],
+      ["Allocations", (group) => healthBar(status, group), (group) => passingShare(countsOf(status, group))],
       ["Versions", versions, false],
       ["Tasks", (group) => group.Tasks.map((task) => `${task.Name} (${task.Driver})`).join(", ")],
       ["Each reserves", (group) => `${megahertz(reserved(group, "CPU"))}, ${mebibytes(reserved(group, "MemoryMB"))}`, (group) => reserved(group, "MemoryMB")],
@@ -66,21 +61,23 @@ function allocationsTab(job: Job, group?: string): Content {
 }
 
 function overviewTab(job: Job, statuses: Live<JobStatus[]>): Content {
-  const health = statuses.data?.[0]?.Health;
+  const status = statuses.data?.[0];
+  // A failed deployment shows the output itself.
+  const isFailing = toneOf(status?.Health?.Status ?? "") === "bad" && status?.LatestDeployment?.Status !== "failed" && !status?.LatestDeployment?.IsActive;
   const schedule = job.Periodic && `${job.Periodic.Spec || job.Periodic.Specs?.join(", ")} (${job.Periodic.TimeZone || "UTC"})`;
   return [
     <Facts
       facts={[
-        ["Allocations", health && health.Wanted + health.Running > 0 && <HealthBar counts={health} />],
-        ["Type", job.Type], ["Namespace", job.Namespace], ["Version", job.Version], ["Priority", job.Priority],
+        ["Allocations", status && healthBar(status)],
+        ["Type", typeName(job, isTemplate(job) && (job.ParameterizedJob && !job.Dispatched ? "parameterized" : "periodic"))], ["Namespace", job.Namespace], ["Version", job.Version], ["Priority", job.Priority],
         ["Node pool", job.NodePool], ["Datacenters", job.Datacenters?.join(", ")], ["Schedule", schedule],
         ["Parent", job.ParentID && <JobLink job={{ ID: job.ParentID, Namespace: job.Namespace }} />],
         ["Submitted", <Time at={job.SubmitTime} />],
       ]}
     />,
     job.UI && <p class="links">{job.UI.Description} {job.UI.Links?.map((link) => <ExternalLink url={link.URL ?? link.Url ?? ""} label={link.Label} />)}</p>,
-    <div>{statuses.data?.[0] && problem(job, statuses.data[0])}</div>,
-    <div>{latestFailure(job, isTemplate(job) ? undefined : job.Version)}</div>,
+    <div>{status && problem(job, status)}</div>,
+    <div>{latestFailure(job, isTemplate(job) ? undefined : job.Version, isFailing)}</div>,
     isTemplate(job)
       ? <Section title="Launches">{jobList([], "Nothing was launched, or it was garbage collected. The Runs tab keeps how earlier launches ended.", job)}</Section>
       : [
@@ -125,7 +122,7 @@ export function jobDetailPage(path: string[]): JSX.Element {
   function content(job: Job): Content {
     const names = isTemplate(job)
       ? ["Runs", "Versions", "Definition", "Variables"]
-      : ["Allocations", "Runs", "Deployments", "Versions", "Definition", "Evaluations", "Services", "Variables", ...(actionsOf(job).length > 0 ? ["Actions"] : [])];
+      : ["Allocations", "Runs", ...(isBatch(job) ? [] : ["Deployments"]), "Versions", "Definition", "Evaluations", "Services", "Variables", ...(actionsOf(job).length > 0 ? ["Actions"] : [])];
     const tabs = names.map((label): [string, string] => [label, label.toLowerCase()]);
     const view = views.get(tab);
     return [
@@ -134,7 +131,7 @@ export function jobDetailPage(path: string[]): JSX.Element {
     ];
   }
   return (
-    <Page title={name.ID} trail={trail} status={status && healthName(status)} actions={definition.data && jobActions(definition.data)}>
+    <Page title={name.ID} trail={trail} status={status && healthName(status)} actions={definition.data && jobActions(definition.data, status?.Allocs?.some((each) => each.ClientStatus === "running") ?? false)}>
       {loaded(definition, content, definition.error?.status === 404 && goneJob(name))}
     </Page>
   );

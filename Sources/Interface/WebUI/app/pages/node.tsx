@@ -12,7 +12,7 @@ import { call, encoded, quoted, withQuery } from "../core/api";
 import { bytes, counted, duration, epoch, mebibytes, megahertz, shortID } from "../core/format";
 import { nodeCapacity, nodeState } from "../core/health";
 import { live } from "../core/live";
-import { allocationsWhere, hostStats, nodeUsage } from "../core/queries";
+import { allocationsWhere, failingChecksOnNode, hostStats, nodeUsage } from "../core/queries";
 import { denied } from "../core/rights";
 import { jobOf, nodePage } from "../core/router";
 import { ClientNode, List } from "../core/types";
@@ -106,7 +106,7 @@ function nodeOverview(node: ClientNode): Content {
     node.Drain && <Notice tone="warning">This node is draining{epoch(deadline) > 0 ? ["; the deadline is ", <Time at={deadline} />] : " without a deadline"}.</Notice>,
     <div>{load(node)}</div>,
     <Section title="Allocations">
-      {loaded(allocationsWhere("*", `NodeID == ${quoted(node.ID)}`), (all) => <AllocationTable allocations={all} context="node" />)}
+      {loaded(allocationsWhere("*", `NodeID == ${quoted(node.ID)}`), (all) => <AllocationTable allocations={all} context="node" failing={failingChecksOnNode(node.ID)} />)}
     </Section>,
     <Section title="Events">
       {table({

@@ -2,7 +2,7 @@
 import { h } from "preact";
 import { Reason } from "../components/allocations";
 import { Badge, Content, Empty, JobLink, loaded, Meter, Notice, Page, Section, Time } from "../components/basics";
-import { HealthBar, healthName, healthReason } from "../components/health";
+import { healthBar, healthName, healthReason } from "../components/health";
 import { whyUnplaced } from "../components/placement";
 import { withQuery } from "../core/api";
 import { counted, groupBy, mebibytes, megahertz, sum } from "../core/format";
@@ -34,7 +34,7 @@ function jobFindings(jobs: JobStatus[], statuses: string[]): Finding[] {
       status === "deploying" && deployment?.RequiresPromotion && !deployment.AllAutoPromote && [" ", <a href={jobPage(job)}>See the canaries</a>],
       status === "blocked" && !job.ChildStatuses && <div class="muted">{whyUnplaced(job, health.Reason)}</div>,
     ];
-    return { status, subject: <JobLink job={job} />, view, figure: health.Wanted > 0 && <HealthBar counts={health} /> };
+    return { status, subject: <JobLink job={job} />, view, figure: healthBar(job) };
   }));
 }
 

@@ -2,11 +2,13 @@
 import { h } from "preact";
 import { Badge, Content, Facts, loaded, Section, Time } from "../components/basics";
 import { Moment } from "../components/events";
+import { aboutTask } from "../components/health";
 import { Select } from "../components/inputs";
 import { Output } from "../components/log";
 import { table } from "../components/table";
 import { jobRoute, withQuery } from "../core/api";
 import { bytes, duration, epoch, fromBase64, shortID } from "../core/format";
+import { exitText } from "../core/health";
 import { Live, live } from "../core/live";
 import { denied } from "../core/rights";
 import { jobPage, parameter, setParameters } from "../core/router";
@@ -48,7 +50,7 @@ function explanation(run: Run): string {
   if (run.Outcome === "not-started") return run.Message;
   if (run.Outcome === "memory-limit") return `It was killed at its own memory limit of ${bytes(run.MemoryLimitBytes)}. Raise resources.memory.`;
   if (run.Outcome === "host-memory") return `It was killed below its own limit, because ${run.NodeName} ran short of memory.`;
-  return (run.Signal > 0 ? `It was ended by signal ${run.Signal}. ` : `It exited with status ${run.ExitCode}. `) + run.Message;
+  return `${exitText(run.ExitCode, run.Signal)} ${run.Message}`;
 }
 
 function memory(run: Run): string {
@@ -68,7 +70,7 @@ function logTail(name: string, encoded: string | null): Content {
 function details(title: string, run: Run): Content {
   return (
     <Section key={nameOf(run)} title={title}>
-      <p><Badge status={run.Outcome} /> <strong>{run.Task}:</strong> {explanation(run)}</p>
+      <p><Badge status={run.Outcome} /> {aboutTask(run.Task, explanation(run))}</p>
       <Facts
         facts={[
           ["Ended", <Moment at={run.FinishedAt} />], ["Job", run.JobID], ["Version", run.JobVersion],
@@ -82,16 +84,20 @@ function details(title: string, run: Run): Content {
   );
 }
 
-/** One line about the latest recorded failure: of one version, or without it of any launch. */
-export function latestFailure(job: JobName, version?: number): Content {
+/** What a task of an allocation wrote last before its latest failure. */
+export function lastWords(job: JobName, allocation: string, task: string): Content {
+  const run = jobRuns(job).data?.find((each) => each.AllocID === allocation && each.Task === task && isFailure(each));
+  return run && (logTail("stderr", run.Stderr) ?? logTail("stdout", run.Stdout));
+}
+
+/** One line about the latest recorded failure: of one version, or without it of any launch. While it matters, with its output. */
+export function latestFailure(job: JobName, version: number | undefined, showsOutput: boolean): Content {
   const path = jobRoute(job, "/runs", { logs: false });
   const run = live<Run[]>(path, { tables: ["runs"], denied: denied("read-logs", job.Namespace) }).data?.find(isFailure);
-  return run && run.JobVersion === (version ?? run.JobVersion) && (
-    <p>
-      Latest failure, <Time at={run.FinishedAt} />: <strong>{run.Task}</strong>. {explanation(run)}{" "}
-      <a href={`${jobPage(job)}/runs`}>Run record</a>
-    </p>
-  );
+  return run && run.JobVersion === (version ?? run.JobVersion) && [
+    <p>Latest failure, <Time at={run.FinishedAt} />: {aboutTask(run.Task, explanation(run))} <a href={`${jobPage(job)}/runs`}>Run record</a></p>,
+    showsOutput && lastWords(job, run.AllocID, run.Task),
+  ];
 }
 
 export function runsTab(job: JobName): Content {

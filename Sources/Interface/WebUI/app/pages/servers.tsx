@@ -6,25 +6,11 @@ import { agentLog } from "../components/monitor";
 import { keyValueTable, table } from "../components/table";
 import { encoded } from "../core/api";
 import { counted, duration, hostAndPort, parsedDuration } from "../core/format";
-import { Live, live } from "../core/live";
-import { serverHealth } from "../core/queries";
-import { denied } from "../core/rights";
+import { members, serverHealth } from "../core/queries";
 import { region, settings } from "../core/session";
-import { ServerHealth } from "../core/types";
-
-interface Member {
-  Name: string;
-  Addr: string;
-  Port: number;
-  Status: string;
-  Tags: Record<string, string>;
-}
+import { Member, ServerHealth } from "../core/types";
 
 const serverPage = (name: string): string => encoded`/ui/servers/${name}`;
-
-function members(): Live<{ Members: Member[] }> {
-  return live("/v1/agent/members", { every: 5000, denied: denied("node:read") });
-}
 
 function raft({ Healthy, FailureTolerance, Servers }: ServerHealth): Content {
   const tolerance = FailureTolerance > 0
@@ -82,7 +68,7 @@ export function serversPage([name, tab = "", ...rest]: string[]): JSX.Element {
       <Section title="Gossip">
         {loaded(members(), ({ Members }) => table({
           rows: Members,
-          empty: "No server is known. Join one with serai server join.",
+          empty: ["No server is known. Join one with ", <code>serai server join</code>, "."],
           columns: [
             ["Member", (member) => <a href={serverPage(member.Name)}>{member.Name}</a>],
             ["Status", (member) => <Badge status={member.Status} />],

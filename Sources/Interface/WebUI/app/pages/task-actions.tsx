@@ -7,7 +7,7 @@ import { Output } from "../components/log";
 import { table } from "../components/table";
 import { jobRoute } from "../core/api";
 import { Ending, Session } from "../core/exec";
-import { counted, shortID } from "../core/format";
+import { commandLine, counted, shortID } from "../core/format";
 import { jobAllocations } from "../core/queries";
 import { redraw } from "../core/redraw";
 import { denied } from "../core/rights";
@@ -32,10 +32,6 @@ const parallelRuns = 50;
 
 export function actionsOf(job: Job): Listed[] {
   return job.TaskGroups.flatMap((group) => group.Tasks.flatMap((task) => (task.Actions ?? []).map((action) => ({ ...action, group: group.Name, task: task.Name }))));
-}
-
-function commandLine({ Command, Args }: TaskAction): string {
-  return [Command, ...(Args ?? [])].map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : JSON.stringify(word))).join(" ");
 }
 
 class ActionsView extends Component<{ job: Job }, unknown> {
@@ -109,7 +105,7 @@ class ActionsView extends Component<{ job: Job }, unknown> {
           search: (each) => `${each.Name} ${each.group} ${each.task}`,
           columns: [
             ["Action", (each) => <strong>{each.Name}</strong>], ["Group", (each) => each.group], ["Task", (each) => each.task],
-            ["Command", (each) => <code>{commandLine(each)}</code>], ["", (each) => this.button(each, all)],
+            ["Command", (each) => <code>{commandLine([each.Command, ...(each.Args ?? [])])}</code>], ["", (each) => this.button(each, all)],
           ],
         }))}
         {this.runs.map((run) => this.result(run))}
