@@ -28,6 +28,46 @@ private let nomadProgram = Programs.packageFolder + "/.build/nomad/bin/nomad"
     }
   }
 
+  /// Another Serai plays the old cluster.
+  @Test func aDryRunPlansWithTheNodeMetadataThatARealRunCopies() async throws {
+    try await Scratch.with { scratch in
+      let agents: [Agent] = try ["old", "new"].map {
+        try Agent(scratch, .development, label: $0, clientSettings: #"meta { rack = "r1" }"#, ownCgroup: true)
+      }
+      for agent in agents {
+        try await agent.start()
+        try await until("its node is ready") {
+          try await agent.get("/v1/nodes").arrayValue?.first?["Status"] == "ready"
+        }
+      }
+      let (old, new) = (agents[0], agents[1])
+      try await old.succeeds("node", "meta", "apply", "-unset", "rack", "zone=z9")
+      let jobs: [(id: String, constraint: [String], says: String?)] = [
+        ("equal", ["${meta.zone}", "=", "z9"], nil), ("matching", ["${meta.zone}", "regexp", "^z[0-9]"], nil),
+        ("unset", ["${meta.rack}", "is_not_set", ""], nil),
+        ("other", ["${meta.zone}", "=", "z1"], "1 node does not meet the constraint ${meta.zone} = z1"),
+        ("gone", ["${meta.rack}", "=", "r1"], "1 node does not meet the constraint ${meta.rack} = r1"),
+      ]
+      for (id, constraint, _) in jobs {
+        let job = """
+          {"Job": {"ID": "\(id)", "Type": "batch", "Stop": true, "TaskGroups": [{"Name": "g", \(Self.task),
+           "Constraints": [{"LTarget": "\(constraint[0])", "Operand": "\(constraint[1])", "RTarget": "\(constraint[2])"}]}]}}
+          """
+        try #require(try await old.request(.put, "/v1/jobs", body: job).status == .ok)
+      }
+      let outcome = try await new.serai(
+        "migrate", "-dry-run", "-json", "-from", old.address, "-node", "old=new")
+      let results = try JSON.decode([JSONValue].self, from: outcome.output)
+      for (id, _, says) in jobs {
+        let result: JSONValue = try #require(results.first { $0["Name"]?.stringValue == id }, "\(outcome)")
+        let obstacles: [JSONValue] = says.map { [.string("group \"g\" cannot be placed: " + $0)] } ?? []
+        #expect(result["Status"] == (says == nil ? "would run" : "would not run"), "\(result)")
+        #expect(result["Obstacles"] == .array(obstacles) && !JSON.text(result).contains("planned without"), "\(result)")
+      }
+      #expect(try await new.get("/v1/jobs") == [])
+    }
+  }
+
   @Test(.enabled(if: Files.exists(nomadProgram), "needs Nomad: `make peers` installs it with micromamba"))
   func everythingMovesFromARealNomadWhichStaysAsItWas() async throws {
     try await Scratch.with { scratch in
@@ -129,7 +169,7 @@ private let nomadProgram = Programs.packageFolder + "/.build/nomad/bin/nomad"
       #expect(canary["Meta"]?["v"] == "1" && canary["VersionTag"]?["Name"] == "good")
       try await obey(again["canary"], "-version 1")
       try await obey(again["admin"], "acl token create")
-      try await obey(again["sso"], "auth-method update", ["OIDC_CLIENT_SECRET": "sesame"])
+      try await obey(again["sso"], "auth-method update", ["OIDC_CLIENT_SECRET": #"ses"a\me"#])
       let ci = try await Operator(agent: serai, token: secrets["ci"] ?? "").request(.get, "/v1/acl/token/self").json
       #expect(ci["ExpirationTime"]?.stringValue != nil)
       try await new.succeeds("acl", "token", "delete", ci["AccessorID"]?.stringValue ?? "")
@@ -150,6 +190,9 @@ private let nomadProgram = Programs.packageFolder + "/.build/nomad/bin/nomad"
       #expect(try await old.request(.get, "/v1/jobs?namespace=*").index == index)
       try await obey(last["nightly"], "nomad job stop")
       #expect(try await old.request(.get, "/v1/job/nightly").json["Stop"] == true)
+      // That stop turns the job's scaling policy off in Nomad.
+      try await obey(last["web"], "nomad job stop")
+      #expect(try await migrate()["web"]?["Status"] == "unchanged")
       try await new.succeeds("job", "stop", "-detach", "canary")
       try await new.succeeds("job", "stop", "-detach", "-namespace", "prod", "web")
     }
@@ -216,7 +259,8 @@ private let nomadProgram = Programs.packageFolder + "/.build/nomad/bin/nomad"
       }
       """
     try await job(
-      "web", #"namespace = "prod""#, group: "service { name = \"web\" }\nnetwork {\n port \"http\" {}\n}",
+      "web", #"namespace = "prod""#,
+      group: "scaling { max = 2 }\nservice { name = \"web\" }\nnetwork {\n port \"http\" {}\n}",
       task: template)
     try await job("nightly", "type = \"batch\"\nperiodic { crons = [\"@yearly\"] }")
     try await nomad.succeeds("job", "periodic", "force", "-detach", "nightly")

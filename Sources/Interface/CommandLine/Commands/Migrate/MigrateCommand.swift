@@ -45,6 +45,14 @@ let migrate = Command(
     throw CommandFailure(
       "\(target.settings.address) is not a Serai agent that can take a migration: name one with -address or NOMAD_ADDR")
   }
+  // A token that this cluster does not know, such as Nomad's, would have every object refused.
+  do { _ = try target.get("/v1/acl/token/self") as JSONValue } catch let error as APIError {
+    guard error.status != .forbidden || target.settings.token?.isEmpty != false else {
+      throw CommandFailure(
+        "\(target.settings.address) does not take the token (\(error.text)): give a management token of the new cluster "
+          + "with -token or NOMAD_TOKEN")
+    }
+  }
   let inventory: MigrationInventory
   do {
     inventory = try MigrationInventory(reading: source, options)

@@ -4,6 +4,9 @@ internal import Model
 
 /// Writes an inventory into this cluster, each object after those that it refers to. A refused object does not stop the others.
 final class Migration {
+  /// So many of the fields in which an object differs are named.
+  private static let mostPlaces: Int = 6
+
   let inventory: MigrationInventory
   let target: APIClient
   let options: MigrationOptions
@@ -14,8 +17,8 @@ final class Migration {
   private var places: [[String]: Int] = [:]
   /// This cluster's nodes that are not down; nil if they may not be read.
   var nodes: [Node]?
-  /// Whether a dry run has left out node metadata that a real one would have written by now.
-  var hasPendingMetadata: Bool = false
+  /// The metadata that a dry run has left out and a real one would have written by now, by node. Nil unsets a key.
+  var pendingMetadata: [Identifier: [String: String?]] = [:]
   /// The CSI plugins whose jobs this run has started, or would start.
   var startingPlugins: Set<String> = []
 
@@ -51,19 +54,43 @@ final class Migration {
   }
 
   /// Decides about an object by what is here already, and writes it unless this is a dry run.
-  /// - Parameter isSame: nil if there is no such object here.
-  func settle(_ result: inout MigrationResult, isSame: Bool?, write: () throws -> Void) throws {
+  /// - Parameters:
+  ///   - isSame: nil if there is no such object here.
+  ///   - places: the names of what differs.
+  func settle(_ result: inout MigrationResult, isSame: Bool?, in places: [String] = [], write: () throws -> Void) throws
+  {
     if isSame == true { return result.status = .unchanged }
     guard isSame == nil || options.overwrites else {
-      result.obstacles.append("it exists here and differs: -overwrite replaces it")
+      var seen: Set<String> = []
+      let names: [String] = places.filter { seen.insert($0).inserted }
+      let rest: String = names.count > Self.mostPlaces ? " and \(names.count - Self.mostPlaces) more" : ""
+      let list: String = names.isEmpty ? "" : " in " + names.prefix(Self.mostPlaces).joined(separator: ", ") + rest
+      result.obstacles.append("it exists here and differs\(list): -overwrite replaces it")
       return result.status = .kept
     }
     if !options.isDryRun { try write() }
     result.status = options.isDryRun ? .wouldCopy : .copied
   }
 
+  /// The fields in which a record differs from the one that is here.
+  static func places<Value: FieldValue>(_ old: Value?, _ new: Value) throws -> [String] {
+    guard let old else { return [] }
+    let sides: [JSONValue] = try [old, new].map { try JSON.decode(JSONValue.self, from: JSON.encode($0)) }
+    let keys: [String] = sides.flatMap { $0.objectValue?.members.map(\.key) ?? [] }
+    return keys.filter { sides[0][$0] != sides[1][$0] }
+  }
+
+  /// Takes a server's refusal as the obstacles.
+  func refuse(_ result: inout MigrationResult, _ error: APIError) {
+    result.refuse(error)
+    guard error.status == .forbidden, error.text.hasPrefix("Permission denied") else { return }
+    result.advise(
+      "The token for this cluster lacks a right. Migrate again with a management token in NOMAD_TOKEN.",
+      [commands.again])
+  }
+
   /// Has `work` find what becomes of one object, and reports it.
-  /// - Parameter canWait: the object is left to a later run, not refused, if this token, a node or a plugin cannot write it now.
+  /// - Parameter canWait: the object is left to a later run, not refused, if a server, a node or a plugin cannot write it now.
   func record(
     _ kind: String, _ name: String, in namespace: String = "", canWait: Bool = false,
     _ work: (inout MigrationResult) throws -> Void
@@ -71,14 +98,11 @@ final class Migration {
     var result = MigrationResult(kind: kind, namespace: namespace, name: name)
     do {
       try work(&result)
-    } catch let error as APIError where canWait && (error.status == .forbidden || error.status.rawValue >= 500) {
+    } catch let error as APIError where canWait && error.status.rawValue >= 500 {
       result.refuse(error)
-      result.leave(
-        error.status == .forbidden
-          ? "The token for this cluster lacks a right. Migrate again with a management token in NOMAD_TOKEN."
-          : "This cluster could not do it now, for the reason above. Migrate again.", [commands.again])
+      result.leave("This cluster could not do it now, for the reason above. Migrate again.", [commands.again])
     } catch let error as APIError where error.status.rawValue < 500 {
-      result.refuse(error)
+      refuse(&result, error)
     } catch {
       throw CommandFailure("Error copying \(kind) \(name): \(error). Run the command again to continue")
     }
@@ -89,14 +113,18 @@ final class Migration {
 
   private func copy(_ given: Variable) throws {
     let path: String = MigrationInventory.variablePath(given.path)
-    // A lock without items is its holder's to take again.
-    guard !given.items.isEmpty else { return }
     try record("variable", given.path, in: given.namespace) { result in
+      guard !given.items.isEmpty else {
+        result.notes.append("it is only a lock, which its holder has to take again here")
+        return result.status = .left
+      }
       if given.lock != nil { result.notes.append("its lock is left out") }
       let old: Variable? = try target.optional(path, namespace: given.namespace)
       var variable = Variable()
       (variable.namespace, variable.path, variable.items) = (given.namespace, given.path, given.items)
-      try settle(&result, isSame: old.map { $0.items == given.items }) {
+      let keys: [String] = (given.items.entries + (old?.items.entries ?? [])).map(\.key)
+      let places: [String] = keys.filter { old?.items[$0] != given.items[$0] }.sorted()
+      try settle(&result, isSame: old.map { $0.items == given.items }, in: places) {
         do {
           let _: JSONValue = try target.put(
             path, ["cas": "\(old?.modifyIndex ?? 0)"], body: variable, namespace: given.namespace)
@@ -112,13 +140,13 @@ final class Migration {
   private func reportTheRest() throws {
     for (kind, name) in inventory.unsupported {
       try record(kind, name) {
-        $0.leave("Serai has no quotas or Sentinel policies. Enforce these rules where jobs are submitted.")
+        $0.leave("Serai has no quotas or Sentinel policies. Enforce <its|their> rules where jobs are submitted.")
       }
     }
     for region in inventory.otherRegions {
       try record("region", region) {
         $0.leave(
-          "One run copies one region. Migrate each of the others once it exists here.",
+          "One run copies one region. Migrate <this one|each of these> once it exists here.",
           [commands.migrate(region: region)])
       }
     }
@@ -128,7 +156,7 @@ final class Migration {
       try record("unread", what) { result in
         result.obstacles.append(reason)
         result.leave(
-          "Nomad did not give these, for the reasons above. Migrate again with its management token in "
+          "Nomad did not give <this|these>, for the reasons above. Migrate again with its management token in "
             + "\(MigrationCommands.tokenVariable).", [commands.again])
       }
     }

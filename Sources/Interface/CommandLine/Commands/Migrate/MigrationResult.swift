@@ -23,6 +23,8 @@ struct MigrationResult: Record {
     var text: String = ""
     /// Lines for a shell, in their order.
     var commands: [String] = []
+    /// The text where several objects share it.
+    var plural: String = ""
 
     mutating func visit<V: FieldVisitor>(_ v: inout V) {
       v.field(1, "Text", &text)
@@ -41,6 +43,8 @@ struct MigrationResult: Record {
   var chores: [Chore] = []
   /// Of a job in a dry run.
   var differences: [JobDifference.Finding] = []
+  /// Whether one of the chores says what to do about the obstacles.
+  var hasAdvice: Bool = false
 
   /// Whether the object is here as it is in Nomad, or would be after a real run.
   var isHere: Bool { ![.kept, .refused, .left].contains(status) }
@@ -69,8 +73,16 @@ struct MigrationResult: Record {
   }
 
   /// Adds to the operator's list. Objects with the same `text` share an item there, so it should name none.
+  /// - Parameter text: as for `inflected`.
   mutating func ask(_ text: String, _ commands: [String] = []) {
-    chores.append(Chore(text: text, commands: commands))
+    chores.append(
+      Chore(text: inflected(text, isPlural: false), commands: commands, plural: inflected(text, isPlural: true)))
+  }
+
+  /// Says what to do about the obstacles.
+  mutating func advise(_ text: String, _ commands: [String]) {
+    ask(text, commands)
+    hasAdvice = true
   }
 
   /// Leaves the whole object to the operator.
@@ -88,17 +100,28 @@ struct MigrationResult: Record {
   }
 }
 
+/// A text in one number. It has both forms where they differ, as in `<It is|They are> here`.
+func inflected(_ text: String, isPlural: Bool) -> String {
+  let pieces: [Substring] = text.split(separator: "<", omittingEmptySubsequences: false)
+  return pieces.dropFirst().reduce(String(pieces.first ?? "")) { done, piece in
+    let forms: [Substring] = piece.prefix { $0 != ">" }.split(separator: "|", omittingEmptySubsequences: false)
+    guard forms.count == 2, let end = piece.firstIndex(of: ">") else { return done + "<" + piece }
+    return done + forms[isPlural ? 1 : 0] + piece[end...].dropFirst()
+  }
+}
+
 extension [MigrationResult] {
   /// The list of what is left to do, and a last line with the counts.
   func conclusion(isDryRun: Bool) -> Printed {
     var texts: [String] = []
-    var items: [String: (titles: [String], commands: [String])] = [:]
+    var items: [String: (titles: [String], commands: [String], plural: String)] = [:]
     for result in self {
-      let problem = MigrationResult.Chore(text: "See the reasons above, and migrate again when they are gone.")
-      for chore in (result.status.isProblem ? [problem] : []) + result.chores {
+      let advice: String = "See the reasons above, and migrate again when they are gone."
+      let problem = MigrationResult.Chore(text: advice, plural: advice)
+      for chore in (result.status.isProblem && !result.hasAdvice ? [problem] : []) + result.chores {
         if items[chore.text] == nil { texts.append(chore.text) }
         if items[chore.text]?.titles.last != result.title {
-          items[chore.text, default: ([], [])].titles.append(result.title)
+          items[chore.text, default: ([], [], chore.plural)].titles.append(result.title)
         }
         items[chore.text]?.commands += chore.commands
       }
@@ -109,7 +132,9 @@ extension [MigrationResult] {
       // A command that several objects share comes once, after those that must precede it.
       var seen: Set<String> = []
       let commands: [String] = item.commands.reversed().filter { seen.insert($0).inserted }.reversed()
-      lines += ["", "\(place + 1). \(item.titles.joined(separator: ", "))", "   \(text)"]
+      lines += [
+        "", "\(place + 1). \(item.titles.joined(separator: ", "))", "   \(item.titles.count > 1 ? item.plural : text)",
+      ]
       lines += commands.map { "     \($0)" }
     }
     if contains(where: { !$0.differences.isEmpty }) {

@@ -26,10 +26,11 @@ extension Migration {
     } catch {
       return try record(kind, name, canWait: true) { _ in throw error }
     }
-    for method in inventory.authMethods { try copy(method, &ledger) }
+    let lifetimes: ClosedRange<Nanoseconds>? = tokenLifetimes
+    for method in inventory.authMethods { try copy(method, lifetimes: lifetimes, &ledger) }
     try copyBindingRules(&ledger)
-    try copyTokens(beside: tokens, &ledger)
-    guard !options.isDryRun, ledger.hasChanged else { return }
+    try copyTokens(beside: tokens, lifetimes: lifetimes, &ledger)
+    guard !options.isDryRun else { return }
     do { try ledger.write(to: target) } catch {
       try record("variable", MigrationLedger.path) {
         $0.obstacles.append("\(error)")
@@ -37,6 +38,13 @@ extension Migration {
           "What was copied is not on record, so a later run would bring back tokens and logins that you delete here.")
       }
     }
+  }
+
+  /// Puts an object on record, at once if this run has written it: the run may be killed.
+  func enter(_ result: MigrationResult, as key: String, _ value: String, in ledger: inout MigrationLedger) {
+    ledger[key] = value
+    // The last write reports a failure.
+    if result.status == .copied { try? ledger.write(to: target) }
   }
 
   /// Leaves an object out that an earlier run has copied and somebody has deleted here since.
@@ -60,7 +68,7 @@ extension Migration {
     }
     guard !result.obstacles.isEmpty else { return false }
     result.leave(
-      "They would grant other rights here than in Nomad. Make the objects named above the same, and migrate again.",
+      "<It|They> would grant other rights here than in Nomad. Make the objects named above the same, and migrate again.",
       [commands.again])
     return true
   }
@@ -116,7 +124,9 @@ extension Migration {
     }
   }
 
-  private func copyTokens(beside here: [ACLTokenListStub], _ ledger: inout MigrationLedger) throws {
+  private func copyTokens(
+    beside here: [ACLTokenListStub], lifetimes: ClosedRange<Nanoseconds>?, _ ledger: inout MigrationLedger
+  ) throws {
     func title(_ name: String, _ accessor: Identifier) -> String {
       name.isEmpty ? accessor.short : "\(name) (\(accessor.short))"
     }
@@ -126,13 +136,12 @@ extension Migration {
         $0.leave("Nomad's tokens do not work here. Give their holders new ones, or copy them.", [commands.withTokens])
       }
     }
-    let longest: Nanoseconds? = longestTokenLifetime
     for token in inventory.tokens where !token.isExpired(at: options.now) {
       try record("ACL token", title(token.name, token.accessorID), canWait: true) { result in
         guard !token.isManagement else { return replace(token, beside: here, &result) }
         let key: String = MigrationLedger.key(token.accessorID)
-        try copy(token, wasCopied: ledger[key] != nil, longest: longest, &result)
-        if result.isHere { ledger[key] = "t" }
+        try copy(token, wasCopied: ledger[key] != nil, lifetimes: lifetimes, &result)
+        if result.isHere { enter(result, as: key, "t", in: &ledger) }
       }
     }
     for token in here
@@ -140,18 +149,23 @@ extension Migration {
       guard token.expirationTime.map({ $0 > options.now }) ?? true else { continue }
       try record("ACL token", title(token.name, token.accessorID)) {
         $0.leave(
-          "An earlier run copied them, and this Nomad does not have them. If they were revoked there, delete them here too.",
+          "An earlier run copied <it|them>, and this Nomad does not have <it|them>. If <it was|they were> revoked there, delete <it|them> here too.",
           [commands.serai("acl token delete", "\(token.accessorID)")])
       }
     }
   }
 
-  /// `acl.token_max_expiration_ttl` of the agent that is asked, if it is a server. Only a dry run has to guess by it.
-  private var longestTokenLifetime: Nanoseconds? {
+  /// How long tokens may live by the agent that is asked, if it is a server. Only a dry run has to guess by it.
+  private var tokenLifetimes: ClosedRange<Nanoseconds>? {
     guard options.isDryRun, let agent: JSONValue = try? target.get("/v1/agent/self"), agent["stats"]?["raft"] != nil
     else { return nil }
-    let limit: Int64 = agent["config"]?["ACL"]?["TokenMaxExpirationTTL"]?.integer(in: 1...Int64.max) ?? 0
-    return limit > 0 ? Nanoseconds(limit) : .hours(24)
+    func limit(_ key: String) -> Nanoseconds? {
+      agent["config"]?["ACL"]?[key]?.integer(in: 0...Int64.max).map { Nanoseconds($0) }
+    }
+    guard let least = limit("TokenMinExpirationTTL"), let most = limit("TokenMaxExpirationTTL"), least <= most else {
+      return nil
+    }
+    return least...most
   }
 
   /// The servers take no management token whose secret was chosen elsewhere.
@@ -162,7 +176,7 @@ extension Migration {
     }
     let lifetime: [String] = token.expirationTime == nil ? [] : ["-ttl", "\(token.expirationTTL)"]
     result.leave(
-      "Management tokens are not copied. Create those that are still needed, and give their holders the new secrets.",
+      "Management tokens are not copied. Create <it if it is|those that are> still needed, and give <its holder the new secret|their holders the new secrets>.",
       [
         commands.serai(
           "acl token create",
@@ -171,7 +185,9 @@ extension Migration {
       ])
   }
 
-  private func copy(_ given: ACLToken, wasCopied: Bool, longest: Nanoseconds?, _ result: inout MigrationResult) throws {
+  private func copy(
+    _ given: ACLToken, wasCopied: Bool, lifetimes: ClosedRange<Nanoseconds>?, _ result: inout MigrationResult
+  ) throws {
     let path: String = "/v1/acl/token/\(given.accessorID)"
     let old: ACLToken? = try target.optional(path)
     if old == nil, wasCopied { return leaveDeleted(&result) }
@@ -196,9 +212,13 @@ extension Migration {
       token.policies.map { ("ACL policy", $0) } + token.roles.map { ("ACL role", $0.name) }
     if isSame != true, try leave(&result, ifUnlike: grants) { return }
     let tooLong: String =
-      "They expire later than the servers here allow. Raise acl.token_max_expiration_ttl, and migrate again."
-    if old == nil, let longest, let end = token.expirationTime, end - options.now > longest {
-      return result.leave(tooLong, [commands.again])
+      "<It expires|They expire> later than the servers here allow. Raise acl.token_max_expiration_ttl, and migrate again."
+    func leaveExpiring() {
+      result.notes.append("it expires at \(token.expirationTime ?? options.now), sooner than a token may here")
+      result.status = .left
+    }
+    if old == nil, let lifetimes, let end = token.expirationTime, !lifetimes.contains(end - options.now) {
+      return end - options.now < lifetimes.lowerBound ? leaveExpiring() : result.leave(tooLong, [commands.again])
     }
     do {
       try settle(&result, isSame: isSame) { try target.send(path, body: token) }
@@ -206,8 +226,7 @@ extension Migration {
       result.refuse(error)
       result.leave(tooLong, [commands.again])
     } catch let error as APIError where error.text.contains("token_min_expiration_ttl") {
-      result.notes.append("it expires at \(token.expirationTime ?? options.now), sooner than a token may here")
-      result.status = .left
+      leaveExpiring()
     }
   }
 }

@@ -13,31 +13,35 @@ extension Migration {
       $0.templatesCall(["key", "keyOrDefault", "keyExists", "ls", "safeLs", "tree", "safeTree"])
     }
     if usesConsul, !hasConsul {
-      result.ask("Their templates read Consul's keys, and no node here uses Consul. Give the clients a consul block.")
+      result.ask(
+        "<Its|Their> templates read Consul's keys, and no node here uses Consul. Give the clients a consul block.")
     }
     if job.taskGroups.contains(where: { $0.scaling?.policy?.isEmpty == false && $0.scaling?.enabled != false }) {
       result.ask(
-        "They have scaling policies. Set server { autoscaler { enabled = true } } here, or point the Nomad Autoscaler at this cluster."
+        "<It has|They have> scaling policies. Set server { autoscaler { enabled = true } } here, or point the Nomad Autoscaler at this cluster."
       )
     }
     listLaunches(of: job, source, &result)
     guard result.status != .refused, source.runsInNomad else { return }
-    let stop: String = commands.nomad("job stop", in: source.namespace, source.id)
+    // Without -detach it follows the deployment that it cancels, and fails.
+    let stop: String = commands.nomad("job stop", in: source.namespace, "-detach", source.id)
     if source.isPlugin {
       let start: [String] =
         job.stop == true ? [commands.serai("job start", in: source.namespace, "-detach", source.id)] : []
       if !start.isEmpty {
-        result.ask("They are CSI plugins. Start them before the jobs that need their volumes.", start)
+        result.ask(
+          "<It is a CSI plugin|They are CSI plugins>. Start <it|them> before the jobs that need <its|their> volumes.",
+          start)
       }
       result.ask(
-        "They are CSI plugins that run in Nomad too. Stop them there last, when no job there uses their volumes.",
+        "<It is a CSI plugin that runs|They are CSI plugins that run> in Nomad too. Stop <it|them> there last, when no job there uses <its|their> volumes.",
         [stop])
     } else if job.stop == true {
       result.ask(
-        "They run in Nomad and are stopped here. Hand them over one by one.",
+        "<It runs|They run> in Nomad and <is|are> stopped here. Hand <it over|them over one by one>.",
         [stop, commands.serai("job start", in: source.namespace, "-detach", source.id)])
     } else {
-      result.ask("They are active in both clusters. Stop each in Nomad when it is healthy here.", [stop])
+      result.ask("<It is|They are> active in both clusters. Stop <it|each> in Nomad when it is healthy here.", [stop])
     }
   }
 
@@ -53,14 +57,14 @@ extension Migration {
     let ofPool: Bool? = pool?.schedulerConfiguration?.memoryOversubscriptionEnabled
     guard ofPool ?? cluster?.schedulerConfig?.memoryOversubscriptionEnabled != true else { return }
     result.ask(
-      "Unless memory oversubscription is on for their node pool, memory_max is ignored and their tasks are killed at memory.",
+      "Unless memory oversubscription is on for <its|their> node pool, memory_max is ignored and <its|their> tasks are killed at memory.",
       ofPool == nil ? [commands.serai("operator scheduler set-config", "-memory-oversubscription=true")] : [])
   }
 
   private func listData(of job: Job, _ source: SourceJob, _ result: inout MigrationResult) {
     if job.taskGroups.contains(where: { $0.ephemeralDisk?.keepsData == true }) {
       result.ask(
-        "Their ephemeral disks are sticky, and start empty here. Save alloc/data and each task's local before you stop them in Nomad.",
+        "<Its|Their> ephemeral disks are sticky, and start empty here. Save alloc/data and each task's local before you stop <it|them> in Nomad.",
         [commands.nomad("job allocs", in: source.namespace, source.id)])
     }
     let claims: [JSONValue] = inventory.claims.filter {
@@ -75,13 +79,13 @@ extension Migration {
     }
     if !claims.isEmpty {
       result.ask(
-        "Claims on sticky volumes are made anew here. Check that their groups get the volumes named above.",
+        "Claims on sticky volumes are made anew here. Check that <its|their> groups get the volumes named above.",
         [commands.serai("volume claim list", in: source.namespace, "-job", source.id)])
     }
     let volumes: Set<String> = Set(job.taskGroups.flatMap(\.tasks).flatMap(\.namedVolumes))
     if !volumes.isEmpty {
       result.ask(
-        "Docker's named volumes start empty here. Before the jobs start, run this against the agent of each node that has one.",
+        "Docker's named volumes start empty here. Before the <job starts|jobs start>, run this against the agent of each node that has one.",
         volumes.sorted().map { "serai image import-volume \(shellWord($0))" })
     }
   }
@@ -108,7 +112,8 @@ extension Migration {
       .flatMap(\.audience).filter { $0 != "nomadproject.io" }
     guard !audiences.isEmpty else { return }
     result.notes.append("it has identities for \(Set(audiences).sorted().joined(separator: ", "))")
-    result.ask("The systems that verify their identities, named above, must trust the keys at \(commands.keysURL).")
+    result.ask(
+      "The systems that verify <its|their> identities, named above, must trust the keys at \(commands.keysURL).")
   }
 
   /// Nomad's intentions are Consul's, and count here only on nodes that use Consul.
@@ -125,7 +130,7 @@ extension Migration {
       return (try? target.get("/v1/intentions/check", query) as IntentionDecision)?.isAllowed != true
     }
     result.ask(
-      "Their intentions are in Consul, which no node here uses. Compare the two lists, and create what Consul allows or denies.",
+      "<Its|Their> intentions are in Consul, which no node here uses. Compare the two lists, and create what Consul allows or denies.",
       denied.map { commands.serai("intention create", $0.source, $0.destination) }
         + ["consul intention list", commands.serai("intention list")])
   }
@@ -138,7 +143,7 @@ extension Migration {
       let id: String = launch.text("ID")
       guard launch["Dispatched"] == true, launch["Status"] == "pending", let keys = job.parameterizedJob else {
         result.ask(
-          "They have launches or dispatched jobs that still run in Nomad. Let those end before you drain their nodes.",
+          "<It has|They have> launches or dispatched jobs that still run in Nomad. Let those end before you drain their nodes.",
           [commands.nomad("job status", in: source.namespace, id)])
         continue
       }
@@ -154,7 +159,7 @@ extension Migration {
         "job dispatch", in: source.namespace,
         ["-detach", "-idempotency-token", id] + meta + [source.id] + (size > 0 ? ["-"] : []))
       result.ask(
-        "They have dispatched jobs that wait in Nomad. If those still wait when the job runs here, this moves them.",
+        "<It has|They have> dispatched jobs that wait in Nomad. If those still wait when the job runs here, this moves them.",
         [commands.nomad("job stop", in: source.namespace, "-detach", id), (size > 0 ? payload : "") + dispatch])
     }
   }

@@ -3,17 +3,34 @@ internal import Model
 
 /// Auth methods and binding rules in a migration.
 extension Migration {
-  func copy(_ given: AuthMethod, _ ledger: inout MigrationLedger) throws {
+  func copy(_ given: AuthMethod, lifetimes: ClosedRange<Nanoseconds>?, _ ledger: inout MigrationLedger) throws {
     let key: String = "method_" + given.name
     try record("auth method", given.name, canWait: true) { result in
       let old: AuthMethod? = try target.optional("/v1/acl/auth-method/\(given.name.pathEncoded)")
       if old == nil, ledger[key] != nil { return leaveDeleted(&result) }
-      try copy(given, replacing: old, &result)
-      if result.isHere { ledger[key] = "m" }
+      let outOfRange: String =
+        "<Its|Their> tokens live longer or shorter than the servers here allow. Change acl.token_max_expiration_ttl or "
+        + "acl.token_min_expiration_ttl, and migrate again."
+      if let lifetimes, !lifetimes.contains(given.maxTokenTTL),
+        old.map({ options.overwrites && Self.settings(of: $0) != Self.settings(of: given) }) ?? true
+      {
+        result.obstacles.append(
+          "MaxTokenTTL is \(given.maxTokenTTL) and must be from \(lifetimes.lowerBound) to \(lifetimes.upperBound)")
+        result.status = .refused
+        return result.advise(outOfRange, [commands.again])
+      }
+      do { try copy(given, replacing: old, &result) } catch let error as APIError
+        where error.text.contains("MaxTokenTTL is")
+      {
+        result.refuse(error)
+        return result.advise(outOfRange, [commands.again])
+      }
+      if result.isHere { enter(result, as: key, "m", in: &ledger) }
       guard result.status != .kept, let config = given.config else { return }
       if config.clientAssertion?.keySource == "nomad" {
         result.ask(
-          "They sign in to their provider with the cluster's key, which is new. Have it trust \(commands.keysURL).")
+          "<It signs in to its|They sign in to their> provider with the cluster's key, which is new. Have the provider trust \(commands.keysURL)."
+        )
       }
       let callbacks: [String] = config.allowedRedirectURIs.filter { $0.contains("/ui/") }
       if !callbacks.isEmpty, !callbacks.contains(where: { $0.hasPrefix(target.settings.address + "/") }) {
@@ -37,19 +54,22 @@ extension Migration {
     let isIncomplete: Bool = lacksKey || lacksSecret && config.clientAssertion?.keySource == "client_secret"
     if isIncomplete, old == nil || options.overwrites {
       return result.leave(
-        "Nomad does not show their keys, and they cannot be stored without. Set OIDC_KEY_FILE or OIDC_CLIENT_SECRET, "
-          + "whichever the command reads, for each in turn. Then migrate again for their binding rules.",
+        "Nomad does not show <its key, and it|their keys, and they> cannot be stored without. Set OIDC_KEY_FILE or OIDC_CLIENT_SECRET, "
+          + "whichever the command reads<|, for each in turn>. Then migrate again for <its|their> binding rules.",
         [command(completing: given, exists: old != nil), commands.again])
     }
     var method: AuthMethod = given
     if lacksSecret { method.config?.clientSecret = "" }
-    try settle(&result, isSame: old.map { Self.settings(of: $0) == Self.settings(of: given) }) {
+    try settle(
+      &result, isSame: old.map { Self.settings(of: $0) == Self.settings(of: given) },
+      in: Self.places(old.map(Self.settings), Self.settings(of: given))
+    ) {
       try target.send("/v1/acl/auth-method", body: method)
     }
     guard lacksSecret, result.isHere else { return }
     result.notes.append("its client secret is left out: Nomad does not show it")
     result.ask(
-      "Logins fail until they have their client secret. Put it into OIDC_CLIENT_SECRET, for each in turn.",
+      "Logins fail until <it has its|they have their> client secret. Put that into OIDC_CLIENT_SECRET<|, for each in turn>.",
       [command(completing: given, exists: true)])
   }
 
@@ -65,24 +85,31 @@ extension Migration {
   /// The command that stores a method with the secrets that the operator has.
   private func command(completing method: AuthMethod, exists: Bool) -> String {
     var config: AuthMethodConfig = method.redacted.config ?? AuthMethodConfig()
-    if !config.clientSecret.isEmpty { config.clientSecret = "<secret>" }
+    var variables: [String] = []
+    if !config.clientSecret.isEmpty {
+      config.clientSecret = "<secret>"
+      variables.append("OIDC_CLIENT_SECRET")
+    }
     if config.clientAssertion?.privateKey?.pemKey.isEmpty == false {
       config.clientAssertion?.privateKey?.pemKey = "<key>"
+      variables.append("OIDC_KEY_FILE")
     }
     let creation: [String] =
       [
         "-name", method.name, "-type", method.type, "-max-token-ttl", "\(method.maxTokenTTL)", "-token-locality",
         method.tokenLocality, "-token-name-format", method.tokenNameFormat,
       ] + (method.isDefault ? ["-default"] : [])
-    return MigrationCommands.piping(
-      config,
-      expanding: [
-        "<secret>": MigrationCommands.string(of: "${OIDC_CLIENT_SECRET:?}"),
-        "<key>": MigrationCommands.string(of: #"$(awk '{printf "%s\\n", $0}' "${OIDC_KEY_FILE:?}")"#),
-      ],
-      into: exists
-        ? commands.serai("acl auth-method update", "-config", "-", method.name)
-        : commands.serai("acl auth-method create", creation + ["-config", "-"]))
+    // A variable that is missing inside `$(…)` would end only that.
+    return variables.map { ": \"${\($0):?}\" && " }.joined()
+      + MigrationCommands.piping(
+        config,
+        expanding: [
+          "<secret>": MigrationCommands.string(of: #"$(printf %s "$OIDC_CLIENT_SECRET" | sed 's/[\\"]/\\&/g')"#),
+          "<key>": MigrationCommands.string(of: #"$(awk '{printf "%s\\n", $0}' "$OIDC_KEY_FILE")"#),
+        ],
+        into: exists
+          ? commands.serai("acl auth-method update", "-config", "-", method.name)
+          : commands.serai("acl auth-method create", creation + ["-config", "-"]))
   }
 
   func copyBindingRules(_ ledger: inout MigrationLedger) throws {
@@ -115,7 +142,7 @@ extension Migration {
       // Under another method of that name, other people would get these rights.
       guard self.result("auth method", given.authMethod)?.isHere == true else {
         return result.leave(
-          "Their auth method is not here as it is in Nomad. Migrate again when it is.", [commands.again])
+          "<Its|Their> auth method is not here as it is in Nomad. Migrate again when it is.", [commands.again])
       }
       let names: [String] = given.bindType == "role" ? inventory.roles.map(\.name) : inventory.policies.map(\.name)
       let bound: [String] = given.bindName.contains("${") ? names : [given.bindName].filter { !$0.isEmpty }
@@ -124,6 +151,6 @@ extension Migration {
     var rule: BindingRule = given
     rule.id = old?.id ?? .none
     try settle(&result, isSame: isSame) { rule = try target.put("/v1/acl/binding-rule", body: rule) }
-    if !rule.id.isNone { ledger[key] = "\(rule.id)" }
+    if !rule.id.isNone { enter(result, as: key, "\(rule.id)", in: &ledger) }
   }
 }

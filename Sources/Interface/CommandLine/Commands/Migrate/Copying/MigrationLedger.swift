@@ -1,4 +1,5 @@
 internal import Codec
+internal import HTTP
 internal import Model
 
 /// The tokens, auth methods and binding rules that earlier runs have copied, in a variable of this cluster. Without it a
@@ -6,9 +7,10 @@ internal import Model
 struct MigrationLedger {
   static let path: String = "serai/migrated"
   private static let namespace: String = "default"
+  private static let attempts: Int = 5
 
   private var variable: Variable
-  private let stored: ByteKeyedMap
+  private var stored: ByteKeyedMap
 
   init(reading target: APIClient) throws {
     variable = try target.optional(MigrationInventory.variablePath(Self.path), namespace: Self.namespace) ?? Variable()
@@ -25,11 +27,22 @@ struct MigrationLedger {
     set { variable.items[key] = newValue }
   }
 
-  var hasChanged: Bool { variable.items != stored }
-
-  func write(to target: APIClient) throws {
-    let _: JSONValue = try target.put(
-      MigrationInventory.variablePath(Self.path), ["cas": "\(variable.modifyIndex)"], body: variable,
-      namespace: Self.namespace)
+  /// Stores what has changed, beside what another run has stored meanwhile.
+  mutating func write(to target: APIClient) throws {
+    for _ in 0..<Self.attempts {
+      guard variable.items != stored else { return }
+      do {
+        let written: Variable = try target.put(
+          MigrationInventory.variablePath(Self.path), ["cas": "\(variable.modifyIndex)"], body: variable,
+          namespace: Self.namespace)
+        (variable.modifyIndex, stored) = (written.modifyIndex, variable.items)
+        return
+      } catch let error as APIError where error.status == .conflict {
+        var fresh: MigrationLedger = try MigrationLedger(reading: target)
+        for (key, value) in variable.items.entries where stored[key] != value { fresh[key] = value }
+        self = fresh
+      }
+    }
+    throw CommandFailure("it is locked, or something else keeps changing it")
   }
 }

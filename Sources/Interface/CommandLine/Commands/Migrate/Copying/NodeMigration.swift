@@ -63,18 +63,18 @@ extension Migration {
     result.status = here == nil || !settings.isEmpty ? .left : .unchanged
     if here == nil {
       result.ask(
-        "No single node here has their name. When their jobs can run here, drain each, stop Nomad on it, and start Serai "
+        "No single node here has <its|their> name. When <its|their> jobs can run here, drain <it|each>, stop Nomad on it, and start Serai "
           + "with the same configuration and a new data_dir. Then migrate again, with -node OLD=NEW for another name.",
         (node.isUp ? [commands.nomad("node drain", "-enable", "-yes", node.id)] : []) + [commands.again])
     } else if !settings.isEmpty {
-      result.ask("Their configuration here lacks the settings named above, by which jobs may choose them.")
+      result.ask("<Its|Their> configuration here lacks the settings named above, by which jobs may choose <it|them>.")
     }
     // A drain for the move makes a node ineligible too.
     let isWithheld: Bool =
       node.json["SchedulingEligibility"] == "ineligible" && node.json["LastDrain"]?.objectValue == nil
     if isWithheld, here?.schedulingEligibility != .ineligible {
       result.ask(
-        "They are ineligible in Nomad. This makes them so here, once they have joined.",
+        "<It is|They are> ineligible in Nomad. This makes <it|them> so here, once <it has|they have> joined.",
         [commands.serai("node eligibility", "-disable", name(of: node))])
     }
   }
@@ -102,12 +102,13 @@ extension Migration {
       let conflicts: [String] = request.meta.keys.filter { key in
         old.dynamic[key] != nil || node.dynamic == nil && old.meta[key] != nil
       }
-      try settle(&result, isSame: request.meta.isEmpty ? true : conflicts.isEmpty ? nil : false) {
+      try settle(&result, isSame: request.meta.isEmpty ? true : conflicts.isEmpty ? nil : false, in: conflicts.sorted())
+      {
         let _: NodeMetadata = try target.put("/v1/client/metadata", query, body: request)
       }
-      if result.status == .wouldCopy { hasPendingMetadata = true }
+      if result.status == .wouldCopy { pendingMetadata[here.id] = request.meta }
       if result.status == .kept {
-        result.ask("Some keys have other values here. This takes Nomad's.", [command(request.meta)])
+        result.advise("Some keys have other values here. This takes Nomad's.", [command(request.meta)])
       }
     }
   }
@@ -119,7 +120,7 @@ extension Migration {
       guard !isHere else { return result.status = .unchanged }
       result.notes.append("client { \(block) \(JSON.text(name)) { \(settings.joined(separator: " ")) } }")
       result.leave(
-        "Put the blocks shown above into the configuration of their nodes here. On another machine, copy a volume's data too."
+        "Put the <block|blocks> shown above into the configuration of <its node|their nodes> here. On another machine, copy a volume's data too."
       )
     }
   }

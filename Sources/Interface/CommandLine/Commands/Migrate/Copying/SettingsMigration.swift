@@ -47,7 +47,7 @@ extension Migration {
         try target.send(path, body: new)
       }
       if result.status == .kept {
-        result.ask(
+        result.advise(
           "Jobs are placed and limited by other settings here. This takes Nomad's.",
           [commands.serai("operator scheduler set-config", changes)])
       }
@@ -82,7 +82,9 @@ extension Migration {
         new.minQuorum = old.minQuorum
       }
       let isUntouched: Bool = old.createIndex == old.modifyIndex && settings(old) == defaults
-      try settle(&result, isSame: settings(old) == new ? true : isUntouched ? nil : false) {
+      try settle(
+        &result, isSame: settings(old) == new ? true : isUntouched ? nil : false, in: Self.places(settings(old), new)
+      ) {
         try target.send(path, body: new)
       }
     }
@@ -97,7 +99,9 @@ extension Migration {
       // A node that joins a pool creates it without any settings.
       let isBare: Bool =
         old.map { $0.description.isEmpty && $0.meta.isEmpty && $0.schedulerConfiguration == nil } ?? true
-      try settle(&result, isSame: old == pool ? true : isBare ? nil : false) { try target.send(path, body: pool) }
+      try settle(&result, isSame: old == pool ? true : isBare ? nil : false, in: Self.places(old, pool)) {
+        try target.send(path, body: pool)
+      }
     }
   }
 
@@ -112,11 +116,12 @@ extension Migration {
       if !enterprise.isEmpty {
         result.notes.append("its \(enterprise.joined(separator: " and ")) is left out")
         result.ask(
-          "A namespace neither chooses nor limits node pools, Vault clusters or Consul clusters here. Name them in its job files."
+          "A namespace neither chooses nor limits node pools, Vault clusters or Consul clusters here. Name them in <its|their> job files."
         )
       }
       let isUntouched: Bool = old.map { $0.name == "default" && $0.createIndex == $0.modifyIndex } ?? true
-      try settle(&result, isSame: old == namespace ? true : isUntouched ? nil : false) {
+      try settle(&result, isSame: old == namespace ? true : isUntouched ? nil : false, in: Self.places(old, namespace))
+      {
         try target.send(path, body: namespace)
       }
     }

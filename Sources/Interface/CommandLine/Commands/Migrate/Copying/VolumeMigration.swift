@@ -22,15 +22,18 @@ extension Migration {
     try record("host volume", title(of: given), in: given.namespace, canWait: true) { result in
       result.notes.append("its data is in \(given.hostPath)")
       guard let node = node(of: given) else {
-        return result.leave("Nomad does not show their nodes. Find the data, and use `serai volume register` for it.")
+        return result.leave(
+          "Nomad does not show <its node|their nodes>. Find the data, and use `serai volume register` for it.")
       }
       func leave(_ result: inout MigrationResult, _ reason: String) {
         result.leave(
           reason
-            + " Migrating again registers them once the node is here and has the data at that path, and so does this.",
+            + " Migrating again registers <it|them> once the node is here and has the data at that path, and so does this.",
           [command(registering: given, on: name(of: node))])
       }
-      guard let here = successor(of: node) else { return leave(&result, "Their nodes have not moved yet.") }
+      guard let here = successor(of: node) else {
+        return leave(&result, "<Its node has|Their nodes have> not moved yet.")
+      }
       let present: [DynamicHostVolume] = try target.get(
         "/v1/volumes", ["type": "host", "node_id": "\(here.id)"], namespace: "*")
       if let old = present.first(where: { $0.name == given.name && $0.namespace == given.namespace }) {
@@ -55,13 +58,14 @@ extension Migration {
           }
         } catch let error as APIError where error.status != .forbidden && error.status.rawValue < 500 {
           result.refuse(error)
-          return leave(&result, "Their nodes did not take them, for the reasons above.")
+          return leave(&result, "<Its node|Their nodes> did not take <it|them>, for the reasons above.")
         }
       }
       guard !given.pluginID.isEmpty else { return }
       result.ask(
-        "They are registered at the paths that Nomad's plugin made, and no plugin looks after them here. Do not delete them "
-          + "in Nomad, keep those paths when you remove its data_dir, and mount at boot what the plugin mounted.")
+        "<It is|They are> registered at the <path|paths> that Nomad's plugin made, and no plugin looks after <it|them> here. "
+          + "Do not delete <it|them> in Nomad, keep <that path|those paths> when you remove Nomad's data_dir, and mount at boot "
+          + "what the plugin mounted.")
     }
   }
 
@@ -93,8 +97,8 @@ extension Migration {
     }
     guard !doubled.isEmpty else { return false }
     result.leave(
-      "Jobs use them in Nomad, and their copies here would write to them at the same time. Stop those jobs there, and "
-        + "migrate again.", doubled.map { commands.nomad("job stop", in: namespace, $0) } + [commands.again])
+      "Jobs use <it|them> in Nomad, and their copies here would write to <it|them> at the same time. Stop those jobs there, and "
+        + "migrate again.", doubled.map { commands.nomad("job stop", in: namespace, "-detach", $0) } + [commands.again])
     return true
   }
 
@@ -117,11 +121,11 @@ extension Migration {
         if !isShared, try leaveWhileWritten(by: source.writers, &result) { return }
         guard try hasPlugin(given.pluginID) else {
           result.obstacles.append("plugin \(given.pluginID) is not healthy here")
-          return result.leave("Run the jobs of their plugins here, and migrate again.", [commands.again])
+          return result.leave("Run the jobs of <its plugin|their plugins> here, and migrate again.", [commands.again])
         }
         guard given.mountOptions?.mountFlags.isEmpty ?? true else {
           return result.leave(
-            "Nomad does not show their mount flags. For each in turn set MOUNT_FLAGS='\"flag\",…', and \(secrets).",
+            "Nomad does not show <its|their> mount flags. <Set|For each in turn set> MOUNT_FLAGS='\"flag\",…', and \(secrets).",
             [command(registering: given)])
         }
         var request = CSIVolumes()
@@ -131,13 +135,13 @@ extension Migration {
         } catch let error as APIError where error.status != .forbidden {
           result.refuse(error)
           return result.leave(
-            "They were not accepted, for the reasons above. Nomad does not show secrets: for each in turn \(secrets).",
+            "<It was|They were> not accepted, for the reasons above. Nomad does not show secrets: <|for each in turn >\(secrets).",
             [command(registering: given)])
         }
       }
       guard old?.createIndex == old?.modifyIndex else { return }
       result.ask(
-        "Nomad does not show whether they have secrets, and none were copied. For each that needs them, \(secrets).",
+        "Nomad does not show whether <it has|they have> secrets, and none were copied. <If it|For each that> needs them, \(secrets).",
         [command(registering: given)])
     }
   }

@@ -15,6 +15,8 @@ struct ImportedJob {
   private(set) var job: Job
   /// What the user should know about the copy.
   private(set) var notes: [String] = []
+  /// Why the copy is stopped.
+  private(set) var stopNote: String?
 
   init(json: [UInt8]) throws(CodecError) {
     var unknown: [String]? = []
@@ -26,9 +28,9 @@ struct ImportedJob {
     let isSingleRun: Bool =
       (job.type == .batch || job.type == .sysbatch) && job.periodic == nil && job.parameterizedJob == nil
     if job.stop == true {
-      notes.append("it is stopped in Nomad, and stays stopped")
+      stopNote = "it is stopped in Nomad, and stays stopped"
     } else if isSingleRun, job.status == .dead {
-      notes.append("it has finished in Nomad, so it is registered as stopped; `serai job start` runs it again")
+      stopNote = "it has finished in Nomad, so it is registered as stopped; `serai job start` runs it again"
       job.stop = true
     }
     (job.region, job.nomadTokenID, job.dispatchIdempotencyToken, job.versionTag) = (nil, nil, nil, nil)

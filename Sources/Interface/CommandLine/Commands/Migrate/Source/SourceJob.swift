@@ -27,11 +27,26 @@ struct SourceJob {
     chosen.list("TaskGroups").flatMap { $0.list("Tasks") }.contains { $0["CSIPluginConfig"]?.objectValue != nil }
   }
 
-  /// The chosen version, stopped or finished if the job is so now.
-  var json: [UInt8] {
-    var job: JSONObject = chosen.objectValue ?? JSONObject()
+  /// A version to register, stopped or finished if the job is so now.
+  func json(of version: JSONValue) -> [UInt8] {
+    var job: JSONObject = version.objectValue ?? JSONObject()
+    if version["Stop"] == true { job["TaskGroups"] = .array(groupsBeforeStop(version)) }
     (job["Stop"], job["Status"]) = (current["Stop"], current["Status"])
     return JSON.encode(job)
+  }
+
+  /// Nomad turns a job's scaling policies off when it stops it, and on again when it starts it. Here they stay as they are.
+  private func groupsBeforeStop(_ stopped: JSONValue) -> [JSONValue] {
+    let before: JSONValue? = versions.filter { $0["Stop"] != true && $0.number("Version") < stopped.number("Version") }
+      .max { $0.number("Version") < $1.number("Version") }
+    return stopped.list("TaskGroups").map { given in
+      guard var group = given.objectValue, var scaling = given["Scaling"]?.objectValue,
+        let enabled = before?.list("TaskGroups").first(where: { $0["Name"] == given["Name"] })?["Scaling"]?["Enabled"]
+      else { return given }
+      scaling["Enabled"] = enabled
+      group["Scaling"] = .object(scaling)
+      return .object(group)
+    }
   }
 
   /// The tagged versions. `isChosen` also holds for one from which the chosen one differs only by a stop or a count.
