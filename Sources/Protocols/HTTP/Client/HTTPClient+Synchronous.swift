@@ -24,7 +24,7 @@ extension HTTPClient {
     } chunk: { chunk throws(HTTPClientError) in
       guard body.count + chunk.count <= maxBytes else {
         throw HTTPClientError(
-          .limit, "\(request.method) \(withoutUserInfo(request.url)): the response has more than \(maxBytes) bytes")
+          .limit, "\(request.method) \(withoutSecrets(request.url)): the response has more than \(maxBytes) bytes")
       }
       body.append(contentsOf: chunk)
     }

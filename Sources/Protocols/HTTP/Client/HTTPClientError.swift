@@ -135,7 +135,7 @@ public struct HTTPClientError: Error, Sendable, CustomStringConvertible {
   static func what(_ request: HTTPClientRequest) -> String {
     request.connectsOnly
       ? "TCP connection to \(authority(of: request.url))"
-      : "\(request.method) \(withoutUserInfo(request.shownURL ?? request.url))"
+      : "\(request.method) \(withoutSecrets(request.shownURL ?? request.url))"
   }
 
   private static func server(_ request: HTTPClientRequest, _ configuration: HTTPClientConfiguration) -> String {
@@ -177,8 +177,8 @@ public struct HTTPClientError: Error, Sendable, CustomStringConvertible {
 /// The host and port of a URL, for messages and for the choice of a proxy.
 func authority(of url: String) -> String { URLParts(url, anySlashes: true).hostAndPort }
 
-/// The URL without `user:password@`: secrets don't belong in error messages.
-func withoutUserInfo(_ url: String) -> String {
+/// The URL without `user:password@` and the query, which may grant access: secrets don't belong in error messages.
+func withoutSecrets(_ url: String) -> String {
   let parts: URLParts = URLParts(url, anySlashes: true)
-  return parts.origin + parts.tail
+  return parts.origin + parts.tail.prefix { $0 != "?" }
 }

@@ -26,7 +26,7 @@ extension WebSocket {
     guard let loop = SocketLoop.shared else {
       throw HTTPClientError(
         .other,
-        "\(request.method) \(withoutUserInfo(request.url)) failed: no descriptor or thread left; raise the limits (ulimit -n, -u)"
+        "\(request.method) \(withoutSecrets(request.url)) failed: no descriptor or thread left; raise the limits (ulimit -n, -u)"
       )
     }
     let socket = HTTPUpgradedSocket(
@@ -62,7 +62,7 @@ extension WebSocket {
   private static func readAnswer(_ socket: HTTPUpgradedSocket, _ request: HTTPClientRequest, _ key: String) async throws
     -> [UInt8]
   {
-    let what = "\(request.method) \(withoutUserInfo(request.url)) failed"
+    let what = "\(request.method) \(withoutSecrets(request.url)) failed"
     var input: [UInt8] = []
     while true {
       let bytes = try await socket.read()

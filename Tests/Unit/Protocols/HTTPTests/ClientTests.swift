@@ -152,7 +152,7 @@ import Testing
       try? await Task.sleep(for: .seconds(60))
       return .text("late")
     }) { server, port in
-      let slow = HTTPClientRequest(url: "http://u:secret@127.0.0.1:\(port)/slow", timeout: .milliseconds(100))
+      let slow = HTTPClientRequest(url: "http://u:secret@127.0.0.1:\(port)/slow?k=secret", timeout: .milliseconds(100))
       let error = await #expect(throws: HTTPClientError.self) { try await HTTPClient().request(slow) }
       #expect(error?.kind == .timedOut && error?.message.contains("/slow") == true)
       #expect(error?.message.contains("secret") == false)
