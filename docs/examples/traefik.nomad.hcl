@@ -34,7 +34,6 @@ locals {
     "--global.sendAnonymousUsage=false",
     "--log.level=INFO",
     "--entrypoints.web.address=:${var.http_port}",
-    "--entrypoints.web.http.middlewares=retry@file",
     "--entrypoints.websecure.address=:${var.https_port}",
     "--entrypoints.websecure.http.middlewares=retry@file",
     "--entrypoints.websecure.http.tls=true",
@@ -99,7 +98,7 @@ job "traefik" {
         command = var.program
         args = concat(
           local.routing,
-          var.acme_server == "" ? [] : local.acme,
+          var.acme_server == "" ? ["--entrypoints.web.http.middlewares=retry@file"] : local.acme,
           var.acme_ca == "" ? [] : ["--certificatesResolvers.acme.acme.caCertificates=/local/acme-ca.pem"],
         )
       }

@@ -9,6 +9,7 @@ internal import Linux
 package import Log
 internal import LogForwarding
 package import Model
+internal import ServerConnection
 internal import Storage
 package import Workload
 
@@ -201,10 +202,21 @@ package actor AllocationRunner: HookContext {
     timerCount += 1
     let number = timerCount
     timerNumbers[timer] = number
-    timers[timer] = Task { [weak self] in
+    let noticeLimit: Duration = noticeLimit(for: timer, after: delay)
+    timers[timer] = Task { [weak self, id, updates = context.updates] in
+      if noticeLimit > .zero { _ = await waitUntil(within: noticeLimit) { updates.isConfirmed(id) } }
       guard await sleep(for: .nanoseconds(delay.count)) else { return }
       await self?.fired(timer, number)
     }
+  }
+
+  /// A shutdown delay is the callers' time to learn that an instance has left, so it begins when the servers know that.
+  /// - Returns: how long the timer may wait for them. A group that must stop without its servers does not wait.
+  private func noticeLimit(for timer: AllocationMachine.Timer, after delay: Nanoseconds) -> Duration {
+    guard case .task(_, .shutdownDelay) = timer, stopOnClientAfter == nil,
+      !plan.group.services.isEmpty || plan.group.tasks.contains(where: { !$0.services.isEmpty })
+    else { return .zero }
+    return min(.nanoseconds(delay.count), .seconds(10))
   }
 
   /// A timer that was set anew, or cancelled, while it was on its way here says nothing any more.

@@ -176,6 +176,24 @@ import Transport
     }
   }
 
+  /// Servers that do not answer get as long as the delay itself.
+  @Test func aShutdownDelayBeginsWhenTheServersKnowThatTheServiceHasLeft() async throws {
+    try await withClient { fixture, client in
+      var (task, service) = (makeTask(script: "exec sleep 86400"), Service())
+      (service.name, service.provider) = ("web", "nomad")
+      (task.shutdownDelay, task.services) = (.seconds(1), [service])
+      let allocation = makeAllocation(tasks: [task])
+      fixture.server.put(allocation)
+      _ = try await fixture.server.update(of: allocation.id, "offered") { !$0.services.isEmpty }
+      fixture.server.refuseUpdates(true)
+      let asked = ContinuousClock.now
+      fixture.server.stop(allocation.id)
+      try await until("it has ended") { await client.allocation(allocation.id)?.clientStatus == .complete }
+      #expect(asked.duration(to: .now) >= .seconds(2))
+      fixture.server.refuseUpdates(false)
+    }
+  }
+
   @Test func theNextAgentTakesRunningTasksBackUntouched() async throws {
     try await withClient { fixture, client in
       let nodeID = await client.nodeID
