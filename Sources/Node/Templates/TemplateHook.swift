@@ -109,8 +109,9 @@ package final class TemplateHook: TaskHook {
       await watch.run { batch in
         await hook { hook, context in
           hook.state.digests = batch.digests
-          context.hookStateChanged()
+          // A restart is stored in one write with the digests, so that no agent finds them without it.
           await context.apply(batch.changes, to: name)
+          context.hookStateChanged()
         }
       } failed: { problem in
         await hook { $1.report(.templateFailure(problem, at: Moment.now.wall), of: name) }

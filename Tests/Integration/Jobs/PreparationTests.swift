@@ -268,7 +268,9 @@ import Testing
       let allocation = try await agent.allocation(of: "late", being: "running")
       func says(_ lines: String...) async throws {
         let expected = lines.map { $0 + "\n" }.joined()
-        try await until("the task has said \(lines)") { try await agent.log(allocation, "late") == expected }
+        try await until("the task has said \(lines)", orSay: { (try? await agent.log(allocation, "late")) ?? "" }) {
+          try await agent.log(allocation, "late") == expected
+        }
       }
       try await says("2 x")
       try await agent.succeeds("var", "purge", "second")
