@@ -47,11 +47,18 @@ extension TaskEvent {
     make(.template, time, problem, ["message": problem])
   }
 
-  package static func templateWaiting(_ name: String, for missing: [String], _ reason: String, at time: Timestamp)
-    -> TaskEvent
-  {
-    let text = "Missing: \(missing.joined(separator: ", ")): template \"\(name)\" waits \(reason)"
-    return make(.template, time, text, ["message": text])
+  /// - Parameter error: why a source does not answer; nil if it has only said that something does not exist.
+  package static func templateWaiting(
+    _ name: String, for missing: [String], _ reason: String, error: String? = nil, at time: Timestamp
+  ) -> TaskEvent {
+    let needs: String = missing.joined(separator: ", ")
+    let waits: String = "waits \(reason)" + (error.map { ": " + $0 } ?? "")
+    var details: [String: String] = [
+      "message": "Missing: \(needs): template \"\(name)\" \(waits)",
+      "wait_reason": "template \"\(name)\" needs \(needs) and \(waits)",
+    ]
+    details["source_error"] = error
+    return make(.template, time, details["message"] ?? "", details)
   }
 
   package static func driverMessage(_ text: String, at time: Timestamp) -> TaskEvent {

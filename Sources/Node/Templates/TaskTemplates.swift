@@ -141,8 +141,8 @@ struct TaskTemplates: Sendable {
       // The words of an error may differ from one attempt to the next.
       let subject = "\(missing) \(reason) \(outage != nil)"
       if subject != reported {
-        let cause = outage.map { ": " + $0.message } ?? ""
-        await report(.templateWaiting(rendering.name, for: missing, reason + cause, at: Moment.now.wall))
+        await report(
+          .templateWaiting(rendering.name, for: missing, reason, error: outage?.message, at: Moment.now.wall))
       }
       reported = subject
       guard await sleep(for: Self.pause) else {

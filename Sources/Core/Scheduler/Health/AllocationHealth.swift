@@ -53,8 +53,13 @@ struct AllocationHealth {
       } else if state.state == .pending, found == nil,
         isMain || task.lifecycle?.sidecar == true || task.lifecycle?.hook == "prestart"
       {
+        // Waiting is in order until a source refuses to answer, or the time that the job allows is over.
+        let isStuck: Bool =
+          allocation.deploymentStatus?.healthy == false && state.startedAt.isZero
+          || states.values.contains { $0.state == .pending && $0.events.last?.details["source_error"] != nil }
         found = Trouble(
-          .waiting, TaskFailure.delay(of: allocation)?.reason.firstLine ?? "task \"\(name)\" has not started")
+          isStuck ? .fault : .waiting,
+          TaskFailure.delay(of: allocation)?.reason.firstLine ?? "task \"\(name)\" has not started")
       }
     }
     return found

@@ -171,10 +171,7 @@ struct GroupCensus {
       causes.sorted { ($1.value, $0.key) < ($0.value, $1.key) }.prefix(3).map(\.key)
     }
     let lacking: [String] = mostCommon(metric.dimensionExhausted)
-    if lacking.contains(where: { !["cpu", "memory", "disk"].contains($0) }) {
-      return ": the nodes that suit have no room (\(lacking.joined(separator: "; ")))"
-    }
-    if !lacking.isEmpty { return ": the nodes that suit have too little free \(lacking.joined(separator: " or "))" }
+    if !lacking.isEmpty { return ": the nodes that suit have \(shortage(of: lacking))" }
     let filters: [String] = mostCommon(metric.constraintFiltered)
     if !filters.isEmpty { return ": no node suits (\(filters.joined(separator: "; ")))" }
     return metric.nodesEvaluated == 0 ? ": no node in its datacenters and node pool is ready and eligible" : ""

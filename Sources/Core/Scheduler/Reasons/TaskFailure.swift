@@ -45,7 +45,8 @@ public struct TaskFailure: Sendable, Equatable {
       states[task.name]?.events.last { $0.type != .allocUnhealthy && $0.type != .received }.map { (task.name, $0) }
     }
     if let (task, event) = news.max(by: { $0.event.time < $1.event.time }) {
-      return TaskFailure("task \"\(task)\" has not started: \(event.displayMessage)", task: task)
+      let cause: String = event.details["wait_reason"] ?? event.displayMessage
+      return TaskFailure("task \"\(task)\" has not started: \(cause)", task: task)
     }
     guard let first = waiting.first else { return nil }
     let before: JobTask? = allocation.group?.tasks.first {

@@ -98,7 +98,7 @@ struct ServerTemplateSource: TemplateSource {
     var key: String { "servers/\(query)" + (reader.map { "/\($0)" } ?? "") }
     var system: String { "the servers" }
     var retry: KeyPath<TemplateSettings, TemplateSettings.Retry> { \.nomadRetry }
-    var awaited: String { "until this node can read such a variable" }
+    var awaited: String { "until that variable exists" }
 
     func fetch(after previous: ServerAnswer?, waits: Bool) async throws(TemplateSourceError) -> ServerAnswer {
       try await catalog.answer(to: query, for: reader, since: previous?.index ?? 0, waits: waits && previous != nil)

@@ -37,10 +37,11 @@ extension NodeQueries {
     } else if allows(.variableRead, key) {
       response.variable = try await store.variable(key, in: state)
     } else if let task = request.reader {
+      let job: String = state.job(JobKey(task.namespace, task.jobID))?.spec.value.identityID ?? task.jobID
       throw ServerError(
         .permissionDenied,
         "the identity of task \"\(task.task)\" may not read variable \(key): attach a policy that allows it with "
-          + "`serai acl policy apply -namespace \(task.namespace) -job JOB`")
+          + "`serai acl policy apply -namespace \(task.namespace) -job \(job)`")
     }
     return response
   }

@@ -120,6 +120,31 @@ import Testing
     #expect(brief == "active 0/0/0" && health.reason == "task \"main\" is paused")
   }
 
+  @Test mutating func waitingIsAFaultOnceItIsRefusedOrOverdue() throws {
+    try cluster.addNodes(1)
+    try cluster.run(job(count: 1))
+    let cases: [([String: String], Bool?, String)] = [
+      ([:], nil, "deploying 0/0/1"), (["source_error": "denied"], nil, "failing 0/0/1"), ([:], false, "failing 0/0/1"),
+    ]
+    for (details, healthy, expected) in cases {
+      let event = TaskEvent(
+        .template, time: 1, message: "Missing", details: details.merging(["wait_reason": "it needs x"]) { $1 })
+      try report(first, .pending, healthy: healthy) { task, _ in (task.state, task.events) = (.pending, [event]) }
+      #expect(brief == expected && health.reason == "task \"main\" has not started: it needs x")
+    }
+  }
+
+  @Test mutating func aTakenPortIsNamed() throws {
+    try cluster.addNodes(1)
+    var (wanted, network, port) = (job(), NetworkResource(), Port())
+    (port.label, port.value, port.hostNetwork) = ("http", 80, "default")
+    network.reservedPorts = [port]
+    wanted.taskGroups[0].networks = [network]
+    try cluster.run(wanted)
+    try report()
+    #expect(health.reason == "1 allocation cannot be placed: the nodes that suit have port 80 in use or reserved")
+  }
+
   @Test mutating func aFailureCountsUntilItIsReplaced() throws {
     try deploy(job())
     let failed = first

@@ -107,7 +107,9 @@ import Testing
     var network = NetworkResource()
     network.dynamicPorts = [makePort("http")]
     try cluster.run(makeJob("a", count: 2) { $0.taskGroups[0].networks = [network] })
-    #expect(try reasons() == ["the scheduler found no node at its last attempt: no dynamic port is free"])
+    #expect(
+      try reasons() == ["the scheduler found no node at its last attempt: the nodes that suit had no free dynamic port"]
+    )
   }
 
   // MARK: Holds
