@@ -14,7 +14,7 @@ struct AutoJoin: Sendable {
   private let interval: Nanoseconds
   private let logger: Logger
   /// Until then it is no fault that no server answers: the machines of a cluster are started one after the other.
-  private let patience: ContinuousClock.Instant = .now + .seconds(120)
+  private let quietUntil: ContinuousClock.Instant = .now + .seconds(120)
 
   init(_ entries: [String], every interval: Nanoseconds, logger: Logger) throws(CloudError) {
     addresses = entries.filter { !JoinSource.isSource($0) }
@@ -78,7 +78,7 @@ struct AutoJoin: Sendable {
             report("failed to reach a server", failures, isLast: true)
             return false
           }
-          let isEarly: Bool = failedSources.isEmpty && ContinuousClock.now < patience
+          let isEarly: Bool = failedSources.isEmpty && ContinuousClock.now < quietUntil
           report("failed to reach a server, retrying", failures, level: isEarly ? .info : .warn)
         } else if !failedSources.isEmpty {
           report("failed to look up servers, retrying", failedSources)

@@ -194,7 +194,7 @@ package actor ServerLink {
   private func keepConnected() async {
     var failures: Int = 0
     // The machines of a cluster are started one after the other, and its servers have to elect a leader first.
-    let patience: ContinuousClock.Instant = .now + .seconds(120)
+    let quietUntil: ContinuousClock.Instant = .now + .seconds(120)
     while !isClosed {
       var (wasRegistered, isRefused): (Bool, Bool) = (false, false)
       do {
@@ -220,7 +220,7 @@ package actor ServerLink {
           isRefused = true
         } else if wasRegistered, servers.count > 1 {
           log.info("going to another server", ["reason": "\(error)"])
-        } else if heartbeat == nil, ContinuousClock.now < patience {
+        } else if heartbeat == nil, ContinuousClock.now < quietUntil {
           log.info("no server is reachable yet, retrying", ["error": "\(error)"])
         } else {
           log.warn("no server is reachable: tasks keep running, retrying", ["error": "\(error)"])

@@ -128,7 +128,8 @@ struct StubTests {
     try check(
       job, JobListStub(job, summary: JobSummary(), meta: true),
       except: ["Periodic", "ParameterizedJob", "JobSummary", "Multiregion"])
-    let node = filled(Node.self)
+    var node = filled(Node.self)
+    node.attributes["serai.version"] = "0.3.0"
     try check(
       node, NodeListStub(node, resources: true, attributes: node.attributes),
       except: ["Status", "SchedulingEligibility", "Version"])

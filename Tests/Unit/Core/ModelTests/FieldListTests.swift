@@ -17,7 +17,7 @@ struct FieldListTests {
     AllocatedDeviceResource.self, AllocatedMemoryResources.self, AllocatedResources.self,
     AllocatedSharedResources.self, AllocatedTaskResources.self, Allocation.self, AllocationClientUpdate.self,
     AllocationDataRequest.self, AllocationListStub.self, AutopilotConfiguration.self, OperatorHealth.self,
-    RaftConfiguration.self, ServerHealth.self,
+    RaftConfiguration.self, RaftConfiguration.Server.self, ServerHealth.self,
     CNIConfig.self, CSIMountOptions.self, ChangeScript.self, CheckRestart.self,
     AllocationCondition.self, ReportedCheck.self, JobHealth.self, JobHealth.Group.self,
     CheckResult.self, Constraint.self, Consul.self, ConsulConnect.self, ConsulExposeConfig.self,
@@ -100,7 +100,8 @@ struct FieldListTests {
     var names: Set<String> = []
     for file in try FileManager.default.subpathsOfDirectory(atPath: sources.path) where file.hasSuffix(".swift") {
       let text = try String(contentsOf: sources.appending(path: file), encoding: .utf8)
-      for line in text.split(separator: "\n") where line.hasPrefix("public struct ") && line.contains(": Record") {
+      for line in text.split(separator: "\n").map({ $0.drop { $0 == " " } })
+      where line.hasPrefix("public struct ") && line.contains(": Record") {
         names.insert(String(line.dropFirst("public struct ".count).prefix { $0 != ":" }))
       }
     }

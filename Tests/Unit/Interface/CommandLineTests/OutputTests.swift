@@ -73,7 +73,7 @@ import Testing
         hello  service  50        running  2026-07-23T12:22:08Z
 
         """)
-    #expect(outcome.status == 0 && outcome.errors == "" && agent.asked == ["GET /v1/jobs"])
+    #expect(outcome.status == 0 && outcome.errors == "" && agent.asked == ["GET /v1/jobs", "GET /v1/jobs/health"])
     let none = try await FakeAgent.run(["status"], ["GET /v1/jobs": ["[]"]]).outcome
     #expect(none.output == "No running jobs\n")
   }

@@ -45,7 +45,10 @@ struct DrainForecast {
     guard count > 0 else { return nil }
     var lines: [Printed] = ["\(count) \(count == 1 ? "allocation has" : "allocations have") nowhere to go"]
     let rows: [[String]] = preview.stranded.map {
-      [invocation.shown($0.allocationID), $0.namespace, $0.name, $0.reason]
+      [
+        invocation.has("verbose") ? $0.allocationID.description : $0.allocationID.short, $0.namespace, $0.name,
+        $0.reason,
+      ]
     }
     if !rows.isEmpty { lines.append(Table.columns(["ID", "Namespace", "Name", "Reason"], rows)) }
     if preview.hidden > 0 { lines.append("In namespaces that this token may not read: \(preview.hidden)") }

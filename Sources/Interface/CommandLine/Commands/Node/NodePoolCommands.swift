@@ -37,6 +37,7 @@ let nodePoolNodes = Command(
   let (bytes, nextPage) = try invocation.client.page(
     "/v1/node/pool/\(try invocation.onlyArgument().pathEncoded)/nodes", try invocation.page)
   guard let nodes = try invocation.decode([NodeListStub].self, bytes) else { return 0 }
+  if nodes.isEmpty, invocation.has("quiet") { return 0 }
   invocation.terminal.print(nodes.isEmpty ? "No nodes" : try nodeTable(nodes, invocation))
   invocation.printNextPage(nextPage)
   return 0
