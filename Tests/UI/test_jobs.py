@@ -112,6 +112,7 @@ class JobTests(BrowserTest):
         self.act("Revert to version 1")
         self.link("Versions").click()
         self.see('"sleep 602" → "sleep 601"', ".diff")
+        self.see("The same as version 1. Submitted")
         self.link("Deployments").click()
         self.see("failed")
 
@@ -164,7 +165,9 @@ class JobTests(BrowserTest):
         job["TaskGroups"][0]["Services"] = [{"Name": "payments", "Checks": [check]}]
         self.agent.register(job)
         self.visit("")
-        self.see("1 healthy", ".heading")
+        self.link("1 healthy").click()
+        self.see("payments", "tbody")
+        self.page.go_back()
         self.serai("alloc", "exec", "-i=false", "-job", "payments", "/bin/busybox", "rm", "/local/ok")
         for link, within in ((None, ".findings li"), ("Jobs", "tbody tr"), ("payments", "main")):
             if link:
@@ -236,6 +239,17 @@ class JobTests(BrowserTest):
         self.link("task").click()
         self.see('/bin/busybox sh -c "test $NOMAD_ALLOC_INDEX')
 
+    def test_a_reschedule_delay_is_told_once_and_in_local_time(self):
+        job = shell_job("mailer", "exit 7")
+        job["TaskGroups"][0]["ReschedulePolicy"] = {"Unlimited": True, "Delay": 5 * 3600 * 10**9, "DelayFunction": "constant"}
+        self.agent.register(job)
+        self.agent.require("it waits", lambda: "reschedule delay" in self.agent.call("GET", "/v1/job/mailer/health")["Reason"], 60)
+        with self.page.expect_response(re.compile("/why")) as answer:
+            self.visit("jobs/mailer@default")
+        answer.value.finished()
+        self.see(re.compile(r"until \w+ \d+, [\d:]+ \(in 4 h 5\d min\)"), ".notice.bad")
+        self.assertEqual(self.page.locator(".notice.bad").inner_text().count("reschedule delay"), 1)
+
     def test_an_allocation_shows_its_failing_check_and_not_the_past_verdict(self):
         job = shell_job("shop", "exec /bin/busybox httpd -f -p $NOMAD_PORT_http -h /local")
         check = {"Name": "alive", "Type": "http", "Path": "/ok", "Interval": 10**9, "Timeout": 30 * 10**9}
@@ -249,7 +263,7 @@ class JobTests(BrowserTest):
             self.visit(path)
             self.see('Check "alive" of service "shop" fails', "tbody")
         self.page.locator("a.id").click()
-        self.see("HTTP 404")
+        self.see("critical HTTP 404")
         expect(self.page.locator(".notice")).to_have_text([re.compile('^Check "alive" of service "shop" fails')])
         self.serai("alloc", "exec", "-i=false", allocation["ID"], "/bin/busybox", "touch", "/local/ok")
         expect(self.page.locator(".notice")).to_have_text([re.compile("^Its deployment found it unhealthy")])

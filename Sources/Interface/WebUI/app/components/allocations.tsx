@@ -1,6 +1,6 @@
 // Allocations in bulk: a table, and what is wrong with one.
 import { h } from "preact";
-import { allocationProblem, isLive, pastVerdict } from "../core/health";
+import { allocationProblem, isLive, isOfProxy, pastVerdict } from "../core/health";
 import { allocationPage, jobOf, nodePage, parameter, setParameters, taskPage } from "../core/router";
 import { AllocationStub } from "../core/types";
 import { AllocationLink, Badge, Content, JobLink, Time } from "./basics";
@@ -25,7 +25,7 @@ export function Reason({ allocation }: { allocation: AllocationStub }): JSX.Elem
 }
 
 function note(allocation: AllocationStub, failingCheck: string | undefined): Content {
-  const [task, ...others] = Object.keys(allocation.TaskStates ?? {});
+  const [task, ...others] = Object.keys(allocation.TaskStates ?? {}).filter((name) => !isOfProxy(name));
   if (allocationProblem(allocation)) return <Reason allocation={allocation} />;
   if (failingCheck) return brief(failingCheck);
   if (pastVerdict(allocation)) return <div class="muted">{brief(pastVerdict(allocation))}</div>;
@@ -47,11 +47,13 @@ interface Props {
 
 export function AllocationTable({ allocations, context, failing }: Props): JSX.Element {
   const failingCheck = (each: AllocationStub): string | undefined => (each.ClientStatus === "running" ? failing?.get(each.ID) : undefined);
-  const badges = (each: AllocationStub): Content => [
-    <Badge status={each.ClientStatus} />,
-    failingCheck(each) !== undefined && <Badge status="unhealthy" />,
-    each.DeploymentStatus?.Canary && <Badge status="canary" />,
-  ];
+  const badges = (each: AllocationStub): Content => (
+    <span class="whole">
+      <Badge status={each.ClientStatus} />
+      {failingCheck(each) !== undefined && <Badge status="unhealthy" />}
+      {each.DeploymentStatus?.Canary && <Badge status="canary" />}
+    </span>
+  );
   const [status, version] = [parameter("status"), parameter("version")];
   const rows = allocations
     .filter((each) => (!status || each.ClientStatus === status) && (!version || String(each.JobVersion) === version))
@@ -79,9 +81,10 @@ export function AllocationTable({ allocations, context, failing }: Props): JSX.E
     ],
     columns: [
       ["ID", (each) => <AllocationLink id={each.ID} />],
+      ...(context === "node" ? ofNode : []),
       ["Group", (each) => each.TaskGroup + each.Name.slice(each.Name.lastIndexOf("[")), (each) => each.Name],
       ["Status", badges],
-      ...(context === "job" ? ofJob : ofNode),
+      ...(context === "job" ? ofJob : []),
       useColumn("CPU", "cpu"),
       useColumn("Memory", "memory"),
       ["Created", (each) => <Time at={each.CreateTime} />, (each) => each.CreateTime],

@@ -12,6 +12,7 @@ interface Line {
   text: string;
   notes?: string[] | null;
   isDefault?: boolean;
+  isBlock?: boolean;
 }
 
 const marks: Record<string, string> = { Added: "+", Deleted: "−", Edited: "~" };
@@ -58,7 +59,7 @@ function diffLines(root: Diff, jobType: string, written: Set<string>): Line[] {
     const inner = content(diff, kind ?? name, depth + 1, title);
     const text = kind ? `${kind} ${name}` : `${name} ${title?.New || title?.Old || ""}`;
     const isImplied = !kind && impliedBlocks.includes(name) && inner.every((line) => line.isDefault);
-    return [{ type: diff.Type, depth, text, notes: diff.Annotations, isDefault: isImplied }, ...inner];
+    return [{ type: diff.Type, depth, text, notes: diff.Annotations, isDefault: isImplied, isBlock: true }, ...inner];
   }
   return content(root, "Job", 0);
 }
@@ -87,9 +88,9 @@ export class DiffView extends Component<Props, unknown> {
     return (
       <div>
         <pre class="diff" tabIndex={0}>
-          {(this.showsDefaults || set.length === 0 ? all : set).map(({ type, depth, text, notes, isDefault }) => (
-            <div class={isDefault ? "muted" : type.toLowerCase()}>
-              {marks[type]} {"  ".repeat(depth)}{text} {notes?.length ? <em>({notes.join(", ")})</em> : null}
+          {(this.showsDefaults || set.length === 0 ? all : set).map(({ type, depth, text, notes, isDefault, isBlock }) => (
+            <div class={isDefault || (isBlock && type === "Edited") ? "muted" : type.toLowerCase()}>
+              {marks[type]} {"  ".repeat(depth)}{text} {notes?.length && diff?.Type !== "Added" ? <em>({notes.join(", ")})</em> : null}
             </div>
           ))}
         </pre>

@@ -1,6 +1,7 @@
 // Form controls. Each shows the value that it is given and reports changes.
 import { h } from "preact";
 import { redraw } from "../core/redraw";
+import { Content } from "./basics";
 import { Icon, IconName } from "./icons";
 
 export interface InputProps {
@@ -47,7 +48,7 @@ export interface FieldStyle {
   options?: string[];
   /** Offered while typing; other values are taken too. */
   suggestions?: string[];
-  hint?: string;
+  hint?: Content;
   required?: boolean;
   /** A control of another kind, which names itself with the label. */
   control?: (input: InputProps) => JSX.Element;

@@ -140,7 +140,7 @@ export class LogView extends Component<Props, unknown> {
     let isFirst = true;
     this.error = undefined;
     if (source === "task") void this.noteIfEmpty(() => isFirst, signal);
-    else this.status = this.spans.length === 0 ? "Waiting for the next line." : "Following. Lines logged while this page was away are missing.";
+    else this.status = this.spans.length === 0 ? "Waiting for the next line. Earlier ones are in the agent's own log." : "Following. Lines logged while this page was away are missing.";
     redraw();
     for (; ; isFirst = false) {
       const piece = await reader?.read();

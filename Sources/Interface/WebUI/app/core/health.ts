@@ -9,6 +9,11 @@ export function isBatch(job: { Type: string }): boolean {
   return job.Type === "batch" || job.Type === "sysbatch";
 }
 
+/** The name of a sidecar proxy's task, or the label of its port. */
+export function isOfProxy(name: string): boolean {
+  return name.startsWith("connect-proxy-");
+}
+
 /** It has not ended. */
 export function isLive({ ClientStatus }: { ClientStatus: string }): boolean {
   return ["running", "pending", "unknown"].includes(ClientStatus);

@@ -12,12 +12,12 @@ import { table } from "../components/table";
 import { Usage } from "../components/usage";
 import { call, download, encoded, withQuery } from "../core/api";
 import { commandLine, hostAndPort, shortID } from "../core/format";
-import { allocationProblem, isLive, pastVerdict, taskProblem } from "../core/health";
+import { allocationProblem, isLive, isOfProxy, pastVerdict, taskProblem } from "../core/health";
 import { Live, live } from "../core/live";
 import { clientRoute, failingChecks } from "../core/queries";
 import { denied } from "../core/rights";
 import { allocationPage, jobOf, jobPage, nodePage, parameter, setParameters, taskPage } from "../core/router";
-import { Allocation, Dictionary, Task, TaskState } from "../core/types";
+import { Allocation, Dictionary, Port, Task, TaskState } from "../core/types";
 import { filesView } from "./files";
 import { lastWords } from "./runs";
 import { terminalView } from "./terminal";
@@ -30,19 +30,26 @@ interface Check {
   Output: string;
 }
 
+/** The words of the services' pages. */
+const checkStatuses = new Map([["success", "passing"], ["failure", "critical"]]);
+
 function allocationRecord(id: string): Live<Allocation> {
   return live(encoded`/v1/allocation/${id}`, { tables: ["allocations"], denied: denied("read-job", "*") });
 }
 
 function ports(allocation: Allocation): Content {
   const rows = allocation.AllocatedResources?.Shared.Ports ?? [];
-  const link = (address: string): Content => (allocation.ClientStatus === "running" ? <ExternalLink url={`http://${address}`} label={address} /> : address);
+  function address({ Label, HostIP, Value }: Port): Content {
+    const text = hostAndPort(HostIP, Value);
+    // A sidecar answers other sidecars only.
+    return allocation.ClientStatus === "running" && !isOfProxy(Label) ? <ExternalLink url={`http://${text}`} label={text} /> : text;
+  }
   return rows.length > 0 && (
     <Section title={isLive(allocation) ? "Ports" : "Ports that it had"}>
       {table({
         rows,
         empty: "",
-        columns: [["Label", (port) => port.Label], ["Address", (port) => link(hostAndPort(port.HostIP, port.Value))], ["Mapped to", (port) => port.To > 0 && port.To]],
+        columns: [["Label", (port) => port.Label], ["Address", address], ["Mapped to", (port) => port.To > 0 && port.To]],
       })}
     </Section>
   );
@@ -60,7 +67,7 @@ function checks(allocation: Allocation): Content {
         columns: [
           ["Service", (each) => each.Service],
           ["Check", (each) => each.Check],
-          ["Status", (each) => <span class="whole"><Badge status={each.Status} />{each.StatusCode ? ` HTTP ${each.StatusCode}` : ""}</span>],
+          ["Status", (each) => <span class="whole"><Badge status={checkStatuses.get(each.Status) ?? each.Status} />{each.StatusCode ? ` HTTP ${each.StatusCode}` : ""}</span>],
           ["Output", (each) => <div class="brief" title={each.Output}>{each.Output.slice(0, 500)}</div>],
         ],
       })}
@@ -114,8 +121,8 @@ function allocationOverview(allocation: Allocation): Content {
         ],
       })}
     </Section>,
+    <div>{isRunning && checks(allocation)}</div>,
     ports(allocation),
-    isRunning && checks(allocation),
     <Section title="Events">{eventTable([allocation])}</Section>,
   ];
 }

@@ -57,7 +57,7 @@ function evaluationPage(evaluation: Evaluation): JSX.Element {
           ["Triggered by", trigger(evaluation)], ["Priority", evaluation.Priority], ["Created", <Moment at={evaluation.CreateTime} />],
           ["Due", epoch(WaitUntil) > 0 && <Time at={WaitUntil} />], ["Node", NodeID && <a class="id" href={nodePage(NodeID)}>{shortID(NodeID)}</a>],
           ["Deployment", DeploymentID && <a class="id" href={deploymentPage(jobOf(evaluation), DeploymentID)}>{shortID(DeploymentID)}</a>],
-          ["Follows", evaluationLink(evaluation.PreviousEval)], ["Followed by", evaluationLink(evaluation.NextEval)], ["Waits as", evaluationLink(evaluation.BlockedEval)],
+          ["Follows", evaluationLink(evaluation.PreviousEval)], ["Followed by", evaluationLink(evaluation.NextEval)], ["Blocked evaluation", evaluationLink(evaluation.BlockedEval)],
         ]}
       />
       <div>{result(evaluation).length > 0 && <Notice tone={evaluation.FailedTGAllocs ? "warning" : "quiet"}>{result(evaluation)}</Notice>}</div>

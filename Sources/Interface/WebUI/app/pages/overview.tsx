@@ -121,7 +121,7 @@ export function overviewPage(): JSX.Element {
   const failing = [...jobFindings(jobs, ["failing", "failed", "degraded"]), ...dispatchFindings(jobs, dispatches.data ?? [])];
   const blocked = jobFindings(jobs, ["blocked"]);
   const hosts = [...serverFindings(), ...nodeFindings(allNodes.data ?? [])];
-  const counts = [...groupBy(jobs, healthName)].sort().map(([health, each]) => `${each.length} ${health}`);
+  const counts = [...groupBy(jobs, healthName)].sort().map(([status, each]) => <a class="whole" href={withQuery("/ui/jobs", { status })}>{each.length} {status}</a>);
   function verdict(): Content {
     if (jobs.length === 0) return <Empty>There are no jobs yet. <a href="/ui/jobs/run">Run your first job</a>.</Empty>;
     if (jobs.some((job) => !job.Health)) return <Notice tone="warning">The servers do not report the health of jobs until they are upgraded.</Notice>;
@@ -131,7 +131,7 @@ export function overviewPage(): JSX.Element {
     return loaded<unknown>(awaited ?? { data: true }, () => <Notice tone="good">Nothing is failing or blocked.</Notice>);
   }
   return (
-    <Page title="Overview" actions={jobs.length > 0 && <a href="/ui/jobs">{counted(jobs.length, "job")}: {counts.join(", ")}</a>}>
+    <Page title="Overview" actions={jobs.length > 0 && <span class="links"><span class="muted">{counted(jobs.length, "job")}:</span>{counts}</span>}>
       {loaded(statuses, verdict)}
       {findingList("Failing", failing)}
       {findingList("Blocked", blocked)}

@@ -77,7 +77,7 @@ function signInForm(): Content {
   return (
     <div class="card narrow">
       <form onSubmit={submitting(() => attempt(signIn))}>
-        <Field label="Secret ID" kind="password" required hint="This browser keeps it until you sign out. A new cluster gets its first token from serai acl bootstrap." value={typed} change={(value) => (typed = value)} />
+        <Field label="Secret ID" kind="password" required hint={["This browser keeps it until you sign out. A new cluster gets its first token from ", <code>serai acl bootstrap</code>, "."]} value={typed} change={(value) => (typed = value)} />
         <div class="tools"><button type="submit" class="primary">Sign in</button>{methods.map(methodButton)}</div>
       </form>
     </div>

@@ -22,7 +22,7 @@ interface Props {
   used: number;
   dimension: Dimension;
   search: string;
-  hues: Map<string, number>;
+  colours: Map<string, string>;
 }
 
 const nodesPerPage = 120;
@@ -34,7 +34,7 @@ function sizeOf(allocation: AllocationStub, dimension: Dimension): number {
 }
 
 const jobKey = ({ JobID, Namespace }: AllocationStub): string => `${JobID}@${Namespace}`;
-const colourOf = (allocation: AllocationStub, hues: Map<string, number>): string => `hsl(${hues.get(jobKey(allocation))} 52% 54%)`;
+const colourOf = (allocation: AllocationStub, colours: Map<string, string>): string => colours.get(jobKey(allocation)) ?? "";
 
 class NodeMap extends Component<Props, unknown> {
   componentDidMount(): void {
@@ -46,7 +46,7 @@ class NodeMap extends Component<Props, unknown> {
   }
 
   private paint(): void {
-    const { allocations, capacity, used, dimension, search, hues } = this.props;
+    const { allocations, capacity, used, dimension, search, colours } = this.props;
     const canvas = this.base as HTMLCanvasElement;
     [canvas.width, canvas.height] = [1200, 1];
     const context = canvas.getContext("2d");
@@ -55,7 +55,7 @@ class NodeMap extends Component<Props, unknown> {
     let left = 0;
     for (const allocation of allocations) {
       const width = sizeOf(allocation, dimension) * scale;
-      context.fillStyle = allocation.JobID.toLowerCase().includes(search) ? colourOf(allocation, hues) : "#8886";
+      context.fillStyle = allocation.JobID.toLowerCase().includes(search) ? colourOf(allocation, colours) : "#8886";
       context.fillRect(left, 0, width > 6 ? width - 2 : width, 1);
       left += width;
     }
@@ -86,7 +86,7 @@ class NodeMap extends Component<Props, unknown> {
 interface Layout {
   byNode: Map<string, AllocationStub[]>;
   byJob: Map<string, AllocationStub[]>;
-  hues: Map<string, number>;
+  colours: Map<string, string>;
 }
 
 const layouts = new WeakMap<AllocationStub[], Layout>();
@@ -96,20 +96,20 @@ function layoutOf(allocations: AllocationStub[]): Layout {
   const known = layouts.get(allocations);
   if (known) return known;
   const byJob = new Map([...groupBy(allocations, jobKey)].sort(([left], [right]) => (left < right ? -1 : 1)));
-  // Steps of the golden ratio keep neighbours far apart. Red is left out, because it would read as a failure.
-  const hues = new Map([...byJob.keys()].map((job, at) => [job, 30 + ((180 + at * 179) % 290)]));
-  const layout = { byNode: groupBy([...byJob.values()].flat(), (each) => each.NodeID), byJob, hues };
+  // Steps of the golden ratio keep neighbours far apart, and lightness parts like hues. Red is left out, because it would read as a failure.
+  const colours = new Map([...byJob.keys()].map((job, at) => [job, `hsl(${30 + ((180 + at * 179) % 290)} 52% ${[54, 40, 68][at % 3]}%)`]));
+  const layout = { byNode: groupBy([...byJob.values()].flat(), (each) => each.NodeID), byJob, colours };
   layouts.set(allocations, layout);
   return layout;
 }
 
 /** The jobs that reserve the most memory. */
-function legend({ byJob, hues }: Layout): Content {
+function legend({ byJob, colours }: Layout): Content {
   const jobs = [...byJob.values()].map((own) => ({ first: own[0], size: sum(own, (each) => sizeOf(each, "memory")) }));
   return (
     <p class="legend">
       {jobs.sort((left, right) => right.size - left.size).slice(0, 12).map(({ first, size }) => (
-        <span><i style={{ background: colourOf(first, hues) }} /><JobLink job={jobOf(first)} /> <span class="muted">{mebibytes(size)}</span></span>
+        <span><i style={{ background: colourOf(first, colours) }} /><JobLink job={jobOf(first)} /> <span class="muted">{mebibytes(size)}</span></span>
       ))}
     </p>
   );
@@ -132,7 +132,7 @@ function map(all: NodeStub[], allocations: AllocationStub[], search: string): Co
     const held = usage.get(node.ID);
     const bar = (label: string, dimension: Dimension): Content => [
       <small><span>{label}</span> {held && `${share([node], dimension)} reserved`}</small>,
-      <NodeMap allocations={placed.get(node.ID) ?? none} capacity={nodeCapacity(node)[dimension]} used={reserved(node, dimension)} dimension={dimension} search={isNamed(node) ? "" : search} hues={layout.hues} />,
+      <NodeMap allocations={placed.get(node.ID) ?? none} capacity={nodeCapacity(node)[dimension]} used={reserved(node, dimension)} dimension={dimension} search={isNamed(node) ? "" : search} colours={layout.colours} />,
     ];
     return (
       <div class="card" key={node.ID}>
