@@ -260,7 +260,7 @@ let modules: [Target] = [
     "Interface/CommandLine",
     [
       "ACL", "Async", "CCommit", "Codec", "ConsulAPI", "Drivers", "FilterExpression", "HCL", "HCLSchema", "HTTP",
-      "Images", "Jobspec", "Linux", "Log", "Model", "Net", "Server", "TLS", "TemplateEngine", "VaultAPI",
+      "Images", "Jobspec", "Linux", "Log", "Model", "Net", "Scheduler", "Server", "TLS", "TemplateEngine", "VaultAPI",
     ]),
 
   module("CNIPlugins", ["Codec", "Linux", "Net", "Netlink"], path: "cni-plugins/Plugins"),

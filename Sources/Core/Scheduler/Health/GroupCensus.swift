@@ -167,14 +167,7 @@ struct GroupCensus {
     }
     let last: Evaluation? = evaluations.max { ($0.modifyIndex, $0.createIndex) < ($1.modifyIndex, $1.createIndex) }
     guard let metric = last?.failedTGAllocs[counts.name] else { return "" }
-    func mostCommon(_ causes: [String: Int]) -> [String] {
-      causes.sorted { ($1.value, $0.key) < ($0.value, $1.key) }.prefix(3).map(\.key)
-    }
-    let lacking: [String] = mostCommon(metric.dimensionExhausted)
-    if !lacking.isEmpty { return ": the nodes that suit have \(shortage(of: lacking))" }
-    let filters: [String] = mostCommon(metric.constraintFiltered)
-    if !filters.isEmpty { return ": no node suits (\(filters.joined(separator: "; ")))" }
-    return metric.nodesEvaluated == 0 ? ": no node in its datacenters and node pool is ready and eligible" : ""
+    return ": " + PlacementFailure(metric, job.spec.value, group: counts.name).sentence()
   }
 
   // MARK: The deployment

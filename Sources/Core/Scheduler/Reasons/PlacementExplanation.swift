@@ -180,11 +180,7 @@ public struct PlacementExplanation {
     guard open.contains(where: { $0.status == .blocked }), let metric = last?.failedTGAllocs[name] else {
       return "no evaluation of the job is due; `serai job eval \(job.id)` makes one"
     }
-    let causes: [String] =
-      metric.dimensionExhausted.isEmpty
-      ? metric.constraintFiltered.keys.sorted()
-      : ["the nodes that suit had \(shortage(of: metric.dimensionExhausted.keys.sorted()))"]
-    return "the scheduler found no node at its last attempt" + (causes.isEmpty ? "" : ": \(listed(causes))")
+    return "at the scheduler's last attempt, " + PlacementFailure(metric, job, group: name).sentence()
   }
 
   // MARK: Sets of requirements

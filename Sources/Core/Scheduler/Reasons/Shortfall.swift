@@ -119,17 +119,3 @@ func listed(_ items: [String], last word: String = "and") -> String {
   guard let last = items.last, items.count > 1 else { return items.first ?? "" }
   return "\(items.dropLast().joined(separator: ", ")) \(word) \(last)"
 }
-
-/// What follows "the nodes have", for the keys of a metric's `dimensionExhausted`.
-func shortage(of dimensions: [String]) -> String {
-  let amounts: [String] = dimensions.filter(["cpu", "cores", "memory", "disk"].contains)
-  let others: [String] = dimensions.filter { !amounts.contains($0) }.map { dimension in
-    if dimension.hasSuffix("dynamic port selection failed") { return "no free dynamic port" }
-    guard dimension.contains("reserved port collision"), let port = dimension.split(separator: "=").last else {
-      return "no room (\(dimension))"
-    }
-    return "port \(port) in use or reserved"
-  }
-  return ((amounts.isEmpty ? [] : ["too little free " + amounts.joined(separator: " or ")]) + others)
-    .joined(separator: ", or ")
-}

@@ -95,7 +95,8 @@ struct DrainRehearsal {
         guard let metric = result.evaluation.failedTGAllocs[allocation.groupName] else { continue }
         let isVictim: Bool = preempted.contains(allocation.id) && allocation.nodeID != node
         let cause: String = isVictim ? "it would be preempted on node \(allocation.nodeName), and " : ""
-        stranded.append((allocation, cause + PlacementFailure(metric, job, group: allocation.groupName).sentence))
+        let failure: PlacementFailure = PlacementFailure(metric, job, group: allocation.groupName)
+        stranded.append((allocation, cause + failure.sentence(calling: "other node")))
       }
     }
     return stranded

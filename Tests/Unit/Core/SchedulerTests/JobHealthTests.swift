@@ -142,7 +142,7 @@ import Testing
     wanted.taskGroups[0].networks = [network]
     try cluster.run(wanted)
     try report()
-    #expect(health.reason == "1 allocation cannot be placed: the nodes that suit have port 80 in use or reserved")
+    #expect(health.reason == "1 allocation cannot be placed: 1 node has port 80 in use or reserved")
   }
 
   @Test mutating func aFailureCountsUntilItIsReplaced() throws {
@@ -188,12 +188,12 @@ import Testing
 
   @Test mutating func whatFindsNoRoomSaysWhy() throws {
     try cluster.run(makeJob("a", count: 2, memory: 6_000))
-    #expect(brief == "blocked 0/0/2" && health.reason.hasSuffix("is ready and eligible"))
+    #expect(brief == "blocked 0/0/2" && health.reason.hasSuffix("is ready and eligible in node pool \"default\""))
     let node: Identifier = try cluster.addNodes(1)[0]
     try cluster.evaluate("a")
     try report()
     #expect(brief == "degraded 1/1/2")
-    #expect(health.reason == "1 allocation cannot be placed: the nodes that suit have too little free memory")
+    #expect(health.reason == "1 allocation cannot be placed: 1 node has less than 5.9 GiB of memory free")
     try cluster.setStatus(node, .down)
     #expect(brief == "failing 0/0/2" && health.reason == "node \"node-1\" is down")
     try cluster.evaluate("a")

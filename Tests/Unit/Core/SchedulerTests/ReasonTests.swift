@@ -108,7 +108,7 @@ import Testing
     network.dynamicPorts = [makePort("http")]
     try cluster.run(makeJob("a", count: 2) { $0.taskGroups[0].networks = [network] })
     #expect(
-      try reasons() == ["the scheduler found no node at its last attempt: the nodes that suit had no free dynamic port"]
+      try reasons() == ["at the scheduler's last attempt, 1 node has no dynamic port free"]
     )
   }
 

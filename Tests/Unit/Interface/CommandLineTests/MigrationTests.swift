@@ -155,26 +155,6 @@ import Testing
     #expect(results.conclusion(isDryRun: false).text.contains("1. job a, job b\n   They are < 1, each.\n"))
   }
 
-  @Test(arguments: [
-    (#""ConstraintFiltered": {"${meta.a} = b": 1}"#, "1 node does not meet the constraint ${meta.a} = b"),
-    (
-      #""ConstraintFiltered": {"missing devices": 1, "missing drivers": 2}"#,
-      #"2 nodes lack the driver "exec"; 1 node lacks the devices"#
-    ),
-    (
-      #""DimensionExhausted": {"memory": 3}, "ResourcesExhausted": {"t": {"MemoryMB": 8192}}"#,
-      "3 nodes have less than 8 GiB of memory free"
-    ),
-    (#""NodesEvaluated": 0"#, #"no node is ready and eligible in node pool "default" and datacenter "dc2""#),
-  ])
-  func aShortageIsSaidInWords(figures: String, says: String) throws {
-    let job: Job = try JSON.decode(
-      Job.self, from: #"{"Datacenters": ["dc2"], "TaskGroups": [{"Name": "g", "Tasks": [{"Driver": "exec"}]}]}"#)
-    let shortage = PlacementShortage(
-      metric: try JSON.decode(AllocMetric.self, from: "{\(figures)}"), job: job, group: job.taskGroups[0])
-    #expect(shortage.sentence == "group \"g\" cannot be placed: " + says)
-  }
-
   @Test func doneIsSaidOnlyWhenNothingIsLeft() {
     var results: [MigrationResult] = ["a", "b"].map { MigrationResult(kind: "job", name: $0, status: .copied) }
     #expect(results.conclusion(isDryRun: false).text == "\nDone: 2 copied")

@@ -31,21 +31,21 @@ import Testing
     Row(sentence: "what fits elsewhere is not named", files: [job("a", count: 2), job("b")]),
     Row(
       sentence: "the only node has nowhere to send anything", files: [job("a")], otherMemory: nil,
-      stranded: ["a": "no other node is ready and eligible in node pool default"]),
+      stranded: ["a": "no other node is ready and eligible in node pool \"default\""]),
     Row(
       sentence: "jobs that fit one by one compete for the room, by priority",
       files: [job("a"), job("b", job: "priority = 55")], otherMemory: 500,
-      stranded: ["a": "too little free memory (1 node)"]),
+      stranded: ["a": "1 other node has less than"]),
     Row(
       sentence: "of a group only those are named that are left over", files: [job("a", count: 3)], otherMemory: 700,
-      stranded: ["a": "too little free memory"]),
+      stranded: ["a": "of memory free"]),
     Row(
       sentence: "a host volume holds its allocation", files: [job("a", group: volume), job("b")],
-      stranded: ["a": "no usable host volume \"data\" (1 node)"]),
+      stranded: ["a": "1 other node has no usable host volume \"data\""]),
     Row(sentence: "unless another node has one too", files: [job("a", group: volume)], otherHasVolume: true),
     Row(
       sentence: "so does a constraint", files: [job("a", job: pinned)],
-      stranded: ["a": "the constraint ${node.unique.name} = full is not met"]),
+      stranded: ["a": "1 other node does not meet the constraint ${node.unique.name} = full"]),
     Row(sentence: "a system job is meant to end with its node", files: [Jobfile(type: "system")], otherMemory: nil),
   ]
 
@@ -137,7 +137,7 @@ import Testing
     try await server.register(Self.job("high", job: "priority = 90"))
     let stranded = try await Self.preview(full, on: server).stranded
     #expect(stranded.map(\.name) == ["low.web[0]"])
-    #expect(stranded.first?.reason.hasPrefix("it would be preempted on node other, and no other node") == true)
+    #expect(stranded.first?.reason.hasPrefix("it would be preempted on node other, and ") == true)
     for node in [full, other] { await node.close() }
     try await server.remove()
   }

@@ -1,6 +1,7 @@
 internal import Codec
 internal import HTTP
 internal import Model
+internal import Scheduler
 
 /// Asks the servers about a job as if a dry run had written all that comes before it.
 extension Migration {
@@ -42,7 +43,7 @@ extension Migration {
         return (place.map { replaced[$0].reason } ?? reason, nodes)
       }
       metric.constraintFiltered = Dictionary(restored, uniquingKeysWith: +)
-      return PlacementShortage(metric: metric, job: job, group: group).sentence
+      return "group \"\(group.name)\" cannot be placed: " + PlacementFailure(metric, job, group: group.name).sentence()
     }
     guard failures.isEmpty, job.type == .system || job.type == .sysbatch else { return failures }
     let isPlaced: Bool = (answer.annotations?.desiredTGUpdates ?? [:]).values.contains {
