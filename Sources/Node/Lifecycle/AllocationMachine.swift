@@ -251,7 +251,10 @@ package struct AllocationMachine: Sendable {
 
   private mutating func watchHealth(_ now: Moment, _ effects: inout [Effect]) {
     guard var watch = health, watch.verdict == nil, !stopAsked else { return }
-    let watched = order.compactMap { members[$0] }.filter { $0.stage == .main || $0.stage.isSidecar }
+    // A poststart task counts until it has done its work.
+    let watched = order.compactMap { members[$0] }.filter {
+      $0.stage == .main || $0.stage.isSidecar || $0.stage == .poststart && ($0.machine.hasFailed || !$0.machine.isDead)
+    }
     let finding = watch.look(at: watched.map(\.machine), checksPass: checksPass, now: now)
     switch finding {
     case .wait(let again): if let again { effects.append(.setTimer(.minimumHealthyTime, after: again)) }

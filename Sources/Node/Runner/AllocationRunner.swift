@@ -154,7 +154,7 @@ package actor AllocationRunner: HookContext {
     countChanges(from: standings, by: input)
     for hook in hooks.all(with: machine.order) { hook.tasksChanged(in: self) }
     store()
-    if let wait = machine.unsettledTasks(at: Moment.now.wall).values.min() { setTimer(.settled, after: wait) }
+    if let wait = unsettledTasks.values.min() { setTimer(.settled, after: wait) }
     report()
     for effect in effects { perform(effect) }
     undoEndedAttempts()

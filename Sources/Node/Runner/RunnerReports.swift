@@ -61,6 +61,10 @@ extension AllocationRunner {
     return changes
   }
 
+  var unsettledTasks: [String: Nanoseconds] {
+    machine.unsettledTasks(at: Moment.now.wall, rescheduled: allocation.rescheduleTracker?.events ?? [])
+  }
+
   /// What the servers are to know.
   var currentUpdate: AllocationClientUpdate {
     var update = AllocationClientUpdate()
@@ -68,8 +72,10 @@ extension AllocationRunner {
     (update.clientStatus, update.clientDescription) = machine.status
     update.taskStates = machine.members.mapValues(\.machine.state)
     // Work that was broken off is not done, unless somebody asked to stop it: no server was reached, or an older state is restored.
-    if wasBrokenOff, update.clientStatus == .complete, [.batch, .sysbatch].contains(plan.job.type),
-      allocation.desiredStatus == .run || allocation.clientStatus == .lost
+    // What is lost is replaced at once, whatever its `reschedule` block says.
+    let isBatch: Bool = [.batch, .sysbatch].contains(plan.job.type)
+    if wasBrokenOff, update.clientStatus == .complete,
+      allocation.desiredStatus == .run || isBatch && allocation.clientStatus == .lost
     {
       (update.clientStatus, update.clientDescription) = (.lost, "Stopped before its work was done")
     }
@@ -82,7 +88,7 @@ extension AllocationRunner {
       update.clientDescription += "; the allocation exceeds its ephemeral_disk of \(diskLimitMB) MiB"
     }
     update.deploymentID = watchedDeployment
-    update.condition.unsettledTasks = machine.unsettledTasks(at: Moment.now.wall).keys.sorted()
+    update.condition.unsettledTasks = unsettledTasks.keys.sorted()
     for hook in hooks.all(with: machine.order) { hook.apply(to: &update) }
     if let watch = machine.health, let verdict = watch.verdict {
       var status = allocation.deploymentStatus ?? AllocDeploymentStatus()

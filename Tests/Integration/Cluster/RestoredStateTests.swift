@@ -24,16 +24,35 @@ import Testing
     }
   }
 
-  @Test func batchWorkThatWasStoppedSinceIsNotTakenForDone() async throws {
+  @Test(arguments: ["batch", "service", "system"]) func whatWasStoppedSinceRunsAgain(type: String) async throws {
     try await Scratch.with { scratch in
       let agent = try await Agent.development(scratch)
-      try await agent.submit("work", shellJob("work", type: "batch", script: "exec sleep 1001"))
+      let never = type == "system" ? "" : "reschedule {\nattempts = 0\nunlimited = false\n}"
+      try await agent.submit("work", shellJob("work", type: type, script: "exec sleep 1001", group: never))
       let first = try await agent.allocation(of: "work", being: "running")
       let saved = try await save(agent, as: "working")
       try await agent.stop("work")
 
       try await agent.succeeds("operator", "snapshot", "restore", saved)
       _ = try await agent.allocation(of: "work", "is done anew") { $0.id != first.id && $0.status == "running" }
+      try await runs(["1001"], agent)
+    }
+  }
+
+  @Test func aServiceThatWasUpdatedSinceGoesBackAlsoUnderAnotherAgent() async throws {
+    try await Scratch.with { scratch in
+      let agent = try Agent(scratch, .both)
+      try await agent.start()
+      var saved: [String] = []
+      for seconds in ["1001", "1002"] {
+        let never = "reschedule {\nattempts = 0\nunlimited = false\n}\nupdate { max_parallel = 0 }"
+        try await agent.submit("web", shellJob("web", script: "exec sleep \(seconds)", group: never))
+        try await runs([seconds], agent)
+        saved.append(try await save(agent, as: seconds))
+      }
+      try await agent.kill()
+      try await agent.start()
+      try await agent.succeeds("operator", "snapshot", "restore", saved[0])
       try await runs(["1001"], agent)
     }
   }

@@ -37,9 +37,11 @@ import Testing
     await fixture.cleanUp()
   }
 
-  private func expectInOrder(_ fixture: ClientFixture, _ old: Allocation, _ new: Allocation) async throws {
+  private func expectInOrder(
+    _ fixture: ClientFixture, _ old: Allocation, _ new: Allocation, end: AllocationClientStatus = .complete
+  ) async throws {
     let ran = try await fixture.server.update(of: new.id, "the new one ran") { $0.clientStatus == .complete }
-    let ended = try await fixture.server.update(of: old.id, "the old one ended") { $0.clientStatus == .complete }
+    let ended = try await fixture.server.update(of: old.id, "the old one ended") { $0.clientStatus == end }
     let began = try #require(ran.taskStates["main"]?.startedAt)
     let finished = try #require(ended.taskStates["main"]?.finishedAt)
     #expect(began >= finished, "began \(began), but what the servers gave up ended \(finished)")
@@ -90,7 +92,7 @@ import Testing
       _ = try await fixture.start()
       let pending = try await fixture.server.update(of: new.id, "pending") { $0.clientStatus == .pending }
       #expect(pending.taskStates["main"]?.state == .pending)
-      try await expectInOrder(fixture, old, new)
+      try await expectInOrder(fixture, old, new, end: .lost)
       try await until("the directory is gone") { !Files.exists("\(fixture.base)/alloc/\(old.id)") }
     }
   }

@@ -68,6 +68,22 @@ private struct Rig {
     rig.handle(.restart(tasks: ["web"], all: false, reason: "asked"))
     #expect(crash(after: .zero) == nil, "a restart that was asked for is no failure")
   }
+
+  @Test func aLoopOfReplacementsCountsToo() {
+    var rig = Rig()
+    rig.add("web")
+    rig.handle(.begin)
+    rig.run("web")
+    func doubt(_ seconds: [Int64]) -> Nanoseconds? {
+      let events = seconds.map { time in
+        var event = RescheduleEvent()
+        (event.rescheduleTime, event.delay) = (time * 1_000_000_000, .seconds(30))
+        return event
+      }
+      return rig.machine.unsettledTasks(at: rig.now.wall, rescheduled: events)["web"]
+    }
+    #expect([[], [0], [0, 45], [0, 400]].map(doubt) == [nil, nil, .seconds(30), nil])
+  }
 }
 
 @Suite struct PauseTests {
@@ -504,6 +520,20 @@ private struct Rig {
     rig.now = rig.now + .seconds(1)
     rig.handle(.timer(.minimumHealthyTime))
     #expect(rig.machine.health?.verdict == true)
+  }
+
+  @Test(arguments: [0, 5]) func aPoststartTaskCountsUntilItHasSucceeded(status: Int) {
+    var rig = Rig()
+    rig.add("t")
+    rig.add("warm", .poststart, batch: true)
+    rig.handle(.watchHealth(HealthWatch(minimumHealthyTime: .seconds(1), deadline: rig.now.steady + .seconds(60))))
+    rig.handle(.begin)
+    rig.run("t")
+    rig.run("warm")
+    rig.exit("warm", status)
+    rig.now = rig.now + .seconds(2)
+    rig.handle(.timer(.minimumHealthyTime))
+    #expect((rig.machine.health?.verdict == true) == (status == 0))
   }
 
   /// The new version runs and its checks fail: it must not take the place of the old one.
