@@ -79,9 +79,15 @@ struct GarbageCollection {
       guard force || Timestamp(nanoseconds: deployment.modifyTime) + configuration.deploymentGCThreshold <= now else {
         continue
       }
-      let latest = state.latestDeployment(ofJob: JobKey(deployment.namespace, deployment.jobID))
-      if latest?.value.id == id, state.job(JobKey(deployment.namespace, deployment.jobID))?.isStopped == false {
-        continue
+      let key: JobKey = JobKey(deployment.namespace, deployment.jobID)
+      if let job = state.job(key), !job.isStopped {
+        if state.latestDeployment(ofJob: key)?.value.id == id { continue }
+        // It says why the version that runs is a rollback.
+        if !force, deployment.status == .failed, deployment.statusDescription.contains("rolling back"),
+          job.spec.value.version == deployment.jobVersion &+ 1
+        {
+          continue
+        }
       }
       if state.allocations(ofDeployment: id).contains(where: { !$0.value.isTerminal }) { continue }
       reaping.deployments.append(id)
@@ -102,6 +108,7 @@ struct GarbageCollection {
         allocations.map(\.value.modifyTime.nanoseconds).max() ?? evaluations.map(\.value.modifyTime).max() ?? 0
       let age = now.nanoseconds - max(end, job.spec.value.submitTime ?? 0)
       guard force || age >= configuration.jobGCThreshold.count else { continue }
+      if !force, isLastFailedLaunch(job, state) { continue }
       if job.isStopped {
         guard evaluations.allSatisfy({ goingEvaluations.contains($0.value.id) }),
           allocations.allSatisfy({ goingAllocations.contains($0.value.id) })
@@ -118,6 +125,20 @@ struct GarbageCollection {
       name.namespace = key.namespace
       name.id = key.id
       reaping.jobs.append(name)
+    }
+  }
+
+  /// A periodic job is failing by this launch until a later one has ended.
+  private func isLastFailedLaunch(_ job: StoredJob, _ state: StateReader) -> Bool {
+    let key: JobKey = JobKey(job.key.namespace, job.spec.value.parentID ?? "")
+    guard !job.isStopped, let parent = state.job(key), !parent.isStopped, !parent.spec.value.isParameterized,
+      state.allocations(ofJob: job.key).contains(where: {
+        [.failed, .lost].contains($0.value.clientStatus) && $0.value.nextAllocation.isNone
+      })
+    else { return false }
+    // Their ids end in the time of the launch.
+    return !(state.jobsByParent[key] ?? OrderedTable()).contains { name, _ in
+      name.text > job.key.id && state.job(JobKey(key.namespace, name.text))?.status == .dead
     }
   }
 

@@ -1,5 +1,6 @@
 import Codec
 import Model
+import Replica
 import State
 import Testing
 
@@ -141,6 +142,23 @@ import Testing
     let ended = try #require(server.reader.allocation(canary.id)?.value)
     #expect(ended.desiredStatus == .stop && ended.clientStatus == .failed)
     #expect(server.running("web").count == 2)
+    await node.close()
+    try await server.remove()
+  }
+
+  @Test func whatARollbackCameFromIsKeptUntilTheNextVersion() async throws {
+    let server = try await TestServer { $0.duties.minHeartbeatTTL = .hours(20) }
+    let node = try await deployed(server, rolling(autoRevert: true))
+    try await server.run(rolling(150, autoRevert: true, progress: .zero))
+    let failing = try #require(server.deployment("web")).id
+    let new = server.running("web").filter { $0.job.value.version == 1 }.map(\.id)
+    try await node.report(new, .failed, healthy: false, on: server)
+    for isKept in [true, false] {
+      for _ in 0..<4 { try await node.runAll(server, healthy: true) }
+      try await server.pass(.hours(2))
+      #expect((server.reader.deployment(failing) != nil) == isKept)
+      try await server.run(rolling(200))
+    }
     await node.close()
     try await server.remove()
   }

@@ -107,6 +107,28 @@ import Testing
     try await server.remove()
   }
 
+  @Test func aPeriodicJobKeepsItsLastLaunchIfThatFailed() async throws {
+    let server = try await TestServer { $0.duties.minHeartbeatTTL = .hours(20) }
+    let node = try await FakeNode(server, "one")
+    let job = makeJob("report") {
+      $0.type = .batch
+      $0.periodic = .with { $0.specs = ["0 0 1 1 * 2099"] }
+      $0.taskGroups[0].reschedulePolicy = .with { ($0.attempts, $0.unlimited) = (0, false) }
+    }
+    _ = try await server.server.jobs.register(.with { $0.job = job }, namespace: "default")
+    for (end, kept) in [(AllocationClientStatus.failed, 1), (.complete, 0)] {
+      _ = try await server.server.jobs.forcePeriodic(JobKey("default", "report"))
+      try await server.settle()
+      let live = server.reader.allocations.map(\.value.value).filter { !$0.isTerminal }.map(\.id)
+      try #require(!live.isEmpty)
+      try await node.report(live, end, on: server)
+      try await server.pass(.hours(5))
+      #expect(server.reader.jobs.count == 1 + kept)
+    }
+    await node.close()
+    try await server.remove()
+  }
+
   @Test(arguments: ["service", "batch"]) func aJobThatRunsStays(_ type: String) async throws {
     let server = try await TestServer { $0.duties.minHeartbeatTTL = .hours(2) }
     let node = try await FakeNode(server, "one")
