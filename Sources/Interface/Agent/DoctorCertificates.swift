@@ -30,8 +30,15 @@ enum DoctorCertificates {
   }
 
   /// Those that the region's agents have in use, which may be older than their files.
-  /// - Parameter expiring: the answer of `/v1/operator/certificates?expiring=true`.
-  static func ofCluster(_ expiring: [JSONValue]) -> [Finding] {
+  /// - Parameter all: the answer of `/v1/operator/certificates`.
+  static func ofCluster(_ all: [JSONValue]) -> [Finding] {
+    let issuers: Set<String> = Set(all.compactMap { $0["Issuer"]?.stringValue }).subtracting([""])
+    let fix: String = "unless the CA is being replaced, install the current files; `serai tls status` says where"
+    let mixed: Finding = Finding(.warning, "certificates", "the agents' are from \(issuers.count) CAs", fix: fix)
+    return (issuers.count > 1 ? [mixed] : []) + ending(all.filter { $0["Expiring"] == true })
+  }
+
+  private static func ending(_ expiring: [JSONValue]) -> [Finding] {
     ["serai tls ca replace trust", "serai tls renew"].compactMap { command in
       let found: [JSONValue] = expiring.filter { $0["Fix"] == .string(command) && $0["Kind"] != "cli" }
       guard let end = found.first?["NotAfter"]?.stringValue else { return nil }

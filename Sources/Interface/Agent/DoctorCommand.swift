@@ -42,6 +42,7 @@ public struct DoctorCommand {
     let installation: Installation = Self.installation(configuration)
     let report = Report(
       [source] + installation.findings() + certificates(configuration, try? agent.get())
+        + leader(configuration, try? agent.get())
         + leftovers(installation, agent))
     DescriptorSink(descriptor: STDOUT_FILENO).write(
       line: flags["json"]?.last == "true" ? JSON.text(report.json, pretty: true) : report.text)
@@ -147,14 +148,27 @@ public struct DoctorCommand {
     return installation
   }
 
+  /// The flags that reach a running agent, also one that does not show its configuration to this token.
+  private func way(to agent: LocalAgent?, _ configuration: AgentConfiguration) -> [String: String]? {
+    if let agent { return agent.flags }
+    if flags["address"] != nil { return [:] }
+    return Installation.isAgentRunning(in: configuration.dataDir) ? Self.way(to: configuration) : nil
+  }
+
+  private func leader(_ configuration: AgentConfiguration, _ agent: LocalAgent?) -> [Finding] {
+    guard let way = way(to: agent, configuration), let bytes = try? get("/v1/status/leader", [:], way),
+      (try? JSON.decode(JSONValue.self, from: bytes)) == ""
+    else { return [] }
+    let fix: String = "start a majority of the servers; if they are gone, follow the runbook for a lost quorum"
+    return [Finding(.warning, "cluster", "the servers have no leader", fix: fix)]
+  }
+
   private func certificates(_ configuration: AgentConfiguration, _ agent: LocalAgent?) -> [Finding] {
     var findings: [Finding] = DoctorCertificates.ofAgent(configuration)
     if let path = flags["client-cert"]?.last { findings += DoctorCertificates.ofCommandLine(path) }
-    let isRunning: Bool = configuration.tls.enableHTTP && Installation.isAgentRunning(in: configuration.dataDir)
-    let own: [String: String]? = isRunning ? Self.way(to: configuration) : nil
-    guard let way = agent?.flags ?? (flags["address"] == nil ? own : [:]) else { return findings }
+    guard let way = way(to: agent, configuration) else { return findings }
     do {
-      guard let bytes = try get("/v1/operator/certificates", ["expiring": "true", "stale": "true"], way) else {
+      guard let bytes = try get("/v1/operator/certificates", ["stale": "true"], way) else {
         return findings
       }
       return findings + DoctorCertificates.ofCluster(try JSON.decode(JSONValue.self, from: bytes).arrayValue ?? [])

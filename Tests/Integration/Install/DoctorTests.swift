@@ -34,6 +34,18 @@ import Testing
     }
   }
 
+  @Test(arguments: [1, 3]) func serversWithoutALeaderAreAWarning(expected: Int) async throws {
+    try await Scratch.with { scratch in
+      let agent = try Agent(scratch, .server, expect: expected)
+      try agent.launch()
+      try await until("the agent answers as it will stay") {
+        (try? await agent.get("/v1/status/leader")).map { ($0 == "") == (expected == 3) } ?? false
+      }
+      let findings = try await doctor(agent).findings
+      #expect(findings.contains("warning cluster: the servers have no leader") == (expected == 3), "\(findings)")
+    }
+  }
+
   @Test func aDataDirectoryWhereNothingCanBeExecutedIsAWarning() async throws {
     try await Scratch.with { scratch in
       let agent = try Agent(scratch, .both)

@@ -1,3 +1,4 @@
+import Codec
 import Log
 import TLS
 import TestKit
@@ -6,6 +7,12 @@ import Testing
 @testable import Agent
 
 @Suite struct CertificateWatchTests {
+  @Test func doctorWarnsOfAgentsWithDifferentCAs() {
+    let agents: [JSONValue] = [["Issuer": "new"], ["Issuer": ""], ["Issuer": "new"]]
+    #expect(DoctorCertificates.ofCluster(agents).count == 0)
+    #expect(DoctorCertificates.ofCluster(agents + [["Issuer": "old"]]).count == 1)
+  }
+
   private struct Lines: LogSink {
     let all: Locked<[String]> = Locked([])
 
