@@ -72,15 +72,16 @@ let serverForceLeave = Command(
   summary: "Mark a failed server as having left",
   details: """
     The name is the one that `server members` shows, node.region. A server that is
-    still running rejoins.
+    still running rejoins. The name may be given without the agent's region.
     """,
   flags: [.bool("prune", "Also remove the server from the member list.")]
 ) { invocation in
-  let name = try invocation.onlyArgument()
+  let given: String = try invocation.onlyArgument()
   // The API takes a name that no server has, as scripts expect that repeat themselves; a person has mistyped it.
   let members: AgentMembers = try invocation.client.get("/v1/agent/members")
-  guard members.members.contains(where: { $0.name == name }) else {
-    throw CommandFailure("No server is called \"\(name)\": `serai server members` lists their names")
+  let names: [String] = [given, "\(given).\(members.serverRegion)"]
+  guard let name = names.first(where: members.members.map(\.name).contains) else {
+    throw CommandFailure("No server is called \"\(given)\": `serai server members` lists their names")
   }
   var query = [("node", name)]
   if invocation.has("prune") { query.append(("prune", "true")) }
