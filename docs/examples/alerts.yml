@@ -77,7 +77,7 @@ groups:
         annotations:
           summary: "Job {{ $labels.job }} is not healthy. `serai job status` says why."
       - alert: SeraiJobQueued
-        expr: nomad_nomad_job_summary_queued > 0
+        expr: max by (namespace, job, task_group) (nomad_nomad_job_summary_queued) > 0
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -17,7 +17,9 @@ package struct CheckBoard: Sendable {
     /// The output, after the HTTP status of an answer that does not pass: an error page need not name it.
     var explanation: String {
       guard !isSuccess, statusCode != 0, output != "nomad: http status \(statusCode)" else { return output }
-      return "HTTP \(statusCode): " + output.drop(while: \.isWhitespace)
+      let body: Substring = output.drop(while: \.isWhitespace)
+      // Reasons quote the first line, where markup would say nothing.
+      return "HTTP \(statusCode)\(body.hasPrefix("<") ? "\n" : ": ")" + body
     }
   }
 

@@ -29,6 +29,11 @@ struct AllocationHealth {
       // Its other tasks are being stopped, or clean up. For batch work that is the last step.
       isRunning = allocation.job.value.type == .batch || allocation.job.value.type == .sysbatch
       if !isRunning { trouble = Trouble(.waiting, "its main tasks have ended") }
+    } else if trouble == nil, !allocation.condition.unsettledTasks.isEmpty,
+      let previous = state.allocation(allocation.previousAllocation)?.value, previous.clientStatus == .failed,
+      let failure = TaskFailure(of: previous)
+    {
+      trouble = Trouble(.fault, "it replaces allocations that keep failing: \(failure.sentence)")
     } else if trouble == nil {
       judgeChecks(of: allocation)
       isOfCheck = trouble != nil
@@ -44,7 +49,7 @@ struct AllocationHealth {
     var found: Trouble?
     for task in tasks {
       let (name, state) = (task.name, states[task.name] ?? TaskState())
-      if state.failed || state.awaitsRestart || unsettled.contains(name) {
+      if state.failed || state.awaitsRestart || state.restarts > 0 && unsettled.contains(name) {
         return Trouble(.fault, crashText(of: name, state, in: allocation))
       }
       let isMain: Bool = task.lifecycle == nil

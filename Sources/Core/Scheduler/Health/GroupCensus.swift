@@ -49,13 +49,23 @@ struct GroupCensus {
       guard let found = AllocationHealth(canary.value, state).trouble, found.kind > .unreported else { continue }
       note(Trouble(found.kind == .waiting ? .waiting : .rollout, "a canary: \(found.text())", of: found.allocation))
     }
+    for canary in all.lazy.map(\.value) where deployment?.isActive == true && canary.deploymentID == deployment?.id {
+      guard isCanary(canary), canary.clientStatus == .failed, canary.nextAllocation.isNone else { continue }
+      note(Trouble(.rollout, "a canary: \(Self.end(of: canary))", of: canary.id))
+    }
     if !isBatch { judgeRollout(outdated: outdated, queued: queued) }
     counts.reason = trouble?.text() ?? ""
+    if let deployment, deployment.status == .paused, !counts.reason.isEmpty,
+      let pause = PlacementHold.pause(of: deployment, group: counts.name, state), counts.reason != pause
+    {
+      counts.reason += "; " + pause
+    }
   }
 
   private mutating func note(_ found: Trouble) { if (trouble?.kind).isBelow(found.kind) { trouble = found } }
 
-  /// For each place on a node the newest allocation, if the job still wants that place. A node that is lost or closed is no lack.
+  /// For each place on a node the newest allocation, if the job still wants that place. A node that is lost or closed is no lack,
+  /// unless it took unfinished batch work with it.
   private func lastOnEachNode(_ all: [Shared<StoredAllocation>]) -> [Shared<StoredAllocation>] {
     struct Place: Hashable {
       let node: Identifier
@@ -64,9 +74,9 @@ struct GroupCensus {
     var seen: Set<Place> = []
     return all.sorted { ($0.value.createIndex, $0.value.id) > ($1.value.createIndex, $1.value.id) }.filter { shared in
       let allocation: StoredAllocation = shared.value
-      guard seen.insert(Place(node: allocation.nodeID, index: allocation.nameIndex)).inserted,
-        !allocation.isServerTerminal, allocation.clientStatus != .lost
-      else { return false }
+      guard seen.insert(Place(node: allocation.nodeID, index: allocation.nameIndex)).inserted else { return false }
+      if allocation.clientStatus == .lost { return isBatch && allocation.job.value.version == version }
+      if allocation.isServerTerminal { return false }
       guard allocation.isClientTerminal else { return true }
       guard allocation.job.value.version == version else { return false }
       let node: Node? = state.node(allocation.nodeID)?.value
@@ -153,7 +163,7 @@ struct GroupCensus {
 
   private mutating func explainNoNode() {
     let evaluations = state.evaluations(ofJob: job.key)
-    if evaluations.contains(where: { $0.value.status == .pending }) {
+    if evaluations.contains(where: { $0.value.status == .pending && $0.value.triggeredBy == .jobRegister }) {
       note(Trouble(.waiting, "the scheduler has not looked at it yet"))
     } else if !isBatch || !evaluations.isEmpty {
       note(Trouble(.unplaced, "no ready and eligible node suits it"))

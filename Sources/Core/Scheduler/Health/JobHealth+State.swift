@@ -83,7 +83,8 @@ extension JobHealth {
       if health.status == .running || health.status == .starting { continue }
       guard [.failed, .failing, .degraded, .blocked].contains(health.status) else { return }
       status = health.status == .failed ? .failing : health.status
-      (reason, allocID) = ("launch \"\(name.text)\": \(health.reason)", health.allocID)
+      reason = "launch \"\(name.text)\": " + health.reason.replacing(name.text + ".", with: "")
+      allocID = health.allocID
       return
     }
   }

@@ -94,11 +94,19 @@ final class JobHealthWatch: Sendable {
         return contents.known[key]
       }
       guard old?.health != new?.health else { continue }
-      if let new { changed.append(new.health) }
+      if let health = new?.health ?? old?.health.afterPurge { changed.append(health) }
       if let parent = (new ?? old)?.parent, parents.insert(parent).inserted { keys.append(parent) }
     }
     contents.withLock { $0.judging = [] }
     // Whoever followed before the state was replaced has been let go.
     if !isAll, !changed.isEmpty { events.publish(health: Changes(index: state.index, jobHealth: changed)) }
+  }
+}
+
+extension JobHealth {
+  /// The last word on a job that is gone; nil if it was known to have ended.
+  fileprivate var afterPurge: JobHealth? {
+    if [.stopped, .complete, .failed].contains(status) { return nil }
+    return JobHealth.with { ($0.namespace, $0.jobID, $0.status) = (namespace, jobID, .stopped) }
   }
 }

@@ -176,6 +176,35 @@ import Testing
     #expect(brief == "degraded 2/2/2" && health.reason.contains("the deployment of version 1 failed"))
   }
 
+  @Test mutating func aCanaryThatHasCrashedIsNamed() throws {
+    try deploy(job(canary: 1))
+    try cluster.run(job(canary: 1).destructivelyChanged())
+    try report(cluster.running("a").filter { $0.deploymentStatus?.canary == true }[...], .failed, healthy: false)
+    #expect(brief == "deploying 2/2/2" && health.reason == "a canary: \(crash)")
+  }
+
+  @Test mutating func aReplacementInACrashLoopHasToProveItself() throws {
+    var wanted = job(count: 1)
+    wanted.taskGroups[0].reschedulePolicy?.delay = .zero
+    try deploy(wanted)
+    try report(first, .failed)
+    try cluster.evaluate("a")
+    try report(first) { _, condition in condition.unsettledTasks = ["main"] }
+    #expect(brief == "failing 0/1/1" && health.reason == "it replaces allocations that keep failing: \(crash)")
+    try report(first)
+    #expect(brief == "healthy 1/1/1")
+  }
+
+  @Test mutating func sysbatchWorkThatWasLostIsNotComplete() throws {
+    try cluster.addNodes(2)
+    try cluster.run(job(.sysbatch, count: 1))
+    try report()
+    try report(first, .complete)
+    try cluster.setStatus(try #require(cluster.running("a").first { $0.clientStatus == .running }).nodeID, .down)
+    try cluster.evaluate("a")
+    #expect(brief == "failed 0/0/1" && health.reason.hasSuffix("was lost"))
+  }
+
   @Test mutating func aNewVersionHasUntilItsDeadlineToPass() throws {
     try cluster.addNodes(1)
     try cluster.run(job(hasCheck: true))

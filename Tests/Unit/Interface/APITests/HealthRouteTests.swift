@@ -5,14 +5,16 @@ import Testing
 
 @Suite(.timeLimit(.minutes(10))) struct HealthRouteTests {
   /// What a stream sends until it has named the job "marker".
-  private func events(_ query: String, _ api: SecuredAPI, as secret: String) async throws -> String {
+  private func events(_ query: String, _ api: SecuredAPI, as secret: String, until end: String = "marker") async throws
+    -> String
+  {
     let response = try await api.open(.get, "/v1/event/stream?namespace=*&index=1" + query, as: secret)
     guard case .stream(let produce) = response.body else { throw Failure("\(response.status)") }
     let seen = Locked("")
     try? await produce(
       HTTPBodyWriter(forwardingTo: { bytes in
         seen.withLock { $0 += String(decoding: bytes, as: UTF8.self) }
-        if seen.withLock({ $0.contains("marker") }) { throw Failure("enough") }
+        if seen.withLock({ $0.contains(end) }) { throw Failure("enough") }
       }))
     return seen.withLock { $0 }
   }
@@ -35,6 +37,10 @@ import Testing
       ] {
         #expect(try await api.open(.get, "/v1/job/" + path, as: token.secret).status.rawValue == status, "\(path)")
       }
+
+      try await api.manage(.delete, "/v1/job/marker?namespace=dev&purge=true")
+      let stopped: String = #""Status":"stopped""#
+      #expect(try await events("&topic=JobHealth", api, as: token.secret, until: stopped).contains(stopped))
     }
   }
 }

@@ -147,7 +147,8 @@ import Testing
   }
 
   @Test(arguments: [
-    (404, "\n<html>", "HTTP 404: <html>"), (503, "nomad: http status 503", "nomad: http status 503"),
+    (404, "\n<html>", "HTTP 404\n<html>"), (500, "no db", "HTTP 500: no db"),
+    (503, "nomad: http status 503", "nomad: http status 503"),
     (0, "refused", "refused"),
   ])
   func theServersLearnTheStatusOfAFailingAnswer(code: Int, body: String, told: String) {
