@@ -44,6 +44,33 @@ class AccessTests(BrowserTest):
         self.sign_in("00000000-0000-0000-0000-000000000001")
         expect(self.page.locator(".toasts .bad")).to_be_visible()
 
+    def test_no_page_speaks_for_what_the_token_may_not_read(self):
+        self.agent.call("PUT", "/v1/namespace/hidden", {"Name": "hidden"})
+        rules = 'namespace "default" {\n policy = "write"\n variables {\n path "own/*" { capabilities = ["list"] }\n }\n}'
+        self.agent.call("PUT", "/v1/acl/policy/own", {"Name": "own", "Rules": rules})
+        weak = self.agent.call("PUT", "/v1/acl/token", {"Type": "client", "Policies": ["own"]})
+        self.agent.register(shell_job("broken", "exit 1") | {"Namespace": "hidden"})
+        readable = "in the namespaces that your token may read"
+        self.visit("")
+        self.sign_in(weak["SecretID"])
+        self.see(f"There are no jobs {readable}.")
+        self.see("Permitted", "header")
+        pages = {"jobs": "no jobs", "services": "registered", "storage": "no CSI volumes", "evaluations?search=broken": "no such evaluations"}
+        for path, lack in pages.items():
+            self.visit(path)
+            self.see(f"{lack} {readable}.")
+        self.visit("variables")
+        self.see("no variables here that your token may list")
+        self.agent.register(shell_job("web", "sleep 600") | {"Name": "Shop front"})
+        self.visit("jobs")
+        self.see("Shop front", "table")
+        self.link("Overview").click()
+        self.see(f"No job is failing or blocked {readable}. Your token may not read the health of nodes or servers.")
+        self.page.goto(self.serai("ui", "-authenticate", "-show-url").stdout.split()[-1])
+        self.see("broken@hidden")
+        self.page.get_by_label("Namespace").select_option("default")
+        expect(self.page.locator("main .notice.good")).to_have_text("No job is failing or blocked in namespace default.")
+
     def test_a_manager_makes_a_policy_a_role_and_a_token_that_opens_a_terminal(self):
         self.agent.register(shell_job("web", "sleep 600"))
         self.page.goto(self.serai("ui", "-authenticate", "-show-url").stdout.split()[-1])

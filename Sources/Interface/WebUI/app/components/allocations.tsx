@@ -1,6 +1,7 @@
 // Allocations in bulk: a table, and what is wrong with one.
 import { h } from "preact";
 import { allocationProblem, isLive, isOfProxy, pastVerdict } from "../core/health";
+import { within } from "../core/rights";
 import { allocationPage, jobOf, nodePage, parameter, setParameters, taskPage } from "../core/router";
 import { AllocationStub } from "../core/types";
 import { AllocationLink, Badge, Content, JobLink, Time } from "./basics";
@@ -66,7 +67,7 @@ export function AllocationTable({ allocations, context, failing }: Props): JSX.E
   const ofNode: Column<AllocationStub>[] = [["Job", (each) => <JobLink job={jobOf(each)} />, (each) => each.JobID]];
   return table({
     rows,
-    empty: allocations.length > 0 ? "No allocation matches these filters." : "There are no allocations.",
+    empty: allocations.length > 0 ? "No allocation matches these filters." : `There are no allocations${context === "node" ? within("*") : ""}.`,
     search: (each) => `${each.ID} ${each.Name} ${each.NodeName}`,
     tools: allocations.length > 1 && [
       <Select label="Status" value={status} options={[["", "Any status"], ...clientStatuses]} change={(value) => setParameters({ status: value })} />,

@@ -3,12 +3,13 @@ import { h } from "preact";
 import { live, outage } from "../core/live";
 import { members, namespaceNames } from "../core/queries";
 import { redraw } from "../core/redraw";
-import { rights } from "../core/rights";
+import { isLimited, rights } from "../core/rights";
 import { onNavigation, segments, setParameters } from "../core/router";
 import { namespace, region, settings, theme, token } from "../core/session";
 import { Overlays } from "./action";
 import { Content, Notice } from "./basics";
 import { certificateWarning } from "./certificates";
+import { Moment } from "./events";
 import { Icon, IconName, Mark } from "./icons";
 import { Select } from "./inputs";
 import { JumpBox } from "./jump";
@@ -46,7 +47,7 @@ function switchers(): Content {
     setParameters({ region: region.value });
   }
   return [
-    <Select label="Namespace" value={namespace.value} options={[["*", "All"], ...spaces]} change={chooseNamespace} />,
+    <Select label="Namespace" value={namespace.value} options={[["*", isLimited() ? "Permitted" : "All"], ...spaces]} change={chooseNamespace} />,
     regions.size > 1 && <Select label="Region" value={region.value || settings.Region} options={[...regions]} change={chooseRegion} />,
   ];
 }
@@ -92,8 +93,9 @@ export function Frame({ user, children }: { user?: string; children?: Content })
         <div class="outage">
           {outage && (
             <Notice tone="bad">
-              <strong>No connection to the cluster since {new Date(outage.since).toLocaleTimeString()}.</strong> {outage.reason} This page
-              may be out of date, and updates by itself once the connection is back.
+              <strong>No connection to the cluster since <Moment at={outage.since * 1e6} />.</strong> This page may be out of date, and
+              updates by itself once the connection is back.
+              <div class="muted">{outage.reason}</div>
             </Notice>
           )}
         </div>

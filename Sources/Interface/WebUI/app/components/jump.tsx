@@ -24,7 +24,7 @@ async function search(text: string): Promise<Target[]> {
   const byName = (kind: string): { ID: string; Scope: string[] }[] => named.Matches?.[kind]?.slice(0, 6) ?? [];
   const byID = (kind: string): string[] => identified?.Matches?.[kind]?.slice(0, 6) ?? [];
   return [
-    ...byName("jobs").map(({ Scope: [Namespace, ID] }) => ({ kind: `job in ${Namespace}`, label: ID, address: jobPage({ ID, Namespace }) })),
+    ...byName("jobs").map(({ ID: name, Scope: [Namespace, ID] }) => ({ kind: `job in ${Namespace}`, label: name === ID ? ID : `${ID} (${name})`, address: jobPage({ ID, Namespace }) })),
     ...byName("nodes").map(({ ID, Scope }) => ({ kind: "node", label: ID, address: nodePage(Scope[0]) })),
     ...byID("nodes").map((id) => ({ kind: "node", label: id, address: nodePage(id) })),
     ...byID("allocs").map((id) => ({ kind: "allocation", label: id, address: allocationPage(id) })),

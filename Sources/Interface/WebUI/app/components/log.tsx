@@ -3,6 +3,7 @@ import { Component, h } from "preact";
 import { ANSIReader, Span } from "../core/ansi";
 import { APIError, messageOf, request, sleep, withQuery } from "../core/api";
 import { counted, sum } from "../core/format";
+import { outage } from "../core/live";
 import { redraw } from "../core/redraw";
 import { parameter, setParameters } from "../core/router";
 import { Content, Notice } from "./basics";
@@ -219,7 +220,7 @@ export class LogView extends Component<Props, unknown> {
           <Search label="Search the log" value={search} change={(value) => setParameters({ search: value })} />
           <button type="button" onClick={this.togglePause}>{this.pause ? "Resume" : "Pause"}</button>
         </div>
-        <div>{this.error && <Notice tone="bad">{this.error}</Notice>}</div>
+        <div>{this.error && !outage && <Notice tone="bad">{this.error}</Notice>}</div>
         <p class="muted log-status">{found}{this.pause ? `Paused, with ${counted(this.pause.lines, "new line")} waiting.` : this.status}</p>
         <div />
       </div>

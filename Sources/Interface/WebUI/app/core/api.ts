@@ -68,6 +68,9 @@ export async function request(path: string, options: Options = {}): Promise<Resp
   // A proxy's error page is of no use as text.
   const isPage = response.headers.get("Content-Type")?.startsWith("text/html");
   const text = isPage ? "" : (await response.text()).trim();
+  // The API says "not found" of a node that is only out of reach, and may come back.
+  const node = response.status === 404 && /^No path to node "[^"]*" \((.*), \w+\)/.exec(text)?.[1];
+  if (node) throw new APIError(503, `Node ${node} is not connected to a server.`);
   throw new APIError(response.status, text || `${response.status} ${response.statusText}`);
 }
 

@@ -26,10 +26,12 @@ export class Session {
   constructor(path: string, write: (text: string) => void, ended: (how: Ending) => void) {
     const decoders = { stdout: new TextDecoder(), stderr: new TextDecoder() };
     let exitCode: number | undefined;
+    let lost = "The connection failed. Check that the task runs, and that a proxy passes WebSockets and the Host header on.";
     this.socket = new WebSocket(location.origin.replace(/^http/, "ws") + withQuery(path, { ws_handshake: true, region: region.value, proxy_key: proxyKey.value }));
     this.socket.onopen = () => this.unsent.splice(0).forEach((message) => this.send(message));
     this.socket.onmessage = (event) => {
       const frame: Frame = JSON.parse(event.data);
+      lost = "The connection to the task was lost.";
       for (const stream of ["stdout", "stderr"] as const) {
         const data = frame[stream]?.data;
         if (data) write(decoders[stream].decode(fromBase64(data), { stream: true }));
@@ -37,7 +39,6 @@ export class Session {
       if (frame.exited) exitCode = frame.result?.exit_code ?? 0;
     };
     this.socket.onclose = (event) => {
-      const lost = "The connection failed. Check that the task runs, and that a proxy passes WebSockets and the Host header on.";
       clearInterval(this.heartbeat);
       ended({ exitCode, sentence: exitCode === undefined ? event.reason || lost : `The command exited with status ${exitCode}.` });
     };

@@ -19,6 +19,12 @@ export function isLive({ ClientStatus }: { ClientStatus: string }): boolean {
   return ["running", "pending", "unknown"].includes(ClientStatus);
 }
 
+/** A node that is out of reach has left its tasks as it last reported them, so those take their allocation's status. */
+export function taskStatus({ ClientStatus }: { ClientStatus: string }, task: TaskState): string {
+  if (task.Failed) return "failed";
+  return task.State !== "dead" && ["lost", "unknown"].includes(ClientStatus) ? ClientStatus : task.State;
+}
+
 /** How a process ended. The status is negative if it is not known. */
 export function exitText(status: number, signal: number): string {
   return signal > 0 ? `It was ended by signal ${signal}.` : status >= 0 ? `It exited with status ${status}.` : "It ended with an unknown status.";

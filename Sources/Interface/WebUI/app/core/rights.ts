@@ -35,6 +35,17 @@ export function denied(capabilities: string | string[], namespace?: string): str
   return lacks(wanted[0] + place);
 }
 
+/** Whether lists leave out what the token may not read. They do so silently, so nobody can tell if something is missing. */
+export function isLimited(): boolean {
+  return settings.ACLEnabled && !rights().data?.Management;
+}
+
+/** How far a list of one namespace or of "*" has looked, to end a sentence that says what it lacks. Empty for everywhere. */
+export function within(namespace: string): string {
+  if (namespace !== "*") return ` in namespace ${namespace}`;
+  return isLimited() ? " in the namespaces that your token may read" : "";
+}
+
 /** What `deniedVariable` says until it knows. */
 export const checking: string = "Checking your token…";
 

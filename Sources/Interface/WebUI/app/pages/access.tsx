@@ -109,7 +109,7 @@ function lifetime(text: string): string | undefined {
 function tokenAction(old?: Token, opensOver?: string | false): JSX.Element {
   const when = ({ Type }: Values): boolean => Type === "client";
   const onlyNew: FormField[] = [
-    { label: "Lifetime", suggestions: ["10m", "1h", "8h", "24h"], hint: "Such as 8h or 30d. Empty for a token that never expires." },
+    { label: "Lifetime", suggestions: ["10m", "1h", "8h", "24h"], hint: "Such as 90m or 8h; by default the servers allow up to 24h. Empty for a token that never expires." },
     { label: "Valid in all regions", kind: "checkbox" },
   ];
   const fields = async (): Promise<FormField[]> => [

@@ -12,7 +12,7 @@ import { table } from "../components/table";
 import { Usage } from "../components/usage";
 import { call, download, encoded, withQuery } from "../core/api";
 import { commandLine, hostAndPort, shortID } from "../core/format";
-import { allocationProblem, isLive, isOfProxy, pastVerdict, taskProblem } from "../core/health";
+import { allocationProblem, isLive, isOfProxy, pastVerdict, taskProblem, taskStatus } from "../core/health";
 import { Live, live } from "../core/live";
 import { clientRoute, failingChecks } from "../core/queries";
 import { denied } from "../core/rights";
@@ -75,13 +75,9 @@ function checks(allocation: Allocation): Content {
   );
 }
 
-function stateOf(task: TaskState): string {
-  return task.Failed ? "failed" : task.State;
-}
-
-function taskViews(task: TaskState | undefined): [string, string][] {
+function taskViews(allocation: Allocation, task: TaskState | undefined): [string, string][] {
   const views: [string, string][] = [["Logs", "logs"], ["Files", "fs"]];
-  return task?.State === "running" ? [...views, ["Terminal", "exec"]] : views;
+  return task && taskStatus(allocation, task) === "running" ? [...views, ["Terminal", "exec"]] : views;
 }
 
 function allocationOverview(allocation: Allocation): Content {
@@ -114,10 +110,10 @@ function allocationOverview(allocation: Allocation): Content {
         empty: "The node has not taken up this allocation yet.",
         columns: [
           ["Task", ([name]) => <a href={page(name)}>{name}</a>],
-          ["State", ([, task]) => <Badge status={stateOf(task)} />],
+          ["State", ([, task]) => <Badge status={taskStatus(allocation, task)} />],
           ["Restarts", ([, task]) => task.Restarts],
           ["Started", ([, task]) => <Time at={task.StartedAt} />],
-          ["", ([name, task]) => <span class="links">{taskViews(task).map(([label, path]) => <a href={`${page(name)}/${path}`}>{label}</a>)}</span>],
+          ["", ([name, task]) => <span class="links">{taskViews(allocation, task).map(([label, path]) => <a href={`${page(name)}/${path}`}>{label}</a>)}</span>],
         ],
       })}
     </Section>,
@@ -152,7 +148,7 @@ function taskOverview(allocation: Allocation, name: string, state: TaskState): C
     <Facts facts={[["Driver", task?.Driver], ["Image", text("image")], ["Started", <Time at={state.StartedAt} />], ["Restarts", state.Restarts]]} />,
     <Facts facts={[[text("command") ? "Command" : "Arguments", words.length > 0 && <code>{commandLine(words)}</code>]]} />,
     <div>{problem && [<Notice tone="bad">{problem}</Notice>, lastWords(jobOf(allocation), allocation.ID, name)]}</div>,
-    <div>{state.State === "running" && <Usage allocation={allocation} task={name} />}</div>,
+    <div>{taskStatus(allocation, state) === "running" && <Usage allocation={allocation} task={name} />}</div>,
     <Section title="Events">{eventTable([allocation], name)}</Section>,
   ];
 }
@@ -183,8 +179,8 @@ function taskDetailPage(allocation: Allocation, name: string, [tab = "", ...file
     return tab === "exec" ? terminalView(allocation, name) : taskOverview(allocation, name, state);
   }
   return (
-    <Page title={name} trail={[...trailOf(allocation), [shortID(allocation.ID), allocationPage(allocation.ID)]]} status={state && stateOf(state)} actions={lifecycleActions(allocation, name)}>
-      <Tabs base={base} tabs={[["Overview", ""], ...taskViews(state)]} current={tab} />
+    <Page title={name} trail={[...trailOf(allocation), [shortID(allocation.ID), allocationPage(allocation.ID)]]} status={state && taskStatus(allocation, state)} actions={lifecycleActions(allocation, name)}>
+      <Tabs base={base} tabs={[["Overview", ""], ...taskViews(allocation, state)]} current={tab} />
       {state ? content(state) : <Empty>The node has not reported on this task yet.</Empty>}
     </Page>
   );

@@ -105,9 +105,10 @@ function groupCells(job: Job, deployment: Deployment, own: AllocationStub[]): Co
     // A replacement takes the cell of the allocation that it replaces.
     const placed = own.filter((each) => each.TaskGroup === name && !ids.has(each.NextAllocation));
     const old = earlier.filter((each) => each.TaskGroup === name);
+    const replaced = state.UnhealthyAllocs - placed.filter((each) => each.DeploymentStatus?.Healthy === false).length;
     const counts = [
       `${state.HealthyAllocs} of ${state.DesiredTotal} ${isOver(deployment) ? "became " : ""}healthy`,
-      state.UnhealthyAllocs > 0 && `${state.UnhealthyAllocs} unhealthy`,
+      state.UnhealthyAllocs > 0 && `${state.UnhealthyAllocs} unhealthy${placed.length > 0 && replaced > 0 ? ` (${replaced} no longer shown)` : ""}`,
       state.DesiredCanaries > 0 && `${counted(state.DesiredCanaries, "canary", "canaries")}${state.Promoted ? " promoted" : ""}`,
     ];
     // Healthy canaries may wait for their promotion for any time.

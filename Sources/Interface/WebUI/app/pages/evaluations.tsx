@@ -10,7 +10,7 @@ import { ServerPages, table } from "../components/table";
 import { containing, encoded, withQuery } from "../core/api";
 import { epoch, sentence, shortID } from "../core/format";
 import { live } from "../core/live";
-import { denied } from "../core/rights";
+import { denied, within } from "../core/rights";
 import { deploymentPage, jobOf, nodePage, parameter, setParameters } from "../core/router";
 import { namespace } from "../core/session";
 import { AllocationStub, Evaluation, List } from "../core/types";
@@ -30,11 +30,11 @@ function result({ StatusDescription, FailedTGAllocs }: Evaluation): Content[] {
   return [StatusDescription && sentence(StatusDescription), Object.keys(FailedTGAllocs ?? {}).length > 0 && <PlacementFailures failures={FailedTGAllocs} />].filter(Boolean);
 }
 
-export function evaluationTable(rows: Evaluation[], paging?: ServerPages): JSX.Element {
+export function evaluationTable(rows: Evaluation[], paging?: ServerPages, place: string = ""): JSX.Element {
   return table({
     rows,
     pages: paging,
-    empty: "There are no such evaluations. Finished ones are garbage collected.",
+    empty: `There are no such evaluations${place}. Finished ones are garbage collected.`,
     columns: [
       ["ID", (each) => evaluationLink(each.ID)],
       ["Job", (each) => <JobLink job={jobOf(each)} />],
@@ -78,7 +78,7 @@ export function evaluationsPage(): JSX.Element {
         <Search label="Search by job or ID" value={search} change={(value) => setParameters({ search: value })} />
         <Select label="Status" value={status} options={[["", "Any status"], "pending", "blocked", "complete", "failed", "canceled"]} change={(value) => setParameters({ status: value })} />
       </div>
-      {loaded(evaluations, (rows) => evaluationTable(rows, pages))}
+      {loaded(evaluations, (rows) => evaluationTable(rows, pages, within(space)))}
       {pages.pager(evaluations.next)}
     </Page>
   );

@@ -44,7 +44,7 @@ function groups(job: Job, status: JobStatus): Content {
     search: (group) => group.Name,
     columns: [
       ["Group", (group) => <a href={jobPage(job) + encoded`/${group.Name}`}>{group.Name}</a>],
-      ["Count", (group) => (runsOnEveryNode(job) ? "every node" : group.Count)],
+      ["Count", (group) => (runsOnEveryNode(job) ? "each node that fits" : group.Count)],
       ["Allocations", (group) => healthBar(status, group), (group) => passingShare(countsOf(status, group))],
       ["Versions", versions, false],
       ["Tasks", (group) => group.Tasks.map((task) => `${task.Name} (${task.Driver})`).join(", ")],
@@ -68,6 +68,7 @@ function overviewTab(job: Job, statuses: Live<JobStatus[]>): Content {
   return [
     <Facts
       facts={[
+        ["Name", job.Name !== job.ID && job.Name],
         ["Allocations", status && healthBar(status)],
         ["Type", typeName(job, isTemplate(job) && (job.ParameterizedJob && !job.Dispatched ? "parameterized" : "periodic"))], ["Namespace", job.Namespace], ["Version", job.Version], ["Priority", job.Priority],
         ["Node pool", job.NodePool], ["Datacenters", job.Datacenters?.join(", ")], ["Schedule", schedule],

@@ -9,7 +9,7 @@ import { containing, quoted, withQuery } from "../core/api";
 import { counted } from "../core/format";
 import { live } from "../core/live";
 import { jobStatusTables } from "../core/queries";
-import { denied } from "../core/rights";
+import { denied, within } from "../core/rights";
 import { jobPage, navigate, parameter, setParameters } from "../core/router";
 import { namespace } from "../core/session";
 import { JobName, JobStatus } from "../core/types";
@@ -55,7 +55,7 @@ export function jobList(conditions: string[], empty: Content, parent?: JobName, 
       empty,
       pages,
       columns: [
-        ["Job", (job) => <JobLink job={job} />],
+        ["Job", (job) => [<JobLink job={job} />, job.Name !== job.ID && <div class="muted">{job.Name}</div>]],
         ["Status", (job) => <Badge status={healthName(job)} />],
         ["Allocations", counts, (job) => passingShare(job.Health)],
         ["Type", (job) => typeName(job, launches(job))],
@@ -75,8 +75,8 @@ export function jobsPage(): JSX.Element {
     type && (kinds[type] ?? `Type == ${quoted(type)}`),
   ].filter(Boolean);
   const empty = conditions.length > 0 || status
-    ? ["No job matches. ", <a href="/ui/jobs">Clear the filters</a>, "."]
-    : ["There are no jobs here. ", <a href="/ui/jobs/run">Run one</a>, ", or choose another namespace."];
+    ? [`No job${within(namespace.value)} matches. `, <a href="/ui/jobs">Clear the filters</a>, "."]
+    : [`There are no jobs${within(namespace.value)}. `, <a href="/ui/jobs/run">Run one</a>, "."];
   const run = <Action label="Run job" tone="primary" denied={denied(["submit-job", "register-job"], namespace.value)} run={async () => navigate("/ui/jobs/run")} />;
   return (
     <Page title="Jobs" actions={run}>

@@ -32,7 +32,8 @@ function drainPreview(node: ClientNode, values: Values): Content {
   const preview = live<DrainPreview>(withQuery(encoded`/v1/node/${node.ID}/drain/preview`, query), { tables: ["nodes", "allocations", "jobs"] });
   return loaded(preview, ({ Allocations, Stranded, Hidden }) => {
     const count = (Stranded?.length ?? 0) + Hidden;
-    if (count === 0) return <Notice tone="good">It stops {counted(Allocations, "allocation")} here. None is left without a place.</Notice>;
+    const fate = query.ignore_system ? "None is left without a place." : "Those of system jobs are not moved. No other is left without a place.";
+    if (count === 0) return <Notice tone="good">It stops {counted(Allocations, "allocation")} here. {fate}</Notice>;
     return [
       <Notice tone="warning">
         <strong>{counted(count, "allocation")} {count === 1 ? "has" : "have"} nowhere to go</strong>, and will not run again until a node can take {count === 1 ? "it" : "them"}.

@@ -35,7 +35,7 @@ function loadCell({ used, reserved, total, offered }: Load, unit: (value: number
   );
   return (
     <div class="meter load">
-      <div><span>{text(used)} used</span> <span class="muted">of {unit(total)}</span></div>
+      <div>{used === undefined ? <span class="muted">use not known</span> : [<span>{unit(used)} used</span>, " ", <span class="muted">of {unit(total)}</span>]}</div>
       {bar(used ?? 0, total, "busy")}
       {bar(reserved ?? 0, offered, "quiet")}
       <div class="muted"><span>{text(reserved)} reserved</span> <span>of {unit(offered)}</span></div>

@@ -9,7 +9,7 @@ import { counted, groupBy, mebibytes, megahertz, sum } from "../core/format";
 import { allocationProblem, nodeCapacity, nodeState } from "../core/health";
 import { Live, live } from "../core/live";
 import { allocationsWhere, jobStatusTables, nodes, nodeUsage, serverHealth } from "../core/queries";
-import { denied } from "../core/rights";
+import { denied, within } from "../core/rights";
 import { jobOf, jobPage, nodePage } from "../core/router";
 import { namespace } from "../core/session";
 import { AllocationStub, JobStatus, NodeStub } from "../core/types";
@@ -123,12 +123,18 @@ export function overviewPage(): JSX.Element {
   const hosts = [...serverFindings(), ...nodeFindings(allNodes.data ?? [])];
   const counts = [...groupBy(jobs, healthName)].sort().map(([status, each]) => <a class="whole" href={withQuery("/ui/jobs", { status })}>{each.length} {status}</a>);
   function verdict(): Content {
-    if (jobs.length === 0) return <Empty>There are no jobs yet. <a href="/ui/jobs/run">Run your first job</a>.</Empty>;
+    const place = within(namespace.value);
+    if (jobs.length === 0) return <Empty>There are no jobs{place || " yet"}. <a href="/ui/jobs/run">Run {place ? "one" : "your first job"}</a>.</Empty>;
     if (jobs.some((job) => !job.Health)) return <Notice tone="warning">The servers do not report the health of jobs until they are upgraded.</Notice>;
     if (failing.length + blocked.length + hosts.length > 0) return null;
-    // All is well only when every answer is there. What the token may not read is left out.
+    // All is well only when every answer is there. What the token may not read is named as such.
     const awaited = [dispatches, allNodes, serverHealth()].find(({ data, error }) => !data && error?.status !== 403);
-    return loaded<unknown>(awaited ?? { data: true }, () => <Notice tone="good">Nothing is failing or blocked.</Notice>);
+    const unseen = [!allNodes.data && "nodes", !serverHealth().data && "servers"].filter(Boolean).join(" or ");
+    return loaded<unknown>(awaited ?? { data: true }, () => (
+      <Notice tone={unseen ? "quiet" : "good"}>
+        {place || unseen ? "No job" : "Nothing"} is failing or blocked{place}.{unseen && ` Your token may not read the health of ${unseen}.`}
+      </Notice>
+    ));
   }
   return (
     <Page title="Overview" actions={jobs.length > 0 && <span class="links"><span class="muted">{counted(jobs.length, "job")}:</span>{counts}</span>}>

@@ -5,7 +5,7 @@ import { table } from "../components/table";
 import { encoded, Query, withQuery } from "../core/api";
 import { groupBy, hostAndPort, sentence } from "../core/format";
 import { Live, live } from "../core/live";
-import { denied } from "../core/rights";
+import { denied, within } from "../core/rights";
 import { nodePage, splitName } from "../core/router";
 import { namespace, settings } from "../core/session";
 import { JobName, List } from "../core/types";
@@ -46,7 +46,6 @@ interface FoldedService extends Service {
 /** From worst to best. */
 const statuses = ["critical", "warning", "unknown", "pending", "passing"];
 const rank = ({ Status }: { Status: string }): number => statuses.indexOf(Status);
-const empty = "No service is registered. A service block registers one while its allocation runs. Those in a real Consul are not listed here.";
 
 function services(space: string, query: Query = {}): Live<Service[]> {
   const tables = ["services", "catalog", "allocations", "nodes"];
@@ -79,10 +78,10 @@ const health = (status: string, reason?: string): Content => [<Badge status={sta
 const counts = ({ passing, instances }: FoldedService): string => `${passing} of ${instances.length}`;
 const serviceLink = ({ Name, Namespace }: Service): Content => [<a href={encoded`/ui/services/${Name}@${Namespace}`}>{Name}</a>, Namespace !== "default" && <span class="muted">@{Namespace}</span>];
 
-function serviceTable(all: Service[]): JSX.Element {
+function serviceTable(all: Service[], place: string = ""): JSX.Element {
   return table({
     rows: folded(all).sort((left, right) => rank(left) - rank(right)),
-    empty,
+    empty: `No service is registered${place}. A service block registers one while its allocation runs. Those in a real Consul are not listed here.`,
     search: (each) => [each.Name, each.Namespace, each.Status, ...(each.Tags ?? [])].join(" "),
     columns: [
       ["Service", serviceLink],
@@ -94,7 +93,7 @@ function serviceTable(all: Service[]): JSX.Element {
   });
 }
 
-function instanceTable(found: FoldedService[]): JSX.Element {
+function instanceTable(found: FoldedService[], space: string): JSX.Element {
   const rows = found.flatMap((service) => service.instances).sort((left, right) => rank(left) - rank(right));
   const address = ({ Address, Port }: Instance): string => hostAndPort(Address, Port);
   function place(each: FoldedInstance): Content {
@@ -104,7 +103,7 @@ function instanceTable(found: FoldedService[]): JSX.Element {
   }
   return table({
     rows,
-    empty: "No instance of this service is registered.",
+    empty: `No instance of this service is registered${within(space)}.`,
     search: (each) => [address(each), each.AllocID, each.NodeName, each.Status, each.Tags].join(" "),
     columns: [
       ["Address", place],
@@ -126,7 +125,7 @@ function serviceDetailPage(name: string, space: string): JSX.Element {
     <Page title={name} trail={[["Services", "/ui/services"]]} status={only?.Status} actions={isInMesh && <a href={withQuery("/ui/intentions", { service: name })}>Who may call it</a>}>
       {loaded({ data: found, error: own.error ?? sidecars.error }, (all) => [
         only && <Facts facts={[["Passing", counts(only)], ["Namespace", only.Namespace], ["Provider", only.Provider]]} />,
-        <Section title="Instances">{instanceTable(all)}</Section>,
+        <Section title="Instances">{instanceTable(all, space)}</Section>,
       ])}
     </Page>
   );
@@ -144,7 +143,7 @@ export function servicesPage(path: string[]): JSX.Element {
   }
   return (
     <Page title="Services" actions={settings.ConsulURL && <ExternalLink url={settings.ConsulURL} label="Open Consul" />}>
-      {loaded(services(namespace.value), serviceTable)}
+      {loaded(services(namespace.value), (all) => serviceTable(all, within(namespace.value)))}
     </Page>
   );
 }

@@ -7,7 +7,7 @@ import { encoded, withQuery } from "../core/api";
 import { bytes, shortID } from "../core/format";
 import { Live, live } from "../core/live";
 import { nodes } from "../core/queries";
-import { denied } from "../core/rights";
+import { denied, within } from "../core/rights";
 import { nodePage, splitName } from "../core/router";
 import { namespace } from "../core/session";
 import { AllocationStub, Dictionary, List } from "../core/types";
@@ -128,7 +128,7 @@ export function storagePage([kind = "", ...path]: string[]): JSX.Element {
       <Section title="Dynamic host volumes">
         {loaded(storage<HostVolume[]>(volumes("host"), denied("host-volume-read", space)), (rows) => table({
           rows,
-          empty: "There are no dynamic host volumes. Those in a node's configuration are on that node's page.",
+          empty: `There are no dynamic host volumes${within(space)}. Those in a node's configuration are on that node's page.`,
           search: (volume) => `${volume.ID} ${volume.Name} ${volume.NodeID} ${nodeName(volume.NodeID)}`,
           columns: [
             ["Volume", (volume) => link("dynamic", volume, volume.Name), (volume) => volume.Name],
@@ -143,7 +143,7 @@ export function storagePage([kind = "", ...path]: string[]): JSX.Element {
       <Section title="CSI volumes">
         {loaded(storage<CSIVolume[]>(volumes("csi"), denied(["csi-list-volume", "csi-read-volume", "csi-mount-volume", "list-jobs"], space)), (rows) => table({
           rows,
-          empty: ["There are no CSI volumes. Add one with ", <code>serai volume create</code>, "."],
+          empty: [`There are no CSI volumes${within(space)}. Add one with `, <code>serai volume create</code>, "."],
           search: (volume) => `${volume.ID} ${volume.Name} ${volume.PluginID}`,
           columns: [
             ["Volume", (volume) => link("csi", volume, volume.ID), (volume) => volume.ID],

@@ -5,6 +5,7 @@ import { AllocationLink, Content, loaded, notFound, Notice, Page } from "../comp
 import { Field, submitting } from "../components/inputs";
 import { table } from "../components/table";
 import { withQuery } from "../core/api";
+import { taskStatus } from "../core/health";
 import { clientRoute, jobAllocations } from "../core/queries";
 import { redraw } from "../core/redraw";
 import { denied } from "../core/rights";
@@ -50,8 +51,9 @@ class TerminalView extends Component<Props, unknown> {
   }
 
   render({ allocation, task }: Props): JSX.Element {
-    const isRunning = allocation.TaskStates?.[task].State === "running";
-    const refusal = denied("alloc-exec", allocation.Namespace) ?? (isRunning ? undefined : "The task is not running.");
+    const state = allocation.TaskStates?.[task];
+    const status = state ? taskStatus(allocation, state) : "pending";
+    const refusal = denied("alloc-exec", allocation.Namespace) ?? (status === "running" ? undefined : `The task is ${status}.`);
     return (
       <div>
         <form class="tools" onSubmit={submitting(() => refusal ?? attempt(() => this.connect()))}>
@@ -79,8 +81,8 @@ export function execPage(path: string[]): JSX.Element {
       {loaded(allocations, (all) => table({
         rows: all
           .filter((each) => each.ID.startsWith(parameter("allocation")) && (!group || each.TaskGroup === group))
-          .flatMap((each) => Object.entries(each.TaskStates ?? {}).map(([name, state]) => ({ id: each.ID, node: each.NodeName, name, state })))
-          .filter(({ name, state }) => state.State === "running" && (!task || name === task)),
+          .flatMap((each) => Object.entries(each.TaskStates ?? {}).map(([name, state]) => ({ id: each.ID, node: each.NodeName, name, status: taskStatus(each, state) })))
+          .filter(({ name, status }) => status === "running" && (!task || name === task)),
         empty: "No such task is running.",
         columns: [["Task", ({ id, name }) => <a href={`${taskPage(id, name)}/exec`}>{name}</a>], ["Allocation", ({ id }) => <AllocationLink id={id} />], ["Node", ({ node }) => node]],
       }))}

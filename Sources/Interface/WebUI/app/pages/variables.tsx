@@ -8,7 +8,7 @@ import { table } from "../components/table";
 import { APIError, call, withQuery } from "../core/api";
 import { Live, live } from "../core/live";
 import { namespaceNames } from "../core/queries";
-import { checking, denied, deniedVariable } from "../core/rights";
+import { checking, denied, deniedVariable, isLimited } from "../core/rights";
 import { navigate, parameter, splitName, variablePage } from "../core/router";
 import { concreteNamespace, namespace, settings } from "../core/session";
 import { Dictionary } from "../core/types";
@@ -46,6 +46,8 @@ function route({ Namespace, Path }: Name, cas?: number): string {
 
 /** Writes or deletes only if the variable still has this modify index; 0 if it must not exist. */
 async function change(name: Name, index: number, rows?: string): Promise<void> {
+  // The browser would resolve these, and send the request to another address.
+  if (name.Path.split("/").some((part) => part === "." || part === "..")) throw new Error("A path has only letters, digits, -_~ and slashes.");
   try {
     if (rows === undefined) await call("DELETE", route(name, index));
     else await call("PUT", route(name, index), { Namespace: name.Namespace, Path: name.Path, Items: itemsOf(rows) });
@@ -150,7 +152,7 @@ export function variablesPage([kind = "", ...path]: string[]): JSX.Element {
     <Page title={prefix || "Variables"} trail={prefix ? trailOf(prefix) : undefined} actions={actions}>
       {loaded(list(namespace.value, prefix && `${prefix}/`), (rows) => table({
         rows,
-        empty: "There are no variables here. Create one to hand configuration or secrets to a job's templates.",
+        empty: `There are no variables here${isLimited() ? " that your token may list" : ""}. Create one to hand configuration or secrets to a job's templates.`,
         search: (each) => each.Path,
         columns: [
           ["Path", (each) => <a href={variablePage(each.Path, each.Namespace)}>{each.Path}</a>],
