@@ -145,6 +145,10 @@ public struct PlacementExplanation {
     }
     group.reasons = hold.reasons + (group.nodes == 0 ? ["there are no nodes; start an agent as a client"] : room)
     if group.reasons.isEmpty { group.reasons = [whyNotYet(spec.name, openNodes: 0)] }
+    // They are not among those placed, although they run.
+    if !outdated.isEmpty, group.nodes > 0 {
+      group.reasons.append("an earlier version goes on with \(counted(outdated.count, "allocation"))")
+    }
     return (group, group.nodes == 0 ? group.reasons.suffix(1) : room)
   }
 

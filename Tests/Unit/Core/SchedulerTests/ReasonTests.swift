@@ -166,6 +166,14 @@ import Testing
     #expect(found.count == 1 && found[0].contains(words), "\(found)")
   }
 
+  @Test mutating func whatRunsOfAnEarlierVersionIsNamed() throws {
+    try cluster.addNodes(2)
+    try cluster.run(makeJob("a", count: 2))
+    try cluster.settle("a", healthy: true)
+    try cluster.run(makeJob("a", count: 2, memory: 900_000))
+    #expect(try reasons().last == "an earlier version goes on with 2 allocations")
+  }
+
   @Test(arguments: [1, 3]) mutating func theRestWaitsForThePromotion(count: Int) throws {
     try cluster.addNodes(2)
     try cluster.run(job(canary: 1))
