@@ -207,6 +207,7 @@ import Testing
       "serai tls cert create": "everyCommandOfTLSAndGossipWorks",
       "serai server force-leave": "MembershipTests, ClusterTests", "serai operator raft remove-peer": "ClusterTests",
       "serai tls status": "RunbookTests", "serai ui": "Tests/UI", "serai -autocomplete-install": "ToolTests",
+      "url=$(serai ui -show-url)": "Tests/UI",
     ]
     let inline = manual.sections.flatMap(\.inline)
     for text in inline where text.contains("serai ") {

@@ -53,9 +53,9 @@ import Testing
       }
       try await three.kill()
       try await until("it has failed again") { try await one.members()["s3.global"] == "failed" }
-      let mistyped = try await one.serai("server", "force-leave", "s3")
-      #expect(mistyped.code == 1 && mistyped.errors.contains("No server is called \"s3\""), "\(mistyped)")
-      try await one.succeeds("server", "force-leave", "-prune", "s3.global")
+      let mistyped = try await one.serai("server", "force-leave", "s3.eu")
+      #expect(mistyped.code == 1 && mistyped.errors.contains("No server is called \"s3.eu\""), "\(mistyped)")
+      try await one.succeeds("server", "force-leave", "-prune", "s3")
       try await until("it is forgotten") { try await one.members()["s3.global"] == nil }
     }
   }

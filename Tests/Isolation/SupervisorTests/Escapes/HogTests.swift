@@ -247,7 +247,8 @@ import Testing
       }
       let exit = try await client.exit(of: spec.id)
       #expect(pids > 3 && pids <= 64)
-      #expect(exit.memoryPeakBytes <= 64 << 20 && exit.memoryPeakBytes > 16 << 20)
+      // The kernel lets a process that is being killed pass the limit by a few pages.
+      #expect(exit.memoryPeakBytes <= 65 << 20 && exit.memoryPeakBytes > 16 << 20)
       #expect(try await client.list().first { $0.id == neighbour.id }?.state == .running)
     }
   }
