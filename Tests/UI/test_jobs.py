@@ -322,6 +322,22 @@ class JobTests(BrowserTest):
         expect(self.page.locator("section", has_text="Preemptions")).to_contain_text("humble")
         self.see("iops has no effect", ".notice.warning")
 
+    def test_lists_filter_by_pool_and_node_and_a_finished_job_is_purged(self):
+        self.agent.call("POST", "/v1/node/pools", {"Name": "far"})
+        self.agent.register(shell_job("far", "true") | {"NodePool": "far"})
+        self.agent.register(shell_job("done", "true", "batch", count=2))
+        rows = self.page.locator("tbody tr")
+        self.visit("jobs")
+        expect(rows).to_have_count(2)
+        self.page.get_by_label("Node pool").select_option("far")
+        expect(rows).to_have_text([re.compile("^far")])
+        self.visit("jobs/done@default/allocations?node=other")
+        self.see("No allocation matches")
+        self.page.get_by_role("combobox", name="Node", exact=True).select_option(index=1)
+        expect(rows).to_have_count(2)
+        self.act("Purge")
+        expect(rows).to_have_text([re.compile("^far")])
+
     def test_jobs_are_searched_filtered_and_paged(self):
         for number in range(30):
             self.agent.register(shell_job(f"job-{number}.x", "true", "batch" if number < 3 else "service", count=0))

@@ -55,9 +55,10 @@ export function AllocationTable({ allocations, context, failing }: Props): JSX.E
       {each.DeploymentStatus?.Canary && <Badge status="canary" />}
     </span>
   );
-  const [status, version] = [parameter("status"), parameter("version")];
+  const [status, version, node] = ["status", "version", "node"].map(parameter);
+  const nodes = new Map(allocations.map((each) => [each.NodeID, each.NodeName]));
   const rows = allocations
-    .filter((each) => (!status || each.ClientStatus === status) && (!version || String(each.JobVersion) === version))
+    .filter((each) => (!status || each.ClientStatus === status) && (!version || String(each.JobVersion) === version) && (!node || each.NodeID === node))
     .sort((left, right) => Number(isLive(right)) - Number(isLive(left)) || right.CreateTime - left.CreateTime || left.Name.localeCompare(right.Name, "en", { numeric: true }));
   const versions = [...new Set(allocations.map((each) => each.JobVersion ?? 0))].sort((a, b) => b - a);
   const ofJob: Column<AllocationStub>[] = [
@@ -78,6 +79,9 @@ export function AllocationTable({ allocations, context, failing }: Props): JSX.E
           options={[["", "Any version"], ...versions.map((each): [string, string] => [String(each), `Version ${each}`])]}
           change={(value) => setParameters({ version: value })}
         />
+      ),
+      (node || nodes.size > 1) && (
+        <Select label="Node" value={node} options={[["", "Any node"], ...[...nodes].sort((a, b) => a[1].localeCompare(b[1]))]} change={(value) => setParameters({ node: value })} />
       ),
     ],
     columns: [

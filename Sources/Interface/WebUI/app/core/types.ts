@@ -42,6 +42,7 @@ export interface TaskGroup {
 }
 
 export interface Job extends JobName {
+  Status: string;
   Name: string;
   Region: string | null;
   Multiregion: { Regions: List<{ Name: string }> } | null;

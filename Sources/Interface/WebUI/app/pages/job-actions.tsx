@@ -86,14 +86,9 @@ export function jobActions(job: Job, isRunning: boolean): Content {
   const may = (...operations: string[]): string | undefined => denied(["submit-job", ...operations], job.Namespace);
   const submit = may("register-job");
   const edit = <Action label="Edit" denied={submit} run={async () => navigate(withQuery("/ui/jobs/run", { edit: `${job.ID}@${job.Namespace}` }))} />;
-  if (job.Stop) {
-    const purge = (): Promise<void> => call("DELETE", jobRoute(job, "", { purge: true })).then(() => navigate("/ui/jobs"));
-    return [
-      <Action label="Start" tone="primary" denied={submit} question={`Start ${job.ID} again?`} run={() => start(job)} done="Started." />,
-      edit,
-      <Action label="Purge" tone="danger" denied={may("purge-job")} question={`Delete ${job.ID} with its versions and run records? This cannot be undone.`} run={purge} done="Purged." />,
-    ];
-  }
+  const remove = (): Promise<void> => call("DELETE", jobRoute(job, "", { purge: true })).then(() => navigate("/ui/jobs"));
+  const purge = <Action label="Purge" tone="danger" denied={may("purge-job")} question={`Delete ${job.ID} with its versions and run records? This cannot be undone.`} run={remove} done="Purged." />;
+  if (job.Stop) return [<Action label="Start" tone="primary" denied={submit} question={`Start ${job.ID} again?`} run={() => start(job)} done="Started." />, edit, purge];
   return [
     job.ParameterizedJob && !job.Dispatched && dispatchAction(job, job.ParameterizedJob),
     job.Periodic && !job.ParameterizedJob && (
@@ -105,6 +100,7 @@ export function jobActions(job: Job, isRunning: boolean): Content {
       <Action label="Restart" denied={denied("alloc-lifecycle", job.Namespace)} question="Restart the running tasks in place, one allocation at a time? Keep this tab open until it is done." run={() => restart(job)} />
     ),
     <Action label="Stop" tone="danger" denied={may("deregister-job", "purge-job")} question={`Stop ${job.ID} and all its allocations?`} run={() => call("DELETE", jobRoute(job))} done="Stopped." />,
+    job.Status === "dead" && purge,
     job.Multiregion && <Action label="Stop in all regions" tone="danger" denied={may("deregister-job", "purge-job")} question={`Stop ${job.ID} in each of its regions?`} run={() => call("DELETE", jobRoute(job, "", { global: true }))} done="Stopped." />,
   ];
 }

@@ -69,10 +69,12 @@ export function jobList(conditions: string[], empty: Content, parent?: JobName, 
 }
 
 export function jobsPage(): JSX.Element {
-  const [search, type, status] = ["search", "type", "status"].map(parameter);
+  const [search, type, status, pool] = ["search", "type", "status", "pool"].map(parameter);
+  const pools = (live<{ Name: string }[]>("/v1/node/pools").data ?? []).map((each) => each.Name);
   const conditions = [
     containing(search, ["ID", "Name"]),
     type && (kinds[type] ?? `Type == ${quoted(type)}`),
+    pool && `NodePool == ${quoted(pool)}`,
   ].filter(Boolean);
   const empty = conditions.length > 0 || status
     ? [`No job${within(namespace.value)} matches. `, <a href="/ui/jobs">Clear the filters</a>, "."]
@@ -84,6 +86,9 @@ export function jobsPage(): JSX.Element {
         <Search label="Search jobs" value={search} change={(value) => setParameters({ search: value })} />
         <Select label="Type" value={type} options={[["", "Any type"], "service", "batch", "system", "sysbatch", ...Object.keys(kinds)]} change={(value) => setParameters({ type: value })} />
         <Select label="Status" value={status} options={[["", "Any status"], ["trouble", "Needs attention"], ...statuses]} change={(value) => setParameters({ status: value })} />
+        {(pool || pools.some((name) => name !== "all" && name !== "default")) && (
+          <Select label="Node pool" value={pool} options={[["", "Any pool"], ...pools]} change={(value) => setParameters({ pool: value })} />
+        )}
       </div>
       {jobList(conditions, empty, undefined, status)}
     </Page>
