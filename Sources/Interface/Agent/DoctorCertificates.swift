@@ -34,7 +34,8 @@ enum DoctorCertificates {
   static func ofCluster(_ all: [JSONValue]) -> [Finding] {
     let issuers: Set<String> = Set(all.compactMap { $0["Issuer"]?.stringValue }).subtracting([""])
     let fix: String = "unless the CA is being replaced, install the current files; `serai tls status` says where"
-    let mixed: Finding = Finding(.warning, "certificates", "the agents' are from \(issuers.count) CAs", fix: fix)
+    let mixed: Finding = Finding(
+      .warning, "certificates", "\(issuers.count) different CAs have issued those of the agents", fix: fix)
     return (issuers.count > 1 ? [mixed] : []) + ending(all.filter { $0["Expiring"] == true })
   }
 

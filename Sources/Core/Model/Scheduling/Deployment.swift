@@ -209,3 +209,8 @@ public struct DeploymentAllocHealthRequest: Record {
     v.field(3, "UnhealthyAllocationIDs", &unhealthyAllocationIDs)
   }
 }
+
+extension Deployment {
+  /// It failed, and its job went back to an earlier version.
+  public var wasRolledBack: Bool { status == .failed && statusDescription.contains("rolling back to job version") }
+}

@@ -83,11 +83,7 @@ struct GarbageCollection {
       if let job = state.job(key), !job.isStopped {
         if state.latestDeployment(ofJob: key)?.value.id == id { continue }
         // It says why the version that runs is a rollback.
-        if !force, deployment.status == .failed, deployment.statusDescription.contains("rolling back"),
-          job.spec.value.version == deployment.jobVersion &+ 1
-        {
-          continue
-        }
+        if !force, deployment.wasRolledBack, job.spec.value.version == deployment.jobVersion &+ 1 { continue }
       }
       if state.allocations(ofDeployment: id).contains(where: { !$0.value.isTerminal }) { continue }
       reaping.deployments.append(id)

@@ -43,8 +43,3 @@ extension Invocation {
     return [head, "  \(title):"] + Printed(lines: failure.output).lines.map { "  | \($0)" }
   }
 }
-
-extension Deployment {
-  /// It failed, and its job went back to an earlier version.
-  var wasRolledBack: Bool { status == .failed && statusDescription.contains("rolling back to job version") }
-}
