@@ -228,7 +228,7 @@ class JobTests(BrowserTest):
         self.link("work").click()
         self.see("2 of 3 complete, 1 failed", ".facts")
         self.see("bad input", ".log")
-        expect(self.page.locator(".heading button")).to_have_text(["Edit", "Stop"])
+        expect(self.page.locator(".heading button")).to_have_text(["Edit", "Stop", "Purge"])
         expect(self.page.locator(".tabs")).not_to_contain_text("Deployments")
         self.page.locator("tr", has_text="group[1]").locator("a.id").click()
         self.see("work.group[1]", "h1")
