@@ -9,6 +9,8 @@ public enum LogFormat {
   /// The newest format that this version reads and writes.
   public static let newest: UInt8 = LogEntry.newestFormat
 
+  /// The first format with standbys, image digests and template rollouts.
+  public static let rollouts: UInt8 = 4
   /// What a member is assumed to read while gossip does not know it.
   static let oldest: UInt8 = 1
 
@@ -43,10 +45,17 @@ extension Replica {
   /// Records which log formats the other servers read, according to gossip.
   public mutating func setLogFormats(of servers: [AutopilotServer]) { peerFormats = PeerFormats(servers) }
 
+  /// Whether entries of a format may be written.
+  public func allRead(_ format: UInt8) -> Bool { formatFailure(needing: format) == nil }
+
   /// Why `entry` must not be written yet; nil if all members can apply it.
   func formatFailure(_ entry: LogEntry) -> ProposalFailure? {
-    let needed = state.reader.logFormat(neededBy: entry)
-    guard needed > peerFormats.floor,
+    formatFailure(needing: state.reader.logFormat(neededBy: entry))
+  }
+
+  /// Every member reads what the log holds already, also one that gossip does not know at the moment.
+  private func formatFailure(needing needed: UInt8) -> ProposalFailure? {
+    guard needed > max(peerFormats.floor, state.reader.logFormat),
       let oldest = peerFormats.oldestReader(in: core.membership.membership, besides: id), oldest.format < needed
     else { return nil }
     return .unreadable(by: oldest.server, reads: oldest.format, needed: needed)

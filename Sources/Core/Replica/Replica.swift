@@ -209,7 +209,10 @@ public struct Replica: Sendable {
     enter(instant)
     let began: Int64 = measuredTime
     guard proposalFailure == nil,
-      let action = duties.next(state, now: instant.wall, heardUntil: heardUntil, stopwatch: configuration.stopwatch)
+      let action = duties.next(
+        state, now: instant.wall, heardUntil: heardUntil,
+        usesStandbys: configuration.duties.preparesUpdates && allRead(LogFormat.rollouts),
+        stopwatch: configuration.stopwatch)
     else { return false }
     switch action {
     case .propose(let entry):

@@ -5,14 +5,15 @@ import State
 extension SchedulingRun {
   /// Service and batch jobs: as many allocations as the groups' counts say, each on the best node.
   mutating func scheduleByCount(random: inout RandomBits) -> SchedulingResult {
-    let allocations = state.allocations(ofJob: key)
-    notePresent(allocations)
+    let allocations: [Shared<StoredAllocation>] = setStandbysAside()
     let suitability = NodeSuitability(job: job?.value, columns: columns)
     let reconciler = JobReconciler(
       job: job?.value, allocations: allocations, latestDeployment: latestDeployment, now: now,
       evaluationPriority: evaluation.priority, isReturn: isReturn, nodeCondition: { [self] in condition(of: $0) },
-      stillSuits: { suitability.suits(group: $0, node: $1) }, score: { suitability.score(group: $0, node: $1) })
-    let decision = reconciler.decide(random: &random)
+      stillSuits: { suitability.suits(group: $0, node: $1) }, score: { suitability.score(group: $0, node: $1) },
+      updatedFirst: standbys.updatedFirst(among: allocations))
+    var decision = reconciler.decide(random: &random)
+    let surplus: [Stop] = deferStops(of: &decision)
 
     if let deployment = decision.deployment {
       plan.deploymentID = deployment.id
@@ -28,6 +29,7 @@ extension SchedulingRun {
     }
     var delayed: [(allocation: Shared<StoredAllocation>, due: Timestamp)] = []
     var timeouts: [(allocation: Shared<StoredAllocation>, due: Timestamp)] = []
+    claimStandbys(for: &decision)
     let unplaced = self
     for group in decision.groups {
       delayed += group.delayed
@@ -37,6 +39,7 @@ extension SchedulingRun {
       }
     }
     if job?.value.allAtOnce == true, !failed.isEmpty { giveUp(decision, restoring: unplaced) }
+    finishStops(of: decision, surplus: surplus)
     var followUps = followUp(delayed, random: &random)
     followUps += followUp(timeouts, because: .maxDisconnectTimeout, random: &random)
     return finish(followUps: followUps, random: &random)
@@ -184,7 +187,10 @@ extension SchedulingRun {
       placement.canary = request.isCanary
       placement.rescheduleTracker = request.rescheduleTracker
       placement.outsideDeployment = !isDeployed
+      placement.isStandby = request.wantsStandby && columns.nodes[choice.slot]?.value.takesStandbys == true
+      let staysCounted: Bool = placement.isStandby && requirement.keepsApart && incumbent?.slot != choice.slot
       switch (request.cause, request.previous) {
+      case (.update, let previous?) where placement.isStandby: if !staysCounted { present.remove(previous.value.id) }
       case (.update, let previous?): stop(previous, .updated)
       case (.rescheduled, let previous?):
         stop(previous, previous.value.desiredTransition.reschedule == true ? .rescheduleRequested : .rescheduled)
@@ -192,7 +198,7 @@ extension SchedulingRun {
       }
       place(placement, group: group.name, choice: choice)
       claimCSIVolumes(of: group, index: request.nameIndex, slot: choice.slot)
-      ranking.placed(choice, replacing: incumbent, use: use)
+      ranking.placed(choice, replacing: staysCounted ? nil : incumbent, use: use)
       preemption?.changed(choice.slot, ranking: ranking, use: use, stopped: stopped)
     }
   }

@@ -5,8 +5,8 @@ import State
 extension SchedulingRun {
   /// System and sysbatch jobs: `count` allocations of each group on every node that suits (0 or 1 for system jobs).
   mutating func scheduleOnEveryNode(_ job: Shared<Job>, random: inout RandomBits) -> SchedulingResult {
-    let allocations = state.allocations(ofJob: key)
-    notePresent(allocations)
+    let allocations: [Shared<StoredAllocation>] = setStandbysAside()
+    cancelUnclaimedStandbys { $0.job.value.version != job.value.version }
     let (known, new) = systemDeployment(job, allocations, random: &random)
     var rollouts: [String: SystemRollout.Outcome] = [:]
     var byGroup: [String: [Shared<StoredAllocation>]] = [:]
@@ -41,6 +41,7 @@ extension SchedulingRun {
       stopAll(byIndex.sorted { $0.key < $1.key }.flatMap(\.value), of: group.name, .countReduced)
     }
     for name in byGroup.keys.sorted() { stopAll(byGroup[name] ?? [], of: name, .groupRemoved) }
+    cancelUnclaimedStandbys()
     finish(known, new, rollouts)
     return finish(followUps: followUps, random: &random)
   }
@@ -82,6 +83,8 @@ private struct NodePass {
   var timeouts: [(allocation: Shared<StoredAllocation>, due: Timestamp)] = []
   /// Nodes that take nothing new and keep what they have, or had: no step of a rollout waits for them.
   private var closed = 0
+  /// Allocations that are replaced on request, by a standby on their node.
+  private var restarted: [(slot: Int, allocation: Shared<StoredAllocation>)] = []
   private var verdicts: [UInt64: Bool] = [:]
   private let usesSpreadAlgorithm: Bool
   private var powers = PowerCache()
@@ -126,7 +129,11 @@ private struct NodePass {
     outcome.canaries = step.canaries
     outcome.outdated = outdated.count
     var replaced = 0
-    for item in outdated.sorted(by: { $0.allocation.value.nodeID < $1.allocation.value.nodeID }) {
+    let updatedFirst: Set<Identifier> = plan.standbys.updatedFirst(among: outdated.map(\.allocation))
+    func rank(_ allocation: StoredAllocation) -> (Int, Identifier) {
+      (updatedFirst.contains(allocation.id) ? 0 : 1, allocation.nodeID)
+    }
+    for item in outdated.sorted(by: { rank($0.allocation.value) < rank($1.allocation.value) }) {
       if replaced >= step.replacements {
         updates.ignore += 1
         due = step.due
@@ -136,7 +143,11 @@ private struct NodePass {
       // Where the new version finds no room the next node gets its turn, and room is waited for.
       if place(on: item.slot, replacing: item.allocation, isCanary: step.areCanaries, &plan, &random) { replaced += 1 }
     }
+    for (slot, allocation) in restarted where !place(on: slot, replacing: allocation, &plan, &random) {
+      plan.stop(allocation, .migrating)
+    }
     outcome.nodes = occupied.count - closed
+    plan.cancelUnclaimedStandbys { [name = group.name] in $0.groupName == name }
     // Not yet proven, failed or halted by hand, a version goes to no further nodes, and those that had another one keep to that.
     let isForAll = step.canaries == 0 && rollout?.isHalted != true
     var others: [UInt64: [Int]] = [:]
@@ -245,8 +256,13 @@ private struct NodePass {
     guard let slot = plan.columns.slot(of: value.nodeID) else { return end(allocation, .nodeGone, &plan) }
     if value.job.value.createIndex != job.createIndex { return end(allocation, .jobReplaced, &plan) }
     if value.desiredTransition.migrate == true {
-      plan.stop(allocation, .migrating)
       updates.migrate += 1
+      if isCurrent, plan.isKeptForStandby(value), plan.columns.isCandidate(slot), suits(slot, plan.columns),
+        occupied.insert(slot).inserted
+      {
+        return restarted.append((slot, allocation))
+      }
+      plan.stop(allocation, .migrating)
       // On a node that still takes allocations the stop was meant as a restart.
       if !plan.columns.isCandidate(slot), occupied.insert(slot).inserted { closed += 1 }
       return
@@ -255,7 +271,7 @@ private struct NodePass {
     guard suits(slot, plan.columns) else { return end(allocation, .nodeNoLongerEligible, &plan) }
     if isCurrent {
       updates.ignore += 1
-    } else if needsReplacement(value) {
+    } else if needsReplacement(value) || UpdateEffect.runsOtherImage(value, than: group) {
       if plan.columns.isCandidate(slot) {
         outdated.append((slot, allocation))
       } else {
@@ -342,6 +358,12 @@ private struct NodePass {
     on slot: Int, replacing incumbent: Shared<StoredAllocation>?, isCanary: Bool = false, _ plan: inout SchedulingRun,
     _ random: inout RandomBits
   ) -> Bool {
+    let reason: StopReason = incumbent?.value.desiredTransition.migrate == true ? .migrating : .updated
+    if let incumbent,
+      plan.advanceStandby(of: incumbent, reason, version: job.version, isDeployed: isDeployed, isCanary: isCanary)
+    {
+      return true
+    }
     let columns = plan.columns
     guard columns.isCandidate(slot), let node = columns.nodes[slot] else { return false }
     if let volumes = plan.csiFeasibility(of: group, index: nameIndex, replacing: incumbent?.value.id),
@@ -402,7 +424,8 @@ private struct NodePass {
     placement.canary = isCanary
     placement.outsideDeployment = !isDeployed
     placement.nodeScore = score(choice.demand, on: slot, free: free, columns)
-    if let incumbent { plan.stop(incumbent, .updated) }
+    placement.isStandby = incumbent.map { plan.isKeptForStandby($0.value) } ?? false
+    if let incumbent, !placement.isStandby { plan.stop(incumbent, reason) }
     placed.append(plan.plan.placements.count)
     plan.place(placement, group: group.name, choice: choice)
     plan.claimCSIVolumes(of: group, index: nameIndex, slot: slot)

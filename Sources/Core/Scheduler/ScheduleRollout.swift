@@ -9,6 +9,7 @@ extension SchedulingRun {
   func maintainPrecedingVersion(while held: Deployment, random: inout RandomBits) -> SchedulingResult {
     let preceding: Shared<Job>? = held.precedingVersion.flatMap { state.job(key)?.version($0)?.spec }
     var run = SchedulingRun(evaluation: evaluation, key: key, job: preceding, state: state, columns: columns, now: now)
+    run.standbys.areUsed = standbys.areUsed
     run.latestDeployment = preceding.map { ended(deploymentOf: $0.value) }
     var result: SchedulingResult = run.schedule(random: &random)
     if !result.plan.evaluations.isEmpty, held.isActive { result.plan.evaluations[0].deploymentID = held.id }

@@ -33,15 +33,16 @@ public enum Scheduler {
   ///   - columns: the nodes and what is used of them, plans under way included.
   ///   - now: the leader's clock.
   ///   - random: names new things, chooses dynamic ports and decides between equal nodes.
+  ///   - usesStandbys: whether replacements are prepared before what they replace is stopped.
   ///   - shouldStop: asked before each placement. Once it is true the result is incomplete, and must not be used.
   public static func schedule(
     _ evaluation: Evaluation, state: StateReader, columns: NodeColumns, now: Timestamp, random: inout RandomBits,
-    shouldStop: @escaping () -> Bool = { false }
+    usesStandbys: Bool = false, shouldStop: @escaping () -> Bool = { false }
   ) -> SchedulingResult {
     let key = JobKey(evaluation.namespace, evaluation.jobID)
     let job = state.job(key)?.spec
     var run = SchedulingRun(evaluation: evaluation, key: key, job: job, state: state, columns: columns, now: now)
-    run.shouldStop = shouldStop
+    (run.shouldStop, run.standbys.areUsed) = (shouldStop, usesStandbys)
     guard job?.value.multiregion != nil, let deployment = state.currentDeployment(ofJob: key) else {
       return run.schedule(random: &random)
     }
@@ -61,6 +62,8 @@ public enum Scheduler {
     var copy = state
     var registration = JobRegistration()
     registration.job = job
+    registration.forcesVersion =
+      state.reader.currentDeployment(ofJob: JobKey(job.namespace ?? "default", job.id))?.hasFailedToPrepare == true
     switch copy.apply(.jobRegistration(registration), index: state.reader.index + 1, time: now) {
     case .failure(let error): throw error
     case .success: break

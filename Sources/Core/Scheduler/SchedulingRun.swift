@@ -25,6 +25,7 @@ struct SchedulingRun {
   var present: PresentAllocations = PresentAllocations()
   /// Allocations that the plan stops, those of other jobs that it preempts included.
   var stopped: Set<Identifier> = []
+  var standbys: Standbys = Standbys()
   /// The claims on CSI volumes that the plan's placements make.
   var csiClaims: [CSIClaim] = []
   /// The jobs of preempted allocations.
@@ -115,6 +116,7 @@ struct SchedulingRun {
     if !choice.victims.isEmpty { use.evict(placement.preempted, slot: choice.slot) }
     use.take(choice.demand, holdings: choice.holdings, slot: choice.slot, incumbent: choice.takenOver)
     present.insert(placement.id, slot: choice.slot, group: group)
+    if placement.isStandby { standbys.arePending = true }
   }
 
   /// Ends an allocation of another job, which gets an evaluation of its own.
@@ -240,6 +242,7 @@ struct SchedulingRun {
   /// Ends the evaluation: complete, or, where something found no place, with one that waits for room. An evaluation that
   /// waited already goes on waiting itself.
   mutating func finish(followUps: [Evaluation], random: inout RandomBits) -> SchedulingResult {
+    let followUps: [Evaluation] = followUps + followUpOnStandbys(random: &random)
     // The job's specification, which is what the reconcilers see, does not have it.
     plan.deployment?.jobModifyIndex = state.job(key)?.modifyIndex ?? 0
     var done = evaluation

@@ -16,6 +16,11 @@ public struct Demand: Hashable, Sendable {
     self.disk = disk
   }
 
+  /// What this takes beyond `other`.
+  public func exceeding(_ other: Demand) -> Demand {
+    Demand(cpu: max(cpu - other.cpu, 0), memory: max(memory - other.memory, 0), disk: max(disk - other.disk, 0))
+  }
+
   /// What an allocation of a group needs at its peak.
   ///
   /// Tasks that only run before or after the main ones share their room with them: counted is the largest of the three

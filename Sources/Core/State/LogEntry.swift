@@ -26,6 +26,7 @@ public enum LogEntry: Sendable, Equatable {
   indirect case planResult(PlanResult)
   case allocationClientUpdates(AllocationClientUpdates)
   case allocationTransitions(AllocationTransitions)
+  indirect case templateOrders(TemplateOrders)
   indirect case deploymentStatusUpdates(DeploymentStatusUpdates)
   indirect case deploymentPromotion(DeploymentPromotion)
   indirect case deploymentHealth(DeploymentHealth)
@@ -83,6 +84,7 @@ public enum LogEntry: Sendable, Equatable {
       return .allocationClientUpdates(value)
     case .allocationTransitions(var value):
       value.transition.migrateDisablePlacement = nil
+      value.transition.prepare = nil
       return .allocationTransitions(value)
     case .nodePoolUpsert(var value):
       for place in value.pools.indices { value.pools[place].nodeIdentityTTL = .zero }
@@ -105,6 +107,7 @@ public enum LogEntry: Sendable, Equatable {
   private var identity: (kind: UInt8, format: UInt8) {
     switch self {
     case .noOperation: (kind: 0, format: 1)
+    case .jobRegistration(let value) where value.forcesVersion || value.job.hasPinnedImages: (kind: 1, format: 4)
     case .jobRegistration(let value) where value.job.multiregion != nil: (kind: 1, format: 3)
     case .jobRegistration(let value):
       (kind: 1, format: value.job.usesCSI || value.job.taskGroups.contains(where: \.needsConsulServices) ? 3 : 1)
@@ -117,8 +120,10 @@ public enum LogEntry: Sendable, Equatable {
     case .nodeEligibilityUpdate: (kind: 8, format: 1)
     case .nodeDrainUpdate: (kind: 9, format: 1)
     case .evaluationUpdate: (kind: 10, format: 1)
-    case .planResult: (kind: 11, format: 1)
+    case .planResult(let value): (kind: 11, format: value.placements.contains(where: \.isStandby) ? 4 : 1)
+    case .templateOrders: (kind: 79, format: 4)
     case .allocationClientUpdates(let value): (kind: 12, format: value.updates.contains { $0.condition != nil } ? 4 : 1)
+    case .allocationTransitions(let value) where value.transition.prepare != nil: (kind: 13, format: 4)
     case .allocationTransitions(let value): (kind: 13, format: value.transition.migrateDisablePlacement == nil ? 1 : 3)
     case .deploymentStatusUpdates(let value): (kind: 14, format: value.updates.allSatisfy(\.failures.isEmpty) ? 1 : 4)
     case .deploymentPromotion: (kind: 15, format: 1)
@@ -179,6 +184,7 @@ public enum LogEntry: Sendable, Equatable {
     case .nodeDrainUpdate(let value): payload(value)
     case .evaluationUpdate(let value): payload(value)
     case .planResult(let value): payload(value)
+    case .templateOrders(let value): payload(value)
     case .allocationClientUpdates(let value): payload(value)
     case .allocationTransitions(let value): payload(value)
     case .deploymentStatusUpdates(let value): payload(value)
@@ -238,6 +244,7 @@ public enum LogEntry: Sendable, Equatable {
       case 11: try payload(LogEntry.planResult)
       case 12: try payload(LogEntry.allocationClientUpdates)
       case 13: try payload(LogEntry.allocationTransitions)
+      case 79: try payload(LogEntry.templateOrders)
       case 14: try payload(LogEntry.deploymentStatusUpdates)
       case 15: try payload(LogEntry.deploymentPromotion)
       case 16: try payload(LogEntry.deploymentHealth)

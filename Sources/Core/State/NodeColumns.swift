@@ -141,7 +141,7 @@ public struct NodeColumns: Sendable {
   }
 
   /// Takes back what `take` did.
-  mutating func give(_ allocation: StoredAllocation, _ slot: Int) {
+  public mutating func give(_ allocation: StoredAllocation, _ slot: Int) {
     let demand = allocation.demand
     cpuUsed[slot] -= demand.cpu
     memoryUsed[slot] -= demand.memory

@@ -94,6 +94,7 @@ public struct State: Sendable {
     case .planResult(let payload): try apply(payload, &changes)
     case .allocationClientUpdates(let payload): apply(payload, &changes)
     case .allocationTransitions(let payload): try apply(payload, &changes)
+    case .templateOrders(let payload): try apply(payload, &changes)
     case .deploymentStatusUpdates(let payload): try apply(payload, &changes)
     case .deploymentPromotion(let payload): try apply(payload, &changes)
     case .deploymentHealth(let payload): try apply(payload, &changes)
@@ -272,7 +273,8 @@ public struct State: Sendable {
         Self.insert(allocation.id, &reader.allocationsByDeployment, allocation.deploymentID)
       }
     }
-    if let old, !old.value.isTerminal, allocation.isTerminal { leaveDeployment(allocation) }
+    countStandby(old?.value, allocation)
+    if let old, !old.value.isTerminal, allocation.isTerminal, !allocation.isStandby { leaveDeployment(allocation) }
     account(old?.value, allocation, &changes)
     count(old?.value, allocation, key, &changes)
     changes.records.append(.allocation(record))

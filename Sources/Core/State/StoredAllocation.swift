@@ -50,6 +50,8 @@ public struct StoredAllocation: Sendable {
   public internal(set) var metric: Shared<PlacementMetric>?
   /// Its tasks may use more memory than is reserved for them, as `memory_max` says.
   public internal(set) var oversubscribesMemory = false
+  /// Its node only prepares it, and `previousAllocation` keeps running. It stays true for one that ends like that.
+  public internal(set) var isStandby: Bool = false
   /// The score of its node in millionths, where none had to be chosen; -1 where `metric` has the scores. (An optional would
   /// take eight bytes more.)
   var nodeScore: Int32 = -1
@@ -76,8 +78,10 @@ public struct StoredAllocation: Sendable {
     var startsAfter: [Identifier] = []
     /// As the client reported them last, also while they don't count.
     var services: [OfferedService] = []
-    /// As the client reported it last; dropped when the allocation ends.
+    /// As the client reported it last; most of it is dropped when the allocation ends.
     var condition: AllocationCondition = AllocationCondition()
+    var agreedImages: [String: String] = [:]
+    @Indirect var templateOrder: TemplateOrder?
 
     mutating func visit<V: FieldVisitor>(_ v: inout V) {
       v.field(1, "RescheduleTracker", &rescheduleTracker)
@@ -89,6 +93,8 @@ public struct StoredAllocation: Sendable {
       v.field(7, "StartsAfter", &startsAfter)
       v.field(8, "Services", &services)
       v.field(9, "Condition", &condition)
+      v.field(10, "AgreedImages", &agreedImages)
+      v.field(11, "TemplateOrder", &_templateOrder)
     }
   }
 
@@ -133,6 +139,16 @@ public struct StoredAllocation: Sendable {
   public var preemptedByAllocation: Identifier { rare?.value.preemptedByAllocation ?? .none }
   /// Its checks and the tasks that keep failing; empty once its client has ended it.
   public var condition: AllocationCondition { rare?.value.condition ?? AllocationCondition() }
+  /// The digests that its deployment has agreed on, by image.
+  public var agreedImages: [String: String] { rare?.value.agreedImages ?? [:] }
+  /// The answer to its last request for a turn in a template rollout.
+  public var templateOrder: TemplateOrder? { rare?.value.templateOrder }
+  /// Whether it restarts with changed templates, or has been told to.
+  public var hasTemplateTurn: Bool {
+    guard !isTerminal, clientStatus != .unknown, let status = rare?.value.condition.templates else { return false }
+    if status.phase == .trying || status.phase == .reverting { return true }
+    return templateOrder.map { $0.request == status.request && ($0.verdict == .take || $0.verdict == .force) } ?? false
+  }
   /// Cores and devices by task.
   public var grants: [String: TaskGrant] { rare?.value.grants ?? [:] }
 
@@ -170,7 +186,12 @@ public struct StoredAllocation: Sendable {
   public var isTerminal: Bool { isServerTerminal || isClientTerminal }
 
   /// Whether its node's room is taken: until the client says that it has ended, also while it is being stopped.
-  public var holdsResources: Bool { !isClientTerminal }
+  /// A standby that is stopped has never used its room.
+  public var holdsResources: Bool { !isClientTerminal && !(isStandby && isServerTerminal) }
+  /// Whether it is a standby in its predecessor's room. Its `demand` is only what it needs beyond that.
+  public var sharesRoom: Bool { isStandby && startsAfter.contains(previousAllocation) }
+  /// What it takes from its node once it runs.
+  public var fullDemand: Demand { sharesRoom ? group.map { Demand(of: $0, grants: grants) } ?? demand : demand }
 
   /// The allocation in the API's shape.
   /// - Parameter includingJob: with the job's version, as a single allocation is shown and as clients need it.
@@ -208,6 +229,8 @@ public struct StoredAllocation: Sendable {
     result.preemptedAllocations = preemptedAllocations
     result.preemptedByAllocation = preemptedByAllocation
     result.startsAfter = startsAfter
+    (result.isStandby, result.templateOrder) = (isStandby, templateOrder)
+    (result.imageDigests, result.agreedImages) = (condition.images, agreedImages)
     result.metrics = metric?.value.metric
     if nodeScore >= 0 { result.metrics?.scoreMetaData = [ScoredNode.only(nodeID, Int(nodeScore))] }
     result.createIndex = createIndex
@@ -238,7 +261,7 @@ public struct StoredAllocation: Sendable {
       result.tasks[task.name] = held
       result.taskLifecycles.updateValue(task.lifecycle, forKey: task.name)
     }
-    result.shared.diskMB = Int64(demand.disk)
+    result.shared.diskMB = Int64(fullDemand.disk)
     result.shared.ports = ports
     result.shared.networks = group.networks.map { asked in
       var network = asked

@@ -14,6 +14,23 @@ public struct StoredJob: Sendable {
     public internal(set) var tag: JobVersionTag?
     /// The text that the version was written as, where whoever registered it sent one.
     public internal(set) var submission: Shared<JobSubmission>?
+    /// What its tags stood for in its deployment.
+    public internal(set) var images: [ResolvedImage] = []
+
+    /// The digests of a group, by image.
+    public func images(of group: String) -> [String: String] {
+      Dictionary(images.filter { $0.group == group }.map { ($0.image, $0.digest) }) { first, _ in first }
+    }
+
+    /// The job to register in order to return to this version and its images.
+    public var reverted: Job {
+      var job: Job = spec.value
+      job.stop = false
+      for index in job.taskGroups.indices where !images.isEmpty {
+        job.taskGroups[index].pinnedImages.merge(images(of: job.taskGroups[index].name)) { pinned, _ in pinned }
+      }
+      return job
+    }
 
     /// The version in the API's shape.
     public var job: Job {
@@ -64,7 +81,8 @@ public struct StoredJob: Sendable {
 
   /// Whether the current version says the same as another: the job has been gone back to that one.
   public func repeats(_ version: Version) -> Bool {
-    State.withoutServersFields(spec.value) == State.withoutServersFields(version.spec.value)
+    State.withoutServersFields(spec.value.withoutPinnedImages)
+      == State.withoutServersFields(version.spec.value.withoutPinnedImages)
   }
 
   /// The version with this number.

@@ -52,10 +52,12 @@ extension Client {
   func received(_ message: NodeAllocationsMessage) async {
     // What ends here comes first: others of the same message may have got its room.
     var added: [Allocation] = []
+    var released: [Allocation] = []
     for allocation in message.allocations {
       if let runner = runners[allocation.id] {
         await runner.update(allocation)
-        if allocation.isGivenUp, await !runner.isFinished { givenUp[allocation.id] = runner }
+        if await runner.isGivenUp { givenUp[allocation.id] = runner }
+        if await runner.isReleased { released.append(allocation) }
       } else {
         added.append(allocation)
       }
@@ -71,6 +73,10 @@ extension Client {
     }
     // Those that don't begin may have tasks of which only the supervisor knows, which end now.
     for allocation in added where !allocation.mayBegin { abandon(allocation) }
+    for allocation in released {
+      let awaited: [Predecessor] = await predecessors(of: allocation)
+      await runners[allocation.id]?.release(after: runners[allocation.previousAllocation], awaiting: awaited)
+    }
     for allocation in added where allocation.mayBegin { await add(allocation) }
     if !added.isEmpty { collectBecauseOfNewAllocations() }
   }

@@ -3,7 +3,10 @@ internal import Codec
 internal import DriverManagement
 public import Images
 internal import Log
+internal import Model
 internal import Runner
+internal import Transport
+internal import Workload
 
 /// Removes the images that no task needs.
 extension Client {
@@ -16,6 +19,17 @@ extension Client {
   /// Copies a directory of the host into a named volume of the container drivers.
   public func importVolume(_ order: VolumeImportOrder) async throws(ImageError) {
     try await DriverSettings.importVolume(order, configuration)
+  }
+
+  func lookUpImages(_ request: ImageLookupRequest) async throws(RPCError) -> ImageLookupResponse {
+    guard let runner = runners[request.allocation] else {
+      throw RPCError(.notFound, "allocation \(request.allocation) is not on this node")
+    }
+    var response: ImageLookupResponse = ImageLookupResponse()
+    do throws(ClientError) { response.digests = try await runner.lookUpImages(of: request.tasks) } catch {
+      throw RPCError(.invalid, error.message)
+    }
+    return response
   }
 
   /// One round of garbage collection. Returns the time until the next.

@@ -31,6 +31,9 @@ struct ClientMethod: Sendable {
     AllocationUsageRequest.method: .call(by: .server, reading: AllocationUsageRequest.self) { client, request in
       Binary.encode(try await client.measure(try decoded(request)))
     },
+    ImageLookupRequest.method: .call(by: .server, reading: ImageLookupRequest.self) { client, request in
+      Binary.encode(try await client.lookUpImages(try decoded(request)))
+    },
     CSIRPC.callPlugin: .call(by: .server, reading: CSIPluginRequest.self) { client, request in
       Binary.encode(await client.answer(try decoded(request) as CSIPluginRequest))
     },

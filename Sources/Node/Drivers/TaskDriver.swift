@@ -24,7 +24,16 @@ public protocol TaskDriver: Sendable {
   /// Gets what the task needs before it can start, such as an image. It runs before every start, after artifacts and
   /// templates, if `capabilities.preparesTasks` is set. It may take minutes, and is cancelled when the task is killed.
   /// - Parameter progress: takes sentences for the task's events.
+  /// - Returns: nil unless a registry's tag has led to an image.
   func prepare(_ task: TaskPreparationRequest, progress: @escaping @Sendable (String) -> Void) async throws(DriverError)
+    -> TaggedImage?
+
+  /// What the image tag in an interpolated `config` block stands for now.
+  func lookUpImage(_ config: JSONObject) async throws(DriverError) -> TaggedImage?
+
+  /// Throws if this node is sure to refuse the start of a prepared task. It changes nothing, and `task` has no network,
+  /// volumes or devices yet.
+  func checkStart(_ task: TaskStart) async throws(DriverError)
 
   /// Undoes `prepare` when the allocation has ended, even if that failed or never ran.
   func cleanUp(allocation: Identifier, task: String, directories: TaskDirectories) async throws(DriverError)

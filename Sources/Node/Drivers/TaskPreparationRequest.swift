@@ -10,6 +10,10 @@ public struct TaskPreparationRequest: Sendable {
   public var config: JSONObject
   /// Where its files are; they exist.
   public var directories: TaskDirectories
+  /// What tags are to stand for, by the full name of the image.
+  public var digests: [String: String] = [:]
+  /// Whether a digest that the registry has dropped is an error. Otherwise the tag is pulled.
+  public var insistsOnDigest: Bool = false
 
   /// Makes a request.
   public init(allocationID: Identifier, taskName: String, config: JSONObject, directories: TaskDirectories) {
@@ -20,11 +24,36 @@ public struct TaskPreparationRequest: Sendable {
   }
 }
 
+/// What a tag has led to.
+public struct TaggedImage: Record {
+  /// The image's full name, with its tag.
+  public var name: String = ""
+  /// Of its manifest or index.
+  public var digest: String = ""
+
+  /// Every field at its default: zero, empty or absent.
+  public init() {}
+
+  init(name: String, digest: String) { (self.name, self.digest) = (name, digest) }
+
+  /// Each field once, with the tag of the binary format and the name in JSON.
+  public mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Name", &name)
+    v.field(2, "Digest", &digest)
+  }
+}
+
 extension TaskDriver {
   /// See `TaskDriver`.
   public func prepare(
     _ task: TaskPreparationRequest, progress: @escaping @Sendable (String) -> Void
-  ) async throws(DriverError) {}
+  ) async throws(DriverError) -> TaggedImage? { nil }
+
+  /// See `TaskDriver`.
+  public func lookUpImage(_ config: JSONObject) async throws(DriverError) -> TaggedImage? { nil }
+
+  /// See `TaskDriver`.
+  public func checkStart(_ task: TaskStart) async throws(DriverError) {}
 
   /// See `TaskDriver`.
   public func cleanUp(allocation: Identifier, task: String, directories: TaskDirectories) async throws(DriverError) {}

@@ -1,4 +1,5 @@
 package import ClientConfig
+internal import Codec
 package import Hooks
 internal import Mesh
 internal import Networking
@@ -16,6 +17,7 @@ extension NodeFeatures {
     }
     let sockets: ConsulSocketsHook = ConsulSocketsHook(consul)
     let meshSources: MeshSources = MeshSources(consul: consul, services: consulServices, builtIn: mesh)
+    let rollout: TemplateRolloutHook = TemplateRolloutHook(servers: servers, memory: RolloutMemory())
     let allocation: [any AllocationHook] = [
       PortHook(networks, configuration),
       CSIVolumeHook(csi),
@@ -24,6 +26,7 @@ extension NodeFeatures {
       consulServices,
       sockets,
       GatewayEntryHook(consul),
+      rollout,
     ]
     return HookOrder(allocation: allocation) { [self] in
       let vault: VaultHook = VaultHook(vaults, servers: servers, settings: configuration.templates)
@@ -51,9 +54,9 @@ extension NodeFeatures {
         artifacts,
         catalogTemplates,
         NativeServiceSocketHook(mesh),
-        TemplateHook(templates, providers: [vault, consulToken, catalogTemplates]),
+        TemplateHook(templates, providers: [vault, consulToken, catalogTemplates], rollout: rollout),
         RootHook(),
-        DriverHook(),
+        DriverHook(servers: servers),
         BorrowedDeviceHook(devices),
         TaskNetworkHook(networks, configuration),
         ResolverHook(networks),
@@ -64,4 +67,16 @@ extension NodeFeatures {
       ]
     }
   }
+}
+
+private struct RolloutMemory: TemplateRolloutMemory {
+  private func key(_ context: any HookContext) -> MemoryStore.Key {
+    MemoryStore.Key(allocation: context.id, task: "", purpose: TemplateRolloutHook.name)
+  }
+
+  func load<Value: Record>(_ type: Value.Type, of context: any HookContext) -> Value? {
+    context.memory.load(type, key(context))
+  }
+  func save(_ value: some Record, of context: any HookContext) { context.memory.save(value, as: key(context)) }
+  func remove(of context: any HookContext) { context.memory.remove(key(context)) }
 }

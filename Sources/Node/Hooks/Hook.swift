@@ -33,6 +33,8 @@ package protocol Hook: AnyObject {
 package protocol AllocationHook: Hook {
   /// Whether the checks that it runs let the allocation count as healthy.
   var checksPass: Bool { get }
+  /// The tasks whose next failure it mends, so that their restart policy does not count it.
+  var tasksOnTrial: Set<String> { get }
 
   /// Passes on what it has set up.
   func apply(to results: inout AllocationResults)
@@ -55,6 +57,10 @@ package protocol TaskHook: Hook {
 
   /// Passes on what it has set up.
   func apply(to results: inout TaskResults)
+  /// Does what can be done while the allocation is a standby: without its network, devices or claims, and before any task.
+  /// `exited` and `prerun` follow. A failure keeps the allocation that it was to replace running.
+  func prepare(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure)
+
   /// Runs before every start of the task. It is cancelled when the task is killed.
   func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure)
   /// A new agent has found the task running. The agent's start waits for it.
@@ -69,6 +75,15 @@ package protocol TaskHook: Hook {
   func exited(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure)
   /// Undoes the rest, in reverse order, before the allocation hooks' `postrun` and under the same rules.
   func postrun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure)
+}
+
+/// A hook whose `prerun` needs nothing that a standby lacks, and so is its `prepare` too.
+package protocol EarlyTaskHook: TaskHook {}
+
+extension EarlyTaskHook {
+  package func prepare(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
+    try await prerun(task, in: context)
+  }
 }
 
 /// Where a hook's variables come from. Those of devices are no secrets, and those of templates are not there for the set-up.
@@ -132,6 +147,7 @@ extension Hook {
 
 extension AllocationHook {
   package var checksPass: Bool { true }
+  package var tasksOnTrial: Set<String> { [] }
   package func prerun(in context: isolated any HookContext) async throws(HookFailure) {}
   package func restore(in context: isolated any HookContext) async {}
   package func apply(to results: inout AllocationResults) {}
@@ -143,6 +159,7 @@ extension TaskHook {
   package var variableOrigin: VariableOrigin { .credentials }
   package func apply(to results: inout TaskResults) {}
   package func devicesChanged(_ groups: [NodeDeviceResource], of task: String, in context: isolated any HookContext) {}
+  package func prepare(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {}
   package func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {}
   package func restore(_ task: HookTask, pid: Int, in context: isolated any HookContext) async {}
   package func poststart(_ task: HookTask, isRecovered: Bool, in context: isolated any HookContext) {}

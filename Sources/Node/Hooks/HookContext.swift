@@ -28,6 +28,8 @@ package protocol HookContext: Actor {
   func environment(of task: HookTask, templates: Bool) -> TaskEnvironment
   /// The variables that belong to no task, for the group's own blocks.
   var groupEnvironment: TaskEnvironment { get }
+  /// A text without the values of a task's `secret` blocks.
+  func redacted(_ text: String, of name: String) -> String
   /// A command that is to run in a running task.
   func session(_ request: ExecRequest) throws(ClientError) -> ExecSession
 

@@ -28,6 +28,10 @@ package struct TaskResults {
   package var hasLostFiles: Bool = false
   /// The values of its `secret` blocks, which no event may show.
   package var secretValues: [String: String] = [:]
+  /// In a standby: some of its variables are known only at its start.
+  package var lacksVariables: Bool = false
+  /// The same for its artifacts.
+  package var lacksArtifacts: Bool = false
   package var networkOwner: NetworkOwner = .host
   /// The task's own network while it is set up.
   package var network: OwnNetwork?

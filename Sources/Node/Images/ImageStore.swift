@@ -70,6 +70,50 @@ public final class ImageStore: Sendable {
     }
   }
 
+  /// Returns the image that a tag stood for at some time. A node that has none under the tag keeps it there, so that a later
+  /// start does not depend on the registry.
+  public func pull(
+    _ request: PullRequest, at digest: String, holder: String, progress: @escaping @Sendable (ImageProgress) -> Void
+  ) async throws(ImageError) -> Image {
+    var pinned: PullRequest = request
+    pinned.reference = try ImageReference(parsing: "\(request.reference)@\(digest)")
+    if pinned.policy == .refresh { pinned.policy = .ifMissing }
+    let image: Image = try await pull(pinned, holder: holder, progress: progress)
+    _ = try await ifPresent { [reference = pinned.reference] catalog in
+      let found: (id: String, name: NameRecord)? = catalog.index.withLock {
+        $0.image(for: request.reference) == nil ? $0.image(for: reference) : nil
+      }
+      guard let id = found?.id, var name = found?.name else { return }
+      name.name = request.reference.description
+      try catalog.setName(name, of: id)
+    }
+    return image
+  }
+
+  /// The digest by which a tag has led to an image; nil if it did not come from a registry.
+  public func digest(of image: Image, taggedAs reference: ImageReference) async -> String? {
+    try? await ifPresent { catalog in
+      guard let record = catalog.index.withLock({ $0.images[image.id.description]?.record }) else { return nil }
+      return (record.names + record.formerNames).first { $0.name == reference.description }?.digest
+    } ?? nil
+  }
+
+  /// Asks the registry what a tag stands for, and stores nothing. Nil for an image that an operator has loaded.
+  public func lookUp(_ request: PullRequest) async throws(ImageError) -> String? {
+    if request.policy != .always,
+      try await ifPresent({ $0.index.withLock { $0.loadedImage(for: request.reference) != nil } }) == true
+    {
+      return nil
+    }
+    var request: PullRequest = request
+    request.policy = .always
+    return try await outcome {
+      try await assemble(ProgressTracker(image: "") { _ in }) {
+        try await RegistryPull(request, $0, onlyLooksUp: true).run()
+      }
+    }.mapError { $0.prefixed("look up \(request.reference)") }.get()
+  }
+
   /// Returns the image in a Docker or OCI archive, which may be compressed. Pulls never find it by its name, so one
   /// job cannot replace another's image.
   /// - Parameter name: selects among several images.

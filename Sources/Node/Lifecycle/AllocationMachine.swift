@@ -64,6 +64,8 @@ package struct AllocationMachine: Sendable {
   package var checksPass = true
   /// It was stopped because of `max_run_duration`.
   package var ranOutOfTime: Bool = false
+  /// It is only being prepared. If it ends like that, none of its tasks runs, not even a poststop task.
+  package var isStandby: Bool = false
 
   package init() {}
 
@@ -143,7 +145,7 @@ package struct AllocationMachine: Sendable {
   }
 
   private mutating func endWhatMustEnd(_ now: Moment, _ random: UInt64, _ effects: inout [Effect]) {
-    let working = order.filter { members[$0]?.stage != .poststop }
+    let working = order.filter { isStandby || members[$0]?.stage != .poststop }
     if let failed = working.first(where: { members[$0]?.machine.hasFailed == true }) {
       for name in working where name != failed {
         end(name, .siblingFailed(failed, at: now.wall), now, random, &effects)
@@ -183,7 +185,7 @@ package struct AllocationMachine: Sendable {
   private var isReady = false
 
   private mutating func beginWhatMayBegin(_ now: Moment, _ random: UInt64, _ effects: inout [Effect]) {
-    guard isReady || stopAsked else { return }
+    guard isReady || stopAsked, !isStandby else { return }
     for name in order {
       guard let member = members[name], member.machine.phase == .waiting, mayBegin(member.stage) else { continue }
       tell(name, .mayStart, now, random, &effects)
@@ -236,6 +238,9 @@ package struct AllocationMachine: Sendable {
     let failed = machines.contains(where: \.hasFailed)
     if machines.allSatisfy(\.isDead) {
       if machines.isEmpty { return (.pending, "No tasks have started") }
+      if isStandby {
+        return failed ? (.failed, "Failed to prepare") : (.complete, "The allocation was stopped before it began")
+      }
       if failed { return (.failed, "Failed tasks") }
       return (.complete, ranOutOfTime ? "allocation exceeded max_run_duration" : "All tasks have completed")
     }
@@ -249,13 +254,16 @@ package struct AllocationMachine: Sendable {
   /// Whether all main tasks have ended: what is left only cleans up after them.
   package var hasDoneItsWork: Bool { members.values.allSatisfy { $0.stage != .main || $0.machine.isDead } }
 
+  /// The tasks that its health depends on. A poststart task counts until it has done its work.
+  package var watchedTasks: [TaskMachine] {
+    order.compactMap { members[$0] }.filter {
+      $0.stage == .main || $0.stage.isSidecar || $0.stage == .poststart && ($0.machine.hasFailed || !$0.machine.isDead)
+    }.map(\.machine)
+  }
+
   private mutating func watchHealth(_ now: Moment, _ effects: inout [Effect]) {
     guard var watch = health, watch.verdict == nil, !stopAsked else { return }
-    // A poststart task counts until it has done its work.
-    let watched = order.compactMap { members[$0] }.filter {
-      $0.stage == .main || $0.stage.isSidecar || $0.stage == .poststart && ($0.machine.hasFailed || !$0.machine.isDead)
-    }
-    let finding = watch.look(at: watched.map(\.machine), checksPass: checksPass, now: now)
+    let finding = watch.look(at: watchedTasks, checksPass: checksPass, now: now)
     switch finding {
     case .wait(let again): if let again { effects.append(.setTimer(.minimumHealthyTime, after: again)) }
     case .healthy: break

@@ -4,7 +4,7 @@ internal import Model
 /// Decides, for a deployment, whether an allocation became healthy: all its tasks running and, unless the job says
 /// otherwise, all checks of its services passing, without a break for `min_healthy_time`, before `healthy_deadline`. Pure.
 package struct HealthWatch: Sendable, Equatable {
-  enum Finding: Equatable, Sendable {
+  package enum Finding: Equatable, Sendable {
     /// Nothing to say yet; look again after the time given, or when a task changes.
     case wait(Nanoseconds?)
     case healthy
@@ -29,7 +29,7 @@ package struct HealthWatch: Sendable, Equatable {
     self.needsChecks = needsChecks
   }
 
-  mutating func look(at tasks: [TaskMachine], checksPass: Bool, now: Moment) -> Finding {
+  package mutating func look(at tasks: [TaskMachine], checksPass: Bool, now: Moment) -> Finding {
     if tasks.contains(where: { $0.hasFailed || $0.isDead }) {
       decide(false, now)
       return .unhealthy("Unhealthy because of failed task")

@@ -140,8 +140,13 @@ package struct ArtifactState: Record {
   package static let key: String = "artifacts"
 
   package var isDownloaded: Bool = false
+  /// How many of the artifacts were fetched while the allocation was a standby.
+  package var prepared: Int = 0
 
   package init() {}
 
-  package mutating func visit<V: FieldVisitor>(_ v: inout V) { v.field(1, "IsDownloaded", &isDownloaded) }
+  package mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "IsDownloaded", &isDownloaded)
+    v.field(2, "Prepared", &prepared)
+  }
 }

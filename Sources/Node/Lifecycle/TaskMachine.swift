@@ -95,6 +95,10 @@ package struct TaskMachine: Sendable {
   var awaitsGroupDelay: Bool = false
   /// It is being stopped because it was paused; its exit does not count against the restart policy.
   var isPausing: Bool = false
+  /// It tries changed templates that can be reverted: after a failure it starts again at once, outside of the restart policy.
+  package var isOnTrial: Bool = false
+  /// Counts the runs and starts that have failed under this agent.
+  package private(set) var failures: Int = 0
   /// What users see.
   package var state = TaskState()
 
@@ -139,13 +143,14 @@ package struct TaskMachine: Sendable {
       guard phase == .settingUp || phase == .starting else { return [] }
       if killAsked { return die(failed: killFails, now) }
       emit(event)
+      if let again = failed(now) { return again }
       if !event.endsTaskByItself { emit(.unrecoverable(at: now.wall)) }
       return die(failed: true, now)
     case .setUpFailedForNow(let event):
       guard phase == .settingUp else { return [] }
       if killAsked { return die(failed: killFails, now) }
       emit(event)
-      return decide(tracker.startFailed(now: now.steady, jitter: random), now)
+      return failed(now) ?? decide(tracker.startFailed(now: now.steady, jitter: random), now)
     case .report(let event):
       if phase != .dead { emit(event) }
       return []
@@ -229,6 +234,7 @@ package struct TaskMachine: Sendable {
     guard phase == .starting else { return [] }
     emit(.driverFailure(error.message, at: now.wall))
     if killAsked { return [.destroy] + die(failed: killFails, now) }
+    if let again = failed(now) { return [.destroy] + again }
     guard error.isRecoverable else {
       emit(.unrecoverable(at: now.wall))
       return [.destroy] + die(failed: true, now)
@@ -258,7 +264,14 @@ package struct TaskMachine: Sendable {
       return effects + beginSetUp(now)
     }
     let exitedWell = exit.isSuccess && !isUnhealthy
+    if !(exitedWell && tracker.successEnds), let again = failed(now) { return effects + again }
     return effects + decide(tracker.taskEnded(exitedWell: exitedWell, now: now.steady, jitter: random), now)
+  }
+
+  /// Counts a failure. Nil unless it ends a trial.
+  private mutating func failed(_ now: Moment) -> [Effect]? {
+    failures += 1
+    return isOnTrial ? goAgain(after: .zero, reason: "", now) : nil
   }
 
   private mutating func decide(_ decision: RestartTracker.Decision, _ now: Moment) -> [Effect] {

@@ -52,6 +52,9 @@ package actor AllocationRunner: HookContext {
   var userIDs: UserNamespace?
   /// What sets the allocation and its tasks up, and undoes that.
   var hooks: HookSet
+  /// Nil unless it is a standby.
+  var preparation: Preparation?
+  var isBeingReleased: Bool = false
   /// What the allocation took of the disk when it was last measured.
   var diskUse: DiskUse?
   /// When its tasks were first allowed to begin, on the wall clock; zero before that.
@@ -72,6 +75,7 @@ package actor AllocationRunner: HookContext {
     self.context = context
     plan = try AllocationPlan(allocation)
     machine = plan.machine(maxKillTimeout: context.configuration.maxKillTimeout)
+    machine.isStandby = allocation.isStandby
     hooks = HookSet(context.makeHooks(context.configuration), tasks: machine.order)
     directory = AllocationDirectory("\(context.configuration.allocationDirectory)/\(allocation.id)")
     log = context.log.named("alloc_runner", ["alloc_id": allocation.id.description])
@@ -106,6 +110,7 @@ package actor AllocationRunner: HookContext {
     for timer in timers.values { timer.cancel() }
     timers = [:]
     hooks.detach()
+    preparation?.cancel()
     clockWatch?.cancel()
     finishing.notify()
   }
@@ -150,6 +155,7 @@ package actor AllocationRunner: HookContext {
     recordRuns(endedBy: input)
     var generator = SystemRandomNumberGenerator()
     let standings: [TaskStanding] = taskStandings
+    for name in machine.order { machine.members[name]?.machine.isOnTrial = hooks.isOnTrial(name) }
     let effects = machine.handle(input, now: .now, random: generator.next())
     countChanges(from: standings, by: input)
     for hook in hooks.all(with: machine.order) { hook.tasksChanged(in: self) }
@@ -173,6 +179,7 @@ package actor AllocationRunner: HookContext {
       if let ranges = userIDs?.hostRanges {
         removingObjects = Task { await BlockingPool.node.run { SharedObjects.remove(madeBy: ranges) } }
       }
+      preparation?.cancel()
       holdPorts()
       beginPostrun()
       log.info("the allocation has ended", ["status": machine.status.status.rawValue])

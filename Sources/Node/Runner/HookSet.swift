@@ -39,6 +39,8 @@ struct HookSet {
 
   var checksPass: Bool { allocation.allSatisfy { $0.checksPass } }
 
+  func isOnTrial(_ task: String) -> Bool { allocation.contains { $0.tasksOnTrial.contains(task) } }
+
   /// Cancels all that is under way and undoes nothing.
   func detach() {
     prerun?.cancel()

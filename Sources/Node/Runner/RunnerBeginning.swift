@@ -31,6 +31,8 @@ extension AllocationRunner {
     updateHooks()
     for name in machine.order { machine.members[name]?.machine.emit(.received(at: now.wall)) }
     if allocation.desiredStatus != .run { machine.stopAsked = true }
+    if !found.isEmpty { machine.isStandby = false }
+    if machine.isStandby { return standBy() }
     adopt(found)
     guard found.isEmpty, previous != nil || !awaited.isEmpty || bringsData else {
       watchHealth(now)
@@ -38,11 +40,13 @@ extension AllocationRunner {
       return
     }
     report()
-    Task {
-      guard await wait(for: awaited, takingOverFrom: previous) else { return }
-      watchHealth(.now)
-      begin()
-    }
+    Task { await begin(after: previous, awaiting: awaited) }
+  }
+
+  func begin(after previous: AllocationRunner?, awaiting awaited: [Predecessor]) async {
+    guard await wait(for: awaited, takingOverFrom: previous) else { return }
+    watchHealth(.now)
+    begin()
   }
 
   /// - Returns: false when the agent ends before what was waited for.
@@ -56,7 +60,7 @@ extension AllocationRunner {
       return await takeOver(from: previous)
     } else if bringsData {
       metrics.wait = .migrating
-      await bringData()
+      await underPreparedFiles { await bringData() }
     }
     return true
   }
@@ -95,10 +99,12 @@ extension AllocationRunner {
     guard plan.group.ephemeralDisk?.keepsData == true, !isDestroyed else { return true }
     let tasks = machine.order
     let (old, new) = (previous.directory, directory)
-    do throws(SystemError) {
-      try await BlockingPool.node.run { () throws(SystemError) in try new.takeData(from: old, tasks: tasks) }
-    } catch {
-      log.error("failed to move the previous allocation's data, continuing without it", ["error": "\(error)"])
+    await underPreparedFiles {
+      do throws(SystemError) {
+        try await BlockingPool.node.run { () throws(SystemError) in try new.takeData(from: old, tasks: tasks) }
+      } catch {
+        log.error("failed to move the previous allocation's data, continuing without it", ["error": "\(error)"])
+      }
     }
     return true
   }
@@ -121,11 +127,14 @@ extension AllocationRunner {
     begunAt = stored.local.begunAt
     machine.ranOutOfTime = stored.local.ranOutOfTime
     let found: [String: FoundTask] = await withStoredHandles(found, stored)
+    // The earlier agent may have ended before it had stored the release.
+    if !found.isEmpty || !begunAt.isZero { machine.isStandby = false }
     await restoreHooks(stored, found: found)
     // The earlier agent may have been killed before it had undone everything.
     if machine.finished { beginPostrun() }
     updateHooks()
     lastReport = nil
+    if machine.isStandby { return standBy() }
     adopt(found)
     let hasBegun = !found.isEmpty || stored.states.values.contains { $0.state != .pending }
     let waitsForOthers = !hasBegun && (previous != nil || !awaited.isEmpty || bringsData)

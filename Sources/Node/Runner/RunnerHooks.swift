@@ -77,11 +77,16 @@ extension AllocationRunner {
     hooks.tasks[name]?.setUp = setUp
   }
 
-  private func runTaskHooks(of name: String) async throws(HookFailure) {
+  func requiredTask(_ name: String) throws(HookFailure) -> HookTask {
     guard let task = hookTask(name) else {
       let known = context.drivers.keys.sorted().joined(separator: ", ")
       throw .setup("driver \"\(task(name)?.driver ?? "")\" of task \"\(name)\" is not on this node: it has \(known)")
     }
+    return task
+  }
+
+  private func runTaskHooks(of name: String) async throws(HookFailure) {
+    let task: HookTask = try requiredTask(name)
     // `begin` has done this, except in a restored allocation and for poststop tasks of one that was stopped early.
     if let failure = await prepareAllocation() {
       throw HookFailure(event: failure.event, isTemporary: failure.isTemporary && !machine.stopAsked)
@@ -96,7 +101,7 @@ extension AllocationRunner {
   }
 
   /// Why no further hook is to be run. Users don't see it: the task is being killed, or the agent is ending.
-  private var interruption: HookFailure? {
+  var interruption: HookFailure? {
     isDestroyed || Task.isCancelled ? .setup("the set-up was cancelled") : nil
   }
 
@@ -155,6 +160,7 @@ extension AllocationRunner {
       _ = await hooks.prerun?.value
       for name in machine.order { await hooks.tasks[name]?.lastStep?.value }
       await runPostruns()
+      if machine.isStandby, !isDestroyed { await discardPreparedFiles() }
       if isDestroyed { return }
       hooks.isUndone = true
       finishing.notify()
@@ -206,7 +212,7 @@ extension AllocationRunner {
   }
 
   /// Runs `body` after the task's earlier steps.
-  @discardableResult private func enqueue(
+  @discardableResult func enqueue(
     for name: String, _ body: @escaping @Sendable (isolated AllocationRunner) async -> Void
   ) -> Task<Void, Never> {
     let previous = hooks.tasks[name]?.lastStep
@@ -218,7 +224,7 @@ extension AllocationRunner {
     return step
   }
 
-  private func trace(_ message: String, _ hook: any Hook, _ step: String, _ name: String = "") {
+  func trace(_ message: String, _ hook: any Hook, _ step: String, _ name: String = "") {
     log.trace(message, ["hook": hook.name, "step": step, "task": name])
   }
 }

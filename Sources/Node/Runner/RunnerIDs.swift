@@ -21,7 +21,8 @@ extension AllocationRunner {
 
   /// Closes its ports to the tasks of other allocations until it has finished.
   func holdPorts() {
-    context.closedPorts.set(machine.finished ? [] : plan.ports.map(\.hostPort), heldBy: id.description)
+    context.closedPorts.set(
+      machine.finished || machine.isStandby ? [] : plan.ports.map(\.hostPort), heldBy: id.description)
   }
 
   func addIDs(to request: inout TaskStart, _ task: JobTask, isIsolated: Bool) {

@@ -88,6 +88,7 @@ extension AllocationRunner {
       update.clientDescription += "; the allocation exceeds its ephemeral_disk of \(diskLimitMB) MiB"
     }
     update.deploymentID = watchedDeployment
+    addPreparation(to: &update)
     update.condition.unsettledTasks = unsettledTasks.keys.sorted()
     for hook in hooks.all(with: machine.order) { hook.apply(to: &update) }
     if let watch = machine.health, let verdict = watch.verdict {

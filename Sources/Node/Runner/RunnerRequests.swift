@@ -32,15 +32,20 @@ extension AllocationRunner {
       for name in machine.order { handle(.timer(.task(name, .shutdownDelay))) }
     }
     // Wanted and yet ended, while it runs here: so a saved state has it that was restored after an older one.
-    if newer.desiredStatus != .run || newer.isGivenUp && !machine.finished {
+    if newer.desiredStatus != .run || isGivenUp {
       stop()
-    } else if newer.deploymentID != before.deploymentID || newer.deploymentID != watchedDeployment {
+    } else if !machine.isStandby, newer.deploymentID != before.deploymentID || newer.deploymentID != watchedDeployment {
       watchHealth(.now)
     } else {
       report()
     }
     followClock()
     if disagrees(with: newer) { report(evenIfSame: true) }
+  }
+
+  /// Whether it may still use room that the servers count as free.
+  package var isGivenUp: Bool {
+    !machine.finished && (allocation.isGivenUp || allocation.isStandby && (!machine.isStandby || isBeingReleased))
   }
 
   func watchHealth(_ now: Moment) {
@@ -51,6 +56,12 @@ extension AllocationRunner {
   /// Whether the servers think otherwise about what only this client knows: an update got lost with an earlier agent.
   func disagrees(with servers: Allocation) -> Bool {
     let ours = currentUpdate
+    // Their record does not show how far a standby or a template rollout is.
+    if !machine.finished,
+      servers.isStandby || ours.condition.templates != nil || servers.imageDigests != ours.condition.images
+    {
+      return true
+    }
     return servers.clientStatus != ours.clientStatus
       || servers.taskStates.mapValues { [$0.state.rawValue, String($0.restarts)] }
         != ours.taskStates.mapValues { [$0.state.rawValue, String($0.restarts)] }
@@ -69,7 +80,7 @@ extension AllocationRunner {
       throw ClientError(.conflict, "task \"\(task)\" of allocation \(id) is not running")
     }
     if machine.finished { throw ClientError(.conflict, "allocation \(id) has ended") }
-    handle(.restart(tasks: names, all: all, reason: "User requested task to restart"))
+    handle(.restart(tasks: names, all: all, reason: TaskEvent.userRestartReason))
   }
 
   package func signal(task: String?, _ signal: String) throws(ClientError) {
@@ -87,6 +98,22 @@ extension AllocationRunner {
       throw ClientError(.invalid, "driver \"\(driver.name)\" cannot send signals to a task")
     }
     handle(.signal(tasks: names, signal, reason: "User requested signal"))
+  }
+
+  /// What the image tags of some of its tasks stand for now, by the full name of the image.
+  package func lookUpImages(of names: [String]) async throws(ClientError) -> [String: String] {
+    var digests: [String: String] = [:]
+    for task in names.compactMap(hookTask) {
+      do throws(DriverError) {
+        guard let image = try await task.driver.lookUpImage(config(of: task)),
+          redacted(image.name, of: task.name) == image.name
+        else { continue }
+        digests[image.name] = image.digest
+      } catch {
+        throw ClientError(.system, redacted(error.message, of: task.name))
+      }
+    }
+    return digests
   }
 
   func taskNames(_ task: String?) throws(ClientError) -> [String] {

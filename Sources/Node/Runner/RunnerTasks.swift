@@ -50,16 +50,21 @@ extension AllocationRunner {
     return TaskEnvironment(input, node: context.nodeValues)
   }
 
-  func startTask(_ name: String, attempt: Int) async {
-    guard let task = task(name), let driver = context.drivers[task.driver] else { return }
-    let environment = environment(of: HookTask(spec: task, driver: driver), templates: true)
+  /// Without what the hooks add.
+  func startRequest(of task: JobTask, _ environment: TaskEnvironment, attempt: Int) -> TaskStart {
     var limits = plan.limits(of: task)
     limits.coreMHz = context.nodeValues["attr.cpu.frequency"].flatMap { Int($0) } ?? 0
     limits.oomKillsTask = context.configuration.oomKillsTask
-    var request = TaskStart(
-      allocationID: id, taskName: name, attempt: attempt, config: environment.interpolation(task.config),
+    return TaskStart(
+      allocationID: id, taskName: task.name, attempt: attempt, config: environment.interpolation(task.config),
       environment: environment.block, user: environment.interpolation(task.user), resources: limits,
-      directories: directories(of: name), logs: plan.logs(of: task, directory: directory))
+      directories: directories(of: task.name), logs: plan.logs(of: task, directory: directory))
+  }
+
+  func startTask(_ name: String, attempt: Int) async {
+    guard let task = task(name), let driver = context.drivers[task.driver] else { return }
+    let environment = environment(of: HookTask(spec: task, driver: driver), templates: true)
+    var request: TaskStart = startRequest(of: task, environment, attempt: attempt)
     if let problem = environment.interpolation.budget.problem {
       return handle(.task(name, .setUpFailed(.setupFailure(problem, at: Moment.now.wall))))
     }
@@ -84,7 +89,7 @@ extension AllocationRunner {
     }
     beginDiskWatch(isNew: true)
     let attemptID = AttemptID(allocation: id, task: name, attempt: attempt).description
-    request.resources.cores = await context.cores.enter(attemptID, cores: limits.cores)
+    request.resources.cores = await context.cores.enter(attemptID, cores: request.resources.cores)
     do throws(DriverError) {
       let handle = try await driver.start(request)
       handles[name] = handle

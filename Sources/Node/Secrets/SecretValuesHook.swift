@@ -1,13 +1,14 @@
 internal import Async
 internal import Codec
 package import Hooks
+internal import Lifecycle
 internal import Model
 package import Templates
 internal import VaultAPI
 package import Workload
 
 /// Fetches a task's `secret` blocks before each start, for `${secret.<name>.<key>}`.
-package final class SecretValuesHook: TaskHook {
+package final class SecretValuesHook: EarlyTaskHook {
   /// By `secret.<name>.<key>`.
   private struct Values: Record {
     var all: [String: String] = [:]
@@ -20,6 +21,8 @@ package final class SecretValuesHook: TaskHook {
   /// Nil before the first success.
   private var values: Values?
 
+  /// In a standby: a secret is missing that another task may write.
+  private var isDeferred: Bool = false
   private let vault: VaultHook
   private let catalog: TemplateCatalog
 
@@ -42,6 +45,8 @@ package final class SecretValuesHook: TaskHook {
           break
         } catch {
           if Task.isCancelled { throw .setup("fetching the secrets was cancelled") }
+          isDeferred = context.machine.isStandby && context.plan.mayMake(secret.path, for: task.spec)
+          if isDeferred { return }
           let type: TaskEventType = secret.provider == "vault" ? .vault : .identity
           guard values == nil else {
             return context.note(type, "Restarting with the previous secrets: \(error.message)", of: task.name)
@@ -68,7 +73,10 @@ package final class SecretValuesHook: TaskHook {
     if !task.spec.secrets.isEmpty { context.memory.remove(Self.key(task, context)) }
   }
 
-  package func apply(to results: inout TaskResults) { results.secretValues = values?.all ?? [:] }
+  package func apply(to results: inout TaskResults) {
+    results.secretValues = values?.all ?? [:]
+    if isDeferred { results.lacksVariables = true }
+  }
 
   private static func key(_ task: HookTask, _ context: isolated any HookContext) -> MemoryStore.Key {
     MemoryStore.Key(allocation: context.id, task: task.name, purpose: name)

@@ -1,13 +1,14 @@
 internal import Async
 internal import Drivers
 package import Hooks
+internal import Lifecycle
 internal import Linux
 internal import Log
 internal import Model
 internal import Workload
 
 /// Keeps a task's secrets in memory: in a file system of its own if it is isolated, and otherwise in one of the host.
-package final class SecretsDirectoryHook: TaskHook {
+package final class SecretsDirectoryHook: EarlyTaskHook {
   package static let name: String = "secrets"
 
   private var mount: SecretsMount?
@@ -22,7 +23,7 @@ package final class SecretsDirectoryHook: TaskHook {
 
   package func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
     do throws(SystemError) {
-      let isNew: Bool = task.mountsSecrets ? try makeMount(task) : try await link(task, context)
+      let isNew: Bool = task.mountsSecrets ? try makeMount(task, context) : try await link(task, context)
       if isNew { onEmptied(task) }
     } catch {
       mount = nil
@@ -57,8 +58,9 @@ package final class SecretsDirectoryHook: TaskHook {
   }
 
   /// - Returns: whether there is a new, empty one.
-  private func makeMount(_ task: HookTask) throws(SystemError) -> Bool {
-    if mount?.isReusable == true { return false }
+  private func makeMount(_ task: HookTask, _ context: isolated any HookContext) throws(SystemError) -> Bool {
+    // A standby's has never been attached.
+    if let mount, mount.isReusable || context.machine.members[task.name]?.machine.attempt == 0 { return false }
     replaced = replaced ?? mount
     mount = try SecretsMount(sizeBytes: UInt64(clamping: max(task.spec.resources?.secretsMB ?? 0, 1)) << 20)
     return true

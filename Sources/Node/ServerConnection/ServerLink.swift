@@ -3,6 +3,7 @@ package import Codec
 internal import Linux
 package import Log
 package import Model
+internal import Synchronization
 package import Transport
 
 /// This client's way to the servers: one connection at a time, registered, with heartbeats and the stream of
@@ -61,6 +62,11 @@ package actor ServerLink {
   package private(set) var acceptance: (id: Identifier, node: Node, at: Int64)?
   /// Whether the servers had ACLs on when they last answered.
   package private(set) var enforcesACLs: Bool = false
+  /// Whether the servers answer a report of image digests.
+  package private(set) var agreesOnImages: Bool = false
+  /// Whether they hand out turns for template changes. Until one has answered, changes are held back.
+  package nonisolated var rollsOutTemplates: Bool { handsOutTurns.load(ordering: .relaxed) }
+  private nonisolated let handsOutTurns: Atomic<Bool> = Atomic(true)
   /// What the servers said of this node last.
   package private(set) var standing: (status: NodeStatus, isIneligible: Bool) = (.initializing, false)
   /// Wakes those who wait for a registered connection.
@@ -329,6 +335,8 @@ package actor ServerLink {
   private func heard(_ answer: NodeHeartbeatResponse) {
     heartbeat = (answer.heartbeatTTL, Clock.monotonicNanoseconds)
     enforcesACLs = answer.enforcesACLs
+    agreesOnImages = answer.agreesOnImages
+    handsOutTurns.store(answer.rollsOutTemplates, ordering: .relaxed)
     standing = (answer.status, answer.isIneligible)
   }
 

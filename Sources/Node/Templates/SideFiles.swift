@@ -20,6 +20,10 @@ struct SideFiles: Sendable {
   /// Of all calls.
   private var size: Int = 0
 
+  func hasSameContent(as other: SideFiles) -> Bool {
+    files.elementsEqual(other.files) { $0.place == $1.place && $0.bytes == $1.bytes }
+  }
+
   /// Blocks to look up names.
   mutating func add(_ call: TemplateFileWrite, in directories: TaskDirectories) throws(ClientError) {
     // Taken as a name, `${NOMAD_SECRETS_DIR}/key.pem` would put the key on the disk.

@@ -26,6 +26,7 @@ struct TaskTemplates: Sendable {
     var sources: [Int: TemplateSources] = [:]
     /// The input digest of each file, by the template's index.
     var digests: [String: UInt64] = [:]
+    var values: HeldValues = HeldValues()
   }
 
   /// Between two looks for what a first rendering lacks.
@@ -42,6 +43,10 @@ struct TaskTemplates: Sendable {
   let functions: [ByteString: TemplateFunction]
   let budget: RenderingBudget
   let owner: FairTurns.Owner
+  /// Whether changes of the configuration wait for a turn, at this moment.
+  let holdsValues: @Sendable () -> Bool
+  /// The configuration that the task starts, or has started, with.
+  var values: HeldValues = HeldValues()
 
   /// One of the templates, ready to be rendered.
   func rendering(_ template: Model.Template) -> TemplateRendering {
@@ -59,17 +64,21 @@ struct TaskTemplates: Sendable {
     do throws(ClientError) {
       return try await renderAll(after: earlier, report: report)
     } catch {
-      if error.code == .system || error.code == .notFound {
-        throw HookFailure(error.message, isTemporary: error.code == .system)
-      }
-      throw HookFailure(event: .firstRenderFailure(error.message, at: Moment.now.wall), isTemporary: false)
+      throw Self.failure(error)
     }
+  }
+
+  static func failure(_ error: ClientError) -> HookFailure {
+    if error.code == .system || error.code == .notFound {
+      return HookFailure(error.message, isTemporary: error.code == .system)
+    }
+    return HookFailure(event: .firstRenderFailure(error.message, at: Moment.now.wall), isTemporary: false)
   }
 
   private func renderAll(
     after earlier: Earlier?, report: @Sendable (TaskEvent) async -> Void
   ) async throws(ClientError) -> Outcome {
-    var outcome = Outcome()
+    var outcome = Outcome(values: values)
     var awaited: String = ""
     var answers: TemplateRendering.Answers = [:]
     // What was read before a wait stays followed, or a dynamic secret would be made anew after each.
@@ -88,7 +97,7 @@ struct TaskTemplates: Sendable {
         text = existing
         outcome.digests[String(index)] = digest
       } else {
-        let result = try await rendering.render(sharing: answers)
+        let result = try await render(index, holding: &outcome.values, sharing: answers).result
         if let problem = result.problem { throw problem }
         answers = result.answers
         // As while the task runs, the file stays as it is when a variable has gone or a source is away.
@@ -109,7 +118,7 @@ struct TaskTemplates: Sendable {
           held.merge(answers) { _, new in new }
           try await waitForNews(after: result, of: rendering, reported: &awaited, report)
           // The templates before this one may have changed meanwhile.
-          (outcome, answers, index) = (Outcome(), [:], 0)
+          (outcome, answers, index) = (Outcome(values: values), [:], 0)
           continue
         }
         outcome.sources[index] = result.sources
@@ -124,7 +133,7 @@ struct TaskTemplates: Sendable {
 
   /// Returns when a source has said something else than a rendering was made of. Says what is waited for, and why.
   /// - Parameter reported: what the last such event was about.
-  private func waitForNews(
+  func waitForNews(
     after result: TemplateRendering.Result, of rendering: TemplateRendering, reported: inout String,
     _ report: @Sendable (TaskEvent) async -> Void
   ) async throws(ClientError) {
@@ -179,7 +188,7 @@ struct TaskTemplates: Sendable {
     }
   }
 
-  private func variables(in text: [UInt8], _ template: Model.Template) throws(ClientError) -> [String: String] {
+  func variables(in text: [UInt8], _ template: Model.Template) throws(ClientError) -> [String: String] {
     do throws(ClientError) {
       return try EnvironmentFile.parse(bytes: text)
     } catch {

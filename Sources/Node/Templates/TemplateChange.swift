@@ -6,6 +6,8 @@ enum TemplateChange: Sendable, Equatable {
   case signal(String)
   case script(ChangeScript)
 
+  static let restartReason: String = "Template with change_mode restart re-rendered"
+
   /// Nil for `noop`.
   init?(_ template: Template) {
     switch template.changeMode ?? "restart" {

@@ -29,13 +29,37 @@ package final class TemplateHook: TaskHook {
   /// Its result keeps what the templates read followed, so that leases are renewed while the task starts again.
   private var watching: Task<TemplateWatch?, Never>?
 
+  /// The configuration of the last rendering before a start.
+  private var values: HeldValues = HeldValues()
+  /// Of a standby, until its templates are rendered.
+  private var dryRun: TemplateDryRun?
+  private let rollout: TemplateRolloutHook
   private let node: NodeTemplates
   private let providers: [any TemplateSourceProvider]
 
   package var variableOrigin: VariableOrigin { .templates }
 
-  package init(_ node: NodeTemplates, providers: [any TemplateSourceProvider]) {
-    (self.node, self.providers) = (node, providers)
+  package init(_ node: NodeTemplates, providers: [any TemplateSourceProvider], rollout: TemplateRolloutHook) {
+    (self.node, self.providers, self.rollout) = (node, providers, rollout)
+  }
+
+  package func apply(to results: inout TaskResults) {
+    if dryRun?.lacksVariables == true { results.lacksVariables = true }
+  }
+
+  package func prepare(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
+    let results: TaskResults = context.results(of: task.name)
+    if task.spec.templates.isEmpty || results.lacksVariables { return }
+    do throws(ClientError) {
+      dryRun = try await TemplateDryRun(
+        templates(of: task, in: context), of: task.spec, in: context.plan, lacksArtifacts: results.lacksArtifacts
+      ) {
+        [weak context] event in await context?.report(event, of: task.name)
+      }
+      variables = dryRun?.variables ?? [:]
+    } catch {
+      throw TaskTemplates.failure(error)
+    }
   }
 
   package func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
@@ -47,20 +71,33 @@ package final class TemplateHook: TaskHook {
       earlier = TaskTemplates.Earlier(
         digests: rendersAnew ? [:] : state.digests, secrets: context.results(of: task.name).replacedSecrets)
     }
+    // What the look for newer values has read stays followed, or a dynamic secret would be made twice.
+    var answers: TemplateRendering.Answers = [:]
+    defer { withExtendedLifetime(answers) {} }
+    var found: HeldValues = rollout.values(of: task.name)
+    for index in task.spec.templates.indices where found.current[String(index)] != nil {
+      answers =
+        (try? await templates(of: task, in: context).render(index, holding: &found, sharing: answers))?.result.answers
+        ?? answers
+    }
+    values = rollout.valuesForStart(of: task.name, found: found, in: context)
     let outcome = try await templates(of: task, in: context).render(after: earlier) { [weak context] event in
       await context?.report(event, of: task.name)
     }
     (variables, sources, state.digests) = (outcome.variables, outcome.sources, outcome.digests)
+    (values, dryRun) = (outcome.values, nil)
     isFirstRender = rendersAnew || machine?.state.startedAt.isZero == true
   }
 
   package func restore(_ task: HookTask, pid: Int, in context: isolated any HookContext) async {
+    values = rollout.values(of: task.name)
     guard task.spec.templates.contains(where: { $0.envvars == true }) else { return }
     variables = await templates(of: task, in: context).writtenVariables()
   }
 
   package func poststart(_ task: HookTask, isRecovered: Bool, in context: isolated any HookContext) {
     if task.spec.templates.isEmpty { return }
+    rollout.note(values, of: task.name, in: context)
     let watch = TemplateWatch(templates(of: task, in: context), sources: sources, digests: state.digests)
     watching?.cancel()
     watching = Self.run(watch, after: watching, of: task.name, for: HookReference(self, in: context))
@@ -79,7 +116,7 @@ package final class TemplateHook: TaskHook {
 
   package func detach() {
     watching?.cancel()
-    (watching, sources) = (nil, [:])
+    (watching, sources, dryRun, values) = (nil, [:], nil, HeldValues())
   }
 
   private func templates(of task: HookTask, in context: isolated any HookContext) -> TaskTemplates {
@@ -94,7 +131,8 @@ package final class TemplateHook: TaskHook {
       templates: task.spec.templates, interpolation: context.interpolation(for: task),
       directories: context.directories(of: task.name),
       sources: [servers] + providers.flatMap(\.templateSources),
-      queries: node.queries, settings: node.settings, functions: node.functions, budget: node.budget, owner: owner)
+      queries: node.queries, settings: node.settings, functions: node.functions, budget: node.budget, owner: owner,
+      holdsValues: rollout.holdsValues(of: task), values: values)
   }
 
   private static func run(
@@ -109,6 +147,7 @@ package final class TemplateHook: TaskHook {
       await watch.run { batch in
         await hook { hook, context in
           hook.state.digests = batch.digests
+          hook.rollout.note(batch.values, of: name, in: context)
           // A restart is stored in one write with the digests, so that no agent finds them without it.
           await context.apply(batch.changes, to: name)
           context.hookStateChanged()
@@ -126,7 +165,7 @@ extension HookContext {
     for change in changes {
       switch change {
       case .restart:
-        handle(.restart(tasks: [name], all: false, reason: "Template with change_mode restart re-rendered"))
+        handle(.restart(tasks: [name], all: false, reason: TemplateChange.restartReason))
       case .signal(let signal): handle(.signal(tasks: [name], signal, reason: "Template re-rendered"))
       case .script(let script): await runChangeScript(script, of: name)
       }

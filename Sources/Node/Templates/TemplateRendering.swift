@@ -1,3 +1,4 @@
+internal import Async
 internal import ClientConfig
 internal import Codec
 internal import Drivers
@@ -23,6 +24,8 @@ struct TemplateRendering: Sendable {
   let functions: [ByteString: TemplateFunction]
   let budget: RenderingBudget
   let owner: FairTurns.Owner
+  /// Answers that are used in place of the present ones.
+  var held: HeldAnswers = HeldAnswers()
 
   /// By the keys of their queries.
   typealias Answers = [String: UsedAnswer]
@@ -44,6 +47,12 @@ struct TemplateRendering: Sendable {
     var missing: [TemplateDependency] = []
     /// What is wrong with the template or with what it was made of; there is no text then.
     var problem: ClientError?
+    /// The answers that it has used and that can be held.
+    var held: HeldAnswers = HeldAnswers()
+    /// The sources that say something else by now.
+    var newer: [SourceChange] = []
+
+    var isComplete: Bool { problem == nil && missing.isEmpty }
   }
 
   /// How the block is called in messages.
@@ -80,7 +89,7 @@ struct TemplateRendering: Sendable {
     engine.missingKey = template.errMissingKey == true ? .error : .zero
     engine.functions = functions
     var result = Result(answers: used)
-    let answers = used.compactMapValues(\.reading.answer)
+    let answers = used.compactMapValues { held.answer(to: $0.query) ?? $0.reading.answer }
     let host = host(answers)
     do throws(ClientError) {
       let text = try source(&result.sources.files)
@@ -100,7 +109,16 @@ struct TemplateRendering: Sendable {
       }
     }
     result.sources.answers = rendered.used.sorted().compactMap(query).compactMap { used[$0.key] }
-    for answer in result.sources.answers { host.inputs.add(answer.reading.answer?.content ?? []) }
+    for used in result.sources.answers {
+      let answer: (any TemplateAnswer)? = answers[used.query.key]
+      let content: [UInt8] = answer?.content ?? []
+      host.inputs.add(content)
+      guard let subject = used.query.subject, let bytes = answer?.held,
+        result.held.bySubject.updateValue(Blob(bytes), forKey: subject) == nil,
+        let present = used.reading.answer?.content, present != content
+      else { continue }
+      result.newer.append(SourceChange(template: name, source: subject, mark: Int(XXHash64.hash(present) & 0xFFFF)))
+    }
     result.inputDigest = host.inputs.value
     // Only a text that will be written is kept: a rendering may wait long for what it lacks.
     if rendered.error == nil, rendered.missing.isEmpty {
@@ -138,6 +156,14 @@ struct TemplateRendering: Sendable {
     if let other, other.hasPrefix(start) { return other }
     let isVariable = answers.values.allSatisfy { $0.redacted == nil || $0 is ServerAnswer }
     return start + "it can't take what the \(isVariable ? "variable" : "secret") holds, which is not shown"
+  }
+
+  /// Nil if its file cannot be read.
+  func sourceText() async -> String? {
+    await BlockingPool.node.run {
+      var files: [TemplateInput] = []
+      return (try? source(&files)).map { String(decoding: $0, as: UTF8.self) }
+    }
   }
 
   /// - Throws: `.notFound` if the source file can't be read.

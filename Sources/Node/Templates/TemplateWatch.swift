@@ -31,6 +31,7 @@ struct TemplateWatch: Sendable {
     var changes: [TemplateChange]
     /// The input digests of all the task's templates.
     var digests: [String: UInt64]
+    var values: HeldValues
   }
 
   private let all: TaskTemplates
@@ -38,6 +39,7 @@ struct TemplateWatch: Sendable {
   private var sources: [Int: TemplateSources]
   /// The input digest of each file, by the template's place in the task.
   private var digests: [String: UInt64]
+  private var values: HeldValues
   /// The status of the sources at the last look.
   private var seen: [Int: TemplateSources.Status] = [:]
   /// Templates whose sources have changed, until their `wait` is over.
@@ -57,7 +59,7 @@ struct TemplateWatch: Sendable {
   static let interval: Duration = .seconds(1)
 
   init(_ all: TaskTemplates, sources: [Int: TemplateSources] = [:], digests: [String: UInt64]) {
-    self.all = all
+    (self.all, values) = (all, all.values)
     self.sources = sources
     self.digests = digests
   }
@@ -80,7 +82,7 @@ struct TemplateWatch: Sendable {
       guard await sleep(for: ContinuousClock.now.duration(to: min(writeAt ?? nextLook, nextLook))) else { return }
       let outages = watched.flatMap { held[$0] ?? [] }.compactMap(\.current.outage)
       for note in staleness.notes(for: outages, now: .now) { await failed(note) }
-      let before = digests
+      let before = (digests, values)
       let found = await renew(await due(), writes: false, failed)
       var changed: Set<Int> = []
       let splays = found.filter { TemplateChange(templates[$0]) != nil }.map { templates[$0].splay?.count ?? 0 }
@@ -93,8 +95,9 @@ struct TemplateWatch: Sendable {
       }
       if let writeAt, writeAt <= .now { changed.formUnion(await writeBatch(failed)) }
       if Task.isCancelled { return }
-      guard !changed.isEmpty || digests != before else { continue }
-      await written(Batch(changes: TemplateChange.merged(changed.sorted().map { templates[$0] }), digests: digests))
+      guard !changed.isEmpty || (digests, values) != before else { continue }
+      await written(
+        Batch(changes: TemplateChange.merged(changed.sorted().map { templates[$0] }), digests: digests, values: values))
     }
   }
 
@@ -140,7 +143,9 @@ struct TemplateWatch: Sendable {
     var answers: TemplateRendering.Answers = [:]
     for index in indexes.sorted() where !Task.isCancelled {
       do throws(ClientError) {
-        if try await renew(index, writes: writes, sharing: &answers) { differing.insert(index) }
+        var problem: ClientError?
+        if try await renew(index, writes: writes, sharing: &answers, problem: &problem) { differing.insert(index) }
+        if let problem { throw problem }
         problems[index] = nil
       } catch {
         if Task.isCancelled { break }
@@ -154,10 +159,11 @@ struct TemplateWatch: Sendable {
   }
 
   private mutating func renew(
-    _ index: Int, writes: Bool, sharing answers: inout TemplateRendering.Answers
+    _ index: Int, writes: Bool, sharing answers: inout TemplateRendering.Answers, problem: inout ClientError?
   ) async throws(ClientError) -> Bool {
     let rendering = all.rendering(templates[index])
-    let result = try await rendering.render(sharing: answers)
+    let (result, problemOfNewer) = try await all.render(index, holding: &values, sharing: answers)
+    problem = problemOfNewer
     answers = result.answers
     await remember(result.sources, of: index)
     if let problem = result.problem { throw problem }

@@ -76,6 +76,14 @@ public struct Allocation: Record {
   public var createTime: Int64 = 0
   /// Nanoseconds since 1970.
   public var modifyTime: Int64 = 0
+  /// Its node only prepares it, and `previousAllocation` keeps running. It stays true for one that ends like that.
+  public var isStandby: Bool = false
+  /// The digests of its tasks' images, by full name.
+  public var imageDigests: [String: String] = [:]
+  /// The digests that its deployment has agreed on, until that has succeeded.
+  public var agreedImages: [String: String] = [:]
+  /// The answer to its last request for a turn in a template rollout.
+  @Indirect public var templateOrder: TemplateOrder?
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -119,6 +127,10 @@ public struct Allocation: Record {
     v.field(35, "ModifyTime", &modifyTime)
     v.field(36, "StartsAfter", &startsAfter, .omitEmpty)
     v.field(37, "SharedResources", &_sharedResources, .jsonOnly)
+    v.field(140, "Standby", &isStandby, .omitEmpty)
+    v.field(141, "ImageDigests", &imageDigests, .omitEmpty)
+    v.field(142, "AgreedImages", &agreedImages, .binaryOnly)
+    v.field(143, "TemplateOrder", &_templateOrder, .binaryOnly)
   }
 }
 
@@ -144,6 +156,8 @@ public struct DesiredTransition: Record {
   public var noShutdownDelay: Bool?
   /// With `migrate`: it stops and is not replaced. A drain's deadline sets it on batch allocations.
   public var migrateDisablePlacement: Bool?
+  /// With `migrate`: it keeps running until its replacement is prepared.
+  public var prepare: Bool?
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -155,6 +169,7 @@ public struct DesiredTransition: Record {
     v.field(3, "ForceReschedule", &forceReschedule)
     v.field(4, "NoShutdownDelay", &noShutdownDelay)
     v.field(5, "MigrateDisablePlacement", &migrateDisablePlacement)
+    v.field(140, "Prepare", &prepare, .omitEmpty)
   }
 }
 

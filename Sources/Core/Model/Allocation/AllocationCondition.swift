@@ -6,6 +6,23 @@ public struct AllocationCondition: Record {
   public var checks: [ReportedCheck] = []
   /// Tasks that run again after repeated failures, and have not yet run long enough to count as recovered.
   public var unsettledTasks: [String] = []
+  /// How far a standby is.
+  public var preparation: PreparationPhase = .fetching
+  /// The digests of its tasks' images, by full name.
+  public var images: [String: String] = [:]
+  /// Absent until a source of its templates changes.
+  @Indirect public var templates: TemplateStatus?
+
+  /// What still matters when the allocation has ended: the changes that broke it.
+  public var afterEnd: AllocationCondition {
+    var kept: AllocationCondition = AllocationCondition()
+    if let templates, !templates.failed.isEmpty {
+      var status: TemplateStatus = TemplateStatus()
+      (status.failed, status.failure) = (templates.failed, templates.failure)
+      kept.templates = status
+    }
+    return kept
+  }
 
   /// No checks, and no task in doubt.
   public init() {}
@@ -14,6 +31,9 @@ public struct AllocationCondition: Record {
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Checks", &checks)
     v.field(2, "UnsettledTasks", &unsettledTasks)
+    v.field(3, "Preparation", &preparation)
+    v.field(4, "Images", &images)
+    v.field(5, "Templates", &_templates)
   }
 }
 

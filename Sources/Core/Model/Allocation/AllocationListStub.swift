@@ -58,6 +58,8 @@ public struct AllocationListStub: Record {
   public var createTime: Int64 = 0
   /// Nanoseconds since 1970 of the last change from either side.
   public var modifyTime: Int64 = 0
+  /// Its node only prepares it.
+  public var isStandby: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -92,5 +94,6 @@ public struct AllocationListStub: Record {
     v.field(26, "CreateTime", &createTime)
     v.field(27, "ModifyTime", &modifyTime)
     v.field(28, "PreviousAllocation", &previousAllocation)
+    v.field(140, "Standby", &isStandby, .omitEmpty)
   }
 }

@@ -29,6 +29,7 @@ extension AllocationListStub {
     followupEvalID = allocation.followupEvalID
     nextAllocation = allocation.nextAllocation
     previousAllocation = allocation.previousAllocation
+    isStandby = allocation.isStandby
     rescheduleTracker = allocation.rescheduleTracker
     preemptedAllocations = allocation.preemptedAllocations
     preemptedByAllocation = allocation.preemptedByAllocation

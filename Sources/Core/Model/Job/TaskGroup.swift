@@ -48,6 +48,8 @@ public struct TaskGroup: Record {
   @Indirect public var consul: Consul?
   /// Superseded by `disconnect`.
   public var preventRescheduleOnLost: Bool?
+  /// The digests that a revert or `-refresh-images` has tied tags to, by the full name of the image. Only servers set it.
+  public var pinnedImages: [String: String] = [:]
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -77,6 +79,7 @@ public struct TaskGroup: Record {
     v.field(21, "Scaling", &_scaling)
     v.field(22, "Consul", &_consul)
     v.field(23, "PreventRescheduleOnLost", &preventRescheduleOnLost)
+    v.field(140, "PinnedImages", &pinnedImages, [.binaryOnly, .diffIgnore])
   }
 }
 

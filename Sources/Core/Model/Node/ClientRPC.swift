@@ -341,6 +341,10 @@ public struct NodeHeartbeatResponse: Record {
   public var enforcesACLs: Bool = false
   /// Whether the node is ineligible for scheduling, for the labels of its metrics.
   public var isIneligible: Bool = false
+  /// Whether the servers answer a report of image digests.
+  public var agreesOnImages: Bool = false
+  /// Whether they hand out turns for template changes.
+  public var rollsOutTemplates: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -354,6 +358,8 @@ public struct NodeHeartbeatResponse: Record {
     v.field(5, "CheckInterval", &checkInterval)
     v.field(60, "EnforcesACLs", &enforcesACLs)
     v.field(145, "IsIneligible", &isIneligible)
+    v.field(150, "AgreesOnImages", &agreesOnImages)
+    v.field(151, "RollsOutTemplates", &rollsOutTemplates)
   }
 }
 

@@ -107,6 +107,10 @@ public struct DeploymentState: Record {
   public var healthyAllocs = 0
   /// Of those placed, how many have been reported unhealthy or missed their deadline.
   public var unhealthyAllocs = 0
+  /// Replacements that are being prepared beside the running allocations. They do not count as placed yet.
+  public var preparingAllocs: Int = 0
+  /// What one of those reported last.
+  public var preparation: String = ""
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -124,6 +128,8 @@ public struct DeploymentState: Record {
     v.field(9, "PlacedAllocs", &placedAllocs)
     v.field(10, "HealthyAllocs", &healthyAllocs)
     v.field(11, "UnhealthyAllocs", &unhealthyAllocs)
+    v.field(140, "PreparingAllocs", &preparingAllocs, .omitEmpty)
+    v.field(141, "Preparation", &preparation, .omitEmpty)
   }
 }
 
@@ -211,6 +217,12 @@ public struct DeploymentAllocHealthRequest: Record {
 }
 
 extension Deployment {
+  /// How the description begins when a standby has failed.
+  public static let preparationFailure: String = "Failed to prepare the new version"
+
+  /// It failed because a replacement could not be prepared.
+  public var hasFailedToPrepare: Bool { status == .failed && statusDescription.hasPrefix(Self.preparationFailure) }
+
   /// It failed, and its job went back to an earlier version.
   public var wasRolledBack: Bool { status == .failed && statusDescription.contains("rolling back to job version") }
 }

@@ -50,7 +50,12 @@ public struct DeploymentWatch: Sendable {
       self.nextDeadline = deadlines.values.min()
       return nil
     }
-    return failed(deployment, state, "Failed due to progress deadline", random: &random)
+    let isPreparing: Bool = deployment.taskGroups.values.contains {
+      $0.preparingAllocs > 0 && $0.healthyAllocs >= $0.placedAllocs && $0.requireProgressBy <= now
+    }
+    let reason: String =
+      isPreparing ? Deployment.preparationFailure + " by the progress deadline" : "Failed due to progress deadline"
+    return failed(deployment, state, reason, random: &random)
   }
 
   /// Time spent waiting for an operator is no lack of progress. So a group gets its whole `progress_deadline` again when the
@@ -73,6 +78,13 @@ public struct DeploymentWatch: Sendable {
     let groups = deployment.taskGroups.values
     // Where progress has a deadline, what is unhealthy is tried again until then, as often as its job allows.
     let unhealthy = groups.filter { $0.unhealthyAllocs > 0 }
+    if !unhealthy.isEmpty,
+      state.allocations(ofDeployment: deployment.id).contains(where: {
+        $0.value.isStandby && $0.value.clientStatus == .failed
+      })
+    {
+      return failed(deployment, whole, Deployment.preparationFailure, random: &random)
+    }
     if unhealthy.contains(where: { $0.progressDeadline == .zero })
       || !unhealthy.isEmpty && Self.isGivenUp(deployment, state)
     {
@@ -99,7 +111,7 @@ public struct DeploymentWatch: Sendable {
     guard
       groups.contains(where: {
         $0.healthyAllocs > 0 && $0.healthyAllocs + $0.unhealthyAllocs >= $0.placedAllocs
-          && $0.healthyAllocs < $0.desiredTotal
+          && $0.healthyAllocs < $0.desiredTotal && $0.preparingAllocs == 0
       })
     else { return nil }
     var update = EvaluationUpdate()
@@ -136,12 +148,19 @@ public struct DeploymentWatch: Sendable {
       let stable = job?.versions.first { $0.stable && ($0.spec.value.version ?? 0) != deployment.jobVersion }
       if let job, let stable, (job.spec.value.version ?? 0) == deployment.jobVersion {
         let number = stable.spec.value.version ?? 0
-        if job.repeats(stable) {
+        let reverted: Job = revert(to: stable, state)
+        // A rollback that fails is not rolled back again.
+        let hasOtherImages: Bool =
+          zip(reverted.taskGroups, job.versions[0].reverted.taskGroups).contains { $0.pinnedImages != $1.pinnedImages }
+          && !state.deployments(ofJob: key).contains {
+            $0.value.wasRolledBack && $0.value.jobVersion + 1 == deployment.jobVersion
+              && $0.value.jobCreateIndex == deployment.jobCreateIndex
+          }
+        if job.repeats(stable), !hasOtherImages {
           description += " - not rolling back: job version \(number) has the same specification"
         } else {
           var registration = JobRegistration()
-          registration.job = stable.spec.value
-          registration.job.stop = false
+          registration.job = reverted
           registration.submission = stable.submission?.value
           update.revertedJob = registration
           version = number
@@ -155,6 +174,23 @@ public struct DeploymentWatch: Sendable {
     update.updates[0].failures = DeploymentFailures.atFailure(of: deployment, state: state, columns: columns)
     update.evaluations = evaluations(deployment, state, &random)
     return (update, version)
+  }
+
+  /// A stable version with its images. What still runs of it is not replaced because a restart has given it a newer image.
+  private static func revert(to stable: StoredJob.Version, _ state: StateReader) -> Job {
+    var job: Job = stable.reverted
+    guard job.hasPinnedImages else { return job }
+    let running: [StoredAllocation] = state.allocations(ofJob: JobKey(job.namespace ?? "default", job.id)).map(\.value)
+      .filter {
+        !$0.isTerminal && $0.job.value.version == job.version && $0.passes(in: state)
+      }
+    for (index, group) in job.taskGroups.enumerated() {
+      for (image, recorded) in group.pinnedImages {
+        let digests: [String] = running.filter { $0.groupName == group.name }.compactMap { $0.condition.images[image] }
+        if let first = digests.first, !digests.contains(recorded) { job.taskGroups[index].pinnedImages[image] = first }
+      }
+    }
+    return job
   }
 
   private static func evaluations<G: RandomNumberGenerator>(

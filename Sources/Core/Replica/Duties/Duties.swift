@@ -22,6 +22,7 @@ struct Duties {
   var launches: PeriodicLaunches
   var garbage: GarbageCollection
   private var purged: PurgedJobs = PurgedJobs()
+  private var templates: TemplateRollouts = TemplateRollouts()
   private var random: RandomBits
   private var actions: [Action] = []
   /// The evaluation of the last plan.
@@ -44,6 +45,7 @@ struct Duties {
     launches.begin(state)
     garbage.begin(now: now)
     purged.begin(state)
+    templates.begin(state)
   }
 
   /// Learns what an entry changed.
@@ -54,19 +56,25 @@ struct Duties {
       case .node(let node):
         heartbeats.note(node, now: now)
         drains.note(node)
+        templates.note(node: node.value, state)
         if node.value.hasCSIPlugins { evaluations.csiVolumesChanged() }
       case .nodeRemoved(let node):
         heartbeats.forget(node.value.id)
         drains.forget(node.value.id)
       case .evaluation(let evaluation): evaluations.note(evaluation.value, state)
       case .evaluationRemoved(let id): evaluations.forget(id)
-      case .deployment(let deployment): deployments.note(deployment.value)
+      case .deployment(let deployment):
+        deployments.note(deployment.value)
+        templates.note(JobKey(deployment.value.namespace, deployment.value.jobID))
       case .deploymentRemoved(let id): deployments.forget(id)
       case .job(let key, let job):
         launches.note(key, job)
+        templates.note(key)
         drains.markDirty()
       case .jobRemoved(let key): launches.forget(key)
-      case .allocation, .allocationRemoved: drains.markDirty()
+      case .allocation(let allocation), .allocationRemoved(let allocation):
+        drains.markDirty()
+        templates.note(allocation.value)
       case .schedulerConfiguration: evaluations.rulesChanged(state)
       case .row(let row) where row.table == .csiVolumes || (row.table == .csiClaims && row.isRemoval):
         evaluations.csiVolumesChanged()
@@ -79,7 +87,9 @@ struct Duties {
   }
 
   /// The next thing to do; nil when there is nothing until `nextDeadline` or the next change.
-  mutating func next(_ state: State, now: Timestamp, heardUntil: Timestamp? = nil, stopwatch: () -> Int64) -> Action? {
+  mutating func next(
+    _ state: State, now: Timestamp, heardUntil: Timestamp? = nil, usesStandbys: Bool = false, stopwatch: () -> Int64
+  ) -> Action? {
     if !actions.isEmpty { return actions.removeFirst() }
     if let silence = heartbeats.expired(now: min(heardUntil ?? now, now), state.reader) {
       if let alarm = silence.alarm { actions.append(.notice(Notice(.error, alarm))) }
@@ -89,7 +99,10 @@ struct Duties {
       return .propose(.nodeStatusUpdate(withEvaluations(silence.update, state.reader)))
     }
     if let entry = deployments.next(state, now: now, random: &random) { return .propose(entry) }
-    if let entry = drains.next(state.reader, now: now, random: &random) { return .propose(entry) }
+    if let entry = drains.next(state.reader, now: now, usesStandbys: usesStandbys, random: &random) {
+      return .propose(entry)
+    }
+    if let entry = templates.next(state.reader, random: &random) { return .propose(entry) }
     switch launches.next(state.reader, now: now, random: &random) {
     case .launch(let launch)?: return .propose(.childJobLaunch(launch))
     case .skip(let time, let message)?:
@@ -103,7 +116,8 @@ struct Duties {
     if let update = evaluations.unblocked(columns: state.columns) { return .propose(.evaluationUpdate(update)) }
     if let evaluation = evaluations.next() {
       lastScheduled = ScheduledEvaluation(evaluation, now: now)
-      return .propose(schedule(evaluation, state, now: now, random: &random, stopwatch: stopwatch))
+      return .propose(
+        schedule(evaluation, state, now: now, usesStandbys: usesStandbys, random: &random, stopwatch: stopwatch))
     }
     return reap(state.reader, now: now)
   }
@@ -111,7 +125,7 @@ struct Duties {
   /// Whether `next` may have something.
   func areDue(now: Timestamp) -> Bool {
     !actions.isEmpty || !deployments.isQuiet || !drains.isQuiet || !evaluations.isQuiet
-      || !purged.isQuiet || garbage.isForced || nextDeadline.map { $0 <= now } ?? false
+      || !templates.isQuiet || !purged.isQuiet || garbage.isForced || nextDeadline.map { $0 <= now } ?? false
   }
 
   private mutating func reap(_ state: StateReader, now: Timestamp) -> Action? {
@@ -177,11 +191,12 @@ extension Evaluation {
 
 /// The scheduler's answer to an evaluation, as the entry that makes it so.
 private func schedule(
-  _ evaluation: Evaluation, _ state: State, now: Timestamp, random: inout RandomBits, stopwatch: () -> Int64
+  _ evaluation: Evaluation, _ state: State, now: Timestamp, usesStandbys: Bool, random: inout RandomBits,
+  stopwatch: () -> Int64
 ) -> LogEntry {
   let began = stopwatch()
   var result = Scheduler.schedule(
-    evaluation, state: state.reader, columns: state.columns, now: now, random: &random)
+    evaluation, state: state.reader, columns: state.columns, now: now, random: &random, usesStandbys: usesStandbys)
   // The scheduler knows no clock: how long it took is written into what it has decided.
   let spent = Nanoseconds((stopwatch() - began) / Int64(max(result.plan.placements.count, 1)))
   for index in result.plan.metrics.indices { result.plan.metrics[index].allocationTime = spent }

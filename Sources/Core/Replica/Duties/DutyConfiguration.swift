@@ -18,6 +18,10 @@ public struct DutyConfiguration: Sendable {
   /// network: what runs on them is not replaced. 1 for never.
   public var nodeLossLimit = 0.5
 
+  /// Whether a replacement is prepared before the allocation that it replaces is stopped.
+  public var preparesUpdates: Bool = true
+  /// Whether allocations take turns to restart with changed templates.
+  public var rollsOutTemplates: Bool = true
   /// Ended evaluations of service jobs, and their allocations, are kept for so long.
   public var evalGCThreshold = Nanoseconds.hours(1)
   /// The same of batch jobs.

@@ -58,7 +58,9 @@ struct NodeDrains {
   }
 
   /// The next entry that a drain needs; nil when none does.
-  mutating func next(_ state: StateReader, now: Timestamp, random: inout RandomBits) -> LogEntry? {
+  mutating func next(_ state: StateReader, now: Timestamp, usesStandbys: Bool = false, random: inout RandomBits)
+    -> LogEntry?
+  {
     if draining.isEmpty { return nil }
     for (id, strategy) in draining where Self.isOver(strategy, now) && expired.insert(id).inserted {
       pluginDeadlines[id] = now + Self.pluginGrace
@@ -79,6 +81,11 @@ struct NodeDrains {
       if left.isEmpty { return .nodeDrainUpdate(Self.completion(of: id)) }
       let others: [StoredAllocation] = left.filter { !$0.runsCSIPlugin }
       if expired.contains(id) || others.allSatisfy(\.isOfSystemJob) { moving += others.filter(\.canBeMoved).map(\.id) }
+      // A standby here is cancelled, and nothing waits for one past the deadline.
+      moving += left.filter { $0.isStandby && $0.canBeMoved && !moving.contains($0.id) }.map(\.id)
+      if expired.contains(id) {
+        moving += left.filter { !$0.isTerminal && $0.desiredTransition.prepare == true }.map(\.id)
+      }
       let isIdle: Bool = others.isEmpty && !state.csiClaims(onNode: id).contains(where: state.hasEnded)
       if isIdle || pluginDeadlines[id] == .some(nil) {
         moving += left.filter { $0.runsCSIPlugin && $0.canBeMoved }.map(\.id)
@@ -94,8 +101,12 @@ struct NodeDrains {
       payload.transition.migrateDisablePlacement = true
       return .allocationTransitions(payload)
     }
-    moving += services(state, beside: Set(moving))
     if !moving.isEmpty { return .allocationTransitions(Self.transitions(moving, state, &random)) }
+    if case let chosen = services(state), !chosen.isEmpty {
+      var payload: AllocationTransitions = Self.transitions(chosen, state, &random)
+      if usesStandbys { payload.transition.prepare = true }
+      return .allocationTransitions(payload)
+    }
     isDirty = false
     return nil
   }
@@ -106,7 +117,7 @@ struct NodeDrains {
   }
 
   /// The services' allocations that may move now, over all nodes that are drained.
-  private func services(_ state: StateReader, beside moving: Set<Identifier>) -> [Identifier] {
+  private func services(_ state: StateReader) -> [Identifier] {
     var jobs: Set<JobKey> = []
     for id in draining.keys {
       for allocation in state.allocations(onNode: id) where !allocation.value.isTerminal {
@@ -118,7 +129,7 @@ struct NodeDrains {
       guard let job = state.job(key), !job.isStopped else { continue }
       let live = state.allocations(ofJob: key).map(\.value).filter { !$0.isTerminal }
       for group in job.spec.value.taskGroups where !group.runsCSIPlugin {
-        let own = live.filter { $0.groupName == group.name && !moving.contains($0.id) }
+        let own = live.filter { $0.groupName == group.name && !$0.isStandby }
         let waiting = own.filter { draining[$0.nodeID] != nil && $0.canBeMoved }
         if waiting.isEmpty { continue }
         // One that is unhealthy at its `healthy_deadline` is waited for no longer.

@@ -1,6 +1,6 @@
 import Codec
 import Model
-import State
+public import State
 
 /// How an allocation that is to run is doing.
 struct AllocationHealth {
@@ -97,4 +97,9 @@ extension TaskState {
     guard state == .pending, !isPaused, restarts > 0 else { return false }
     return events.last { $0.type == .restarting }?.isRestartAfterFailure ?? true
   }
+}
+
+extension StoredAllocation {
+  /// Whether it runs and nothing is known to be wrong with it.
+  public func passes(in state: StateReader) -> Bool { AllocationHealth(self, state).trouble == nil }
 }

@@ -11,6 +11,8 @@ struct GroupCensus {
   /// Those that run and are not known to be out of service.
   private(set) var serving: Int = 0
 
+  /// Whether changed templates are being rolled out, or a replacement is being prepared.
+  private(set) var isChanging: Bool = false
   private let job: StoredJob
   /// Of the job's current version.
   private let deployment: Deployment?
@@ -18,18 +20,19 @@ struct GroupCensus {
   private var version: UInt64? { job.spec.value.version }
   private var isBatch: Bool { job.spec.value.type == .batch || job.spec.value.type == .sysbatch }
 
-  /// - Parameter all: the group's allocations of any version.
+  /// - Parameter withStandbys: the group's allocations of any version.
   init(
-    _ group: TaskGroup, of job: StoredJob, _ all: [Shared<StoredAllocation>], deployment: Deployment?,
+    _ group: TaskGroup, of job: StoredJob, _ withStandbys: [Shared<StoredAllocation>], deployment: Deployment?,
     _ state: StateReader
   ) {
     (self.job, self.deployment, self.state) = (job, deployment, state)
     counts.name = group.name
     if job.isStopped {
-      counts.running = all.count { $0.value.clientStatus == .running }
+      counts.running = withStandbys.count { $0.value.clientStatus == .running }
       return
     }
     guard group.count != 0 else { return }
+    let all: [Shared<StoredAllocation>] = withStandbys.filter { !$0.value.isStandby }
     let isOnEveryNode: Bool = job.spec.value.runsOnEveryNode
     let present: [Shared<StoredAllocation>] = isOnEveryNode ? lastOnEachNode(all) : all
     let live: [Shared<StoredAllocation>] = present.filter { !$0.value.isTerminal }
@@ -54,6 +57,10 @@ struct GroupCensus {
       note(Trouble(.rollout, "a canary: \(Self.end(of: canary))", of: canary.id))
     }
     if !isBatch { judgeRollout(outdated: outdated, queued: queued) }
+    judgeStandbys(withStandbys)
+    if all.contains(where: { $0.value.condition.templates != nil }) {
+      judge(TemplateTurns(group, of: job.spec.value, withStandbys.map(\.value), state))
+    }
     counts.reason = trouble?.text() ?? ""
     if let deployment, deployment.status == .paused, !counts.reason.isEmpty,
       let pause = PlacementHold.pause(of: deployment, group: counts.name, state), counts.reason != pause
@@ -112,6 +119,7 @@ struct GroupCensus {
       {
         found.kind = .rollout
       }
+      if health.isOfCheck, allocation.value.hasTemplateTurn { found.kind = min(found.kind, .rollout) }
       note(found)
     }
     guard counts.passing >= counts.wanted else { return }
@@ -181,6 +189,33 @@ struct GroupCensus {
   }
 
   // MARK: The deployment
+
+  private mutating func judgeStandbys(_ all: [Shared<StoredAllocation>]) {
+    for standby in all.lazy.map(\.value) where standby.isStandby {
+      guard let previous = state.allocation(standby.previousAllocation)?.value, !previous.isTerminal else { continue }
+      let isRetried: Bool =
+        previous.desiredTransition.migrate == true
+        || standby.deploymentID.isNone && standby.job.value.version == version && previous.job.value.version != version
+      if !standby.isTerminal {
+        isChanging = true
+        let step: String = standby.clientDescription.isEmpty ? "" : ": \(standby.clientDescription)"
+        note(Trouble(.rollout, "a replacement on node \"\(standby.nodeName)\"\(step)", of: standby.id))
+      } else if standby.clientStatus == .failed, isRetried {
+        note(Trouble(.impaired, "a replacement could not be prepared: \(Self.end(of: standby))", of: standby.id))
+      }
+    }
+  }
+
+  /// A rollout of templates is the cause of what else is wrong, so it has the last word.
+  private mutating func judge(_ turns: TemplateTurns) {
+    guard let (text, haltedBy) = turns.progress else { return }
+    isChanging = true
+    let kind: Trouble.Kind = haltedBy == nil ? .rollout : .impaired
+    let graver: Trouble? = haltedBy == nil && (trouble?.kind ?? kind) > kind ? trouble : nil
+    trouble = Trouble(
+      max(trouble?.kind ?? kind, kind), (graver.map { $0.text() + "; " } ?? "") + text,
+      of: haltedBy ?? graver?.allocation ?? .none)
+  }
 
   private mutating func judgeRollout(outdated: Int, queued: Int) {
     let isActive: Bool = deployment?.isActive == true

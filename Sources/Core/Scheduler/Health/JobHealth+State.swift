@@ -42,7 +42,8 @@ extension JobHealth {
     } else if job.type == .batch || job.type == .sysbatch {
       status = statusOfBatch(kind, censuses, hasEnded: stored.status == .dead)
     } else {
-      status = statusOfService(kind, censuses, isDeploying: deployment?.isActive == true)
+      status = statusOfService(
+        kind, censuses, isDeploying: deployment?.isActive == true || censuses.contains(where: \.isChanging))
     }
   }
 

@@ -4,7 +4,7 @@ import State
 /// The columns, and beside them what the plan in the making takes from nodes. Nothing is given back: what the plan stops
 /// is free when its client says so (rule 6 of docs/develop/architecture.md), not before.
 struct NodeUse {
-  let columns: NodeColumns
+  private(set) var columns: NodeColumns
   private(set) var taken: [Int: Taken] = [:]
 
   struct Taken {
@@ -37,6 +37,13 @@ struct NodeUse {
     entry.allocations += 1
     if let holdings { entry.holdings = holdings }
     taken[slot] = entry
+  }
+
+  /// A standby that is cancelled has never used its room, which is free at once.
+  mutating func cancel(_ standby: StoredAllocation) {
+    guard standby.holdsResources, let slot = columns.slot(of: standby.nodeID) else { return }
+    columns.give(standby, slot)
+    taken[slot]?.holdings?.give(standby)
   }
 
   /// Notes that allocations of the node are to make room.

@@ -77,7 +77,9 @@ public enum DeploymentFailures {
   }
 
   private static func newestByGroup(_ deployment: Deployment, _ state: StateReader) -> [String: [StoredAllocation]] {
-    let all: [StoredAllocation] = state.allocations(ofDeployment: deployment.id).map(\.value)
+    let all: [StoredAllocation] = state.allocations(ofDeployment: deployment.id).map(\.value).filter {
+      !$0.isStandby || !$0.isTerminal || $0.clientStatus == .failed
+    }
     return Dictionary(grouping: all.sorted { ($1.createIndex, $0.id) < ($0.createIndex, $1.id) }, by: \.groupName)
   }
 

@@ -55,7 +55,7 @@ public struct PlacementExplanation {
 
   private init(_ stored: StoredJob, _ state: StateReader, _ columns: NodeColumns) {
     (self.stored, job, self.state, self.columns) = (stored, stored.spec.value, state, columns)
-    allocations = state.allocations(ofJob: stored.key)
+    allocations = state.allocations(ofJob: stored.key).filter { !$0.value.isStandby }
   }
 
   private var isOnEveryNode: Bool { job.type == .system || job.type == .sysbatch }

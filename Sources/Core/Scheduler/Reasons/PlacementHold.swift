@@ -25,7 +25,9 @@ public struct PlacementHold {
     guard let stored = state.job(key), !stored.isStopped,
       let group = stored.spec.value.taskGroups.first(where: { $0.name == name })
     else { return [] }
-    let allocations: [Shared<StoredAllocation>] = state.allocations(ofJob: key).filter { $0.value.groupName == name }
+    let allocations: [Shared<StoredAllocation>] = state.allocations(ofJob: key).filter {
+      $0.value.groupName == name && !$0.value.isStandby
+    }
     return PlacementHold(stored.spec.value, group, allocations, state, now: now).reasons
   }
 

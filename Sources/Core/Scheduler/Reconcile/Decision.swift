@@ -15,7 +15,7 @@ struct PlacementRequest: Sendable {
     case update
   }
 
-  let cause: Cause
+  var cause: Cause
   let nameIndex: Int
   /// The allocation whose place it takes.
   var previous: Shared<StoredAllocation>?
@@ -26,6 +26,10 @@ struct PlacementRequest: Sendable {
   var isCanary = false
   /// Where it ran and failed.
   var avoidedNodes: [Identifier] = []
+  /// It is placed as a standby, if its node takes those.
+  var wantsStandby: Bool = false
+  /// `previous` has to stop even if there is no place for this one, but a standby puts that off.
+  var deferredStop: StopReason?
 
   init(_ cause: Cause, nameIndex: Int, previous: Shared<StoredAllocation>? = nil) {
     self.cause = cause

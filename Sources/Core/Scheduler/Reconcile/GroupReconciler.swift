@@ -21,6 +21,9 @@ struct GroupReconciler {
   /// How good a node is for the group as things are; what `best_score` compares.
   let score: (TaskGroup, Identifier) -> Double
 
+  /// The allocations that an update replaces before the others.
+  var updatedFirst: Set<Identifier> = []
+
   enum NodeCondition: Sendable {
     case available
     /// Not heard of, and since when.

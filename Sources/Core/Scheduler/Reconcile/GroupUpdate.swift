@@ -21,7 +21,9 @@ extension GroupReconciler {
           needsReplacement = UpdateEffect.needsReplacement(item.allocation.value, toRun: group, of: job)
           verdicts[version] = needsReplacement
         }
-        if needsReplacement || !stillSuits(group, item.allocation.value.nodeID) {
+        if needsReplacement || UpdateEffect.runsOtherImage(item.allocation.value, than: group)
+          || !stillSuits(group, item.allocation.value.nodeID)
+        {
           outdated.append(item.allocation)
         } else {
           decision.inPlace.append(item.allocation)
@@ -31,6 +33,8 @@ extension GroupReconciler {
       }
     }
     outdated.sort { ($0.value.nameIndex, $0.value.id) < ($1.value.nameIndex, $1.value.id) }
+    outdated =
+      outdated.filter { updatedFirst.contains($0.value.id) } + outdated.filter { !updatedFirst.contains($0.value.id) }
     let canaries = strategy?.canary ?? 0
     // What has to leave its place is of the old version too, and stays on it until the canaries are promoted.
     let isOutdated =
@@ -47,12 +51,7 @@ extension GroupReconciler {
   }
 
   /// The group's `update` block where it asks for a deployment.
-  var strategy: UpdateStrategy? {
-    guard job.type == .service, let update = group.update ?? job.update, (update.maxParallel ?? 1) > 0 else {
-      return nil
-    }
-    return update
-  }
+  var strategy: UpdateStrategy? { job.type == .service ? job.rollingUpdate(of: group) : nil }
 
   /// How many allocations may be replaced in this step: `max_parallel` without those that the deployment has placed and
   /// that aren't healthy yet.

@@ -16,6 +16,8 @@ struct JobReconciler {
   let stillSuits: (TaskGroup, Identifier) -> Bool
   let score: (TaskGroup, Identifier) -> Double
 
+  var updatedFirst: Set<Identifier> = []
+
   struct Decision {
     var groups: [GroupDecision] = []
     /// The rollout that placements belong to; active.
@@ -47,7 +49,8 @@ struct JobReconciler {
     for (index, group) in job.taskGroups.enumerated() {
       let reconciler = GroupReconciler(
         job: job, group: group, groupIndex: index, now: now, deployment: current, supersededDeployment: superseded,
-        isReturn: isReturn, nodeCondition: nodeCondition, stillSuits: stillSuits, score: score)
+        isReturn: isReturn, nodeCondition: nodeCondition, stillSuits: stillSuits, score: score,
+        updatedFirst: updatedFirst)
       decision.groups.append(reconciler.decide(byGroup.removeValue(forKey: group.name) ?? []))
     }
     for name in byGroup.keys.sorted() {
@@ -114,7 +117,7 @@ struct JobReconciler {
     guard hasUpdates || (isFirstOfVersion && hasPlacements) else { return }
     var deployment = Deployment()
     for (group, groupDecision) in zip(job.taskGroups, decision.groups) {
-      guard job.type == .service, let strategy = group.update ?? job.update, (strategy.maxParallel ?? 1) > 0,
+      guard let strategy = job.rollingUpdate(of: group),
         max(group.count ?? 1, 0) > 0
       else { continue }
       deployment.taskGroups[group.name] = state(of: group, strategy: strategy, decision: groupDecision)

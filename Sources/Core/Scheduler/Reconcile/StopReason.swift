@@ -17,9 +17,13 @@ enum StopReason: Sendable {
   case nodeNoLongerEligible
   case replacementKept
   case originalKept
+  case standbyCancelled
+  case standbyFailed
 
   var text: String {
     switch self {
+    case .standbyCancelled: "no longer needed as a replacement; it never started"
+    case .standbyFailed: "could not be prepared; the allocation that it was to replace was not stopped"
     case .jobStopped: "job was stopped"
     case .groupRemoved: "group is no longer in the job"
     case .jobReplaced: "job was purged and registered anew"

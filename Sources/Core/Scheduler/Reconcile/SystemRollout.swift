@@ -17,7 +17,7 @@ struct SystemRollout {
 
   /// - Returns: nil where everything is replaced at once.
   init?(_ job: Job, _ group: TaskGroup, _ deployment: Deployment?, isReturn: Bool = false) {
-    guard job.type == .system, let strategy = group.update ?? job.update, (strategy.maxParallel ?? 1) > 0 else {
+    guard job.type == .system, let strategy = job.rollingUpdate(of: group) else {
       return nil
     }
     self.strategy = strategy

@@ -1,5 +1,5 @@
 import Codec
-import Model
+public import Model
 import State
 
 /// Which changes of a job an allocation can take over while it runs, and which need a new one.
@@ -18,7 +18,15 @@ import State
 /// | group `count` | as many more or fewer |
 /// | `constraint` | in place where the node still meets it, else a new allocation |
 /// | everything else: `service` without `connect`, `restart`, `reschedule`, `migrate`, `update`, `disconnect`, `scaling`, `kill_timeout`, `kill_signal`, `shutdown_delay`, `max_run_duration`, `leader`, `action`, `schedule`, `priority`, `ui`, `datacenters`, `node_pool` | in place where the node is still eligible |
-enum UpdateEffect {
+public enum UpdateEffect {
+  /// Whether a revert or a refresh asks for another digest than an allocation runs, or may run.
+  static func runsOtherImage(_ allocation: StoredAllocation, than group: TaskGroup) -> Bool {
+    if group.pinnedImages.isEmpty { return false }
+    let images: [String: String] = allocation.condition.images
+    if images.isEmpty { return allocation.group?.pinnedImages != group.pinnedImages }
+    return images.contains { image, digest in group.pinnedImages[image].map { $0 != digest } ?? false }
+  }
+
   /// Whether an allocation must be replaced to run `group` of the job's `new` version.
   static func needsReplacement(_ allocation: StoredAllocation, toRun group: TaskGroup, of new: Job) -> Bool {
     guard let oldGroup = allocation.group else { return true }
@@ -26,7 +34,7 @@ enum UpdateEffect {
   }
 
   /// The same for the group of that name in two versions of a job. True if either lacks it.
-  static func needsReplacement(group name: String, old: Job, new: Job) -> Bool {
+  public static func needsReplacement(group name: String, old: Job, new: Job) -> Bool {
     guard let oldGroup = old.group(named: name), let newGroup = new.group(named: name) else { return true }
     return needsReplacement(oldGroup, of: old, toRun: newGroup, of: new)
   }

@@ -26,12 +26,16 @@ extension State {
         let known = old.value.rare?.value.services ?? []
         allocation.changeRare { $0.services = merged(services, known) }
       }
-      if let condition = allocation.isClientTerminal ? AllocationCondition() : update.condition,
+      if let condition = allocation.isClientTerminal
+        ? (update.condition ?? allocation.condition).afterEnd : update.condition,
         condition != allocation.condition
       {
         allocation.changeRare { $0.condition = condition }
+        if condition.images != old.value.condition.images { agreeOnImages(of: &allocation) }
       }
-      let health = (old.value.deploymentStatus?.healthy, update.deploymentStatus?.healthy)
+      let verdict: Bool? =
+        allocation.isStandby ? (update.clientStatus == .failed ? false : nil) : update.deploymentStatus?.healthy
+      let health = (old.value.deploymentStatus?.healthy, verdict)
       if let healthy = health.1, health.0 != healthy {
         setHealth(healthy, at: update.deploymentStatus?.timestamp ?? reader.time, of: &allocation)
         // One that is to end is none of its deployment's any more.
@@ -51,6 +55,7 @@ extension State {
       guard let old = reader.allocations[id] else { continue }
       var allocation = old.value
       let asked = payload.transition
+      if asked.migrate == true { allocation.desiredTransition.prepare = asked.prepare }
       allocation.desiredTransition.migrate = asked.migrate ?? allocation.desiredTransition.migrate
       allocation.desiredTransition.reschedule = asked.reschedule ?? allocation.desiredTransition.reschedule
       allocation.desiredTransition.forceReschedule =
@@ -63,6 +68,18 @@ extension State {
       put(allocation, replacing: old, &changes)
     }
     put(payload.evaluations, &changes)
+  }
+
+  mutating func apply(_ payload: TemplateOrders, _ changes: inout Changes) throws(StateError) {
+    try apply(payload.rescheduling, &changes)
+    for var order in payload.orders {
+      guard let old = reader.allocations[order.allocation] else { continue }
+      var allocation: StoredAllocation = old.value
+      order.index = reader.index
+      allocation.changeRare { $0.templateOrder = order }
+      allocation.allocModifyIndex = reader.index
+      put(allocation, replacing: old, &changes)
+    }
   }
 
   /// Remembers when an allocation became unknown, and when it was heard of again.
@@ -109,6 +126,26 @@ extension State {
       if state.requireProgressBy < deadline { state.requireProgressBy = deadline }
     }
     recountedGroups[allocation.deploymentID, default: [:]][allocation.groupName] = state
+  }
+
+  /// Keeps a deployment's count of standbys in step. Preparing and getting healthy have one `progress_deadline` each.
+  mutating func countStandby(_ old: StoredAllocation?, _ new: StoredAllocation) {
+    let (counted, counts): (Bool, Bool) = (
+      old.map { $0.isStandby && !$0.isTerminal } ?? false, new.isStandby && !new.isTerminal
+    )
+    guard counted || counts, let before = deploymentState(of: new) else { return }
+    var state: DeploymentState = before
+    state.preparingAllocs += (counts ? 1 : 0) - (counted ? 1 : 0)
+    if state.preparingAllocs == 0 {
+      state.preparation = ""
+    } else if counts, !new.clientDescription.isEmpty, new.condition.preparation != .ready || state.preparingAllocs == 1
+    {
+      state.preparation = "\(new.clientDescription) (node \"\(new.nodeName)\")"
+    }
+    if !new.isStandby || state.requireProgressBy.isZero, !state.progressDeadline.isZero {
+      state.requireProgressBy = max(state.requireProgressBy, reader.time + state.progressDeadline)
+    }
+    if state != before { recountedGroups[new.deploymentID, default: [:]][new.groupName] = state }
   }
 
   private func deploymentState(of allocation: StoredAllocation) -> DeploymentState? {

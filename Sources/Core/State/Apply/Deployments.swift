@@ -20,6 +20,7 @@ extension State {
     if deployment.status == .successful {
       setStable(JobKey(deployment.namespace, deployment.jobID), deployment.jobVersion, true, &changes)
     }
+    if !deployment.isActive { releaseImages(of: deployment.id, &changes) }
   }
 
   mutating func apply(_ payload: DeploymentPromotion, _ changes: inout Changes) throws(StateError) {

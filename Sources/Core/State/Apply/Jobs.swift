@@ -7,6 +7,7 @@ extension State {
     let pending: Deployment? = pendingDeployment(for: payload)
     register(
       payload.job, submission: payload.submission, kept: payload.keptVersions ?? Self.keptJobVersions, for: pending,
+      isForced: payload.forcesVersion,
       &changes)
     if let pending { begin(pending, &changes) }
     put(payload.evaluations, &changes)
@@ -33,13 +34,16 @@ extension State {
   ///   - pending: the deployment of a multiregion rollout, which needs a version even if nothing differs.
   mutating func register(
     _ job: Job, submission: JobSubmission? = nil, kept: Int? = nil, for pending: Deployment? = nil,
+    isForced: Bool = false,
     _ changes: inout Changes
   ) {
     let key = JobKey(job.namespace ?? "default", job.id)
     var spec = Self.withoutServersFields(job)
     spec.namespace = key.namespace
     if var stored = reader.jobs[key] {
-      if pending == nil, Self.withoutServersFields(stored.spec.value) == spec { return touchedJobs.append(key) }
+      if pending == nil, !isForced, Self.withoutServersFields(stored.spec.value) == spec {
+        return touchedJobs.append(key)
+      }
       setParent(of: key, from: stored.spec.value.parentID, to: spec.parentID)
       if let kept { stored.keptVersions = max(kept, 1) }
       addVersion(spec, submitTime: job.submitTime, to: &stored, sparing: pending?.precedingVersion)

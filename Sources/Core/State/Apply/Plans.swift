@@ -12,6 +12,7 @@ extension State {
     // The plan's own version is what nearly every placement runs; its groups' demands are worked out once.
     let own = reader.jobs[key]?.version(plan.jobVersion)?.spec
     let demands = own?.value.taskGroups.map { Demand(of: $0) } ?? []
+    inheritImages(by: plan, key)
     var new = NewAllocations(plan, reader, columns)
     for placement in plan.placements {
       let other = placement.jobVersion.flatMap { $0 == plan.jobVersion ? nil : spec($0, key) }
@@ -147,13 +148,17 @@ extension State {
         status.modifyIndex = reader.index
         allocation.deploymentStatus = status
       }
-      placed.add(allocation.groupName, canary: placement.canary ? placement.id : nil)
+      if !placement.isStandby { placed.add(allocation.groupName, canary: placement.canary ? placement.id : nil) }
     }
-    if !placement.previous.isNone, let previous = reader.allocations[placement.previous] {
-      var replaced = previous.value
-      replaced.nextAllocation = placement.id
-      replaced.allocModifyIndex = reader.index
-      put(replaced, replacing: previous, &changes)
+    if !allocation.deploymentID.isNone || placement.jobVersion != nil { giveImages(to: &allocation) }
+    if placement.isStandby {
+      allocation.isStandby = true
+      if allocation.sharesRoom, let previous = reader.allocations[placement.previous] {
+        allocation.demand = demand.exceeding(previous.value.demand)
+      }
+      countStandby(nil, allocation)
+    } else {
+      linkPredecessor(of: allocation, &changes)
     }
     allocation.modifyIndex = reader.index
     allocation.modifyTime = reader.time
@@ -161,8 +166,18 @@ extension State {
     reader.allocations.set(allocation.id, record)
     if let slot = new.nodes[placement.node].slot { columns.take(allocation, slot) }
     changes.records.append(.allocation(record))
-    claimHostVolumes(for: allocation, &changes)
+    if !placement.isStandby { claimHostVolumes(for: allocation, &changes) }
     new.add(record, node: placement.node)
+  }
+
+  private mutating func linkPredecessor(of allocation: StoredAllocation, _ changes: inout Changes) {
+    guard !allocation.previousAllocation.isNone, let previous = reader.allocations[allocation.previousAllocation] else {
+      return
+    }
+    var replaced: StoredAllocation = previous.value
+    replaced.nextAllocation = allocation.id
+    replaced.allocModifyIndex = reader.index
+    put(replaced, replacing: previous, &changes)
   }
 
   /// A plan's new allocations, indexed and counted together: they are of one job and one evaluation, and mostly on few
@@ -237,6 +252,15 @@ extension State {
     }
     if let evaluation = change.followupEvalID { allocation.followupEvalID = evaluation }
     if let ports = change.ports { allocation.ports = ports }
+    if change.cancelsMigration { allocation.desiredTransition = DesiredTransition() }
+    if change.releasesStandby, allocation.isStandby {
+      (allocation.demand, allocation.isStandby) = (allocation.fullDemand, false)
+      linkPredecessor(of: allocation, &changes)
+      claimHostVolumes(for: allocation, &changes)
+      if !allocation.deploymentID.isNone {
+        placed.add(allocation.groupName, canary: allocation.deploymentStatus?.canary == true ? allocation.id : nil)
+      }
+    }
     if let preemptedBy = change.preemptedBy {
       allocation.changeRare { $0.preemptedByAllocation = preemptedBy }
     }
@@ -257,6 +281,7 @@ extension State {
           allocation.deploymentID = plan.deploymentID
           allocation.deploymentStatus = nil
           placed.add(name, canary: nil)
+          giveImages(to: &allocation)
         }
       }
     }

@@ -92,3 +92,20 @@ public struct AllocationTransitions: Record {
     v.field(3, "Evaluations", &evaluations)
   }
 }
+
+/// Answers requests for turns in template rollouts.
+public struct TemplateOrders: Record {
+  /// One for each allocation that is told something new.
+  public var orders: [TemplateOrder] = []
+  /// The failed allocations that are replaced now, because there is a new value.
+  public var rescheduling: AllocationTransitions = AllocationTransitions()
+
+  /// Every field at its default: zero, empty or absent.
+  public init() {}
+
+  /// Each field once, with the tag of the binary format and the name in JSON.
+  public mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Orders", &orders)
+    v.field(2, "Rescheduling", &rescheduling)
+  }
+}

@@ -20,6 +20,8 @@ public struct JobRegistration: Record {
   public var rolloutID: Identifier?
   /// The id for that deployment.
   public var deploymentID: Identifier = .none
+  /// Makes a new version even if nothing differs, so that a deployment is tried again.
+  public var forcesVersion: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -33,6 +35,7 @@ public struct JobRegistration: Record {
     v.field(5, "KeptVersions", &keptVersions)
     v.field(135, "RolloutID", &rolloutID)
     v.field(136, "DeploymentID", &deploymentID)
+    v.field(140, "ForcesVersion", &forcesVersion)
   }
 }
 

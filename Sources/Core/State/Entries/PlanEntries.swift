@@ -102,6 +102,8 @@ public struct Placement: Record {
   public var startsAfter: [Identifier] = []
   /// The score of its node in millionths, where every node gets one and none had to be chosen.
   public var nodeScore: Int?
+  /// It is only prepared, and `previous` keeps running.
+  public var isStandby: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -123,6 +125,7 @@ public struct Placement: Record {
     v.field(13, "Metric", &metric)
     v.field(14, "StartsAfter", &startsAfter)
     v.field(15, "NodeScore", &nodeScore)
+    v.field(16, "Standby", &isStandby)
   }
 }
 
@@ -144,6 +147,10 @@ public struct AllocationChange: Record {
   public var preemptedBy: Identifier?
   /// In-place update: the ports, where they change.
   public var ports: [PortMapping]?
+  /// A standby may begin.
+  public var releasesStandby: Bool = false
+  /// It stays where it is, because its replacement could not be prepared.
+  public var cancelsMigration: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -158,5 +165,7 @@ public struct AllocationChange: Record {
     v.field(6, "UpdatesJob", &updatesJob)
     v.field(7, "PreemptedBy", &preemptedBy)
     v.field(8, "Ports", &ports)
+    v.field(9, "ReleasesStandby", &releasesStandby)
+    v.field(10, "CancelsMigration", &cancelsMigration)
   }
 }

@@ -106,6 +106,7 @@ struct AllocationItem: Record {
   var oversubscribesMemory = false
   /// Nil for none.
   var nodeScore: Int?
+  var isStandby: Bool = false
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "ID", &id)
@@ -139,6 +140,7 @@ struct AllocationItem: Record {
     v.field(29, "Metric", &metric)
     v.field(30, "OversubscribesMemory", &oversubscribesMemory)
     v.field(31, "NodeScore", &nodeScore)
+    v.field(32, "Standby", &isStandby)
   }
 
   init() {}
@@ -146,6 +148,7 @@ struct AllocationItem: Record {
   init(_ allocation: StoredAllocation, specification: Int, metric: Int) {
     id = allocation.id
     self.metric = metric
+    isStandby = allocation.isStandby
     oversubscribesMemory = allocation.oversubscribesMemory
     nodeScore = allocation.nodeScore < 0 ? nil : Int(allocation.nodeScore)
     self.specification = specification
@@ -196,6 +199,7 @@ struct AllocationItem: Record {
     result.encodedTaskStates = taskStates?.bytes ?? []
     result.rare = rare.map { Shared($0) }
     result.metric = metric
+    result.isStandby = isStandby
     result.oversubscribesMemory = oversubscribesMemory
     result.nodeScore = nodeScore.map { Int32(clamping: $0) } ?? -1
     result.createIndex = createIndex

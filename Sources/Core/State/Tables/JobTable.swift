@@ -21,6 +21,7 @@ enum JobTable: StateTable {
       item.specification = snapshot.number(of: version.spec)
       item.stable = version.stable
       item.tag = version.tag
+      item.images = version.images
       item.submission = version.submission?.value
       payload.versions.append(item)
     }
@@ -44,7 +45,7 @@ enum JobTable: StateTable {
       versions.append(
         StoredJob.Version(
           spec: try shared.specification(version.specification), stable: version.stable, tag: version.tag,
-          submission: version.submission.map { Shared($0) }))
+          submission: version.submission.map { Shared($0) }, images: version.images))
     }
     guard !versions.isEmpty else { throw CodecError(offset: 0, problem: "a snapshot's job has no version") }
     return StoredJob(
@@ -90,11 +91,13 @@ struct JobItem: Record {
     var stable = false
     var tag: JobVersionTag?
     var submission: JobSubmission?
+    var images: [ResolvedImage] = []
     mutating func visit<V: FieldVisitor>(_ v: inout V) {
       v.field(1, "Specification", &specification)
       v.field(2, "Stable", &stable)
       v.field(3, "Tag", &tag)
       v.field(4, "Submission", &submission)
+      v.field(5, "Images", &images)
     }
   }
 

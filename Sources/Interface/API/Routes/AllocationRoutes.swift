@@ -30,7 +30,7 @@ let allocationRoutes: [Route] = [
   Route([.put, .post], "/v1/allocation/:id/stop", .server, .allocation(.allocLifecycle)) { request, context in
     let response = try await context.theServer().allocations.stopAllocation(
       try request.identifier("id", "alloc"), noShutdownDelay: try request.flag("no_shutdown_delay"),
-      reschedule: try request.flag("reschedule"))
+      reschedule: try request.flag("reschedule"), prepare: try request.flag("prepare"))
     return try request.json(response, headers: request.indexHeaders(response.index))
   }.measured("alloc.stop", "alloc.write").inline(),
   Route([.get], "/v1/allocation/:id/services", .server, .allocation(.readJob)) { request, context in
@@ -251,6 +251,7 @@ extension AllocationListStub {
     followupEvalID = stored.followupEvalID
     nextAllocation = stored.nextAllocation
     previousAllocation = stored.previousAllocation
+    isStandby = stored.isStandby
     rescheduleTracker = stored.rescheduleTracker
     preemptedAllocations = stored.preemptedAllocations
     preemptedByAllocation = stored.preemptedByAllocation

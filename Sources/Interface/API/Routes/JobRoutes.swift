@@ -75,6 +75,12 @@ let jobRoutes: [Route] = [
     if !body.jobID.isEmpty, body.jobID != request.parameter("id") { throw APIError.badRequest("Job ID does not match") }
     return try request.answer(try await context.theServer().jobs.evaluate(request.jobKey, body.evalOptions))
   }.measured("job.evaluate", "job.write").inline(),
+  Route(put, "/v1/job/:id*/promote-templates", .server, .namespace(.submitJob, .promoteDeployment)) {
+    request, context in
+    let response: TemplatePromotionResponse = try await context.theServer().allocations.promoteTemplates(
+      of: request.jobKey, groups: try request.body(DeploymentPromoteRequest.self).groups)
+    return try request.json(response, headers: request.indexHeaders(response.index))
+  }.measured("job.promote_templates", "job.write"),
   Route(put, "/v1/job/:id*/revert", .server, .revert) { request, context in
     let body = try request.requiredBody(JobRevertRequest.self)
     try requireJobID(request, body.jobID)

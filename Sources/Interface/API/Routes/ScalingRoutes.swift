@@ -77,7 +77,7 @@ private let jobScale: @Sendable (APIRequest, APIContext) async throws -> HTTPRes
   status.jobCreateIndex = job.createIndex ?? 0
   status.jobModifyIndex = job.modifyIndex ?? 0
   status.jobStopped = job.stop ?? false
-  let allocations = state.allocations(ofJob: key).map(\.value).filter { !$0.isTerminal }
+  let allocations = state.allocations(ofJob: key).map(\.value).filter { !$0.isTerminal && !$0.isStandby }
   for group in job.taskGroups {
     var part = TaskGroupScaleStatus()
     part.desired = group.count ?? 1

@@ -152,6 +152,8 @@ struct ServerSection: Record {
   var minHeartbeatTTL = Nanoseconds.seconds(10)
   var maxHeartbeatsPerSecond = 1000
   var maxNodeLossPercent = 50
+  var prepareUpdates: Bool = true
+  var templateRollouts: Bool = true
   var nodeGCThreshold = "24h"
   var jobGCInterval = "5m"
   var jobGCThreshold = "4h"
@@ -207,6 +209,8 @@ struct ServerSection: Record {
     v.field(28, "VariablesKeyFile", &variablesKeyFile)
     v.field(29, "RaftSnapshotInterval", &raftSnapshotInterval)
     v.field(30, "MaxNodeLossPercent", &maxNodeLossPercent)
+    v.field(190, "PrepareUpdates", &prepareUpdates)
+    v.field(191, "TemplateRollouts", &templateRollouts)
     v.field(60, "ACLTokenGCThreshold", &aclTokenGCThreshold)
     v.field(65, "ClientIntroduction", &introduction)
     v.field(70, "OIDCIssuer", &oidcIssuer)

@@ -354,6 +354,8 @@ let serverSchema = BlockSchema([
   duration("min_heartbeat_ttl", "MinHeartbeatTTL"),
   int("max_heartbeats_per_second", "MaxHeartbeatsPerSecond"),
   int("max_node_loss_percent", "MaxNodeLossPercent"),
+  bool("prepare_updates", "PrepareUpdates"),
+  bool("template_rollouts", "TemplateRollouts"),
   duration("failover_heartbeat_ttl", "FailoverHeartbeatTTL"),
   int("eval_nack_timeout_seconds", "EvalNackTimeoutSeconds"),
   int("deployment_query_rate_limit", "DeploymentQueryRateLimit"),

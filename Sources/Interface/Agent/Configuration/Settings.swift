@@ -159,6 +159,9 @@ struct Settings {
     result.duties.minHeartbeatTTL = section.minHeartbeatTTL
     result.duties.maxHeartbeatsPerSecond = Double(section.maxHeartbeatsPerSecond)
     result.duties.heartbeatGrace = section.heartbeatGrace
+    (result.duties.preparesUpdates, result.duties.rollsOutTemplates) = (
+      section.prepareUpdates, section.templateRollouts
+    )
     result.duties.nodeLossLimit = Double(section.maxNodeLossPercent) / 100
     result.duties.evalGCThreshold = duration(section.evalGCThreshold)
     result.duties.batchEvalGCThreshold = duration(section.batchEvalGCThreshold)

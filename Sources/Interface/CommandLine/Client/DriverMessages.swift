@@ -31,6 +31,8 @@ struct DriverMessages {
       for (task, state) in allocation.taskStates.sorted(by: { $0.key < $1.key }) {
         for event in state.events where [.driver, .driverFailure].contains(event.type) {
           guard shown.insert(Key(node: allocation.nodeID, text: event.displayMessage)).inserted else { continue }
+          // The deployment tells the progress of a standby.
+          if allocation.isStandby { continue }
           monitor.line(
             "Allocation \"\(monitor.invocation.shown(allocation.id))\", task \"\(task)\": \(event.displayMessage)")
         }

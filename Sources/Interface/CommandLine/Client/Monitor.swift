@@ -69,16 +69,22 @@ struct Monitor {
     var shown: Printed = ""
     var waiting: String = ""
     var messages = DriverMessages()
+    var preparations: [String: String] = [:]
     while true {
       let (deployment, next): (Deployment, UInt64) = try client.blocking(
         "/v1/deployment/\(id)", after: index, wait: messages.expectsMore ? "1s" : APIClient.blockingWait)
       index = next
       messages.show(of: deployment, self)
-      let table = deployedTable(deployment)
+      let table = deployedTable(deployment, showsPreparation: false)
       if table != shown {
         line("")
         for row in table.lines { line(row.text) }
         shown = table
+      }
+      for (name, group) in deployment.taskGroups.sorted(by: { $0.key < $1.key })
+      where preparations.updateValue(group.preparation, forKey: name) != group.preparation && !group.preparation.isEmpty
+      {
+        line("Group \"\(name)\": \(group.preparation)")
       }
       let waitsForRegions: Bool =
         [.pending, .blocked].contains(deployment.status)
@@ -202,7 +208,7 @@ func placementFailureLines(_ metric: AllocMetric) -> [String] {
 }
 
 /// The groups of a deployment and how far they are.
-func deployedTable(_ deployment: Deployment) -> Printed {
+func deployedTable(_ deployment: Deployment, showsPreparation: Bool = true) -> Printed {
   let groups = deployment.taskGroups.sorted { $0.key < $1.key }
   let canaries = groups.contains { $0.value.desiredCanaries > 0 }
   var header = ["Task Group"]
@@ -222,7 +228,15 @@ func deployedTable(_ deployment: Deployment) -> Printed {
       TimeText.absolute(nanoseconds: state.requireProgressBy.nanoseconds),
     ]
   }
-  return "Deployed\n" + Table.columns(header, rows)
+  let preparing: [[String]] = groups.filter { $0.value.preparingAllocs > 0 && deployment.status == .running }.map {
+    [
+      $0.key, "\($0.value.preparingAllocs)",
+      $0.value.preparation.isEmpty ? "Waiting for the node" : $0.value.preparation,
+    ]
+  }
+  let deployed: Printed = "Deployed\n" + Table.columns(header, rows)
+  guard showsPreparation, !preparing.isEmpty else { return deployed }
+  return deployed + "\n\nReplacements Being Prepared\n" + Table.columns(["Task Group", "Count", "Progress"], preparing)
 }
 
 /// Prints the id of an evaluation, or follows it.

@@ -47,7 +47,7 @@ public struct ContainerDriver: SupervisedDriver {
   /// Pulls or loads the image. Every attempt is a new container, so the earlier ones' writable layers go.
   public func prepare(
     _ task: TaskPreparationRequest, progress: @escaping @Sendable (String) -> Void
-  ) async throws(DriverError) {
+  ) async throws(DriverError) -> TaggedImage? {
     let config: ContainerImageConfig = try ContainerConfig(task.config, settings).image
     let holder: String = Self.holder(task.allocationID, task.taskName)
     try await Self.blocking("remove the previous container") { () throws(SystemError) in
@@ -56,15 +56,8 @@ public struct ContainerDriver: SupervisedDriver {
     let source: ImageSource = try await Self.imageResult { () async throws(ImageError) in try config.source() }
     switch source {
     case .registry(let reference):
-      var request = PullRequest(reference)
-      if name == "podman" { request.policy = .ifMissing }
-      if config.forcesPull { request.policy = .always }
-      request.credentials = config.credentials
-      request.ignoresAuthFailure = config.ignoresAuthFailure
-      request.verifiesTLS = config.verifiesTLS
-      request.timeout = .nanoseconds(config.timeout.count)
-      _ = try await Self.imageResult { () async throws(ImageError) in
-        try await images.pull(request, holder: holder) { progress($0.description) }
+      return try await Self.imageResult { () async throws(ImageError) in
+        try await pull(request(for: reference, config), for: task, progress: progress)
       }
     case .archive(let path, let imageName):
       let file: OpenFile = try await open(archive: path, task.directories)
@@ -72,6 +65,69 @@ public struct ContainerDriver: SupervisedDriver {
       _ = try await Self.imageResult { () async throws(ImageError) in
         try await images.load(file, name: imageName, holder: holder)
       }
+      return nil
+    }
+  }
+
+  private func request(for reference: ImageReference, _ config: ContainerImageConfig) -> PullRequest {
+    var request: PullRequest = PullRequest(reference)
+    if name == "podman" { request.policy = .ifMissing }
+    if config.forcesPull { request.policy = .always }
+    request.credentials = config.credentials
+    request.ignoresAuthFailure = config.ignoresAuthFailure
+    request.verifiesTLS = config.verifiesTLS
+    request.timeout = .nanoseconds(config.timeout.count)
+    return request
+  }
+
+  private func pull(
+    _ request: PullRequest, for task: TaskPreparationRequest, progress: @escaping @Sendable (String) -> Void
+  ) async throws(ImageError) -> TaggedImage? {
+    let (name, holder): (String, String) = (
+      request.reference.description, Self.holder(task.allocationID, task.taskName)
+    )
+    if let digest = task.digests[name] {
+      do throws(ImageError) {
+        _ = try await images.pull(request, at: digest, holder: holder) { progress($0.description) }
+        return TaggedImage(name: name, digest: digest)
+      } catch {
+        guard error.kind == .notFound, !task.insistsOnDigest else { throw error }
+        progress("The registry does not have \(name)@\(digest) any more: using the tag")
+      }
+    }
+    let image: Image = try await images.pull(request, holder: holder) { progress($0.description) }
+    guard request.reference.digest == nil else { return nil }
+    return await images.digest(of: image, taggedAs: request.reference).map { TaggedImage(name: name, digest: $0) }
+  }
+
+  /// See `TaskDriver`.
+  public func lookUpImage(_ config: JSONObject) async throws(DriverError) -> TaggedImage? {
+    let image: ContainerImageConfig = try ContainerConfig(config, settings).image
+    return try await Self.imageResult { () async throws(ImageError) in
+      guard case .registry(let reference) = try image.source(), reference.digest == nil, reference.id == nil else {
+        return nil
+      }
+      return try await images.lookUp(request(for: reference, image)).map {
+        TaggedImage(name: reference.description, digest: $0)
+      }
+    }
+  }
+
+  /// Looks at the sources of the mounts, and at the user.
+  public func checkStart(_ task: TaskStart) async throws(DriverError) {
+    let config: ContainerConfig = try ContainerConfig(task.config, settings)
+    let image: Image? = await images.image(heldBy: Self.holder(task.allocationID, task.taskName))
+    try await BlockingPool.mounts.run { [settings] () throws(DriverError) in
+      for (index, entry) in config.mounts.enumerated() where entry.source != .anonymous {
+        _ = try entry.mount(of: task, number: index, settings)
+      }
+      // An empty file may be a link, which only the container can follow.
+      guard let ids = image.map(ImageIDs.init(of:)), !ids.passwd.isEmpty,
+        !config.mounts.contains(where: { ["/etc", "/etc/passwd"].contains($0.target.normalizedPath) }),
+        Accounts(passwd: ids.passwd, group: []).account(inImage: String(task.user.prefix { $0 != ":" })) == nil
+      else { return }
+      throw DriverError(
+        .configuration, "the image's /etc/passwd has no user \"\(task.user)\": use a name of the image or a decimal id")
     }
   }
 

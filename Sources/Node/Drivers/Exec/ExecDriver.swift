@@ -27,6 +27,9 @@ public struct ExecDriver: SupervisedDriver {
   public func validate(_ config: JSONObject) throws(DriverError) { _ = try Config(config, isolation.settings) }
 
   /// See `TaskDriver`.
+  public func checkStart(_ task: TaskStart) async throws(DriverError) { try await isolation.checkUser(of: task) }
+
+  /// See `TaskDriver`.
   public func start(_ task: TaskStart) async throws(DriverError) -> TaskHandle {
     let config = try Config(task.config, isolation.settings)
     let task: TaskStart = await task.surveyed(config.isolation, allowsHostIDs: isolation.settings.allowsHostIDs)

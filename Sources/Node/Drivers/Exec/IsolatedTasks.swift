@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Isolation
 internal import Linux
@@ -193,6 +194,13 @@ struct IsolatedTasks: Sendable {
     return ids
   }
 
+  /// Refuses a user that the node denies, or that neither the host nor an artifact defines.
+  func checkUser(of task: TaskStart) async throws(DriverError) {
+    _ = try user(of: task)
+    let hasHostsAccounts: Bool = settings.chroot.allSatisfy { !$0.target.hasPrefix("/etc") || $0.source == $0.target }
+    if hasHostsAccounts, !Files.exists(task.directories.task + "/etc/passwd") { try await task.requireUserOnHost() }
+  }
+
   private func user(of task: TaskStart) throws(DriverError) -> String {
     let user = task.user.isEmpty ? "nobody" : task.user
     if settings.deniedUsers.contains(String(user.prefix { $0 != ":" })) {
@@ -206,6 +214,13 @@ struct IsolatedTasks: Sendable {
 }
 
 extension TaskStart {
+  func requireUserOnHost() async throws(DriverError) {
+    let name: String = String(user.prefix { $0 != ":" })
+    guard !name.isEmpty, await BlockingPool.mounts.run({ Accounts.ofHost.account(name) == nil }) else { return }
+    throw DriverError(
+      .configuration, "this node's /etc/passwd has no user \"\(name)\": add it there, or use a decimal id")
+  }
+
   /// The quota of `cpu_hard_limit`.
   func cpuQuota() throws(DriverError) -> UInt64 {
     guard let quota = resources.cpuQuotaMicroseconds else {

@@ -63,6 +63,9 @@ public struct RawExecDriver: SupervisedDriver {
   public func validate(_ config: JSONObject) throws(DriverError) { _ = try Config(config) }
 
   /// See `TaskDriver`.
+  public func checkStart(_ task: TaskStart) async throws(DriverError) { try await task.requireUserOnHost() }
+
+  /// See `TaskDriver`.
   public func start(_ task: TaskStart) async throws(DriverError) -> TaskHandle {
     guard settings.isEnabled else {
       throw DriverError(

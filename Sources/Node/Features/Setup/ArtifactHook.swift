@@ -10,17 +10,43 @@ final class ArtifactHook: TaskHook {
   static let name: String = ArtifactState.key
 
   var state: ArtifactState = ArtifactState()
+  /// This agent has prepared the task, so a restart of the host cannot have damaged those files.
+  private var isPrepared: Bool = false
+  private var isDeferred: Bool = false
   private let limits: ArtifactLimits
   /// Whether the artifacts must fit into the group's `ephemeral_disk`.
   private let enforcesDisk: Bool
 
   init(limits: ArtifactLimits, enforcesDisk: Bool = false) { (self.limits, self.enforcesDisk) = (limits, enforcesDisk) }
 
+  func apply(to results: inout TaskResults) { results.lacksArtifacts = isDeferred }
+
+  /// Stops at the first that has to wait, because a later one may overwrite its files.
+  func prepare(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
+    let results: TaskResults = context.results(of: task.name)
+    if results.hasLostFiles, !isPrepared { state.prepared = 0 }
+    isPrepared = true
+    for (index, artifact) in task.spec.artifacts.enumerated().dropFirst(state.prepared) {
+      isDeferred =
+        results.lacksVariables || context.plan.isFetchedLater(artifact, of: task.spec, context.interpolation(for: task))
+      if isDeferred { return }
+      var event: TaskEvent = .downloadingArtifacts(at: Moment.now.wall)
+      if task.spec.artifacts.count > 1 { event.displayMessage += " (\(index + 1) of \(task.spec.artifacts.count))" }
+      context.report(event, of: task.name)
+      try await fetch(artifact, for: task, in: context)
+      try await checkDisk(in: context)
+      state.prepared = index + 1
+      context.hookStateChanged()
+    }
+  }
+
   func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
-    if context.results(of: task.name).hasLostFiles { state.isDownloaded = false }
+    if context.results(of: task.name).hasLostFiles, !isPrepared { state = ArtifactState() }
     if task.spec.artifacts.isEmpty || state.isDownloaded { return }
-    context.report(.downloadingArtifacts(at: Moment.now.wall), of: task.name)
-    for artifact in task.spec.artifacts {
+    if state.prepared < task.spec.artifacts.count {
+      context.report(.downloadingArtifacts(at: Moment.now.wall), of: task.name)
+    }
+    for artifact in task.spec.artifacts.dropFirst(state.prepared) {
       try await fetch(artifact, for: task, in: context)
       try await checkDisk(in: context)
     }
@@ -30,7 +56,7 @@ final class ArtifactHook: TaskHook {
   /// Artifacts that were in the task's /secrets have to be downloaded again.
   func secretsWereEmptied(_ task: HookTask) {
     if task.spec.artifacts.contains(where: { ($0.relativeDest ?? "").contains("secrets") }) {
-      state.isDownloaded = false
+      state = ArtifactState()
     }
   }
 

@@ -5,10 +5,11 @@ internal import Model
 internal import Workload
 
 /// Has the driver validate the task's interpolated `config` block.
-final class ConfigHook: TaskHook {
+final class ConfigHook: EarlyTaskHook {
   static let name: String = "validate"
 
   func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
+    if context.machine.isStandby, context.results(of: task.name).lacksVariables { return }
     let interpolation: Interpolation = context.interpolation(for: task)
     let config = interpolation(task.spec.config)
     if let problem = interpolation.budget.problem {

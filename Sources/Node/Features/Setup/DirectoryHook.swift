@@ -8,7 +8,7 @@ internal import Workload
 
 /// Creates the allocation's and the task's directories, and repairs their owners and modes. They stay until the allocation
 /// is garbage collected.
-final class DirectoryHook: TaskHook {
+final class DirectoryHook: EarlyTaskHook {
   static let name: String = "task_dir"
 
   private var owner: ArtifactOwner = ArtifactOwner(uid: 0, gid: 0)

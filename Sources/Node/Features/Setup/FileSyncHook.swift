@@ -9,7 +9,7 @@ internal import Workload
 
 /// Knows whether a task's artifacts and templates, and what a prestart task has made, have reached the disk. A start waits for
 /// no sync: the files are synced in the background, and made again if the host stops before that.
-final class FileSyncHook: TaskHook {
+final class FileSyncHook: EarlyTaskHook {
   struct State: Record {
     /// The boot during which files were written that are not synced yet; empty when all are.
     var unsyncedBoot: String = ""
@@ -42,7 +42,9 @@ final class FileSyncHook: TaskHook {
     if state.unsyncedBoot.isEmpty, isPrestart || !task.spec.artifacts.isEmpty || !task.spec.templates.isEmpty {
       state.unsyncedBoot = Self.boot
     }
-    if context.machine.members[task.name]?.stage == .main { try await waitForPrestartTasks(in: context) }
+    if context.machine.members[task.name]?.stage == .main, !context.machine.isStandby {
+      try await waitForPrestartTasks(in: context)
+    }
   }
 
   /// The files are written, also those that were lost.

@@ -4,7 +4,7 @@ internal import Model
 internal import Workload
 
 /// Fails a task whose kill signal or time zone this node does not know.
-final class PreconditionHook: TaskHook {
+final class PreconditionHook: EarlyTaskHook {
   static let name: String = "preconditions"
 
   func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {

@@ -38,8 +38,11 @@ struct RegistryPull: Sendable {
   let request: PullRequest
   let assembly: ImageAssembly
   private let client: HTTPClient
+  /// Returns the digest that the name stands for instead.
+  private let onlyLooksUp: Bool
 
-  init(_ request: PullRequest, _ assembly: ImageAssembly) {
+  init(_ request: PullRequest, _ assembly: ImageAssembly, onlyLooksUp: Bool = false) {
+    self.onlyLooksUp = onlyLooksUp
     self.request = request
     self.assembly = assembly
     var configuration = HTTPClientConfiguration()
@@ -56,7 +59,7 @@ struct RegistryPull: Sendable {
     var failures: [ImageError] = []
     for endpoint in try assembly.settings.registries.endpoints(for: request.reference) {
       do {
-        return try await pull(from: endpoint, cached, retries: fallback == nil && !endpoint.isMirror)
+        return try await pull(from: endpoint, cached, retries: fallback == nil && !endpoint.isMirror && !onlyLooksUp)
       } catch {
         let failure = ImageError(error)
         if [.cancelled, .noSpace].contains(failure.kind) { throw failure }
@@ -107,6 +110,12 @@ struct RegistryPull: Sendable {
       session: RegistrySession(
         endpoint, transport, credentials: credentials, tracker: assembly.tracker, outlastsOutages: retries),
       tracker: assembly.tracker)
+    if onlyLooksUp {
+      switch try await lookUp(in: blobs, cached, retries: retries) {
+      case .unchanged(let cached): return cached.digest
+      case .manifest(_, let digest): return digest.description
+      }
+    }
     let (id, digest) = try await fetch(from: blobs, cached, retries: retries)
     let proof = await blobs.isPublic ? Grant.everybody : grant
     let name = NameRecord(

@@ -102,6 +102,7 @@ final class Catalog: Sendable {
           if name == old.name { return }
         } else {
           record.names.removeAll { $0.name == name.name }
+          record.formerNames = record.formerNames.filter { $0.name != name.name } + [old.name]
           record.isKept = record.isKept && !record.names.isEmpty
           try save(record, in: &index)
         }
@@ -116,9 +117,12 @@ final class Catalog: Sendable {
   func revoke(_ grants: [String], from reference: ImageReference) throws {
     try index.withLock { index in
       guard let found = index.image(for: reference), var record = index.images[found.id]?.record,
-        let position = record.names.firstIndex(of: found.name), found.name.grants.contains(where: grants.contains)
+        found.name.grants.contains(where: grants.contains)
       else { return }
-      record.names[position].grants.removeAll(where: grants.contains)
+      if let position = record.names.firstIndex(of: found.name) {
+        record.names[position].grants.removeAll(where: grants.contains)
+      }
+      record.formerNames.removeAll { $0.name == found.name.name }
       try save(record, in: &index)
     }
   }

@@ -36,7 +36,7 @@ struct StoreIndex: Sendable {
     if let found = image(named: reference.description) { return found }
     guard let digest = reference.digest?.description else { return nil }
     for (id, entry) in images {
-      for name in entry.record.names where name.digest == digest {
+      for name in entry.record.names + entry.record.formerNames where name.digest == digest {
         let other = try? ImageReference(parsing: name.name)
         if other?.registry == reference.registry, other?.repository == reference.repository { return (id, name) }
       }

@@ -49,6 +49,8 @@ struct ImageRecord: Record {
   var isKept: Bool = false
   /// The names under which an operator loaded it. They come before those of pulls, for every job.
   var loadedNames: [String] = []
+  /// Tags that have moved on from it. A revert still finds it by their digests.
+  var formerNames: [NameRecord] = []
 
   /// Whether no registry could bring it back.
   var isLoaded: Bool { !loadedNames.isEmpty }
@@ -60,6 +62,7 @@ struct ImageRecord: Record {
     v.field(4, "Names", &names)
     v.field(5, "Kept", &isKept)
     v.field(6, "LoadedNames", &loadedNames, .omitEmpty)
+    v.field(7, "FormerNames", &formerNames, .omitEmpty)
   }
 }
 

@@ -6,7 +6,7 @@ package import ServerConnection
 internal import Workload
 
 /// Gives a task the tokens of its `identity` blocks, and renews those that expire. A task that asks for none costs nothing.
-package final class IdentityHook: TaskHook {
+package final class IdentityHook: EarlyTaskHook {
   private struct Token: Record {
     var text: String = ""
     var lease: Lease = Lease()

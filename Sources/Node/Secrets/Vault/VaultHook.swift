@@ -12,7 +12,7 @@ internal import VaultAPI
 internal import Workload
 
 /// Logs a task in to Vault, keeps its token valid for as long as the allocation lasts, and revokes it then.
-package final class VaultHook: TaskHook, TemplateSourceProvider {
+package final class VaultHook: EarlyTaskHook, TemplateSourceProvider {
   package static let name: String = "vault"
 
   /// Nil for a task without a `vault` block.

@@ -14,6 +14,13 @@ struct VaultTemplateSource: TemplateSource {
     /// Tasks share nothing, because their tokens have different rights.
     var key: String { "vault/\(session.name)/\(wanted.round)/\(wanted.request.key)" }
     var system: String { "Vault" }
+    var subject: String? {
+      switch wanted.request.operation {
+      case .read: "Vault secret \"\(wanted.request.path)\""
+      case .list: "the Vault secrets below \"\(wanted.request.path)\""
+      case .write: nil
+      }
+    }
     var retry: KeyPath<TemplateSettings, TemplateSettings.Retry> { \.vaultRetry }
 
     func fetch(after previous: VaultGrant?, waits: Bool) async throws(TemplateSourceError) -> VaultGrant {

@@ -13,6 +13,18 @@ extension VaultGrant: TemplateAnswer {
         data: response.data, lease: response.leaseID ?? "", token: response.token ?? "", spelling: response.spelling))
   }
 
+  /// Vault itself ends the password of a static role.
+  var held: [UInt8]? {
+    guard let data = response?.data, !isLeased, !isGenerated, data["last_vault_rotation"] == nil,
+      data["rotation_period"] == nil
+    else { return nil }
+    var timeless: VaultGrant = VaultGrant()
+    timeless.response = response
+    return Binary.encode(timeless)
+  }
+
+  init(held: [UInt8]) throws { self = try Binary.decode(Self.self, from: held) }
+
   private struct Content: Record {
     var data: JSONObject = JSONObject()
     var lease: String = ""

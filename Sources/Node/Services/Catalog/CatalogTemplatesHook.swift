@@ -5,7 +5,7 @@ package import Templates
 internal import Workload
 
 /// Lets a task's templates read Serai's own catalog on a client without Consul.
-package final class CatalogTemplatesHook: TaskHook, TemplateSourceProvider {
+package final class CatalogTemplatesHook: EarlyTaskHook, TemplateSourceProvider {
   package static let name: String = "catalog"
 
   package private(set) var templateSources: [any TemplateSource] = []

@@ -6,7 +6,7 @@ package import Templates
 internal import Workload
 
 /// With a real Consul: logs a task in that has an identity for it, and answers the task's templates.
-package final class ConsulTokenHook: TaskHook, TemplateSourceProvider {
+package final class ConsulTokenHook: EarlyTaskHook, TemplateSourceProvider {
   package static let name: String = "consul"
 
   package private(set) var variables: [String: String] = [:]

@@ -32,6 +32,14 @@ package struct ConsulTemplateSource: TemplateSource {
 
     var key: String { "consul/\(data.key)/\(query)" }
     var system: String { data.system }
+    var subject: String? {
+      let place: String = query.datacenter.isEmpty ? "" : "@" + query.datacenter
+      return switch query.subject {
+      case .key(let path): "key \"\(path)\(place)\""
+      case .keys(let prefix): "the keys below \"\(prefix)\(place)\""
+      case .service, .services, .node, .nodes, .datacenters: nil
+      }
+    }
     var retry: KeyPath<TemplateSettings, TemplateSettings.Retry> { \.consulRetry }
 
     func fetch(after previous: ConsulAnswer?, waits: Bool) async throws(TemplateSourceError) -> ConsulAnswer {

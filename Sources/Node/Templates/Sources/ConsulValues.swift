@@ -11,6 +11,10 @@ extension ConsulAnswer: TemplateAnswer {
     return Binary.encode(answer)
   }
 
+  package var held: [UInt8]? { content }
+
+  package init(held: [UInt8]) throws { self = try Binary.decode(Self.self, from: held) }
+
   package func value(of dependency: TemplateDependency) throws -> TemplateValue? {
     guard let call = try ConsulCall(dependency) else { return nil }
     switch call.query.subject {

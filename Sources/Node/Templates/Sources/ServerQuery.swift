@@ -111,6 +111,10 @@ package enum ServerAnswer: TemplateAnswer {
     }
   }
 
+  package var held: [UInt8]? { if case .variables = self { content } else { nil } }
+
+  package init(held: [UInt8]) throws { self = .variables(try Binary.decode(NodeVariablesResponse.self, from: held)) }
+
   /// The same with other words in place of what variables hold; nil where there is nothing to hide.
   package var redacted: ServerAnswer? {
     guard case .variables(var response) = self, let variable = response.variable else { return nil }

@@ -99,6 +99,16 @@ struct ServerTemplateSource: TemplateSource {
     var system: String { "the servers" }
     var retry: KeyPath<TemplateSettings, TemplateSettings.Retry> { \.nomadRetry }
     var awaited: String { "until that variable exists" }
+    var subject: String? {
+      func name(_ path: String, _ namespace: String) -> String {
+        namespace == reader?.namespace ? path : "\(path)@\(namespace)"
+      }
+      return switch query {
+      case .variable(let path, let namespace): "variable \"\(name(path, namespace))\""
+      case .variables(let prefix, let namespace): "the variables below \"\(name(prefix, namespace))\""
+      case .service, .services: nil
+      }
+    }
 
     func fetch(after previous: ServerAnswer?, waits: Bool) async throws(TemplateSourceError) -> ServerAnswer {
       try await catalog.answer(to: query, for: reader, since: previous?.index ?? 0, waits: waits && previous != nil)

@@ -21,6 +21,8 @@ package protocol TemplateQuery: Sendable {
   var retry: KeyPath<TemplateSettings, TemplateSettings.Retry> { get }
   /// Ends the sentence "the template waits …" when the answer lacks what it needs.
   var awaited: String { get }
+  /// How a rollout names what is asked for, such as `variable "app"`; nil for what is never held back.
+  var subject: String? { get }
 
   /// The current answer, changed or not.
   /// - Parameters:
@@ -31,6 +33,8 @@ package protocol TemplateQuery: Sendable {
 
 extension TemplateQuery {
   package var awaited: String { "until it is in \(system)" }
+
+  func answer(held: [UInt8]) -> (any TemplateAnswer)? { try? Answer(held: held) }
 }
 
 /// What a source said to a query.
@@ -39,6 +43,10 @@ package protocol TemplateAnswer: Sendable {
   var content: [UInt8] { get }
   /// The same with other words in place of secrets; nil where there is nothing to hide.
   var redacted: Self? { get }
+  /// The form in which it is kept while a newer answer is held back; nil for one that expires.
+  var held: [UInt8]? { get }
+  /// Reads `held`.
+  init(held: [UInt8]) throws
 
   /// The value of a call; nil when the template has to wait, since what it needs is not there.
   func value(of dependency: TemplateDependency) throws -> TemplateValue?

@@ -4,7 +4,7 @@ package import Model
 package import Workload
 
 /// Gives a task the host volumes that it mounts.
-package final class HostVolumeHook: TaskHook {
+package final class HostVolumeHook: EarlyTaskHook {
   package static let name: String = "volumes"
 
   private let dynamic: DynamicHostVolumes

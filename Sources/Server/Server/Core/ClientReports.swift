@@ -97,7 +97,12 @@ extension NodeUpdateAllocationsRequest {
       // Every report has all of them, and few change any: the log gets what is new.
       let known = state.allocation(update.id)?.value.reportedServices ?? []
       if known.map(\.asReported) != update.services { change.services = OfferedServices(update.services) }
-      if !update.clientStatus.isTerminal, update.condition != state.allocation(update.id)?.value.condition {
+      let stored: AllocationCondition? = state.allocation(update.id)?.value.condition
+      if update.clientStatus.isTerminal {
+        if update.condition.afterEnd.templates != nil, update.condition.afterEnd != stored {
+          change.condition = update.condition.afterEnd
+        }
+      } else if update.condition != stored {
         change.condition = update.condition
       }
       // What it says of the health of another deployment's time is late.

@@ -220,6 +220,7 @@ actor ServerCore {
     hasPublishedStatus = true
     var new = look { RaftStatus($0, id: id, members: &shownMembers, now: Clock.bootNanoseconds) }
     new.leaderless = leaderless
+    new.supportsRollouts = look { $0.allRead(LogFormat.rollouts) }
     raftStatus.publish(new)
     return CoreExecutor.Turn(next: nextTurn(), isBusy: isBusy)
   }

@@ -1,7 +1,9 @@
 public import Codec
 public import Model
 internal import Replica
+internal import Scheduler
 public import State
+internal import Synchronization
 
 /// Requests about allocations and their service registrations.
 public struct AllocationEndpoints: Subsystem {
@@ -35,10 +37,35 @@ public struct AllocationEndpoints: Subsystem {
     }.index
   }
 
+  /// Has all allocations of a job restart at once with the changes of templates that they hold back.
+  /// - Parameter groups: none for all.
+  public func promoteTemplates(of key: JobKey, groups: [String]) async throws(ServerError) -> TemplatePromotionResponse
+  {
+    let promoted: Mutex<[Identifier]> = Mutex([])
+    let applied: ServerCore.Applied = try await core.propose { state throws(ServerError) in
+      guard let job = state.job(key)?.spec.value else { throw ServerError(.notFound, "job not found") }
+      if let unknown = groups.first(where: { job.group(named: $0) == nil }) {
+        throw ServerError(.invalid, "job \"\(key.id)\" has no group \"\(unknown)\"")
+      }
+      var entry: TemplateOrders = TemplateOrders()
+      entry.orders = TemplateTurns.ofGroups(of: key, in: state).flatMap(\.promotion).filter {
+        groups.isEmpty || groups.contains(state.allocation($0.allocation)?.value.groupName ?? "")
+      }
+      guard !entry.orders.isEmpty else {
+        throw ServerError(
+          .invalid, "no allocation of job \"\(key.id)\" holds back a change of a template: there is nothing to promote")
+      }
+      promoted.withLock { $0 = entry.orders.map(\.allocation) }
+      return .templateOrders(entry)
+    }
+    return .with { ($0.allocations, $0.index) = (promoted.withLock { $0 }, applied.index) }
+  }
+
   /// Stops an allocation and has it replaced.
   /// - Parameter reschedule: one of a batch job is replaced only when and if its `reschedule` block says so.
+  /// - Parameter prepare: it keeps running until its replacement is prepared, and for good if that fails.
   public func stopAllocation(
-    _ id: Identifier, noShutdownDelay: Bool, reschedule: Bool = false
+    _ id: Identifier, noShutdownDelay: Bool, reschedule: Bool = false, prepare: Bool = false
   ) async throws(ServerError) -> AllocStopResponse {
     let evaluationID = Identifier.random()
     let applied = try await core.propose { state throws(ServerError) in
@@ -50,6 +77,7 @@ public struct AllocationEndpoints: Subsystem {
       var payload = AllocationTransitions()
       payload.allocations = [id]
       payload.transition.migrate = true
+      if prepare { payload.transition.prepare = true }
       if reschedule { payload.transition.reschedule = true }
       if noShutdownDelay { payload.transition.noShutdownDelay = true }
       payload.evaluations = [evaluation]

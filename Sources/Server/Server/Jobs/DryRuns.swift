@@ -13,6 +13,7 @@ public struct DryRuns: Subsystem {
   /// What the parts of a server share.
   public let base: ServerBase
   let admission: JobAdmission
+  let clients: ConnectedClients
   let pool: BlockingPool = BlockingPool(named: "dry-run", threads: threads, stackBytes: CoreExecutor.stackBytes)
 
   /// Runs `body` on a copy of the state with all proposals applied, off the core's thread and the cooperative pool.
@@ -34,12 +35,16 @@ public struct DryRuns: Subsystem {
   public func plan(_ request: JobPlanRequest, namespace: String) async throws(ServerError) -> JobPlanResponse {
     var (job, warnings) = try admission.admitted(request.job, namespace: namespace)
     try admission.rehearse(&job)
+    let refresh: ImageRefresh =
+      request.refreshImages ? try await ImageRefresh(of: job, in: reader, asking: clients) : ImageRefresh()
+    refresh.pin(in: &job, after: reader.job(job.key))
     // The state keeps a job that is not stopped without this field, and the diff must not see a change there.
     if job.stop == false { job.stop = nil }
     var response: JobPlanResponse = try await run { [job, now] state, cancellation throws(ServerError) in
       try dryRun(job, on: state, now: now, withDiff: request.diff) { cancellation.isCancelled }
     }
-    response.warnings = warnings
+    response.warnings = ([warnings] + refresh.warnings).filter { !$0.isEmpty }.joined(separator: "\n")
+    for move in refresh.moves { response.diff?.addImage(move.image, from: move.old, to: move.new, inGroup: move.group) }
     if job.isPeriodic, !job.isParameterized, let periodic = job.periodic,
       let schedule = PeriodicLaunches(timeZone: configuration.duties.timeZone).schedule(periodic)
     {

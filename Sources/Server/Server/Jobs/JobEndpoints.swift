@@ -8,6 +8,7 @@ public struct JobEndpoints: Subsystem {
   /// What the parts of a server share.
   public let base: ServerBase
   let admission: JobAdmission
+  let clients: ConnectedClients
 
   /// Registers a job or a new version of it, with an evaluation.
   /// - Parameter rollout: what the regions of a multiregion job know this registration by.
@@ -16,6 +17,8 @@ public struct JobEndpoints: Subsystem {
     _ request: JobRegisterRequest, namespace: String, asManagement: Bool = false, rollout: Identifier? = nil
   ) async throws(ServerError) -> JobRegisterResponse {
     let (job, warnings) = try admission.admitted(request, namespace: namespace, asManagement: asManagement)
+    let refresh: ImageRefresh =
+      request.refreshImages ? try await ImageRefresh(of: job, in: reader, asking: clients) : ImageRefresh()
     var random = SystemRandomNumberGenerator()
     let deployment: Identifier? = rollout != nil && job.rollsOutByRegion ? Identifier(using: &random) : nil
     let needsEvaluation = !job.launchesChildren
@@ -30,6 +33,10 @@ public struct JobEndpoints: Subsystem {
       registration.submission = submission.kept
       if keptVersions != State.keptJobVersions { registration.keptVersions = keptVersions }
       try self.admission.reconcile(&registration.job, of: request, with: state.job(job.key))
+      refresh.pin(in: &registration.job, after: state.job(job.key))
+      // What was missing may be there now.
+      registration.forcesVersion =
+        deployment == nil && state.currentDeployment(ofJob: job.key)?.hasFailedToPrepare == true
       if let deployment { (registration.rolloutID, registration.deploymentID) = (rollout, deployment) }
       if request.enforceIndex { registration.expectedIndex = request.jobModifyIndex }
       if needsEvaluation {
@@ -40,7 +47,8 @@ public struct JobEndpoints: Subsystem {
       return .jobRegistration(registration)
     }
     var response = answer(needsEvaluation ? evaluation.id : .none, applied, about: job.key)
-    response.warnings = [warnings, submission.warning].filter { !$0.isEmpty }.joined(separator: "\n")
+    response.warnings = ([warnings, submission.warning] + refresh.warnings).filter { !$0.isEmpty }.joined(
+      separator: "\n")
     return response
   }
 
@@ -151,8 +159,7 @@ public struct JobEndpoints: Subsystem {
       throw ServerError(.invalid, "can't revert to current version")
     }
     var registration = JobRegisterRequest()
-    registration.job = target.spec.value
-    registration.job?.stop = false
+    registration.job = target.reverted
     registration.submission = target.submission?.value
     registration.enforceIndex = true
     registration.jobModifyIndex = stored.spec.value.jobModifyIndex ?? 0

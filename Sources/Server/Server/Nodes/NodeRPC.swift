@@ -161,6 +161,8 @@ struct NodeRPC: Subsystem {
     response.servers = [configuration.advertisedRPCAddress] + links.aliveAddresses
     response.status = status
     response.enforcesACLs = configuration.acl.isEnabled
+    response.agreesOnImages = raftStatus.supportsRollouts
+    response.rollsOutTemplates = response.agreesOnImages && configuration.duties.rollsOutTemplates
     let nodes: OrderedTable<Identifier, Shared<Node>> = reader.nodes
     response.isIneligible = nodes[node]?.value.schedulingEligibility == .ineligible
     // All clients together ask a thousand times a second at most.

@@ -24,6 +24,8 @@ public struct JobRegisterRequest: Record {
   public var region = ""
   /// Namespace to register in; the job's when empty.
   public var namespace = ""
+  /// Asks the registries whether image tags have moved, and updates the groups of those that have.
+  public var refreshImages: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -40,6 +42,7 @@ public struct JobRegisterRequest: Record {
     v.field(8, "Submission", &_submission)
     v.field(9, "Region", &region)
     v.field(10, "Namespace", &namespace)
+    v.field(140, "RefreshImages", &refreshImages, .omitEmpty)
   }
 }
 
@@ -137,6 +140,8 @@ public struct JobPlanRequest: Record {
   public var region = ""
   /// Namespace to plan in.
   public var namespace = ""
+  /// Asks the registries whether image tags have moved, and updates the groups of those that have.
+  public var refreshImages: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -148,6 +153,7 @@ public struct JobPlanRequest: Record {
     v.field(3, "PolicyOverride", &policyOverride)
     v.field(4, "Region", &region)
     v.field(5, "Namespace", &namespace)
+    v.field(140, "RefreshImages", &refreshImages, .omitEmpty)
   }
 }
 

@@ -247,3 +247,20 @@ public struct JobStabilityResponse: Record {
     v.field(2, "Index", &index)
   }
 }
+
+/// Answer of `PUT /v1/job/:id/promote-templates`.
+public struct TemplatePromotionResponse: Record {
+  /// Those that restart with the changes that they held back.
+  public var allocations: [Identifier] = []
+  /// The log index of the order.
+  public var index: UInt64 = 0
+
+  /// Every field at its default: zero, empty or absent.
+  public init() {}
+
+  /// Each field once, with the tag of the binary format and the name in JSON.
+  public mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Allocations", &allocations)
+    v.field(2, "Index", &index)
+  }
+}

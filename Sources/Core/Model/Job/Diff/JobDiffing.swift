@@ -26,6 +26,16 @@ extension JobDiff {
     }
   }
 
+  /// Shows that a tag of a group stands for another digest.
+  public mutating func addImage(_ image: String, from old: String, to new: String, inGroup name: String) {
+    guard let index = taskGroups.firstIndex(where: { $0.name == name }) else { return }
+    var field: FieldDiff = FieldDiff()
+    (field.type, field.name, field.old, field.new) = (.edited, "Image[\(image)]", old, new)
+    taskGroups[index].fields.append(field)
+    if taskGroups[index].type == .none { taskGroups[index].type = .edited }
+    if type == .none { type = .edited }
+  }
+
   /// Most objects are called by the block that users write, and lists of them in the singular.
   private static let objectNames = [
     "Affinities": "Affinity", "Identities": "Identity", "ReservedPorts": "Static Port", "DynamicPorts": "Dynamic Port",

@@ -64,6 +64,9 @@ private func allocationPairs(_ allocation: Allocation, _ invocation: Invocation)
     pairs.append(("Deployment Health", health))
     if allocation.deploymentStatus?.canary == true { pairs.append(("Canary", "true")) }
   }
+  for (image, digest) in allocation.imageDigests.sorted(by: { $0.key < $1.key }) {
+    pairs.append(("Image", "\(image)@\(digest)"))
+  }
   if !allocation.previousAllocation.isNone {
     pairs.append(("Previous Alloc ID", invocation.shown(allocation.previousAllocation)))
   }

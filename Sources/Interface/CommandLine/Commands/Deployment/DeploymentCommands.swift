@@ -141,9 +141,22 @@ let deploymentPromote = Command(
 let jobPromote = Command(
   path: ["job", "promote"], arguments: "<job>",
   summary: "Promote the canaries of a job's latest deployment",
-  flags: [groupFlag, detachFlag, verboseFlag], completes: .jobs
+  flags: [
+    groupFlag, .bool("templates", "Instead, restart all allocations at once that hold back a change of a template."),
+    detachFlag, verboseFlag,
+  ], completes: .jobs
 ) { invocation in
   let identity = try invocation.client.jobIdentity(prefix: try invocation.onlyArgument())
+  if invocation.has("templates") {
+    var request: DeploymentPromoteRequest = DeploymentPromoteRequest()
+    request.groups = invocation.parsed.all("group")
+    let response: TemplatePromotionResponse = try invocation.client.put(
+      "/v1/job/\(identity.id.pathEncoded)/promote-templates", body: request, namespace: identity.namespace)
+    for id in response.allocations {
+      invocation.terminal.print("Allocation \"\(invocation.shown(id))\" restarts with the changed templates")
+    }
+    return 0
+  }
   let deployment: Deployment? = try invocation.client.optional(
     "/v1/job/\(identity.id.pathEncoded)/deployment", namespace: identity.namespace)
   guard let deployment, !deployment.id.isNone else {

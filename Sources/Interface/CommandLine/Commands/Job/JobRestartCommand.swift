@@ -160,7 +160,8 @@ private struct RestartRun {
       line("Rescheduling \(what)")
       let response: AllocStopResponse = try client.put(
         "/v1/allocation/\(allocation.id)/stop",
-        invocation.has("no-shutdown-delay") ? ["no_shutdown_delay": "true"] : [:], body: JSONObject(),
+        invocation.has("no-shutdown-delay") ? ["prepare": "true", "no_shutdown_delay": "true"] : ["prepare": "true"],
+        body: JSONObject(),
         namespace: allocation.namespace)
       return response.evalID
     }
@@ -221,10 +222,29 @@ private func batchSize(_ text: String, of count: Int) throws(UsageError) -> Int 
   return size
 }
 
+/// Returns when an allocation that was asked to leave is being stopped.
+private func waitForPreparation(of allocation: AllocationListStub, _ invocation: Invocation) throws {
+  let isKept: Bool = try invocation.client.watch("/v1/allocation/\(allocation.id)", namespace: allocation.namespace) {
+    (old: Allocation) -> Bool? in
+    if old.desiredStatus != .run || old.clientStatus != .running { return false }
+    return old.desiredTransition.prepare == true ? nil : old.desiredTransition.migrate != true
+  }
+  guard isKept else { return }
+  let all: [AllocationListStub] = try invocation.client.get(
+    "/v1/job/\(allocation.jobID.pathEncoded)/allocations", namespace: allocation.namespace)
+  let standby: AllocationListStub? = all.filter { $0.isStandby && $0.previousAllocation == allocation.id }.max {
+    $0.createIndex < $1.createIndex
+  }
+  let cause: String? = standby?.taskStates.values.first(where: \.failed)?.events.last?.displayMessage
+  throw CommandFailure(
+    "it keeps running, because its replacement could not be prepared" + (cause.map { ": \($0)" } ?? ""))
+}
+
 private func waitForReplacement(
   of allocation: AllocationListStub, _ evaluation: Identifier, _ invocation: Invocation
 ) throws -> Identifier {
   let client = invocation.client
+  try waitForPreparation(of: allocation, invocation)
   let next =
     allocation.jobType == JobType.system.rawValue
     ? try successorOnNode(of: allocation, evaluation, client) : try successor(of: allocation, evaluation, client)

@@ -15,6 +15,9 @@ private let jobspecFlags: [Flag] = [
   .value("vault-namespace", "name", "The Vault namespace of tasks that name none."),
 ]
 
+private let refreshImagesFlag: Flag = .bool(
+  "refresh-images", "Ask the registries whether image tags have moved, and update the groups of those that have.")
+
 let jobRun = Command(
   path: ["job", "run"], aliases: [["run"]], arguments: "<path>",
   summary: "Run a new job or update an existing one",
@@ -34,6 +37,7 @@ let jobRun = Command(
     .bool("output", "Print the job as JSON instead of registering it."),
     .bool("preserve-counts", "Keep the current counts of existing groups."),
     .bool("preserve-resources", "Keep the current resources of existing tasks."),
+    refreshImagesFlag,
     policyOverrideFlag,
     .value("consul-namespace", "name", "The Consul namespace of groups and tasks that name none."),
     .bool("verbose", "Print full IDs."), uiFlag,
@@ -54,6 +58,7 @@ private func register(_ job: Job, _ submission: JobSubmission, _ invocation: Inv
   var request = JobRegisterRequest()
   request.job = job
   request.submission = submission
+  request.refreshImages = invocation.has("refresh-images")
   request.preserveCounts = invocation.has("preserve-counts")
   request.preserveResources = invocation.has("preserve-resources")
   request.evalPriority = try invocation.parsed.integer("eval-priority") ?? 0
@@ -92,6 +97,7 @@ let jobPlan = Command(
     """,
   flags: jobspecFlags + [
     .bool("diff", "Show the differences from the registered job. Default: true."),
+    refreshImagesFlag,
     policyOverrideFlag,
     .bool("json-output", "Print the plan as JSON; that of a multiregion job by region."),
     .value("t", "template", "Format the plan with a Go template."),
@@ -110,6 +116,7 @@ let jobPlan = Command(
   for asked in job.regionNames.isEmpty ? [home] : job.regionNames.map(invocation.asking) {
     var request = JobPlanRequest()
     request.job = job
+    request.refreshImages = invocation.has("refresh-images")
     request.diff = invocation.parsed.value("diff") != "false"
     let plan: JSONValue = try asked.client.put(
       "/v1/job/\(job.id.pathEncoded)/plan", body: request, namespace: job.namespace)
@@ -138,6 +145,7 @@ let jobPlan = Command(
   }
   var flags = invocation.has("json") ? " -json" : ""
   if invocation.parsed.value("hcl2-strict") == "false" { flags += " -hcl2-strict=false" }
+  if invocation.has("refresh-images") { flags += " -refresh-images" }
   if let region = invocation.parsed.value("region") { flags += " -region \(shellQuoted(region))" }
   for name in ["var", "var-file", "vault-namespace"] {
     for value in invocation.parsed.all(name) { flags += " -\(name) \(shellQuoted(value))" }

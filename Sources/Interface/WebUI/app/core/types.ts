@@ -212,6 +212,8 @@ export interface Deployment {
     PlacedAllocs: number;
     HealthyAllocs: number;
     UnhealthyAllocs: number;
+    PreparingAllocs?: number;
+    Preparation?: string;
     RequireProgressBy: string | null;
   }>;
 }

@@ -108,6 +108,7 @@ function groupCells(job: Job, deployment: Deployment, own: AllocationStub[]): Co
     const replaced = state.UnhealthyAllocs - placed.filter((each) => each.DeploymentStatus?.Healthy === false).length;
     const counts = [
       `${state.HealthyAllocs} of ${state.DesiredTotal} ${isOver(deployment) ? "became " : ""}healthy`,
+      state.PreparingAllocs && `${state.PreparingAllocs} being prepared`,
       state.UnhealthyAllocs > 0 && `${state.UnhealthyAllocs} unhealthy${placed.length > 0 && replaced > 0 ? ` (${replaced} no longer shown)` : ""}`,
       state.DesiredCanaries > 0 && `${counted(state.DesiredCanaries, "canary", "canaries")}${state.Promoted ? " promoted" : ""}`,
     ];
@@ -120,6 +121,7 @@ function groupCells(job: Job, deployment: Deployment, own: AllocationStub[]): Co
           <span>{counts.filter(Boolean).join(", ")}{hasDeadline && state.RequireProgressBy && ["; deadline ", <Time at={state.RequireProgressBy} />]}</span>
           {isCurrent && !isOver(deployment) && <span class="muted">{rules(job, name, state)}</span>}
         </div>
+        {state.Preparation && <p class="muted">{state.Preparation}</p>}
         <Cells allocations={placed} failing={failing} areJudged={!isOver(deployment)} unplaced={isOver(deployment) ? 0 : Math.max(state.DesiredTotal - placed.length, 0)} />
         {old.length > 0 && [<h3>{counted(old.length, "allocation")} of earlier versions</h3>, <Cells allocations={old} failing={failing} />]}
       </div>

@@ -1,0 +1,70 @@
+public import Codec
+
+/// The digest that a tag stood for in a job version's deployment.
+public struct ResolvedImage: Record {
+  /// The group that runs it.
+  public var group: String = ""
+  /// The image's full name, with its tag.
+  public var image: String = ""
+  /// Of its manifest or index.
+  public var digest: String = ""
+  /// It comes from an allocation that was updated in place, so the tag may have moved since.
+  public var isInherited: Bool = false
+
+  /// Every field at its default: zero, empty or absent.
+  public init() {}
+
+  /// Each field once, with the tag of the binary format and the name in JSON.
+  public mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Group", &group)
+    v.field(2, "Image", &image)
+    v.field(3, "Digest", &digest)
+    v.field(4, "IsInherited", &isInherited)
+  }
+}
+
+/// Asks a node what the image tags of an allocation stand for now.
+public struct ImageLookupRequest: Record {
+  /// The RPC method, which clients serve.
+  public static let method: String = "Client.LookUpImages"
+
+  /// The allocation, whose credentials are used.
+  public var allocation: Identifier = .none
+  /// Its tasks that are meant.
+  public var tasks: [String] = []
+
+  /// Every field at its default: zero, empty or absent.
+  public init() {}
+
+  /// Each field once, with the tag of the binary format and the name in JSON.
+  public mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Allocation", &allocation)
+    v.field(2, "Tasks", &tasks)
+  }
+}
+
+/// The answer to an `ImageLookupRequest`.
+public struct ImageLookupResponse: Record {
+  /// By the full name of the image.
+  public var digests: [String: String] = [:]
+
+  /// Every field at its default: zero, empty or absent.
+  public init() {}
+
+  /// Each field once, with the tag of the binary format and the name in JSON.
+  public mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Digests", &digests)
+  }
+}
+
+extension Job {
+  /// Whether a revert or a refresh has tied a tag to a digest.
+  public var hasPinnedImages: Bool { taskGroups.contains { !$0.pinnedImages.isEmpty } }
+
+  /// The job as its file describes it.
+  public var withoutPinnedImages: Job {
+    var job: Job = self
+    for index in job.taskGroups.indices { job.taskGroups[index].pinnedImages = [:] }
+    return job
+  }
+}

@@ -1,0 +1,44 @@
+internal import Codec
+internal import Model
+internal import Scheduler
+internal import State
+
+/// Hands out the turns of template rollouts. Only jobs in which an allocation asks for one are looked at.
+struct TemplateRollouts {
+  private var asking: Set<JobKey> = []
+  private var changed: Set<JobKey> = []
+
+  var isQuiet: Bool { changed.isEmpty }
+
+  mutating func begin(_ state: StateReader) {
+    self = TemplateRollouts()
+    for (_, allocation) in state.allocations { note(allocation.value) }
+  }
+
+  mutating func note(_ allocation: StoredAllocation) {
+    if allocation.asksForTemplateTurn { asking.insert(allocation.jobKey) }
+    if !asking.isEmpty { note(allocation.jobKey) }
+  }
+
+  mutating func note(_ key: JobKey) { if asking.contains(key) { changed.insert(key) } }
+
+  mutating func note(node: Node, _ state: StateReader) {
+    if !asking.isEmpty { for allocation in state.allocations(onNode: node.id) { note(allocation.value) } }
+  }
+
+  mutating func next(_ state: StateReader, random: inout RandomBits) -> LogEntry? {
+    while let key = changed.min() {
+      changed.remove(key)
+      let groups: [TemplateTurns] = TemplateTurns.ofGroups(of: key, in: state)
+      if groups.isEmpty { asking.remove(key) }
+      var entry: TemplateOrders = TemplateOrders()
+      for group in groups { group.decide(into: &entry) }
+      if !entry.rescheduling.allocations.isEmpty, let job = state.job(key) {
+        entry.rescheduling.transition.forceReschedule = true
+        entry.rescheduling.evaluations = [Evaluation(of: job.spec.value, because: .allocFailure, random: &random)]
+      }
+      if !entry.orders.isEmpty { return .templateOrders(entry) }
+    }
+    return nil
+  }
+}

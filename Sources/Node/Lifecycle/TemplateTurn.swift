@@ -1,0 +1,103 @@
+package import Codec
+package import Model
+
+/// An allocation's part in template rollouts, pure: when it takes the changes that it holds back, and what follows from its
+/// health after that.
+package struct TemplateTurn: Record {
+  /// What the decision to take changes depends on.
+  package struct Situation: Sendable {
+    /// The servers' last order.
+    package var order: TemplateOrder?
+    /// False if the servers, or the group, do not roll templates out.
+    package var takesTurns: Bool = true
+    /// The servers have been away for longer than it waits.
+    package var isAlone: Bool = false
+    /// Nobody gains if it finishes its turn before it takes a newer value: it is the only one, or does not work.
+    package var mayCutTurnShort: Bool = false
+    /// Why a task is being set up anyway.
+    package var restart: Restart?
+
+    package init() {}
+  }
+
+  package enum Restart: Sendable { case afterFailure, byUser }
+
+  /// What the servers are told.
+  package private(set) var status: TemplateStatus = TemplateStatus()
+  /// When the splay is over, on the steady clock.
+  package private(set) var askAt: Timestamp = .zeroValue
+  private var lastRequest: UInt64 = 0
+  /// It runs the values from before `status.taken`.
+  private var hasReverted: Bool = false
+
+  private static let rememberedFailures: Int = 64
+
+  package init() {}
+
+  package mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Status", &status)
+    v.field(2, "AskAt", &askAt)
+    v.field(3, "LastRequest", &lastRequest)
+    v.field(4, "HasReverted", &hasReverted)
+  }
+
+  /// Sets all changes that are held back now. An order about other changes does not count for these.
+  package mutating func hold(_ changes: [SourceChange], splay: Nanoseconds, now: Moment) {
+    guard changes != status.waiting else { return }
+    if status.waiting.isEmpty { askAt = now.steady + (changes.allSatisfy(status.failed.has) ? .zero : splay) }
+    (status.waiting, status.request) = (changes, 0)
+  }
+
+  /// Whether the allocation restarts with the changes now. If its phase is `trying` then, its health is to be watched.
+  package mutating func takes(in situation: Situation, now: Moment) -> Bool {
+    if status.waiting.isEmpty { return false }
+    let isNew: Bool = status.request == 0
+    if isNew, now.steady >= askAt {
+      // By the clock, so that it differs from those before a restart of the host.
+      lastRequest = max(lastRequest + 1, UInt64(clamping: now.wall.nanoseconds / 1_000))
+      status.request = lastRequest
+    }
+    let hasAsked: Bool = status.request != 0
+    let verdict: TemplateOrder.Verdict? = situation.order.flatMap { $0.request == status.request ? $0.verdict : nil }
+    if verdict == .force || !situation.takesTurns && (hasAsked || situation.restart != nil) { return take(.idle) }
+    if verdict == .take { return take(.trying) }
+    let bad: [SourceChange] = status.failed + (situation.order.flatMap { $0.verdict == .halt ? $0.changes : nil } ?? [])
+    if status.waiting.allSatisfy(bad.has) { return false }
+    if situation.restart == .byUser || situation.restart == .afterFailure && isNew { return take(.trying) }
+    switch status.phase {
+    // Its tasks notice the same change one after the other.
+    case .trying:
+      return (status.waiting.allSatisfy(status.taken.has) || hasAsked && situation.mayCutTurnShort) && take(.trying)
+    case .reverting: return hasAsked && situation.mayCutTurnShort && take(.trying)
+    case .idle, .broken: return situation.isAlone && take(.trying)
+    }
+  }
+
+  private mutating func take(_ phase: TemplateStatus.Phase) -> Bool {
+    let changes: [SourceChange] = status.waiting
+    let unproven: [SourceChange] = status.phase == .idle || hasReverted ? [] : status.taken
+    status.taken = unproven.filter { old in !changes.contains { $0.source == old.source } } + changes
+    if phase == .idle { status.failed.removeAll(where: changes.has) }
+    (status.phase, status.waiting, status.request, hasReverted) = (phase, [], 0, false)
+    return true
+  }
+
+  /// It has been healthy for `min_healthy_time`.
+  package mutating func becameHealthy() {
+    if !hasReverted { status.failed.removeAll(where: status.taken.has) }
+    status.phase = .idle
+  }
+
+  /// A task has failed, or `healthy_deadline` is over.
+  /// - Returns: whether it goes back to the values before.
+  package mutating func becameUnhealthy(_ reason: String, canRevert: Bool) -> Bool {
+    guard status.phase == .trying else {
+      if status.phase == .reverting { status.phase = .broken }
+      return false
+    }
+    let earlier: [SourceChange] = status.failed.filter { !status.taken.has($0) }
+    (status.failed, status.failure) = (earlier.suffix(Self.rememberedFailures) + status.taken, reason)
+    (status.phase, hasReverted) = (canRevert ? .reverting : .broken, canRevert)
+    return canRevert
+  }
+}
