@@ -12,13 +12,13 @@ SPLIT_TARGETS := IntegrationTests SupervisorTests
 # Simulations and searches do not depend on the clock, so they run at low priority while those tests wait, the longest first.
 COMPUTING_SUITES := RaftTests.ClusterSimulationTests GossipTests.DetectionTests ReplicaTests.HistoryTests RaftTests.SimulationTests \
   SchedulerTests.PreemptionSearchTests SchedulerTests.HistoryPropertyTests StateTests.PropertyTests SchedulerTests.PropertyTests \
-  IsolationTests.FilterCompactionTests RaftTests.VolumeSimulationTests AutoscalerTests.AutoscalerSimulationTests RaftTests.HistoryTests
+  IsolationTests.FilterCompactionTests RaftTests.VolumeSimulationTests RaftTests.RolloutSimulationTests AutoscalerTests.AutoscalerSimulationTests RaftTests.HistoryTests
 # These measure the host, use it up or need its mounts to stay as they are, so no other agent or task runs beside them.
 EXCLUSIVE_SUITES := SupervisorTests.HogTests IntegrationTests.NeighbourTests SupervisorTests.CycleTests \
   IntegrationTests.AgentCycleTests SupervisorTests.SpareTests
 # The longest of the others start first.
 SLOW_SUITES := $(addprefix IntegrationTests.,DockerConformanceTests AutoscalingTests OutageTests ClusterOperationTests ClusterTests ChaosTests DrainCommandTests ManualTests \
-  NumericFieldTests IngressTests MeshExampleTests HookCrashTests PowerCutTests BatchChaosTests ImageJobTests ContainerJobTests VaultTests WorkloadIdentityTests) \
+  NumericFieldTests IngressTests MeshExampleTests HookCrashTests PowerCutTests BatchChaosTests ImageJobTests ContainerJobTests StandbyTests TemplateRolloutTests VaultTests WorkloadIdentityTests) \
   ServerTests OracleTests HCLTests ClientTests CNITests TemplateEngineTests SupervisorTests.RaceTests
 
 PACKAGES := pkg-config make tzdata libseccomp-dev libcap-dev libnl-3-dev libsqlite3-dev libgnutls28-dev \
@@ -139,11 +139,12 @@ unit: setup ## tests that need neither root nor a running agent nor long simulat
 
 # In a folder of its own, so that it can be built while tests run.
 SIM := $(BUILD)/sim/release/serai-sim
-sim: setup ## 2,000 simulated clusters and 5,000 runs of the consensus alone, with faults; what fails is printed shrunk, to replay
+sim: setup ## 2,500 simulated clusters and 5,000 runs of the consensus alone, with faults; what fails is printed shrunk, to replay
 	$(SWIFT) build $(RELEASE_FLAGS) --product serai-sim --scratch-path $(BUILD)/sim
 	@clusters=$$(mktemp); trap 'rm -f $$clusters' EXIT; failed=0; \
 	$(SIM) --seeds 1..1200 >$$clusters 2>&1 & \
 	$(SIM) --seeds 1201..2000 || failed=1; \
+	$(SIM) --rollouts --seeds 1..500 || failed=1; \
 	$(SIM) --registers --seeds 1..2000 || failed=1; \
 	$(SIM) --elections --seeds 1..2000 || failed=1; \
 	$(SIM) --minority --seeds 1..1000 || failed=1; \

@@ -282,7 +282,9 @@ let executables: [Target] = [
 let testPrograms: [Target] = [
   .target(
     name: "Simulation",
-    dependencies: ["Autoscaler", "Codec", "Gossip", "Model", "Raft", "Replica", "Scheduler", "SeededRandom", "State"],
+    dependencies: [
+      "Autoscaler", "Codec", "Gossip", "Lifecycle", "Model", "Raft", "Replica", "Scheduler", "SeededRandom", "State",
+    ],
     path: "Tests/Simulation/Simulator", swiftSettings: strict),
   .target(name: "SeededRandom", path: "Tests/Support/SeededRandom", swiftSettings: strict),
   .target(name: "TestOracles", path: "Tests/Support/TestOracles", swiftSettings: strict),

@@ -7,13 +7,14 @@ public struct TemplateTurns {
   private let state: StateReader
   private let all: [StoredAllocation]
   private let limit: Int
+  private let count: Int
   /// Those that hold changes back and have no turn, the one whose last turn is longest ago first.
   private let asking: [StoredAllocation]
   /// The changes that have broken an allocation, as orders to halt.
   private var halts: [TemplateOrder] = []
 
   init(_ group: TaskGroup, of job: Job, _ all: [StoredAllocation], _ state: StateReader) {
-    (self.state, self.all) = (state, all)
+    (self.state, self.all, count) = (state, all, group.count ?? 1)
     limit = job.rollingUpdate(of: group).map { $0.maxParallel ?? 1 } ?? .max
     asking = all.filter(\.asksForTemplateTurn).sorted {
       ($0.templateOrder?.index ?? 0, $0.nameIndex, $0.id) < ($1.templateOrder?.index ?? 0, $1.nameIndex, $1.id)
@@ -39,7 +40,7 @@ public struct TemplateTurns {
       $0.job.value.createIndex == job.createIndex
     }
     return Dictionary(grouping: all, by: \.groupName).sorted { $0.key < $1.key }.compactMap { name, own in
-      guard let first = own.first(where: \.asksForTemplateTurn), let group = job.group(named: name) ?? first.group
+      guard let first = own.first(where: \.needsTemplateOrder), let group = job.group(named: name) ?? first.group
       else { return nil }
       return TemplateTurns(group, of: job, own, state)
     }
@@ -61,27 +62,38 @@ public struct TemplateTurns {
       } else if let halt = halt(of: allocation) {
         var order: TemplateOrder = allocation.order(.halt)
         (order.haltedBy, order.reason) = (halt.haltedBy, halt.reason)
-        if allocation.templateOrder?.verdict != .halt || allocation.templateOrder?.request != order.request {
+        if !allocation.isInTemplateHalt {
           entry.orders.append(order)
         }
       } else if isHeardOf(allocation) {
         candidates.append(allocation)
       }
     }
-    if candidates.isEmpty { return }
-    var free: Int = limit - busy.count
-    if candidates.contains(where: { $0.templateOrder?.verdict == .halt }) {
-      entry.rescheduling.allocations += all.filter(isUnreplaced).map(\.id)
+    // The old value may be back, so that nothing is left to roll out.
+    let withdrawn: [StoredAllocation] = all.filter(\.hasWithdrawnFromHalt)
+    entry.orders += withdrawn.map { $0.order(.wait) }
+    if !withdrawn.isEmpty || candidates.contains(where: \.hasNewValueSinceHalt) {
+      entry.rescheduling.allocations += unreplaced.map(\.id)
     }
+    if candidates.isEmpty { return }
+    var (free, freeForDown): (Int, Int) = (limit - busy.count, limit - all.count(where: \.hasTemplateTurn))
     for allocation in candidates {
-      // One that does not serve has nothing to lose.
-      let costsTurn: Bool = serves(allocation)
-      if free > 0 || !costsTurn {
+      // One that does not serve takes nothing away. But it may be down only for a moment, so few get a value that is unproven.
+      let isServing: Bool = serves(allocation)
+      if isServing
+        ? free > 0 : freeForDown > 0 || allocation.templates.phase == .broken || isProven(allocation.templates.waiting)
+      {
         entry.orders.append(allocation.order(.take))
-        if costsTurn { free -= 1 }
-      } else if allocation.templateOrder?.verdict == .halt {
+        (free, freeForDown) = (isServing ? free - 1 : free, freeForDown - 1)
+      } else if allocation.wasHalted, allocation.hasNewValueSinceHalt || allocation.isInTemplateHalt {
         entry.orders.append(allocation.order(.wait))
       }
+    }
+  }
+
+  private func isProven(_ changes: [SourceChange]) -> Bool {
+    all.lazy.map(\.templates).contains { status in
+      status.phase == .idle && changes.allSatisfy { status.taken.has($0) && !status.failed.has($0) }
     }
   }
 
@@ -92,18 +104,23 @@ public struct TemplateTurns {
     return halts.first { waiting.contains(where: $0.changes.has) }
   }
 
-  /// Those that count against `max_parallel`. An allocation that is down for good holds nothing up, except after a halt: then
-  /// the last value may be the cause, and the next must not take another one down.
+  /// Those that count against `max_parallel`. An allocation that is down for good holds nothing up, except in a running deployment
+  /// and after a halt: then the last value may be the cause, and the next must not take another one down.
   private var busy: [StoredAllocation] {
+    let missing: Set<Identifier> = Set(unreplaced.map(\.id))
     let isResuming: Bool =
-      asking.contains { $0.templateOrder?.verdict == .halt || $0.templateOrder?.verdict == .wait }
-      || all.contains { $0.templates.phase == .broken || isUnreplaced($0) && !$0.templates.failed.isEmpty }
+      asking.contains(where: \.wasHalted)
+      || all.contains { $0.templates.phase == .broken || missing.contains($0.id) && !$0.templates.failed.isEmpty }
     return all.filter { allocation in
-      if allocation.isTerminal { return isResuming && isUnreplaced(allocation) }
+      let isAwaited: Bool =
+        isResuming
+        || state.deployment(allocation.deploymentID)?.value.status == .running
+          && allocation.deploymentStatus?.canary != true
+      if allocation.isTerminal { return isAwaited && missing.contains(allocation.id) }
       guard isHeardOf(allocation) else { return false }
       if allocation.isStandby || allocation.hasTemplateTurn { return true }
       if allocation.asksForTemplateTurn { return !serves(allocation) }
-      return isUnproven(allocation) || isResuming && !serves(allocation)
+      return isUnproven(allocation) || isAwaited && !serves(allocation)
     }
   }
 
@@ -114,10 +131,15 @@ public struct TemplateTurns {
       && allocation.group?.update?.healthCheck != "manual"
   }
 
-  private func isUnreplaced(_ allocation: StoredAllocation) -> Bool {
-    allocation.clientStatus == .failed && !allocation.isServerTerminal && !allocation.isStandby
-      && allocation.nextAllocation.isNone
-      && allocation.job.value.version == state.job(allocation.jobKey)?.spec.value.version
+  /// The failed allocations whose place is still empty.
+  private var unreplaced: [StoredAllocation] {
+    var seen: Set<String> = []
+    return all.filter { !$0.isStandby }.sorted {
+      ($0.isTerminal ? 0 : 1, $0.createIndex) > ($1.isTerminal ? 0 : 1, $1.createIndex)
+    }.filter {
+      seen.insert($0.job.value.runsOnEveryNode ? "\($0.nodeID)" : "\($0.nameIndex)").inserted
+        && $0.clientStatus == .failed && !$0.isServerTerminal && $0.nameIndex < count
+    }
   }
 
   private func isHeardOf(_ allocation: StoredAllocation) -> Bool {
@@ -133,31 +155,51 @@ public struct TemplateTurns {
 
   /// What a job's health says of the rollout; nil without one.
   var progress: (text: String, haltedBy: Identifier?)? {
+    let remedy: String =
+      asking.first.map {
+        "; set a new value, or restart all with this one by `serai job promote -templates \($0.jobKey.id)`"
+      } ?? ""
+    func halted(_ changes: [SourceChange], by id: Identifier, _ reason: String) -> String {
+      "the rollout of \(changes.summary) is halted, because allocation \(id.description.prefix(8)) did not get healthy: \(reason)\(remedy)"
+    }
     for allocation in asking {
-      guard let halt = halt(of: allocation) else { continue }
-      let text: String =
-        "the rollout of \(allocation.templates.waiting.summary) is halted, because allocation "
-        + "\(halt.haltedBy.description.prefix(8)) did not get healthy: \(halt.reason); set a new value, or run "
-        + "`serai job promote -templates \(allocation.jobKey.id)`"
-      return (text, halt.haltedBy)
+      if let halt = halt(of: allocation) {
+        return (halted(allocation.templates.waiting, by: halt.haltedBy, halt.reason), halt.haltedBy)
+      }
     }
     if let broken = all.first(where: { !$0.isTerminal && [.broken, .reverting].contains($0.templates.phase) }) {
-      return (
-        "not healthy with the change of \(broken.templates.taken.summary): \(broken.templates.failure)", broken.id
-      )
+      return (halted(broken.templates.taken, by: broken.id, broken.templates.failure), broken.id)
     }
     let taking: [StoredAllocation] = all.filter(\.hasTemplateTurn)
     guard let status = (asking + taking).first?.templates else { return nil }
     let changes: [SourceChange] = status.waiting.isEmpty ? status.taken : status.waiting
     let cause: String =
-      (taking.isEmpty ? busy.first : nil).map { " for allocation \($0.id.description.prefix(8)) to get healthy" } ?? ""
+      (taking.isEmpty ? busy.first : nil).map {
+        " for allocation \($0.id.description.prefix(8)) to get healthy"
+          + (asking.contains(where: \.wasHalted) ? remedy : "")
+      } ?? ""
     return ("rolling out \(changes.summary): \(taking.count) restarting, \(asking.count) waiting\(cause)", nil)
   }
 }
 
 extension StoredAllocation {
   /// Whether it holds changes of templates back, and has not been told to take them.
-  public var asksForTemplateTurn: Bool { !isTerminal && templates.request != 0 && !hasTemplateTurn }
+  fileprivate var asksForTemplateTurn: Bool { !isTerminal && templates.request != 0 && !hasTemplateTurn }
+
+  /// Whether it holds back a value that has broken an allocation, and that its replacement would get.
+  public var isInTemplateHalt: Bool {
+    asksForTemplateTurn && templateOrder?.verdict == .halt && templateOrder?.request == templates.request
+  }
+
+  /// Whether the leader has to look after its part in a template rollout.
+  public var needsTemplateOrder: Bool { asksForTemplateTurn || hasWithdrawnFromHalt }
+
+  /// It has had no turn since a halt.
+  fileprivate var wasHalted: Bool {
+    templateOrder.map { $0.request != 0 && ($0.verdict == .halt || $0.verdict == .wait) } ?? false
+  }
+  fileprivate var hasNewValueSinceHalt: Bool { wasHalted && templateOrder?.request != templates.request }
+  fileprivate var hasWithdrawnFromHalt: Bool { wasHalted && !isTerminal && templates.waiting.isEmpty }
 
   fileprivate var templates: TemplateStatus { condition.templates ?? TemplateStatus() }
 

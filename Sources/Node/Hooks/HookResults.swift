@@ -11,6 +11,8 @@ package struct AllocationResults {
   package var network: OwnNetwork?
   /// The latest result of each running check.
   package var checks: [CheckResult] = []
+  /// Whether a real Consul runs some of its checks.
+  package var hasExternalChecks: Bool = false
 
   package init() {}
 

@@ -8,6 +8,8 @@ package struct Moment: Sendable, Equatable {
   /// Time since the host's boot, sleep included: it never jumps, and means something to the next agent on this boot.
   package var steady: Timestamp
 
+  package init(wall: Timestamp, steady: Timestamp) { (self.wall, self.steady) = (wall, steady) }
+
   /// Now.
   package static var now: Moment {
     Moment(

@@ -12,8 +12,10 @@ package struct TemplateTurn: Record {
     package var takesTurns: Bool = true
     /// The servers have been away for longer than it waits.
     package var isAlone: Bool = false
-    /// Nobody gains if it finishes its turn before it takes a newer value: it is the only one, or does not work.
-    package var mayCutTurnShort: Bool = false
+    /// No other allocation of its group waits for it.
+    package var isSingle: Bool = false
+    /// Its tasks run and its checks pass.
+    package var works: Bool = true
     /// Why a task is being set up anyway.
     package var restart: Restart?
 
@@ -51,24 +53,27 @@ package struct TemplateTurn: Record {
   /// Whether the allocation restarts with the changes now. If its phase is `trying` then, its health is to be watched.
   package mutating func takes(in situation: Situation, now: Moment) -> Bool {
     if status.waiting.isEmpty { return false }
-    let isNew: Bool = status.request == 0
-    if isNew, now.steady >= askAt {
+    if status.request == 0, now.steady >= askAt || situation.restart != nil {
       // By the clock, so that it differs from those before a restart of the host.
       lastRequest = max(lastRequest + 1, UInt64(clamping: now.wall.nanoseconds / 1_000))
       status.request = lastRequest
     }
     let hasAsked: Bool = status.request != 0
     let verdict: TemplateOrder.Verdict? = situation.order.flatMap { $0.request == status.request ? $0.verdict : nil }
-    if verdict == .force || !situation.takesTurns && (hasAsked || situation.restart != nil) { return take(.idle) }
+    if verdict == .force || !situation.takesTurns && hasAsked { return take(.idle) }
     if verdict == .take { return take(.trying) }
     let bad: [SourceChange] = status.failed + (situation.order.flatMap { $0.verdict == .halt ? $0.changes : nil } ?? [])
     if status.waiting.allSatisfy(bad.has) { return false }
-    if situation.restart == .byUser || situation.restart == .afterFailure && isNew { return take(.trying) }
+    if situation.restart == .byUser || situation.restart != nil && (situation.isSingle || status.phase == .broken) {
+      return take(.trying)
+    }
+    // Nobody gains if it finishes its turn first.
+    let cutsTurnShort: Bool = hasAsked && (situation.isSingle || !situation.works)
     switch status.phase {
     // Its tasks notice the same change one after the other.
     case .trying:
-      return (status.waiting.allSatisfy(status.taken.has) || hasAsked && situation.mayCutTurnShort) && take(.trying)
-    case .reverting: return hasAsked && situation.mayCutTurnShort && take(.trying)
+      return (status.waiting.allSatisfy(status.taken.has) || cutsTurnShort) && take(.trying)
+    case .reverting: return cutsTurnShort && take(.trying)
     case .idle, .broken: return situation.isAlone && take(.trying)
     }
   }

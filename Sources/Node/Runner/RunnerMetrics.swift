@@ -87,7 +87,7 @@ extension AllocationRunner {
     let status: AllocationClientStatus = machine.status.status
     switch status {
     case .pending, .running:
-      figures.resources = allocation.allocatedResources
+      if !machine.isStandby { figures.resources = allocation.allocatedResources }
       figures.gauges = ["allocations." + (status == .pending ? metrics.wait?.rawValue ?? "pending" : "running")]
       let phases: [TaskMachine.Phase] = machine.members.values.map(\.machine.phase)
       if status == .pending, phases.contains(.settingUp) || phases.contains(.starting) {

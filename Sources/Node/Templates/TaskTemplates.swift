@@ -88,7 +88,7 @@ struct TaskTemplates: Sendable {
     while index < templates.count {
       let template = templates[index]
       let rendering = rendering(template)
-      let digest = earlier?.digests[String(index)]
+      var digest = earlier?.digests[String(index)]
       let existing = earlier != nil ? await earlierText(of: rendering, replacedSecrets: earlier?.secrets) : nil
       let text: [UInt8]
       // Only a rendering knows the files of `writeToFile`, which a replaced /secrets lacks.
@@ -97,7 +97,7 @@ struct TaskTemplates: Sendable {
         text = existing
         outcome.digests[String(index)] = digest
       } else {
-        let result = try await render(index, holding: &outcome.values, sharing: answers).result
+        let result = try await render(index, holding: &outcome.values, digest: &digest, sharing: answers).result
         if let problem = result.problem { throw problem }
         answers = result.answers
         // As while the task runs, the file stays as it is when a variable has gone or a source is away.

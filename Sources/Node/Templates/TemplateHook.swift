@@ -31,6 +31,7 @@ package final class TemplateHook: TaskHook {
 
   /// The configuration of the last rendering before a start.
   private var values: HeldValues = HeldValues()
+  private var hasFailedToRender: Bool = false
   /// Of a standby, until its templates are rendered.
   private var dryRun: TemplateDryRun?
   private let rollout: TemplateRolloutHook
@@ -64,6 +65,9 @@ package final class TemplateHook: TaskHook {
 
   package func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
     if task.spec.templates.isEmpty { return }
+    // What was read stays followed, or a dynamic secret would be made twice.
+    let answers: TemplateRendering.Answers = await chooseValues(for: task, in: context)
+    defer { withExtendedLifetime(answers) {} }
     let machine = context.machine.members[task.name]?.machine
     let rendersAnew = context.plan.rendersTemplatesOnRestart(task.spec)
     var earlier: TaskTemplates.Earlier?
@@ -71,22 +75,32 @@ package final class TemplateHook: TaskHook {
       earlier = TaskTemplates.Earlier(
         digests: rendersAnew ? [:] : state.digests, secrets: context.results(of: task.name).replacedSecrets)
     }
-    // What the look for newer values has read stays followed, or a dynamic secret would be made twice.
-    var answers: TemplateRendering.Answers = [:]
-    defer { withExtendedLifetime(answers) {} }
-    var found: HeldValues = rollout.values(of: task.name)
-    for index in task.spec.templates.indices where found.current[String(index)] != nil {
-      answers =
-        (try? await templates(of: task, in: context).render(index, holding: &found, sharing: answers))?.result.answers
-        ?? answers
-    }
-    values = rollout.valuesForStart(of: task.name, found: found, in: context)
     let outcome = try await templates(of: task, in: context).render(after: earlier) { [weak context] event in
       await context?.report(event, of: task.name)
     }
     (variables, sources, state.digests) = (outcome.variables, outcome.sources, outcome.digests)
-    (values, dryRun) = (outcome.values, nil)
+    (values, dryRun, hasFailedToRender) = (outcome.values, nil, false)
     isFirstRender = rendersAnew || machine?.state.startedAt.isZero == true
+  }
+
+  /// Looks for newer values, which nobody has watched for while the task was down, and asks the rollout which to start with.
+  private func chooseValues(for task: HookTask, in context: isolated any HookContext) async -> TemplateRendering.Answers
+  {
+    var (found, answers): (HeldValues, TemplateRendering.Answers) = (rollout.values(of: task.name), [:])
+    for index in task.spec.templates.indices where found.current[String(index)] != nil {
+      var digest: UInt64? = state.digests[String(index)]
+      answers =
+        (try? await templates(of: task, in: context).render(index, holding: &found, digest: &digest, sharing: answers))?
+        .result.answers ?? answers
+      state.digests[String(index)] = digest
+    }
+    let chosen: HeldValues = rollout.valuesForStart(of: task.name, found: found, in: context)
+    // A set-up that has failed may have written files that their digests do not stand for.
+    for (key, tried) in values.current where hasFailedToRender && tried != chosen.current[key] {
+      state.digests[key] = nil
+    }
+    (values, hasFailedToRender) = (chosen, true)
+    return answers
   }
 
   package func restore(_ task: HookTask, pid: Int, in context: isolated any HookContext) async {

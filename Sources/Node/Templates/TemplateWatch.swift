@@ -162,7 +162,8 @@ struct TemplateWatch: Sendable {
     _ index: Int, writes: Bool, sharing answers: inout TemplateRendering.Answers, problem: inout ClientError?
   ) async throws(ClientError) -> Bool {
     let rendering = all.rendering(templates[index])
-    let (result, problemOfNewer) = try await all.render(index, holding: &values, sharing: answers)
+    let (result, problemOfNewer) = try await all.render(
+      index, holding: &values, digest: &digests[String(index)], sharing: answers)
     problem = problemOfNewer
     answers = result.answers
     await remember(result.sources, of: index)

@@ -48,12 +48,23 @@ extension AllocationPlan {
     return names(text) || task.env.contains { names($0.value) && text.contains($0.key) }
   }
 
-  /// Whether an artifact may come from another task of the allocation, or goes where an earlier one writes.
+  /// Whether an artifact may come from another task of the job, or goes where an earlier one writes.
   package func isFetchedLater(_ artifact: TaskArtifact, of task: JobTask, _ interpolation: Interpolation) -> Bool {
     let source: String = interpolation(artifact.getterSource ?? "") + "/"
     if namesOwnAddress(JSON.text(artifact), of: task) { return true }
     if group.tasks.count > 1, ports.contains(where: { source.contains(":\($0.hostPort)/") }) { return true }
-    return !tasks(before: task).isEmpty && (artifact.relativeDest ?? "").lowercased().contains("alloc")
+    for other in job.taskGroups where other.name != group.name {
+      let names: [String] = (other.services + other.tasks.flatMap(\.services)).map { "/\($0.name).service." }
+      if (names + other.networks.flatMap(\.reservedPorts).map { ":\($0.value)/" }).contains(where: {
+        source.contains($0)
+      }) {
+        return true
+      }
+    }
+    if tasks(before: task).isEmpty { return false }
+    let file: String = String(source.prefix { $0 != "?" }.split(separator: "/").last ?? "")
+    return (artifact.relativeDest ?? "").lowercased().contains("alloc")
+      || ["/" + file, " " + file, "../" + task.name].contains { mayMake($0, for: task, byCredentials: false) }
   }
 
   /// How long a standby may take to get ready.

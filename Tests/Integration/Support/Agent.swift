@@ -257,7 +257,7 @@ final class Agent: Sendable {
 
   // MARK: - The command line
 
-  private func command(_ arguments: [String], in folder: String?) async throws -> Outcome {
+  func command(_ arguments: [String], in folder: String?) async throws -> Outcome {
     var environment = ["NOMAD_ADDR": address]
     (environment["NOMAD_CACERT"], environment["NOMAD_TOKEN"]) = (access?.caFile, access?.token)
     return try await scratch.run(try program, arguments, environment: environment, in: folder)

@@ -57,6 +57,14 @@ public enum ShellBug: String, CaseIterable, Sendable {
   /// An operator detaches a volume from a lost node without making sure that the node is off.
   case detachesLiveWriters
 
+  /// An agent begins a standby that the servers have not released.
+  case beginsStandbys
+  /// An agent restarts with a new configuration without waiting for its turn.
+  case takesNoTurns
+
+  /// Whether it needs standbys or a changing configuration to show.
+  public var isOfRollouts: Bool { self == .beginsStandbys || self == .takesNoTurns }
+
   /// Whether it needs worker nodes to show.
   public var isOfClusters: Bool {
     switch self {

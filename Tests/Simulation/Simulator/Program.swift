@@ -42,6 +42,7 @@ public func runSimulations(_ arguments: [String]) -> Int32 {
       #endif
     case "--bugs": isBugHunt = true
     case "--cluster": family = .cluster
+    case "--rollouts": family = .rollouts
     case "--registers": family = .registers
     case "--elections": family = .elections
     case "--minority": family = .minority
@@ -62,11 +63,12 @@ public func runSimulations(_ arguments: [String]) -> Int32 {
 private func usage() -> Int32 {
   print(
     """
-    Usage: serai-sim [--cluster | --registers | --elections | --minority | --autoscaler] [--seed N | --seeds A..B]
+    Usage: serai-sim [--cluster | --rollouts | --registers | --elections | --minority | --autoscaler] [--seed N | --seeds A..B]
                      [--seconds S] [--trace] [--messages] [--bug NAME | --bugs]
       --cluster     whole servers, worker nodes and jobs; this unless another is named
       --registers   consensus alone, with a few registers: more faults in less time
       --elections   registers, and one disturbed election after the other
+      --rollouts    clusters whose nodes prepare standbys and take turns with a changing configuration
       --minority    registers, and only servers that the others can do without are in trouble
       --autoscaler  scaling policies under changing leaders; takes --seed, --seeds and --trace
       --seed N      one run
@@ -182,8 +184,10 @@ private let ofMinorities = ["preVotesAgainstLeaders", "acceptsOlderStarts", "ove
 
 private func firstFailure(of name: String, upTo last: UInt64) -> (seed: UInt64, failure: String?) {
   let family: Family =
-    ShellBug(rawValue: name)?.isOfClusters == true
-    ? .cluster : ofElections.contains(name) ? .elections : ofMinorities.contains(name) ? .minority : .registers
+    ShellBug(rawValue: name)?.isOfRollouts == true
+    ? .rollouts
+    : ShellBug(rawValue: name)?.isOfClusters == true
+      ? .cluster : ofElections.contains(name) ? .elections : ofMinorities.contains(name) ? .minority : .registers
   let command =
     "SWIFT_BACKTRACE=enable=no /proc/\(getpid())/exe --\(family) --seeds 1..\(last) --bug \(name) --until-first 2>&1"
   guard let pipe = popen(command, "r") else { return (0, "can't run \(command)") }

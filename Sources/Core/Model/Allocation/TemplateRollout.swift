@@ -80,12 +80,12 @@ public struct TemplateStatus: Record {
 public struct TemplateOrder: Record {
   /// What an allocation is to do with the changes that it holds back.
   public enum Verdict: String, ClosedText {
+    /// A new value has ended a halt, and others go first.
+    case wait
     case take
     /// An operator lets them through: nothing is watched or reverted.
     case force
     case halt
-    /// A new value has ended a halt, and others go first.
-    case wait
   }
 
   /// The allocation.

@@ -79,11 +79,15 @@ public struct DeploymentWatch: Sendable {
     // Where progress has a deadline, what is unhealthy is tried again until then, as often as its job allows.
     let unhealthy = groups.filter { $0.unhealthyAllocs > 0 }
     if !unhealthy.isEmpty,
-      state.allocations(ofDeployment: deployment.id).contains(where: {
+      let standby = state.allocations(ofDeployment: deployment.id).first(where: {
         $0.value.isStandby && $0.value.clientStatus == .failed
       })
     {
-      return failed(deployment, whole, Deployment.preparationFailure, random: &random)
+      // Nomad's commands show nothing else of a failure.
+      let cause: String =
+        TaskFailure(of: standby.value).map { ": " + $0.reason.prefix(512).prefix { !$0.isNewline } } ?? ""
+      return failed(
+        deployment, whole, Deployment.preparationFailure + ", so the old one keeps running" + cause, random: &random)
     }
     if unhealthy.contains(where: { $0.progressDeadline == .zero })
       || !unhealthy.isEmpty && Self.isGivenUp(deployment, state)
@@ -180,11 +184,19 @@ public struct DeploymentWatch: Sendable {
   private static func revert(to stable: StoredJob.Version, _ state: StateReader) -> Job {
     var job: Job = stable.reverted
     guard job.hasPinnedImages else { return job }
-    let running: [StoredAllocation] = state.allocations(ofJob: JobKey(job.namespace ?? "default", job.id)).map(\.value)
-      .filter {
-        !$0.isTerminal && $0.job.value.version == job.version && $0.passes(in: state)
-      }
+    let all: [StoredAllocation] = state.allocations(ofJob: JobKey(job.namespace ?? "default", job.id)).map(\.value)
+      .filter { !$0.isStandby }
+    let running: [StoredAllocation] = all.filter {
+      !$0.isTerminal && $0.job.value.version == job.version && $0.passes(in: state)
+    }
     for (index, group) in job.taskGroups.enumerated() {
+      // A group that no later version has reached has nothing to return from, and goes on following its tags.
+      if running.count(where: { $0.groupName == group.name }) >= group.count ?? 1,
+        !all.contains(where: { $0.groupName == group.name && $0.job.value.version ?? 0 > job.version ?? 0 })
+      {
+        job.taskGroups[index].pinnedImages = stable.spec.value.taskGroups[index].pinnedImages
+        continue
+      }
       for (image, recorded) in group.pinnedImages {
         let digests: [String] = running.filter { $0.groupName == group.name }.compactMap { $0.condition.images[image] }
         if let first = digests.first, !digests.contains(recorded) { job.taskGroups[index].pinnedImages[image] = first }

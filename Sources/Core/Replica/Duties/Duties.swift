@@ -61,7 +61,9 @@ struct Duties {
       case .nodeRemoved(let node):
         heartbeats.forget(node.value.id)
         drains.forget(node.value.id)
-      case .evaluation(let evaluation): evaluations.note(evaluation.value, state)
+      case .evaluation(let evaluation):
+        evaluations.note(evaluation.value, state)
+        templates.note(JobKey(evaluation.value.namespace, evaluation.value.jobID))
       case .evaluationRemoved(let id): evaluations.forget(id)
       case .deployment(let deployment):
         deployments.note(deployment.value)

@@ -130,7 +130,7 @@ struct NodeDrains {
       let live = state.allocations(ofJob: key).map(\.value).filter { !$0.isTerminal }
       for group in job.spec.value.taskGroups where !group.runsCSIPlugin {
         let own = live.filter { $0.groupName == group.name && !$0.isStandby }
-        let waiting = own.filter { draining[$0.nodeID] != nil && $0.canBeMoved }
+        let waiting = own.filter { draining[$0.nodeID] != nil && $0.canBeMoved && !$0.isInTemplateHalt }
         if waiting.isEmpty { continue }
         // One that is unhealthy at its `healthy_deadline` is waited for no longer.
         let decided = own.filter { $0.deploymentStatus?.healthy != nil && $0.canBeMoved }.count

@@ -16,7 +16,7 @@ struct TemplateRollouts {
   }
 
   mutating func note(_ allocation: StoredAllocation) {
-    if allocation.asksForTemplateTurn { asking.insert(allocation.jobKey) }
+    if allocation.needsTemplateOrder { asking.insert(allocation.jobKey) }
     if !asking.isEmpty { note(allocation.jobKey) }
   }
 
@@ -29,6 +29,11 @@ struct TemplateRollouts {
   mutating func next(_ state: StateReader, random: inout RandomBits) -> LogEntry? {
     while let key = changed.min() {
       changed.remove(key)
+      // The scheduler goes first: it may replace what has failed, or what would restart in vain.
+      let isDue: Bool = state.evaluations(ofJob: key).contains {
+        $0.value.status == .pending && $0.value.waitUntil == nil
+      }
+      if isDue, !state.schedulerConfiguration.pauseEvalBroker { continue }
       let groups: [TemplateTurns] = TemplateTurns.ofGroups(of: key, in: state)
       if groups.isEmpty { asking.remove(key) }
       var entry: TemplateOrders = TemplateOrders()

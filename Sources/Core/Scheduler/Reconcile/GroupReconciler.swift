@@ -77,7 +77,27 @@ struct GroupReconciler {
     place(
       kept, disconnected, canaries: canaries, needsCanaries: needsCanaries, earlier: earlierVersion(allocations),
       into: &decision)
+    if group.ephemeralDisk?.keepsData == true { linkData(allocations, into: &decision) }
     return decision
+  }
+
+  /// What has failed on an earlier version, or was drained while there was no room, is placed anew and needs its data all the same.
+  private func linkData(_ allocations: [Shared<StoredAllocation>], into decision: inout GroupDecision) {
+    guard !isBatch, decision.placements.contains(where: { $0.cause == .new }) else { return }
+    let own: [Shared<StoredAllocation>] = allocations.filter {
+      $0.value.job.value.createIndex == job.createIndex && $0.value.deploymentStatus?.canary != true
+    }
+    let newest: [Int: Shared<StoredAllocation>] = Dictionary(own.map { (Int($0.value.nameIndex), $0) }) {
+      isOlder($0.value, $1.value) ? $1 : $0
+    }
+    for (place, request) in decision.placements.enumerated() where request.cause == .new && !request.isCanary {
+      guard let last = newest[request.nameIndex],
+        last.value.isServerTerminal ? last.value.desiredTransition.migrate == true : last.value.isClientTerminal
+      else {
+        continue
+      }
+      decision.placements[place].previous = last
+    }
   }
 
   /// The newest version before the current one that was healthy here; without one, the newest that runs.

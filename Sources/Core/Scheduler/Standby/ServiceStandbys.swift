@@ -89,7 +89,7 @@ extension SchedulingRun {
 
   /// Makes the deferred stops that have no standby to wait for.
   mutating func finishStops(of decision: JobReconciler.Decision, surplus: [Stop]) {
-    let kept: Set<Identifier> = Set(plan.placements.lazy.filter(\.isStandby).map(\.previous))
+    let kept: Set<Identifier> = Set(plan.placements.lazy.filter(\.isStandby).map(\.previous)).union(standbys.begun)
     for request in decision.groups.lazy.flatMap(\.placements) {
       guard let reason = request.deferredStop, let previous = request.previous, !kept.contains(previous.value.id) else {
         continue

@@ -12,6 +12,8 @@ struct Standbys {
   var unclaimed: [Identifier: Shared<StoredAllocation>] = [:]
   /// Those that have failed, by the allocation that they were to replace.
   var failed: [Identifier: [Shared<StoredAllocation>]] = [:]
+  /// The allocations that have had a standby in their drain. They wait for another even while there is no place for it.
+  var begun: Set<Identifier> = []
   /// Failed ones, and when the next is tried.
   var retries: [(allocation: Shared<StoredAllocation>, due: Timestamp)] = []
   /// The allocations that restart with changed templates.
@@ -44,6 +46,12 @@ extension SchedulingRun {
     guard all.contains(where: \.value.isStandby) else { return all }
     for shared in all where shared.value.isStandby {
       let standby: StoredAllocation = shared.value
+      if let drain = state.allocation(standby.previousAllocation).flatMap({ state.node($0.value.nodeID) })?.value
+        .drainStrategy,
+        standby.createTime >= drain.startedAt
+      {
+        standbys.begun.insert(standby.previousAllocation)
+      }
       if standby.clientStatus == .failed {
         standbys.failed[standby.previousAllocation, default: []].append(shared)
         if !standby.isServerTerminal { stop(shared, .standbyFailed) }

@@ -281,11 +281,26 @@ private let jobVersions: @Sendable (APIRequest, APIContext) async throws -> HTTP
   response.knownLeader = context.knowsLeader
   let base = try comparedVersion(request, response.versions)
   if let base {
-    response.diffs = response.versions.map { JobDiff(from: base, to: $0) }
+    response.diffs = response.versions.map { job.diff(from: base, to: $0) }
   } else if try request.flag("diffs") {
     for place in response.versions.indices.dropLast() {
-      response.diffs.append(JobDiff(from: response.versions[place + 1], to: response.versions[place]))
+      response.diffs.append(job.diff(from: response.versions[place + 1], to: response.versions[place]))
     }
   }
   return try request.json(response, headers: request.indexHeaders(index))
+}
+
+extension StoredJob {
+  /// The difference of two of its versions, with the tags that stood for other digests.
+  fileprivate func diff(from old: Job, to new: Job) -> JobDiff {
+    var diff: JobDiff = JobDiff(from: old, to: new)
+    let before: Job? = version(old.version ?? 0)?.reverted
+    for group in version(new.version ?? 0)?.reverted.taskGroups ?? [] {
+      for (image, digest) in group.pinnedImages.sorted(by: { $0.key < $1.key }) {
+        guard let earlier = before?.group(named: group.name)?.pinnedImages[image], earlier != digest else { continue }
+        diff.addImage(image, from: earlier, to: digest, inGroup: group.name)
+      }
+    }
+    return diff
+  }
 }

@@ -27,7 +27,7 @@ struct DriverMessages {
     let path = "/v1/deployment/allocations/\(deployment.id)"
     let allocations: [AllocationListStub] = (try? monitor.client.get(path, namespace: deployment.namespace)) ?? []
     expectsMore = allocations.isEmpty || allocations.contains { $0.clientStatus == .pending }
-    for allocation in allocations {
+    for allocation in allocations where allocation.createIndex >= deployment.createIndex {
       for (task, state) in allocation.taskStates.sorted(by: { $0.key < $1.key }) {
         for event in state.events where [.driver, .driverFailure].contains(event.type) {
           guard shown.insert(Key(node: allocation.nodeID, text: event.displayMessage)).inserted else { continue }

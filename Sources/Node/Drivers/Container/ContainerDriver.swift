@@ -121,8 +121,10 @@ public struct ContainerDriver: SupervisedDriver {
       for (index, entry) in config.mounts.enumerated() where entry.source != .anonymous {
         _ = try entry.mount(of: task, number: index, settings)
       }
-      // An empty file may be a link, which only the container can follow.
-      guard let ids = image.map(ImageIDs.init(of:)), !ids.passwd.isEmpty,
+      // Only the container can follow a link.
+      let paths: [String] = (image?.layers ?? []).flatMap { [$0 + "/etc", $0 + "/etc/passwd"] }
+      guard let ids = image.map(ImageIDs.init(of:)),
+        !paths.contains(where: { (try? FileStatus.of($0, followLink: false).kind) == .symbolicLink }),
         !config.mounts.contains(where: { ["/etc", "/etc/passwd"].contains($0.target.normalizedPath) }),
         Accounts(passwd: ids.passwd, group: []).account(inImage: String(task.user.prefix { $0 != ":" })) == nil
       else { return }

@@ -113,7 +113,7 @@ final class DriverHook: TaskHook {
         ?? TaggedImage()
       if context.plan.group.pinnedImages[state.name] == state.digest {
         let text: String =
-          "Using \(state.name)@\(state.digest), as a revert or a refresh asked; `job run -refresh-images` follows the tag"
+          "Using \(state.name)@\(state.digest): this version of the job is tied to that digest until the next `job run -refresh-images`"
         continuation.yield(.driverMessage(text, at: Moment.now.wall))
       }
     } catch {

@@ -78,6 +78,8 @@ package final class ConsulServicesHook: AllocationHook {
     followScripts(of: offered, context)
   }
 
+  package func apply(to results: inout AllocationResults) { results.hasExternalChecks = !services.isEmpty }
+
   package func apply(to update: inout AllocationClientUpdate) { update.condition.checks += reportedChecks }
 
   private var reportedChecks: [ReportedCheck] {

@@ -39,7 +39,8 @@ struct ExternalChecks: Sendable {
     entries = entries.filter { running.contains($0.key) }
     findings = findings.filter { id, _ in all.contains { $0.id == id } }
     for (id, check) in all where running.contains(id) {
-      entries[id, default: Entry(check: check, graceEnd: now.steady + check.restartGrace)].check = check
+      let known: CheckStatus? = findings[id].flatMap { CheckStatus(rawValue: $0.status.rawValue) }
+      entries[id, default: Entry(check: check, status: known, graceEnd: now.steady + check.restartGrace)].check = check
     }
   }
 

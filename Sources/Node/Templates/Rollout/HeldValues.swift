@@ -42,9 +42,10 @@ extension Template {
 
 extension TaskTemplates {
   /// Renders a template with the held values, and notes newer ones that would change its file.
+  /// - Parameter digest: of the file's inputs. Newer values that make no difference are taken without writing it again.
   /// - Returns: the rendering, and why there can be none with the newer values.
   func render(
-    _ index: Int, holding values: inout HeldValues, sharing answers: TemplateRendering.Answers
+    _ index: Int, holding values: inout HeldValues, digest: inout UInt64?, sharing answers: TemplateRendering.Answers
   ) async throws(ClientError) -> (result: TemplateRendering.Result, problemOfNewer: ClientError?) {
     let (key, live): (String, TemplateRendering) = (String(index), rendering(templates[index]))
     guard templates[index].takesTurns else { return (try await live.render(sharing: answers), nil) }
@@ -58,6 +59,7 @@ extension TaskTemplates {
       if candidate.isComplete, result.isComplete, candidate.text == result.text,
         candidate.sideFiles.hasSameContent(as: result.sideFiles)
       {
+        if digest == result.inputDigest { digest = candidate.inputDigest }
         result = candidate
       } else {
         if candidate.isComplete { newer = HeldAnswers(bySubject: candidate.held.bySubject, changes: result.newer) }

@@ -201,7 +201,7 @@ package final class TemplateRolloutHook: AllocationHook {
     var situation: TemplateTurn.Situation = TemplateTurn.Situation()
     (situation.order, situation.restart) = (plan.allocation.templateOrder, restart)
     situation.takesTurns = plan.rollingUpdate != nil && servers.rollsOutTemplates
-    situation.mayCutTurnShort = plan.job.type == .service && plan.group.count == 1 || !works(context)
+    (situation.isSingle, situation.works) = (plan.job.type == .service && plan.group.count == 1, works(context))
     if let since = serversAwaySince, let update = plan.rollingUpdate {
       // Without the servers, allocations go by their numbers.
       let step: Int64 = min(update.minHealthyTime ?? .seconds(10), .hours(1)).count + Nanoseconds.seconds(10).count
@@ -238,6 +238,19 @@ package final class TemplateRolloutHook: AllocationHook {
     context.machine.watchedTasks.allSatisfy(\.isRunning) && (context.machine.checksPass || !context.plan.needsChecks)
   }
 
+  /// A group's checks go on through a restart if Consul runs them or another task stays up. Their result is then from before the
+  /// restart, until they have run again.
+  private func newWatch(_ now: Moment, in context: isolated any HookContext) -> HealthWatch {
+    let plan: AllocationPlan = context.plan
+    let goOn: Bool = plan.needsChecks && (context.results.hasExternalChecks || plan.group.tasks.count > 1)
+    let intervals: [Nanoseconds] =
+      goOn ? plan.group.services.flatMap(\.checks).map { min($0.interval, .hours(1)) + min($0.timeout, .hours(1)) } : []
+    let lag: Nanoseconds = intervals.max() ?? .zero
+    return HealthWatch(
+      minimumHealthyTime: max(plan.rollingUpdate?.minHealthyTime ?? .seconds(10), lag),
+      deadline: now.steady + (plan.rollingUpdate?.healthyDeadline ?? .minutes(5)) + lag)
+  }
+
   /// - Returns: when its health may be known without anything else happening.
   private func judgeHealth(_ now: Moment, in context: isolated any HookContext) -> Nanoseconds? {
     var problem: String?
@@ -248,12 +261,7 @@ package final class TemplateRolloutHook: AllocationHook {
     }
     if works(context), context.machine.unsettledTasks(at: now.wall, rescheduled: []).isEmpty { hasWorked = true }
     guard kept.turn.status.phase != .idle else { return nil }
-    let update: UpdateStrategy? = context.plan.rollingUpdate
-    var watch: HealthWatch =
-      health.take()
-      ?? HealthWatch(
-        minimumHealthyTime: update?.minHealthyTime ?? .seconds(10),
-        deadline: now.steady + (update?.healthyDeadline ?? .minutes(5)))
+    var watch: HealthWatch = health.take() ?? newWatch(now, in: context)
     let hasRestarted: Bool = outdatedTasks.allSatisfy { context.machine.members[$0]?.machine.phase == .paused }
     let passes: Bool = hasRestarted && (context.machine.checksPass || !context.plan.needsChecks)
     switch problem.map({ .unhealthy($0) }) ?? watch.look(at: context.machine.watchedTasks, checksPass: passes, now: now)

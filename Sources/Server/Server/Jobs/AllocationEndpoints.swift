@@ -70,6 +70,12 @@ public struct AllocationEndpoints: Subsystem {
     let evaluationID = Identifier.random()
     let applied = try await core.propose { state throws(ServerError) in
       guard let allocation = state.allocation(id)?.value else { throw ServerError(.notFound, "alloc not found") }
+      guard !prepare || !allocation.isInTemplateHalt else {
+        throw ServerError(
+          .conflict,
+          "its replacement would get the value that has halted the job's template rollout: set a new value first, or use `alloc stop`"
+        )
+      }
       var random = SystemRandomNumberGenerator()
       var evaluation = Evaluation(
         of: state.job(allocation.jobKey)?.spec.value ?? allocation.job.value, because: .allocStop, random: &random)

@@ -25,22 +25,22 @@ struct ImageRefresh: Sendable {
       throw ServerError(
         .invalid, "-refresh-images is for service and system jobs of one region: use force_pull in other jobs")
     }
-    guard let stored = state.job(job.key) else { return }
+    let stored: StoredJob? = state.job(job.key)
     let all: [StoredAllocation] = state.allocations(ofJob: job.key).map(\.value)
-      .filter { !$0.isStandby && $0.job.value.createIndex == stored.spec.value.createIndex }
+      .filter { !$0.isStandby && $0.job.value.createIndex == stored?.spec.value.createIndex }
       .sorted { ($0.isTerminal ? 0 : 1, $0.createIndex) > ($1.isTerminal ? 0 : 1, $1.createIndex) }
     var answers: [String: String] = [:]
     for group in job.taskGroups where group.count != 0 && !group.containers.isEmpty {
       let own: [StoredAllocation] = all.filter { $0.groupName == group.name }
       guard let found = try await Self.lookUp(group, through: own, state, clients) else {
         warnings.append(
-          "the images of group \"\(group.name)\" were not refreshed: no allocation on a ready node of release 0.3 or later has them"
+          "the images of group \"\(group.name)\" were not refreshed, because no allocation that could be asked has them yet: refresh again when the group runs"
         )
         continue
       }
       // A tag may move between two questions.
       answers.merge(found) { first, _ in first }
-      let recorded: [String: String] = stored.versions[0].reverted.group(named: group.name)?.pinnedImages ?? [:]
+      let recorded: [String: String] = stored?.versions[0].reverted.group(named: group.name)?.pinnedImages ?? [:]
       for (image, new) in answers.filter({ found[$0.key] != nil }).sorted(by: { $0.key < $1.key }) {
         let running: [String] = own.filter { !$0.isTerminal }.compactMap { $0.condition.images[image] }
         let known: [String] = running + [recorded[image] ?? running.first ?? ""]
@@ -49,6 +49,7 @@ struct ImageRefresh: Sendable {
         }
       }
     }
+    if moves.isEmpty, warnings.isEmpty { warnings.append("no image tag has moved") }
   }
 
   /// Nil if there is nobody to ask.
@@ -79,12 +80,23 @@ struct ImageRefresh: Sendable {
       .invalid, "failed to refresh the images of group \"\(group.name)\", so nothing was changed: \(problem)")
   }
 
-  /// Ties the moved tags to their new digests. A group keeps the digests that it is tied to until it needs new allocations.
+  /// Ties the moved tags to their new digests. A group keeps the digests that it is tied to, unless it gets new allocations that
+  /// ask the registry: a node's cache may have an older image under the tag.
   func pin(in job: inout Job, after stored: StoredJob?) {
     if let current = stored?.spec.value, current.hasPinnedImages, !job.hasPinnedImages {
-      for (index, group) in job.taskGroups.enumerated()
-      where !UpdateEffect.needsReplacement(group: group.name, old: current, new: job) && current.stop != true {
-        job.taskGroups[index].pinnedImages = current.group(named: group.name)?.pinnedImages ?? [:]
+      for (index, group) in job.taskGroups.enumerated() {
+        guard let before = current.group(named: group.name) else { continue }
+        let isReplaced: Bool =
+          current.stop == true || UpdateEffect.needsReplacement(group: group.name, old: current, new: job)
+        let cached: [JobTask] = group.containers.filter { task in
+          task.config["force_pull"] ?? false == false
+            && before.containers.contains { $0.config["image"] == task.config["image"] }
+        }
+        job.taskGroups[index].pinnedImages = before.pinnedImages.filter { image, _ in
+          !isReplaced
+            || cached.contains { task in (task.driver == "podman" || !image.hasSuffix(":latest")) && task.mayName(image)
+            }
+        }
       }
     }
     for move in moves {
@@ -97,4 +109,12 @@ struct ImageRefresh: Sendable {
 
 extension TaskGroup {
   fileprivate var containers: [JobTask] { tasks.filter { ContainerOptions.drivers.contains($0.driver) } }
+}
+
+extension JobTask {
+  /// Whether its `image` may stand for this full name.
+  fileprivate func mayName(_ image: String) -> Bool {
+    let last: String = String(config["image"]?.stringValue?.split(atASCII: "/").last ?? "")
+    return last.contains("}") || image.hasSuffix("/" + last) || image.hasSuffix("/\(last):latest")
+  }
 }

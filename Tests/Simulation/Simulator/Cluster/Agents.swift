@@ -46,6 +46,7 @@ extension ClusterWorkload {
       ask(.watch(place), on: place)
       report(place)
       advanceMounts(on: place)
+      if simulator.plan.hasRollouts { advanceTurns(on: place) }
     case .step(let id): step(id, on: place)
     case .restart: break
     }
@@ -95,8 +96,12 @@ extension ClusterWorkload {
     nodes[place].index = index
     for allocation in list {
       let id = allocation.value.id
-      let wantsIt = allocation.value.desiredStatus == .run && !allocation.value.isClientTerminal
-      if allocation.value.isClientTerminal { nodes[place].runs[id]?.isGivenUp = true }
+      // So a restored state has it.
+      let isStandbyAgain: Bool =
+        allocation.value.isStandby && nodes[place].runs[id]?.allocation.value.isStandby == false
+      let wantsIt = allocation.value.desiredStatus == .run && !allocation.value.isClientTerminal && !isStandbyAgain
+      defer { if simulator.plan.hasRollouts, !isStandbyAgain { follow(allocation, on: place) } }
+      if allocation.value.isClientTerminal || isStandbyAgain { nodes[place].runs[id]?.isGivenUp = true }
       switch nodes[place].runs[id]?.phase {
       case nil:
         if wantsIt {
@@ -112,6 +117,7 @@ extension ClusterWorkload {
         nodes[place].runs[id]?.phase = .ended
         note(id, on: place)
       case .starting? where !wantsIt, .running? where !wantsIt:
+        noteStop(of: allocation.value, on: place)
         nodes[place].runs[id]?.phase = .stopping
         schedule(.step(id), on: place, after: simulator.random.between(20_000_000, 1_500_000_000))
       case .ended?:
@@ -148,6 +154,9 @@ extension ClusterWorkload {
   private func step(_ id: Identifier, on place: Int) {
     guard let run = nodes[place].runs[id] else { return }
     switch run.phase {
+    case .waiting where run.allocation.value.isStandby && simulator.bug != .beginsStandbys:
+      prepare(id, on: place)
+      schedule(.step(id), on: place, after: 50_000_000)
     case .waiting:
       let isHeldUp =
         nodes[place].hasGivenUp && simulator.bug != .reusesPortsOfTheLost
@@ -163,6 +172,7 @@ extension ClusterWorkload {
       }
       simulator.note("node \(place) starts \(run.allocation.value.name) \(id)")
       nodes[place].runs[id]?.phase = .starting
+      if simulator.plan.hasRollouts { configure(id, on: place) }
       schedule(.step(id), on: place, after: simulator.random.between(5_000_000, 400_000_000))
     case .starting:
       nodes[place].runs[id]?.phase = .running
@@ -174,6 +184,8 @@ extension ClusterWorkload {
         end(id, on: place, failed: true)
       } else if type == .batch || type == .sysbatch {
         end(id, on: place, failed: false)
+      } else if run.isHealthy == nil, run.rollout.isRestarting {
+        schedule(.step(id), on: place, after: 100_000_000)
       } else if run.isHealthy == nil {
         nodes[place].runs[id]?.isHealthy = true
         note(id, on: place)
@@ -209,7 +221,8 @@ extension ClusterWorkload {
       task.finishedAt = Timestamp(nanoseconds: SimulatedClock.wall(now, error: 0))
     }
     update.taskStates = ["main": task]
-    let isDeployed = !run.allocation.value.deploymentID.isNone
+    if simulator.plan.hasRollouts { update.condition = run.rollout.condition }
+    let isDeployed = !run.allocation.value.deploymentID.isNone || simulator.plan.hasRollouts
     if isDeployed, run.hasFailed || run.isHealthy != nil {
       var health = AllocDeploymentStatus()
       health.healthy = !run.hasFailed

@@ -17,6 +17,7 @@ final class ClusterWorkload: Workload {
   var nextValue: UInt64 = 1
   var savedStates: [SavedState] = []
   var check: StateCheck
+  var rollouts: RolloutWorld = RolloutWorld()
   var storage: SimulatedStorage = SimulatedStorage()
   /// The highest index that somebody was told is done.
   private var acknowledged: UInt64 = 0
@@ -117,6 +118,7 @@ final class ClusterWorkload: Workload {
     compareEntries(host)
     if check.index < applied.position.index {
       checkSilence(applied.changes)
+      if simulator.plan.hasRollouts { checkRollouts(applied.changes) }
       if simulator.trace != nil, let story = account(of: applied.changes) { simulator.note(story) }
       if let found = check.look(at: reader.value, index: applied.position.index, changes: applied.changes) {
         simulator.checker.fail("entry \(applied.position.index): \(found)")
@@ -277,6 +279,7 @@ final class ClusterWorkload: Workload {
   }
 
   func heal() {
+    rollouts.changeValue(isBad: false)
     for host in simulator.hosts { host.clock.setWall(error: 0) }
     for place in nodes.indices {
       nodes[place].cutUntil = 0
@@ -292,6 +295,7 @@ final class ClusterWorkload: Workload {
       stop(agent: place, wait)
       for id in nodes[place].runs.keys.sorted() where nodes[place].runs[id]?.phase != .ended {
         nodes[place].runs[id]?.phase = .ended
+        excuse(id, on: place)
         nodes[place].runs[id]?.hasFailed = true
         note(id, on: place)
       }
@@ -305,7 +309,9 @@ final class ClusterWorkload: Workload {
       let running = nodes[place].runs.filter { $0.value.phase == .running }.keys.sorted()
       guard nodes[place].isUp, !running.isEmpty else { return }
       simulator.result.coverage.note(.taskFailed)
-      end(running[simulator.random.below(running.count)], on: place, failed: true)
+      let id: Identifier = running[simulator.random.below(running.count)]
+      excuse(id, on: place)
+      end(id, on: place, failed: true)
     case .setWall(let host, let error):
       simulator.result.coverage.note(.wallClockSet)
       simulator.hosts[host].clock.setWall(error: error)

@@ -23,6 +23,7 @@ extension ClusterWorkload {
   }
 
   private func draw(_ number: Int) -> CallRequest {
+    if simulator.plan.hasRollouts, let request = drawRollout() { return request }
     let job = "job\(simulator.random.below(Self.jobs))"
     let node = simulator.random.below(nodes.count)
     if simulator.plan.changesScheduler, simulator.random.chance(50) {
@@ -68,7 +69,7 @@ extension ClusterWorkload {
     }
   }
 
-  private func drawJob(_ id: String) -> Job {
+  func drawJob(_ id: String) -> Job {
     var random: Random {
       get { simulator.random }
       set { simulator.random = newValue }

@@ -33,7 +33,7 @@ extension ClusterWorkload {
     }
     if let found = membershipUnrest(leader, server) { return found }
     for (_, job) in state.jobs { if let found = unrest(of: job, state) { return found } }
-    return machines(state) ?? volumeUnrest(state)
+    return machines(state) ?? volumeUnrest(state) ?? rolloutUnrest(state)
   }
 
   /// A drain without a deadline waits for what only ends by itself or can't go elsewhere.
@@ -64,6 +64,8 @@ extension ClusterWorkload {
       switch spec.type ?? .service {
       case .service:
         if running.count == wanted { continue }
+        // A lower count waits for its version.
+        if state.currentDeployment(ofJob: key)?.hasFailedToPrepare == true { continue }
         if running.count > wanted { return "\(spec.id) has \(running.count) of \(wanted)" }
         if hasFailedDeployment(spec, state) { continue }
         if !isBlocked {

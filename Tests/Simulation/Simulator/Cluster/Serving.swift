@@ -186,6 +186,7 @@ extension ClusterWorkload {
       var payload = AllocationTransitions()
       payload.allocations = [allocation.value.id]
       payload.transition.migrate = true
+      if simulator.plan.hasRollouts, simulator.random.chance(700) { payload.transition.prepare = true }
       payload.evaluations = [evaluation(of: allocation.value.job.value, .allocStop)]
       return .allocationTransitions(payload)
     case .writeVariable(let place, let value): return .variableChange(variable(place, value))

@@ -26,6 +26,7 @@ struct SimulatedNode {
     var isBad = false
     /// The servers have given it up, or forgotten it, and count nothing for it any more.
     var isGivenUp = false
+    var rollout: SimulatedRollout = SimulatedRollout()
   }
 
   let place: Int
@@ -106,6 +107,8 @@ extension SimulatedNode {
     if !device.instances.isEmpty { resources.devices = [device] }
     node.nodeResources = resources
     if plan.hasVolumes { node.addPlugin(attaches: plan.attachesVolumes) }
+    // One node in some clusters is of an older release.
+    if plan.hasRollouts, place != 5 { node.attributes[Node.standbyAttribute] = "1" }
     registration = node
   }
 }

@@ -96,11 +96,14 @@ struct StateCheck {
     guard let node = reader.node(id)?.value else { return nil }
     let holding = reader.allocations(onNode: id).map(\.value).filter(\.holdsResources)
     let present = Set(holding.map(\.id))
-    let now = holding.filter { $0.startsAfter.allSatisfy { !present.contains($0) } }
+    let now = holding.filter { !$0.sharesRoom && $0.startsAfter.allSatisfy { !present.contains($0) } }
     if let found = exceeded(now, node) { return "\(node.name) \(found)" }
-    if let found = exceeded(holding.filter { $0.desiredStatus == .run }, node) {
-      return "\(node.name) in the end \(found)"
+    // Standbys in their predecessors' room may all be cancelled, or all be released.
+    let staying: [StoredAllocation] = holding.filter { $0.desiredStatus == .run && !$0.sharesRoom }
+    let released: [StoredAllocation] = staying.map { old in
+      holding.first { $0.sharesRoom && $0.previousAllocation == old.id } ?? old
     }
+    if let found = exceeded(staying, node) ?? exceeded(released, node) { return "\(node.name) in the end \(found)" }
     var owners: [String: StoredAllocation] = [:]
     for allocation in now {
       for thing in things(of: allocation) {
@@ -144,7 +147,9 @@ struct StateCheck {
   private static func names(of key: JobKey, _ reader: StateReader) -> String? {
     var seen: [String: StoredAllocation] = [:]
     for allocation in reader.allocations(ofJob: key).map(\.value) where !allocation.isTerminal {
-      if allocation.deploymentStatus?.canary == true || allocation.clientStatus == .unknown { continue }
+      if allocation.deploymentStatus?.canary == true || allocation.isStandby || allocation.clientStatus == .unknown {
+        continue
+      }
       // One that is to go is there until its stand-in may come.
       var name = allocation.name
       if allocation.job.value.runsOnEveryNode { name += " on \(allocation.nodeID)" }

@@ -87,6 +87,14 @@ public enum Occurrence: Int, CaseIterable, Sendable {
   case minorityInTrouble
   case diskPutBack
 
+  // Rollouts.
+  case standbyReleased
+  case standbyFailed
+  case standbyCancelled
+  case turnTaken
+  case turnReverted
+  case turnHalted
+
   /// Whether runs of a family are to have it.
   public func isExpected(of family: Family) -> Bool {
     switch family {
@@ -103,6 +111,7 @@ public enum Occurrence: Int, CaseIterable, Sendable {
         .crash, .messageCut, .messageCutOneWay, .slowSync, .diskFull, .heldByPause, .clockDrift, .clockJump,
         .minorityInTrouble, .diskPutBack,
       ].contains(self)
+    case .rollouts: rawValue >= Occurrence.standbyReleased.rawValue
     case .cluster: rawValue < Occurrence.voterCrash.rawValue
     }
   }

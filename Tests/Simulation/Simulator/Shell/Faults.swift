@@ -77,6 +77,8 @@ public enum Family: String, CaseIterable, Sendable {
   case minority
   /// Whole servers, worker nodes and jobs.
   case cluster
+  /// The same with nodes that prepare standbys, and a configuration that changes.
+  case rollouts
 }
 
 /// Everything that a seed decides about a run before it begins.
@@ -131,6 +133,8 @@ public struct Plan: Sendable {
   public var restoresStates = false
   /// Jobs claim CSI volumes.
   public var hasVolumes: Bool = false
+  /// Whether nodes prepare standbys and take turns with a changing configuration.
+  public var hasRollouts: Bool = false
   /// Their plugin has a controller that attaches them. Otherwise every node can write to them, as with NFS.
   public var attachesVolumes: Bool = true
   /// Operators change policies, roles and tokens.
@@ -345,7 +349,9 @@ public struct Plan: Sendable {
     case .registers: self.init(seed: seed)
     case .elections: self.init(elections: seed)
     case .minority: self.init(minority: seed)
-    case .cluster: self.init(cluster: seed)
+    case .cluster, .rollouts:
+      self.init(cluster: seed)
+      hasRollouts = family == .rollouts
     }
   }
 

@@ -92,6 +92,8 @@ struct FieldListTests {
     HostVolumeMessage.self, HostVolumeOutcome.self, NodeRecordRunsRequest.self, NodeRecordRunsResponse.self,
     TaskRun.self, DeploymentFailure.self,
     WaitConfig.self,
+    SourceChange.self, TemplateStatus.self, TemplateOrder.self, TemplatePromotionResponse.self, ResolvedImage.self,
+    ImageLookupRequest.self, ImageLookupResponse.self,
     WorkloadIdentity.self,
   ]
 

@@ -64,6 +64,7 @@ private func allocationPairs(_ allocation: Allocation, _ invocation: Invocation)
     pairs.append(("Deployment Health", health))
     if allocation.deploymentStatus?.canary == true { pairs.append(("Canary", "true")) }
   }
+  if allocation.isStandby { pairs.append(("Standby", "true")) }
   for (image, digest) in allocation.imageDigests.sorted(by: { $0.key < $1.key }) {
     pairs.append(("Image", "\(image)@\(digest)"))
   }

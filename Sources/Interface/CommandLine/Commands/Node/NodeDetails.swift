@@ -129,7 +129,7 @@ struct NodeDetails {
 
   private func printAllocated(_ node: Node, _ allocations: [Allocation]) {
     guard let total = node.nodeResources else { return }
-    let running = allocations.filter { [.pending, .running, .unknown].contains($0.clientStatus) }
+    let running = allocations.filter { $0.takesRoom }
     let resources = running.compactMap(\.allocatedResources)
     let tasks = resources.flatMap { $0.tasks.values }
     let cpu = tasks.reduce(0) { $0 + $1.cpu.cpuShares }
@@ -151,7 +151,7 @@ struct NodeDetails {
   /// Each device with its health and how many of its slots are held.
   private func printDevices(_ node: Node, _ allocations: [Allocation]) {
     let held: [AllocatedDeviceResource] = allocations.filter {
-      [.pending, .running, .unknown].contains($0.clientStatus)
+      $0.takesRoom
     }
     .compactMap(\.allocatedResources).flatMap { $0.tasks.values.flatMap(\.devices) }
     var rows: [[String]] = []
@@ -262,5 +262,12 @@ struct NodeDetails {
     guard !allocations.isEmpty else { return section("Allocations", "No allocations placed") }
     let stubs = allocations.map { AllocationListStub($0, jobType: $0.job?.type ?? .service, resources: false) }
     section("Allocations", allocationTable(stubs, invocation))
+  }
+}
+
+extension Allocation {
+  /// A standby in its predecessor's room is not counted beside that one.
+  fileprivate var takesRoom: Bool {
+    !clientStatus.isTerminal && !(isStandby && startsAfter.contains(previousAllocation))
   }
 }

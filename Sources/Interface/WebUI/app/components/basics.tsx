@@ -11,7 +11,7 @@ const tones: Record<string, string[]> = {
   good: ["running", "healthy", "ready", "alive", "successful", "succeeded", "success", "active", "schedulable", "passing"],
   bad: ["failed", "failing", "failure", "lost", "down", "unhealthy", "memory-limit", "host-memory", "not-started", "critical"],
   warning: ["blocked", "degraded", "unknown", "disconnected", "draining", "ineligible", "paused", "unavailable", "warning"],
-  busy: ["pending", "starting", "deploying", "initializing", "canary", "leader"],
+  busy: ["pending", "preparing", "starting", "deploying", "initializing", "canary", "leader"],
 };
 
 export function toneOf(status: string): string {

@@ -17,6 +17,7 @@ function stateOf(allocation: AllocationStub, failsChecks: boolean): string {
   if (DeploymentStatus?.Healthy === false) return "unhealthy";
   if (ClientStatus === "complete") return "stopped";
   if (DesiredStatus !== "run") return "stopping";
+  if (allocation.Standby) return "preparing";
   if (!DeploymentStatus?.Healthy) return DeploymentStatus || ClientStatus === "pending" ? "starting" : "running";
   const isRestarting = Object.values(TaskStates ?? {}).some((task) => task.State === "pending" && task.Restarts > 0);
   return failsChecks || isRestarting || ClientStatus === "pending" ? "unhealthy" : "healthy";

@@ -162,6 +162,7 @@ export interface AllocationStub {
   DeploymentStatus: { Canary: boolean; Healthy: boolean | null } | null;
   AllocatedResources: { Tasks: Dictionary<TaskResources>; Shared: { Ports: List<Port> } } | null;
   NextAllocation: string;
+  Standby?: boolean;
   CreateTime: number;
   ModifyTime: number;
 }

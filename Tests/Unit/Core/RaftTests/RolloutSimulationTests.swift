@@ -1,0 +1,22 @@
+import Simulation
+import Testing
+
+/// Clusters with standbys and a changing configuration. `make sim` runs many more seeds.
+@Suite struct RolloutSimulationTests {
+  @Test func rolloutsKeepToMaxParallelAndComeToAnEnd() {
+    var coverage = Coverage()
+    // In 5 and 24 a turn took a second instance down beside one that had failed in a deployment.
+    for seed in [1, 2, 3, 4, 5, 6, 7, 8, 18, 24] as [UInt64] {
+      let result = Simulator(Plan(.rollouts, seed: seed)).run()
+      #expect(result.failure == nil, "seed \(seed)")
+      coverage.add(result.coverage)
+    }
+    #expect(coverage.missing(from: .rollouts).isEmpty)
+  }
+
+  @Test(arguments: [ShellBug.beginsStandbys, .takesNoTurns])
+  func deliberateMistakesAreCaught(bug: ShellBug) {
+    #expect(
+      (1...40 as ClosedRange<UInt64>).contains { Simulator(Plan(.rollouts, seed: $0), bug: bug).run().failure != nil })
+  }
+}
