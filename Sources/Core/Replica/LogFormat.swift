@@ -33,9 +33,11 @@ struct PeerFormats: Sendable {
   }
 
   /// The member, voter or not, that reads the least; nil if all read what this version does.
-  func oldestReader(in membership: Membership, besides ourselves: ServerID) -> (server: ServerID, format: UInt8)? {
+  func oldestReader(in membership: Membership, besides ourselves: ServerID, assuming unknown: UInt8 = LogFormat.oldest)
+    -> (server: ServerID, format: UInt8)?
+  {
     membership.members.filter { $0.id != ourselves }
-      .map { (server: $0.id, format: formats[$0.id] ?? LogFormat.oldest) }
+      .map { (server: $0.id, format: formats[$0.id] ?? max(unknown, LogFormat.oldest)) }
       .filter { $0.format < LogFormat.newest }
       .min { $0.format < $1.format }
   }
@@ -53,10 +55,11 @@ extension Replica {
     formatFailure(needing: state.reader.logFormat(neededBy: entry))
   }
 
-  /// Every member reads what the log holds already, also one that gossip does not know at the moment.
+  /// A member that gossip does not know at the moment reads what the log holds already, or it would not be one.
   private func formatFailure(needing needed: UInt8) -> ProposalFailure? {
-    guard needed > max(peerFormats.floor, state.reader.logFormat),
-      let oldest = peerFormats.oldestReader(in: core.membership.membership, besides: id), oldest.format < needed
+    guard needed > peerFormats.floor,
+      let oldest = peerFormats.oldestReader(
+        in: core.membership.membership, besides: id, assuming: state.reader.logFormat), oldest.format < needed
     else { return nil }
     return .unreadable(by: oldest.server, reads: oldest.format, needed: needed)
   }

@@ -12,7 +12,9 @@ struct TemplateRollouts {
 
   mutating func begin(_ state: StateReader) {
     self = TemplateRollouts()
-    for (_, allocation) in state.allocations { note(allocation.value) }
+    for (_, allocation) in state.allocations where allocation.value.condition.templates != nil {
+      note(allocation.value)
+    }
   }
 
   mutating func note(_ allocation: StoredAllocation) {

@@ -202,6 +202,9 @@ struct GroupCensus {
         note(Trouble(.rollout, "a replacement on node \"\(standby.nodeName)\"\(step)", of: standby.id))
       } else if standby.clientStatus == .failed, isRetried {
         note(Trouble(.impaired, "a replacement could not be prepared: \(Self.end(of: standby))", of: standby.id))
+      } else if isRetried, job.queued[counts.name] ?? 0 > 0 {
+        let text: String = "a replacement cannot be placed" + obstacle
+        note(Trouble(.impaired, text, of: previous.id))
       }
     }
   }

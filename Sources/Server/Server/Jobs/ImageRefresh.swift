@@ -34,7 +34,7 @@ struct ImageRefresh: Sendable {
       let own: [StoredAllocation] = all.filter { $0.groupName == group.name }
       guard let found = try await Self.lookUp(group, through: own, state, clients) else {
         warnings.append(
-          "the images of group \"\(group.name)\" were not refreshed, because no allocation that could be asked has them yet: refresh again when the group runs"
+          "the images of group \"\(group.name)\" were not refreshed, because no node could be asked: refresh again when the group runs them on a client of release 0.3 or later"
         )
         continue
       }

@@ -158,6 +158,7 @@ private struct DrainMonitor {
     for allocation in allocations { known[allocation.id] = Known(allocation) }
     var isFirst = allocations.isEmpty
     var saidAllMarked = false
+    var (told, nextLook): (Set<String>, ContinuousClock.Instant) = ([], .now + Self.explanationInterval)
     var nodeIndex: UInt64 = 0
     while true {
       // Waits on the node, whose record changes last; a short wait lets what allocations do be seen meanwhile.
@@ -170,6 +171,10 @@ private struct DrainMonitor {
       let left = allocations.filter { allocation in
         !allocation.clientStatus.isTerminal
           && !(ignoresSystem && allocation.job?.type == .system)
+      }
+      if current.drainStrategy != nil, .now >= nextLook {
+        nextLook = .now + Self.explanationInterval
+        for line in troubles(of: left) where told.insert(line).inserted { say(line) }
       }
       if current.drainStrategy != nil, !saidAllMarked, !known.isEmpty,
         left.allSatisfy({ $0.desiredTransition.migrate == true || $0.desiredStatus != .run })
@@ -188,6 +193,19 @@ private struct DrainMonitor {
       say("Node \"\(node.id)\" drain was cancelled")
       return 1
     }
+  }
+
+  private static let explanationInterval: Duration = .seconds(10)
+
+  /// What is wrong with the services that still run here, such as a replacement that cannot be prepared or a halted rollout.
+  private func troubles(of left: [Allocation]) -> [String] {
+    let jobs: Set<[String]> = Set(
+      left.filter { $0.desiredStatus == .run && $0.job?.type == .service }.map { [$0.namespace, $0.jobID] })
+    return jobs.compactMap { key in
+      // An extra: the token may not read the job.
+      let health: JobHealth? = try? client.get("/v1/job/\(key[1].pathEncoded)/health", namespace: key[0])
+      return health.flatMap { $0.status == .degraded ? "Job \"\(key[1])\": \($0.reason)" : nil }
+    }.sorted()
   }
 
   private func report(_ allocations: [Allocation], _ known: inout [Identifier: Known], isFirst: Bool) {

@@ -15,6 +15,22 @@ extension JobDifference {
         !group.staticPorts.isEmpty
           || group.tasks.contains { ($0.resources?.cores ?? 0) > 0 || $0.resources?.devices.isEmpty == false }
       },
+      scheduling.group(
+        "before the old allocation stops", say: "in an update, artifacts may be fetched before its prestart tasks run"
+      ) { group, job in
+        job.isLongRunning && group.tasks.contains { $0.lifecycle?.hook == "prestart" && $0.kind.isEmpty }
+          && group.tasks.contains { !$0.artifacts.isEmpty }
+      },
+      scheduling.group("[one digest]", say: "a revert returns to the image's recorded digest, not to its tag") {
+        group, _ in
+        group.update?.autoRevert == true && group.tasks.contains(where: \.isContainer)
+      },
+      Section("Templates").group(
+        "[take turns]", say: "a changed variable, key or secret restarts max_parallel allocations at a time"
+      ) { group, job in
+        job.rollingUpdate(of: group) != nil && (job.type == .system || group.count ?? 1 > 1)
+          && group.tasks.flatMap(\.templates).contains { $0.changeMode ?? "restart" == "restart" }
+      },
       scheduling.group("`auto_revert` returns to", say: "the version that auto_revert returns to gets no canaries") {
         group, _ in
         group.update?.autoRevert == true && (group.update?.canary ?? 0) > 0
