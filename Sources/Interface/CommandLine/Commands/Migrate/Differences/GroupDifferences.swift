@@ -26,7 +26,7 @@ extension JobDifference {
         group.update?.autoRevert == true && group.tasks.contains(where: \.isContainer)
       },
       Section("Templates").group(
-        "[take turns]", say: "a changed variable, key or secret restarts max_parallel allocations at a time"
+        "to restart for a changed", say: "a changed variable, key or secret restarts max_parallel allocations at a time"
       ) { group, job in
         job.rollingUpdate(of: group) != nil && (job.type == .system || group.count ?? 1 > 1)
           && group.tasks.flatMap(\.templates).contains { $0.changeMode ?? "restart" == "restart" }
