@@ -129,7 +129,10 @@ import Testing
       try await until("it knows what it has forgotten", orSay: { group.logs }) {
         back.logText.contains("its disk is older than what it acknowledged")
       }
-      let refused = try await back.serai("job", "status")
+      let refused = try await eventually("its API is up") {
+        let outcome = try await back.serai("job", "status")
+        return outcome.errors.contains("the agent is starting") ? nil : outcome
+      }
       try #require(refused.code == 1 && refused.errors.contains("empty its data directory"), "\(refused)")
       try await leader.make(namespace: "and-on")
     }

@@ -90,7 +90,8 @@ import Testing
       }
       for name in ["one", "two"] {
         let allocation = try await agent.allocation(of: name, being: "running")
-        try await agent.succeeds(
+        // The task may end first and take the command with it.
+        _ = try await agent.serai(
           "alloc", "exec", "-i=false", "-task", "a", allocation.id, "touch", "/alloc/data/enough")
         _ = try await agent.allocation(of: name, being: "complete")
       }
@@ -221,7 +222,7 @@ import Testing
       try await agent.succeeds("alloc", "exec", "-i=false", "-task", "a", running.id, "touch", "/alloc/data/look")
       try await until("the other has looked") { try await agent.log(running, "b").hasSuffix("end\n") }
       #expect(try await agent.log(running, "b") == "api.sock\nend\n")
-      try await agent.succeeds("alloc", "exec", "-i=false", "-task", "a", running.id, "touch", "/alloc/data/enough")
+      _ = try await agent.serai("alloc", "exec", "-i=false", "-task", "a", running.id, "touch", "/alloc/data/enough")
       _ = try await agent.allocation(of: "secrets", being: "complete")
     }
   }

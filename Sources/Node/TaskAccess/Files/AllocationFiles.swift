@@ -101,12 +101,12 @@ public struct AllocationFiles: Sendable {
     let directory = directory
     guard offset >= 0 else { throw ClientError(.invalid, "offset must not be negative") }
     // Whatever cannot be read is refused here, before an answer has begun.
-    let size = try await BlockingPool.node.run { () throws(ClientError) in
-      let file = try Self.openRegular(relative, beneath: directory)
-      do throws(SystemError) { return Int64(clamping: try file.status().size) } catch { throw Self.error(error, path) }
+    let (file, size): (OpenFile, Int64) = try await BlockingPool.node.run { () throws(ClientError) in
+      let file: OpenFile = OpenFile(try Self.openRegular(relative, beneath: directory))
+      do throws(SystemError) { return (file, Int64(clamping: try file.descriptor.status().size)) } catch { throw Self.error(error, path) }
     }
     let start = fromEnd ? max(size - offset, 0) : offset
-    return FileFollower(files: self, path: path, offset: start, end: follow ? nil : size)
+    return FileFollower(files: self, path: path, offset: start, whole: follow ? nil : (file, size))
   }
 
   // MARK: - Paths
