@@ -8,6 +8,8 @@ public struct TemplateTurns {
   private let all: [StoredAllocation]
   private let limit: Int
   private let count: Int
+  private let isDeploying: Bool
+  private let lacksRoom: Bool
   /// Those that hold changes back and have no turn, the one whose last turn is longest ago first.
   private let asking: [StoredAllocation]
   /// The changes that have broken an allocation, as orders to halt.
@@ -16,6 +18,8 @@ public struct TemplateTurns {
   init(_ group: TaskGroup, of job: Job, _ all: [StoredAllocation], _ state: StateReader) {
     (self.state, self.all, count) = (state, all, group.count ?? 1)
     limit = job.rollingUpdate(of: group).map { $0.maxParallel ?? 1 } ?? .max
+    isDeploying = state.latestDeployment(ofJob: job.key)?.value.status == .running
+    lacksRoom = state.job(job.key)?.queued[group.name] ?? 0 > 0
     asking = all.filter(\.asksForTemplateTurn).sorted {
       ($0.templateOrder?.index ?? 0, $0.nameIndex, $0.id) < ($1.templateOrder?.index ?? 0, $1.nameIndex, $1.id)
     }
@@ -112,23 +116,20 @@ public struct TemplateTurns {
       asking.contains(where: \.wasHalted)
       || all.contains { $0.templates.phase == .broken || missing.contains($0.id) && !$0.templates.failed.isEmpty }
     return all.filter { allocation in
-      let isAwaited: Bool =
-        isResuming
-        || state.deployment(allocation.deploymentID)?.value.status == .running
-          && allocation.deploymentStatus?.canary != true
-      if allocation.isTerminal { return isAwaited && missing.contains(allocation.id) }
+      let isDeployed: Bool = isDeploying && !allocation.deploymentID.isNone && allocation.deploymentStatus?.canary != true
+      // A deployment has a deadline. Without one, what finds no room would be waited for for ever.
+      if allocation.isTerminal { return (isDeployed || isResuming && !lacksRoom) && missing.contains(allocation.id) }
       guard isHeardOf(allocation) else { return false }
       if allocation.isStandby || allocation.hasTemplateTurn { return true }
       if allocation.asksForTemplateTurn { return !serves(allocation) }
-      return isUnproven(allocation) || isAwaited && !serves(allocation)
+      return isUnproven(allocation) || (isDeployed || isResuming) && !serves(allocation)
     }
   }
 
   private func isUnproven(_ allocation: StoredAllocation) -> Bool {
     guard allocation.deploymentStatus?.healthy == nil, allocation.deploymentStatus?.canary != true else { return false }
     if allocation.deploymentID.isNone { return allocation.job.value.type == .service }
-    return state.deployment(allocation.deploymentID)?.value.isActive == true
-      && allocation.group?.update?.healthCheck != "manual"
+    return allocation.group?.update?.healthCheck != "manual"
   }
 
   /// The failed allocations whose place is still empty.

@@ -17,20 +17,19 @@ struct TemplateDryRun: Sendable {
     _ all: TaskTemplates, of task: JobTask, in plan: AllocationPlan, lacksArtifacts: Bool,
     report: @Sendable (TaskEvent) async -> Void
   ) async throws(ClientError) {
-    // Devices and the mesh add variables, and earlier templates files.
+    // Devices and the mesh add variables.
     let hasAllVariables: Bool = plan.devices(of: task.name).isEmpty && task.kind.isEmpty
-    for (index, template) in all.templates.enumerated() {
-      let hasAllFiles: Bool = index == 0 && !lacksArtifacts && !plan.getsFilesLater(task) && plan.group.tasks.count == 1
+    for template in all.templates {
       let rendering: TemplateRendering = all.rendering(template)
       _ = try rendering.destination()
       var (text, awaited): ([UInt8]?, String) = (nil, "")
       let source: String? = await rendering.sourceText()
-      while !plan.namesOwnAddress(source ?? "", of: task) {
+      let awaitsSource: Bool = source == nil && (lacksArtifacts || plan.mayGetLater(template.sourcePath ?? "", task))
+      while !awaitsSource, !plan.namesOwnAddress(source ?? "", of: task) {
         let result: TemplateRendering.Result = try await rendering.render()
         answers.merge(result.answers) { _, new in new }
-        let readsFiles: Bool =
-          source == nil || result.sources.files.count > (template.sourcePath?.isEmpty == false ? 1 : 0)
-        if readsFiles && !hasAllFiles || !hasAllVariables && !result.isComplete { break }
+        let readsFiles: Bool = result.sources.files.count > (template.sourcePath?.isEmpty == false ? 1 : 0)
+        if readsFiles || !hasAllVariables && !result.isComplete { break }
         if let problem = result.problem { throw problem }
         if result.isComplete { text = result.text }
         if result.missing.allSatisfy({ plan.mayMake($0.arguments.first?.description ?? "", for: task) }) { break }

@@ -23,6 +23,15 @@ extension AllocationPlan {
     !tasks(before: task).isEmpty || group.ephemeralDisk?.keepsData == true
   }
 
+  /// The same for one file, which another task or one of the task's templates may write too.
+  package func mayGetLater(_ path: String, _ task: JobTask) -> Bool {
+    let name: Substring = path.split(separator: "/").last ?? ""
+    return getsFilesLater(task) || group.tasks.count > 1 && path.lowercased().contains("alloc")
+      || task.templates.contains { other in
+        other.sourcePath != path && [other.destPath, other.embeddedTmpl].contains { $0?.contains(name) == true }
+      }
+  }
+
   /// Whether another task may make the variable, secret or image of this name. One that starts earlier needs only credentials.
   package func mayMake(_ name: String, for task: JobTask, byCredentials: Bool = true) -> Bool {
     let earlier: [JobTask] = tasks(before: task)

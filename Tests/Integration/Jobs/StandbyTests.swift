@@ -94,6 +94,7 @@ extension Agent {
       for (text, cause) in [
         (job(artifact(files.address + "/typo")), "404"), (job("user = \"nobodi\""), "no user \"nobodi\""),
         (job(template("{{ parseInt `x` }}")), "parseInt"), (needsVariable, "nomad/jobs/web"),
+        (job(template("1") + "template {\n source = \"local/typo\"\n destination = \"local/b\"\n}"), "read its source"),
       ] {
         let outcome = try await run(text)
         try #require(

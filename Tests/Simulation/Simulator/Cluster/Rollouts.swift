@@ -33,6 +33,7 @@ struct RolloutWorld {
   /// The guarded service's instances that an update or a turn has taken down, and that do not serve again yet.
   var down: Set<UInt32> = []
   var wasRestored: Bool = false
+  var lacksRoom: Bool = false
   /// The servers cannot spare an allocation of which they have not heard yet that it runs.
   var stoppedWhileRunning: Set<Identifier> = []
   /// Each allocation as the last entry has left it.
@@ -187,9 +188,19 @@ extension ClusterWorkload {
     where row.value.status == .failed && row.value.jobID == RolloutWorld.guarded {
       rollouts.down = []
     }
+    // Nor must what finds no room.
+    for case .evaluation(let row) in changes.records
+    where row.value.jobID == RolloutWorld.guarded && row.value.status == .complete {
+      rollouts.lacksRoom = row.value.queuedAllocations.values.contains { $0 > 0 }
+    }
     var after: [Identifier: StoredAllocation] = [:]
     for case .allocation(let row) in changes.records { after[row.value.id] = row.value }
     defer { rollouts.records.merge(after) { _, new in new } }
+    if rollouts.lacksRoom {
+      let placed: [UInt32] = rollouts.records.merging(after) { _, new in new }.values
+        .filter { $0.jobKey.id == RolloutWorld.guarded && !$0.isTerminal && !$0.isStandby }.map(\.nameIndex)
+      rollouts.down.formIntersection(placed)
+    }
     for (id, new) in after.sorted(by: { $0.key < $1.key }) {
       guard let old = rollouts.records[id] else { continue }
       if !old.isTerminal, old.clientStatus == .running, new.isServerTerminal { rollouts.stoppedWhileRunning.insert(id) }
