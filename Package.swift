@@ -307,7 +307,8 @@ let testPrograms: [Target] = [
   .executableTarget(
     name: "serai-bench",
     dependencies: [
-      "Codec", "Drivers", "HTTP", "Isolation", "Linux", "Model", "Scheduler", "State", "Supervisor", "Transport",
+      "Async", "Codec", "Drivers", "HTTP", "Isolation", "Linux", "Log", "Model", "Scheduler", "ServerConnection",
+      "State", "Supervisor", "TLS", "Templates", "Transport",
     ],
     path: "Tests/Benchmarks/serai-bench", swiftSettings: strict),
   .executableTarget(
@@ -384,7 +385,7 @@ let testTargets: [Target] = [
     "Server/ServerTests",
     [
       "ACL", "Async", "Codec", "HCL", "JWT", "Jobspec", "Linux", "Log", "Model", "Raft", "Replica", "Scheduler",
-      "Server", "State", "Storage", "TLS", "TestJobfiles", "TestKit", "Transport",
+      "Server", "ServerConnection", "State", "Storage", "TLS", "TestJobfiles", "TestKit", "Transport",
     ]),
 
   tests("Node/ProxyTests", ["CNet", "Codec", "Linux", "Net", "Proxy", "ProxyConfig", "TestKit", "serai-proxy"]),
@@ -423,7 +424,7 @@ let testTargets: [Target] = [
   tests("Node/TemplatesTests", ["Codec", "Linux", "Model", "TemplateEngine", "Templates", "TestKit", "Workload"]),
   tests("Node/FingerprintTests", ["ClientConfig", "Codec", "Fingerprint", "Linux", "Model", "TestKit", "Workload"]),
   tests("Node/MeshTests", ["Codec", "ConsulAPI", "Mesh", "Model", "ProxyConfig", "Workload"]),
-  tests("Node/ServerConnectionTests", ["Codec", "Model", "ServerConnection"]),
+  tests("Node/ServerConnectionTests", ["Async", "Codec", "Model", "ServerConnection"]),
   tests("Node/SockaddrTests", ["Net", "Sockaddr"]),
   tests("Node/VolumesTests", ["Codec", "Drivers", "Linux", "Model", "TestKit", "Volumes", "Workload"]),
   tests(

@@ -126,20 +126,21 @@ def busybox_job(name: str, arguments: Sequence[str], kind: str = "batch", count:
 
 
 class Agent:
-    """A running agent that is both server and client. `running_agent` creates one."""
+    """A running agent. `running_agent` creates one that is both server and client."""
 
     def __init__(self, program: Path, folder: Path, process: subprocess.Popen[bytes]) -> None:
         self.program: Path = program
         self.folder: Path = folder
         self.process: subprocess.Popen[bytes] = process
         self.is_nomad: bool = program.name == "nomad"
+        self.port: int = PORT
         self.headers: dict[str, str] = {}
         self.tls: ssl.SSLContext | None = None
 
     def call(self, method: str, path: str, body: Any = None) -> Any:
         """Sends one API request and returns the decoded answer."""
         connect = functools.partial(http.client.HTTPSConnection, context=self.tls) if self.tls else http.client.HTTPConnection
-        with contextlib.closing(connect("127.0.0.1", PORT, timeout=120)) as connection:
+        with contextlib.closing(connect("127.0.0.1", self.port, timeout=120)) as connection:
             connection.request(method, path, None if body is None else json.dumps(body), self.headers)
             response = connection.getresponse()
             text = response.read()
@@ -269,10 +270,10 @@ def running_agent(
             agent.stop_jobs()
             agent.call("PUT", "/v1/system/gc")
     finally:
-        _remove(agent, cgroup)
+        remove_agent(agent, cgroup)
 
 
-def _remove(agent: Agent, cgroup: str) -> None:
+def remove_agent(agent: Agent, cgroup: str) -> None:
     """Ends the agent and its helpers, then removes its mounts, files and cgroups."""
     agent.process.send_signal(signal.SIGINT)
     with contextlib.suppress(subprocess.TimeoutExpired):
@@ -294,12 +295,13 @@ def _remove(agent: Agent, cgroup: str) -> None:
                 os.rmdir(path)
 
 
+def figure(value: float) -> str:
+    """A number as the tables show it."""
+    return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
+
+
 def print_table(serai: dict[str, float], peer: dict[str, float], peer_name: str = "Nomad") -> None:
     """Prints figures, of which less is better, as a Markdown table. The keys name the rows and their units."""
-
-    def figure(value: float) -> str:
-        return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
-
     print(f"| what | Serai | {peer_name} | ratio |\n|---|---|---|---|")
     for what, ours in serai.items():
         theirs = figure(peer[what]) if what in peer else ""

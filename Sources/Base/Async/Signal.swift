@@ -13,6 +13,8 @@ public final class Signal: Sendable {
     var mark: Mark = Mark()
     var lastWaiter: UInt64 = 0
     var waiters: [UInt64: CheckedContinuation<Bool, Never>] = [:]
+    /// Of those who wait for several signals.
+    var relays: [ObjectIdentifier: Signal] = [:]
   }
 
   private let state: Mutex<State> = Mutex(State())
@@ -25,12 +27,13 @@ public final class Signal: Sendable {
 
   /// Wakes all waiters. May be called from any thread.
   public func notify() {
-    let waiters: [UInt64: CheckedContinuation<Bool, Never>] = state.withLock { state in
+    let before: State = state.withLock { state in
       state.mark.count += 1
       defer { state.waiters = [:] }
-      return state.waiters
+      return state
     }
-    for waiter in waiters.values { waiter.resume(returning: true) }
+    for waiter in before.waiters.values { waiter.resume(returning: true) }
+    for relay in before.relays.values { relay.notify() }
   }
 
   /// Waits for the first change after `mark`. False if the time was over or the task was cancelled before.
@@ -71,5 +74,14 @@ public final class Signal: Sendable {
         return false
       }
     }
+  }
+
+  /// Waits for the first change of any of several signals, each after its mark.
+  public static func wait(forAnyOf signals: [(signal: Signal, mark: Mark)], for limit: Duration? = nil) async {
+    let relay: Signal = Signal()
+    let (id, mark): (ObjectIdentifier, Mark) = (ObjectIdentifier(relay), relay.mark)
+    for (signal, _) in signals { signal.state.withLock { $0.relays[id] = relay } }
+    if signals.allSatisfy({ $0.signal.mark == $0.mark }) { await relay.wait(after: mark, for: limit) }
+    for (signal, _) in signals { signal.state.withLock { $0.relays[id] = nil } }
   }
 }

@@ -18,8 +18,9 @@ public struct TemplateTurns {
   init(_ group: TaskGroup, of job: Job, _ all: [StoredAllocation], _ state: StateReader) {
     (self.state, self.all, count) = (state, all, group.count ?? 1)
     limit = job.rollingUpdate(of: group).map { $0.maxParallel ?? 1 } ?? .max
-    isDeploying = state.latestDeployment(ofJob: job.key)?.value.status == .running
-    lacksRoom = state.job(job.key)?.queued[group.name] ?? 0 > 0
+    let key: JobKey = JobKey(job.namespace ?? "default", job.id)
+    isDeploying = state.latestDeployment(ofJob: key)?.value.status == .running
+    lacksRoom = state.job(key)?.queued[group.name] ?? 0 > 0
     asking = all.filter(\.asksForTemplateTurn).sorted {
       ($0.templateOrder?.index ?? 0, $0.nameIndex, $0.id) < ($1.templateOrder?.index ?? 0, $1.nameIndex, $1.id)
     }
@@ -116,7 +117,8 @@ public struct TemplateTurns {
       asking.contains(where: \.wasHalted)
       || all.contains { $0.templates.phase == .broken || missing.contains($0.id) && !$0.templates.failed.isEmpty }
     return all.filter { allocation in
-      let isDeployed: Bool = isDeploying && !allocation.deploymentID.isNone && allocation.deploymentStatus?.canary != true
+      let isDeployed: Bool =
+        isDeploying && !allocation.deploymentID.isNone && allocation.deploymentStatus?.canary != true
       // A deployment has a deadline. Without one, what finds no room would be waited for for ever.
       if allocation.isTerminal { return (isDeployed || isResuming && !lacksRoom) && missing.contains(allocation.id) }
       guard isHeardOf(allocation) else { return false }

@@ -1,33 +1,55 @@
 // The catalog of services of provider `consul`. Like the registrations of provider `nomad` it is a view of the allocations.
 // As in Consul, names are shared by all namespaces and compared without case.
 
-import Codec
+public import Codec
 public import Model
 
 extension StoredAllocation {
   /// Its services in the catalog: none of an allocation that has ended or whose node is not heard of.
   public var catalogServices: [OfferedService] {
-    guard let services = rare?.value.services, !services.isEmpty, !isClientTerminal, clientStatus != .unknown else {
-      return []
+    liveServices.filter { $0.catalog != nil }
+  }
+
+  /// - Parameter name: in lower case.
+  func catalogServices(named name: String) -> [OfferedService] {
+    // By index and without making strings: this runs for each of an allocation's names.
+    let all: [OfferedService] = liveServices
+    return all.indices.filter { all[$0].name.isLowercased(name) && all[$0].catalog != nil }.map { all[$0] }
+  }
+}
+
+extension String {
+  /// `lowercased() == other`.
+  fileprivate func isLowercased(_ other: String) -> Bool {
+    for (own, wanted) in zip(utf8, other.utf8) where own != wanted {
+      return (own >= 0x80 || own | 0x20 == wanted) && lowercased() == other
     }
-    return services.filter { $0.catalog != nil }
+    return utf8.count == other.utf8.count
   }
 }
 
 extension StateReader {
   /// The instances of a service in the catalog, by allocation.
   public func catalogInstances(of name: String) -> [CatalogInstance] {
-    let name = name.lowercased()
-    guard let offers = catalog[Name(name)] else { return [] }
-    return offers.allocations.flatMap { id, _ -> [CatalogInstance] in
-      guard let allocation = allocations[id]?.value else { return [] }
-      let node = node(allocation.nodeID).map { CatalogNode($0.value) } ?? CatalogNode()
-      return allocation.catalogServices.filter { $0.name.lowercased() == name }.map { service in
-        var instance = CatalogInstance()
-        instance.id = service.id(allocation: id, group: allocation.groupName)
-        (instance.namespace, instance.node, instance.service) = (allocation.jobKey.namespace, node, service)
-        return instance
-      }
+    let name: String = name.lowercased()
+    return catalog[Name(name)]?.allocations.flatMap { instances(of: $0.key) { $0.catalogServices(named: name) } } ?? []
+  }
+
+  /// The instances on a node, by name.
+  public func catalogInstances(on node: Identifier) -> [CatalogInstance] {
+    (allocationsByNode[node] ?? IdentifierSet()).flatMap { instances(of: $0.key, \.catalogServices) }
+      .sorted { Name($0.service.name.lowercased()) < Name($1.service.name.lowercased()) }
+  }
+
+  /// Some of an allocation's services.
+  func instances(of id: Identifier, _ choose: (StoredAllocation) -> [OfferedService]) -> [CatalogInstance] {
+    guard let allocation = allocations[id]?.value else { return [] }
+    let node: CatalogNode = node(allocation.nodeID).map { CatalogNode($0.value) } ?? CatalogNode()
+    return choose(allocation).map { service in
+      var instance: CatalogInstance = CatalogInstance()
+      instance.id = service.id(allocation: id, group: allocation.groupName)
+      (instance.namespace, instance.node, instance.service) = (allocation.jobKey.namespace, node, service)
+      return instance
     }
   }
 
@@ -51,11 +73,26 @@ extension State {
   mutating func updateCatalog(_ old: StoredAllocation?, _ new: StoredAllocation?, _ changes: inout Changes) {
     let (before, after) = (old?.catalogServices ?? [], new?.catalogServices ?? [])
     guard before != after, let allocation = new ?? old else { return }
-    let changed = before.filter { !after.contains($0) } + after.filter { !before.contains($0) }
-    for name in changed.map({ $0.name.lowercased() }) {
-      setCatalog(name, isOffered: after.contains { $0.name.lowercased() == name }, by: allocation.id, at: reader.index)
+    let offered: Set<Name> = Set(after.map { Name($0.name.lowercased()) })
+    for name in Set(after.differing(from: before).map { Name($0.name.lowercased()) }).sorted() {
+      setCatalog(name.text, isOffered: offered.contains(name), by: allocation.id, at: reader.index)
+      changes.catalogNames.append(name.text)
     }
+    indexMeshEndpoints(of: allocation.id, from: before, to: after)
     changes.tables.insert(.catalog)
+  }
+
+  mutating func indexMeshEndpoints(of allocation: Identifier, from old: [OfferedService], to new: [OfferedService]) {
+    let (before, after): ([String], [String]) = (old.flatMap(\.meshServices), new.flatMap(\.meshServices))
+    if before == after { return }
+    for name in before { Self.remove(allocation, &reader.meshEndpoints, Name(name)) }
+    for name in after { Self.insert(allocation, &reader.meshEndpoints, Name(name)) }
+  }
+
+  mutating func indexName(of node: Identifier, from old: String?, to new: String?) {
+    if old.map(Name.init) == new.map(Name.init) { return }
+    if let old { Self.remove(node, &reader.nodesByName, Name(old.lowercased())) }
+    if let new { Self.insert(node, &reader.nodesByName, Name(new.lowercased())) }
   }
 
   mutating func setCatalog(_ name: String, isOffered: Bool, by allocation: Identifier, at index: UInt64) {
@@ -68,5 +105,12 @@ extension State {
       offers.modifyIndex = index
       return !offers.allocations.isEmpty
     }
+  }
+}
+
+extension WatchKey {
+  /// Any instance of a service in the catalog.
+  public static func catalogService(_ name: String) -> WatchKey {
+    .row(.catalog, namespace: "", name: name.lowercased())
   }
 }

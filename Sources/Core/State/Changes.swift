@@ -34,6 +34,8 @@ public struct Changes: Sendable {
   public internal(set) var freedNodes: [Identifier] = []
   /// The jobs of the `jobRemoved` records, as they were last.
   var removedJobs: [StoredJob] = []
+  /// The services of the catalog that changed.
+  var catalogNames: [String] = []
   /// The tables that changed.
   public internal(set) var tables: TableSet = []
 

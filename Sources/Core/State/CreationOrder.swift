@@ -20,34 +20,35 @@ public struct CreationKey: Comparable, Sendable {
 public typealias CreationOrder = OrderedTable<CreationKey, StateReader.Nothing>
 
 extension OrderedTable {
-  /// Calls `body` with the keys from `start` on, until it returns false.
+  /// Calls `body` with the entries from `start` on, until it returns false.
   /// - Parameter start: need not be in the table; nil for the first key in that direction.
-  public func visitKeys<Failure: Error>(
-    from start: Key?, descending: Bool, _ body: (Key) throws(Failure) -> Bool
+  public func visit<Failure: Error>(
+    from start: Key?, descending: Bool, _ body: (Key, Value) throws(Failure) -> Bool
   ) throws(Failure) {
-    _ = try root.visitKeys(from: start, descending: descending, body)
+    _ = try root.visit(from: start, descending: descending, body)
   }
 }
 
 extension OrderedTable.Node {
   /// - Returns: false if `body` has ended the visit.
-  fileprivate func visitKeys<Failure: Error>(
-    from start: Key?, descending: Bool, _ body: (Key) throws(Failure) -> Bool
+  fileprivate func visit<Failure: Error>(
+    from start: Key?, descending: Bool, _ body: (Key, Value) throws(Failure) -> Bool
   ) throws(Failure) -> Bool {
     switch self {
     case .inner(let children):
       let last: Int = children.count - 1
       let first: Int = start.map { Self.child(for: $0, in: children) } ?? (descending ? last : 0)
       for at in stride(from: first, through: descending ? 0 : last, by: descending ? -1 : 1) {
-        guard try children[at].node.visitKeys(from: at == first ? start : nil, descending: descending, body) else {
+        guard try children[at].node.visit(from: at == first ? start : nil, descending: descending, body) else {
           return false
         }
       }
     case .leaf(let entries):
       for step in entries.indices {
-        let key: Key = entries[descending ? entries.count - 1 - step : step].key
+        let at: Int = descending ? entries.count - 1 - step : step
+        let key: Key = entries[at].key
         if let start, descending ? start < key : key < start { continue }
-        guard try body(key) else { return false }
+        guard try body(key, entries[at].value) else { return false }
       }
     }
     return true

@@ -1,7 +1,7 @@
 // Service registrations: a view of the allocations that run, never stored beside them. What an allocation offers is part
 // of its record, so when it ends or its node is lost, its registrations are gone in the same apply.
 
-import Codec
+public import Codec
 public import Model
 
 /// A service in a namespace; `id` is its name.
@@ -19,22 +19,27 @@ extension StoredAllocation {
   /// The services of provider `nomad` that can be used now: none of an allocation that has ended or whose node is not
   /// heard of.
   public var services: [OfferedService] {
-    guard let services = rare?.value.services, !services.isEmpty, !isClientTerminal, clientStatus != .unknown else {
-      return []
-    }
-    return services.filter { !$0.isDeleted && $0.catalog == nil }
+    liveServices.filter { !$0.isDeleted && $0.catalog == nil }
+  }
+
+  /// Those of both providers, also the deleted ones.
+  var liveServices: [OfferedService] {
+    isClientTerminal || clientStatus == .unknown ? [] : reportedServices
   }
 
   /// Those of `services` that have a registration. An ingress proxy sends requests to whatever is registered, so an instance
   /// that asks for them is left out while a check of it does not pass.
-  fileprivate var listedServices: [OfferedService] {
-    services.filter { service in
-      !service.isRouted
-        || !condition.checks.contains { check in
-          (check.service, check.task, check.portLabel) == (service.name, service.task, service.portLabel)
-            && check.status != .passing && check.status != .warning
-        }
-    }
+  var listedServices: [OfferedService] {
+    listed(services)
+  }
+
+  fileprivate func listed(_ services: [OfferedService]) -> [OfferedService] {
+    guard services.contains(where: \.isRouted) else { return services }
+    let failing: Set<[String]> = Set(
+      condition.checks.filter { $0.status != .passing && $0.status != .warning }.map {
+        [$0.service, $0.task, $0.portLabel]
+      })
+    return services.filter { !$0.isRouted || !failing.contains([$0.name, $0.task, $0.portLabel]) }
   }
 
   /// The services as the client reported them last, also those that don't count.
@@ -70,16 +75,21 @@ extension StateReader {
 
   /// The instances of a service, by allocation.
   public func registrations(ofService key: ServiceKey) -> [ServiceRegistration] {
-    guard let offers = services[key] else { return [] }
-    var found: [ServiceRegistration] = []
-    for (id, _) in offers.allocations {
-      guard let allocation = allocations[id]?.value else { continue }
-      let datacenter = node(allocation.nodeID)?.value.datacenter ?? ""
-      for service in allocation.listedServices where service.name == key.id {
-        found.append(allocation.registration(of: service, datacenter: datacenter))
-      }
+    offerers(ofService: key).flatMap { registrations(of: $0.key, named: key.id) }
+  }
+
+  /// The allocations that offer a service.
+  public func offerers(ofService key: ServiceKey) -> IdentifierSet { services[key]?.allocations ?? IdentifierSet() }
+
+  /// One allocation's instances of a service.
+  public func registrations(of id: Identifier, named name: String) -> [ServiceRegistration] {
+    guard let allocation = allocations[id]?.value else { return [] }
+    let datacenter: String = node(allocation.nodeID)?.value.datacenter ?? ""
+    let all: [OfferedService] = allocation.liveServices
+    let named: [OfferedService] = all.indices.filter { all[$0].name == name }.map { all[$0] }
+    return allocation.listed(named.filter { !$0.isDeleted && $0.catalog == nil }).map {
+      allocation.registration(of: $0, datacenter: datacenter)
     }
-    return found
   }
 
   /// A service as lists show it: with the tags of all its instances.
@@ -97,9 +107,10 @@ extension StateReader {
 extension State {
   /// What a client reports, with what the servers know of the same services.
   func merged(_ reported: [OfferedService], _ known: [OfferedService]) -> [OfferedService] {
-    reported.map { service in
+    let earlier: [OfferedService.Identity: [OfferedService]] = Dictionary(grouping: known, by: \.identity)
+    return reported.map { service in
       var service = service
-      guard let before = known.first(where: { $0.isSameService(as: service) }) else {
+      guard let before = earlier[service.identity]?.first else {
         (service.createIndex, service.modifyIndex) = (reader.index, reader.index)
         return service
       }
@@ -114,31 +125,30 @@ extension State {
 
   /// Keeps the registrations in step with an allocation's change.
   mutating func register(_ old: StoredAllocation?, _ new: StoredAllocation?, _ changes: inout Changes) {
+    if old?.liveServices.isEmpty != false, new?.liveServices.isEmpty != false { return }
     updateCatalog(old, new, &changes)
     let (before, after) = (old?.listedServices ?? [], new?.listedServices ?? [])
     let (wereOffered, offered) = (old?.services ?? [], new?.services ?? [])
     if before == after, wereOffered == offered { return }
     let datacenter = (new ?? old).flatMap { reader.node($0.nodeID)?.value.datacenter } ?? ""
-    var names: [String] = []
-    func note(_ name: String) { if !names.contains(name) { names.append(name) } }
-    for service in wereOffered + offered where wereOffered.contains(service) != offered.contains(service) {
-      note(service.name)
-    }
+    var names: Set<Name> = Set(offered.differing(from: wereOffered).map { Name($0.name) })
     if let old {
-      for service in before where !after.contains(where: { $0.isSameService(as: service) }) {
-        note(service.name)
+      let kept: Set<OfferedService.Identity> = Set(after.map(\.identity))
+      for service in before where !kept.contains(service.identity) {
+        names.insert(Name(service.name))
         changes.records.append(.serviceRemoved(old.registration(of: service, datacenter: datacenter)))
       }
     }
     if let new {
-      for service in after where !before.contains(service) {
-        note(service.name)
+      for service in after.missing(in: before) {
+        names.insert(Name(service.name))
         changes.records.append(.service(new.registration(of: service, datacenter: datacenter)))
       }
     }
     guard let allocation = new ?? old else { return }
-    for name in names {
-      if offered.contains(where: { $0.name == name }) {
+    let offeredNames: Set<Name> = Set(offered.map { Name($0.name) })
+    for name in names.sorted().map(\.text) {
+      if offeredNames.contains(Name(name)) {
         offer(name, by: allocation, at: reader.index)
       } else {
         reader.services.modify(ServiceKey(allocation.jobKey.namespace, name), initial: ServiceOffers()) { offers in
@@ -158,5 +168,18 @@ extension State {
       offers.modifyIndex = index
       return true
     }
+  }
+}
+
+extension [OfferedService] {
+  /// Those that `others` does not have, or has otherwise.
+  func missing(in others: [OfferedService]) -> [OfferedService] {
+    let known: [OfferedService.Identity: [OfferedService]] = Dictionary(grouping: others, by: \.identity)
+    return filter { known[$0.identity]?.contains($0) != true }
+  }
+
+  /// Those that only one of the two lists has.
+  func differing(from others: [OfferedService]) -> [OfferedService] {
+    self == others ? [] : missing(in: others) + others.missing(in: self)
   }
 }

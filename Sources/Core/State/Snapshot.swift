@@ -198,6 +198,7 @@ public struct StateDecoder: Sendable {
   /// The state, when all pieces are in.
   public consuming func finish() throws(CodecError) -> State {
     guard sawHeader, sawEnd else { throw CodecError(offset: 0, problem: "the snapshot is cut off") }
+    AllocationTable.indexAll(in: &state.reader)
     return state
   }
 

@@ -169,6 +169,7 @@ public struct State: Sendable {
   mutating func put(_ job: StoredJob, _ key: JobKey, _ changes: inout Changes) {
     let old = reader.jobs.set(key, job)
     indexChild(from: old, to: job)
+    indexChange(from: old, to: job)
     changes.records.append(.job(key, job))
     changes.tables.insert(.jobs)
     noteChild(key, of: job.spec.value.parentID, &changes)
@@ -197,7 +198,8 @@ public struct State: Sendable {
     let id = node.id
     let record = Shared(node)
     let wasCandidate = known.map { columns.isCandidate($0) } ?? false
-    reader.nodes.set(id, record)
+    let old: Shared<Node>? = reader.nodes.set(id, record)
+    indexName(of: id, from: old?.value.name, to: record.value.name)
     let slot = columns.set(record, at: known)
     if known == nil {
       // A node that was removed may come back before its allocations have ended.
@@ -343,6 +345,7 @@ public struct State: Sendable {
   mutating func removeNode(_ id: Identifier, _ changes: inout Changes) {
     guard let old = reader.nodes.remove(id) else { return }
     columns.remove(id)
+    indexName(of: id, from: old.value.name, to: nil)
     changes.records.append(.nodeRemoved(old))
     removeHostVolumes(with: old.value, &changes)
     changes.tables.insert(.nodes)
@@ -352,6 +355,7 @@ public struct State: Sendable {
     guard let old = reader.jobs.remove(key) else { return }
     setParent(of: key, from: old.spec.value.parentID, to: nil)
     indexChild(from: old, to: nil)
+    indexChange(from: old, to: nil)
     noteChild(key, of: old.spec.value.parentID, &changes)
     changes.records.append(.jobRemoved(key))
     changes.removedJobs.append(old)

@@ -104,6 +104,14 @@ public struct StateReader: Sendable {
   public internal(set) var allocationsByCreation: CreationOrder = CreationOrder()
   /// All evaluations, oldest first.
   public internal(set) var evaluationsByCreation: CreationOrder = CreationOrder()
+  /// All deployments, oldest first.
+  public internal(set) var deploymentsByCreation: CreationOrder = CreationOrder()
+  /// All tokens, oldest first.
+  public internal(set) var aclTokensByCreation: CreationOrder = CreationOrder()
+  /// All jobs, the last changed first.
+  public internal(set) var jobsByChange: JobChangeOrder = JobChangeOrder()
+  /// The same without those that were launched from another.
+  public internal(set) var topJobsByChange: JobChangeOrder = JobChangeOrder()
   /// By the job that they look at.
   public internal(set) var evaluationsByJob = OrderedTable<JobKey, IdentifierSet>()
   /// By the job that they roll out.
@@ -116,6 +124,10 @@ public struct StateReader: Sendable {
   public internal(set) var services = OrderedTable<ServiceKey, ServiceOffers>()
   /// Who offers which service of provider `consul`, by its name in lower case; a view of the allocations.
   public internal(set) var catalog: OrderedTable<Name, ServiceOffers> = OrderedTable()
+  /// The allocations that accept the mesh's calls, by the service that is called.
+  var meshEndpoints: OrderedTable<Name, IdentifierSet> = OrderedTable()
+  /// By their name in lower case.
+  var nodesByName: OrderedTable<Name, IdentifierSet> = OrderedTable()
   /// Counts by job; also of jobs that were purged, as long as something of them is left.
   public internal(set) var activity = OrderedTable<JobKey, JobActivity>()
 

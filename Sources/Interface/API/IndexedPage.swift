@@ -2,32 +2,79 @@ internal import Codec
 internal import HTTP
 internal import State
 
-extension APIRequest {
-  /// The records that `chronologicalPage` needs: those that pass `isListed` and the query's prefix and filter. For a page
-  /// without a prefix, the search begins at the page's token and ends one record after the page.
-  /// - Parameter record: what the filter looks at.
-  func candidates<Value: Sendable, R: Record>(
-    in table: OrderedTable<Identifier, Shared<Value>>, order: CreationOrder, _ state: StateReader,
-    record: (Value) -> R, where isListed: (Value) -> Bool
-  ) throws(APIError) -> [Value] {
-    guard let size = try pageSize, (query["prefix"] ?? "").isEmpty else {
-      return try selected(try matching(table, state).map(\.value).filter(isListed), by: record)
-    }
-    let filter = try ListFilter(query["filter"])
-    var found: [Value] = []
-    let start: CreationKey? = pageToken.map { CreationKey(token: $0) }
-    try order.visitKeys(from: start, descending: try flag("reverse")) { key throws(APIError) in
-      if let value = table[key.id]?.value, isListed(value), try filter.selects(record(value)) { found.append(value) }
-      return found.count <= size
-    }
-    return found
-  }
+/// A key of a table whose pages begin at a token.
+protocol PageKey: Comparable, Sendable {
+  /// Reads any text as some place in the order.
+  init(token: String)
+  var token: String { get }
 }
 
-extension CreationKey {
-  /// Reads a page token, `index.id`. A part that cannot be read counts as the lowest.
-  init(token: String) {
-    let parts: [Substring] = token.split(separator: ".", maxSplits: 1)
-    self.init(UInt64(parts.first, in: 0...UInt64.max) ?? 0, parts.last.flatMap { Identifier(String($0)) } ?? .none)
+/// Pages that cost what they show: only the rows from the page's token to the first one of the next page are visited.
+extension APIRequest {
+  /// - Parameters:
+  ///   - range: nothing outside of it is listed.
+  ///   - select: nil for a row that is not listed.
+  ///   - record: what the query's filter looks at.
+  func page<Key: PageKey, Value, Listed, R: Record, Shown: FieldValue>(
+    of table: OrderedTable<Key, Value>, within range: ClosedRange<Key>? = nil, index: UInt64,
+    select: (Key, Value) -> Listed?, record: (Listed) -> R, show: (Listed) -> Shown
+  ) throws(APIError) -> HTTPResponse {
+    let (isReversed, size): (Bool, Int) = (try flag("reverse"), try pageSize ?? .max)
+    let filter: ListFilter = try ListFilter(query["filter"])
+    let starts: [Key] = [pageToken.map(Key.init), isReversed ? range?.upperBound : range?.lowerBound].compactMap { $0 }
+    var found: [(key: Key, row: Listed)] = []
+    try table.visit(from: isReversed ? starts.min() : starts.max(), descending: isReversed) {
+      key, value throws(APIError) in
+      if let range, isReversed ? key < range.lowerBound : range.upperBound < key { return false }
+      if let row = select(key, value), try filter.selects(record(row)) { found.append((key, row)) }
+      return found.count <= size
+    }
+    return try firstPage(of: found, index: index, key: \.key.token) { show($0.row) }
+  }
+
+  /// The same where the filter looks at what is shown.
+  func page<Key: PageKey, Value, Shown: Record>(
+    of table: OrderedTable<Key, Shared<Value>>, within range: ClosedRange<Key>? = nil, index: UInt64,
+    show: (Value) -> Shown?
+  ) throws(APIError) -> HTTPResponse {
+    try page(of: table, within: range, index: index, select: { show($1.value) }, record: { $0 }, show: { $0 })
+  }
+
+  /// One page of what servers have created, the oldest first; in the order of the ids where the query has a prefix.
+  func chronologicalPage<Value, R: Record, Shown: FieldValue>(
+    of table: OrderedTable<Identifier, Shared<Value>>, order: CreationOrder, index: UInt64,
+    where isListed: (Value) -> Bool, record: (Value) -> R, show: (Value) -> Shown
+  ) throws(APIError) -> HTTPResponse {
+    func listed(_ row: Shared<Value>?) -> Shared<Value>? { row.flatMap { isListed($0.value) ? $0 : nil } }
+    if let range = try identifierRange {
+      return try page(
+        of: table, within: range, index: index, select: { listed($1) }, record: { record($0.value) },
+        show: { show($0.value) })
+    }
+    return try page(
+      of: order, index: index, select: { key, _ in listed(table[key.id]) }, record: { record($0.value) },
+      show: { show($0.value) })
+  }
+
+  /// The ids that begin with the query's prefix; nil without one.
+  var identifierRange: ClosedRange<Identifier>? {
+    get throws(APIError) {
+      guard let prefix = query["prefix"], !prefix.isEmpty else { return nil }
+      guard let range = IdentifierPrefix(prefix) else {
+        throw .badRequest("\"\(prefix)\" can't begin an id: ids are hexadecimal digits and hyphens")
+      }
+      return range.lower...range.upper
+    }
+  }
+
+  /// The names that begin with the query's prefix.
+  var nameRange: ClosedRange<Name> {
+    let prefix: String = query["prefix"] ?? ""
+    return Name(prefix)...Name(prefix + String(repeating: "\u{10FFFF}", count: 128))
+  }
+
+  /// The same within the query's namespace; nil for all namespaces.
+  func namespaceRange<Key>(_ key: (String, String) -> Key) -> ClosedRange<Key>? {
+    namespace == "*" ? nil : key(namespace, nameRange.lowerBound.text)...key(namespace, nameRange.upperBound.text)
   }
 }

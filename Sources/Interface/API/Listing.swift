@@ -31,13 +31,10 @@ extension APIRequest {
     get throws(APIError) { try integer("per_page", clampedTo: 0...Int(Int32.max)).flatMap { $0 > 0 ? $0 : nil } }
   }
 
-  /// One page of an ordered list, with the header that says where the next one begins.
-  /// - Parameters:
-  ///   - key: the token of an element: its place in the order.
-  ///   - precedes: whether one token stands before another.
+  /// One page of an ordered list that no table holds, with the header that says where the next one begins.
+  /// - Parameter key: the token of an element: its place in the order.
   func page<Element: FieldValue>(
-    _ elements: [Element], index: UInt64,
-    precedes: (String, String) -> Bool = { $0.utf8.lexicographicallyPrecedes($1.utf8) }, key: (Element) -> String
+    _ elements: [Element], index: UInt64, key: (Element) -> String
   ) throws(APIError) -> HTTPResponse {
     let isReversed: Bool = try flag("reverse")
     var rest: ArraySlice<Element> = isReversed ? ArraySlice(elements.reversed()) : elements[...]
@@ -46,51 +43,10 @@ extension APIRequest {
         rest = rest[start...]
       } else {
         // The element that began the page is gone: go on behind where it stood.
-        rest = rest.drop { isReversed ? precedes(token, key($0)) : precedes(key($0), token) }
+        rest = rest.drop { isReversed ? Name(token) < Name(key($0)) : Name(key($0)) < Name(token) }
       }
     }
     return try firstPage(of: rest, index: index, key: key) { $0 }
-  }
-
-  /// One page of what servers have created, the oldest first; in the order of the ids where the query has a prefix.
-  /// - Parameter age: the index at which an element was created, and its id.
-  func chronologicalPage<Element: FieldValue>(
-    _ elements: [Element], index: UInt64, age: (Element) -> (created: UInt64, id: Identifier)
-  ) throws(APIError) -> HTTPResponse {
-    try chronologicalPage(elements, index: index, age: age, show: { $0 })
-  }
-
-  /// The same for records that are listed in another form, which `show` makes for those on the page only.
-  func chronologicalPage<Element, Shown: FieldValue>(
-    _ elements: [Element], index: UInt64, age: (Element) -> (created: UInt64, id: Identifier), show: (Element) -> Shown
-  ) throws(APIError) -> HTTPResponse {
-    typealias Place = (created: UInt64, id: Identifier)
-    let isByID: Bool = !(query["prefix"] ?? "").isEmpty
-    let isReversed: Bool = try flag("reverse")
-    func precedes(_ left: Place, _ right: Place) -> Bool { isReversed ? right < left : left < right }
-    let start: Place? = pageToken.map { token in
-      let key = CreationKey(token: token)
-      return (isByID ? 0 : key.index, key.id)
-    }
-    // A page and one more are kept, sorted whenever twice as many have gathered, instead of sorting the whole list.
-    let wanted: Int = min(try pageSize ?? elements.count, elements.count) + 1
-    var kept: [(place: Place, offset: Int)] = []
-    var bound: Place?
-    for offset in elements.indices {
-      var place: Place = age(elements[offset])
-      if isByID { place.created = 0 }
-      if let start, precedes(place, start) { continue }
-      if let bound, precedes(bound, place) { continue }
-      kept.append((place, offset))
-      guard kept.count == 2 * wanted else { continue }
-      kept.sort { precedes($0.place, $1.place) }
-      kept.removeLast(wanted)
-      bound = kept.last?.place
-    }
-    kept.sort { precedes($0.place, $1.place) }
-    return try firstPage(
-      of: kept, index: index, key: { isByID ? "\($0.place.id)" : "\($0.place.created).\($0.place.id)" },
-      show: { show(elements[$0.offset]) })
   }
 
   /// The page at the start of `elements`, with the token of the element after it.
@@ -125,16 +81,5 @@ extension APIRequest {
   func includes(_ namespace: String) -> Bool {
     let asked: String = self.namespace
     return (asked == "*" || asked == namespace) && sees(namespace)
-  }
-
-  /// The records whose id begins with the query's prefix, or all.
-  func matching<Value: Sendable>(
-    _ table: OrderedTable<Identifier, Shared<Value>>, _ state: StateReader
-  ) throws(APIError) -> [Shared<Value>] {
-    guard let prefix = query["prefix"], !prefix.isEmpty else { return table.map { $0.1 } }
-    guard IdentifierPrefix(prefix) != nil else {
-      throw .badRequest("\"\(prefix)\" can't begin an id: ids are hexadecimal digits and hyphens")
-    }
-    return state.matches(prefix, in: table)
   }
 }

@@ -1,3 +1,7 @@
+internal import Codec
+internal import HTTP
+internal import State
+
 /// A list's position as it travels in the `X-Nomad-NextToken` header. Names may hold anything, a header may not: control
 /// characters, spaces and the percent sign are percent-encoded.
 enum PageToken {
@@ -28,4 +32,43 @@ enum PageToken {
     }
     return String(decoding: key, as: UTF8.self)
   }
+}
+
+extension Identifier: PageKey {
+  init(token: String) { self = IdentifierPrefix(token.cut(atFirst: ".")?.after ?? token)?.lower ?? .none }
+  var token: String { description }
+}
+
+extension Name: PageKey {
+  init(token: String) { self.init(token) }
+  var token: String { text }
+}
+
+extension JobKey: PageKey {
+  /// The name of a namespace has no dot.
+  init(token: String) { self = token.cut(atFirst: ".").map(JobKey.init) ?? JobKey(token, "") }
+  var token: String { "\(namespace).\(id)" }
+}
+
+extension VariableKey: PageKey {
+  init(token: String) { self = token.cut(atFirst: ".").map(VariableKey.init) ?? VariableKey(token, "") }
+  var token: String { "\(namespace).\(path)" }
+}
+
+extension CreationKey: PageKey {
+  /// A part that cannot be read counts as the lowest.
+  init(token: String) {
+    self.init(UInt64(token.split(separator: ".").first, in: 0...UInt64.max) ?? 0, Identifier(token: token))
+  }
+  var token: String { "\(index).\(id)" }
+}
+
+extension JobChangeKey: PageKey {
+  /// The index alone will do.
+  init(token: String) {
+    self.init(
+      UInt64(token.split(separator: ".").first, in: 0...UInt64.max) ?? .max,
+      JobKey(token: token.cut(atFirst: ".")?.after ?? ""))
+  }
+  var token: String { "\(index).\(job.token)" }
 }

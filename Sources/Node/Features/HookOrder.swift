@@ -19,6 +19,7 @@ extension NodeFeatures {
     let meshSources: MeshSources = MeshSources(consul: consul, services: consulServices, builtIn: mesh)
     let rollout: TemplateRolloutHook = TemplateRolloutHook(servers: servers, memory: RolloutMemory())
     let allocation: [any AllocationHook] = [
+      NamedServicesHook(catalog),
       PortHook(networks, configuration),
       CSIVolumeHook(csi),
       NetworkHook(networks, configuration),

@@ -41,6 +41,7 @@ package actor NodeFeatures {
   let catalog: BuiltInCatalog?
   /// Present along with the catalog.
   let mesh: BuiltInMesh?
+  private let feed: CatalogFeed
   private let dnsStandby: DNSStandby?
   private let dnsFile: DNSCatalogFile
   private let configuration: ClientConfiguration
@@ -64,7 +65,8 @@ package actor NodeFeatures {
     vaults = await BlockingPool.node.run {
       VaultClusters(configuration.vaults, stateDirectory: configuration.stateDirectory, log: log)
     }
-    templates = NodeTemplates(configuration, servers: servers)
+    feed = CatalogFeed(servers: servers, log: log.named("catalog"), observer: networks.dns.changes)
+    templates = NodeTemplates(configuration, servers: servers, feed: feed)
     for entry in configuration.templates.unmatchedDenials {
       log.warn("client.template.function_denylist names no template function: check the spelling", ["entry": entry])
     }
@@ -74,7 +76,7 @@ package actor NodeFeatures {
       configuration.usesConsul
       ? nil
       : BuiltInCatalog(
-        servers: servers, region: configuration.region, vaultAddress: vault, observer: networks.dns.changes)
+        servers: servers, feed: feed, region: configuration.region, vaultAddress: vault)
     dnsStandby = DNSStandby(for: networks.dns, configuration, log: log.named("dns"))
     dnsFile = DNSCatalogFile(directory: configuration.stateDirectory, log: log.named("dns"))
     mesh = catalog.map { BuiltInMesh(servers: servers, catalog: $0) }
@@ -112,7 +114,7 @@ package actor NodeFeatures {
     await BlockingPool.shared.run { [dnsStandby] in dnsStandby?.stop() }
     networks.dns.stopServing(DNSServer.host)
     await BlockingPool.shared.run { [dnsFile, dns = networks.dns] in dnsFile.stop(for: dns) }
-    catalog?.stop()
+    feed.stop()
     mesh?.stop()
     if let logForwarder { await BlockingPool.node.run { logForwarder.stop(within: 2_000_000_000) } }
     await csi.stop()

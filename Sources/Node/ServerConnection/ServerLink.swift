@@ -445,9 +445,14 @@ package actor ServerLink {
     _ method: String, _ request: Request, timeout: Duration
   ) async throws -> Answer {
     let connection = try await connection(timeout: .seconds(5))
+    return try await whileBlocked { try await Self.call(method, request, over: connection, timeout: timeout) }
+  }
+
+  /// Counts one call or stream as waiting while `body` runs.
+  func whileBlocked<Answer: Sendable>(_ body: @Sendable () async throws -> Answer) async rethrows -> Answer {
     blockingCalls += 1
     defer { blockingCalls -= 1 }
-    return try await Self.call(method, request, over: connection, timeout: timeout)
+    return try await body()
   }
 
   /// One call with records.

@@ -24,7 +24,6 @@ package final class ServerMirror<Contents: MirroredContents>: Sendable {
     /// Why the copy may be out of date.
     var problem: ClientError?
     var following: Task<Void, Never>?
-    var began: ContinuousClock.Instant?
   }
 
   /// How long a server waits for news before it answers all the same.
@@ -53,13 +52,13 @@ package final class ServerMirror<Contents: MirroredContents>: Sendable {
     return state.withLock { $0.contents }
   }
 
-  /// For how long it has been following the servers, or trying to.
-  package var age: Duration { state.withLock { $0.began.map { .now - $0 } ?? .zero } }
+  /// Why the copy may be out of date.
+  var problem: ClientError? { state.withLock { $0.problem } }
 
   /// Begins to follow the servers, unless it does so already.
   package func start() {
     state.withLock { state in
-      if state.following == nil { (state.following, state.began) = (Task { await follow() }, .now) }
+      if state.following == nil { state.following = Task { await follow() } }
     }
   }
 

@@ -57,6 +57,8 @@ package struct CheckBoard: Sendable {
   /// The checks that the allocation's health depends on, whether their services run or not.
   private var needed: Set<String> = []
   private var entries: [Entry] = []
+  /// The places in `entries`, by the check's id.
+  private var places: [String: [Int]] = [:]
   /// What an earlier agent knew of checks that have not begun again. They go on from there, so that a restart of the agent
   /// takes no service out of the catalog.
   package var inherited: [CatalogCheck] = []
@@ -69,15 +71,21 @@ package struct CheckBoard: Sendable {
   package mutating func follow(
     _ checks: [PlannedCheck], allocation: String, now: Moment
   ) -> (ended: [String], begun: [PlannedCheck]) {
-    let ended = entries.map(\.check).filter { !checks.contains($0) }.map(\.id)
-    let begun = checks.filter { check in !entries.contains { $0.check == check } }
+    let due: [String: [Int]] = Dictionary(grouping: checks.indices) { checks[$0].id }
+    let ended = entries.map(\.check).filter { check in due[check.id]?.contains { checks[$0] == check } != true }.map(
+      \.id)
+    let begun = checks.filter { place(of: $0) == nil }
     if ended.isEmpty && begun.isEmpty { return ([], []) }
     entries = checks.map { check in
-      entries.first { $0.check == check } ?? entry(for: check, allocation: allocation, now: now)
+      place(of: check).map { entries[$0] } ?? entry(for: check, allocation: allocation, now: now)
     }
-    inherited.removeAll { known in begun.contains { $0.catalogID == known.id } }
+    places = due
+    let resumed: Set<String> = Set(begun.map(\.catalogID))
+    inherited.removeAll { resumed.contains($0.id) }
     return (ended, begun)
   }
+
+  private func place(of check: PlannedCheck) -> Int? { places[check.id]?.first { entries[$0].check == check } }
 
   private func entry(for check: PlannedCheck, allocation: String, now: Moment) -> Entry {
     var result = CheckResult()
@@ -101,7 +109,7 @@ package struct CheckBoard: Sendable {
   /// Writes down what asking has shown; passed over when the check has ended or changed meanwhile.
   /// - Returns: whether the check asks for a restart.
   mutating func record(_ outcome: Outcome, of check: PlannedCheck, now: Moment) -> Bool {
-    guard let place = entries.firstIndex(where: { $0.check == check }) else { return false }
+    guard let place = place(of: check) else { return false }
     var entry = entries[place]
     defer { entries[place] = entry }
     let status = entry.status(after: outcome.status)
@@ -139,7 +147,7 @@ package struct CheckBoard: Sendable {
 
   /// A check as the catalog has it. One that is not being asked, because its task does not run, is critical.
   func catalogCheck(_ check: PlannedCheck) -> CatalogCheck {
-    let entry = entries.first { $0.check.id == check.id }
+    let entry: Entry? = places[check.id]?.first.map { entries[$0] }
     var result = CatalogCheck()
     (result.id, result.name) = (check.catalogID, check.name)
     (result.type, result.notes) = (check.source.type, check.source.notes)
@@ -149,7 +157,7 @@ package struct CheckBoard: Sendable {
   }
 
   /// What the servers are told of a check; nil while it is not being asked.
-  func finding(of check: PlannedCheck) -> CheckFinding? { entries.first { $0.check.id == check.id }?.finding }
+  func finding(of check: PlannedCheck) -> CheckFinding? { places[check.id]?.first.map { entries[$0].finding } }
 
   /// What the next agent inherits.
   var bequest: [CatalogCheck] { inherited + entries.filter(\.check.isInherited).map { catalogCheck($0.check) } }

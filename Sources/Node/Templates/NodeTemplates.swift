@@ -13,8 +13,10 @@ package struct NodeTemplates: Sendable {
   package let region: String
   let functions: [ByteString: TemplateFunction]
 
-  package init(_ configuration: ClientConfiguration, servers: ServerLink) {
-    (catalog, settings, region) = (TemplateCatalog(servers: servers), configuration.templates, configuration.region)
+  package init(_ configuration: ClientConfiguration, servers: ServerLink, feed: CatalogFeed) {
+    (catalog, settings, region) = (
+      TemplateCatalog(servers: servers, feed: feed), configuration.templates, configuration.region
+    )
     functions = settings.functions
   }
 }

@@ -9,6 +9,8 @@ struct StalenessNotes: Sendable {
   /// Shorter outages, such as the election of a leader, are not worth an event.
   static let grace: Nanoseconds = .seconds(3)
 
+  var isStale: Bool { !reported.isEmpty }
+
   /// - Parameter outages: of all that the task's templates read.
   /// - Returns: the texts of the events to record.
   mutating func notes(for outages: [FollowedQuery.Outage], now: Moment) -> [String] {

@@ -29,9 +29,6 @@ struct TaskTemplates: Sendable {
     var values: HeldValues = HeldValues()
   }
 
-  /// Between two looks for what a first rendering lacks.
-  private static let pause: Duration = .milliseconds(250)
-
   let templates: [Model.Template]
   let interpolation: Interpolation
   let directories: TaskDirectories
@@ -139,6 +136,7 @@ struct TaskTemplates: Sendable {
   ) async throws(ClientError) {
     let missing = result.missing.map { "\($0.withoutSecrets)" }
     let lacking = result.missing.compactMap(rendering.query).compactMap { result.answers[$0.key] }
+    var marks: [(signal: Signal, mark: Signal.Mark)] = result.sources.answers.marks
     while result.sources.answers.allSatisfy({ $0.current.version == $0.reading.version }) {
       let outage = lacking.lazy.compactMap(\.current.outage).first
       if let outage, outage.isExhausted {
@@ -154,7 +152,9 @@ struct TaskTemplates: Sendable {
           .templateWaiting(rendering.name, for: missing, reason, error: outage?.message, at: Moment.now.wall))
       }
       reported = subject
-      guard await sleep(for: Self.pause) else {
+      await Signal.wait(forAnyOf: marks)
+      marks = result.sources.answers.marks
+      guard await sleep(for: TemplateWatch.gathering) else {
         throw ClientError(.conflict, "template \"\(rendering.name)\" was given up")
       }
     }

@@ -55,8 +55,10 @@ struct TemplateWatch: Sendable {
   /// The answers that each template last used. They stay followed while it has no `sources`.
   private var held: [Int: [UsedAnswer]] = [:]
 
-  /// How often the sources are looked at.
-  static let interval: Duration = .seconds(1)
+  /// The least time between two looks at the sources.
+  private static let interval: Duration = .seconds(1)
+  /// After news, the time for other answers that the same change brings.
+  static let gathering: Duration = .milliseconds(100)
 
   init(_ all: TaskTemplates, sources: [Int: TemplateSources] = [:], digests: [String: UInt64]) {
     (self.all, values) = (all, all.values)
@@ -70,6 +72,16 @@ struct TemplateWatch: Sendable {
   /// Whether any file can still change.
   var isNeeded: Bool { !outdated.isEmpty || watched.contains { sources[$0]?.isEmpty != true } }
 
+  /// Whether there is nothing to do until a query has news. Files tell of none, so they are looked at all the time.
+  private var isIdle: Bool {
+    writeAt == nil && settling.isEmpty && !staleness.isStale
+      && watched.allSatisfy { index in
+        guard let source = sources[index], source.files.isEmpty else { return false }
+        let current: [FollowedQuery.Reading] = source.answers.map(\.current)
+        return current.allSatisfy { $0.outage == nil } && current.map(\.version) == seen[index]?.answers
+      }
+  }
+
   /// Watches until the task is cancelled, or nothing can change.
   /// - Parameters:
   ///   - written: called after all files of a batch are written.
@@ -78,7 +90,12 @@ struct TemplateWatch: Sendable {
   mutating func run(written: @Sendable (Batch) async -> Void, failed: @Sendable (String) async -> Void) async {
     for (index, source) in sources { await remember(source, of: index) }
     while isNeeded {
-      let nextLook = ContinuousClock.now + Self.interval
+      var nextLook: ContinuousClock.Instant = .now + Self.interval
+      let marks: [(signal: Signal, mark: Signal.Mark)] = watched.flatMap { held[$0] ?? [] }.marks
+      if isIdle {
+        await Signal.wait(forAnyOf: marks)
+        nextLook = max(nextLook, .now + Self.gathering)
+      }
       guard await sleep(for: ContinuousClock.now.duration(to: min(writeAt ?? nextLook, nextLook))) else { return }
       let outages = watched.flatMap { held[$0] ?? [] }.compactMap(\.current.outage)
       for note in staleness.notes(for: outages, now: .now) { await failed(note) }

@@ -62,12 +62,7 @@ struct RPCMethod: Sendable {
     },
     ClientRPC.catalogNodes: local(by: .node) { (server, request) in try await server.nodeQueries.catalogNodes(request)
     },
-    ClientRPC.catalogServers: local(by: .node) { (server, request) in
-      try await server.nodeQueries.catalogServers(request)
-    },
-    ClientRPC.catalogClients: local(by: .node) { (server, request) in
-      try await server.nodeQueries.catalogClients(request)
-    },
+    ClientRPC.followCatalog: stream(by: .node, reading: NodeCatalogRequest.self) { try await $0.catalog.serve($1, $2) },
     ClientRPC.catalogKeys: local(by: .node) { (server, request) in try await server.nodeQueries.catalogKeys(request) },
     ClientRPC.variables: local(by: .node) { (server, request: NodeVariablesRequest) in
       try await server.nodeQueries.variables(request)
@@ -76,7 +71,7 @@ struct RPCMethod: Sendable {
     ClientRPC.signIdentity: onLeader { (server, request: NodeSignIdentityRequest) in
       try await server.identities.signIdentity(request)
     }.measured("alloc.sign_identities", "alloc.write"),
-    ClientRPC.joinMesh: onLeader { (server, _: NodeMeshRequest) in try await server.mesh.joinMesh() },
+    ClientRPC.joinMesh: onLeader { (server, request) in try await server.mesh.joinMesh(request) },
     ClientRPC.watchMesh: local(by: .node) { (server, request) in await server.mesh.watchMesh(request) },
     ClientRPC.signMeshCertificate: onLeader { (server, request) in try await server.mesh.signMeshCertificate(request) },
     CSIRPC.claim: onLeader { try await $0.csi.claimCSIVolume($1) }

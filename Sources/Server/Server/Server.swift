@@ -56,6 +56,7 @@ public final class Server: Subsystem {
   let rollouts: Rollouts
   let nodeRPC: NodeRPC
   let nodeQueries: NodeQueries
+  let catalog: CatalogStreams
   private let work = Mutex<[Task<Void, Never>]>([])
 
   /// Opens the log, brings the state back and begins to take part in the cluster. A server that is the whole cluster leads
@@ -92,6 +93,7 @@ public final class Server: Subsystem {
     await core.start()
     try await server.waitWhileAlone()
     server.work.withLock { $0.append(Task { await core.jobHealth.run(from: core.committed, to: core.events) }) }
+    server.work.withLock { $0.append(Task { [catalog = server.catalog] in await catalog.run() }) }
     return server
   }
 
@@ -122,6 +124,7 @@ public final class Server: Subsystem {
     metrics = ServerMetrics(base: base, operations: operations)
     nodeRPC = NodeRPC(base: base, clients: clients, identities: identities)
     nodeQueries = NodeQueries(base: base, acl: acl, store: variables)
+    catalog = CatalogStreams(base: base)
   }
 
   /// Nobody else can lead a cluster of one, and until it does its state is not what its log says.
@@ -185,6 +188,7 @@ public final class Server: Subsystem {
       return
     }
     links.apply(change)
+    core.catalogNews.noteServers()
     Task { await core.poolChanged() }
   }
 }

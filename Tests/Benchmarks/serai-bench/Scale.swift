@@ -3,6 +3,7 @@ import Glibc
 import HTTP
 import Linux
 import Model
+import ServerConnection
 import Synchronization
 
 /// Asks a server for something small again and again.
@@ -37,9 +38,9 @@ struct Scale {
     try raiseDescriptorLimit(count + 1000)
     let server = try await ServerProcess(place, name: "heartbeats")
     defer { server.stop() }
-    let clients = try PlayedClients(count, server: server.rpcAddress, cpu: 16_000, memoryMB: 32_768)
+    let clients = try PlayedClients(count, servers: [server.rpcAddress], cpu: 16_000, memoryMB: 32_768)
     let began = Clock.monotonicNanoseconds
-    try await clients.start(watching: false)
+    try await clients.start()
     let registered = Double(Clock.monotonicNanoseconds - began) / 1e9
     // Everybody has been told by then how often to beat with so many others.
     try await Task.sleep(for: .seconds(20))
@@ -61,8 +62,11 @@ struct Scale {
 
   /// The longest time from a node's last heartbeat until the server counts it as down, in seconds.
   private func noticing(_ server: ServerProcess, _ clients: PlayedClients) async throws -> Double {
-    var waiting = Set(clients.nodes.prefix(100).map(\.id))
-    clients.silence(waiting)
+    var waiting: [Identifier: Int64] = [:]
+    for played in clients.nodes.prefix(100) {
+      await played.stop()
+      waiting[played.node.id] = await played.link.heartbeat?.at
+    }
     var longest = 0.0
     let deadline = Clock.monotonicNanoseconds + 120_000_000_000
     while !waiting.isEmpty {
@@ -74,8 +78,10 @@ struct Scale {
       let down = try await server.get("/v1/nodes?filter=\(filter)").arrayValue ?? []
       let now = Clock.monotonicNanoseconds
       for node in down {
-        guard let id = node["ID"]?.stringValue.flatMap({ Identifier($0) }), waiting.remove(id) != nil else { continue }
-        longest = max(longest, Double(now - clients.lastBeat(id)) / 1e9)
+        guard let id = node["ID"]?.stringValue.flatMap({ Identifier($0) }),
+          let lastBeat = waiting.removeValue(forKey: id)
+        else { continue }
+        longest = max(longest, Double(now - lastBeat) / 1e9)
       }
     }
     return longest
@@ -89,8 +95,8 @@ struct Scale {
     try raiseDescriptorLimit(nodes + 1000)
     let server = try await ServerProcess(place, name: "million")
     defer { server.stop() }
-    let clients = try PlayedClients(nodes, server: server.rpcAddress, cpu: 64_000, memoryMB: 131_072)
-    try await clients.start(watching: true)
+    let clients = try PlayedClients(nodes, servers: [server.rpcAddress], cpu: 64_000, memoryMB: 131_072)
+    try await clients.start()
     let empty = try Memory.proportional(of: server.pid)
     let began = Clock.monotonicNanoseconds
     for number in 0..<jobs { try await server.put("/v1/jobs", Self.job("job-\(number)", count: each)) }

@@ -19,6 +19,11 @@ if arguments.count == 4, arguments[1] == TaskRoots.command {
     exit(1)
   }
 }
+if arguments.count > 4, arguments[1] == PlayedCluster.command, let count = Int(arguments[2]) {
+  signal(SIGPIPE, SIG_IGN)
+  try await PlayedCluster(count: count, folder: arguments[3], servers: Array(arguments[4...])).run()
+  exit(0)
+}
 guard arguments.count >= 3, geteuid() == 0 else {
   print("usage (as root): serai-bench RELEASE_FOLDER PROGRAMS_FOLDER [ROUNDS] [PART…]")
   exit(2)

@@ -21,6 +21,8 @@ public struct NodeMeshRequest: Record {
   public var version: UInt64 = 0
   /// The answer waits no longer than this.
   public var wait: Nanoseconds = .zero
+  /// The client follows the intentions that it needs as topics of the catalog.
+  public var omitsIntentions: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -31,6 +33,7 @@ public struct NodeMeshRequest: Record {
     v.field(2, "SecretID", &secretID)
     v.field(3, "Version", &version)
     v.field(4, "Wait", &wait)
+    v.field(5, "OmitsIntentions", &omitsIntentions)
   }
 }
 

@@ -4,14 +4,10 @@
 public import Codec
 
 extension ClientRPC {
-  /// `NodeCatalogRequest` → `NodeCatalogResponse` with the services that have changed.
+  /// `NodeCatalogRequest` → `NodeCatalogResponse` with the services that have changed. Only for release 0.2.
   public static let catalogServices: String = "Node.CatalogServices"
-  /// `NodeCatalogRequest` → `NodeCatalogResponse` with all nodes that are up.
+  /// `NodeCatalogRequest` → `NodeCatalogResponse` with all nodes that are up. Only for release 0.2.
   public static let catalogNodes: String = "Node.CatalogNodes"
-  /// `NodeCatalogRequest` → `NodeCatalogResponse` with the servers as services. The index is a digest of them.
-  public static let catalogServers: String = "Node.CatalogServers"
-  /// `NodeCatalogRequest` → `NodeCatalogResponse` with the clients that are up, as a service.
-  public static let catalogClients: String = "Node.CatalogClients"
   /// `NodeCatalogRequest` → `NodeCatalogResponse` with a key, or the keys below a prefix.
   public static let catalogKeys: String = "Node.CatalogKeys"
 }

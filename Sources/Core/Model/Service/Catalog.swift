@@ -143,6 +143,11 @@ public struct CatalogInstance: Record {
   public var details: CatalogDetails { service.catalog ?? CatalogDetails() }
 }
 
+extension OfferedService {
+  /// The services whose calls in the mesh it accepts.
+  public var meshServices: [String] { catalog?.mesh?.services ?? [] }
+}
+
 extension Service {
   /// Whether it belongs into Consul, or into the catalog that stands in for Consul.
   public var isConsul: Bool { provider == "consul" }

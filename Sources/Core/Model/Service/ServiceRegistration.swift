@@ -106,11 +106,13 @@ public struct OfferedService: Record {
     v.field(85, "Catalog", &_catalog, .omitEmpty)
   }
 
-  /// Whether it is the same service, as it was or changed.
-  public func isSameService(as other: OfferedService) -> Bool {
-    name == other.name && task == other.task && portLabel == other.portLabel
-      && (catalog == nil) == (other.catalog == nil)
+  /// What stays the same when it changes.
+  public struct Identity: Hashable, Sendable {
+    fileprivate let name: String, task: String, portLabel: String, isInCatalog: Bool
   }
+
+  /// Tells it from the other services of its allocation.
+  public var identity: Identity { Identity(name: name, task: task, portLabel: portLabel, isInCatalog: catalog != nil) }
 
   /// As its client reports it: without what the servers add.
   public var asReported: OfferedService {

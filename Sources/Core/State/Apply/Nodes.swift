@@ -1,26 +1,15 @@
 import Codec
-import Model
+public import Model
 
 extension State {
   mutating func apply(_ payload: NodeRegistration, _ changes: inout Changes) throws(StateError) {
-    var node = payload.node
-    guard !node.id.isNone else { throw .malformed("a node has no id") }
-    let slot = columns.slot(of: node.id)
+    let slot = columns.slot(of: payload.node.id)
     let old = slot.flatMap { columns.nodes[$0] }
+    var node: Node = completed(payload.node, after: old)
+    guard !node.id.isNone else { throw .malformed("a node has no id") }
     if let old, !old.value.secretID.isNone, old.value.secretID != node.secretID { throw .wrongNodeSecret(node.id) }
-    if node.nodePool.isEmpty { node.nodePool = "default" }
-    addHostVolumeAccess(to: &node)
-    node.computedClass = node.computeClass()
     if let old {
-      node.createIndex = old.value.createIndex
-      node.drain = old.value.drain
-      node.drainStrategy = old.value.drainStrategy
-      node.lastDrain = old.value.lastDrain
-      node.schedulingEligibility = old.value.schedulingEligibility
-      node.keepEvents(of: old.value)
-      node.lastMissedHeartbeatIndex = old.value.lastMissedHeartbeatIndex
-      node.lastAllocUpdateIndex = old.value.lastAllocUpdateIndex
-      // Ready nodes register again whenever they go to another server: ten such events would leave room for no other.
+      // Ready nodes register again whenever an attribute changes: ten such events would leave room for no other.
       if old.value.status != .ready {
         let message = old.value.status == .down ? "Node reregistered after having been down" : "Node reregistered"
         stamp.addEvent(message, subsystem: "Cluster", to: &node)
@@ -39,6 +28,36 @@ extension State {
     }
     put(node, at: slot, isRegistration: true, &changes)
     put(payload.evaluations, &changes)
+  }
+
+  /// What a client says of its node, with what the servers know of it.
+  private func completed(_ reported: Node, after old: Shared<Node>?) -> Node {
+    var node: Node = reported
+    if node.nodePool.isEmpty { node.nodePool = "default" }
+    addHostVolumeAccess(to: &node)
+    node.computedClass = node.computeClass()
+    if let old {
+      node.createIndex = old.value.createIndex
+      node.drain = old.value.drain
+      node.drainStrategy = old.value.drainStrategy
+      node.lastDrain = old.value.lastDrain
+      node.schedulingEligibility = old.value.schedulingEligibility
+      node.keepEvents(of: old.value)
+      node.lastMissedHeartbeatIndex = old.value.lastMissedHeartbeatIndex
+      node.lastAllocUpdateIndex = old.value.lastAllocUpdateIndex
+      (node.statusUpdatedAt, node.modifyIndex) = (old.value.statusUpdatedAt, old.value.modifyIndex)
+    }
+    return node
+  }
+
+  /// The index since which a node is registered just so; nil if registering it would change something.
+  public func index(ofRegistration node: Node) -> UInt64? {
+    guard let old = reader.node(node.id), completed(node, after: old) == old.value,
+      (Array(node.csiNodePlugins.keys) + node.csiControllerPlugins.keys).allSatisfy({
+        reader.csiPlugins[Name($0)] != nil
+      })
+    else { return nil }
+    return old.value.modifyIndex
   }
 
   /// Which entry is being applied: all that a change of a node needs of the state, which is too large to hand on for each.

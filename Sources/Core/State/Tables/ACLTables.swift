@@ -54,10 +54,12 @@ enum ACLTokenTable: RecordTable {
   static func addWatchKeys(of row: Row, to keys: inout Set<WatchKey>) { keys.insert(.aclToken(key(of: row))) }
 
   static func index(_ row: Row, in state: inout State) {
+    state.reader.aclTokensByCreation.set(CreationKey(row.value.createIndex, key(of: row)), StateReader.Nothing())
     state.reader.aclTokensBySecret.set(SecretKey(row.value.secretID, key(of: row)), row)
   }
 
   static func unindex(_ row: Row, in state: inout State) {
+    state.reader.aclTokensByCreation.remove(CreationKey(row.value.createIndex, key(of: row)))
     state.reader.aclTokensBySecret.remove(SecretKey(row.value.secretID, key(of: row)))
   }
 

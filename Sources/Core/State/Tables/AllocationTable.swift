@@ -26,27 +26,52 @@ enum AllocationTable: StateTable {
 
   static func index(_ row: Row, in state: inout State) {
     let allocation = row.value
-    let key = allocation.jobKey
-    State.insert(allocation.id, &state.reader.allocationsByNode, allocation.nodeID)
-    State.insert(allocation.id, &state.reader.allocationsByJob, key)
-    state.reader.allocationsByCreation.set(CreationKey(allocation.createIndex, allocation.id), StateReader.Nothing())
-    State.insert(allocation.id, &state.reader.allocationsByEvaluation, allocation.evalID)
-    if !allocation.deploymentID.isNone {
-      State.insert(allocation.id, &state.reader.allocationsByDeployment, allocation.deploymentID)
-    }
-    state.reader.activity.modify(key, initial: JobActivity()) { activity in
-      activity.count(allocation, 1)
-      return true
-    }
     if allocation.holdsResources, let slot = state.columns.slot(of: allocation.nodeID) {
       state.columns.take(allocation, slot)
     }
+    if allocation.liveServices.isEmpty { return }
     for service in allocation.services {
       // When its last change was is not written down: no earlier than this, and who waits for a change looks once more.
       state.offer(service.name, by: allocation, at: state.reader.index(of: .services))
     }
-    for service in allocation.catalogServices {
+    let catalogServices: [OfferedService] = allocation.catalogServices
+    state.indexMeshEndpoints(of: allocation.id, from: [], to: catalogServices)
+    for service in catalogServices {
       state.setCatalog(service.name, isOffered: true, by: allocation.id, at: state.reader.index(of: .catalog))
+    }
+  }
+
+  /// Builds the indexes by node, job, evaluation, deployment and age when a snapshot's last row is in. Rows come in the random
+  /// order of their ids, so inserting each would miss the processor's cache at every level of five trees.
+  static func indexAll(in reader: inout StateReader) {
+    typealias Groups = [Identifier: [Identifier]]
+    var (byNode, byEvaluation, byDeployment): (Groups, Groups, Groups) = ([:], [:], [:])
+    var byJob: [JobKey: [Shared<StoredAllocation>]] = [:]
+    var byAge: [UInt64: [Identifier]] = [:]
+    for (id, row) in reader.allocations {
+      byNode[row.value.nodeID, default: []].append(id)
+      byJob[row.value.jobKey, default: []].append(row)
+      byAge[row.value.createIndex, default: []].append(id)
+      byEvaluation[row.value.evalID, default: []].append(id)
+      if !row.value.deploymentID.isNone { byDeployment[row.value.deploymentID, default: []].append(id) }
+    }
+    func table<Key>(_ groups: [Key: [Identifier]]) -> OrderedTable<Key, StateReader.IdentifierSet> {
+      groups.sorted { $0.key < $1.key }.reduce(into: OrderedTable()) {
+        $0.set($1.key, OrderedTable(ascending: $1.value, value: StateReader.Nothing()))
+      }
+    }
+    (reader.allocationsByNode, reader.allocationsByJob) = (
+      table(byNode), table(byJob.mapValues { $0.map { $0.value.id } })
+    )
+    (reader.allocationsByEvaluation, reader.allocationsByDeployment) = (table(byEvaluation), table(byDeployment))
+    reader.allocationsByCreation = CreationOrder(
+      ascending: byAge.sorted { $0.key < $1.key }.flatMap { index, ids in ids.map { CreationKey(index, $0) } },
+      value: StateReader.Nothing())
+    for (key, rows) in byJob.sorted(by: { $0.key < $1.key }) {
+      reader.activity.modify(key, initial: JobActivity()) { activity in
+        for row in rows { activity.count(row.value, 1) }
+        return true
+      }
     }
   }
 

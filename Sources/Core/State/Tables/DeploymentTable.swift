@@ -17,10 +17,12 @@ enum DeploymentTable: RecordTable {
   private static func job(of row: Row) -> JobKey { JobKey(row.value.namespace, row.value.jobID) }
 
   static func index(_ row: Row, in state: inout State) {
+    state.reader.deploymentsByCreation.set(CreationKey(row.value.createIndex, row.value.id), StateReader.Nothing())
     State.insert(row.value.id, &state.reader.deploymentsByJob, job(of: row))
   }
 
   static func unindex(_ row: Row, in state: inout State) {
+    state.reader.deploymentsByCreation.remove(CreationKey(row.value.createIndex, row.value.id))
     State.remove(row.value.id, &state.reader.deploymentsByJob, job(of: row))
   }
 

@@ -18,7 +18,10 @@ enum NodeTable: StateTable {
 
   static func row(from item: Node, _ shared: SharedValues) throws(CodecError) -> Row { Shared(item) }
 
-  static func index(_ row: Row, in state: inout State) { state.columns.set(row) }
+  static func index(_ row: Row, in state: inout State) {
+    state.columns.set(row)
+    state.indexName(of: row.value.id, from: nil, to: row.value.name)
+  }
 
   static func withoutSecrets(_ row: Row) -> Row? {
     var node: Node = row.value

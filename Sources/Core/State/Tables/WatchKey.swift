@@ -25,7 +25,7 @@ public enum WatchKey: Hashable, Sendable {
 extension Changes {
   /// The keys of all blocking queries that this entry wakes.
   public var watchKeys: Set<WatchKey> {
-    var keys = Set(tables.map(WatchKey.table))
+    var keys = Set(tables.map(WatchKey.table) + catalogNames.map(WatchKey.catalogService))
     for record in records {
       switch record {
       case .row(let row): row.addWatchKeys(to: &keys)

@@ -20,7 +20,8 @@ struct CatalogView {
     async throws(APIError)
   {
     try request.refuseConsulScopes()
-    let keys: [WatchKey] = [.table(.catalog)] + (hasNodes ? [.table(.nodes)] : [])
+    let keys: [WatchKey] =
+      [service.map(WatchKey.catalogService) ?? .table(.catalog)] + (hasNodes ? [.table(.nodes)] : [])
     (state, index) = try await request.read(context, watching: keys) { state in
       let services = service.map { state.index(ofCatalogService: $0) } ?? state.index(of: .catalog)
       return hasNodes ? max(services, state.index(of: .nodes)) : services
@@ -46,7 +47,10 @@ struct CatalogView {
   func instances(on node: CatalogNode? = nil) -> [CatalogInstance] {
     let tags = Set(request.query.all("tag").filter { !$0.isEmpty }.map { $0.lowercased() })
     let seesNodes = request.allows(.nodeRead)
-    return (service.map { state.catalogInstances(of: $0) } ?? state.catalogInstances).compactMap { instance in
+    let all: [CatalogInstance] =
+      service.map { state.catalogInstances(of: $0) } ?? node.map { state.catalogInstances(on: $0.id) }
+      ?? state.catalogInstances
+    return all.compactMap { instance in
       var instance = instance
       if !seesNodes { instance.node.meta = [:] }
       let isShown =

@@ -9,12 +9,10 @@ internal import State
 let aclPolicyRoutes: [Route] = [
   Route([.get], "/v1/acl/policies", .server, .anyone()) { request, context in
     let (state, index) = try await request.read(context, tables: .aclPolicies)
-    let prefix: String = request.query["prefix"] ?? ""
     let rights: Rights = request.caller.rights
-    let stubs: [ACLPolicyListStub] = state.aclPolicies.map(\.value.value)
-      .filter { $0.name.hasPrefix(prefix) && (rights.isManagement || rights.policyNames.contains($0.name)) }
-      .map(ACLPolicyListStub.init)
-    return try request.page(try request.selected(stubs) { $0 }, index: index) { $0.name }
+    return try request.page(of: state.aclPolicies, within: request.nameRange, index: index) {
+      rights.isManagement || rights.policyNames.contains($0.name) ? ACLPolicyListStub($0) : nil
+    }
   }.measured("acl.list_policies", "acl.list").filtered(),
   Route([.get], "/v1/acl/policy/self", .server, .anyToken) { request, context in
     let (state, index) = try await request.read(context, tables: .aclPolicies, .aclRoles)

@@ -9,10 +9,9 @@ internal import State
 let aclRoleRoutes: [Route] = [
   Route([.get], "/v1/acl/roles", .server, .anyone()) { request, context in
     let (state, index) = try await request.read(context, tables: .aclRoles)
-    let roles: [ACLRole] = try request.matching(state.aclRoles, state).map(\.value).filter {
-      request.maySee(role: $0.id)
+    return try request.page(of: state.aclRoles, within: try request.identifierRange, index: index) {
+      request.maySee(role: $0.id) ? $0 : nil
     }
-    return try request.page(try request.selected(roles) { $0 }, index: index) { $0.id.description }
   }.measured("acl.list_roles", "acl.list").filtered(),
   Route([.get], "/v1/acl/role/name/:name", .server, .ownRole, readRole).measured("acl.get_role_name", "acl.read"),
   Route([.get], "/v1/acl/role/:id", .server, .ownRole, readRole).measured("acl.get_role_id", "acl.read"),

@@ -16,13 +16,10 @@ let aclTokenRoutes: [Route] = [
   Route([.get], "/v1/acl/tokens", .server, .management) { request, context in
     let (state, index) = try await request.read(context, tables: .aclTokens)
     let isGlobalOnly: Bool = try request.flag("global")
-    let stubs: [ACLTokenListStub] = try request.matching(state.aclTokens, state).filter {
-      !isGlobalOnly || $0.value.global
-    }
-    .map { ACLTokenListStub(state.withCurrentRoles($0.value)) }
-    return try request.chronologicalPage(try request.selected(stubs) { $0 }, index: index) {
-      ($0.createIndex, $0.accessorID)
-    }
+    func stub(_ token: ACLToken) -> ACLTokenListStub { ACLTokenListStub(state.withCurrentRoles(token)) }
+    return try request.chronologicalPage(
+      of: state.aclTokens, order: state.aclTokensByCreation, index: index, where: { !isGlobalOnly || $0.global },
+      record: stub, show: stub)
   }.measured("acl.list_tokens", "acl.list").filtered(),
   Route([.put, .post], "/v1/acl/token", .server, .management) { request, context in
     let (given, server) = (try request.requiredBody(ACLToken.self), try context.theServer())

@@ -11,11 +11,9 @@ let allocationRoutes: [Route] = [
     }
     let withResources = try request.flag("resources")
     let withStates = request.query["task_states"] == nil ? true : try request.flag("task_states")
-    let selected = try request.candidates(
-      in: state.allocations, order: state.allocationsByCreation, state, record: { $0.allocation(includingJob: true) },
-      where: { request.includes($0.jobKey.namespace) })
     return try request.chronologicalPage(
-      selected, index: index, age: { ($0.createIndex, $0.id) },
+      of: state.allocations, order: state.allocationsByCreation, index: index,
+      where: { request.includes($0.jobKey.namespace) }, record: { $0.allocation(includingJob: true) },
       show: { AllocationListStub(of: $0, withResources: withResources, withStates: withStates) })
   }.measured("alloc.list", "alloc.list").filtered(),
   Route([.get], "/v1/allocation/:id", .server, .allocation(.readJob)) { request, context in
@@ -50,13 +48,12 @@ let evaluationRoutes: [Route] = [
     }
     let job = request.query["job"] ?? ""
     let status = request.query["status"] ?? ""
-    let found = try request.candidates(
-      in: state.evaluations, order: state.evaluationsByCreation, state, record: { $0 },
+    return try request.chronologicalPage(
+      of: state.evaluations, order: state.evaluationsByCreation, index: index,
       where: {
         request.includes($0.namespace) && (job.isEmpty || $0.jobID == job)
           && (status.isEmpty || $0.status.rawValue == status)
-      })
-    return try request.chronologicalPage(found, index: index) { ($0.createIndex, $0.id) }
+      }, record: { $0 }, show: { $0 })
   }.measured("eval.list", "eval.list").filtered(),
   Route([.delete], "/v1/evaluations", .server, .management) { request, context in
     let body = try request.requiredBody(EvaluationDeletion.self)
@@ -145,8 +142,9 @@ let deploymentRoutes: [Route] = [
     let (state, index) = try await request.read(context, watching: [.table(.deployments)]) {
       $0.index(of: .deployments)
     }
-    let found = try request.matching(state.deployments, state).map(\.value).filter { request.includes($0.namespace) }
-    return try request.chronologicalPage(try request.selected(found) { $0 }, index: index) { ($0.createIndex, $0.id) }
+    return try request.chronologicalPage(
+      of: state.deployments, order: state.deploymentsByCreation, index: index,
+      where: { request.includes($0.namespace) }, record: { $0 }, show: { $0 })
   }.measured("deployment.list", "deployment.list").filtered(),
   Route([.get], "/v1/deployment/allocations/:id", .server, .deployment(.readJob)) { request, context in
     let id = try request.identifier("id", "deployment")

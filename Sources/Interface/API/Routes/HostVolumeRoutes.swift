@@ -36,13 +36,12 @@ let hostVolumeRoutes: [Route] = [
     let (state, index) = try await request.read(context, watching: [.table(.hostVolumeClaims)]) {
       $0.index(of: .hostVolumeClaims)
     }
-    let claims: [HostVolumeClaim] = state.hostVolumeClaims.map(\.value.value).filter { claim in
+    return try request.page(of: state.hostVolumeClaims, index: index) { claim in
       request.includes(claim.namespace) && claim.id.description.hasPrefix(request.query["prefix"] ?? "")
         && request.selects(claim.id.description, by: "claim_id") && request.selects(claim.jobID, by: "job_id")
         && request.selects(claim.taskGroupName, by: "task_group")
-        && request.selects(claim.volumeName, by: "volume_name")
+        && request.selects(claim.volumeName, by: "volume_name") ? claim : nil
     }
-    return try request.page(try request.selected(claims) { $0 }, index: index) { $0.id.description }
   }.filtered(),
   Route([.delete], "/v1/volumes/claim/:id", .server, .namespace(.hostVolumeWrite)) { request, context in
     let index: UInt64 = try await context.theServer().hostVolumes.deleteHostVolumeClaim(
@@ -67,12 +66,12 @@ extension APIRequest {
   /// The answer to `GET /v1/volumes?type=host`.
   func hostVolumeList(_ context: APIContext) async throws -> HTTPResponse {
     let (state, index) = try await readHostVolumes(context, also: [])
-    let volumes: [DynamicHostVolume] = state.hostVolumes.map { state.shown($0.value.value) }.filter { volume in
+    return try page(of: state.hostVolumes, index: index) { stored -> DynamicHostVolume? in
+      let volume: DynamicHostVolume = state.shown(stored)
       let prefix: String = query["prefix"] ?? ""
       return includes(volume.namespace) && (volume.id.description.hasPrefix(prefix) || volume.name.hasPrefix(prefix))
-        && selects(volume.nodeID.description, by: "node_id") && selects(volume.nodePool, by: "node_pool")
+        && selects(volume.nodeID.description, by: "node_id") && selects(volume.nodePool, by: "node_pool") ? volume : nil
     }
-    return try page(try selected(volumes) { $0 }, index: index) { $0.id.description }
   }
 
   /// A volume's state also depends on its node.

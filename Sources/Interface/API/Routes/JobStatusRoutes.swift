@@ -10,11 +10,14 @@ let jobStatusRoutes: [Route] = [
     let body = try request.body(JobStatusesRequest.self)
     if !request.http.body.isEmpty, body.jobs.isEmpty { throw APIError.badRequest("no jobs in request") }
     let (state, index) = try await request.read(context, watching: healthTables.map(WatchKey.table)) { $0.healthIndex }
-    let jobs = try request.selected(try body.jobs(in: state, request).filter { request.sees($0.key.namespace) }) {
-      $0.job
-    }
-    let statuses = jobs.map { JobStatusEntry($0, state) }.sorted { PagePosition($0.token) < PagePosition($1.token) }
-    return try request.page(statuses, index: index, precedes: { PagePosition($0) < PagePosition($1) }) { $0.token }
+    let shared: Shared<StateReader> = Shared(state)
+    return try request.page(
+      of: try body.order(in: state, request), index: index,
+      select: { key, _ in
+        (body.jobs.isEmpty ? request.includes(key.job.namespace) : request.sees(key.job.namespace))
+          ? state.job(key.job) : nil
+      },
+      record: \.job, show: { JobStatusEntry(source: ($0, shared)) })
   }.measured("jobs.statuses", "job.list").filtered().reading().withBodyInGET()
 ]
 
@@ -38,54 +41,24 @@ private struct JobStatusesRequest: Record {
     v.field(2, "IncludeChildren", &includeChildren)
   }
 
-  /// The named jobs, or else those of the request's namespace; launched jobs only when they are asked for.
-  func jobs(in state: StateReader, _ request: APIRequest) throws(APIError) -> [StoredJob] {
-    let found: [StoredJob]
-    if jobs.isEmpty {
-      found = request.namespace == "*" ? state.jobs.map { $0.1 } : state.jobs(inNamespace: request.namespace)
-    } else {
-      let fallback = request.namespace == "*" ? "default" : request.namespace
-      found = Set(jobs.map { JobKey($0.namespace.isEmpty ? fallback : $0.namespace, $0.id) }).compactMap {
-        state.job($0)
-      }
-    }
-    if try request.flag("include_children") || includeChildren { return found }
-    return found.filter { ($0.spec.value.parentID ?? "").isEmpty }
+  /// The named jobs, or else all; launched jobs only when they are asked for.
+  func order(in state: StateReader, _ request: APIRequest) throws(APIError) -> JobChangeOrder {
+    let hasChildren: Bool = try request.flag("include_children") || includeChildren
+    if jobs.isEmpty { return hasChildren ? state.jobsByChange : state.topJobsByChange }
+    let fallback: String = request.namespace == "*" ? "default" : request.namespace
+    let named: Set<JobKey> = Set(jobs.map { JobKey($0.namespace.isEmpty ? fallback : $0.namespace, $0.id) })
+    return JobChangeOrder(named.compactMap(state.job).filter { hasChildren || ($0.spec.value.parentID ?? "").isEmpty })
   }
 }
 
-/// A page token: a modify index, optionally followed by a dot and the job, which orders jobs that changed together.
-private struct PagePosition: Comparable {
-  let modifyIndex: UInt64
-  let job: Substring
-
-  init(_ token: String) {
-    let parts = token.split(separator: ".", maxSplits: 1)
-    modifyIndex = UInt64(parts.first, in: 0...UInt64.max) ?? .max
-    job = parts.count == 2 ? parts[1] : ""
-  }
-
-  static func < (left: PagePosition, right: PagePosition) -> Bool {
-    (right.modifyIndex, left.job) < (left.modifyIndex, right.job)
-  }
-}
-
-/// One job of the answer. Its members are looked up when it is written, so only the requested page costs that work.
+/// One job of the answer. Its members are looked up when it is written.
 private struct JobStatusEntry: Record {
-  private var source: (job: StoredJob, state: StateReader)?
-  private(set) var token: String = ""
+  var source: (job: StoredJob, state: Shared<StateReader>)?
 
-  init() {}
-
-  init(_ job: StoredJob, _ state: StateReader) {
-    source = (job, state)
-    token = "\(job.modifyIndex).\(job.key.namespace).\(job.key.id)"
-  }
-
-  static func == (left: JobStatusEntry, right: JobStatusEntry) -> Bool { left.token == right.token }
+  static func == (left: JobStatusEntry, right: JobStatusEntry) -> Bool { left.source?.job.key == right.source?.job.key }
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
-    guard let (stored, state) = source else { return }
+    guard let stored = source?.job, let state = source?.state.value else { return }
     func show<T: FieldValue>(_ tag: Int, _ name: StaticString, _ value: T) {
       var value = value
       v.field(tag, name, &value)

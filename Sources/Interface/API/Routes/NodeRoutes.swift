@@ -11,25 +11,23 @@ private let maximumListedGroups: Int = 10_000
 let nodeRoutes: [Route] = [
   Route([.get], "/v1/nodes", .server, .cluster(.nodeRead)) { request, context in
     let (state, index) = try await request.read(context, watching: [.table(.nodes)]) { $0.index(of: .nodes) }
-    let stub = try request.nodeStub()
-    let stubs = try request.selected(try request.matching(state.nodes, state), by: { $0.value }).map { stub($0.value) }
-    return try request.page(stubs, index: index) { $0.id.description }
+    return try request.page(
+      of: state.nodes, within: try request.identifierRange, index: index, select: { $1.value }, record: { $0 },
+      show: try request.nodeStub())
   }.measured("client.list", "node.list").filtered(),
   Route([.get], "/v1/node/pools", .server, .anyone()) { request, context in
     let (state, index) = try await request.read(context, watching: [.table(.nodePools)]) { $0.index(of: .nodePools) }
-    let prefix = request.query["prefix"] ?? ""
-    let pools = state.nodePools.map { $0.1.value }.filter {
-      $0.name.hasPrefix(prefix) && request.allows(.nodePoolRead, on: $0.name)
+    return try request.page(of: state.nodePools, within: request.nameRange, index: index) {
+      request.allows(.nodePoolRead, on: $0.name) ? $0 : nil
     }
-    return try request.page(try request.selected(pools) { $0 }, index: index) { $0.name }
   }.measured("node_pool.list", "node_pool.list").filtered(),
   Route([.get], "/v1/node/pool/:name/nodes", .server, .nodesOfPool) { request, context in
     let name = request.parameter("name")
     let (state, index) = try await request.read(context, watching: [.table(.nodes)]) { $0.index(of: .nodes) }
     guard state.nodePool(name) != nil else { throw APIError.notFound("node pool not found") }
-    let nodes = state.nodes.map { $0.1.value }.filter { name == "all" || $0.nodePool == name }
-    let stubs = try request.selected(nodes) { $0 }.map(try request.nodeStub())
-    return try request.page(stubs, index: index) { $0.id.description }
+    return try request.page(
+      of: state.nodes, index: index, select: { name == "all" || $1.value.nodePool == name ? $1.value : nil },
+      record: { $0 }, show: try request.nodeStub())
   }.measured("node_pool.list_nodes", "node_pool.list").filtered(),
   Route([.get], "/v1/node/pool/:name/jobs", .server, .nodePool(.nodePoolRead)) { request, context in
     let name = request.parameter("name")
@@ -165,11 +163,9 @@ extension APIRequest {
 let namespaceRoutes: [Route] = [
   Route([.get], "/v1/namespaces", .server, .anyone()) { request, context in
     let (state, index) = try await request.read(context, watching: [.table(.namespaces)]) { $0.index(of: .namespaces) }
-    let prefix = request.query["prefix"] ?? ""
-    let found = state.namespaces.map { $0.1.value }.filter {
-      $0.name.hasPrefix(prefix) && request.caller.rights.knows(.namespace, $0.name)
+    return try request.page(of: state.namespaces, within: request.nameRange, index: index) {
+      request.caller.rights.knows(.namespace, $0.name) ? $0 : nil
     }
-    return try request.page(try request.selected(found) { $0 }, index: index) { $0.name }
   }.measured("namespace.list_namespace", "namespace.list").filtered(),
   Route([.put, .post], "/v1/namespaces", .server, .management) { request, context in
     let namespace = try request.requiredBody(Namespace.self)

@@ -15,17 +15,18 @@ let serviceRoutes: [Route] = [
     let (state, index) = try await request.read(
       context, watching: [isEveryNamespace ? .table(.services) : .service(key)]
     ) { isEveryNamespace ? $0.index(of: .services) : $0.index(ofService: key) }
+    if !isEveryNamespace, try request.choice() == nil { return try request.registrationPage(key, state, index: index) }
     let found =
       isEveryNamespace
-      ? state.services.filter { $0.key.id == key.id && request.includes($0.key.namespace) }.flatMap {
-        state.registrations(ofService: $0.key)
+      ? state.namespaces.map(\.key.text).filter(request.includes).flatMap {
+        state.registrations(ofService: ServiceKey($0, key.id))
       }
       : state.registrations(ofService: key)
     let selected = try request.selected(found) { $0 }
     if let choice = try request.choice() {
       return try request.json(selected.chosen(choice.count, by: choice.key), headers: request.indexHeaders(index))
     }
-    return try request.page(selected, index: index) { "\($0.allocID).\($0.id)" }
+    return try request.page(selected, index: index) { $0.pageToken }
   }.measured("service_registration.get_service", "service_registration.read").filtered(),
   Route([.delete], "/v1/service/:name/:id", .server, .namespace(.submitJob, .deleteServiceRegistration)) {
     request, context in
@@ -66,5 +67,28 @@ extension APIRequest {
       throw .badRequest("the query's choose is \"\(text)\": write a number, | and a key, such as 2|client-7")
     }
     return (count, String(parts[1]))
+  }
+}
+
+extension ServiceRegistration {
+  fileprivate var pageToken: String { "\(allocID).\(id)" }
+}
+
+extension APIRequest {
+  /// Reads only the allocations of the page. The one of the token may also have instances on the page before.
+  fileprivate func registrationPage(_ key: ServiceKey, _ state: StateReader, index: UInt64) throws(APIError)
+    -> HTTPResponse
+  {
+    let start: Identifier? = pageToken.map { Identifier(token: $0.cut(atFirst: ".")?.before ?? $0) }
+    let (isReversed, filter): (Bool, ListFilter) = (try flag("reverse"), try ListFilter(query["filter"]))
+    var (found, room): ([[ServiceRegistration]], Int) = ([], try pageSize ?? .max)
+    try state.offerers(ofService: key).visit(from: start, descending: isReversed) { id, _ throws(APIError) in
+      var own: [ServiceRegistration] = []
+      for each in state.registrations(of: id, named: key.id) where try filter.selects(each) { own.append(each) }
+      found.append(own)
+      if id != start { room -= own.count }
+      return room >= 0
+    }
+    return try page((isReversed ? found.reversed() : found).flatMap { $0 }, index: index, key: \.pageToken)
   }
 }

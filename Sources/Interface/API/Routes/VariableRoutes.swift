@@ -10,15 +10,15 @@ let variableRoutes: [Route] = [
     let (state, index) = try await request.read(context, watching: [.table(.variables)]) { $0.index(of: .variables) }
     let prefix = request.query["prefix"] ?? ""
     let now: Timestamp = try context.theServer().now
-    let found: [VariableMetadata] = state.variables.map { $0.1.value }.filter {
-      request.includes($0.namespace) && $0.path.hasPrefix(prefix)
-        && request.allows(.variableList, on: $0.namespace, path: $0.path)
-    }.map { stored in
+    return try request.page(of: state.variables, within: request.namespaceRange(VariableKey.init), index: index) {
+      stored -> VariableMetadata? in
+      guard request.includes(stored.namespace), stored.path.hasPrefix(prefix),
+        request.allows(.variableList, on: stored.namespace, path: stored.path)
+      else { return nil }
       var metadata: VariableMetadata = stored.metadata
       metadata.lock = stored.lock?.shown(at: now, withID: request.caller.rights.isManagement)
       return metadata
     }
-    return try request.page(try request.selected(found) { $0 }, index: index) { "\($0.namespace).\($0.path)" }
   }.measured("variables.list", "variables.list").filtered(),
   Route([.get], "/v1/var/:path*", .server, .variable(.variableRead)) { request, context in
     let key = request.variableKey

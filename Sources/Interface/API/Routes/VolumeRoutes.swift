@@ -139,7 +139,7 @@ private func listCSIVolumes(_ request: APIRequest, _ context: APIContext) async 
   let (state, index) = try await request.read(context, watching: volumeKeys, index: indexOfVolumes)
   let plugins: [String: CSIPlugin] = state.csiPluginViews
   let (plugin, node) = (request.query["plugin_id"] ?? "", request.query["node_id"] ?? "")
-  let volumes: [CSIVolume] = state.csiVolumes.compactMap { key, stored in
+  func listed(_ key: CSIVolumeKey, _ stored: Shared<StoredCSIVolume>) -> CSIVolume? {
     let pluginID: String = stored.value.volume.pluginID
     guard request.includes(key.namespace), request.hasPrefix(key.id), plugin.isEmpty || plugin == pluginID else {
       return nil
@@ -147,8 +147,9 @@ private func listCSIVolumes(_ request: APIRequest, _ context: APIContext) async 
     let volume: CSIVolume = state.view(of: stored.value, plugin: plugins[pluginID], withAllocations: false)
     return node.isEmpty || volume.claims.contains { $0.nodeID == Identifier(node) } ? volume : nil
   }
-  let stubs: [CSIVolumeListStub] = try request.selected(volumes) { $0 }.map(CSIVolumeListStub.init)
-  return try request.page(stubs, index: index) { "\($0.namespace).\($0.id)" }
+  return try request.page(
+    of: state.csiVolumes, within: request.namespaceRange(CSIVolumeKey.init), index: index, select: listed,
+    record: { $0 }, show: CSIVolumeListStub.init)
 }
 
 private func putCSIVolumes(_ request: APIRequest, _ context: APIContext, isCreation: Bool) async throws -> HTTPResponse

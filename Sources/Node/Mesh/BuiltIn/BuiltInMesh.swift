@@ -1,5 +1,5 @@
 internal import Codec
-package import Model
+internal import Model
 package import ServerConnection
 package import Services
 internal import Workload
@@ -7,28 +7,18 @@ internal import Workload
 /// The mesh of a client without Consul: the servers sign certificates and keep intentions, and the catalog has the instances.
 /// Nothing is asked before the first use.
 package final class BuiltInMesh: Sendable {
-  /// Roots and intentions.
+  /// Roots and the default intention.
   let trust: ServerMirror<MeshTrust>
-  /// The catalog's services.
-  let services: CatalogMirror
+  /// Instances and intentions.
+  let feed: CatalogFeed
   package let region: String
   /// The server behind the sockets of native services.
   let nativeServer: NativeMeshServer = NativeMeshServer()
   private let servers: ServerLink
 
   package init(servers: ServerLink, catalog: BuiltInCatalog) {
-    (self.servers, region, services) = (servers, catalog.region, catalog.services)
-    trust = ServerMirror(pause: .milliseconds(50)) { version, wait throws(ClientError) in
-      var request = NodeMeshRequest()
-      (request.nodeID, request.secretID) = servers.credentials
-      (request.version, request.wait) = (version, .seconds(wait.components.seconds))
-      do {
-        let method = version == 0 ? ClientRPC.joinMesh : ClientRPC.watchMesh
-        return try await servers.blockingCall(method, request, timeout: wait + ServerLink.callTimeout)
-      } catch {
-        throw ClientError(.system, "read the mesh's roots and intentions: \(error)")
-      }
-    }
+    (self.servers, region, feed) = (servers, catalog.region, catalog.feed)
+    trust = servers.meshTrust(omitsIntentions: true)
   }
 
   /// Has the servers certify a key for a service of an allocation.
@@ -50,20 +40,23 @@ package final class BuiltInMesh: Sendable {
   }
 }
 
-extension MeshTrust: MirroredContents {
-  package var index: UInt64 { version }
+extension [CatalogTopic] {
+  /// What `meshInstances` needs.
+  static func endpoints(of service: String) -> [CatalogTopic] {
+    [CatalogTopic(.mesh, service), CatalogTopic(.service, service)]
+  }
 
-  package static func index(of response: MeshTrust) -> UInt64 { response.version }
-
-  package mutating func apply(_ response: MeshTrust) { self = response }
+  static func intentions(to service: String) -> [CatalogTopic] {
+    [CatalogTopic(.intentions, service), CatalogTopic(.intentions, Intention.wildcard)]
+  }
 }
 
-extension CatalogContents {
+extension CatalogFeed.Reading {
   /// The instances at which a service accepts mutual TLS. A sidecar also has the checks of the instance behind it.
-  func meshInstances(of service: String) -> [CatalogInstance] {
-    let behind = Dictionary((services[service.lowercased()] ?? []).map { ($0.id, $0) }) { first, _ in first }
-    return services.values.joined().compactMap { instance in
-      guard let endpoint = instance.service.catalog?.mesh, endpoint.services.contains(service) else { return nil }
+  var meshInstances: [CatalogInstance] {
+    let behind = Dictionary(topics[1].instances.map { ($0.id, $0) }) { first, _ in first }
+    return topics[0].instances.compactMap { instance in
+      guard let endpoint = instance.service.catalog?.mesh else { return nil }
       if endpoint.instanceID.isEmpty { return instance }
       guard let checks = behind[endpoint.instanceID]?.details.checks else { return nil }
       var instance = instance

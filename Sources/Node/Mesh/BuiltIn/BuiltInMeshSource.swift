@@ -35,9 +35,9 @@ struct BuiltInMeshSource: MeshSource {
   func instances(
     of upstream: MeshUpstreamName, after index: UInt64
   ) async throws(MeshSourceError) -> MeshAnswer<[MeshAddress]> {
-    try await Self.answer(from: mesh.services, after: index) { catalog in
+    try await answer(from: .endpoints(of: upstream.service), after: index) { reading in
       Self.healthy(
-        catalog.meshInstances(of: upstream.service).filter {
+        reading.meshInstances.filter {
           $0.node.isIn(datacenter: upstream.datacenter, region: mesh.region)
         })
     }
@@ -46,19 +46,40 @@ struct BuiltInMeshSource: MeshSource {
   func externalInstances(
     of service: String, after index: UInt64
   ) async throws(MeshSourceError) -> MeshAnswer<[MeshAddress]> {
-    try await Self.answer(from: mesh.services, after: index) { catalog in
-      Self.healthy((catalog.services[service.lowercased()] ?? []).filter { $0.details.mesh == nil })
+    try await answer(from: [CatalogTopic(.service, service)], after: index) { reading in
+      Self.healthy(reading.topics[0].instances.filter { $0.details.mesh == nil })
     }
   }
 
   func intentions(to service: String, after index: UInt64) async throws(MeshSourceError) -> MeshAnswer<MeshIntentions> {
-    try await Self.answer(from: mesh.trust, after: index) { trust in
-      var intentions = MeshIntentions()
-      intentions.allowsByDefault = trust.allowsByDefault
-      intentions.rules = trust.intentions.filter { $0.covers(service) }.byPrecedence.map {
-        MeshRule(namespace: "*", source: $0.source, allows: $0.allows)
-      }
-      return intentions
+    let trust: MeshAnswer<Bool> = try await Self.answer(from: mesh.trust, after: 0, \.allowsByDefault)
+    let rules: MeshAnswer<[Intention]> = try await answer(from: .intentions(to: service), after: 0) {
+      $0.topics.flatMap(\.intentions)
+    }
+    guard trust.index &+ rules.index == index else {
+      var intentions: MeshIntentions = MeshIntentions()
+      intentions.allowsByDefault = trust.value
+      intentions.rules = rules.value.byPrecedence.map { MeshRule(namespace: "*", source: $0.source, allows: $0.allows) }
+      return MeshAnswer(value: intentions, index: trust.index &+ rules.index)
+    }
+    await withTaskGroup(of: Void.self) { group in
+      // The next reading reports a failure.
+      group.addTask { _ = try? await mesh.trust.contents(after: trust.index, wait: Self.wait) }
+      group.addTask { _ = try? await mesh.feed.read(.intentions(to: service), after: rules.index, wait: Self.wait) }
+      await group.next()
+      group.cancelAll()
+    }
+    return try await intentions(to: service, after: 0)
+  }
+
+  private func answer<Value>(
+    from topics: [CatalogTopic], after index: UInt64, _ value: (CatalogFeed.Reading) -> Value
+  ) async throws(MeshSourceError) -> MeshAnswer<Value> {
+    do {
+      let reading: CatalogFeed.Reading = try await mesh.feed.read(topics, after: index, wait: Self.wait)
+      return MeshAnswer(value: value(reading), index: reading.index)
+    } catch {
+      throw MeshSourceError(error.message)
     }
   }
 

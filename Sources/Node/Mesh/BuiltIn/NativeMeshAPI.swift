@@ -79,13 +79,14 @@ struct NativeMeshAPI: Sendable {
       case (.get, "/v1/agent/connect/ca/leaf/\(name)"): return try await leaf(of: name, query)
       case (.post, "/v1/agent/connect/authorize"): return try await authorize(request.body)
       case (.get, "/v1/catalog/services"):
-        let catalog = try await Self.contents(of: mesh.services, query)
-        return Self.json(Array(catalog.services.values.joined()).tagsByService, index: catalog.index)
+        let names: CatalogFeed.Reading = try await read([CatalogTopic(.names)], query)
+        return Self.json(names.topics[0].instances.tagsByService, index: names.index)
       case (.get, "/v1/health/connect/\(name)"), (.get, "/v1/health/service/\(name)"):
-        let catalog = try await Self.contents(of: mesh.services, query)
-        let all =
-          request.target.segments[2] == "connect"
-          ? catalog.meshInstances(of: name) : catalog.services[name.lowercased()] ?? []
+        let isMesh: Bool = request.target.segments[2] == "connect"
+        let catalog: CatalogFeed.Reading = try await read(
+          (isMesh ? .endpoints(of: name) : [CatalogTopic(.service, name)]) + [CatalogTopic(.hosts, name)], query)
+        let all: [CatalogInstance] = (isMesh ? catalog.meshInstances : catalog.topics[0].instances).placed(
+          on: catalog.topics.flatMap(\.nodes))
         return Self.json(selected(all, request.query).map { entry($0, of: name) }, index: catalog.index)
       default: return .text("this socket serves Consul's API for native mesh services only", status: .notFound)
       }
@@ -106,6 +107,14 @@ struct NativeMeshAPI: Sendable {
     }
   }
 
+  /// The same for the catalog.
+  private func read(_ topics: [CatalogTopic], _ query: Query) async throws(ClientError) -> CatalogFeed.Reading {
+    let last: CatalogFeed.Reading? = mesh.feed.lookUp(topics).reading
+    if let last, last.index != query.index { return last }
+    let query: Query = last == nil ? .current : query
+    return try await mesh.feed.read(topics, after: query.index, wait: query.wait)
+  }
+
   private func leaf(of service: String, _ query: Query) async throws(ClientError) -> HTTPResponse {
     let leaf: MeshLeaf
     do {
@@ -114,6 +123,8 @@ struct NativeMeshAPI: Sendable {
       guard let last = await leaves.latest(of: service), last.index != query.index else { throw error }
       leaf = last
     }
+    // Its first caller may come in an outage.
+    mesh.feed.lookUp(.intentions(to: service))
     let domain = try await Self.contents(of: mesh.trust, .current).roots.trustDomain
     var answer: JSONObject = [
       "CertPEM": .string(leaf.signed.chain), "PrivateKeyPEM": .string(leaf.privateKey), "Service": .string(service),
@@ -135,8 +146,9 @@ struct NativeMeshAPI: Sendable {
       !target.isEmpty, let caller = question["ClientCertURI"]?.stringValue.flatMap({ ServiceIdentity(uri: $0) })
     else { return .text("send Target, and a service's SPIFFE id as ClientCertURI", status: .badRequest) }
     let trust = try await Self.contents(of: mesh.trust, .current)
+    let intentions: [Intention] = try await read(.intentions(to: target), .current).topics.flatMap(\.intentions)
     var decision = IntentionDecision(
-      from: caller.service, to: target, by: trust.intentions, allowsByDefault: trust.allowsByDefault)
+      from: caller.service, to: target, by: intentions, allowsByDefault: trust.allowsByDefault)
     if caller.trustDomain != trust.roots.trustDomain {
       (decision.isAllowed, decision.reason) = (false, "the caller is of another trust domain")
     }

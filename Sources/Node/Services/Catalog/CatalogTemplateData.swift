@@ -1,3 +1,4 @@
+internal import Codec
 internal import ConsulAPI
 internal import Model
 internal import ServerConnection
@@ -27,90 +28,80 @@ struct CatalogTemplateData: ConsulData {
   {
     func isAsked(_ node: CatalogNode) -> Bool { node.isIn(datacenter: query.datacenter, region: catalog.region) }
     var answer = ConsulAnswer()
+    let near: [CatalogTopic] = query.near.isEmpty ? [] : [topic(ofNode: query.near)]
+    func read(_ topics: [CatalogTopic]) async throws(ClientError) -> [CatalogRecords] {
+      let reading: CatalogFeed.Reading = try await catalog.feed.read(topics + near, after: index, wait: wait)
+      answer.index = reading.index
+      return reading.topics
+    }
+    func origin(_ found: [CatalogRecords]) -> CatalogNode? {
+      near.isEmpty ? nil : found.last?.nodes.first { isNamed($0, query.near) }
+    }
     switch query.subject {
     case .key(let key), .keys(let key):
       let response = try await catalog.entries(
         key, isPrefix: query.subject != .key(key), namespace: namespace, after: index, wait: wait)
       (answer.index, answer.pairs) = (response.index, response.entries.map { ConsulPair($0) })
     case .service(let name):
-      let (found, instances) = try await instances(of: name.lowercased(), after: index, wait: wait)
-      let sorted = try await sorted(instances.filter { isAsked($0.node) }, near: query.near) { $0.node }
-      (answer.index, answer.instances) = (found, sorted.map { ConsulInstance($0) })
+      let agents: CatalogTopic? = CatalogTopic(agentsOf: name.lowercased())
+      let found: [CatalogRecords] = try await read(
+        [CatalogTopic(.service, name), CatalogTopic(.hosts, name), agents].compactMap { $0 })
+      // The agents and Vault count where no job offers a service of their name.
+      let all: [CatalogInstance] =
+        found[0].isEmpty
+        ? catalog.localServices.instances(of: name.lowercased(), agents: agents == nil ? nil : found[2], isOnHost: true)
+        : found[0].instances.placed(on: found[1].nodes)
+      answer.instances = Self.sorted(all.filter { isAsked($0.node) }, near: origin(found)) { $0.node }.map {
+        ConsulInstance($0)
+      }
     case .services:
-      let contents = try await catalog.services.contents(after: index, wait: wait)
-      answer.index = contents.index
-      answer.services = contents.services.values.joined().filter { isAsked($0.node) }.tagsByService
+      let found: [CatalogRecords] = try await read([CatalogTopic(.names)])
+      answer.services = found[0].instances.filter { isAsked($0.node) }.tagsByService
     case .nodes:
-      let contents = try await catalog.nodes.contents(after: index, wait: wait)
-      let sorted = try await sorted(contents.nodes.filter(isAsked), near: query.near) { $0 }
-      (answer.index, answer.nodes) = (contents.index, sorted.map { ConsulNode($0) })
+      let found: [CatalogRecords] = try await read([CatalogTopic(.nodes)])
+      let all: [CatalogNode] = found[0].nodes.filter(isAsked).sorted {
+        $0.name.utf8.lexicographicallyPrecedes($1.name.utf8)
+      }
+      answer.nodes = Self.sorted(all, near: origin(found)) { $0 }.map { ConsulNode($0) }
     case .datacenters:
-      let contents = try await catalog.nodes.contents(after: index, wait: wait)
-      (answer.index, answer.datacenters) = (contents.index, Set(contents.nodes.map(\.datacenter)).sorted())
+      let found: [CatalogRecords] = try await read([CatalogTopic(.datacenters)])
+      answer.datacenters = Set(found[0].nodes.map(\.datacenter)).sorted()
     case .node(let name):
-      let (nodes, services) = try await self.services(and: catalog.nodes, after: index, wait: wait)
-      answer.index = nodes.index &+ services.index
-      guard let node = nodes.nodes.first(where: { isNamed($0, name) && isAsked($0) }) else { break }
+      func node(in found: [CatalogRecords]) -> CatalogNode? {
+        found[0].nodes.first { isNamed($0, name) && isAsked($0) }
+      }
+      let id: Identifier? = node(in: try await catalog.feed.read([topic(ofNode: name)], after: 0, wait: wait).topics)?
+        .id
+      let found: [CatalogRecords] = try await read([topic(ofNode: name), CatalogTopic(.offers, "\(id ?? .none)")])
+      guard let node = node(in: found) else { break }
+      // The name has passed to another node meanwhile.
+      if node.id != id { return try await self.answer(query, after: 0, wait: ServerLink.callTimeout) }
       answer.nodes = [ConsulNode(node)]
-      answer.nodeServices = services.services.values.joined().filter { $0.node.id == node.id }
-        .sorted { $0.id < $1.id }.map { ConsulInstance($0).service }
+      answer.nodeServices = found[1].instances.sorted { $0.id < $1.id }.map { ConsulInstance($0).service }
     }
     return answer
   }
 
-  /// The agents and Vault count where no job offers a service of their name.
-  private func instances(of name: String, after index: UInt64, wait: Duration) async throws(ClientError)
-    -> (index: UInt64, instances: [CatalogInstance])
-  {
-    let (agents, offered): (CatalogContents?, CatalogContents) =
-      if let mirror = catalog.agents(named: name) {
-        try await services(and: mirror, after: index, wait: wait)
-      } else {
-        (nil, try await catalog.services.contents(after: index, wait: wait))
-      }
-    return (
-      offered.index &+ (agents?.index ?? 0),
-      offered.services[name] ?? catalog.localServices.instances(of: name, agents: agents, isOnHost: true)
-    )
+  /// They mean this client's node.
+  private static let ownNames: [String] = ["", "_agent"]
+
+  private func topic(ofNode name: String) -> CatalogTopic {
+    CatalogTopic(.node, Self.ownNames.contains(name) ? catalog.localServices.node.name : name)
   }
 
-  /// The empty name and `_agent` mean this client's node.
+  /// For a node of `topic(ofNode:)`: several may have this client's name.
   private func isNamed(_ node: CatalogNode, _ name: String) -> Bool {
-    ["", "_agent"].contains(name) ? node.id == catalog.node : node.name.lowercased() == name.lowercased()
+    !Self.ownNames.contains(name) || node.id == catalog.node
   }
 
-  /// What is on the node `near` comes first, then its datacenter. Serai measures no round-trip times.
-  private func sorted<Element>(
-    _ elements: [Element], near: String, node: (Element) -> CatalogNode
-  ) async throws(ClientError) -> [Element] {
-    guard !near.isEmpty else { return elements }
-    let nodes = try await catalog.nodes.contents(after: 0, wait: ServerLink.callTimeout).nodes
-    guard let origin = nodes.first(where: { isNamed($0, near) }) else { return elements }
+  /// What is on the node `origin` comes first, then its datacenter. Serai measures no round-trip times.
+  private static func sorted<Element>(_ elements: [Element], near origin: CatalogNode?, node: (Element) -> CatalogNode)
+    -> [Element]
+  {
+    guard let origin else { return elements }
     func distance(_ element: Element) -> Int {
       node(element).id == origin.id ? 0 : node(element).datacenter == origin.datacenter ? 1 : 2
     }
     return (0...2).flatMap { wanted in elements.filter { distance($0) == wanted } }
-  }
-
-  /// Another copy and the services, as soon as the sum of their indexes is not `index`.
-  private func services(
-    and other: CatalogMirror, after index: UInt64, wait: Duration
-  ) async throws(ClientError) -> (other: CatalogContents, services: CatalogContents) {
-    func current() async throws(ClientError) -> (other: CatalogContents, services: CatalogContents) {
-      (
-        try await other.contents(after: 0, wait: wait),
-        try await catalog.services.contents(after: 0, wait: wait)
-      )
-    }
-    let known = try await current()
-    guard known.other.index &+ known.services.index == index else { return known }
-    await withTaskGroup(of: Void.self) { group in
-      // `current` reports a failure.
-      group.addTask { _ = try? await other.contents(after: known.other.index, wait: wait) }
-      group.addTask { _ = try? await catalog.services.contents(after: known.services.index, wait: wait) }
-      await group.next()
-      group.cancelAll()
-    }
-    return try await current()
   }
 }

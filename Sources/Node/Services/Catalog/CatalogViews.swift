@@ -73,6 +73,16 @@ extension ConsulPair {
 }
 
 extension [CatalogInstance] {
+  /// The same with their nodes' metadata, from the topic `hosts`.
+  package func placed(on hosts: [CatalogNode]) -> [CatalogInstance] {
+    let byID: [Identifier: [CatalogNode]] = Dictionary(grouping: hosts, by: \.id)
+    return map { instance in
+      var instance: CatalogInstance = instance
+      instance.node = byID[instance.node.id]?.first ?? instance.node
+      return instance
+    }
+  }
+
   /// The sorted tags of all instances, by the service's name.
   public var tagsByService: [String: [String]] {
     Dictionary(grouping: self, by: \.service.name).mapValues { Set($0.flatMap(\.service.tags)).sorted() }

@@ -10,21 +10,22 @@ struct LocalServices: Sendable {
   var httpAddress: String = ""
 
   /// The service `nomad-client` with this client alone.
-  var ownAgent: CatalogContents? {
+  var ownAgent: CatalogRecords? {
     guard let place = HostPort(httpAddress) else { return nil }
-    var contents: CatalogContents = CatalogContents()
-    contents.services[AgentService.clients.rawValue] = [
+    var records: CatalogRecords = CatalogRecords()
+    records.instances = [
       AgentService.clients.instance(on: node, address: place.host, port: Int(place.port), tags: ["http"])
     ]
-    return contents
+    return records
   }
 
   /// The instances of a service that no job offers.
   /// - Parameters:
-  ///   - agents: the copy that `BuiltInCatalog.agents` names.
+  ///   - agents: those of `CatalogTopic(agentsOf:)`.
   ///   - isOnHost: whether the asker has the host's network. For any other, the node's address stands in for loopback.
-  func instances(of name: String, agents: CatalogContents?, isOnHost: Bool) -> [CatalogInstance] {
-    (name == AgentService.vault.rawValue ? vault : agents?.services[name] ?? []).map { instance in
+  func instances(of name: String, agents: CatalogRecords?, isOnHost: Bool) -> [CatalogInstance] {
+    (name == AgentService.vault.rawValue ? vault : agents?.instances.filter { $0.service.name == name } ?? []).map {
+      instance in
       var instance: CatalogInstance = instance
       if !isOnHost, !node.address.isEmpty, IPAddress(instance.service.address)?.isLoopback == true {
         instance.service.address = node.address
@@ -46,5 +47,16 @@ struct LocalServices: Sendable {
     return [
       AgentService.vault.instance(on: node, address: address, port: Int(place.port), tags: ["active", "initialized"])
     ]
+  }
+}
+
+extension CatalogTopic {
+  /// The topic that has the agents that are a service; nil for any other service.
+  init?(agentsOf service: String) {
+    switch AgentService(rawValue: service) {
+    case .servers, .consul: self.init(.servers)
+    case .clients: self.init(.clients)
+    case .vault, nil: return nil
+    }
   }
 }

@@ -1,6 +1,7 @@
 internal import DNS
 internal import Model
 internal import Net
+internal import ServerConnection
 
 /// What a name in the domain `consul` asks for.
 enum CatalogName: Equatable {
@@ -40,6 +41,16 @@ enum CatalogName: Equatable {
       self =
         UInt128(last, radix: 16).map { .address(IPAddress(last.count == 8 ? .ipv4 : .ipv6, value: $0)) } ?? .unknown
     default: self = .unknown
+    }
+  }
+
+  /// What a node must follow to answer it, besides the agents.
+  var topics: [CatalogTopic] {
+    switch self {
+    case .service(let name, let tag, _):
+      [name, tag.map { "\($0).\(name)" }].compactMap { $0 }.map { CatalogTopic(.service, $0) }
+    case .node(let name, _): [CatalogTopic(.node, name)]
+    case .address, .interior, .unknown: []
     }
   }
 }

@@ -1,24 +1,12 @@
 internal import Codec
-internal import Linux
 internal import Model
 internal import ServerConnection
 internal import Synchronization
 
-/// What names in the domain `consul` are answered from: the agent's copies of the catalog, and until the servers have filled
+/// What names in the domain `consul` are answered from: the agent's copies of their topics, and until the servers have filled
 /// these, what an earlier agent knew and what follows from the other copies.
 final class DNSCatalog: Sendable {
-  enum Part: String, CaseIterable {
-    case services, nodes, serverAgents, clientAgents, knownServers
-
-    /// The part that has the agents that are a service; nil for any other service.
-    init?(agentsOf service: String) {
-      switch AgentService(rawValue: service) {
-      case .servers, .consul: self = .serverAgents
-      case .clients: self = .clientAgents
-      case .vault, nil: return nil
-      }
-    }
-  }
+  typealias Parts = [CatalogTopic: CatalogRecords]
 
   /// All of it, for another process.
   struct Snapshot: Record {
@@ -26,27 +14,33 @@ final class DNSCatalog: Sendable {
     var vaultAddress: String = ""
     var node: CatalogNode = CatalogNode()
     var httpAddress: String = ""
-    /// By the part's name.
-    var parts: [String: NodeCatalogResponse] = [:]
+    /// By topic.
+    var parts: [String: CatalogRecords] = [:]
 
     mutating func visit<V: FieldVisitor>(_ v: inout V) {
       v.field(1, "Region", &region)
       v.field(2, "VaultAddress", &vaultAddress)
       v.field(3, "Node", &node)
-      v.field(4, "Parts", &parts)
       v.field(5, "HTTPAddress", &httpAddress)
+      v.field(6, "Parts", &parts)
     }
   }
 
-  /// How long the first query waits for the servers.
+  /// A name cannot be answered now.
+  struct Unknown: Error {
+    /// Returns when it is worth asking again; nil if the servers have had their time.
+    var wait: (@Sendable () async -> Void)?
+  }
+
+  /// How long the first queries for a name wait for the servers.
   private static let firstWait: Duration = .seconds(3)
   /// The same if there is an older or partial answer.
   private static let shortWait: Duration = .milliseconds(400)
 
   private struct Earlier {
     var local: LocalServices = LocalServices(vaultAddress: "")
-    var parts: [Part: CatalogContents] = [:]
-    /// Whether tasks were answered from these services until a moment ago.
+    var parts: Parts = [:]
+    /// Whether tasks were answered from these until a moment ago.
     var isInUse: Bool = false
   }
 
@@ -55,9 +49,12 @@ final class DNSCatalog: Sendable {
   let region: String
   private let earlier: Mutex<Earlier>
 
-  init(live: BuiltInCatalog, earlier parts: [Part: CatalogContents]) {
+  init(live: BuiltInCatalog, earlier parts: Parts) {
     (self.live, region) = (live, live.region)
     earlier = Mutex(Earlier(parts: parts))
+    // The servers are needed in an outage, also if nobody has asked for them before.
+    live.feed.hold([CatalogTopic(.servers)])
+    live.feed.lookUp(Array(parts.keys))
   }
 
   init(_ snapshot: Snapshot) {
@@ -72,15 +69,14 @@ final class DNSCatalog: Sendable {
       earlier.local = LocalServices(
         vaultAddress: snapshot.vaultAddress, node: snapshot.node, httpAddress: snapshot.httpAddress)
       earlier.isInUse = true
-      for part in Part.allCases {
-        guard let response = snapshot.parts[part.rawValue] else { continue }
-        earlier.parts[part] = CatalogContents()
-        earlier.parts[part]?.apply(response)
+      for (text, records) in snapshot.parts {
+        if let topic = CatalogTopic(parsing: text) { earlier.parts[topic] = records }
       }
+      live?.feed.lookUp(Array(earlier.parts.keys))
     }
   }
 
-  var localServices: LocalServices {
+  private var localServices: LocalServices {
     let before: LocalServices = earlier.withLock { $0.local }
     guard var local = live?.localServices else { return before }
     // An agent answers before it has described its node.
@@ -90,88 +86,78 @@ final class DNSCatalog: Sendable {
 
   // MARK: - Reading
 
-  // With `mayWait` these block for the servers' first answer. Nil means that nothing is known yet.
-
-  /// - Parameter name: the service that is asked for, if any.
-  func services(for name: String?, mayWait: Bool) -> CatalogContents? {
-    read(.services, mayWait: mayWait) {
-      // The agents and Vault are services without a job.
-      lastKnown(.services) ?? name.flatMap { AgentService(rawValue: $0) }.map { _ in CatalogContents() }
-    }
-  }
-
-  func agents(_ part: Part, mayWait: Bool) -> CatalogContents? {
-    read(part, mayWait: mayWait) {
-      lastKnown(part) ?? (part == .serverAgents ? lastKnown(.knownServers) : localServices.ownAgent)
-    }
-  }
-
-  /// Contents with the nodes of that name, clients or else servers, and perhaps others.
-  func nodes(named name: String, mayWait: Bool) -> CatalogContents? {
-    func isNamed(_ node: CatalogNode) -> Bool { node.name.lowercased() == name }
-    func node(in part: Part) -> CatalogNode? {
-      lastKnown(part)?.services.values.lazy.joined().first { isNamed($0.node) }?.node
-    }
-    var contents: CatalogContents? = read(.nodes, mayWait: mayWait) {
-      let own: CatalogNode = localServices.node
-      guard let known = isNamed(own) ? own : node(in: .services) ?? node(in: .knownServers) else {
-        return lastKnown(.nodes)
+  /// All that the answer for a name depends on. Never blocks.
+  /// - Parameter isOnHost: whether the asker has the host's network.
+  func zone(for name: CatalogName, isOnHost: Bool) throws(Unknown) -> CatalogZone {
+    let topics: [CatalogTopic] = name.topics
+    // They are asked for together.
+    if topics.count > 1 { live?.feed.lookUp(topics) }
+    var contents: CatalogContents = CatalogContents()
+    for topic in topics {
+      if topic.kind == .node {
+        contents.nodes = try nodes(topic)
+        continue
       }
-      var contents: CatalogContents = CatalogContents()
-      contents.nodes = [known]
-      return contents
+      // The agents and Vault are services without a job, and a dot mostly ends a tag.
+      let isRare: Bool = AgentService(rawValue: topic.name) != nil || topic != topics.first
+      let found: CatalogRecords = try read(topic) { isRare ? CatalogRecords() : nil }
+      if !found.isEmpty { contents.services[topic.name] = found.instances }
     }
-    if contents?.nodes.contains(where: isNamed) == false, let server = node(in: .knownServers) {
-      contents?.nodes = [server]
+    var zone: CatalogZone = CatalogZone(region: region, contents: contents)
+    guard let service = zone.agentService(askedBy: name) else { return zone }
+    var agents: CatalogRecords?
+    if let topic = CatalogTopic(agentsOf: service) {
+      agents = try read(topic) { topic.kind == .clients ? localServices.ownAgent : nil }
     }
-    return contents
+    zone.agents = localServices.instances(of: service, agents: agents, isOnHost: isOnHost)
+    return zone
   }
 
-  private func read(_ part: Part, mayWait: Bool, orElse substitute: () -> CatalogContents?) -> CatalogContents? {
-    guard let mirror = live?.mirror(of: part) else { return substitute() }
-    if let current = mirror.contents { return current }
-    let known: CatalogContents? = substitute()
-    let isInUse: Bool = part == .services && earlier.withLock { $0.isInUse }
-    let wait: Duration = known == nil ? Self.firstWait : isInUse ? .zero : Self.shortWait - mirror.age
-    if wait <= .zero { return known }
-    guard mayWait else { return nil }
-    let done: Semaphore = Semaphore()
-    Task {
-      // What counts is the copy, which is read below.
-      _ = try? await mirror.contents(after: 0, wait: wait)
-      done.signal()
+  /// The clients of a name, or else the server.
+  private func nodes(_ topic: CatalogTopic) throws(Unknown) -> [CatalogNode] {
+    func named(_ nodes: some Sequence<CatalogNode>) -> CatalogRecords? {
+      guard let node = nodes.first(where: { $0.name.lowercased() == topic.name }) else { return nil }
+      var records: CatalogRecords = CatalogRecords()
+      records.nodes = [node]
+      return records
     }
-    done.wait()
-    return mirror.contents ?? known
+    let clients: CatalogRecords = try read(topic) {
+      named([localServices.node]) ?? named(parts.values.lazy.flatMap(\.instances).map(\.node))
+    }
+    if !clients.isEmpty { return clients.nodes }
+    return named(try read(CatalogTopic(.servers)) { CatalogRecords() }.instances.map(\.node))?.nodes ?? []
   }
 
-  /// It does not begin to follow the servers.
-  func lastKnown(_ part: Part) -> CatalogContents? {
-    let current: CatalogContents? = live?.mirror(of: part).current
-    return earlier.withLock { earlier in
-      if current != nil { earlier.parts[part] = nil }
-      return current ?? earlier.parts[part]
+  private func read(_ topic: CatalogTopic, orElse substitute: () -> CatalogRecords?) throws(Unknown) -> CatalogRecords {
+    let (reading, age): (CatalogFeed.Reading?, Duration) = live?.feed.lookUp([topic]) ?? (nil, Self.firstWait)
+    if let reading { return reading.topics[0] }
+    let (before, isInUse): (CatalogRecords?, Bool) = earlier.withLock { ($0.parts[topic], $0.isInUse) }
+    if let before, isInUse { return before }
+    if age >= Self.shortWait, let known = before ?? substitute() { return known }
+    guard age < Self.firstWait, let feed = live?.feed else { throw Unknown() }
+    throw Unknown {
+      await feed.waitForCopy(of: topic, for: (age < Self.shortWait ? Self.shortWait : Self.firstWait) - age)
     }
   }
 
   // MARK: - For another process
 
-  /// Differs whenever `snapshot` does.
-  var version: [UInt64] {
-    Part.allCases.map { live?.mirror(of: $0).current?.index ?? 0 } + [XXHash64.hash(Binary.encode(localServices.node))]
+  /// All that is known. It follows nothing new.
+  var parts: Parts {
+    let current: Parts = live?.feed.copies(of: [.service, .node, .clients, .servers]) ?? [:]
+    return earlier.withLock { earlier in
+      earlier.parts = earlier.parts.filter { current[$0.key] == nil }
+      return current.merging(earlier.parts) { new, _ in new }
+    }
   }
+
+  /// Differs whenever `snapshot` does.
+  var version: [UInt64] { [live?.feed.version ?? 0, XXHash64.hash(Binary.encode(localServices.node))] }
 
   var snapshot: Snapshot {
     let local: LocalServices = localServices
-    var snapshot: Snapshot = Snapshot(
-      region: region, vaultAddress: local.vaultAddress, node: local.node, httpAddress: local.httpAddress)
-    for part in Part.allCases {
-      guard let contents = lastKnown(part) else { continue }
-      var response: NodeCatalogResponse = NodeCatalogResponse()
-      (response.index, response.nodes) = (contents.index, contents.nodes)
-      (response.names, response.instances) = (Array(contents.services.keys), contents.services.values.flatMap { $0 })
-      snapshot.parts[part.rawValue] = response
-    }
-    return snapshot
+    return Snapshot(
+      region: region, vaultAddress: local.vaultAddress, node: local.node, httpAddress: local.httpAddress,
+      parts: parts.reduce(into: [:]) { $0[$1.key.description] = $1.value })
   }
 }

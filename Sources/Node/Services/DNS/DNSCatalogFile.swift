@@ -3,7 +3,6 @@ internal import Codec
 internal import Linux
 package import Log
 internal import Model
-internal import ServerConnection
 internal import Synchronization
 
 /// Keeps what DNS is answered from on disk, for an agent that starts without servers and without a standby.
@@ -11,23 +10,9 @@ internal import Synchronization
 /// Changes are appended without a sync, each after its length and its digest. What follows a damaged one is ignored. The file is
 /// written anew when it has doubled.
 package final class DNSCatalogFile: Sendable {
-  typealias Parts = [DNSCatalog.Part: CatalogContents]
-
-  /// What has changed in one part.
-  private struct Change: Record {
-    var part: String = ""
-    /// The services that `instances` replaces.
-    var names: [String] = []
-    var instances: [CatalogInstance] = []
-    var nodes: [CatalogNode] = []
-
-    mutating func visit<V: FieldVisitor>(_ v: inout V) {
-      v.field(1, "Part", &part)
-      v.field(2, "Names", &names)
-      v.field(3, "Instances", &instances)
-      v.field(4, "Nodes", &nodes)
-    }
-  }
+  typealias Parts = DNSCatalog.Parts
+  /// A topic with all its records, or without any if it is no longer followed.
+  private typealias Change = CatalogMessage
 
   private struct State {
     /// What the file has.
@@ -53,10 +38,9 @@ package final class DNSCatalogFile: Sendable {
   /// Follows the server's catalog until it is cancelled.
   package func run(for server: DNSServer) async {
     guard let catalog = server.catalog else { return }
-    catalog.live?.mirror(of: .knownServers).start()
     while !Task.isCancelled {
       let mark: Signal.Mark = server.changes.mark
-      let written: Int? = await BlockingPool.shared.run { self.save(Self.parts(of: catalog)) }
+      let written: Int? = await BlockingPool.shared.run { self.save(catalog.parts) }
       // The pause keeps writes to `bytesPerSecond`. After a failure it is longer, because a full disk says nothing when it has room.
       await sleep(for: .seconds(written.map { 1 + $0 / Self.bytesPerSecond } ?? 30))
       if written != nil { await server.changes.wait(after: mark, for: nil) }
@@ -65,14 +49,8 @@ package final class DNSCatalogFile: Sendable {
 
   /// Writes for the last time. Blocks.
   package func stop(for server: DNSServer) {
-    if let catalog = server.catalog { save(Self.parts(of: catalog)) }
+    if let catalog = server.catalog { save(catalog.parts) }
     state.withLock { $0.isStopped = true }
-  }
-
-  private static func parts(of catalog: DNSCatalog) -> Parts {
-    var parts: Parts = [:]
-    for part in DNSCatalog.Part.allCases { parts[part] = catalog.lastKnown(part) }
-    return parts
   }
 
   /// Blocks.
@@ -80,19 +58,14 @@ package final class DNSCatalogFile: Sendable {
     let bytes: [UInt8] = (try? Files.read(path, limit: Self.maximumBytes)) ?? []
     var rest: ArraySlice<UInt8> = bytes[...]
     var loaded: State = State()
+    var sizes: [CatalogTopic: Int] = [:]
     while let change = Self.takeChange(from: &rest) {
-      guard let part = DNSCatalog.Part(rawValue: change.part) else { continue }
-      if loaded.parts[part] == nil {
-        loaded.parts[part] = CatalogContents()
-        loaded.compactSize += bytes.count - rest.count - loaded.size
-      }
-      let services: [String: [CatalogInstance]] = Dictionary(grouping: change.instances) {
-        $0.service.name.lowercased()
-      }
-      for name in change.names { loaded.parts[part]?.services[name] = services[name] }
-      loaded.parts[part]?.nodes = change.nodes
-      loaded.size = bytes.count - rest.count
+      let size: Int = bytes.count - rest.count - loaded.size
+      loaded.size += size
+      guard let topic = CatalogTopic(parsing: change.topic) else { continue }
+      (loaded.parts[topic], sizes[topic]) = (change.records, change.records == nil ? nil : size)
     }
+    loaded.compactSize = sizes.values.reduce(0, +)
     if !rest.isEmpty { loaded.size = 0 }
     state.withLock { $0 = loaded }
     return loaded.parts
@@ -130,17 +103,10 @@ package final class DNSCatalogFile: Sendable {
 
   private static func changes(from old: Parts, to new: Parts) -> [UInt8] {
     var bytes: [UInt8] = []
-    for (part, contents) in new {
-      let before: CatalogContents = old[part] ?? CatalogContents()
-      var change: Change = Change(part: part.rawValue, nodes: contents.nodes.map(\.forDNS))
-      change.names = before.services.keys.filter { contents.services[$0] == nil }
-      for (name, instances) in contents.services where instances != before.services[name] {
-        let needed: [CatalogInstance] = instances.map(\.forDNS)
-        if needed == (before.services[name] ?? []).map(\.forDNS) { continue }
-        change.names.append(name)
-        change.instances += needed
-      }
-      if old[part] != nil, change.names.isEmpty, change.nodes == before.nodes.map(\.forDNS) { continue }
+    for topic in new.keys + old.keys.filter({ new[$0] == nil }) where old[topic] != new[topic] {
+      var change: Change = Change()
+      (change.topic, change.records) = (topic.description, new[topic]?.forDNS)
+      if change.records == old[topic]?.forDNS { continue }
       let body: [UInt8] = Binary.encode(change)
       for number in [UInt64(body.count), XXHash64.hash(body)] {
         bytes += withUnsafeBytes(of: number.bigEndian) { [UInt8]($0) }
@@ -158,6 +124,14 @@ package final class DNSCatalogFile: Sendable {
     else { return nil }
     rest = rest.dropFirst(headerBytes + body.count)
     return change
+  }
+}
+
+extension CatalogRecords {
+  fileprivate var forDNS: CatalogRecords {
+    var records: CatalogRecords = CatalogRecords()
+    (records.instances, records.nodes) = (instances.map(\.forDNS), nodes.map(\.forDNS))
+    return records
   }
 }
 

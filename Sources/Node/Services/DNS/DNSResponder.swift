@@ -1,4 +1,5 @@
 internal import DNS
+internal import Linux
 internal import Synchronization
 
 /// Decides what a DNS query is answered with: from the catalog, by another name server, or with a refusal.
@@ -9,6 +10,8 @@ final class DNSResponder: Sendable {
     case ready([UInt8])
     /// It blocks, and must run in the host's network namespace.
     case later(@Sendable () -> [UInt8])
+    /// The servers are being asked for the name. The work does not block, and its reply is of another kind.
+    case pending(@Sendable () async -> Reply)
   }
 
   private let catalog: DNSCatalog?
@@ -45,38 +48,63 @@ final class DNSResponder: Sendable {
       return .ready(query.response(.refused).encoded())
     }
     let limit = isStream ? DNSMessage.maximumBytes : query.datagramLimit
-    if let response = response(to: query, for: name, in: catalog, mayWait: false), alias(in: response) == nil {
-      return .ready(response.encoded(limit: limit))
-    }
-    return .later { [self] in
-      guard var response = response(to: query, for: name, in: catalog, mayWait: true) else {
-        return query.response(.serverFailure).encoded()
+    @Sendable func reply(_ found: DNSMessage?) -> Reply {
+      guard let found else { return .ready(query.response(.serverFailure).encoded()) }
+      guard let alias = alias(in: found) else { return .ready(found.encoded(limit: limit)) }
+      return .later { [self] in
+        var response: DNSMessage = found
+        response.answers += resolve(alias)
+        return response.encoded(limit: limit)
       }
-      if let alias = alias(in: response) { response.answers += resolve(alias) }
-      return response.encoded(limit: limit)
+    }
+    do throws(DNSCatalog.Unknown) { return reply(try response(to: query, for: name, in: catalog)) } catch {
+      return error.wait == nil
+        ? reply(nil) : .pending { [self] in reply(await awaitedResponse(to: query, for: name, in: catalog)) }
     }
   }
 
-  /// Nil if the catalog does not have what the name needs.
-  private func response(
-    to query: DNSMessage, for name: CatalogName, in catalog: DNSCatalog, mayWait: Bool
-  ) -> DNSMessage? {
-    let contents: CatalogContents? =
-      switch name {
-      case .node(let node, _): catalog.nodes(named: node, mayWait: mayWait)
-      case .service(let service, _, _): catalog.services(for: service, mayWait: mayWait)
-      case .address, .interior, .unknown: catalog.services(for: nil, mayWait: mayWait)
-      }
-    guard let contents else { return nil }
-    var zone: CatalogZone = CatalogZone(region: catalog.region, contents: contents)
-    if let service = zone.agentService(askedBy: name) {
-      var agents: CatalogContents?
-      if let part = DNSCatalog.Part(agentsOf: service) {
-        agents = catalog.agents(part, mayWait: mayWait)
-        if agents == nil { return nil }
-      }
-      zone.agents = catalog.localServices.instances(of: service, agents: agents, isOnHost: isOnHost)
+  /// The response of a reply, if it has one. Blocks.
+  static func response(of reply: Reply) -> [UInt8]? {
+    switch reply {
+    case .none: nil
+    case .ready(let response): response
+    case .later(let respond): respond()
+    case .pending(let work): block(on: work).flatMap(response)
     }
+  }
+
+  private static func block<Value: Sendable>(on work: @escaping @Sendable () async -> Value?) -> Value? {
+    let (done, result): (Semaphore, Outcome<Value>) = (Semaphore(), Outcome())
+    Task {
+      let value: Value? = await work()
+      result.value.withLock { $0 = value }
+      done.signal()
+    }
+    done.wait()
+    return result.value.withLock { $0 }
+  }
+
+  private final class Outcome<Value: Sendable>: Sendable {
+    let value: Mutex<Value?> = Mutex(nil)
+  }
+
+  /// Nil if the servers do not answer in time.
+  private func awaitedResponse(to query: DNSMessage, for name: CatalogName, in catalog: DNSCatalog) async -> DNSMessage?
+  {
+    // A name needs three topics at most, and each is waited for twice.
+    for _ in 0...6 {
+      do throws(DNSCatalog.Unknown) { return try response(to: query, for: name, in: catalog) } catch {
+        guard let wait = error.wait else { break }
+        await wait()
+      }
+    }
+    return nil
+  }
+
+  private func response(to query: DNSMessage, for name: CatalogName, in catalog: DNSCatalog) throws(DNSCatalog.Unknown)
+    -> DNSMessage
+  {
+    let zone: CatalogZone = try catalog.zone(for: name, isOnHost: isOnHost)
     var random = SystemRandomNumberGenerator()
     var response = zone.response(to: query, for: name, using: &random)
     if forwards { response.flags.insert(.recursionAvailable) }
@@ -97,7 +125,7 @@ final class DNSResponder: Sendable {
     (query.id, query.flags, query.questions) = (.random(in: 0...UInt16.max), .recursionDesired, [question])
     if let catalog, let name = CatalogName(question.name) {
       // Only one step, because services may name each other.
-      let answers = response(to: query, for: name, in: catalog, mayWait: true)?.answers
+      let answers = Self.block { [self, query] in await awaitedResponse(to: query, for: name, in: catalog) }?.answers
       return answers?.filter { $0.type == question.type } ?? []
     }
     guard let bytes = exchange(query.encoded(), isStream: false), let response = try? DNSMessage(parsing: bytes),

@@ -4,7 +4,6 @@ internal import Glibc
 package import Linux
 internal import Net
 internal import Netlink
-internal import ServerConnection
 internal import Synchronization
 package import Workload
 
@@ -27,12 +26,15 @@ package final class DNSServer: Sendable {
   package static let host: String = ""
   /// More blocking queries of one listener at a time are refused, so that a task cannot use up the agent's threads.
   private static let maximumExchanges: Int = 64
+  /// The same for queries that wait for the servers, which take no thread.
+  private static let maximumPending: Int = 4096
 
   private final class Listener: Sendable {
     let datagrams: DNSSocket
     let connections: DNSSocket
     let responder: DNSResponder
     let exchanges: Atomic<Int> = Atomic(0)
+    let pending: Atomic<Int> = Atomic(0)
 
     init(_ sockets: DNSListening, responder: DNSResponder) {
       (datagrams, connections, self.responder) = (sockets.datagrams, sockets.connections, responder)
@@ -94,7 +96,6 @@ package final class DNSServer: Sendable {
       }
       state.isHostAsked = held.listeners[Self.host] != nil
     }
-    catalog?.live?.services.start()
     // One that cannot be watched is closed, and made anew for its task.
     for (id, sockets) in held.listeners { try? add(sockets, as: id) }
   }
@@ -117,8 +118,6 @@ package final class DNSServer: Sendable {
   package func serve(_ network: OwnNetwork, forwardingTo servers: [String], mayHoldPort: Bool) throws(ClientError) {
     let place: String = String((try? FileStatus.of(network.namespacePath).inode) ?? 0)
     if keep(network.id, at: place, forwardingTo: servers) { return }
-    // Some resolvers ask all their servers at once and take the first answer, so this one must not have to wait.
-    catalog?.live?.services.start()
     do {
       let sockets: DNSListening = try NetworkNamespace(path: network.namespacePath).run { () throws(SystemError) in
         let port: Int = try Self.portInNamespace(mayHoldPort: mayHoldPort)
@@ -225,26 +224,38 @@ package final class DNSServer: Sendable {
 
   private static func takeQuery(_ listener: Listener) {
     guard let (query, sender) = listener.datagrams.receive() else { return }
-    switch listener.responder.reply(to: query, isStream: false) {
-    case .none: break
-    case .ready(let response): listener.datagrams.send(response, to: sender)
-    case .later(let respond):
-      if exchange(for: listener, { listener.datagrams.send(respond(), to: sender) }) { return }
-      // On SERVFAIL a resolver asks its next server at once.
-      guard let failure = try? DNSMessage(parsing: query).response(.serverFailure) else { return }
-      listener.datagrams.send(failure.encoded(), to: sender)
+    deliver(listener.responder.reply(to: query, isStream: false), to: query, on: listener) {
+      listener.datagrams.send($0, to: sender)
     }
+  }
+
+  private static func deliver(
+    _ reply: DNSResponder.Reply, to query: [UInt8], on listener: Listener, _ send: @escaping @Sendable ([UInt8]) -> Void
+  ) {
+    switch reply {
+    case .none: return
+    case .ready(let response): return send(response)
+    case .later(let respond): if exchange(for: listener, { send(respond()) }) { return }
+    case .pending(let work):
+      guard listener.pending.load(ordering: .relaxed) < maximumPending else { break }
+      listener.pending.add(1, ordering: .relaxed)
+      Task {
+        deliver(await work(), to: query, on: listener, send)
+        listener.pending.subtract(1, ordering: .relaxed)
+      }
+      return
+    }
+    // On SERVFAIL a resolver asks its next server at once.
+    if let failure = try? DNSMessage(parsing: query).response(.serverFailure) { send(failure.encoded()) }
   }
 
   private static func takeConnection(_ listener: Listener) {
     guard let client = listener.connections.accept() else { return }
     _ = exchange(for: listener) {
       while let query = client.readMessage() {
-        switch listener.responder.reply(to: query, isStream: true) {
-        case .none: return
-        case .ready(let response): guard client.writeMessage(response) else { return }
-        case .later(let respond): guard client.writeMessage(respond()) else { return }
-        }
+        guard let response = DNSResponder.response(of: listener.responder.reply(to: query, isStream: true)),
+          client.writeMessage(response)
+        else { return }
       }
     }
   }

@@ -2,6 +2,7 @@ internal import Async
 internal import Codec
 internal import Linux
 public import Model
+internal import Workload
 
 /// Reads a file from an offset to the end that it had at the beginning, or on and on what is appended. Pulled by the reader:
 /// nothing is read ahead.

@@ -56,6 +56,7 @@ final class FollowedQuery: Sendable {
   private final class Shared: Sendable {
     let state: Mutex<State>
     let firstAnswer: Signal = Signal()
+    let changes: Signal = Signal()
 
     init(_ query: any TemplateQuery) { state = Mutex(State(query: query)) }
 
@@ -96,6 +97,9 @@ final class FollowedQuery: Sendable {
     }
   }
 
+  /// Tells of a new version, and of each failure and recovery.
+  var changes: Signal { shared.changes }
+
   /// Returns when there is an answer, when the source fails or takes too long, or when the task is cancelled.
   func waitForFirstAnswer() async {
     await shared.firstAnswer.wait { shared.state.withLock { !$0.isAwaited } }
@@ -112,6 +116,7 @@ final class FollowedQuery: Sendable {
         let reading = Reading(answer: answer, version: last.version + (newContent == content ? 0 : 1))
         shared.state.withLock { $0.reading = reading }
         shared.wakeWaiters()
+        if reading.version != last.version || last.outage != nil { shared.changes.notify() }
         content = newContent
         backoff.reset()
       } catch {
@@ -119,6 +124,7 @@ final class FollowedQuery: Sendable {
           system: query.system, since: last.outage?.since ?? .now, message: error.message,
           isExhausted: retry.attempts > 0 && backoff.attempts >= retry.attempts)
         shared.state.withLock { $0.reading.outage = outage }
+        shared.changes.notify()
         // One failure may be chance.
         if last.outage != nil { shared.wakeWaiters() }
         await backoff.wait(atLeast: min(error.retryAfter ?? .zero, longestRetryAfter))
@@ -147,4 +153,9 @@ struct UsedAnswer: Sendable {
   }
 
   var current: FollowedQuery.Reading { followed.reading(by: query) }
+}
+
+extension [UsedAnswer] {
+  /// To be taken before a look at them, for `Signal.wait(forAnyOf:)`.
+  var marks: [(signal: Signal, mark: Signal.Mark)] { map { ($0.followed.changes, $0.followed.changes.mark) } }
 }

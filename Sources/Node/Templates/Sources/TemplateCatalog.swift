@@ -2,13 +2,14 @@ internal import Async
 internal import ClientConfig
 internal import Codec
 package import Model
-internal import ServerConnection
+package import ServerConnection
 internal import TemplateEngine
 internal import Workload
 
 /// Asks the servers what this node's templates want to know of services and variables.
 package actor TemplateCatalog {
   private let servers: ServerLink
+  private let feed: CatalogFeed
   /// How many questions wait at a server for news.
   private var waiting = 0
 
@@ -19,10 +20,10 @@ package actor TemplateCatalog {
   private static let mostWaiting = 1024
   private static let pollingInterval = Duration.seconds(10)
 
-  init(servers: ServerLink) {
-    self.servers = servers
+  /// Marks an index as the feed's, which means nothing to a server.
+  private static let ofFeed: UInt64 = 1 << 63
 
-  }
+  package init(servers: ServerLink, feed: CatalogFeed) { (self.servers, self.feed) = (servers, feed) }
 
   /// - Parameters:
   ///   - reader: whose identity reads variables.
@@ -31,6 +32,12 @@ package actor TemplateCatalog {
   package func answer(
     to query: ServerQuery, for reader: VariableReader?, since index: UInt64, waits: Bool
   ) async throws(TemplateSourceError) -> ServerAnswer {
+    if case .service(let name, let namespace) = query,
+      let answer = try await registrations("\(namespace)/\(name)", since: waits ? index ^ Self.ofFeed : 0)
+    {
+      return answer
+    }
+    let index: UInt64 = index < Self.ofFeed ? index : 0
     guard waits else { return try await ask(query, reader, since: index, wait: .zero) }
     guard waiting < Self.mostWaiting else {
       // Not all in one moment.
@@ -40,6 +47,20 @@ package actor TemplateCatalog {
     waiting += 1
     defer { waiting -= 1 }
     return try await ask(query, reader, since: index, wait: Self.wait)
+  }
+
+  /// Nil if the server does not send them as a topic. A query then gets them, or the reason.
+  private func registrations(_ name: String, since index: UInt64) async throws(TemplateSourceError) -> ServerAnswer? {
+    do throws(ClientError) {
+      let reading: CatalogFeed.Reading = try await feed.read(
+        [CatalogTopic(.registrations, name)], after: index, wait: index == 0 ? ServerLink.callTimeout : .seconds(600))
+      var response: NodeServicesResponse = NodeServicesResponse()
+      (response.index, response.registrations) = (reading.index | Self.ofFeed, reading.topics[0].registrations)
+      return .services(response)
+    } catch {
+      if error.code == .forbidden { return nil }
+      throw TemplateSourceError(error.message)
+    }
   }
 
   private func ask(

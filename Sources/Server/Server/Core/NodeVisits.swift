@@ -28,6 +28,14 @@ extension ServerCore {
     do throws(ServerError) { return try heartbeat(request.nodeID) } catch { throw RPCError(error) }
   }
 
+  /// Counts a registration as a heartbeat if all that it says is durable already; otherwise nil.
+  func heartbeat(ifRegisteredAs node: Node) throws(ServerError) -> Nanoseconds? {
+    guard look({ $0.state.reader.node(node.id) })?.value.secretID.isSameSecret(as: node.secretID) == true,
+      let index = look({ $0.state.index(ofRegistration: node) }), index <= committed.reader.index
+    else { return nil }
+    return try heartbeat(node.id)
+  }
+
   /// The state with everything on its way.
   var current: StateReader { replica.state.reader }
 

@@ -107,9 +107,12 @@ extension ServerCore {
         feeds.closeAll()
         events.dropFollowers()
         jobHealth.noteReplacement(by: state)
+        catalogNews.note([], leadingTo: state, isReplaced: true)
         watches.wakeAll()
       }
     }
+    // Before a node hears of an allocation, which may give it the right to a topic.
+    catalogNews.note(changes, leadingTo: state)
     tell(of: changes)
     jobHealth.note(changes, leadingTo: state)
   }

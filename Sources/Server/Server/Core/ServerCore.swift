@@ -38,6 +38,7 @@ actor ServerCore {
 
   /// The state that is durable, for readers on any thread.
   nonisolated let committed: CommittedState
+  nonisolated let catalogNews: CatalogNews
   nonisolated let watches = WatchList()
   nonisolated let events = EventBroker()
   nonisolated let jobHealth: JobHealthWatch = JobHealthWatch()
@@ -126,6 +127,7 @@ actor ServerCore {
       at: Instant(wall: clock(), monotonic: UInt64(max(0, monotonic())), jitter: random.next()))
     self.random = random
     committed = CommittedState(opened.state.reader)
+    catalogNews = CatalogNews(opened.state.reader)
   }
 
   /// Begins to work; the first turn comes at once.

@@ -3,7 +3,8 @@ internal import Model
 internal import State
 internal import Transport
 
-/// What clients read for DNS and templates. This file has Serai's own catalog.
+/// What clients read for DNS and templates. This file has the catalog's keys, and its services and nodes as clients of
+/// release 0.2 copy them. Later ones use `CatalogStreams`.
 struct NodeQueries: Subsystem {
   let base: ServerBase
   let acl: ACLEndpoints
@@ -30,10 +31,7 @@ struct NodeQueries: Subsystem {
   func catalogKeys(_ request: NodeCatalogRequest) async throws -> NodeCatalogResponse {
     let keys = CatalogKeys(namespace: request.namespace, key: request.key, isPrefix: request.isPrefix)
     var (state, response) = try await news(in: .variables, for: request, watching: keys.watchKeys)
-    let runsNamespace = state.allocations(onNode: request.nodeID).contains {
-      !$0.value.isClientTerminal && $0.value.jobKey.namespace == request.namespace
-    }
-    guard runsNamespace else {
+    guard state.runs(namespace: request.namespace, on: request.nodeID) else {
       throw RPCError(.permissionDenied, "node \(request.nodeID) runs nothing of namespace \"\(request.namespace)\"")
     }
     do throws(ServerError) { response.entries = try await store.entries(keys, in: state) } catch {

@@ -105,11 +105,15 @@ struct NodeRPC: Subsystem {
         .invalid, "node pool \"all\" is reserved, because it contains every node: set another node_pool")
     }
     try await identities.requireIntroduction(request)
-    let applied = try await core.propose { state throws(ServerError) in
+    var node: Node = request.node
+    (node.secretID, node.status) = (request.secretID, .ready)
+    // All clients of a server that fails come at once, and have nothing new to say.
+    if let timeToLive = try await core.heartbeat(ifRegisteredAs: node) {
+      return response(timeToLive, index: reader.index, status: .ready, of: node.id)
+    }
+    let applied = try await core.propose { [node] state throws(ServerError) in
       var payload = NodeRegistration()
-      payload.node = request.node
-      payload.node.secretID = request.secretID
-      payload.node.status = .ready
+      payload.node = node
       let before = state.node(request.node.id)?.value
       if before == nil, request.onlyIfKnown {
         throw ServerError(.notFound, "node \(request.node.id) is not registered")
@@ -202,9 +206,7 @@ struct NodeRPC: Subsystem {
 
   /// With ACLs on, a node reads only in the namespaces of its own allocations.
   private func requireAllocation(on node: Identifier, in namespace: String) async throws(RPCError) {
-    func hasOne() -> Bool {
-      reader.allocations(onNode: node).contains { !$0.value.isClientTerminal && $0.value.jobKey.namespace == namespace }
-    }
+    func hasOne() -> Bool { reader.runs(namespace: namespace, on: node) }
     if !configuration.acl.isEnabled || hasOne() { return }
     if await catchUpWithLeader(), hasOne() { return }
     throw RPCError(.permissionDenied, "node \(node) runs nothing in namespace \"\(namespace)\"")

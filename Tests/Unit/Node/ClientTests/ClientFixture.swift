@@ -99,6 +99,7 @@ final class FakeServer: Sendable {
   }
 
   private func stream(_ request: RPCRequest, _ stream: RPCStream) async throws {
+    guard request.method == ClientRPC.watchAllocations else { throw RPCError(.unimplemented, request.method) }
     let (messages, continuation) = AsyncStream<NodeAllocationsMessage>.makeStream()
     var first = NodeAllocationsMessage()
     first.isComplete = true

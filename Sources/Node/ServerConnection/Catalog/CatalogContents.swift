@@ -1,10 +1,9 @@
 package import Model
-package import ServerConnection
 
-/// Keeps a copy of one part of the catalog. DNS is answered from it without waiting, also while no server can be reached.
+/// Keeps a copy of all services, or of all nodes, of servers of release 0.2.
 package typealias CatalogMirror = ServerMirror<CatalogContents>
 
-/// A client's copy of the catalog's services or nodes.
+/// Some of the catalog's services and nodes.
 package struct CatalogContents: MirroredContents {
   /// The servers' log index of it.
   package var index: UInt64 = 0

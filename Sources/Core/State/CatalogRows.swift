@@ -1,0 +1,82 @@
+public import Codec
+public import Model
+
+/// The rows of the catalog's topics. A row's key is the id of its allocation or node, or else a name.
+extension StateReader {
+  /// The keys under which a topic may have a row.
+  public func keys(of topic: CatalogTopic) -> [String] {
+    func texts(_ ids: IdentifierSet?) -> [String] { ids?.map { $0.key.description } ?? [] }
+    let name: Name = Name(topic.name)
+    switch topic.kind {
+    case .service: return texts(catalog[name]?.allocations)
+    case .hosts:
+      return Set(catalog[name]?.allocations.compactMap { allocations[$0.key]?.value.nodeID } ?? []).map(\.description)
+    case .mesh: return texts(meshEndpoints[name])
+    case .offers: return texts(Identifier(topic.name).flatMap { allocationsByNode[$0] })
+    case .names: return catalog.map { $0.key.text }
+    case .registrations: return texts(offerers(ofService: topic.serviceKey))
+    case .node: return texts(nodesByName[name])
+    case .nodes, .clients: return nodes.map { $0.key.description }
+    case .datacenters: return Array(Set(nodes.map { $0.value.value.datacenter }))
+    case .servers: return []
+    case .intentions:
+      return intentions.from(IntentionTable.key("", topic.name)).prefix { Name($0.value.value.destination) == name }.map
+      { $0.value.value.source }
+    }
+  }
+
+  /// One row; empty if there is none. The topics of the agents' services are left to the caller.
+  public func row(_ key: String, of topic: CatalogTopic) -> CatalogRecords {
+    var row: CatalogRecords = CatalogRecords()
+    let id: Identifier = Identifier(key) ?? .none
+    switch topic.kind {
+    case .service: row.instances = instances(of: id) { $0.catalogServices(named: topic.name) }
+    case .mesh: row.instances = instances(of: id) { $0.liveServices.filter { $0.meshServices.contains(topic.name) } }
+    case .offers: row.instances = instances(of: id, \.catalogServices)
+    case .names: row.instances = Self.summary(of: catalogInstances(of: key))
+    case .registrations: row.registrations = registrations(of: id, named: topic.serviceKey.id)
+    case .hosts:
+      guard let offerers = catalog[Name(topic.name)]?.allocations, let node = node(id),
+        allocationsByNode[id]?.contains(where: { offerers[$0.key] != nil }) == true
+      else { break }
+      row.nodes = [CatalogNode(node.value)]
+    case .node, .nodes:
+      guard let node = node(id)?.value, node.status == .ready,
+        topic.kind == .nodes || node.name.lowercased() == topic.name
+      else { break }
+      row.nodes = [CatalogNode(node)]
+    case .datacenters:
+      guard nodes.contains(where: { $0.value.value.status == .ready && $0.value.value.datacenter == key }) else {
+        break
+      }
+      row.nodes = [CatalogNode()]
+      row.nodes[0].datacenter = key
+    case .intentions:
+      guard let found = intention(from: key, to: topic.name) else { break }
+      row.intentions = [Intention(from: found.source, to: found.destination, allows: found.allows)]
+    case .clients, .servers: break
+    }
+    for place in row.instances.indices { row.instances[place].node.meta = [:] }
+    return row
+  }
+
+  private static func summary(of instances: [CatalogInstance]) -> [CatalogInstance] {
+    Dictionary(grouping: instances) { JobKey($0.node.datacenter, $0.service.name) }.sorted { $0.key < $1.key }.map {
+      key, all in
+      var instance: CatalogInstance = CatalogInstance()
+      (instance.node.datacenter, instance.service.name) = (key.namespace, key.id)
+      instance.service.tags = Set(all.flatMap(\.service.tags)).sorted()
+      return instance
+    }
+  }
+
+  /// Whether a node has an allocation of a namespace that has not ended.
+  public func runs(namespace: String, on node: Identifier) -> Bool {
+    allocations(onNode: node).contains { !$0.value.isClientTerminal && $0.value.jobKey.namespace == namespace }
+  }
+}
+
+extension CatalogTopic {
+  /// The service of a topic of registrations.
+  public var serviceKey: ServiceKey { name.cut(atFirst: "/").map { ServiceKey($0.0, $0.1) } ?? ServiceKey(name, "") }
+}
