@@ -125,6 +125,10 @@ def busybox_job(name: str, arguments: Sequence[str], kind: str = "batch", count:
     return {"ID": name, "Name": name, "Type": kind, "Datacenters": ["*"], "TaskGroups": [group]}
 
 
+def _cpu_seconds(pid: int) -> float:
+    return time.clock_gettime(~pid << 3 | 2)  # the clock ID that clock_getcpuclockid(3) returns
+
+
 class Agent:
     """A running agent. `running_agent` creates one that is both server and client."""
 
@@ -184,7 +188,11 @@ class Agent:
 
     def cpu_seconds(self) -> float:
         """The CPU time that the agent's own process has used, to the nanosecond."""
-        return time.clock_gettime(~self.process.pid << 3 | 2)  # the clock ID that clock_getcpuclockid(3) returns
+        return _cpu_seconds(self.process.pid)
+
+    def cpu_seconds_with_helpers(self) -> float:
+        """The same for all its `processes`."""
+        return sum(_cpu_seconds(int(entry.name)) for entry in self.processes())
 
     def stop_jobs(self) -> None:
         """Stops every job that has a live allocation and waits for the tasks to end."""

@@ -21,6 +21,7 @@ from agents import PORT, Agent, APIError, argument_parser, busybox_job, enter_na
 Figures = dict[str, float]
 
 TASKS: int = 100
+IDLE_SECONDS: int = 30
 BATCH_TASKS: int = 200
 JOBS: int = 2000
 CONNECTIONS: int = 16
@@ -74,8 +75,17 @@ def density(agent: Agent) -> Figures:
     took = time.perf_counter() - began
     settle(agent)
     kilobytes = (agent.pss_megabytes() - before) * 1024 / TASKS
+    agent.require("it is deployed", lambda: agent.call("GET", "/v1/job/density/deployment")["Status"] == "successful", interval=1)
+    settle(agent)
+    cpu = agent.cpu_seconds_with_helpers()
+    time.sleep(IDLE_SECONDS)
+    cpu = agent.cpu_seconds_with_helpers() - cpu
     agent.stop_jobs()
-    return {f"{TASKS} exec tasks until all run, s": took, "orchestrator memory per task, KB PSS": kilobytes}
+    return {
+        f"{TASKS} exec tasks until all run, s": took,
+        "orchestrator memory per task, KB PSS": kilobytes,
+        f"CPU with {TASKS} idle tasks, % of a core": cpu / IDLE_SECONDS * 100,
+    }
 
 
 def batch(agent: Agent) -> Figures:
@@ -136,12 +146,12 @@ def jobs(agent: Agent) -> Figures:
     if (count := len(agent.call("GET", "/v1/jobs?prefix=job-"))) != JOBS:
         raise APIError(f"{count} of {JOBS} jobs are listed")
 
-    def list_jobs(encoding: str) -> float:
+    def list_jobs(encoding: str, path: str = "/v1/jobs") -> float:
         def once() -> None:
-            connection.request("GET", "/v1/jobs", headers={"Accept-Encoding": encoding})
+            connection.request("GET", path, headers={"Accept-Encoding": encoding})
             response = connection.getresponse()
             if response.status != 200 or not response.read():
-                raise APIError(f"GET /v1/jobs: {response.status}")
+                raise APIError(f"GET {path}: {response.status}")
 
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", PORT, timeout=60)) as connection:
             return statistics.median(timed(once) for _ in range(51)) * 1000
@@ -151,6 +161,7 @@ def jobs(agent: Agent) -> Figures:
         "agent CPU time per job, its evaluation included, ms": cpu / JOBS * 1000,
         f"listing {JOBS:,} jobs, ms p50": list_jobs("identity"),
         "the same with gzip, ms p50": list_jobs("gzip"),
+        "a page of 30 from `/v1/jobs/statuses`, ms p50": list_jobs("identity", "/v1/jobs/statuses?per_page=30"),
     }
 
 

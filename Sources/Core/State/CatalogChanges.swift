@@ -62,7 +62,9 @@ public struct CatalogChanges: Sendable {
       body(CatalogTopic(.hosts, service.name), node)
       body(CatalogTopic(.names), service.name.lowercased())
     }
-    for service in (new?.listedServices ?? []).differing(from: old?.listedServices ?? []) {
+    let listed: [OfferedService] = (new?.listedServices ?? []).differing(from: old?.listedServices ?? [])
+    for service in listed + (new?.services ?? []).differing(from: old?.services ?? []) {
+      body(CatalogTopic(.registry, allocation.jobKey.namespace), service.name)
       body(CatalogTopic(.registrations, allocation.jobKey.namespace + "/" + service.name), id)
     }
   }

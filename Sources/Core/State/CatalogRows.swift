@@ -15,6 +15,8 @@ extension StateReader {
     case .offers: return texts(Identifier(topic.name).flatMap { allocationsByNode[$0] })
     case .names: return catalog.map { $0.key.text }
     case .registrations: return texts(offerers(ofService: topic.serviceKey))
+    case .registry:
+      return services.from(ServiceKey(topic.name, "")).prefix { $0.key.namespace == topic.name }.map { $0.key.id }
     case .node: return texts(nodesByName[name])
     case .nodes, .clients: return nodes.map { $0.key.description }
     case .datacenters: return Array(Set(nodes.map { $0.value.value.datacenter }))
@@ -35,6 +37,12 @@ extension StateReader {
     case .offers: row.instances = instances(of: id, \.catalogServices)
     case .names: row.instances = Self.summary(of: catalogInstances(of: key))
     case .registrations: row.registrations = registrations(of: id, named: topic.serviceKey.id)
+    case .registry:
+      guard services[ServiceKey(topic.name, key)] != nil else { break }
+      row.registrations = [ServiceRegistration()]
+      (row.registrations[0].serviceName, row.registrations[0].tags) = (
+        key, stub(ofService: ServiceKey(topic.name, key)).tags
+      )
     case .hosts:
       guard let offerers = catalog[Name(topic.name)]?.allocations, let node = node(id),
         allocationsByNode[id]?.contains(where: { offerers[$0.key] != nil }) == true
@@ -77,6 +85,6 @@ extension StateReader {
 }
 
 extension CatalogTopic {
-  /// The service of a topic of registrations.
+  /// The service of a topic of registrations; of the registry, only the namespace.
   public var serviceKey: ServiceKey { name.cut(atFirst: "/").map { ServiceKey($0.0, $0.1) } ?? ServiceKey(name, "") }
 }

@@ -17,6 +17,14 @@ package final class DiskWatch: Sendable {
     var inodes: DiskPressure.Share = DiskPressure.Share()
     /// When it was stopped for filling the file system.
     var stoppedAt: Int64?
+    /// The file system before its last measurement.
+    var seen: (bytes: DiskPressure, inodes: DiskPressure)?
+
+    /// Whether so little was written to the whole file system that measuring can wait. A deletion may hide a write, so not for ever.
+    func canWait(under pressure: (bytes: DiskPressure, inodes: DiskPressure)?, now: Int64) -> Bool {
+      guard let seen, let pressure, now < due + 300 * DiskWatch.second else { return false }
+      return pressure.bytes.distance(from: seen.bytes) < 1 << 20 && pressure.inodes.distance(from: seen.inodes) < 64
+    }
   }
 
   private struct State {
@@ -29,9 +37,11 @@ package final class DiskWatch: Sendable {
   private static let collectionNanoseconds: Int64 = 300 * second
 
   private let directory: String
+  private let isEnforced: Bool
   private let state: Mutex<State> = Mutex(State())
 
-  init(directory: String) { self.directory = directory }
+  /// - Parameter isEnforced: whether `ephemeral_disk` is a limit.
+  init(directory: String, isEnforced: Bool) { (self.directory, self.isEnforced) = (directory, isEnforced) }
 
   /// What running allocations use of the space that the scheduler has set aside for them.
   package var bytesWithinLimits: UInt64 { state.withLock { $0.entries.values.reduce(0) { $0 + $1.withinLimit } } }
@@ -69,8 +79,11 @@ package final class DiskWatch: Sendable {
     for (id, entry) in state.withLock({ $0.entries }) {
       if let stoppedAt = entry.stoppedAt {
         if now - stoppedAt > Self.collectionNanoseconds { remove(id) }
-      } else if now >= (isUrgent ? entry.urgentlyDue : entry.due) {
+      } else if isUrgent
+        ? now >= entry.urgentlyDue : now >= entry.due && (isEnforced || !entry.canWait(under: before, now: now))
+      {
         await measure(id, entry.runner)
+        state.withLock { $0.entries[id]?.seen = before }
       }
     }
     if isUrgent, let before { await chooseCulprit(before.bytes, before.inodes)?.stop(for: .nearlyFull) }

@@ -53,7 +53,7 @@ package struct RunnerContext: Sendable {
   ) async throws(ClientError) {
     (self.configuration, self.store, self.updates, self.log) = (configuration, store, updates, log)
     (self.logForwarder, devices, makeHooks) = (logForwarder, drivers.devices, hooks)
-    disk = DiskWatch(directory: configuration.allocationDirectory)
+    disk = DiskWatch(directory: configuration.allocationDirectory, isEnforced: configuration.enforcesEphemeralDisk)
     hostEnvironment = HostVariables.ofAgent(denied: configuration.options["env.denylist"])
     identifiers = try UserIDRanges(configuration.options["userns.pool"])
     closedPorts = ClosedPorts(directory: configuration.stateDirectory)

@@ -89,6 +89,7 @@ import Testing
 
       try await server.kill()
       #expect(try await catalog.dig("web.service.consul", "SRV").count == 1, "DNS needs no server")
+      #expect(try await catalog.digInFull(["unasked.service.consul"]).contains("status: SERVFAIL"))
       try await server.start()
       try await agent.stop("web")
       try await until("the service is gone") { try await catalog.dig("web.service.consul").isEmpty }

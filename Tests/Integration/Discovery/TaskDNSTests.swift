@@ -45,6 +45,7 @@ import Testing
       let client = try host.agent(.clientOf([server]), label: "client")
       try await client.start()
       try await server.succeeds("job", "run", try scratch.write("web.hcl", discoveredJob("web", mode: "bridge")))
+      try await server.succeeds("job", "run", try scratch.write("named.hcl", discoveredJob("named")))
       let script = """
         until getent ahostsv4 web.service.consul. >/dev/null; do sleep 0.05; done
         while sleep 0.02; do
@@ -55,7 +56,10 @@ import Testing
           echo $failed
         done
         """
-      try await server.submit("asks", shellJob("asks", script: script, group: networkBlock()))
+      try await server.submit(
+        "asks",
+        shellJob(
+          "asks", script: script, group: networkBlock(), task: "env {\n URL = \"http://named.service.consul\"\n}"))
       let asks = try await server.allocation(of: "asks", being: "running")
       func answers() -> [Substring] {
         HostProcess.text("\(client.dataFolder)/alloc/\(asks.id)/alloc/logs/asks.stdout.0").split(separator: "\n")
@@ -92,7 +96,7 @@ import Testing
       }
       let name = try #require(try await client.node()["Name"]?.stringValue)
       try await until("the servers are on disk") {
-        HostProcess.text(client.dataFolder + "/client/dns-catalog").contains("knownServers")
+        HostProcess.text(client.dataFolder + "/client/dns-catalog").contains("servers/")
       }
       try await server.kill()
       try await client.kill()
@@ -102,13 +106,14 @@ import Testing
       try await client.terminate()
       try await goesOn("after an orderly end")
 
-      // Only the disk is left, and nobody has asked for the nodes or the agents before.
+      // Only the disk is left, and nobody has asked for the nodes, the agents or the name in `env` before.
       for standby in standbys() { kill(standby.pid, SIGKILL) }
       try await until("the standby is dead") { standbys().isEmpty }
       try await launch(3)
       try Files.replace(
         "\(client.dataFolder)/alloc/\(asks.id)/asks/local/names",
-        with: Array("\(name).node server.node nomad.service nomad-client.service".utf8), permissions: 0o644)
+        with: Array("\(name).node server.node nomad.service nomad-client.service named.service".utf8),
+        permissions: 0o644)
       func resolves(_ when: String) async throws {
         let before = answers().count
         try await until("names resolve \(when)", orSay: { "\(answers().suffix(3))" }) {
@@ -120,7 +125,7 @@ import Testing
       try await server.start()
       try await client.start()
       try await resolves("in the end")
-      for job in ["asks", "web"] { try await server.stop(job) }
+      for job in ["asks", "web", "named"] { try await server.stop(job) }
       try await until("no standby is left") { standbys().isEmpty }
       try await host.expectNothingLeft(of: client)
     }

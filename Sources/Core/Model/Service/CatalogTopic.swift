@@ -16,6 +16,8 @@ public struct CatalogTopic: Hashable, Sendable, CustomStringConvertible {
     case names
     /// The registrations of provider `nomad` for `namespace/name`.
     case registrations
+    /// For each such service of a namespace one registration that has only the name and all tags.
+    case registry
     /// The nodes of this name that are up.
     case node
     /// All nodes that are up.
@@ -43,7 +45,7 @@ public struct CatalogTopic: Hashable, Sendable, CustomStringConvertible {
     self.kind = kind
     switch kind {
     case .service, .hosts, .node, .offers: self.name = name.lowercased()
-    case .mesh, .registrations, .intentions: self.name = name
+    case .mesh, .registrations, .registry, .intentions: self.name = name
     case .names, .nodes, .datacenters, .clients, .servers: self.name = ""
     }
   }

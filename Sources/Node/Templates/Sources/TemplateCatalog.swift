@@ -32,11 +32,7 @@ package actor TemplateCatalog {
   package func answer(
     to query: ServerQuery, for reader: VariableReader?, since index: UInt64, waits: Bool
   ) async throws(TemplateSourceError) -> ServerAnswer {
-    if case .service(let name, let namespace) = query,
-      let answer = try await registrations("\(namespace)/\(name)", since: waits ? index ^ Self.ofFeed : 0)
-    {
-      return answer
-    }
+    if let answer = try await followed(query, since: waits ? index ^ Self.ofFeed : 0) { return answer }
     let index: UInt64 = index < Self.ofFeed ? index : 0
     guard waits else { return try await ask(query, reader, since: index, wait: .zero) }
     guard waiting < Self.mostWaiting else {
@@ -49,13 +45,25 @@ package actor TemplateCatalog {
     return try await ask(query, reader, since: index, wait: Self.wait)
   }
 
-  /// Nil if the server does not send them as a topic. A query then gets them, or the reason.
-  private func registrations(_ name: String, since index: UInt64) async throws(TemplateSourceError) -> ServerAnswer? {
+  /// Nil if the server does not send it as a topic. A query then gets it, or the reason.
+  private func followed(_ query: ServerQuery, since index: UInt64) async throws(TemplateSourceError) -> ServerAnswer? {
+    let topic: CatalogTopic
+    switch query {
+    case .service(let name, let namespace): topic = CatalogTopic(.registrations, "\(namespace)/\(name)")
+    case .services(let namespace): topic = CatalogTopic(.registry, namespace)
+    case .variable, .variables: return nil
+    }
     do throws(ClientError) {
       let reading: CatalogFeed.Reading = try await feed.read(
-        [CatalogTopic(.registrations, name)], after: index, wait: index == 0 ? ServerLink.callTimeout : .seconds(600))
+        [topic], after: index, wait: index == 0 ? ServerLink.callTimeout : .seconds(600))
       var response: NodeServicesResponse = NodeServicesResponse()
-      (response.index, response.registrations) = (reading.index | Self.ofFeed, reading.topics[0].registrations)
+      response.index = reading.index | Self.ofFeed
+      if topic.kind == .registrations { response.registrations = reading.topics[0].registrations }
+      for each in reading.topics[0].registrations where topic.kind == .registry {
+        var stub: ServiceRegistrationStub = ServiceRegistrationStub()
+        (stub.serviceName, stub.tags) = (each.serviceName, each.tags)
+        response.services.append(stub)
+      }
       return .services(response)
     } catch {
       if error.code == .forbidden { return nil }

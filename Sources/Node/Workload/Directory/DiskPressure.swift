@@ -40,6 +40,9 @@ package struct DiskPressure: Sendable {
 
   package var isNearlyFull: Bool { free < margin }
 
+  /// By how much the free room differs from that at another time.
+  package func distance(from other: DiskPressure) -> UInt64 { max(free, other.free) - min(free, other.free) }
+
   /// The allocation to stop now. There is none unless deleting the excess would end the shortage, and the excess is its cause:
   /// it is half of what was written since there was room, or half of all that is on the file system.
   package func culprit<Key: Comparable>(among shares: [Key: Share]) -> Key? {

@@ -8,9 +8,12 @@ struct CatalogHub {
 
   private struct Topic {
     var rows: [String: Frame] = [:]
-    /// The sum of the rows' hashes and 1, so that a change costs its row and an empty topic is not 0.
-    var digest: UInt64 = 1
+    /// Of the rows' hashes, so that a change costs its row.
+    var sum: UInt64 = 0
     var followers: Set<Identifier> = []
+
+    /// Never 0, and within `OutsideNumbers`.
+    var digest: UInt64 { sum >> 2 | 1 }
 
     /// Reads rows again, and returns the frames of those that differ.
     mutating func refresh(_ keys: some Sequence<String>, of topic: CatalogTopic, from source: CatalogSource) -> [Frame]
@@ -21,8 +24,8 @@ struct CatalogHub {
           CatalogMessage.with { ($0.key, $0.records) = (key, records.isEmpty ? nil : records) })
         let (old, new): (Frame?, Frame?) = (rows[key], records.isEmpty ? nil : frame)
         if old == new { return nil }
-        if let old { digest &-= XXHash64.hash(old) }
-        if let new { digest &+= XXHash64.hash(new) }
+        if let old { sum &-= XXHash64.hash(old) }
+        if let new { sum &+= XXHash64.hash(new) }
         rows[key] = new
         return frame
       }

@@ -12,7 +12,8 @@ struct CatalogSource {
 
   /// Why a node may not follow a topic; nil if it may.
   func refusal(of topic: CatalogTopic, to node: Identifier) -> String? {
-    guard enforcesACLs, topic.kind == .registrations, !state.runs(namespace: topic.serviceKey.namespace, on: node)
+    guard enforcesACLs, topic.kind == .registrations || topic.kind == .registry,
+      !state.runs(namespace: topic.serviceKey.namespace, on: node)
     else { return nil }
     return "node \(node) runs nothing in namespace \"\(topic.serviceKey.namespace)\""
   }

@@ -28,7 +28,7 @@ extension NodeQueries {
       return max(changed ?? state.index(of: .variables), state.restoredAt, arrived ?? 0)
     }
     let state = await reader(
-      watching: [request.isPrefix ? .table(.variables) : .variable(key), .nodeAllocations(request.nodeID)],
+      watching: [request.isPrefix ? .variables(withPrefix: key) : .variable(key), .nodeAllocations(request.nodeID)],
       deadline: now + min(request.wait, .minutes(5))
     ) { index($0) > request.index }
     var response = NodeVariablesResponse()

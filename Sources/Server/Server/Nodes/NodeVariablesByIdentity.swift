@@ -16,7 +16,8 @@ extension NodeQueries {
     }
     let state = await reader(
       watching: [
-        request.isPrefix ? .table(.variables) : .variable(key), .table(.aclPolicies), .nodeAllocations(request.nodeID),
+        request.isPrefix ? .variables(withPrefix: key) : .variable(key), .table(.aclPolicies),
+        .nodeAllocations(request.nodeID),
       ],
       deadline: now + min(request.wait, .minutes(5))
     ) { index($0) > request.index }

@@ -22,7 +22,8 @@ public struct CatalogKeys: Sendable {
 
   /// The changes that can alter the answer.
   public var watchKeys: [WatchKey] {
-    isPrefix ? [.table(.variables)] : enclosingPaths.map { .variable(VariableKey(namespace, $0)) }
+    enclosingPaths.map { .variable(variableKey($0)) }
+      + (isPrefix ? [.variables(withPrefix: variableKey(Self.root + "/" + key))] : [])
   }
 
   /// The root and each path from there down to the key.

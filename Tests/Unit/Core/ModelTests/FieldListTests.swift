@@ -61,7 +61,7 @@ struct FieldListTests {
     NodeUpdateResponse.self, NodeUpdateStatusRequest.self, NodeVariablesRequest.self, NodeVariablesResponse.self,
     NodeWatchAllocationsRequest.self, NodeServicesRequest.self, NumberedJob.self,
     CatalogCheck.self, CatalogDetails.self, CatalogEntry.self, CatalogInstance.self, CatalogNode.self,
-    NodeCatalogRequest.self, NodeCatalogResponse.self,
+    CatalogInterest.self, CatalogMessage.self, CatalogRecords.self, NodeCatalogRequest.self, NodeCatalogResponse.self,
     Intention.self, IntentionDecision.self, MeshEndpoint.self, MeshRoot.self, MeshRootList.self, MeshTrust.self,
     NodeMeshCertificateRequest.self, NodeMeshRequest.self, SignedMeshCertificate.self,
     NodeServicesResponse.self, ObjectDiff.self, OfferedService.self,

@@ -34,6 +34,32 @@ import Testing
     try await api.remove()
   }
 
+  @Test(arguments: [false, true]) func pagesKeepToTheirPrefixAndNamespace(isReversed: Bool) async throws {
+    let api = try await TestAPI()
+    let namespaces = ["a", "b", "b-b", "bb", "c"]
+    for namespace in namespaces {
+      _ = try await api.ask(.put, "/v1/namespace", #"{"Name":"\#(namespace)"}"#)
+      for name in ["x", "y", "y1", "yz", "z"] {
+        try await api.register(name, namespace: namespace)
+        _ = try await api.ask(.put, "/v1/var/\(name)?namespace=\(namespace)", #"{"Items":{"k":"v"}}"#)
+      }
+    }
+    for (path, member, expected) in [
+      ("namespaces?prefix=b", "Name", ["b", "b-b", "bb"]), ("vars?namespace=b&prefix=y", "Path", ["y", "y1", "yz"]),
+      ("jobs?namespace=b&prefix=y", "ID", ["y", "y1", "yz"]), ("vars?namespace=*&prefix=z", "Namespace", namespaces),
+      ("jobs/statuses?namespace=b", "ID", ["z", "yz", "y1", "y", "x"]),
+    ] {
+      var (seen, token): ([String], String?) = ([], "")
+      while let next = token, seen.count < 10 {
+        let answer = try await api.get("/v1/\(path)&per_page=2&reverse=\(isReversed)&next_token=\(next)")
+        seen += try answer.members(member)
+        token = answer.headers["X-Nomad-NextToken"]
+      }
+      #expect(seen == (isReversed ? expected.reversed() : expected), "\(path)")
+    }
+    try await api.remove()
+  }
+
   @Test func aListCanBeReversed() async throws {
     let api = try await TestAPI()
     for name in ["a", "b", "c"] { try await api.register(name) }

@@ -19,6 +19,12 @@ import VaultAPI
 
   private func due(_ grant: VaultGrant?) -> Double { grant.map { ($0.lease.renewal - now.steady).seconds } ?? -1 }
 
+  @Test func onlyAStaticSecretIsHeldBack() {
+    #expect(grant(["data": ["key": "v"]], isStatic: true).held != nil)
+    #expect(grant(["lease_id": "a", "lease_duration": 100]).held == nil)
+    #expect(grant(["data": ["certificate": "c", "expiration": 1100]]).held == nil)
+  }
+
   @Test func eachKindOfSecretIsDueBeforeItExpires() {
     #expect((50...60).contains(due(grant(["lease_id": "a", "lease_duration": 100, "renewable": true]))))
     #expect((80...90).contains(due(grant(["lease_id": "a", "lease_duration": 100]))))

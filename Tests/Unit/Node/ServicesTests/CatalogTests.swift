@@ -98,6 +98,15 @@ private func news(_ index: UInt64, names: [String], _ instances: [CatalogInstanc
     #expect(response.code == 0 && response.answers.isEmpty)
   }
 
+  @Test func theNamesThatAJobSpellsOutAreFound() {
+    let text =
+      "pg://u@DB.service.consul:5432 ${Q:-v1.queue.service.dc1.consul.} box.node.consul a.service.consul.example consul x.y"
+    #expect(
+      NamedServicesHook.topics(in: text).map(\.description) == [
+        "service/db", "service/queue", "service/v1.queue", "node/box",
+      ])
+  }
+
   @Test func otherDomainsAreNotTheCatalogs() {
     #expect(CatalogName(DNSName("web.service.consul.example")!) == nil && CatalogName(DNSName()) == nil)
   }

@@ -90,6 +90,14 @@ private func moment(_ seconds: Int64) -> Moment {
     #expect(results == [false, false, false] && !checks.isPassing)
   }
 
+  @Test mutating func aStatusOutlastsARestartOfItsTask() {
+    _ = restarts("passing", at: 6)
+    checks.follow([("id", PlannedCheck())], running: [], now: moment(7))
+    #expect(!checks.isPassing)
+    checks.follow([("id", PlannedCheck())], running: ["id"], now: moment(8))
+    #expect(checks.isPassing)
+  }
+
   @Test mutating func aCheckThatHasNotRunHasNotFailed() {
     let results = [restarts("critical", at: 10, output: ""), restarts("critical", at: 100, output: "")]
     #expect(results == [false, false])

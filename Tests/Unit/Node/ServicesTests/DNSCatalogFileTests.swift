@@ -21,17 +21,18 @@ import Testing
   }
 
   private func parts(_ ports: [String: Int]) -> DNSCatalogFile.Parts {
-    var contents = CatalogContents()
+    var parts = DNSCatalogFile.Parts()
     for (name, port) in ports {
       var instance = CatalogInstance()
       (instance.service.name, instance.service.port, instance.service.meta) = (name, port, ["key": "private"])
-      contents.services[name] = [instance]
+      parts[CatalogTopic(.service, name), default: CatalogRecords()].instances = [instance]
     }
-    return [.services: contents]
+    return parts
   }
 
   private func ports(in file: DNSCatalogFile) -> [String: Int]? {
-    file.load()[.services]?.services.compactMapValues { $0.first?.service.port }
+    let parts = file.load()
+    return parts.isEmpty ? nil : parts.reduce(into: [:]) { $0[$1.key.name] = $1.value.instances.first?.service.port }
   }
 
   @Test func aChangeCostsItsOwnSizeAndTheFileStaysSmall() throws {

@@ -67,8 +67,9 @@ import Testing
       var file = try await files.stream(name, offset: 1, fromEnd: false, follow: false)
       try writeLog("\(path)/\(name)", "abcdef")
       #expect(try await log.next()?.data.bytes == Array("bc".utf8))
-      #expect(try await file.next()?.data.bytes == Array("bc".utf8))
       #expect(try await log.next() == nil)
+      try Files.remove("\(path)/\(name)")
+      #expect(try await file.next()?.data.bytes == Array("bc".utf8), "also when it is deleted meanwhile")
       #expect(try await file.next() == nil)
     }
   }
