@@ -16,8 +16,9 @@ public struct PendingHandshakes<Connection: Hashable> {
   private let capacity: Int
   private let budget: Int
   private var entries: [Connection: Entry] = [:]
-  /// The oldest first.
-  private var byHost: [String: [(connection: Connection, serial: UInt64)]] = [:]
+  /// Serial numbers, the oldest first. Unlike generic values they are searched quickly.
+  private var byHost: [String: [UInt64]] = [:]
+  private var bySerial: [UInt64: Connection] = [:]
   private var bytes: Int = 0
   private var lastSerial: UInt64 = 0
 
@@ -36,7 +37,8 @@ public struct PendingHandshakes<Connection: Hashable> {
     let evicted: Connection? = entries.count < capacity ? nil : evict()
     lastSerial &+= 1
     entries[connection] = Entry(host: host, serial: lastSerial)
-    byHost[host, default: []].append((connection, lastSerial))
+    byHost[host, default: []].append(lastSerial)
+    bySerial[lastSerial] = connection
     return evicted
   }
 
@@ -62,9 +64,9 @@ public struct PendingHandshakes<Connection: Hashable> {
 
   /// Takes out the oldest connection of an address, by default of the one that has the most. It must be closed.
   public mutating func evict(from host: String? = nil) -> Connection? {
-    let queue: [(connection: Connection, serial: UInt64)]? =
-      if let host { byHost[host] } else { byHost.values.max { ($0.count, $1[0].serial) < ($1.count, $0[0].serial) } }
-    guard let oldest = queue?.first?.connection else { return nil }
+    let queue: [UInt64]? =
+      if let host { byHost[host] } else { byHost.values.max { ($0.count, $1[0]) < ($1.count, $0[0]) } }
+    guard let oldest = queue?.first.flatMap({ bySerial[$0] }) else { return nil }
     end(oldest)
     return oldest
   }
@@ -73,7 +75,8 @@ public struct PendingHandshakes<Connection: Hashable> {
   public mutating func end(_ connection: Connection) {
     guard let entry = entries.removeValue(forKey: connection) else { return }
     bytes -= entry.bytes
-    byHost[entry.host]?.removeAll { $0.serial == entry.serial }
+    bySerial[entry.serial] = nil
+    if let place = byHost[entry.host]?.firstIndex(of: entry.serial) { byHost[entry.host]?.remove(at: place) }
     if byHost[entry.host]?.isEmpty == true { byHost[entry.host] = nil }
   }
 }

@@ -259,10 +259,12 @@ public struct Replica: Sendable {
   }
 
   /// A client was heard of.
+  /// - Parameter isReturn: over a new connection.
   /// - Returns: the time within which it is expected again; nil when this server does not lead.
-  public mutating func beat(_ node: Identifier, at instant: Instant) -> Nanoseconds? {
+  public mutating func beat(_ node: Identifier, isReturn: Bool = false, at instant: Instant) -> Nanoseconds? {
     enter(instant)
     guard isLeading else { return nil }
+    if isReturn { duties.heartbeats.noteReturn(now: instant.wall) }
     return duties.heartbeats.beat(node, nodes: state.reader.nodes.count, now: instant.wall)
   }
 

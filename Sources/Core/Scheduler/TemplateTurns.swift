@@ -119,8 +119,8 @@ public struct TemplateTurns {
     return all.filter { allocation in
       let isDeployed: Bool =
         isDeploying && !allocation.deploymentID.isNone && allocation.deploymentStatus?.canary != true
-      // A deployment has a deadline. Without one, what finds no room would be waited for for ever.
-      if allocation.isTerminal { return (isDeployed || isResuming && !lacksRoom) && missing.contains(allocation.id) }
+      // What finds no room would be waited for for ever.
+      if allocation.isTerminal { return (isDeployed || isResuming) && !lacksRoom && missing.contains(allocation.id) }
       guard isHeardOf(allocation) else { return false }
       if allocation.isStandby || allocation.hasTemplateTurn { return true }
       if allocation.asksForTemplateTurn { return !serves(allocation) }

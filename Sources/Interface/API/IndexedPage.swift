@@ -7,6 +7,12 @@ protocol PageKey: Comparable, Sendable {
   /// Reads any text as some place in the order.
   init(token: String)
   var token: String { get }
+  /// Where a reversed page begins, if the token was incomplete and stands for several keys.
+  var lastOfToken: Self { get }
+}
+
+extension PageKey {
+  var lastOfToken: Self { self }
 }
 
 /// Pages that cost what they show: only the rows from the page's token to the first one of the next page are visited.
@@ -21,7 +27,10 @@ extension APIRequest {
   ) throws(APIError) -> HTTPResponse {
     let (isReversed, size): (Bool, Int) = (try flag("reverse"), try pageSize ?? .max)
     let filter: ListFilter = try ListFilter(query["filter"])
-    let starts: [Key] = [pageToken.map(Key.init), isReversed ? range?.upperBound : range?.lowerBound].compactMap { $0 }
+    let starts: [Key] = [
+      pageToken.map { isReversed ? Key(token: $0).lastOfToken : Key(token: $0) },
+      isReversed ? range?.upperBound : range?.lowerBound,
+    ].compactMap { $0 }
     var found: [(key: Key, row: Listed)] = []
     try table.visit(from: isReversed ? starts.min() : starts.max(), descending: isReversed) {
       key, value throws(APIError) in

@@ -35,7 +35,10 @@ enum PageToken {
 }
 
 extension Identifier: PageKey {
-  init(token: String) { self = IdentifierPrefix(token.cut(atFirst: ".")?.after ?? token)?.lower ?? .none }
+  /// What is no id stands after all.
+  init(token: String) {
+    self = IdentifierPrefix(token.cut(atFirst: ".")?.after ?? token)?.lower ?? Identifier(high: .max, low: .max)
+  }
   var token: String { description }
 }
 
@@ -58,7 +61,9 @@ extension VariableKey: PageKey {
 extension CreationKey: PageKey {
   /// A part that cannot be read counts as the lowest.
   init(token: String) {
-    self.init(UInt64(token.split(separator: ".").first, in: 0...UInt64.max) ?? 0, Identifier(token: token))
+    self.init(
+      UInt64(token.split(separator: ".").first, in: 0...UInt64.max) ?? 0,
+      Identifier(token.cut(atFirst: ".")?.after ?? token) ?? .none)
   }
   var token: String { "\(index).\(id)" }
 }
@@ -71,4 +76,5 @@ extension JobChangeKey: PageKey {
       JobKey(token: token.cut(atFirst: ".")?.after ?? ""))
   }
   var token: String { "\(index).\(job.token)" }
+  var lastOfToken: JobChangeKey { job.namespace.isEmpty ? JobChangeKey(index, JobKey("~", "")) : self }
 }

@@ -77,6 +77,9 @@ package actor ServerLink {
   /// The pause before the next attempt at a connection.
   private var pause: Task<Void, Never>?
   private var isClosed = false
+  /// The time over which the clients of a failed server come to the others: none up to 300 nodes, 5 s with 10,000. The other
+  /// times grow with it, because each attempt costs a busy server a handshake.
+  private var spread: Duration = .zero
 
   /// How long one call may take.
   package static let callTimeout = Duration.seconds(10)
@@ -124,6 +127,9 @@ package actor ServerLink {
     lost()
     registration.notify()
   }
+
+  /// How long going to another server may take.
+  var failoverTime: Duration { .seconds(2) + spread * 2 }
 
   /// The server this client is registered at now, nil while there is none.
   package var server: String? { registered?.remoteAddress }
@@ -202,7 +208,7 @@ package actor ServerLink {
     // The machines of a cluster are started one after the other, and its servers have to elect a leader first.
     let quietUntil: ContinuousClock.Instant = .now + .seconds(120)
     while !isClosed {
-      var (wasRegistered, isRefused): (Bool, Bool) = (false, false)
+      var (wasRegistered, isRefused, isPlanned): (Bool, Bool, Bool) = (false, false, false)
       do {
         try await serveOneConnection {
           failures = 0
@@ -213,6 +219,7 @@ package actor ServerLink {
         if isClosed { return }
         if let error = error as? RPCError, error.code == .cancelled {
           log.info("going to another server", ["reason": error.message])
+          isPlanned = true
         } else if let error = error as? RPCError, error.code == .certificate {
           log.error("no server is reachable until a certificate is replaced", ["error": error.message])
         } else if let error = error as? RPCError, error.code == .unauthenticated {
@@ -236,9 +243,13 @@ package actor ServerLink {
       await client.isReached(false)
       // The server that failed is asked last from now on.
       if !servers.isEmpty { servers.append(servers.removeFirst()) }
-      // Another server is there to take over from one that was lost: at once.
-      if wasRegistered, servers.count > 1 { continue }
-      let backoff: Backoff = Backoff(first: Self.retryDelays.first, limit: longestDelay)
+      // Another server is there to take over from one that was lost, before this node's time is up.
+      if wasRegistered, servers.count > 1 {
+        let left: Int64 = heartbeat.map { $0.at + $0.ttl.count - Clock.monotonicNanoseconds } ?? 0
+        if !isPlanned, spread > .zero { await sleep(for: min(spread, .nanoseconds(left)) * Double.random(in: 0...1)) }
+        continue
+      }
+      let backoff: Backoff = Backoff(first: min(Self.retryDelays.first + spread, longestDelay), limit: longestDelay)
       let delay: Duration = isRefused ? Self.retryDelays.longest : backoff.pause(after: failures)
       pause = Task { await sleep(about: delay) }
       await pause?.value
@@ -296,12 +307,13 @@ package actor ServerLink {
   /// is believed only when no other one answers, or all that do say the same.
   private func connectStrangersLast() async throws(RPCError) -> (address: String, connection: RPCConnection) {
     let others = servers.filter { !strangers.contains($0) }
+    let (hedgeDelay, timeout): (Duration, Duration) = (Self.hedgeDelay + spread / 2, Self.beatTimeout + spread)
     if !strangers.isEmpty,
-      let found = try? await endpoint.connect(toAnyOf: others, hedgeDelay: Self.hedgeDelay, timeout: Self.beatTimeout)
+      let found = try? await endpoint.connect(toAnyOf: others, hedgeDelay: hedgeDelay, timeout: timeout)
     {
       return found
     }
-    return try await endpoint.connect(toAnyOf: servers, hedgeDelay: Self.hedgeDelay, timeout: Self.beatTimeout)
+    return try await endpoint.connect(toAnyOf: servers, hedgeDelay: hedgeDelay, timeout: timeout)
   }
 
   private func isNow(_ connection: RPCConnection) {
@@ -323,16 +335,18 @@ package actor ServerLink {
     var generator: SystemRandomNumberGenerator = SystemRandomNumberGenerator()
     acceptance = (Identifier(using: &generator), node, Clock.realtimeNanoseconds)
     learn(answer.servers)
-    heard(answer)
+    heard(answer, over: connection)
+    return answer
+  }
+
+  private func heard(_ answer: NodeHeartbeatResponse, over connection: RPCConnection) {
+    // It grows with the cluster.
     if answer.checkInterval > .zero {
       // A server whose process stands still is left for another one within a second.
       let interval = Duration.nanoseconds(answer.checkInterval.count)
       connection.setKeepAlive(interval: interval, timeout: max(interval, .milliseconds(400)))
+      spread = min(max(interval - .milliseconds(300), .zero) / 2, .seconds(30))
     }
-    return answer
-  }
-
-  private func heard(_ answer: NodeHeartbeatResponse) {
     heartbeat = (answer.heartbeatTTL, Clock.monotonicNanoseconds)
     enforcesACLs = answer.enforcesACLs
     agreesOnImages = answer.agreesOnImages
@@ -383,14 +397,14 @@ package actor ServerLink {
       let request = NodeUpdateStatusRequest(nodeID: node, secretID: identity.secretID)
       let answer: NodeHeartbeatResponse
       do {
-        let timeout: Duration = Self.beatTimeout + connection.retransmissionAllowance
+        let timeout: Duration = Self.beatTimeout + spread / 4 + connection.retransmissionAllowance
         answer = try await Self.call(ClientRPC.updateStatus, request, over: connection, timeout: timeout)
       } catch let error as RPCError where error.code == .notFound {
         log.info("the servers do not know this node any more, registering again")
         answer = try await register(await client.node(), over: connection)
       }
       learn(answer.servers)
-      heard(answer)
+      heard(answer, over: connection)
       if movesToFreshServer(from: connection) {
         throw RPCError(.cancelled, "another server takes its share of the clients")
       }

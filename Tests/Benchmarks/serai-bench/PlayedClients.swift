@@ -65,11 +65,11 @@ final class PlayedClients: Sendable {
     return node
   }
 
-  /// Registers all nodes, at most 32 at once, and lets them live.
+  /// Registers all nodes, at most 8 at once, and lets them live.
   func start() async throws {
     try await withThrowingTaskGroup(of: Void.self) { group in
       for (number, node) in nodes.enumerated() {
-        if number >= 32 { try await group.next() }
+        if number >= 8 { try await group.next() }
         group.addTask { try await node.start() }
       }
       try await group.waitForAll()

@@ -59,7 +59,8 @@ import Testing
       try await server.submit(
         "asks",
         shellJob(
-          "asks", script: script, group: networkBlock(), task: "env {\n URL = \"http://named.service.consul\"\n}"))
+          "asks", script: script, group: networkBlock(),
+          task: "env {\n URL = \"http://named.service.${node.datacenter}.consul\"\n}"))
       let asks = try await server.allocation(of: "asks", being: "running")
       func answers() -> [Substring] {
         HostProcess.text("\(client.dataFolder)/alloc/\(asks.id)/alloc/logs/asks.stdout.0").split(separator: "\n")

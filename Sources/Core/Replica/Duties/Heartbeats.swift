@@ -16,6 +16,8 @@ struct Heartbeats {
   /// Silent, and held because of how many are.
   private var held: Set<Identifier> = []
   private var deadlines: [Identifier: Timestamp] = [:]
+  /// Until then, nodes count as coming back in a crowd.
+  private var crowdEnd: Timestamp = Timestamp(nanoseconds: 0)
   /// No later than the earliest deadline; recomputed when it is reached.
   private(set) var nextDeadline: Timestamp?
 
@@ -68,10 +70,17 @@ struct Heartbeats {
     return ttl
   }
 
+  /// A node has connected again. While more than 20 do so a second, as after the failure of a server, those that are silent may
+  /// be waiting in line: they get 10 ms more for each node of the cluster.
+  mutating func noteReturn(now: Timestamp) {
+    crowdEnd = min(max(crowdEnd, now) + .milliseconds(50), now + minimum + grace)
+  }
+
   /// Moves every deadline: the clock they are measured on was set.
   mutating func shift(by jump: Nanoseconds) {
     deadlines = deadlines.mapValues { $0 + jump }
     nextDeadline = nextDeadline.map { $0 + jump }
+    crowdEnd = crowdEnd + jump
   }
 
   private func ttl(nodes: Int) -> Nanoseconds {
@@ -96,6 +105,12 @@ struct Heartbeats {
   /// is given up.
   mutating func expired(now: Timestamp, _ state: StateReader) -> Silence? {
     guard let deadline = nextDeadline, deadline <= now else { return nil }
+    if now < crowdEnd, let last = deadlines.values.min().map({ $0 + .milliseconds(Int64(deadlines.count) * 10) }),
+      now < last
+    {
+      nextDeadline = min(crowdEnd, last)
+      return nil
+    }
     let silent = deadlines.filter { $0.value <= now }.keys.sorted()
     let loss = loss(now: now, state)
     let isHeld = loss.silent >= Self.smallestHeldLoss && Double(loss.silent) > lossLimit * Double(loss.all)

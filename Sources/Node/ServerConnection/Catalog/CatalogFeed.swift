@@ -23,9 +23,6 @@ package final class CatalogFeed: Sendable {
     var work: Task<Void, Never>?
   }
 
-  /// Going to another server takes less.
-  private static let toleratedOutage: Duration = .seconds(2)
-
   private let servers: ServerLink
   private let log: Logger
   private let observer: Signal?
@@ -142,7 +139,7 @@ package final class CatalogFeed: Sendable {
     var backoff: Backoff = Backoff(first: .milliseconds(50), limit: .seconds(2))
     while !Task.isCancelled {
       let connection: RPCConnection
-      do { connection = try await servers.connection(timeout: Self.toleratedOutage) } catch {
+      do { connection = try await servers.connection(timeout: servers.failoverTime) } catch {
         // The link logs it.
         fail(error)
         await sleep(for: .milliseconds(10))

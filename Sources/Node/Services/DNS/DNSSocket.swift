@@ -34,6 +34,9 @@ final class DNSSocket: Sendable {
   convenience init(listeningOn host: String, port: Int, isStream: Bool) throws(SystemError) {
     let address: SocketAddress = try Self.address(host, port: port)
     self.init(adopting: isStream ? try address.listen(backlog: 64).release() : try address.bind(.datagram).release())
+    // The default holds some 250 queries of a burst.
+    var bytes: Int32 = 2 << 20
+    if !isStream { setsockopt(number, SOL_SOCKET, SO_RCVBUFFORCE, &bytes, socklen_t(MemoryLayout<Int32>.size)) }
   }
 
   /// The next connection; nil when none waits.

@@ -30,6 +30,8 @@ package final class NamedServicesHook: AllocationHook {
       texts += Array(task.env.values) + task.meta.values
       texts += task.templates.compactMap(\.embeddedTmpl) + Self.strings(in: .object(task.config))
     }
+    texts.removeAll { $0.lowercased().utf8.firstRange(of: ".consul".utf8) == nil }
+    if !texts.isEmpty { texts = context.groupEnvironment.interpolation(texts) }
     hold(Array(Set(texts.flatMap(Self.topics)).prefix(1000)))
   }
 

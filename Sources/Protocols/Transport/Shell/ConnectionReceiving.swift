@@ -24,9 +24,18 @@ extension RPCConnection: Pollable {
     flush()
   }
 
+  package var handshakeStage: HandshakeStage? {
+    state.withLock { $0.security.mayTalk ? nil : $0.security.isEncrypted ? .begun : .fresh }
+  }
+
   package func ready(_ events: UInt32, _ buffer: inout [UInt8]) -> Bool {
     guard let socket = state.withLock({ $0.socket }) else { return false }
     if events & (SERAI_NET_EPOLLOUT | SERAI_NET_EPOLLERR | SERAI_NET_EPOLLHUP) != 0, !becameWritable(socket) {
+      return false
+    }
+    // Nobody is left to finish this handshake.
+    if events & SERAI_NET_EPOLLRDHUP != 0, handshakeStage == .fresh {
+      lost(RPCError(.unavailable, "\(remoteAddress) closed the connection"))
       return false
     }
     // A few buffers a turn, so that one busy peer does not keep the others waiting.

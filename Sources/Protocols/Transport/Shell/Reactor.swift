@@ -12,6 +12,12 @@ package protocol Pollable: AnyObject, Sendable {
   func timer(now: UInt64)
   /// The reactor has stopped: lets go of the descriptor.
   func abandon()
+  /// Nil unless its input is for a TLS handshake, which waits for the other sources.
+  var handshakeStage: HandshakeStage? { get }
+}
+
+extension Pollable {
+  package var handshakeStage: HandshakeStage? { nil }
 }
 
 /// One thread around epoll(7) that serves an agent's sockets for RPC and gossip, and their timers.
@@ -39,6 +45,8 @@ package final class Reactor: Sendable {
   private static let wakeToken: UInt64 = 0
   /// The thread does not wake up for alarms alone more often than this; one may be late by as much.
   private static let alarmGap: UInt64 = 5_000_000
+  /// What a turn spends on handshakes, so that the servers' own messages are not late.
+  private static let handshakeSlice: Int64 = 500_000
 
   init() throws(RPCError) {
     epoll = serai_net_epoll_create()
@@ -138,10 +146,12 @@ package final class Reactor: Sendable {
     var ready = [serai_net_ready](repeating: serai_net_ready(), count: 64)
     var buffer = [UInt8](repeating: 0, count: 256 << 10)
     var unfinished: [UInt64] = []
+    var handshakes: HandshakeQueue = HandshakeQueue()
+    var isDone: Bool { unfinished.isEmpty && handshakes.isEmpty }
     var lastAlarms: UInt64 = 0
     defer { followedThread.store(0, ordering: .relaxed) }
     while true {
-      let timeout = unfinished.isEmpty ? sleep(notBefore: lastAlarms &+ Self.alarmGap) : 0
+      let timeout = isDone ? sleep(notBefore: lastAlarms &+ Self.alarmGap) : 0
       let count = serai_net_epoll_wait(epoll, &ready, 64, timeout)
       let again = unfinished
       unfinished = []
@@ -149,21 +159,32 @@ package final class Reactor: Sendable {
       for index in 0..<max(0, Int(count)) {
         if ready[index].token == Self.wakeToken {
           serai_net_eventfd_clear(wake)
+        } else if ready[index].events & SERAI_NET_EPOLLIN != 0,
+          let stage = state.withLock({ $0.sources[ready[index].token] })?.handshakeStage
+        {
+          handshakes.add(ready[index].token, ready[index].events, at: stage)
         } else {
           serve(ready[index].token, ready[index].events, &buffer, &unfinished)
+        }
+      }
+      if !handshakes.isEmpty {
+        let end: Int64 = Clock.monotonicNanoseconds + Self.handshakeSlice
+        while let (token, events) = handshakes.next() {
+          serve(token, events, &buffer, &unfinished)
+          if Clock.monotonicNanoseconds >= end { break }
         }
       }
       if let action = following.action {
         // What was handled before somebody wanted to follow up on it woke whom it had to.
         followedThread.store(UInt64(pthread_self()), ordering: .relaxed)
         // What is left to read here, nobody else knows of.
-        action { body in !isBackupPoller && unfinished.isEmpty && block(body) }
+        action { body in !isBackupPoller && isDone && block(body) }
       }
       let (stopping, next) = state.withLock { state in
         state.sleepsUntil = 0
         return (state.stopping, state.alarms.first)
       }
-      if stopping || isBackupPoller && unfinished.isEmpty && backupPoller.isToLeave { return }
+      if stopping || isBackupPoller && isDone && backupPoller.isToLeave { return }
       if next < .max {
         let now = UInt64(Clock.monotonicNanoseconds)
         if next <= now {

@@ -8,8 +8,8 @@ internal import Transport
 /// What endpoints ask of the core about nodes and jobs.
 extension ServerCore {
   /// Counts a client as heard of. Returns the time to live it is given.
-  func heartbeat(_ node: Identifier) throws(ServerError) -> Nanoseconds {
-    guard let ttl = replica.beat(node, at: instant()) else {
+  func heartbeat(_ node: Identifier, isReturn: Bool = false) throws(ServerError) -> Nanoseconds {
+    guard let ttl = replica.beat(node, isReturn: isReturn, at: instant()) else {
       throw serverError(.notLeader(replica.core.leader))
     }
     return ttl
@@ -33,7 +33,7 @@ extension ServerCore {
     guard look({ $0.state.reader.node(node.id) })?.value.secretID.isSameSecret(as: node.secretID) == true,
       let index = look({ $0.state.index(ofRegistration: node) }), index <= committed.reader.index
     else { return nil }
-    return try heartbeat(node.id)
+    return try heartbeat(node.id, isReturn: true)
   }
 
   /// The state with everything on its way.

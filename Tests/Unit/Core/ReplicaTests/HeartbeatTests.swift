@@ -29,4 +29,19 @@ import Testing
     #expect(heartbeats.beat(Identifier(high: 1, low: 1), nodes: 1, now: now) == .seconds(10))
     #expect(heartbeats.beat(Identifier(high: 1, low: 1), nodes: 10_000, now: now) == .seconds(200))
   }
+
+  /// 14 s are the time to live and the grace; 500 nodes may add 5 s.
+  @Test(arguments: [(0, 14), (10, 14), (100, 19)]) func aCrowdThatReconnectsGivesTheSilentMoreTime(
+    perSecond: Int, limit: Int64
+  ) throws {
+    var (state, heartbeats) = (State(), Heartbeats(DutyConfiguration()))
+    let start = Timestamp(nanoseconds: 0)
+    for number in 1...500 as ClosedRange<UInt64> { _ = try state.apply(node(number), index: number, time: start).get() }
+    heartbeats.begin(state.reader, now: start)
+    let first = (1...60 as ClosedRange<Int64>).first { second in
+      for _ in 0..<perSecond { heartbeats.noteReturn(now: start + .seconds(second - 1)) }
+      return heartbeats.expired(now: start + .seconds(second), state.reader) != nil
+    }
+    #expect(first == limit)
+  }
 }

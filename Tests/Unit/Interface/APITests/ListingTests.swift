@@ -57,6 +57,9 @@ import Testing
       }
       #expect(seen == (isReversed ? expected.reversed() : expected), "\(path)")
     }
+    let statuses = "/v1/jobs/statuses?namespace=b&reverse=\(isReversed)"
+    let index = try #require(try await api.get(statuses).json.arrayValue?[2]["ModifyIndex"]?.intValue)
+    #expect(try await api.get(statuses + "&per_page=1&next_token=\(index)").members("ID") == ["y1"])
     try await api.remove()
   }
 
