@@ -100,6 +100,9 @@ def measure_played(options: argparse.Namespace, nodes: int) -> dict[str, float]:
             began = time.monotonic()
             for number in range(names):
                 leader.register(played.job(number))
+                # The played nodes share the servers' processors, and must not fall behind.
+                if number % 100 == 0:
+                    leader.require("the nodes keep up", lambda: played.ask("running") >= (number - 100) * INSTANCES, interval=0.2)
             played.settle()
             figures["until all jobs are deployed, s"] = time.monotonic() - began
             with cluster.costs(figures), played.deploying(1):
@@ -108,7 +111,7 @@ def measure_played(options: argparse.Namespace, nodes: int) -> dict[str, float]:
             figures["the same, ms p99"] = delays[len(delays) * 99 // 100]
             popular = [played.delays("popular", 1, 1)[0] for _ in range(5)]
             figures["the same for a name that all nodes resolve, ms p50"] = statistics.median(popular)
-            print(figures, file=sys.stderr)
+            print(f"{nodes} nodes so far: {figures}", file=sys.stderr)
             for tenth in range(1, 11 if options.churn else 0):
                 with played.deploying(0.1):
                     played.ask(f"churn steady {options.churn // 10}")

@@ -89,7 +89,7 @@ struct RPCMethod: Sendable {
 
     ServerRPC.forward: call(by: .server, reading: ForwardedCall.self) { server, request, _ in
       try await server.answerForwarded(request)
-    },
+    }.withFastPath { $0.nodeRPC.take($1, $2, $0.nodeRPC.forwardedHeartbeat) },
     ServerRPC.probe: call(by: .federatedServer, reading: nil) { server, _, _ in
       Binary.encode(await server.joining.answerProbe())
     },
@@ -200,8 +200,10 @@ extension Server {
   /// Accepts a call, to answer it later without a task; false if the call must go to `handle`. Never blocks. The
   /// core checks the node's secret.
   public func take(_ request: RPCRequest, _ reply: RPCReply) -> Bool {
-    guard let method = RPCMethod.all[request.method], method.caller == .node else { return false }
-    return method.fastPath?(self, request, reply) ?? false
+    guard let method = RPCMethod.all[request.method], let fastPath = method.fastPath,
+      method.caller == .node || (try? requireServer(request, of: configuration.region)) != nil
+    else { return false }
+    return fastPath(self, request, reply)
   }
 
   private func authorize(_ request: RPCRequest, as caller: RPCMethod.Caller) async throws(RPCError) {

@@ -177,7 +177,7 @@ package final class CatalogFeed: Sendable {
         while let bytes = try await stream.read() { try batches.read(bytes, apply) }
       }
     } catch let error as RPCError where error.code == .unimplemented {
-      return await WholeCatalog(servers).follow(
+      return await WholeCatalog(servers, log: log).follow(
         until: connection, topics: { state.withLock { Array($0.followed.entries.keys) } }, changing: interest,
         apply: apply, fail: fail)
     }

@@ -1,5 +1,6 @@
 internal import Async
 internal import Codec
+internal import Log
 package import Model
 internal import Transport
 package import Workload
@@ -7,11 +8,13 @@ package import Workload
 /// Makes the topics for a client of a server of release 0.2, which sends only all services, all nodes and all intentions.
 struct WholeCatalog {
   private let changes: Signal = Signal()
+  private let log: Logger
   private let services: CatalogMirror
   private let nodes: CatalogMirror
   private let trust: ServerMirror<MeshTrust>
 
-  init(_ servers: ServerLink) {
+  init(_ servers: ServerLink, log: Logger) {
+    self.log = log
     services = CatalogMirror(pause: .milliseconds(100), observer: changes) { index, wait throws(ClientError) in
       try await servers.readCatalog(ClientRPC.catalogServices, after: index, wait: wait)
     }
@@ -27,11 +30,17 @@ struct WholeCatalog {
     apply: ([TopicUpdate], UInt64) -> Void, fail: (any Error) -> Void
   ) async {
     connection.onClose { [changes] _ in changes.notify() }
+    var hasFailed: Bool = false
     while true {
       let marks: [(signal: Signal, mark: Signal.Mark)] = [changes, interest].map { ($0, $0.mark) }
       if connection.isClosed || Task.isCancelled { break }
       apply(topics().compactMap(update), services.current?.index ?? 0)
-      if let problem = services.problem ?? nodes.problem ?? trust.problem { fail(problem) }
+      let problem: ClientError? = services.problem ?? nodes.problem ?? trust.problem
+      if let problem { fail(problem) }
+      if let problem, !hasFailed {
+        log.warn("failed to copy the catalog from a server of release 0.2, retrying", ["error": problem.message])
+      }
+      hasFailed = problem != nil
       await Signal.wait(forAnyOf: marks)
     }
     services.stop()

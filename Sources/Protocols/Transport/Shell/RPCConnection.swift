@@ -34,6 +34,8 @@ public final class RPCConnection: Sendable {
     var established: CheckedContinuation<Result<RPCPeer, RPCError>, Never>?
     var failure: RPCError?
     var closeActions: [@Sendable (RPCError) -> Void] = []
+    /// Kept, because reading a certificate takes longer than most calls.
+    var certificateNames: [String] = []
     var tag: (any Sendable)?
   }
 
@@ -109,7 +111,12 @@ public final class RPCConnection: Sendable {
   public var isEncrypted: Bool { state.withLock { $0.security.isEncrypted } }
 
   /// DNS names in the peer's certificate, which the CA vouches for; empty without TLS.
-  public var certificateNames: [String] { state.withLock { $0.security.peerNames } }
+  public var certificateNames: [String] {
+    state.withLock { state in
+      if state.certificateNames.isEmpty { state.certificateNames = state.security.peerNames }
+      return state.certificateNames
+    }
+  }
 
   /// Calls and streams in progress, both directions.
   public var streamCount: Int { state.withLock { $0.core.streamCount } }

@@ -191,9 +191,10 @@ final class EndpointCore: Sendable {
   }
 
   /// Why a peer that has shown its certificate is not who it says it is; nil when there is nothing against it.
-  func refusal(of peer: RPCPeer, isEncrypted: Bool, names: [String]) -> RPCError? {
+  func refusal(of peer: RPCPeer, isEncrypted: Bool, names readNames: @autoclosure () -> [String]) -> RPCError? {
     guard isEncrypted, security?.serverName != nil, peer.role == .server else { return nil }
     let name = RPCSecurity.serverName(in: peer.region)
+    let names: [String] = readNames()
     guard !names.contains(name) else { return nil }
     return RPCError(
       .permissionDenied,

@@ -120,7 +120,8 @@ public final class JobAdmission: Subsystem {
         .invalid, "\(errors.count) error(s) in the job:\n" + errors.map { "* \($0)" }.oneEachLine)
     }
     // Not for `validate`: who may only read jobs learns nothing of intentions.
-    let warnings: [String] = warnings(about: job) + (hasConsulClients ? [] : deniedCalls(of: job))
+    let denied: [String] = deniedCalls(of: job)
+    let warnings: [String] = warnings(about: job) + (denied.isEmpty || hasConsulClients ? [] : denied)
     job.removeIgnoredIDs()
     return (job, warnings.oneEachLine)
   }
@@ -208,7 +209,7 @@ public final class JobAdmission: Subsystem {
     return unknown.map { "job: region \"\($0)\" is not known: the regions are \(known.joined(separator: ", "))" }
   }
 
-  /// Whether some client that is up uses a real Consul.
+  /// Whether some client that is up uses a real Consul. It visits every node, so ask it last.
   private var hasConsulClients: Bool {
     reader.nodes.contains { $0.value.value.status != .down && $0.value.value.attributes["consul.configured"] == "true" }
   }

@@ -17,7 +17,7 @@ extension NodeRPC {
     else { return false }
     // Nobody waits for the answer to a heartbeat.
     core.inbox.give(
-      canBeBatched: request.method == ClientRPC.updateStatus, runsInline: request.connection.isFollowedUp, work)
+      canBeBatched: request.method != ClientRPC.updateAllocations, runsInline: request.connection.isFollowedUp, work)
     return true
   }
 
@@ -28,14 +28,27 @@ extension NodeRPC {
       do throws(RPCError) {
         // A status that is new is for the log.
         guard let timeToLive = try core.heartbeat(beat) else { return reply.hand(request) }
-        clients.remember(request.connection, for: beat.nodeID)
-        let answer = response(timeToLive, index: reader.index, status: beat.status, of: beat.nodeID)
+        let isForwarded: Bool = request.method == ServerRPC.forward
+        if !isForwarded { clients.remember(request.connection, for: beat.nodeID) }
+        // The forwarding server waits until it has this index, and needs nothing but the node.
+        let index: UInt64 = isForwarded ? reader.index(of: .nodes) : reader.index
+        let answer = response(timeToLive, index: index, status: beat.status, of: beat.nodeID)
         core.answer(reply, .success(Binary.encode(answer)))
         request.metrics?.record(since: began, by: self)
       } catch {
         if error.code == .noLeader { reply.hand(request) } else { core.answer(reply, .failure(error)) }
       }
     }
+  }
+
+  /// Most clients are connected to followers. Nil for any other call that one forwards.
+  func forwardedHeartbeat(_ request: RPCRequest, _ reply: RPCReply, _ call: ForwardedCall) -> (
+    @Sendable (isolated ServerCore) -> Void
+  )? {
+    guard call.method == ClientRPC.updateStatus,
+      let beat = try? Binary.decode(NodeUpdateStatusRequest.self, fromPeer: call.body.bytes)
+    else { return nil }
+    return directHeartbeat(request, reply, beat)
   }
 
   func directAllocationUpdates(
