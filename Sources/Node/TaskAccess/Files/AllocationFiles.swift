@@ -103,7 +103,9 @@ public struct AllocationFiles: Sendable {
     // Whatever cannot be read is refused here, before an answer has begun.
     let (file, size): (OpenFile, Int64) = try await BlockingPool.node.run { () throws(ClientError) in
       let file: OpenFile = OpenFile(try Self.openRegular(relative, beneath: directory))
-      do throws(SystemError) { return (file, Int64(clamping: try file.descriptor.status().size)) } catch { throw Self.error(error, path) }
+      do throws(SystemError) { return (file, Int64(clamping: try file.descriptor.status().size)) } catch {
+        throw Self.error(error, path)
+      }
     }
     let start = fromEnd ? max(size - offset, 0) : offset
     return FileFollower(files: self, path: path, offset: start, whole: follow ? nil : (file, size))

@@ -77,7 +77,9 @@ struct ImageRefresh: Sendable {
     }
     guard let problem = problems.first else { return nil }
     throw ServerError(
-      .invalid, "failed to refresh the images of group \"\(group.name)\", so nothing was changed: \(problem). The running task's credentials are used: deploy new ones first")
+      .invalid,
+      "failed to refresh the images of group \"\(group.name)\", so nothing was changed: \(problem). "
+        + "The running task's credentials are used: deploy new ones first")
   }
 
   /// Ties the moved tags to their new digests. A group keeps the digests that it is tied to, unless it gets new allocations that

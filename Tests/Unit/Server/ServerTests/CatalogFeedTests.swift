@@ -170,7 +170,7 @@ extension RPCStream {
   private func change(_ server: TestServer, _ nodes: [FakeNode], keepsNodes: Bool, _ random: inout RandomBits)
     async throws
   {
-    func any<Value>(_ values: Value...) -> Value { values.randomElement(using: &random)! }
+    func any<Value>(_ values: Value...) -> Value { values[Int.random(in: values.indices, using: &random)] }
     let node = nodes[any(0, 1)]
     switch any(0, 1, 2, 2, 2) {
     case 0 where !keepsNodes:
