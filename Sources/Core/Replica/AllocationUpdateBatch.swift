@@ -56,7 +56,8 @@ public struct AllocationUpdateBatch {
     if allocation.isStandby {
       return condition.preparation != .fetching && condition.preparation != allocation.condition.preparation
     }
-    return allocation.hasTemplateTurn && condition.templates != allocation.condition.templates
+    return (allocation.hasTemplateTurn || allocation.condition.templates?.phase == .broken)
+      && condition.templates != allocation.condition.templates
       && state.allocations(ofJob: allocation.jobKey).contains { $0.value.isStandby && !$0.value.isTerminal }
   }
 

@@ -82,7 +82,8 @@ public struct TemplateTurns {
     }
     if candidates.isEmpty { return }
     var (free, freeForDown): (Int, Int) = (limit - busy.count, limit - all.count(where: \.hasTemplateTurn))
-    for allocation in candidates {
+    // One that is unproven may not serve although it seems to.
+    for allocation in candidates.filter(isUnproven) + candidates.filter({ !isUnproven($0) }) {
       // One that does not serve takes nothing away. But it may be down only for a moment, so few get a value that is unproven.
       let isServing: Bool = serves(allocation)
       if isServing
@@ -119,8 +120,11 @@ public struct TemplateTurns {
     return all.filter { allocation in
       let isDeployed: Bool =
         isDeploying && !allocation.deploymentID.isNone && allocation.deploymentStatus?.canary != true
-      // What finds no room would be waited for for ever.
-      if allocation.isTerminal { return (isDeployed || isResuming) && !lacksRoom && missing.contains(allocation.id) }
+      // What finds no room, or is of a failed deployment, would be waited for for ever.
+      if allocation.isTerminal {
+        return (isDeployed || isResuming) && !lacksRoom && missing.contains(allocation.id)
+          && state.deployment(allocation.deploymentID)?.value.status != .failed
+      }
       guard isHeardOf(allocation) else { return false }
       if allocation.isStandby || allocation.hasTemplateTurn { return true }
       if allocation.asksForTemplateTurn { return !serves(allocation) }
@@ -193,6 +197,9 @@ extension StoredAllocation {
   public var isInTemplateHalt: Bool {
     asksForTemplateTurn && templateOrder?.verdict == .halt && templateOrder?.request == templates.request
   }
+
+  /// Whether it runs with a value that it does not get healthy with.
+  var isBrokenByTemplate: Bool { !isTerminal && condition.templates?.phase == .broken }
 
   /// Whether the leader has to look after its part in a template rollout.
   public var needsTemplateOrder: Bool { asksForTemplateTurn || hasWithdrawnFromHalt }

@@ -32,9 +32,13 @@ extension GroupReconciler {
       case .lost, .migrating, .rescheduled, .disconnected: break
       }
     }
-    outdated.sort { ($0.value.nameIndex, $0.value.id) < ($1.value.nameIndex, $1.value.id) }
-    outdated =
-      outdated.filter { updatedFirst.contains($0.value.id) } + outdated.filter { !updatedFirst.contains($0.value.id) }
+    func rank(_ allocation: StoredAllocation) -> (Int, UInt32, Identifier) {
+      (
+        allocation.isBrokenByTemplate ? 0 : updatedFirst.contains(allocation.id) ? 1 : 2, allocation.nameIndex,
+        allocation.id
+      )
+    }
+    outdated.sort { rank($0.value) < rank($1.value) }
     let canaries = strategy?.canary ?? 0
     // What has to leave its place is of the old version too, and stays on it until the canaries are promoted.
     let isOutdated =

@@ -16,7 +16,7 @@ struct Standbys {
   var begun: Set<Identifier> = []
   /// Failed ones, and when the next is tried.
   var retries: [(allocation: Shared<StoredAllocation>, due: Timestamp)] = []
-  /// The allocations that restart with changed templates.
+  /// The allocations that restart with changed templates, or that these have broken.
   var restarting: [StoredAllocation] = []
   /// Those of a deployment that are still downloading.
   var fetching: Set<Identifier> = []
@@ -31,7 +31,7 @@ struct Standbys {
     guard areUsed else { return [] }
     let down: [Shared<StoredAllocation>] = allocations.filter {
       $0.value.clientStatus == .pending || $0.value.deploymentStatus?.healthy == false
-        || $0.value.condition.templates?.phase == .broken
+        || $0.value.isBrokenByTemplate
     }
     return Set(unclaimed.keys).union(down.map(\.value.id))
   }
@@ -66,7 +66,7 @@ extension SchedulingRun {
         cancel(shared)
       }
     }
-    standbys.restarting = all.map(\.value).filter(\.hasTemplateTurn)
+    standbys.restarting = all.map(\.value).filter { $0.hasTemplateTurn || $0.isBrokenByTemplate }
     return all.filter { !$0.value.isStandby }
   }
 
@@ -126,7 +126,12 @@ extension SchedulingRun {
   /// The standbys of one step of a deployment take over together, so that a mistake in any group stops nothing.
   private func mayTakeOver(_ standby: StoredAllocation, isUpdate: Bool) -> Bool {
     guard standby.condition.preparation == .ready, !isUpdate || standbys.fetching.isEmpty else { return false }
+    // A service's update replaces what is broken first, and takes nothing else down beside it.
+    let waitsForBroken: Bool =
+      isUpdate && standby.job.value.type == .service && !standby.deploymentID.isNone
+      && state.allocation(standby.previousAllocation)?.value.isBrokenByTemplate == false
     return !standbys.restarting.contains { other in
+      guard other.hasTemplateTurn || waitsForBroken && other.nameIndex < standby.group?.count ?? 1 else { return false }
       guard case .available = condition(of: other.nodeID) else { return false }
       return other.groupName == standby.groupName && other.id != standby.previousAllocation
         && !stopped.contains(other.id)

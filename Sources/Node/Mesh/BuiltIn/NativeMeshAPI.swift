@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import ConsulAPI
 internal import HTTP
@@ -112,7 +113,11 @@ struct NativeMeshAPI: Sendable {
     let last: CatalogFeed.Reading? = mesh.feed.lookUp(topics).reading
     if let last, last.index != query.index { return last }
     let query: Query = last == nil ? .current : query
-    return try await mesh.feed.read(topics, after: query.index, wait: query.wait)
+    do { return try await mesh.feed.read(topics, after: query.index, wait: query.wait) } catch {
+      guard let last else { throw error }
+      await sleep(for: min(query.wait, .seconds(1)))
+      return last
+    }
   }
 
   private func leaf(of service: String, _ query: Query) async throws(ClientError) -> HTTPResponse {
