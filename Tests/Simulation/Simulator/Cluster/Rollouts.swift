@@ -193,6 +193,10 @@ extension ClusterWorkload {
     where row.value.jobID == RolloutWorld.guarded && row.value.status == .complete {
       rollouts.lacksRoom = row.value.queuedAllocations.values.contains { $0 > 0 }
     }
+    // A stop that reaches a node after it was given up takes nothing that the servers count on.
+    for case .node(let row) in changes.records where row.value.status != .ready {
+      rollouts.stoppedWhileRunning.subtract(rollouts.records.filter { $1.nodeID == row.value.id }.keys)
+    }
     var after: [Identifier: StoredAllocation] = [:]
     for case .allocation(let row) in changes.records { after[row.value.id] = row.value }
     defer { rollouts.records.merge(after) { _, new in new } }
