@@ -103,7 +103,7 @@ import Testing
       }
 
       try await server.succeeds("job", "stop", "-detach", "hooked")
-      try await carryOn(until: "the last hook is undone") { try kills().contains("postrun.ports") }
+      try await carryOn(until: "the last hook is undone") { try kills().contains("postrun.named_services") }
       let ended = try await server.allocation(of: "hooked", being: "complete")
       try await client.waitUntilHealthy()
       #expect(try await server.allocations(of: "hooked").map(\.id) == [allocation.id])
