@@ -4,10 +4,10 @@ internal import Synchronization
 /// Runs calls that block or compute for long on a bounded number of threads, never on Swift's cooperative pool.
 ///
 /// Most work uses `shared`. Work that needs a limit, an order or a stack of its own, or that can block for as long as an
-/// outside caller likes, gets a pool of its own, so that it cannot starve the rest. Threads end when nothing waits. A
-/// thread serves many calls, so a call must not change it: no `setns`, `unshare` or change of ids. Nor may a call wait for
-/// another call of its pool, which may be queued behind it. `DetachedThread.run` is for both. A new thread inherits the
-/// namespaces of its creator, so a thread that has changed them must not submit either.
+/// outside caller likes, gets a pool of its own, so that it cannot starve the rest. When nothing waits, one thread stays
+/// for a second and the others end. A thread serves many calls, so a call must not change it: no `setns`, `unshare` or change of
+/// ids. Nor may a call wait for another call of its pool, which may be queued behind it. `DetachedThread.run` is for both. A
+/// new thread inherits the namespaces of its creator, so a thread that has changed them must not submit either.
 public final class BlockingPool: Sendable {
   /// The pool for work that needs nothing special. Its stacks have room for the buffers of libcurl and libarchive.
   public static let shared: BlockingPool = BlockingPool(named: "blocking", threads: 256)
@@ -17,12 +17,22 @@ public final class BlockingPool: Sendable {
   private struct State {
     var waiting: ArraySlice<Job> = []
     var threads: Int = 0
+    /// A thread waits for `arrival`, and no signal is on its way to it.
+    var hasIdleThread: Bool = false
   }
+
+  private enum Step {
+    case run(Job)
+    case idle, end
+  }
+
+  private static let idleNanoseconds: Int64 = 1_000_000_000
 
   private let name: String
   private let limit: Int
   private let stackBytes: Int
   private let state: Mutex<State> = Mutex(State())
+  private let arrival: Semaphore = Semaphore()
 
   /// - Parameters:
   ///   - name: of its threads, as `ps` shows it.
@@ -58,40 +68,62 @@ public final class BlockingPool: Sendable {
   /// Runs `job` without waiting for it. When the process can start no thread and the pool has none, the caller's thread
   /// does the work: that is better than losing it.
   public func submit(_ job: @escaping @Sendable () -> Void) {
-    let startsThread: Bool = state.withLock { state in
+    let (wakesThread, startsThread): (Bool, Bool) = state.withLock { state in
       state.waiting.append(job)
-      guard state.threads < limit else { return false }
+      if exchange(&state.hasIdleThread, with: false) { return (true, false) }
+      guard state.threads < limit else { return (false, false) }
       state.threads += 1
-      return true
+      return (false, true)
     }
+    if wakesThread { arrival.signal() }
     guard startsThread else { return }
     do throws(SystemError) {
-      try DetachedThread.start(named: name, stackBytes: stackBytes) { [self] in work() }
+      try DetachedThread.start(named: name, stackBytes: stackBytes) { [self] in work(mayIdle: true) }
     } catch {
       let isAlone: Bool = state.withLock { state in
         guard state.threads > 1 else { return true }
         state.threads -= 1
         return false
       }
-      if isAlone { work() }
+      if isAlone { work(mayIdle: false) }
     }
   }
 
-  private func work() {
-    while let job = takeJob() { job() }
+  private func work(mayIdle: Bool) {
+    while true {
+      switch nextStep(mayIdle: mayIdle) {
+      case .run(let job): job()
+      case .idle: if !waitForJob() { return }
+      case .end: return
+      }
+    }
   }
 
-  private func takeJob() -> Job? {
+  /// - Returns: false if none has come, and the thread has left the pool.
+  private func waitForJob() -> Bool {
+    if arrival.wait(until: Linux.Clock.monotonicNanoseconds + Self.idleNanoseconds) { return true }
+    let isClaimed: Bool = state.withLock { state in
+      guard exchange(&state.hasIdleThread, with: false) else { return true }
+      state.threads -= 1
+      return false
+    }
+    if isClaimed { arrival.wait() }
+    return isClaimed
+  }
+
+  private func nextStep(mayIdle: Bool) -> Step {
     state.withLock { state in
       guard !state.waiting.isEmpty else {
-        (state.waiting, state.threads) = ([], state.threads - 1)
-        return nil
+        state.waiting = []
+        if mayIdle, !exchange(&state.hasIdleThread, with: true) { return .idle }
+        state.threads -= 1
+        return .end
       }
       // The slice's storage would keep the job, and all that it captures, until the queue is empty.
       var job: Job = {}
       swap(&job, &state.waiting[state.waiting.startIndex])
       state.waiting.removeFirst()
-      return job
+      return .run(job)
     }
   }
 }

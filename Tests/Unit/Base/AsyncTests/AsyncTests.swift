@@ -50,6 +50,19 @@ private final class Count: Sendable {
     #expect(await pool.run { [count.value, mistakes.value] } == [1000, 0])
   }
 
+  @Test func aThreadServesCallsInSuccessionAndEndsWhenIdle() async throws {
+    let pool = BlockingPool(named: "test", threads: 1)
+    var threads: Set<Substring> = []
+    for _ in 0..<100 {
+      threads.insert(try await pool.run { try Files.readText("/proc/thread-self/stat") }.prefix { $0 != " " })
+    }
+    #expect(threads.count < 10)
+    #expect(
+      await waitUntil(within: .seconds(30)) { [threads] in !threads.contains { Files.exists("/proc/self/task/\($0)") } }
+    )
+    #expect(await pool.run { 7 } == 7)
+  }
+
   @Test func cancellationReachesTheCall() async {
     #expect(await BlockingPool.shared.runCancellable { $0.isCancelled } == false)
     let task = Task {
