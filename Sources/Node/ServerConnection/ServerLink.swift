@@ -397,8 +397,7 @@ package actor ServerLink {
       let request = NodeUpdateStatusRequest(nodeID: node, secretID: identity.secretID)
       let answer: NodeHeartbeatResponse
       do {
-        let timeout: Duration = Self.beatTimeout + spread / 4 + connection.retransmissionAllowance
-        answer = try await Self.call(ClientRPC.updateStatus, request, over: connection, timeout: timeout)
+        answer = try await send(request, over: connection)
       } catch let error as RPCError where error.code == .notFound {
         log.info("the servers do not know this node any more, registering again")
         answer = try await register(await client.node(), over: connection)
@@ -409,6 +408,21 @@ package actor ServerLink {
         throw RPCError(.cancelled, "another server takes its share of the clients")
       }
       ttl = answer.heartbeatTTL
+    }
+  }
+
+  /// In a large cluster a server that is slow but alive is asked again. If all its clients left, their handshakes would slow
+  /// down the next server as well, and the cluster would never settle.
+  private func send(_ beat: NodeUpdateStatusRequest, over connection: RPCConnection) async throws
+    -> NodeHeartbeatResponse
+  {
+    do {
+      let timeout: Duration = Self.beatTimeout + connection.retransmissionAllowance
+      return try await Self.call(ClientRPC.updateStatus, beat, over: connection, timeout: timeout)
+    } catch let error as RPCError where error.code == .deadlineExceeded && spread > .zero {
+      connection.setKeepAlive(interval: Self.beatTimeout, timeout: max(spread / 2, .milliseconds(400)))
+      return try await Self.call(
+        ClientRPC.updateStatus, beat, over: connection, timeout: spread * Double.random(in: 1...4))
     }
   }
 

@@ -18,7 +18,9 @@ struct Heartbeats {
   private var deadlines: [Identifier: Timestamp] = [:]
   /// Until then, nodes count as coming back in a crowd.
   private var crowdEnd: Timestamp = Timestamp(nanoseconds: 0)
-  /// No later than the earliest deadline; recomputed when it is reached.
+  /// When the held nodes were last given more time.
+  private var extended: Timestamp = Timestamp(nanoseconds: 0)
+  /// At most `resolution` after the earliest deadline; recomputed when it is reached.
   private(set) var nextDeadline: Timestamp?
 
   init(_ configuration: DutyConfiguration) {
@@ -30,6 +32,10 @@ struct Heartbeats {
 
   /// Fewer than so many are no mass, whatever their share.
   static let smallestHeldLoss = 5
+
+  /// The least time between two passes over all nodes: 250 ms with 10,000. When thousands fall silent or come back, a pass for
+  /// each would leave the leader no time for heartbeats.
+  private var resolution: Nanoseconds { .milliseconds(Int64(deadlines.count / 40)) }
 
   /// A new leader has heard of nobody yet: every node gets a whole time to live and grace.
   mutating func begin(_ state: StateReader, now: Timestamp) {
@@ -47,7 +53,9 @@ struct Heartbeats {
   /// A node that registered or came back is waited for from now on.
   mutating func note(_ node: Shared<Node>, now: Timestamp) {
     let (id, status) = (node.value.id, node.value.status)
-    if status != .initializing, held.remove(id) != nil, status == .ready {
+    if status != .initializing, held.remove(id) != nil, status == .ready, now < extended || now >= extended + resolution
+    {
+      extended = now
       // The fault is being mended: the others get time to be heard of, too.
       for other in held { set(other, now + ttl(nodes: deadlines.count) + grace) }
     }
@@ -135,7 +143,7 @@ struct Heartbeats {
       }
       silence.update.updates.append(change)
     }
-    nextDeadline = deadlines.values.min()
+    nextDeadline = deadlines.values.min().map { max($0, now + resolution) }
     if isHeld, !silence.update.updates.isEmpty {
       silence.alarm =
         "\(loss.silent) of \(loss.all) nodes missed their heartbeats at once: assuming a network fault and "

@@ -44,4 +44,18 @@ import Testing
     }
     #expect(first == limit)
   }
+
+  @Test func nodesThatFallSilentInSuccessionAreMarkedInBatches() throws {
+    var (state, heartbeats) = (State(), Heartbeats(DutyConfiguration()))
+    let start = Timestamp(nanoseconds: 0)
+    for number in 1...400 as ClosedRange<UInt64> { _ = try state.apply(node(number), index: number, time: start).get() }
+    for (number, (id, _)) in state.reader.nodes.enumerated() {
+      _ = heartbeats.beat(id, nodes: 400, now: start + .milliseconds(Int64(number)))
+    }
+    let batches = (14_000...14_400 as ClosedRange<Int64>).compactMap {
+      heartbeats.expired(now: start + .milliseconds($0), state.reader)?.update.updates.count
+    }
+    #expect(batches.count == 41)
+    #expect(batches.reduce(0, +) == 400)
+  }
 }
