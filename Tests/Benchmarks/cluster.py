@@ -29,7 +29,7 @@ class Played:
     """The process that plays the nodes, and the jobs that they run: one for each name."""
 
     def __init__(self, cluster: Cluster, program: Path, nodes: int, names: int) -> None:
-        command = [program, "-play-nodes", str(nodes), cluster.folder, *ADDRESSES]
+        command = ["env", "LD_PRELOAD=libjemalloc.so.2", program, "-play-nodes", str(nodes), cluster.folder, *ADDRESSES]
         self.process: subprocess.Popen[str] = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.cluster: Cluster = cluster
         self.names: int = names

@@ -76,7 +76,7 @@ def job(image: str, version: str) -> dict[str, Any]:
 
 def update(agent: Agent, image: str, version: str, seconds: float = 300) -> float:
     """The gap of one update, after the deployment before it."""
-    agent.require("the deployment is over", lambda: agent.call("GET", "/v1/job/web/deployment")["Status"] == "successful")
+    agent.require("the deployment is over", lambda: (agent.call("GET", "/v1/job/web/deployment") or {}).get("Status") == "successful")
     return gap(lambda: agent.register(job(image, version)), version, seconds)
 
 

@@ -14,19 +14,22 @@ final class PlayedClients: Sendable {
   }
 
   let nodes: [PlayedNode]
-  private let endpoint: RPCEndpoint
+  /// Each has one thread. With a single one, the handshakes of a crowd would wait here and not at the servers.
+  private let endpoints: [RPCEndpoint]
   private let warnings = Warnings()
 
   init(_ count: Int, servers: [String], cpu: Int64, memoryMB: Int64, security: RPCSecurity? = nil) throws {
     var configuration = RPCConfiguration(ourselves: RPCPeer(role: .client, region: "global", name: "played"))
     configuration.security = security
-    let endpoint = try RPCEndpoint(
-      configuration: configuration,
-      handler: { request in throw RPCError(.unimplemented, "a played client does not answer \(request.method)") })
+    let endpoints = try (0...count / 3000).map { _ in
+      try RPCEndpoint(
+        configuration: configuration,
+        handler: { request in throw RPCError(.unimplemented, "a played client does not answer \(request.method)") })
+    }
     let log = Logger(module: "played", level: .warn, sink: warnings)
-    self.endpoint = endpoint
+    self.endpoints = endpoints
     nodes = (0..<count).map {
-      PlayedNode(Self.node($0, cpu: cpu, memoryMB: memoryMB), endpoint, servers.shuffled(), log)
+      PlayedNode(Self.node($0, cpu: cpu, memoryMB: memoryMB), endpoints[$0 % endpoints.count], servers.shuffled(), log)
     }
   }
 
@@ -84,6 +87,6 @@ final class PlayedClients: Sendable {
 
   func stop() async {
     for node in nodes { await node.stop() }
-    await endpoint.close()
+    for endpoint in endpoints { await endpoint.close() }
   }
 }
