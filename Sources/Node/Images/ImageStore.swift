@@ -187,6 +187,12 @@ public final class ImageStore: Sendable {
     try? await ifPresent { $0.image(heldBy: holder) } ?? nil
   }
 
+  /// Returns when the layers that were pulled are on disk, or after `limit`.
+  public func waitUntilSynced(for limit: Duration) async {
+    let catalog: Catalog? = try? await ifPresent { $0 }
+    await catalog?.waitUntilSynced(for: limit)
+  }
+
   /// Ends a holder's lease, if it has one. A lease that cannot be removed stays in `holders`.
   public func release(holder: String) async {
     _ = try? await ifPresent { try $0.release(holder) }

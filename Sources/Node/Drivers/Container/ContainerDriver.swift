@@ -116,6 +116,8 @@ public struct ContainerDriver: SupervisedDriver {
   /// Looks at the sources of the mounts, and at the user.
   public func checkStart(_ task: TaskStart) async throws(DriverError) {
     let config: ContainerConfig = try ContainerConfig(task.config, settings)
+    // While a new image is written out, the stop and the start would wait for the file system's journal.
+    await images.waitUntilSynced(for: .seconds(3))
     let image: Image? = await images.image(heldBy: Self.holder(task.allocationID, task.taskName))
     try await BlockingPool.mounts.run { [settings] () throws(DriverError) in
       for (index, entry) in config.mounts.enumerated() where entry.source != .anonymous {

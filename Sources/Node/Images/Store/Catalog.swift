@@ -4,7 +4,7 @@ internal import Glibc
 internal import Linux
 internal import Synchronization
 
-/// The files of a store. Every method blocks.
+/// The files of a store. Every synchronous method blocks.
 ///
 /// A layer is unpacked under `tmp` and renamed into `layers` once it is verified, and an image's record is written
 /// after all its layers. Removal goes the other way. So a crash at any point leaves whole images and whole layers.
@@ -12,6 +12,8 @@ final class Catalog: Sendable {
   let directory: String
   let index: Mutex<StoreIndex>
   private let bootID: String
+  private let runningSyncs: Mutex<Int> = Mutex(0)
+  private let syncEnds: Signal = Signal()
 
   private static let mostGrants: Int = 64
 
@@ -178,6 +180,10 @@ final class Catalog: Sendable {
     index.images[record.id] = StoreIndex.Entry(record: record, lastUsed: Self.now)
   }
 
+  func waitUntilSynced(for limit: Duration) async {
+    await syncEnds.wait(for: limit) { runningSyncs.withLock { $0 == 0 } }
+  }
+
   /// Writes new layers to disk in the background and then marks them. Tasks need not wait for that: until the host
   /// restarts, the page cache has the right content.
   private func syncLayers() {
@@ -188,8 +194,13 @@ final class Catalog: Sendable {
       do { return OpenFile(try FileDescriptor.open(path, .directory)) } catch { return nil }
     }
     guard let first = pending.first else { return }
+    runningSyncs.withLock { $0 += 1 }
     // On any failure the layers stay unmarked, and the next pull tries again.
-    BlockingPool.shared.submit {
+    BlockingPool.shared.submit { [self] in
+      defer {
+        runningSyncs.withLock { $0 -= 1 }
+        syncEnds.notify()
+      }
       guard (try? first.descriptor.synchronizeFileSystem()) != nil else { return }
       for layer in pending { _ = try? layer.open(Array(StoreIndex.syncedMarker.utf8), [.writeOnly, .create]) }
     }
