@@ -166,6 +166,7 @@ def measure_real(program: Path, count: int, seconds: int) -> dict[str, float]:
                 delays.append(timed(lambda: change(f"tag-{number}")))
         figures["a changed tag in all templates, ms p50"] = statistics.median(delays) * 1000
         figures["all agents and their helpers, MB PSS"] = leader.pss_megabytes()
+        leader.require("it is deployed", lambda: leader.call("GET", "/v1/job/web/deployment")["Status"] == "successful", interval=1)
         with cluster.leader_killed(figures, seconds):
             leader = cluster.leader()
         change("last")
@@ -195,7 +196,7 @@ def main() -> None:
         print()
         print_table(runs[-1], measure_real(options.nomad, options.agents, options.seconds) if options.nomad else {})
     for run in runs:
-        if run["leader killed: nodes marked down"] or run["leader killed: log entries"] > 20 and not options.churn:
+        if run["leader killed: nodes marked down"] or run["leader killed: log entries"] > 5 and not options.churn:
             sys.exit("the leader's death has cost nodes or log entries")
 
 

@@ -91,6 +91,11 @@ extension RaftCore {
     if isIdle { beginRound() }
   }
 
+  /// Whether this server leads, and a read under its lease would be answered at once.
+  public func isSurelyLeading(at time: UInt64) -> Bool {
+    role == .leader && isSettled && (isAlone || holdsLease && quorumContact + limits.lease > time)
+  }
+
   /// Whether nobody else can lead before the lease ends (§6.4.1). Not after leadership was offered to somebody: the target
   /// may use the offer at any time.
   var holdsLease: Bool {

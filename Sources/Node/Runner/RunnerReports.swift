@@ -104,6 +104,7 @@ extension AllocationRunner {
     var update = currentUpdate
     if !evenIfSame, var last = lastReport {
       last.modifyTime = .zeroValue
+      last.deploymentStatus?.modifyIndex = update.deploymentStatus?.modifyIndex ?? 0
       if last == update { return }
     }
     let isNews = isNews(update)

@@ -1,5 +1,6 @@
 internal import Codec
 internal import Model
+internal import Raft
 internal import Replica
 internal import State
 
@@ -29,6 +30,7 @@ extension ServerCore {
     reports = []
     var (changes, words) = (NodeStatusUpdate(), AllocationUpdateBatch())
     var (reporters, updaters): ([Completion], [Completion]) = ([], [])
+    var updating: Set<Identifier> = []
     func proposeEvents() {
       propose(.nodeStatusUpdate(changes), for: reporters)
       (changes, reporters) = (NodeStatusUpdate(), [])
@@ -45,9 +47,15 @@ extension ServerCore {
           reporters.append(completion)
           if changes.updates.count >= Self.changesPerEntry { proposeEvents() }
         case .allocations(let request):
-          try look { replica throws(ServerError) in
-            words.add(try request.changes(in: replica.state.reader), from: request.nodeID, replica.state.reader)
+          let updates: [AllocationStatusChange] = try look { replica throws(ServerError) in
+            try request.changes(in: replica.state.reader)
           }
+          if updating.insert(request.nodeID).inserted, areDurable(updates) {
+            let state: StateReader = committed.reader
+            completion(self, .success(Applied(Changes(index: state.index, jobHealth: []), committed: Shared(state))))
+            continue
+          }
+          look { words.add(updates, from: request.nodeID, $0.state.reader) }
           updaters.append(completion)
           if words.count >= Self.changesPerEntry { proposeUpdates() }
         }
@@ -59,12 +67,32 @@ extension ServerCore {
     if !updaters.isEmpty { proposeUpdates() }
   }
 
+  /// Whether the log has all this already. A client that has lost its server repeats what the next one may lack.
+  private func areDurable(_ updates: [AllocationStatusChange]) -> Bool {
+    for update in updates {
+      guard let known = look({ $0.state.reader.allocation(update.id) }), update.repeats(known.value),
+        committed.reader.allocation(update.id)?.value.modifyIndex == known.value.modifyIndex
+      else { return false }
+    }
+    let now: UInt64 = instant().monotonic
+    return !updates.isEmpty && failure == nil && look { $0.isLeading && $0.core.isSurelyLeading(at: now) }
+  }
+
   private func propose(_ entry: LogEntry, for reporters: [Completion]) {
     propose { _ in
       entry
     } completion: { core, result in
       for reporter in reporters { reporter(core, result) }
     }
+  }
+}
+
+extension AllocationStatusChange {
+  fileprivate func repeats(_ known: StoredAllocation) -> Bool {
+    services == nil && condition == nil && clientStatus == known.clientStatus
+      && clientDescription == known.clientDescription
+      && (deploymentStatus?.healthy == nil || deploymentStatus?.healthy == known.deploymentStatus?.healthy)
+      && (networkStatus == nil || networkStatus == known.networkStatus) && taskStates == known.taskStates
   }
 }
 

@@ -125,6 +125,22 @@ extension RPCStream {
     try await server.remove()
   }
 
+  @Test func aReportIsWrittenOnlyIfItSaysSomethingNew() async throws {
+    let server = try await TestServer()
+    let node = try await FakeNode(server, "one")
+    try await server.run(makeJob("job", count: 1, cpu: 400))
+    let id = try #require(server.allocations("job").first).id
+    try await node.report([id], .running, on: server)
+    let before = await server.server.core.current.index
+    for _ in 0..<20 { try await node.report([id], .running, on: server) }
+    // The leader's own duties may write too.
+    #expect(server.reader.index < before + 5)
+    try await node.report([id], .failed, on: server)
+    #expect(server.reader.allocation(id)?.value.clientStatus == .failed)
+    await node.close()
+    try await server.remove()
+  }
+
   /// A real client's copies after each of many random changes, beside what the API would answer.
   /// - Parameter isOld: the server has only the methods of release 0.2.
   @Test(arguments: [false, true]) func copiesFollowTheState(isOld: Bool) async throws {
