@@ -57,9 +57,9 @@ private final class Count: Sendable {
       threads.insert(try await pool.run { try Files.readText("/proc/thread-self/stat") }.prefix { $0 != " " })
     }
     #expect(threads.count < 10)
-    #expect(
-      await waitUntil(within: .seconds(30)) { [threads] in !threads.contains { Files.exists("/proc/self/task/\($0)") } }
-    )
+    let paths: [String] = threads.map { "/proc/self/task/\($0)" }
+    let haveEnded = await waitUntil(within: .seconds(30)) { paths.allSatisfy { !Files.exists($0) } }
+    #expect(haveEnded)
     #expect(await pool.run { 7 } == 7)
   }
 

@@ -32,7 +32,8 @@ import Transport
       log: .silent)
     await link.start()
     try await until("the client has gone on") { calls.methods.withLock { $0.count >= 3 } }
-    #expect(calls.methods.withLock { $0[2] } == next)
+    let third = calls.methods.withLock { $0[2] }
+    #expect(third == next)
     await link.close()
     await endpoint.close()
   }
