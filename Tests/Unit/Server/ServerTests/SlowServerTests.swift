@@ -12,7 +12,7 @@ import Transport
 
   /// The servers' check interval is a millisecond for each node.
   @Test(arguments: [(300, ClientRPC.register), (60_000, ClientRPC.updateStatus)])
-  func aLateHeartbeatCostsTheConnectionOnlyInASmallCluster(nodes: Int64, next: String) async throws {
+  func aLateHeartbeatCostsTheConnectionOnlyInASmallCluster(nodes: Int, next: String) async throws {
     let calls = Calls()
     let endpoint = try RPCEndpoint(
       configuration: RPCConfiguration(ourselves: RPCPeer(role: .server, region: "global", name: "slow")),
@@ -20,7 +20,7 @@ import Transport
         calls.methods.withLock { $0.append(request.method) }
         if calls.methods.withLock({ $0.count }) == 2 { throw RPCError(.deadlineExceeded, "too busy") }
         var answer = NodeHeartbeatResponse()
-        (answer.heartbeatTTL, answer.checkInterval) = (.seconds(1), .milliseconds(nodes))
+        (answer.heartbeatTTL, answer.checkInterval) = (.seconds(1), .milliseconds(Int64(nodes)))
         return Binary.encode(answer)
       },
       streamHandler: { _, stream in _ = try await stream.read() })
