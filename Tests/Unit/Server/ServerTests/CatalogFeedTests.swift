@@ -131,10 +131,14 @@ extension RPCStream {
     try await server.run(makeJob("job", count: 1, cpu: 400))
     let id = try #require(server.allocations("job").first).id
     try await node.report([id], .running, on: server)
-    let before = await server.server.core.current.index
-    for _ in 0..<20 { try await node.report([id], .running, on: server) }
-    // The leader's own duties may write too.
-    #expect(server.reader.index < before + 5)
+    let before = server.reader.index
+    var same = AllocationClientUpdate()
+    (same.id, same.clientStatus) = (id, .running)
+    try await node.call(
+      ClientRPC.updateAllocations,
+      NodeUpdateAllocationsRequest(nodeID: node.id, secretID: node.secret, updates: [same]),
+      NodeUpdateAllocationsResponse.self)
+    #expect(server.reader.index == before)
     try await node.report([id], .failed, on: server)
     #expect(server.reader.allocation(id)?.value.clientStatus == .failed)
     await node.close()
