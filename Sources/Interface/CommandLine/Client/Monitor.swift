@@ -160,8 +160,9 @@ struct Monitor {
         }
       } else {
         // "Modified" is an update in place. Servers of older releases also list what the evaluation has stopped.
-        guard allocation.desiredStatus == .run else { return }
-        let verb: String = allocation.createIndex >= evaluation.createIndex ? "created" : "modified"
+        let isCreated: Bool = allocation.createIndex >= evaluation.createIndex
+        guard isCreated || allocation.desiredStatus == .run else { return }
+        let verb: String = isCreated ? "created" : "modified"
         monitor.line(
           "Allocation \"\(id)\" \(verb): node \"\(monitor.invocation.shown(allocation.nodeID))\", group \"\(allocation.taskGroup)\""
         )
