@@ -114,13 +114,18 @@ test-oracles: setup ## four times as many generated cases beside the reference i
 
 LONG_TESTS ?= sim failover chaos soak race test-mesh test-ingress test-regions test-numbers test-oracles csi-crashes network-leaks test-far \
   test-jobs-nomad test-cni-nomad test-acl-nomad test-metrics-nomad test-regions-nomad test-plugins test-docker \
-  test-gpu-programs test-upgrade test-old-libraries test-packages test-v2 test-install test-hosts test-terraform $(FUZZ_TARGETS)
+  test-gpu-programs test-pytorch test-upgrade test-old-libraries test-packages test-v2 test-install test-hosts test-terraform $(FUZZ_TARGETS)
 test-long: ## what takes too long for CI, each part to its end, then a list of what failed; LONG_TESTS selects parts; as root
 	@failed=""; summary=""; trap 'exit 130' INT; for target in $(LONG_TESTS); do \
 	  echo "== make $$target"; SECONDS=0; result=passed; \
 	  $(MAKE) --no-print-directory $$target FUZZ_SECONDS=60 || { result=FAILED; failed="$$failed $$target"; }; \
 	  summary+=$$(printf '\n%6d s  %s  %s' $$SECONDS $$result $$target); \
 	done; echo "$$summary"; [ -z "$$failed" ] || { echo "failed:$$failed"; exit 1; }
+
+.PHONY: test-pytorch
+test-pytorch: PACKAGES += python3-torch
+test-pytorch: setup ## the PyTorch example as a gang on two nodes, without and with stand-in GPUs; as root
+	SERAI_PYTORCH=1 $(MAKE) test FILTER=GangJobTests
 
 test-nomad: test-cni-nomad test-jobs-nomad ## Serai beside the Nomad in PATH, NOMAD=/path or conda-forge's; as root
 test-jobs-nomad: setup $(BENCH_NOMAD) ## the same jobs, API requests and commands on Serai and on Nomad; as root
@@ -145,6 +150,7 @@ sim: setup ## 2,500 simulated clusters and 5,000 runs of the consensus alone, wi
 	$(SIM) --seeds 1..1200 >$$clusters 2>&1 & \
 	$(SIM) --seeds 1201..2000 || failed=1; \
 	$(SIM) --rollouts --seeds 1..500 || failed=1; \
+	$(SIM) --quotas --seeds 1..200 || failed=1; \
 	$(SIM) --registers --seeds 1..2000 || failed=1; \
 	$(SIM) --elections --seeds 1..2000 || failed=1; \
 	$(SIM) --minority --seeds 1..1000 || failed=1; \

@@ -129,7 +129,7 @@ let modules: [Target] = [
   module("Node/CNI", ["CNIPlugins", "Codec", "Linux", "Net", "Netlink"]),
   module("Node/ProxyConfig", ["Codec", "Linux"]),
   module("Node/Supervisor", ["Async", "Isolation", "Linux"]),
-  module("Node/Artifact", ["AWS", "Async", "BaseEncoding", "CArchive", "CZ", "Digests", "HTTP", "Linux"]),
+  module("Node/Artifact", ["AWS", "Async", "BaseEncoding", "CArchive", "CZ", "Digests", "HTTP", "Linux", "Net"]),
   module("Node/Images", ["Artifact", "Async", "BaseEncoding", "CArchive", "Codec", "Digests", "HTTP", "Linux", "Net"]),
   module(
     "Node/Drivers",
@@ -149,7 +149,7 @@ let modules: [Target] = [
       "LogForwarding", "Model", "Net", "Supervisor", "VaultAPI",
     ]),
   module("Node/TaskAccess", ["Async", "Codec", "Drivers", "HTTP", "Linux", "Model", "Supervisor", "Workload"]),
-  module("Node/Hooks", ["Async", "Codec", "Drivers", "Lifecycle", "Log", "Model", "TaskAccess", "Workload"]),
+  module("Node/Hooks", ["Async", "Codec", "Drivers", "Lifecycle", "Log", "Model", "Net", "TaskAccess", "Workload"]),
   module(
     "Node/ServerConnection",
     ["Async", "ClientConfig", "Codec", "Linux", "Log", "Model", "Storage", "Transport", "Workload"]),
@@ -186,7 +186,7 @@ let modules: [Target] = [
     "Node/Networking",
     [
       "Async", "CNI", "CNIPlugins", "ClientConfig", "Codec", "Drivers", "Hooks", "Lifecycle", "Linux", "Log", "Model",
-      "Net", "Netlink", "Services", "Workload",
+      "Net", "Netlink", "ServerConnection", "Services", "Workload",
     ]),
   module(
     "Node/Volumes",
@@ -259,8 +259,9 @@ let modules: [Target] = [
   module(
     "Interface/CommandLine",
     [
-      "ACL", "Async", "CCommit", "Codec", "ConsulAPI", "Drivers", "FilterExpression", "HCL", "HCLSchema", "HTTP",
-      "Images", "Jobspec", "Linux", "Log", "Model", "Net", "Scheduler", "Server", "TLS", "TemplateEngine", "VaultAPI",
+      "ACL", "Artifact", "Async", "CCommit", "Codec", "ConsulAPI", "Drivers", "FilterExpression", "HCL", "HCLSchema",
+      "HTTP", "Images", "Jobspec", "Linux", "Log", "Model", "Net", "Scheduler", "Server", "TLS", "TemplateEngine",
+      "VaultAPI",
     ]),
 
   module("CNIPlugins", ["Codec", "Linux", "Net", "Netlink"], path: "cni-plugins/Plugins"),
@@ -372,7 +373,7 @@ let testTargets: [Target] = [
     "Languages/TemplateEngineTests", ["Codec", "TemplateEngine", "TemplateOracleProtocol", "TestKit", "TestOracles"]),
 
   tests("Core/RaftTests", ["Linux", "Raft", "Simulation", "TestKit"]),
-  tests("Core/ReplicaTests", ["Codec", "Model", "Raft", "Replica", "Scheduler", "State"]),
+  tests("Core/ReplicaTests", ["Codec", "Model", "Raft", "Replica", "Scheduler", "State", "TestJobfiles"]),
   tests("Core/GossipTests", ["Gossip"]),
   tests("Core/ACLTests", ["ACL", "Model"]),
   tests("Core/AutoscalerTests", ["Autoscaler", "Codec", "Model", "Scheduler", "Simulation", "State", "TestJobfiles"]),

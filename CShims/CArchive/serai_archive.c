@@ -4,13 +4,20 @@
 #define LAZY_LOADER "serai_archive_load"
 #define LAZY_FUNCTIONS(DO)                                                                                            \
   DO(archive_entry_filetype)                                                                                          \
+  DO(archive_entry_free)                                                                                              \
   DO(archive_entry_gid)                                                                                               \
   DO(archive_entry_hardlink)                                                                                          \
   DO(archive_entry_mtime)                                                                                             \
   DO(archive_entry_mtime_nsec)                                                                                        \
+  DO(archive_entry_new)                                                                                               \
   DO(archive_entry_pathname)                                                                                          \
   DO(archive_entry_perm)                                                                                              \
   DO(archive_entry_rdev)                                                                                              \
+  DO(archive_entry_set_mode)                                                                                          \
+  DO(archive_entry_set_mtime)                                                                                         \
+  DO(archive_entry_set_pathname)                                                                                      \
+  DO(archive_entry_set_size)                                                                                          \
+  DO(archive_entry_set_symlink)                                                                                       \
   DO(archive_entry_size)                                                                                              \
   DO(archive_entry_symlink)                                                                                           \
   DO(archive_entry_uid)                                                                                               \
@@ -35,7 +42,14 @@
   DO(archive_read_support_format_raw)                                                                                 \
   DO(archive_read_support_format_tar)                                                                                 \
   DO(archive_read_support_format_zip)                                                                                 \
-  DO(archive_version_number)
+  DO(archive_version_number)                                                                                          \
+  DO(archive_write_close)                                                                                             \
+  DO(archive_write_data)                                                                                              \
+  DO(archive_write_free)                                                                                              \
+  DO(archive_write_header)                                                                                            \
+  DO(archive_write_new)                                                                                               \
+  DO(archive_write_open_fd)                                                                                           \
+  DO(archive_write_set_format_gnutar)
 #include "../lazy_library.h"
 
 #include <locale.h>

@@ -135,6 +135,11 @@ CURLcode serai_curl_set_receivers(CURL *handle, serai_curl_callback header, sera
   return code;
 }
 
+CURLcode serai_curl_set_opener(CURL *handle, curl_opensocket_callback opener, void *context) {
+  CURLcode code = loaded.curl_easy_setopt(handle, CURLOPT_OPENSOCKETFUNCTION, opener);
+  return code == CURLE_OK ? loaded.curl_easy_setopt(handle, CURLOPT_OPENSOCKETDATA, context) : code;
+}
+
 CURLcode serai_curl_allow_only_http(CURL *handle) {
   long protocols = CURLPROTO_HTTP | CURLPROTO_HTTPS;
   CURLcode code = loaded.curl_easy_setopt(handle, CURLOPT_PROTOCOLS, protocols);

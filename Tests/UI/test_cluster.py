@@ -167,6 +167,25 @@ class ClusterTests(BrowserTest):
         self.act("Delete")
         self.assertNotIn("pay", [each["Name"] for each in self.agent.call("GET", "/v1/namespaces")])
 
+    def test_a_namespace_shows_its_quota_and_policy_and_keeps_them_in_an_edit(self):
+        limit = {"Region": self.agent.call("GET", "/v1/regions")[0], "RegionLimit": {"Storage": {"VariablesMB": 77}}}
+        self.agent.call("PUT", "/v1/quota/small", {"Limits": [limit]})
+        policy = {"Default": "deny", "Egress": ["*.example.org:443"]}
+        self.agent.call("PUT", "/v1/namespace/walled", {"Quota": "small", "Isolation": "strict", "NetworkPolicy": policy})
+        self.visit("administration/namespaces/walled")
+        self.see("its own services, *.example.org:443")
+        self.see("Variables, MB077")
+        self.agent.call("PUT", "/v1/var/one?namespace=walled", {"Items": {"a": "b"}})
+        self.see("Variables, MB177")
+        self.button("Edit").click()
+        self.page.get_by_label("Description").fill("edited")
+        self.button("Save").click()
+        self.see("edited", ".facts")
+        self.assertEqual(self.agent.call("GET", "/v1/namespace/walled")["NetworkPolicy"], policy)
+        self.page.close()
+        for path in ("var/one?namespace=walled", "namespace/walled", "quota/small"):
+            self.agent.call("DELETE", f"/v1/{path}")
+
     def test_the_logs_of_a_node_and_a_server_are_followed_at_a_level(self):
         node = self.agent.call("GET", "/v1/nodes")[0]["ID"]
         server = self.agent.call("GET", "/v1/agent/members")["Members"][0]["Name"]

@@ -22,7 +22,7 @@ class FrameTests(BrowserTest):
         expect(self.page.locator("body")).to_have_css("background-color", "rgb(22, 24, 28)")
         expect(self.page.locator("header label").get_by_text("Namespace")).to_be_visible()
         entries = self.page.locator(".sections a").all()
-        self.assertEqual(len(entries), 12)
+        self.assertEqual(len(entries), 13)
         for entry in entries:
             with self.subTest(name := entry.text_content()):
                 self.button("Menu").click()

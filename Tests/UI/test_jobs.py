@@ -27,6 +27,18 @@ class JobTests(BrowserTest):
         self.page.keyboard.press("Control+a")
         self.page.keyboard.insert_text(source)
 
+    def test_the_queue_and_the_chain_follow_a_dependency(self):
+        self.agent.register(shell_job("second", "true", "batch") | {"Dependency": {"Jobs": [{"Name": "first"}]}})
+        self.visit("queue")
+        self.see('job "first" to be successful')
+        self.link("second").click()
+        self.see("is not registered")
+        self.agent.register(shell_job("first", "true", "batch"))
+        self.allocations("second", "complete")
+        self.link("Queue").click()
+        self.see("No jobs are waiting")
+        self.see("100 %")
+
     def test_a_job_from_the_editor_runs_and_its_log_is_followed(self):
         self.expect_failures("400")
         self.visit("")
@@ -335,6 +347,7 @@ class JobTests(BrowserTest):
         self.see("No allocation matches")
         self.page.get_by_role("combobox", name="Node", exact=True).select_option(index=1)
         expect(rows).to_have_count(2)
+        self.expect_failures("404")  # The page may hear of the purge before its request is answered.
         self.act("Purge")
         expect(rows).to_have_text([re.compile("^far")])
 

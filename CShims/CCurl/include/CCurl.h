@@ -43,6 +43,7 @@ CURLcode serai_curl_set_pointer(CURL *_Nonnull handle, CURLoption option, void *
 CURLcode serai_curl_set_body(CURL *_Nonnull handle, const void *_Nullable bytes, curl_off_t count);
 CURLcode serai_curl_set_receivers(CURL *_Nonnull handle, serai_curl_callback _Nonnull header,
                                   serai_curl_callback _Nonnull body, void *_Nullable context);
+CURLcode serai_curl_set_opener(CURL *_Nonnull handle, curl_opensocket_callback _Nonnull opener, void *_Nullable context);
 /// Allows only HTTP and HTTPS, in redirects too.
 CURLcode serai_curl_allow_only_http(CURL *_Nonnull handle);
 CURLcode serai_curl_get_long(CURL *_Nonnull handle, CURLINFO info, long *_Nonnull value);

@@ -23,7 +23,8 @@ struct DigitTable: Sendable {
     self.values = values
   }
 
-  func encode(_ bytes: some Collection<UInt8>, padded: Bool) -> [UInt8] {
+  /// Takes an array, as `decode` does: a loop over any collection is not specialised for callers in other modules.
+  func encode(_ bytes: [UInt8], padded: Bool) -> [UInt8] {
     var out: [UInt8] = []
     out.reserveCapacity((bytes.count * 8 + bits - 1) / bits + group)
     var buffer: UInt32 = 0
@@ -42,7 +43,7 @@ struct DigitTable: Sendable {
     return out
   }
 
-  func decode(_ text: some Collection<UInt8>, padded: Bool) throws(IllegalDigit) -> [UInt8] {
+  func decode(_ text: [UInt8], padded: Bool) throws(IllegalDigit) -> [UInt8] {
     var out: [UInt8] = []
     out.reserveCapacity(text.count * bits / 8)
     var buffer: UInt32 = 0
@@ -109,7 +110,7 @@ public enum Base64 {
   public static func encode(
     _ bytes: some Collection<UInt8>, _ alphabet: Alphabet = .standard, padded: Bool = true
   ) -> [UInt8] {
-    table(alphabet).encode(bytes, padded: padded)
+    table(alphabet).encode(Array(bytes), padded: padded)
   }
 
   /// The same as a string.
@@ -125,7 +126,7 @@ public enum Base64 {
   public static func decode(
     _ text: some Collection<UInt8>, _ alphabet: Alphabet = .standard, padded: Bool = true
   ) throws(IllegalDigit) -> [UInt8] {
-    try table(alphabet).decode(text, padded: padded)
+    try table(alphabet).decode(Array(text), padded: padded)
   }
 }
 
@@ -135,12 +136,12 @@ public enum Base32 {
     "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567", bits: 5, group: 8, partial: [2, 4, 5, 7])
 
   /// The digits of some bytes, in one line.
-  public static func encode(_ bytes: some Collection<UInt8>) -> [UInt8] { table.encode(bytes, padded: true) }
+  public static func encode(_ bytes: some Collection<UInt8>) -> [UInt8] { table.encode(Array(bytes), padded: true) }
 
   /// The bytes that a text stands for. Line ends in it are passed over.
   /// - Throws: `IllegalDigit` at the first byte that can't be there.
   public static func decode(_ text: some Collection<UInt8>) throws(IllegalDigit) -> [UInt8] {
-    try table.decode(text, padded: true)
+    try table.decode(Array(text), padded: true)
   }
 }
 

@@ -25,9 +25,13 @@ public struct AllocationUpdateBatch {
       let unhealthy = change.deploymentStatus?.healthy == false && allocation.deploymentStatus?.healthy != false
       // Heard of again: somebody may run in its place.
       let isBack = allocation.clientStatus == .unknown && change.clientStatus != .unknown
-      if unhealthy || ended && Self.needsAnother(allocation, change.clientStatus) {
+      // A gang starts again when the last of its members has stopped.
+      let freesGang: Bool =
+        ended && allocation.isServerTerminal
+        && state.job(allocation.jobKey).map { $0.spec.value.gang == true && !$0.isStopped } == true
+      if unhealthy || freesGang || ended && Self.needsAnother(allocation, change.clientStatus) {
         jobs[allocation.jobKey] = .allocFailure
-      } else if ended, jobs[allocation.jobKey] == nil, Self.waits(allocation.jobKey, state) {
+      } else if ended, jobs[allocation.jobKey] == nil, Self.waits(allocation, state) {
         jobs[allocation.jobKey] = .queuedAllocs
       } else if isBack, jobs[allocation.jobKey] == nil {
         jobs[allocation.jobKey] = .reconnect
@@ -70,8 +74,9 @@ public struct AllocationUpdateBatch {
     }
   }
 
-  /// Whether a job has more to place than it found room for.
-  private static func waits(_ key: JobKey, _ state: StateReader) -> Bool {
-    state.evaluations(ofJob: key).contains { $0.value.status == .blocked }
+  /// Whether a job has more to place than it found room for. A batch job waits for its turn in the queue instead.
+  private static func waits(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
+    allocation.job.value.type != .batch
+      && state.evaluations(ofJob: allocation.jobKey).contains { $0.value.status == .blocked }
   }
 }

@@ -47,7 +47,7 @@ extension Replica {
       unproposedBytes += bytes.count
       pending.append(Pending(position: Position(index: index, term: core.term), changes: changes, token: token))
       if changes.isRestoration {
-        duties.begin(state.reader, now: instant.wall)
+        duties.begin(state, now: instant.wall)
       } else {
         duties.note(changes, state.reader, columns: state.columns, now: instant.wall)
       }
@@ -239,7 +239,7 @@ extension Replica {
 
   private mutating func beginLeading() {
     leadingTerm = core.term
-    duties.begin(state.reader, now: last.wall)
+    duties.begin(state, now: last.wall)
     output.notices.append(Notice(.info, "became the leader in term \(core.term)"))
   }
 

@@ -223,6 +223,7 @@ public struct Replica: Sendable {
         measureDuty(entry, began: began, decided: decided)
       }
     case .notice(let notice): output.notices.append(notice)
+    case .proceed: break
     }
     return true
   }
@@ -267,6 +268,12 @@ public struct Replica: Sendable {
     if isReturn { duties.heartbeats.noteReturn(now: instant.wall) }
     return duties.heartbeats.beat(node, nodes: state.reader.nodes.count, now: instant.wall)
   }
+
+  /// The jobs that wait for room; nil unless this server leads.
+  public var queue: JobQueue? { isLeading ? duties.queue : nil }
+
+  /// The jobs that wait for a dependency, while this server leads.
+  public var dependents: Set<JobKey> { isLeading ? Set(duties.dependencies.waiting.keys) : [] }
 
   /// The next round of garbage collection is due now and takes everything, whatever its age.
   public mutating func forceGarbageCollection() { duties.garbage.force() }

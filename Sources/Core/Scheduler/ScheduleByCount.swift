@@ -11,8 +11,9 @@ extension SchedulingRun {
       job: job?.value, allocations: allocations, latestDeployment: latestDeployment, now: now,
       evaluationPriority: evaluation.priority, isReturn: isReturn, nodeCondition: { [self] in condition(of: $0) },
       stillSuits: { suitability.suits(group: $0, node: $1) }, score: { suitability.score(group: $0, node: $1) },
-      updatedFirst: standbys.updatedFirst(among: allocations))
+      updatedFirst: standbys.updatedFirst(among: allocations), heldGroups: heldGroups)
     var decision = reconciler.decide(random: &random)
+    admit(&decision)
     let surplus: [Stop] = deferStops(of: &decision)
 
     if let deployment = decision.deployment {
@@ -27,22 +28,51 @@ extension SchedulingRun {
       for allocation in group.inPlace { updateInPlace(allocation) }
       for allocation in group.unknown { markUnknown(allocation) }
     }
-    var delayed: [(allocation: Shared<StoredAllocation>, due: Timestamp)] = []
-    var timeouts: [(allocation: Shared<StoredAllocation>, due: Timestamp)] = []
     claimStandbys(for: &decision)
-    let unplaced = self
-    for group in decision.groups {
-      delayed += group.delayed
-      timeouts += group.timeouts
-      if let index = group.groupIndex {
-        place(group, groupIndex: index, deployment: decision.deployment, random: &random)
-      }
+    if let job = job?.value, job.isAllAtOnce {
+      placeAllAtOnce(decision, random: &random)
+      plan.gangVariables = gangVariables(of: job, beside: allocations)
+    } else {
+      for group in decision.groups { place(group, deployment: decision.deployment, random: &random) }
     }
-    if job?.value.allAtOnce == true, !failed.isEmpty { giveUp(decision, restoring: unplaced) }
     finishStops(of: decision, surplus: surplus)
-    var followUps = followUp(delayed, random: &random)
-    followUps += followUp(timeouts, because: .maxDisconnectTimeout, random: &random)
+    var followUps = followUp(decision.groups.flatMap(\.delayed), random: &random)
+    followUps += followUp(decision.groups.flatMap(\.timeouts), because: .maxDisconnectTimeout, random: &random)
     return finish(followUps: followUps, random: &random)
+  }
+
+  /// Applies the rules of the queue: a gang that may not start yet, `max_running`, and room that is held for others.
+  private mutating func admit(_ decision: inout JobReconciler.Decision) {
+    wait = decision.wait ?? wait
+    guard let job = job?.value else { return }
+    let placing: [Int] = decision.groups.indices.filter { !decision.groups[$0].placements.isEmpty }
+    if !placing.isEmpty, let hold = (isProbe ? nil : decision.wait) ?? PlacementHold.limit(of: job, state) {
+      wait = hold
+      for index in placing {
+        queued[decision.groups[index].name] = decision.groups[index].placements.count
+        decision.groups[index].placements = []
+      }
+    } else if isProbe, !job.isAllAtOnce {
+      for index in placing { decision.groups[index].placements.removeSubrange(1...) }
+    } else if !reservations.isEmpty {
+      let groups: [TaskGroup] = placing.compactMap { decision.groups[$0].groupIndex }.map { job.taskGroups[$0] }
+      let end: Timestamp? = groups.map { now + ($0.maxRunDuration ?? Nanoseconds(.max)) }.max()
+      for reservation in reservations where !reservation.admits(job, until: end ?? now) { use.withhold(reservation) }
+    }
+  }
+
+  /// One group can take the only room that suits another, so those that found none go first in a few more attempts.
+  private mutating func placeAllAtOnce(_ decision: JobReconciler.Decision, random: inout RandomBits) {
+    let unplaced: SchedulingRun = self
+    var groups: [GroupDecision] = decision.groups
+    for _ in 0..<min(groups.count, 4) {
+      self = unplaced
+      for group in groups { place(group, deployment: decision.deployment, random: &random) }
+      if failed.isEmpty { return }
+      if failed[groups[0].name] != nil { break }
+      groups = groups.filter { failed[$0.name] != nil } + groups.filter { failed[$0.name] == nil }
+    }
+    giveUp(decision, restoring: unplaced)
   }
 
   /// Either all of a job's placements are made or none (`all_at_once`): what was placed is taken back and waits with what
@@ -65,11 +95,11 @@ extension SchedulingRun {
   }
 
   private mutating func place(
-    _ group: GroupDecision, groupIndex: Int, deployment: Deployment?, random: inout RandomBits
+    _ group: GroupDecision, deployment: Deployment?, random: inout RandomBits
   ) {
-    guard let job else { return }
-    queued[group.name] = 0
-    if group.placements.isEmpty { return }
+    guard let job, let groupIndex = group.groupIndex else { return }
+    queued[group.name] = queued[group.name] ?? 0
+    if group.placements.isEmpty || isProbe && !job.value.isAllAtOnce && !plan.placements.isEmpty { return }
     let isDeployed = deployment?.taskGroups[group.name] != nil
     // Requests of one version share what is known about the nodes; those for the current version come first.
     var others: [UInt64: (spec: Shared<Job>, requests: [PlacementRequest])] = [:]
@@ -106,7 +136,7 @@ extension SchedulingRun {
   ) {
     if requests.isEmpty || shouldStop() { return }
     let group = spec.value.taskGroups[groupIndex]
-    var requirement = GroupRequirement(job: spec.value, group: group)
+    var requirement = GroupRequirement(job: spec.value, group: group, state)
     requirement.stickyClaims = state.hostVolumeClaims(of: key).filter { $0.taskGroupName == group.name }
     let selection = NodeSelection(spec.value, columns)
     var candidates = selection.slots(columns)
@@ -130,6 +160,7 @@ extension SchedulingRun {
         fail(group.name)
         continue
       }
+      if waitsForQuota(request, of: group) { continue }
       let avoided = request.avoidedNodes.compactMap { columns.slot(of: $0) }
       let sticky =
         requirement.prefersPreviousNode ? request.previous.flatMap { columns.slot(of: $0.value.nodeID) } : nil
@@ -169,6 +200,11 @@ extension SchedulingRun {
         }
         continue
       }
+      // Only now are the models of its devices and the MHz of its cores known.
+      if !choice.granted.grants.isEmpty, waitsForQuota(request, of: group, grants: choice.granted.grants) {
+        hasFailed = true
+        continue
+      }
       if explains {
         var explained = ranking.counts.adding(excluded, columns).metric(columns, group)
         availability(selection, into: &explained)
@@ -196,11 +232,23 @@ extension SchedulingRun {
         stop(previous, previous.value.desiredTransition.reschedule == true ? .rescheduleRequested : .rescheduled)
       default: break
       }
-      place(placement, group: group.name, choice: choice)
+      place(placement, group: group, choice: choice)
       claimCSIVolumes(of: group, index: request.nameIndex, slot: choice.slot)
       ranking.placed(choice, replacing: staysCounted ? nil : incumbent, use: use)
       preemption?.changed(choice.slot, ranking: ranking, use: use, stopped: stopped)
     }
+  }
+
+  /// Counts a placement as failed if it would exceed the quota.
+  private mutating func waitsForQuota(
+    _ request: PlacementRequest, of group: TaskGroup, grants: [String: TaskGrant] = [:]
+  ) -> Bool {
+    let replaces: Bool = request.cause == .update || request.cause == .rescheduled || request.wantsStandby
+    let excess: [String] = quotaExcess(of: group, grants: grants, replacing: replaces ? request.previous : nil)
+    if excess.isEmpty { return false }
+    fail(group.name)
+    failed[group.name, default: AllocMetric()].quotaExhausted = excess
+    return true
   }
 
   private mutating func fail(_ group: String) {
@@ -211,6 +259,8 @@ extension SchedulingRun {
   /// What the predecessor still holds: its replacement can have that on the same node, after its release. An allocation
   /// that is lost or has ended holds nothing.
   private func incumbent(of request: PlacementRequest) -> GroupRanking.Incumbent? {
+    // A probe counts the room of batch work as free already.
+    if isProbe, job?.value.type == .batch { return nil }
     guard request.cause == .update || request.cause == .migrating, let previous = request.previous?.value,
       previous.holdsResources, let slot = columns.slot(of: previous.nodeID)
     else { return nil }

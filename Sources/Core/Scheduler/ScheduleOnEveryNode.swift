@@ -87,6 +87,7 @@ private struct NodePass {
   private var restarted: [(slot: Int, allocation: Shared<StoredAllocation>)] = []
   private var verdicts: [UInt64: Bool] = [:]
   private let usesSpreadAlgorithm: Bool
+  private var quotaExcess: [String] = []
   private var powers = PowerCache()
   /// The plan's placements that are of this group, to get their metric when all counts are known.
   private var placed: [Int] = []
@@ -101,7 +102,7 @@ private struct NodePass {
     self.job = job
     self.group = group
     self.groupIndex = groupIndex
-    requirement = GroupRequirement(job: job, group: group)
+    requirement = GroupRequirement(job: job, group: group, run.state)
     selection = NodeSelection(job, run.columns)
     feasibility = ClassFeasibility(requirement, classes: run.columns.classes.count)
     rollout = SystemRollout(job, group, deployment, isReturn: run.isReturn)
@@ -210,6 +211,7 @@ private struct NodePass {
     }
     (counts, updates) = (pass.counts, pass.updates)
     placed += pass.placed
+    if quotaExcess.isEmpty { quotaExcess = pass.quotaExcess }
     self.delayed += pass.delayed
   }
 
@@ -409,6 +411,12 @@ private struct NodePass {
       choice = preempting
       free = plan.use.free(slot, without: plan.stopped.union(choice.startsAfter))
     }
+    let excess: [String] = plan.quotaExcess(of: group, grants: choice.granted.grants, replacing: incumbent)
+    guard excess.isEmpty else {
+      quotaExcess = excess
+      counts.exhaust("quota", slot)
+      return false
+    }
     var placement = Placement()
     placement.id = Identifier(using: &random)
     placement.group = groupIndex
@@ -427,7 +435,7 @@ private struct NodePass {
     placement.isStandby = incumbent.map { plan.isKeptForStandby($0.value) } ?? false
     if let incumbent, !placement.isStandby { plan.stop(incumbent, reason) }
     placed.append(plan.plan.placements.count)
-    plan.place(placement, group: group.name, choice: choice)
+    plan.place(placement, group: group, choice: choice)
     plan.claimCSIVolumes(of: group, index: nameIndex, slot: slot)
     return true
   }
@@ -465,6 +473,7 @@ private struct NodePass {
       plan.placementMetrics[group.name] = metric
     } else {
       metric.coalescedFailures = counts.exhaustedSlots.count - 1
+      metric.quotaExhausted = quotaExcess
       plan.failed[group.name] = metric
       plan.classEligibility.merge(feasibility.eligibility(plan.columns)) { $0 || $1 }
       plan.escapesClasses = plan.escapesClasses || feasibility.escapesClasses

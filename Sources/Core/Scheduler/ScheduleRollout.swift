@@ -6,14 +6,18 @@ import State
 extension SchedulingRun {
   /// Until it is the region's turn, the version before is kept running: lost and failed allocations are replaced, and nothing
   /// is updated.
-  func maintainPrecedingVersion(while held: Deployment, random: inout RandomBits) -> SchedulingResult {
-    let preceding: Shared<Job>? = held.precedingVersion.flatMap { state.job(key)?.version($0)?.spec }
-    var run = SchedulingRun(evaluation: evaluation, key: key, job: preceding, state: state, columns: columns, now: now)
-    run.standbys.areUsed = standbys.areUsed
-    run.latestDeployment = preceding.map { ended(deploymentOf: $0.value) }
-    var result: SchedulingResult = run.schedule(random: &random)
+  mutating func maintainPrecedingVersion(while held: Deployment, random: inout RandomBits) -> SchedulingResult {
+    goBack(to: held.precedingVersion)
+    var result: SchedulingResult = schedule(random: &random)
     if !result.plan.evaluations.isEmpty, held.isActive { result.plan.evaluations[0].deploymentID = held.id }
     return result
+  }
+
+  /// Makes this a run for an earlier version, or for none.
+  mutating func goBack(to version: UInt64?) {
+    job = version.flatMap { state.job(key)?.version($0)?.spec }
+    plan.jobVersion = job?.value.version ?? 0
+    latestDeployment = job.map { ended(deploymentOf: $0.value) }
   }
 
   /// A version's deployment as one that has ended, so that none is continued or begun. One that was cut short counts as

@@ -34,30 +34,30 @@ public enum Scheduler {
   ///   - now: the leader's clock.
   ///   - random: names new things, chooses dynamic ports and decides between equal nodes.
   ///   - usesStandbys: whether replacements are prepared before what they replace is stopped.
+  ///   - reservations: room that is held for other jobs.
+  ///   - heldQuota: the part of its quota that is.
   ///   - shouldStop: asked before each placement. Once it is true the result is incomplete, and must not be used.
   public static func schedule(
     _ evaluation: Evaluation, state: StateReader, columns: NodeColumns, now: Timestamp, random: inout RandomBits,
-    usesStandbys: Bool = false, shouldStop: @escaping () -> Bool = { false }
+    usesStandbys: Bool = false, reservations: [Reservation] = [], heldQuota: QuotaAmounts = QuotaAmounts(),
+    shouldStop: @escaping () -> Bool = { false }
   ) -> SchedulingResult {
-    let key = JobKey(evaluation.namespace, evaluation.jobID)
-    let job = state.job(key)?.spec
-    var run = SchedulingRun(evaluation: evaluation, key: key, job: job, state: state, columns: columns, now: now)
-    (run.shouldStop, run.standbys.areUsed) = (shouldStop, usesStandbys)
-    guard job?.value.multiregion != nil, let deployment = state.currentDeployment(ofJob: key) else {
-      return run.schedule(random: &random)
-    }
-    if deployment.isHeld { return run.maintainPrecedingVersion(while: deployment, random: &random) }
-    return deployment.status == .initializing ? run.begin(deployment, random: &random) : run.schedule(random: &random)
+    var run = SchedulingRun(evaluation: evaluation, state: state, columns: columns, now: now)
+    (run.shouldStop, run.standbys.areUsed, run.reservations) = (shouldStop, usesStandbys, reservations)
+    run.quota?.held = heldQuota
+    return run.decide(random: &random)
   }
 
   /// What registering a job would do, without doing it: the same decision on a copy of the state in which the job is
   /// registered. Copies of the state cost nothing.
   /// - Parameters:
   ///   - job: canonical, as it would be registered.
+  ///   - reservations: as for `schedule`.
   ///   - shouldStop: as for `schedule`.
   /// - Throws: why the job would be refused.
   public static func plan(
-    _ job: Job, on state: State, now: Timestamp, random: inout RandomBits, shouldStop: @escaping () -> Bool = { false }
+    _ job: Job, on state: State, now: Timestamp, random: inout RandomBits, reservations: [Reservation] = [],
+    shouldStop: @escaping () -> Bool = { false }
   ) throws(StateError) -> SchedulingResult {
     var copy = state
     var registration = JobRegistration()
@@ -86,13 +86,28 @@ public enum Scheduler {
     evaluation.annotatePlan = true
     evaluation.jobModifyIndex = copy.reader.index
     var result = schedule(
-      evaluation, state: copy.reader, columns: copy.columns, now: now, random: &random, shouldStop: shouldStop)
+      evaluation, state: copy.reader, columns: copy.columns, now: now, random: &random, reservations: reservations,
+      shouldStop: shouldStop)
     if !result.plan.evaluations.isEmpty { result.plan.evaluations[0].planAnnotations = result.annotations }
     return result
   }
 }
 
 extension SchedulingRun {
+  /// Schedules the version that a rollout or a dependency lets run.
+  mutating func decide(random: inout RandomBits) -> SchedulingResult {
+    if let stored = state.job(key),
+      let gate = DependencyGate(stored, state, now: now, triesAgain: evaluation.triggeredBy == .jobRegister)
+    {
+      return schedule(behind: gate, random: &random)
+    }
+    guard job?.value.multiregion != nil, let deployment = state.currentDeployment(ofJob: key) else {
+      return schedule(random: &random)
+    }
+    if deployment.isHeld { return maintainPrecedingVersion(while: deployment, random: &random) }
+    return deployment.status == .initializing ? begin(deployment, random: &random) : schedule(random: &random)
+  }
+
   /// Schedules by the job's type. Stopping is the same for all.
   mutating func schedule(random: inout RandomBits) -> SchedulingResult {
     let type: JobType = job?.value.type ?? JobType(rawValue: evaluation.type)

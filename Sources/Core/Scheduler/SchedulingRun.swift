@@ -6,8 +6,8 @@ import State
 struct SchedulingRun {
   let evaluation: Evaluation
   let key: JobKey
-  /// The job's current version, unless a rollout holds that back; nil when it was purged.
-  let job: Shared<Job>?
+  /// The job's current version, unless a rollout or a dependency holds that back; nil when it was purged.
+  var job: Shared<Job>?
   /// The deployment to go by: the job's latest, unless that is a rollout's and has not begun.
   var latestDeployment: Deployment?
   let state: StateReader
@@ -26,6 +26,21 @@ struct SchedulingRun {
   /// Allocations that the plan stops, those of other jobs that it preempts included.
   var stopped: Set<Identifier> = []
   var standbys: Standbys = Standbys()
+  /// The groups that a dependency keeps from starting.
+  var heldGroups: Set<String> = []
+  /// What the job waits for, other than room.
+  var wait: String?
+  /// Why the evaluation fails.
+  var failure: String?
+  /// Room that is held for jobs before this one.
+  var reservations: [Reservation] = []
+  /// Nil unless a quota limits the job.
+  var quota: QuotaLedger?
+  /// It only finds out where the job's next allocation, or its gang, would go.
+  /// It takes the quota to be free of batch work.
+  var isProbe: Bool = false {
+    didSet { quota = job.flatMap { QuotaLedger($0.value, state, withoutBatch: isProbe) } }
+  }
   /// The claims on CSI volumes that the plan's placements make.
   var csiClaims: [CSIClaim] = []
   /// The jobs of preempted allocations.
@@ -34,16 +49,15 @@ struct SchedulingRun {
 
   var columns: NodeColumns { use.columns }
 
-  init(
-    evaluation: Evaluation, key: JobKey, job: Shared<Job>?, state: StateReader, columns: NodeColumns, now: Timestamp
-  ) {
+  init(evaluation: Evaluation, state: StateReader, columns: NodeColumns, now: Timestamp) {
     self.evaluation = evaluation
-    self.key = key
-    self.job = job
+    key = JobKey(evaluation.namespace, evaluation.jobID)
+    job = state.job(key)?.spec
     latestDeployment = state.latestDeployment(ofJob: key)?.value
     self.state = state
     self.now = now
     use = NodeUse(columns)
+    quota = job.flatMap { QuotaLedger($0.value, state) }
     plan.evaluationID = evaluation.id
     plan.namespace = key.namespace
     plan.jobID = key.id
@@ -62,7 +76,7 @@ struct SchedulingRun {
   }
 
   /// Whether the job may preempt others.
-  func mayPreempt(_ job: Job) -> Bool { PreemptionSwitch.isOn(for: job, state) }
+  func mayPreempt(_ job: Job) -> Bool { !isProbe && PreemptionSwitch.isOn(for: job, state) }
 
   var isReturn: Bool { job.map { state.isReturn($0.value, after: latestDeployment) } ?? false }
 
@@ -79,7 +93,9 @@ struct SchedulingRun {
     if !allocation.value.isClientTerminal { change.clientStatus = reason.clientStatus }
     plan.changes.append(change)
     present.remove(allocation.value.id)
-    stopped.insert(allocation.value.id)
+    if stopped.insert(allocation.value.id).inserted {
+      quota?.give(allocation.value, isLost: change.clientStatus == .lost)
+    }
   }
 
   /// The node is not heard of; the allocation may come back.
@@ -97,7 +113,7 @@ struct SchedulingRun {
     plan.changes.append(change)
   }
 
-  mutating func place(_ placement: Placement, group: String, choice: GroupRanking.Choice) {
+  mutating func place(_ placement: Placement, group: TaskGroup, choice: GroupRanking.Choice) {
     var placement = placement
     let node = columns.ids[choice.slot]
     if let known = nodePlaces[node] {
@@ -115,7 +131,8 @@ struct SchedulingRun {
     plan.placements.append(placement)
     if !choice.victims.isEmpty { use.evict(placement.preempted, slot: choice.slot) }
     use.take(choice.demand, holdings: choice.holdings, slot: choice.slot, incumbent: choice.takenOver)
-    present.insert(placement.id, slot: choice.slot, group: group)
+    present.insert(placement.id, slot: choice.slot, group: group.name)
+    if !placement.isStandby, let amounts = quota?.amounts(of: group, grants: placement.grants) { quota?.take(amounts) }
     if placement.isStandby { standbys.arePending = true }
   }
 
@@ -249,25 +266,28 @@ struct SchedulingRun {
     done.snapshotIndex = state.index
     done.failedTGAllocs = failed
     done.queuedAllocations = queued
+    done.quotaLimitReached = failed.values.contains { !$0.quotaExhausted.isEmpty } ? quota?.name ?? "" : ""
     done.deploymentID = plan.deploymentID
     done.modifyTime = now.nanoseconds
-    done.status = .complete
-    done.statusDescription = ""
+    done.status = failure == nil ? .complete : .failed
+    done.statusDescription = failure ?? ""
     var blocked: Evaluation?
-    if !failed.isEmpty {
-      if evaluation.triggeredBy == .queuedAllocs {
+    if !failed.isEmpty || wait != nil {
+      let other: String? = failed.isEmpty ? wait : nil
+      if evaluation.triggeredBy == .queuedAllocs, failure == nil {
         done.status = .blocked
-        done.statusDescription = "waits for room for the remaining placements"
+        done.statusDescription = other ?? "waits for room for the remaining placements"
         done.classEligibility = classEligibility
         done.escapedComputedClass = escapesClasses
       } else {
         var waiting = successor(.queuedAllocs, random: &random)
         waiting.status = .blocked
-        waiting.statusDescription = "created to place remaining allocations"
+        waiting.statusDescription = other ?? "created to place remaining allocations"
         waiting.classEligibility = classEligibility
         waiting.escapedComputedClass = escapesClasses
         waiting.failedTGAllocs = failed
         waiting.queuedAllocations = queued
+        waiting.quotaLimitReached = done.quotaLimitReached
         done.blockedEval = waiting.id
         blocked = waiting
       }

@@ -45,7 +45,7 @@ extension StateReader {
   func instances(of id: Identifier, _ choose: (StoredAllocation) -> [OfferedService]) -> [CatalogInstance] {
     guard let allocation = allocations[id]?.value else { return [] }
     let node: CatalogNode = node(allocation.nodeID).map { CatalogNode($0.value) } ?? CatalogNode()
-    return choose(allocation).map { service in
+    return choose(allocation).filter { !isClosed($0, to: allocation.jobKey.namespace) }.map { service in
       var instance: CatalogInstance = CatalogInstance()
       instance.id = service.id(allocation: id, group: allocation.groupName)
       (instance.namespace, instance.node, instance.service) = (allocation.jobKey.namespace, node, service)

@@ -21,7 +21,7 @@ public struct CatalogChanges: Sendable {
     for record in changes.records {
       switch record {
       case .allocation(let row), .allocationRemoved(let row):
-        if hasServices { allocations.insert(row.value.id) }
+        if hasServices || row.value.isServerTerminal && !row.value.ports.isEmpty { allocations.insert(row.value.id) }
         if row.value.isClientTerminal { vacatedNodes.insert(row.value.nodeID) }
       case .node(let row), .nodeRemoved(let row): nodes.insert(row.value.id)
       case .row(let row) where row.table == .intentions:
@@ -52,6 +52,7 @@ public struct CatalogChanges: Sendable {
     guard let allocation = new ?? old else { return }
     let (id, node): (String, String) = (allocation.id.description, allocation.nodeID.description)
     let (before, after): ([OfferedService], [OfferedService]) = (old?.catalogServices ?? [], new?.catalogServices ?? [])
+    body(CatalogTopic(.peers, allocation.jobKey.namespace), id)
     // A row of `names` costs all instances of its service, and a check does not alter it.
     let hasSameTags: Bool = before.elementsEqual(after) { $0.name == $1.name && $0.tags == $1.tags }
     for service in after.differing(from: before) {

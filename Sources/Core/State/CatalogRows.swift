@@ -17,6 +17,12 @@ extension StateReader {
     case .registrations: return texts(offerers(ofService: topic.serviceKey))
     case .registry:
       return services.from(ServiceKey(topic.name, "")).prefix { $0.key.namespace == topic.name }.map { $0.key.id }
+    case .peers:
+      return allocationsByJob.from(JobKey(topic.name, "")).prefix { $0.key.namespace == topic.name }.flatMap { job in
+        job.value.filter { allocations[$0.key].map { heldEndpoints(of: $0.value).isEmpty } == false }.map {
+          $0.key.description
+        }
+      }
     case .node: return texts(nodesByName[name])
     case .nodes, .clients: return nodes.map { $0.key.description }
     case .datacenters: return Array(Set(nodes.map { $0.value.value.datacenter }))
@@ -38,11 +44,12 @@ extension StateReader {
     case .names: row.instances = Self.summary(of: catalogInstances(of: key))
     case .registrations: row.registrations = registrations(of: id, named: topic.serviceKey.id)
     case .registry:
-      guard services[ServiceKey(topic.name, key)] != nil else { break }
+      guard services[ServiceKey(topic.name, key)] != nil, !isClosed(key, to: topic.name) else { break }
       row.registrations = [ServiceRegistration()]
       (row.registrations[0].serviceName, row.registrations[0].tags) = (
         key, stub(ofService: ServiceKey(topic.name, key)).tags
       )
+    case .peers: row.registrations = allocations[id].map { heldEndpoints(of: $0.value) } ?? []
     case .hosts:
       guard let offerers = catalog[Name(topic.name)]?.allocations, let node = node(id),
         allocationsByNode[id]?.contains(where: { offerers[$0.key] != nil }) == true
@@ -66,6 +73,28 @@ extension StateReader {
     }
     for place in row.instances.indices { row.instances[place].node.meta = [:] }
     return row
+  }
+
+  /// A job can give its service any address and port, which must not open the way there.
+  private func heldEndpoints(of allocation: StoredAllocation) -> [ServiceRegistration] {
+    let onHost: [String?] =
+      allocation.ports.map(\.hostIP) + [node(allocation.nodeID).map { CatalogNode($0.value).address }]
+    let inside: [String?] = [allocation.networkStatus?.address, allocation.networkStatus?.addressIPv6]
+    let namesAddress: Bool = allocation.group?.allServices.contains { !$0.address.isEmpty } ?? true
+    var held: [(String, Int)] = allocation.liveServices.filter { service in
+      allocation.ports.contains { $0.hostIP == service.address && $0.value == service.port }
+        || inside.contains(service.address) || !namesAddress && !onHost.contains(service.address)
+    }.map { ($0.address, $0.port) }
+    // Through `shutdown_delay` it has left the catalog, and serves those who have not heard.
+    if allocation.isServerTerminal, !allocation.isClientTerminal {
+      let labels: [String] = allocation.group?.allServices.map(\.portLabel) ?? []
+      held += allocation.ports.filter { labels.contains($0.label) }.map { ($0.hostIP, $0.value) }
+    }
+    return held.map { address, port in
+      var endpoint: ServiceRegistration = ServiceRegistration()
+      (endpoint.nodeID, endpoint.address, endpoint.port) = (allocation.nodeID, address, port)
+      return endpoint
+    }
   }
 
   private static func summary(of instances: [CatalogInstance]) -> [CatalogInstance] {

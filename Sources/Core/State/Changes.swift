@@ -32,8 +32,12 @@ public struct Changes: Sendable {
   /// Nodes on which room became free or which began to take allocations: evaluations that are blocked for nodes of their
   /// classes can be tried again. No node twice.
   public internal(set) var freedNodes: [Identifier] = []
+  /// The quotas of which less is used now.
+  public internal(set) var freedQuotas: Set<String> = []
+  /// Whether the `service_names` of a namespace have changed.
+  public internal(set) var hasNewServiceOwners: Bool = false
   /// The jobs of the `jobRemoved` records, as they were last.
-  var removedJobs: [StoredJob] = []
+  public internal(set) var removedJobs: [StoredJob] = []
   /// The services of the catalog that changed.
   var catalogNames: [String] = []
   /// The tables that changed.
@@ -54,6 +58,14 @@ public struct Changes: Sendable {
   public init(index: UInt64, jobHealth: [JobHealth]) {
     self.init(index: index, entryKind: 0)
     self.jobHealth = jobHealth
+  }
+
+  /// The namespaces that were written.
+  public var namespaces: [Namespace] {
+    guard tables.contains(.namespaces) else { return [] }
+    return records.compactMap {
+      if case .row(let row) = $0, !row.isRemoval { row.row(of: NamespaceTable.self)?.value } else { nil }
+    }
   }
 
   /// Calls `body` with each job that has changed, or whose allocations, evaluations or deployments have; perhaps repeatedly.

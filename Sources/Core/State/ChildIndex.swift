@@ -1,5 +1,5 @@
 import Codec
-import Model
+public import Model
 
 /// What is asked about the jobs launched from one parent, kept up to date so that no request has to visit them all.
 struct ChildIndex: Sendable {
@@ -26,6 +26,18 @@ struct ChildIndex: Sendable {
 }
 
 extension State {
+  mutating func countRunningChild(_ allocation: StoredAllocation, _ amount: Int) {
+    guard allocation.job.value.dispatched, !allocation.isClientTerminal, let parent = allocation.job.value.parentKey
+    else { return }
+    reader.runningChildren.modify(parent, initial: OrderedTable()) { children in
+      children.modify(Name(allocation.job.value.id), initial: 0) { count in
+        count += amount
+        return count > 0
+      }
+      return !children.isEmpty
+    }
+  }
+
   /// Brings the parents' indexes up to date after a job was added, changed or removed.
   mutating func indexChild(from old: StoredJob?, to new: StoredJob?) {
     for (job, isPresent) in [(old, false), (new, true)] {
@@ -38,7 +50,27 @@ extension State {
   }
 }
 
+extension Job {
+  /// The job that it was launched from.
+  public var parentKey: JobKey? { parentID.flatMap { $0.isEmpty ? nil : JobKey(namespace ?? "default", $0) } }
+}
+
 extension StateReader {
+  /// The parent's `max_running`, if so many of its other jobs run that this one has to wait.
+  public func reachedLimit(of job: Job) -> Int? {
+    guard job.dispatched, job.stop != true, let parent = job.parentKey,
+      let limit = (jobs[parent]?.spec.value.parameterizedJob ?? job.parameterizedJob)?.maxRunning,
+      let running = runningChildren[parent], running.count >= limit, running[Name(job.id)] == nil
+    else { return nil }
+    return limit
+  }
+
+  /// The job that was launched from `parent` last. It visits them all.
+  public func lastChild(of parent: JobKey) -> StoredJob? {
+    (jobsByParent[parent] ?? OrderedTable()).lazy.compactMap { self.jobs[JobKey(parent.namespace, $0.key.text)] }
+      .max { ($0.spec.value.createIndex ?? 0) < ($1.spec.value.createIndex ?? 0) }
+  }
+
   /// The job that was dispatched from `parent` with an idempotency token.
   public func child(of parent: JobKey, withToken token: String) -> StoredJob? {
     childIndexes[parent]?.byToken[Name(token)].flatMap { jobs[JobKey(parent.namespace, $0)] }

@@ -16,6 +16,11 @@ public struct Demand: Hashable, Sendable {
     self.disk = disk
   }
 
+  /// Both together. For what one node holds, which cannot overflow.
+  public static func + (left: Demand, right: Demand) -> Demand {
+    Demand(cpu: left.cpu + right.cpu, memory: left.memory + right.memory, disk: left.disk + right.disk)
+  }
+
   /// What this takes beyond `other`.
   public func exceeding(_ other: Demand) -> Demand {
     Demand(cpu: max(cpu - other.cpu, 0), memory: max(memory - other.memory, 0), disk: max(disk - other.disk, 0))

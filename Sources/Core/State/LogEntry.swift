@@ -33,6 +33,7 @@ public enum LogEntry: Sendable, Equatable {
   indirect case hostVolumeChange(HostVolumeChange)
   indirect case namespaceUpsert(NamespaceUpsert)
   indirect case namespaceDeletion(NamespaceDeletion)
+  indirect case quotaChange(QuotaChange)
   indirect case aclChange(ACLChange)
   indirect case replication(ReplicationChange)
   indirect case nodePoolUpsert(NodePoolUpsert)
@@ -86,6 +87,9 @@ public enum LogEntry: Sendable, Equatable {
       value.transition.migrateDisablePlacement = nil
       value.transition.prepare = nil
       return .allocationTransitions(value)
+    case .planResult(var value):
+      value.gangVariables = [:]
+      return .planResult(value)
     case .nodePoolUpsert(var value):
       for place in value.pools.indices { value.pools[place].nodeIdentityTTL = .zero }
       return .nodePoolUpsert(value)
@@ -107,7 +111,8 @@ public enum LogEntry: Sendable, Equatable {
   private var identity: (kind: UInt8, format: UInt8) {
     switch self {
     case .noOperation: (kind: 0, format: 1)
-    case .jobRegistration(let value) where value.forcesVersion || value.job.hasPinnedImages: (kind: 1, format: 4)
+    case .jobRegistration(let value)
+    where value.forcesVersion || value.job.hasPinnedImages || value.job.usesBatchOptions: (kind: 1, format: 4)
     case .jobRegistration(let value) where value.job.multiregion != nil: (kind: 1, format: 3)
     case .jobRegistration(let value):
       (kind: 1, format: value.job.usesCSI || value.job.taskGroups.contains(where: \.needsConsulServices) ? 3 : 1)
@@ -120,6 +125,7 @@ public enum LogEntry: Sendable, Equatable {
     case .nodeEligibilityUpdate: (kind: 8, format: 1)
     case .nodeDrainUpdate: (kind: 9, format: 1)
     case .evaluationUpdate: (kind: 10, format: 1)
+    case .planResult(let value) where value.dependencies != nil || !value.gangVariables.isEmpty: (kind: 11, format: 4)
     case .planResult(let value): (kind: 11, format: value.placements.contains(where: \.isStandby) ? 4 : 1)
     case .templateOrders: (kind: 79, format: 4)
     case .allocationClientUpdates(let value): (kind: 12, format: value.updates.contains { $0.condition != nil } ? 4 : 1)
@@ -129,11 +135,13 @@ public enum LogEntry: Sendable, Equatable {
     case .deploymentPromotion: (kind: 15, format: 1)
     case .deploymentHealth(let value): (kind: 16, format: value.update?.failures.isEmpty == false ? 4 : 1)
     case .hostVolumeChange: (kind: 66, format: 3)
-    case .namespaceUpsert: (kind: 17, format: 1)
+    case .namespaceUpsert(let value): (kind: 17, format: value.namespaces.contains(where: \.hasLimits) ? 4 : 1)
+    case .quotaChange: (kind: 80, format: 4)
     case .namespaceDeletion: (kind: 18, format: 1)
     case .aclChange: (kind: 29, format: 3)
     // An older server drops a pool's `nodeIdentityTTL`, which the next leader that knows it copies again.
-    case .replication: (kind: 78, format: 3)
+    case .replication(let value):
+      (kind: 78, format: !value.upserts.quotas.isEmpty || value.upserts.namespaces.contains(where: \.hasLimits) ? 4 : 3)
     case .nodePoolUpsert(let value):
       (kind: 19, format: value.pools.contains { $0.nodeIdentityTTL != .zero } ? 4 : 1)
     case .nodePoolDeletion: (kind: 20, format: 1)
@@ -141,7 +149,7 @@ public enum LogEntry: Sendable, Equatable {
     case .authMethodDeletion: (kind: 41, format: 3)
     case .bindingRuleUpsert: (kind: 42, format: 3)
     case .bindingRuleDeletion: (kind: 43, format: 3)
-    case .schedulerConfiguration: (kind: 21, format: 1)
+    case .schedulerConfiguration(let value): (kind: 21, format: value.configuration.batchQueue == nil ? 1 : 4)
     case .reaping: (kind: 22, format: 1)
     case .childJobLaunch: (kind: 23, format: 1)
     case .jobScaling: (kind: 24, format: 1)
@@ -193,6 +201,7 @@ public enum LogEntry: Sendable, Equatable {
     case .hostVolumeChange(let value): payload(value)
     case .namespaceUpsert(let value): payload(value)
     case .namespaceDeletion(let value): payload(value)
+    case .quotaChange(let value): payload(value)
     case .aclChange(let value): payload(value)
     case .replication(let value): payload(value)
     case .nodePoolUpsert(let value): payload(value)
@@ -251,6 +260,7 @@ public enum LogEntry: Sendable, Equatable {
       case 66: try payload(LogEntry.hostVolumeChange)
       case 17: try payload(LogEntry.namespaceUpsert)
       case 18: try payload(LogEntry.namespaceDeletion)
+      case 80: try payload(LogEntry.quotaChange)
       case 29: try payload(LogEntry.aclChange)
       case 78: try payload(LogEntry.replication)
       case 19: try payload(LogEntry.nodePoolUpsert)

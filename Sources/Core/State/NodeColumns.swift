@@ -156,6 +156,25 @@ public struct NodeColumns: Sendable {
     held[slot].removeLast()
   }
 
+  /// Takes room out of a node in the scheduler's copy. The capacity shrinks, so that preemption cannot win it back.
+  public mutating func withhold(_ room: Demand, allocations: Int32, _ slot: Int) {
+    cpuTotal[slot] = max(cpuTotal[slot] - room.cpu, 0)
+    memoryTotal[slot] = max(memoryTotal[slot] - room.memory, 0)
+    diskTotal[slot] = max(diskTotal[slot] - room.disk, 0)
+    allocationCount[slot] += allocations
+  }
+
+  /// The same for the ports, cores, devices and volumes of a placement.
+  public mutating func withhold(_ placement: Placement, claims: [VolumeClaim], _ slot: Int) {
+    for port in placement.ports { ports[slot].take(UInt16(clamping: port.value), on: Self.address(port.hostIP)) }
+    named[slot].take(placement.grants)
+    for claim in claims { named[slot].take(claim) }
+    holdsNamed[slot] = !named[slot].isEmpty
+  }
+
+  /// The same for the whole node.
+  public mutating func close(_ slot: Int) { flags[slot].remove(.eligible) }
+
   /// The wildcard addresses stand for every address.
   static func address(_ hostIP: String) -> String { hostIP == "0.0.0.0" || hostIP == "::" ? "" : hostIP }
 

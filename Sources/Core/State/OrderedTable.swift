@@ -112,7 +112,7 @@ public struct OrderedTable<Key: Comparable & Sendable, Value: Sendable>: Sendabl
 
   /// Sets the value of a key and returns the one it replaces.
   @discardableResult
-  mutating func set(_ key: Key, _ value: Value) -> Value? {
+  public mutating func set(_ key: Key, _ value: Value) -> Value? {
     let old = root.set(key, value)
     if old == nil {
       count += 1
@@ -123,7 +123,7 @@ public struct OrderedTable<Key: Comparable & Sendable, Value: Sendable>: Sendabl
 
   /// Removes a key and returns its value.
   @discardableResult
-  mutating func remove(_ key: Key) -> Value? {
+  public mutating func remove(_ key: Key) -> Value? {
     guard let old = root.remove(key) else { return nil }
     count -= 1
     if case .inner(let children) = root, children.count == 1 { root = children[0].node }

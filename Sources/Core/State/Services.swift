@@ -83,7 +83,7 @@ extension StateReader {
 
   /// One allocation's instances of a service.
   public func registrations(of id: Identifier, named name: String) -> [ServiceRegistration] {
-    guard let allocation = allocations[id]?.value else { return [] }
+    guard let allocation = allocations[id]?.value, !isClosed(name, to: allocation.jobKey.namespace) else { return [] }
     let datacenter: String = node(allocation.nodeID)?.value.datacenter ?? ""
     let all: [OfferedService] = allocation.liveServices
     let named: [OfferedService] = all.indices.filter { all[$0].name == name }.map { all[$0] }

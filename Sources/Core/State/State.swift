@@ -56,6 +56,7 @@ public struct State: Sendable {
   public mutating func apply(_ entry: LogEntry, index: UInt64, time: Timestamp) -> Result<Changes, StateError> {
     precondition(index > reader.index, "entry \(index) applied after \(reader.index)")
     let before = (index: reader.index, time: reader.time)
+    let listed: [String: ListedNames] = reader.listedNames
     reader.index = index
     reader.time = time
     var changes = Changes(index: index, entryKind: entry.kind)
@@ -69,6 +70,7 @@ public struct State: Sendable {
     storeDeploymentCounts(&changes)
     deriveJobStatus(&changes)
     deriveCSI(after: entry, &changes)
+    if listed != reader.listedNames { noteListedNames(&changes) }
     for table in changes.tables {
       let at = Int(table.rawValue)
       while reader.tableIndexes.count <= at { reader.tableIndexes.append(0) }
@@ -101,6 +103,7 @@ public struct State: Sendable {
     case .hostVolumeChange(let payload): try apply(payload, &changes)
     case .namespaceUpsert(let payload): apply(payload, &changes)
     case .namespaceDeletion(let payload): try apply(payload, &changes)
+    case .quotaChange(let payload): apply(payload, &changes)
     case .aclChange(let payload): try apply(payload, &changes)
     case .replication(let payload): apply(payload, &changes)
     case .nodePoolUpsert(let payload): apply(payload, &changes)
@@ -169,6 +172,7 @@ public struct State: Sendable {
   mutating func put(_ job: StoredJob, _ key: JobKey, _ changes: inout Changes) {
     let old = reader.jobs.set(key, job)
     indexChild(from: old, to: job)
+    indexMeshNames(from: old, to: job)
     indexChange(from: old, to: job)
     changes.records.append(.job(key, job))
     changes.tables.insert(.jobs)
@@ -228,7 +232,8 @@ public struct State: Sendable {
       evaluation.jobModifyIndex = job.spec.value.jobModifyIndex ?? 0
     }
     put(evaluation, in: EvaluationTable.self, &changes)
-    if evaluation.status == .complete || !evaluation.queuedAllocations.isEmpty, var job = reader.jobs[key],
+    if evaluation.status == .complete || evaluation.status == .failed || !evaluation.queuedAllocations.isEmpty,
+      var job = reader.jobs[key],
       job.queued != evaluation.queuedAllocations
     {
       job.queued = evaluation.queuedAllocations
@@ -289,6 +294,7 @@ public struct State: Sendable {
     guard let node = new?.nodeID ?? old?.nodeID else { return }
     let (held, holds) = (old?.holdsResources ?? false, new?.holdsResources ?? false)
     if held, !holds { changes.freed(node) }
+    meter(from: old, to: new, &changes)
     guard let slot = columns.slot(of: node) else { return }
     if held, holds, let old, let new, old.demand == new.demand, old.ports == new.ports,
       old.isServerTerminal == new.isServerTerminal, old.job === new.job
@@ -308,6 +314,8 @@ public struct State: Sendable {
     {
       return
     }
+    if let old { countRunningChild(old, -1) }
+    if let new { countRunningChild(new, 1) }
     reader.activity.modify(key, initial: JobActivity()) { activity in
       if let old { activity.count(old, -1) }
       if let new { activity.count(new, 1) }
@@ -355,6 +363,7 @@ public struct State: Sendable {
     guard let old = reader.jobs.remove(key) else { return }
     setParent(of: key, from: old.spec.value.parentID, to: nil)
     indexChild(from: old, to: nil)
+    indexMeshNames(from: old, to: nil)
     indexChange(from: old, to: nil)
     noteChild(key, of: old.spec.value.parentID, &changes)
     changes.records.append(.jobRemoved(key))

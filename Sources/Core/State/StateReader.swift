@@ -37,6 +37,14 @@ public struct StateReader: Sendable {
   /// By name.
   public internal(set) var namespaces = OrderedTable<Name, Shared<Namespace>>()
   /// By name.
+  public internal(set) var quotas: OrderedTable<Name, Shared<QuotaSpec>> = OrderedTable()
+  /// By namespace.
+  var quotaUse: OrderedTable<Name, QuotaUse> = OrderedTable()
+  /// Of the namespaces that have `service_names` or are confined.
+  var listedNames: [String: ListedNames] = [:]
+  /// By a name of the mesh in lower case, how many jobs of each namespace have it.
+  var meshNames: OrderedTable<Name, [String: Int]> = OrderedTable()
+  /// By name.
   public internal(set) var nodePools = OrderedTable<Name, Shared<NodePool>>()
   /// By name.
   public internal(set) var aclPolicies = OrderedTable<Name, Shared<ACLPolicy>>()
@@ -120,6 +128,8 @@ public struct StateReader: Sendable {
   public internal(set) var jobsByParent = OrderedTable<JobKey, OrderedTable<Name, Nothing>>()
   /// Counts and idempotency tokens of those jobs, by parent.
   var childIndexes: OrderedTable<JobKey, ChildIndex> = OrderedTable()
+  /// By parent, the dispatched jobs with the number of their allocations that have not ended.
+  var runningChildren: OrderedTable<JobKey, OrderedTable<Name, Int>> = OrderedTable()
   /// Who offers which service, by namespace and name; a view of the allocations.
   public internal(set) var services = OrderedTable<ServiceKey, ServiceOffers>()
   /// Who offers which service of provider `consul`, by its name in lower case; a view of the allocations.

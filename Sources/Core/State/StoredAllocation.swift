@@ -82,6 +82,7 @@ public struct StoredAllocation: Sendable {
     var condition: AllocationCondition = AllocationCondition()
     var agreedImages: [String: String] = [:]
     @Indirect var templateOrder: TemplateOrder?
+    var gangVariables: [String: String] = [:]
 
     mutating func visit<V: FieldVisitor>(_ v: inout V) {
       v.field(1, "RescheduleTracker", &rescheduleTracker)
@@ -95,6 +96,7 @@ public struct StoredAllocation: Sendable {
       v.field(9, "Condition", &condition)
       v.field(10, "AgreedImages", &agreedImages)
       v.field(11, "TemplateOrder", &_templateOrder)
+      v.field(12, "GangVariables", &gangVariables)
     }
   }
 
@@ -208,6 +210,7 @@ public struct StoredAllocation: Sendable {
       result.job = job.value
       result.job?.fillServersFields()
     }
+    result.gangVariables = rare?.value.gangVariables ?? [:]
     result.jobVersion = job.value.version ?? 0
     result.taskGroup = groupName
     result.allocatedResources = allocatedResources

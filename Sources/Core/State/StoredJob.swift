@@ -58,6 +58,8 @@ public struct StoredJob: Sendable {
   public internal(set) var summaryIndex: UInt64 = 0
   /// How many versions without a tag are kept.
   public internal(set) var keptVersions = State.keptJobVersions
+  /// Nil if the current version waits for nothing.
+  public internal(set) var dependencies: Shared<DependencyProgress>?
 
   /// The current version's specification.
   public var spec: Shared<Job> { versions[0].spec }

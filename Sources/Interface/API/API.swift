@@ -19,7 +19,9 @@ public struct API: Sendable {
 
   /// All there is. Routes below /v1/job/:id* stand before those that take all of the rest for the id.
   static let routes =
-    jobLaunchRoutes + jobActionRoutes + scalingRoutes + runRoutes + dashboardRoutes + healthRoutes + jobRoutes
+    jobLaunchRoutes + jobActionRoutes + scalingRoutes + runRoutes + dashboardRoutes + healthRoutes + queueRoutes
+    + quotaRoutes + egressRoutes
+    + jobRoutes
     + allocationRoutes + evaluationRoutes
     + deploymentRoutes + nodeRoutes + namespaceRoutes + serviceRoutes + catalogRoutes + meshRoutes
     + clientRoutes + imageRoutes + agentRoutes
@@ -378,7 +380,11 @@ public struct API: Sendable {
       if context.server != nil { return nil }
       return try await serverConnection(for: route, request)
     case .allocation(let parameter):
-      return try await hop(toAllocation: try request.identifier(parameter, "alloc"), request)
+      let id: Identifier = try request.identifier(parameter, "alloc")
+      let next: RPCConnection? = try await hop(toAllocation: id, request)
+      // Before the client checks the right, which depends on the allocation's namespace.
+      if next == nil, try request.flag("attach") { await context.client?.waitForArrival(of: id) }
+      return next
     case .queriedAllocation(let item): return try await hop(toAllocation: try request.queriedIdentifier(item), request)
     case .node:
       if let name = request.query["server_id"], !name.isEmpty {

@@ -94,6 +94,7 @@ final class Agent: Sendable {
       let identity = try ServerIdentity.loadOrMake(in: paths.directory.serverPath)
       serverConfiguration.id = identity
       serverConfiguration.driverFindings = { DriverAdmission.findings(in: $0) }
+      serverConfiguration.namespaceProblems = { NamespaceAdmission.problems(of: $0, in: $1) }
       serverConfiguration.acl = configuration.acl.configuration(serverPath: paths.directory.serverPath)
       let keyFile = configuration.server.variablesKeyFile
       if !keyFile.isEmpty {

@@ -14,10 +14,12 @@ enum CommandRegistry {
       jobScalingEvents, jobTagApply, jobTagUnset, jobRestart, jobAction,
     ],
     [scalingPolicyList, scalingPolicyInfo, scalingStatus],
+    [queueJobs, queueTenants],
     [
       allocStatus, allocLogs, allocFS, allocStop, allocRestart, allocSignal, allocPause, allocExec, allocPortForward,
-      allocChecks,
+      allocChecks, allocCopy,
     ],
+    [taskRun],
     [serviceList, serviceInfo, serviceDelete],
     [
       volumeStatus, volumeInit, volumeCreate, volumeRegister, volumeDeregister, volumeDelete, volumeDetach,
@@ -48,7 +50,8 @@ enum CommandRegistry {
       deploymentList, deploymentStatus, deploymentFail, deploymentPause, deploymentResume, deploymentPromote,
       deploymentUnblock,
     ],
-    [namespaceList, namespaceStatus, namespaceInspect, namespaceApply, namespaceDelete],
+    [namespaceList, namespaceStatus, namespaceInspect, namespaceApply, namespaceDelete, namespaceEgress],
+    [quotaList, quotaStatus, quotaInspect, quotaInit, quotaApply, quotaDelete],
     [serverMembers, serverJoin, serverForceLeave],
     [tlsCACreate, tlsCAInfo, tlsCAReplace, tlsCertCreate, tlsCertInfo, tlsRenew, tlsStatus],
     [

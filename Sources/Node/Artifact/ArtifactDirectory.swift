@@ -7,11 +7,14 @@ final class ArtifactDirectory: Sendable {
   private let root: FileDescriptor
   /// Whom everything made here belongs to; nil for root.
   private let owner: ArtifactOwner?
+  /// Whether programs and scripts become executable.
+  private let marksPrograms: Bool
 
   /// Opens `path` below `base`, making what is missing.
   /// - Parameter base: a host directory that no task can replace.
-  init(_ path: EntryPath, in base: String, owner: ArtifactOwner?) throws(ArtifactError) {
+  init(_ path: EntryPath, in base: String, owner: ArtifactOwner?, marksPrograms: Bool = true) throws(ArtifactError) {
     self.owner = owner
+    self.marksPrograms = marksPrograms
     do throws(SystemError) {
       root = try Self.directory(path, in: try FileDescriptor.open(base, [.readOnly, .directory, .noFollow]), owner)
     } catch {
@@ -56,7 +59,7 @@ final class ArtifactDirectory: Sendable {
     do throws(SystemError) {
       let first = try file.read(upTo: 4, at: 0)
       let isProgram = first.starts(with: [0x7F, 0x45, 0x4C, 0x46]) || first.starts(with: [0x23, 0x21])
-      try file.setPermissions(isProgram ? permissions | (permissions & 0o444) >> 2 : permissions)
+      try file.setPermissions(isProgram && marksPrograms ? permissions | (permissions & 0o444) >> 2 : permissions)
       if let owner { try file.setOwner(uid: owner.uid, gid: owner.gid) }
       if let modified, futimens(file.number, [modified, modified]) != 0 {
         throw SystemError("futimens", "fd \(file.number)", Errno(rawValue: errno))

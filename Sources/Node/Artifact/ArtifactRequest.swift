@@ -1,3 +1,5 @@
+public import Net
+
 /// One `artifact` block, everything interpolated, and where on this host it goes.
 public struct ArtifactRequest: Sendable, Equatable {
   /// What is made of what comes.
@@ -66,6 +68,8 @@ public struct ArtifactLimits: Sendable, Equatable {
   /// Host directories from which `file:` URLs may be read; none unless the operator says so, for the agent could read
   /// anything.
   public var hostPaths: [String] = []
+  /// Where a transfer may connect; nil for anywhere.
+  public var dialGuard: DialGuard?
 
   /// Nomad's defaults.
   public init() {}

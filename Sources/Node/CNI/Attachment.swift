@@ -26,6 +26,8 @@ public struct AttachmentRequest: Equatable, Sendable {
   public var addresses: [IPAddress] = []
   /// Who the attachment belongs to, for `BridgeSettings.isolatesTenants`.
   public var tenant: String = ""
+  /// Whether it is cut off from other tenants also without that setting.
+  public var isIsolated: Bool = false
   /// `CNI_ARGS` for the plugins of a CNI network.
   public var arguments: [String: String] = [:]
 

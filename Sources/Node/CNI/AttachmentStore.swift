@@ -39,6 +39,7 @@ struct AttachmentRecord: Equatable, Sendable {
     request.addresses = try value["requested"].strings().compactMap { IPAddress($0) }
     request.tenant = value["tenant"].json.stringValue ?? ""
     for (key, text) in value["arguments"].json.objectValue?.members ?? [] { request.arguments[key] = text.stringValue }
+    request.isIsolated = try value["isolated"].bool() ?? false
     isComplete = try value["complete"].bool() ?? false
     namespaceInode = UInt64(try value["inode"].integer(in: 0...Int.max) ?? 0)
     if let bridge = try value["bridge"].string() {
@@ -65,6 +66,7 @@ struct AttachmentRecord: Equatable, Sendable {
       "addressIPv6": .text(endpoint?.addressIPv6), "list": list?.json,
       "added": .list(addedPlugins.map { .int(Int64($0)) }), "result": result,
       "masquerading": .bool(hasRestoredMasquerading), "askedPorts": .list(askedPorts.map(\.json)),
+      "isolated": .bool(request.isIsolated),
       "requested": .list(request.addresses.map { .string("\($0)") }),
     ])
   }
@@ -96,6 +98,10 @@ final class AttachmentStore: Sendable {
   /// The IPv4 addresses on the built-in bridge.
   var addresses: Set<IPAddress> {
     get throws { try withRecords { Set($0.values.compactMap { $0.endpoint?.address.address }) } }
+  }
+
+  func record(at address: IPAddress) throws -> AttachmentRecord? {
+    try withRecords { $0.values.first { $0.endpoint?.addresses.contains { $0.address == address } == true } }
   }
 
   func record(_ id: String) throws -> AttachmentRecord? { try withRecords { $0[id] } }

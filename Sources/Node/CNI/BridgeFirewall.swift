@@ -54,6 +54,7 @@ final class BridgeFirewall: Sendable {
           var set = rules.rules(forwarding, bridge: endpoint.bridge)
           let blocking = rules.blocking(bridge: endpoint.bridge, subnet: forwarding.target.subnet)
           set.sharedRules += blocking.map { $0.entries + $0.rules } ?? []
+          set.sharedRules += markings(of: record, forwarding.target.family)
           return try state.verified.addGroups(of: set, with: Iptables(forwarding.target.family, programs: programs))
         }
       if !wasQuick { _ = try compare(including: record) }
@@ -138,16 +139,22 @@ final class BridgeFirewall: Sendable {
     }
   }
 
+  private func markings(of record: AttachmentRecord, _ family: IPAddress.Family) -> [Rule] {
+    guard settings.isolatesTenants || record.request.isIsolated, let endpoint = record.endpoint else { return [] }
+    return endpoint.addresses.filter { $0.family == family }.map {
+      rules.marking(bridge: endpoint.bridge, subnet: $0.subnet)
+    }
+  }
+
   private func compare(including extra: AttachmentRecord?) throws -> Bool {
     let rules = rules
     let records = try store.all
     let unfinished = Set(records.filter { !$0.isComplete }.map { rules.chainName($0.id) })
-    let wanted: [(forwarding: PortForwarding, bridge: String)] =
-      (records.filter(\.isComplete) + (extra.map { [$0] } ?? []))
-      .flatMap { record in
-        record.endpoint.map { endpoint in rules.portForwarding(record.request, endpoint).map { ($0, endpoint.bridge) } }
-          ?? []
-      }
+    let attached: [AttachmentRecord] = records.filter(\.isComplete) + (extra.map { [$0] } ?? [])
+    let wanted: [(forwarding: PortForwarding, bridge: String)] = attached.flatMap { record in
+      record.endpoint.map { endpoint in rules.portForwarding(record.request, endpoint).map { ($0, endpoint.bridge) } }
+        ?? []
+    }
     var changed = false
     for family in IPAddress.Family.allCases {
       var set = RuleSet()
@@ -159,6 +166,7 @@ final class BridgeFirewall: Sendable {
         set.groups += rules.blocking(bridge: bridge, subnet: forwarding.target.subnet).map { [$0] } ?? []
         forwardingOnly.merge(rules.forwarding(bridge: bridge))
       }
+      set.merge(RuleSet(sharedRules: attached.flatMap { markings(of: $0, family) }))
       let iptables = Iptables(family, programs: programs)
       // Many kernels lack the IPv6 tables, so they are left alone unless they are needed.
       if set.isEmpty, !iptables.isAvailable || (family == .ipv6 && settings.subnetIPv6.isEmpty) { continue }

@@ -61,6 +61,14 @@ struct BridgeRules {
     return set
   }
 
+  /// Marks, before DNAT, what other machines address to the subnet itself. The ports of isolated attachments drop it.
+  func marking(bridge: String, subnet: IPNetwork) -> Rule {
+    let bit: String = "0x" + String(PortFilter.routedMark, radix: 16)
+    return Chain(.mangle, "PREROUTING").inserting([
+      "-d", "\(subnet)", "!", "-i", bridge, "-j", "MARK", "--set-xmark", "\(bit)/\(bit)",
+    ])
+  }
+
   /// Drops what attachments send to blocked networks, except replies to connections from there.
   ///
   /// It is in the mangle table, which comes before DNAT and every ACCEPT, and sees packets for the host as well. A network

@@ -137,7 +137,7 @@ final class BuiltInBridge: Sendable {
     try bridge.filter(
       port, .ingress,
       with: PortFilter.antiSpoofing(mac: mac, ipv4: endpoint.address.address, ipv6: endpoint.addressIPv6?.address))
-    if settings.isolatesTenants {
+    if settings.isolatesTenants || request.isIsolated {
       let gateways = endpoint.addresses.map(\.gateway)
       try bridge.filter(
         port, .egress, with: PortFilter.tenantIsolation(mac: mac, bridge: bridge.link.mac, gateways: gateways))

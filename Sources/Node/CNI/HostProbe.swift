@@ -9,6 +9,8 @@ public struct HostSupport: Equatable, Sendable {
   public var namespaceProblem: String?
   /// Why the built-in bridge does not work; nil if it does.
   public var bridgeProblem: String?
+  /// Why a network policy cannot be enforced; nil if it can.
+  public var policyProblem: String?
   /// The CNI networks that can be used.
   public var networks: [String] = []
   /// By the name of a network or file, why it cannot be used.
@@ -20,6 +22,7 @@ public struct HostSupport: Equatable, Sendable {
 /// What a later probe need not find out again.
 struct ProbeCache: Sendable {
   var bridgeWorks: Bool = false
+  var policyWorks: Bool = false
   /// By path, with the time of the file's last change. nil for a program that printed no version.
   var versions: [String: (changed: Int64, version: String?)] = [:]
 }
@@ -38,6 +41,7 @@ extension NetworkManager {
         ? "run `sysctl -w user.max_net_namespaces=10000`" : "run the agent as root: `sudo serai agent`"
       support.namespaceProblem = "cannot create network namespaces (\(error)): \(advice)"
       support.bridgeProblem = support.namespaceProblem
+      support.policyProblem = support.namespaceProblem
       return support
     }
     do {
@@ -47,6 +51,7 @@ extension NetworkManager {
     } catch {
       support.bridgeProblem = "\(error)"
     }
+    support.policyProblem = rehearsePolicy()
     let catalog = NetworkCatalog(directory: settings.configDirectory)
     support.networkProblems = catalog.problems
     for (name, list) in catalog.networks.sorted(by: { $0.key < $1.key }) {
@@ -59,6 +64,17 @@ extension NetworkManager {
       }
     }
     return support
+  }
+
+  private func rehearsePolicy() -> String? {
+    if probed.withLock({ $0.policyWorks }) { return nil }
+    do {
+      try NetworkNamespace.create().run { try EgressFilter().apply(EgressFilter.Changes(ruleset: EgressRuleset())) }
+    } catch {
+      return "\(error): run `modprobe -a nf_tables nft_ct nft_fib_inet nft_reject_inet`"
+    }
+    probed.withLock { $0.policyWorks = true }
+    return nil
   }
 
   private func checkBridgeSettings() throws {

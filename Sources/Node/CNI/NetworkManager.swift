@@ -1,7 +1,7 @@
 public import CNIPlugins
 internal import Codec
 internal import Linux
-internal import Net
+public import Net
 internal import Netlink
 internal import Synchronization
 
@@ -55,6 +55,12 @@ public final class NetworkManager: Sendable {
   public func attachment(id: String) -> Attachment? {
     guard let record = try? store.record(id), record.isComplete else { return nil }
     return record.attachment(namespacePath: namespacePath(id))
+  }
+
+  /// Whether an address on the bridge is cut off from a tenant.
+  public func isIsolated(_ address: IPAddress, from tenant: String) -> Bool {
+    let holder: AttachmentRequest? = try? store.record(at: address)?.request
+    return holder?.tenant != tenant && (settings.bridge.isolatesTenants || holder?.isIsolated == true)
   }
 
   /// The host ports that attachments have on every address.

@@ -39,6 +39,7 @@ public actor Client {
   private var metadata: NodeMetadataStore?
   var registeredNode = Node()
   var runners: [Identifier: AllocationRunner] = [:]
+  let runnerAdded: Signal = Signal()
   var features: NodeFeatures?
   var context: RunnerContext?
   var servers: ServerLink?

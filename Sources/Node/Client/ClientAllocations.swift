@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import DriverManagement
 internal import Lifecycle
@@ -62,6 +63,9 @@ extension Client {
         added.append(allocation)
       }
     }
+    for rules in message.namespaces where !message.isComplete {
+      for runner in runners.values { await runner.update(rules) }
+    }
     arriving = Set(added.filter(\.mayBegin).map(\.id))
     defer { arriving = [] }
     for id in message.removed { await remove(id) }
@@ -90,6 +94,7 @@ extension Client {
       let awaited = await predecessors(of: allocation)
       if isStopping { return }
       runners[allocation.id] = runner
+      defer { runnerAdded.notify() }
       await runner.start(
         found: drivers.tasks.latest(of: tasks, names: runner.taskOrder),
         after: runners[allocation.previousAllocation], awaiting: awaited)

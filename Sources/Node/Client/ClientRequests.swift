@@ -68,6 +68,11 @@ extension Client {
   /// The servers' record of an allocation with this client's newest knowledge in it; nil for one that is not here.
   public func allocation(_ id: Identifier) async -> Allocation? { await runners[id]?.currentAllocation }
 
+  /// Waits a moment for an allocation that the servers have just placed here.
+  public func waitForArrival(of id: Identifier) async {
+    await runnerAdded.wait(for: .seconds(2)) { runners[id] != nil }
+  }
+
   /// What an allocation uses.
   /// - Parameter task: one task only.
   public func usage(
@@ -147,10 +152,11 @@ extension Client {
   /// - Throws: `.notFound`, `.invalid`, or `.conflict` when the task does not run.
   public func session(
     inAllocation id: Identifier, _ request: ExecRequest
-  ) async throws(ClientError) -> ExecSession {
+  ) async throws(ClientError) -> any TaskSession {
     if configuration.disablesRemoteExec {
       throw ClientError(.forbidden, "this node lets nobody run commands in its tasks (client { disable_remote_exec })")
     }
+    if request.attaches { return try await runner(id).attach(request) }
     return try await runner(id).session(request)
   }
 

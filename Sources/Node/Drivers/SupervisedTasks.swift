@@ -56,20 +56,22 @@ public struct SupervisedTasks: Sendable {
   func start(
     _ task: TaskStart, sandbox: Sandbox, notes: [String] = [], volumes: [OpenFile] = []
   ) async throws(DriverError) -> TaskHandle {
-    defer { withExtendedLifetime(volumes) {} }
+    let files: [OpenFile] = volumes + (task.streams?.files ?? [])
+    defer { withExtendedLifetime(files) {} }
     let allocation: String = task.directories.allocation
     let fitted: (sandbox: Sandbox, notes: [String]) = try await sandbox.fittedToRoot(of: task)
-    let notes: [String] = notes + fitted.notes
     var sandbox: Sandbox = await fitted.sandbox.followingHost(around: [allocation, link.directory], except: allocation)
     sandbox = try await HostMemory.covered(in: sandbox, of: task)
+    let notes: [String] = try notes + fitted.notes + sandbox.confine(task)
     let logs =
-      task.logs.disabled
+      task.logs.disabled || task.streams != nil
       ? nil
       : LogSpec(
         directory: task.logs.directory, task: task.taskName, maxFiles: UInt32(clamping: task.logs.maxFiles),
         maxFileBytes: UInt64(clamping: task.logs.maxFileBytes))
     var spec = TaskSpec(id: task.attemptID.description, sandbox: sandbox, logs: logs)
     spec.secretVariables = task.secretVariables
+    (spec.isAttached, spec.terminal) = (task.streams != nil, task.streams?.terminal)
     let secrets = task.directories.secretsMount.flatMap { $0.hostPath == nil ? $0 : nil }
     do throws(SystemError) {
       try secrets?.shift(to: sandbox.userNamespace)
@@ -78,7 +80,7 @@ public struct SupervisedTasks: Sendable {
     }
     do throws(SupervisorError) {
       let status = try await link.start(
-        spec, mounts: (secrets.map { [$0.number] } ?? []) + volumes.map { $0.descriptor.number })
+        spec, mounts: (secrets.map { [$0.number] } ?? []) + files.map { $0.descriptor.number })
       return TaskHandle(
         driver: driver, id: spec.id, pid: Int(status.pid), startedAt: Timestamp(nanoseconds: status.startedNanoseconds),
         memoryBytes: Int(clamping: sandbox.limits.memoryBytes ?? 0), notes: notes + status.notes)

@@ -2,6 +2,7 @@ public import Codec
 public import Devices
 public import Isolation
 public import Linux
+public import Net
 
 /// Runs tasks of one kind on this node. Every call may be repeated after a crash of the agent: the driver looks at what
 /// exists before it makes anything.
@@ -29,7 +30,7 @@ public protocol TaskDriver: Sendable {
     -> TaggedImage?
 
   /// What the image tag in an interpolated `config` block stands for now.
-  func lookUpImage(_ config: JSONObject) async throws(DriverError) -> TaggedImage?
+  func lookUpImage(_ config: JSONObject, guardedBy dialGuard: DialGuard?) async throws(DriverError) -> TaggedImage?
 
   /// Throws if this node is sure to refuse the start of a prepared task. It changes nothing, and `task` has no network,
   /// volumes or devices yet.
@@ -180,6 +181,10 @@ public struct TaskStart: Sendable {
   public var userNamespace: UserNamespace?
   /// Why the task needs the host's own ids unless its job insists on others; nil when nothing it asks for does.
   public var hostIDsReason: String?
+  /// Whether its namespace has strict isolation.
+  public var isStrict: Bool = false
+  /// Whether a network policy refuses some of its connections.
+  public var isFiltered: Bool = false
   /// Ids above 65535 that own its templates or files in its volumes.
   public var namedIDs: [UInt32] = []
   /// The host ids that the node gives to allocations.
@@ -205,6 +210,8 @@ public struct TaskStart: Sendable {
   public var secretVariables: [String] = []
   /// Set for an external driver.
   public var details: TaskDetails?
+  /// Set for an attached task, which only a `SupervisedDriver` gets.
+  package var streams: TaskStreams?
 
   /// Makes a start request.
   public init(

@@ -1,4 +1,5 @@
 public import Codec
+public import Net
 
 /// What a driver needs to prepare a task's start.
 public struct TaskPreparationRequest: Sendable {
@@ -14,6 +15,10 @@ public struct TaskPreparationRequest: Sendable {
   public var digests: [String: String] = [:]
   /// Whether a digest that the registry has dropped is an error. Otherwise the tag is pulled.
   public var insistsOnDigest: Bool = false
+  /// Where a pull may connect; nil for anywhere.
+  public var dialGuard: DialGuard?
+  /// Whether its namespace has strict isolation.
+  public var isStrict: Bool = false
 
   /// Makes a request.
   public init(allocationID: Identifier, taskName: String, config: JSONObject, directories: TaskDirectories) {
@@ -50,7 +55,9 @@ extension TaskDriver {
   ) async throws(DriverError) -> TaggedImage? { nil }
 
   /// See `TaskDriver`.
-  public func lookUpImage(_ config: JSONObject) async throws(DriverError) -> TaggedImage? { nil }
+  public func lookUpImage(_ config: JSONObject, guardedBy dialGuard: DialGuard?) async throws(DriverError)
+    -> TaggedImage?
+  { nil }
 
   /// See `TaskDriver`.
   public func checkStart(_ task: TaskStart) async throws(DriverError) {}

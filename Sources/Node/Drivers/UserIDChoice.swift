@@ -26,6 +26,7 @@ struct UserIDChoice {
   init(for task: TaskStart, hostProblem: String?, allowsHostIDs: Bool) {
     (self.task, self.hostProblem) = (task, hostProblem)
     if !allowsHostIDs { refusal = "which this node gives to none (plugin option allow_host_userns = false)" }
+    if task.isStrict { refusal = "which the strict isolation of its namespace does not allow" }
   }
 
   /// Why the allocation has no ids for this task, whatever its driver's options are.

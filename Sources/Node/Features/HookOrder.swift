@@ -18,11 +18,14 @@ extension NodeFeatures {
     let sockets: ConsulSocketsHook = ConsulSocketsHook(consul)
     let meshSources: MeshSources = MeshSources(consul: consul, services: consulServices, builtIn: mesh)
     let rollout: TemplateRolloutHook = TemplateRolloutHook(servers: servers, memory: RolloutMemory())
+    let egress: EgressHook = EgressHook(networks, feed: feed, catalog: catalog)
     let allocation: [any AllocationHook] = [
+      NamespaceHook(staticVolumes: Set(configuration.hostVolumes.keys)),
       NamedServicesHook(catalog),
       PortHook(networks, configuration),
       CSIVolumeHook(csi),
       NetworkHook(networks, configuration),
+      egress,
       services,
       consulServices,
       sockets,
@@ -60,6 +63,7 @@ extension NodeFeatures {
         DriverHook(servers: servers),
         BorrowedDeviceHook(devices),
         TaskNetworkHook(networks, configuration),
+        TaskEgressHook(egress),
         ResolverHook(networks),
         BuiltInProxyHook(meshSources),
         TaskServicesHook(services),

@@ -41,7 +41,7 @@ package actor NodeFeatures {
   let catalog: BuiltInCatalog?
   /// Present along with the catalog.
   let mesh: BuiltInMesh?
-  private let feed: CatalogFeed
+  let feed: CatalogFeed
   private let dnsStandby: DNSStandby?
   private let dnsFile: DNSCatalogFile
   private let configuration: ClientConfiguration
@@ -129,6 +129,7 @@ package actor NodeFeatures {
 
   package func describe(_ node: inout Node) async {
     node.attributes[WorkloadIdentity.nodeAttribute] = "true"
+    node.attributes[Namespace.strictAttribute] = "true"
     node.attributes.merge(vaults.attributes) { _, new in new }
     await networks.describe(&node)
     // By these, jobs name their node and datacenter to Consul.

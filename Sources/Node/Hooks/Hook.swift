@@ -44,6 +44,8 @@ package protocol AllocationHook: Hook {
   /// A new agent takes over an allocation that has not ended. The agent's start waits for it.
   func restore(in context: isolated any HookContext) async
 
+  /// A task's process has ended. The task still takes events.
+  func taskIsExiting(in context: isolated any HookContext) async
   /// Undoes `prerun` after the last task has ended, in reverse order. It also runs if `prerun` failed or never ran, and
   /// again in each later agent until the allocation is garbage collected.
   func postrun(in context: isolated any HookContext) async throws(HookFailure)
@@ -151,6 +153,7 @@ extension AllocationHook {
   package func prerun(in context: isolated any HookContext) async throws(HookFailure) {}
   package func restore(in context: isolated any HookContext) async {}
   package func apply(to results: inout AllocationResults) {}
+  package func taskIsExiting(in context: isolated any HookContext) async {}
   package func postrun(in context: isolated any HookContext) async throws(HookFailure) {}
 }
 

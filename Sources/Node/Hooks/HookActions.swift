@@ -10,6 +10,13 @@ extension HookContext {
   /// Records an event of a task.
   package func report(_ event: TaskEvent, of name: String) { handle(.task(name, .report(event))) }
 
+  /// Ends all tasks as failed, for breaking a limit of the operator's. So the job's `shutdown_delay` does not apply.
+  package func failTasks(with event: TaskEvent) {
+    for name in machine.order { handle(.task(name, .kill(event: event, fails: true))) }
+    // The group's delay, and then the task's.
+    for name in machine.order + machine.order { handle(.timer(.task(name, .shutdownDelay))) }
+  }
+
   /// Writes a token to a file of the task.
   /// - Parameter path: as a job writes it, such as `secrets/nomad_token`.
   package func write(token: String, to path: String, of task: HookTask) async throws(HookFailure) {

@@ -1,6 +1,7 @@
 package import Codec
 package import Drivers
 package import Model
+package import Net
 package import Workload
 
 /// What the hooks of an allocation pass on to later hooks and to the runner.
@@ -13,10 +14,15 @@ package struct AllocationResults {
   package var checks: [CheckResult] = []
   /// Whether a real Consul runs some of its checks.
   package var hasExternalChecks: Bool = false
+  /// See `HookContext.dialGuard`.
+  package var makeDialGuard: (@Sendable (DialPurpose, AllocationPlan, [OwnNetwork]) -> DialGuard?)?
 
   package init() {}
 
 }
+
+/// Why the agent connects somewhere for a job.
+package enum DialPurpose: Sendable { case artifact, check, image }
 
 /// The same of a task's hooks.
 package struct TaskResults {
@@ -68,6 +74,11 @@ extension HookContext {
     var directories: TaskDirectories = directory.task(name)
     directories.secretsMount = results(of: name).secrets
     return directories
+  }
+
+  /// What keeps the agent within the job's fences; nil if there are none.
+  package func dialGuard(for purpose: DialPurpose) -> DialGuard? {
+    results.makeDialGuard?(purpose, plan, Array(ownNetworks.values))
   }
 
   /// The namespaces that are set up, by task; the allocation's under the empty name.

@@ -30,11 +30,14 @@ public struct Plan: Sendable, Equatable {
   let filtering: Step?
   /// Whether its filter is one of the built-in ones and lets 32-bit programs run.
   public let filtersForeignABI: Bool
+  /// Of the terminal that a caller attaches to.
+  private(set) var terminalSize: TerminalSize?
 
   /// Checks a sandbox and lists its steps.
   ///
+  /// - Parameter terminal: gives the task a terminal, and with it the init of a container, which shares its session.
   /// - Throws: SandboxError naming the part that cannot be had, before anything is done.
-  public init(_ sandbox: Sandbox) throws(SandboxError) {
+  public init(_ sandbox: Sandbox, terminal: TerminalSize? = nil) throws(SandboxError) {
     var sandbox: Sandbox = sandbox
     sandbox.applySearchPaths()
     try Self.check(sandbox)
@@ -59,11 +62,10 @@ public struct Plan: Sendable, Equatable {
     // After the user: the pipes are given to it, so that it can open /dev/stdout.
     steps.append(.streams)
     // The init gives the command one. It needs none itself, and the kernel keeps 3 KB for each.
-    if !sandbox.usesInit || sandbox.image != nil { steps.append(.session) }
-    if let image = sandbox.image {
-      if image.keepsInputOpen { steps.append(.image(.openInput)) }
-      if image.hasTerminal { steps.append(.image(.terminal)) }
-    }
+    let usesInit: Bool = sandbox.usesInit && sandbox.image == nil && terminal == nil
+    if !usesInit { steps.append(.session) }
+    if sandbox.image?.keepsInputOpen == true { steps.append(.image(.openInput)) }
+    if sandbox.image?.hasTerminal == true || terminal != nil { steps.append(.image(.terminal)) }
     // What a task may not use up is not for building it. Only root can raise them.
     steps += sandbox.resourceLimits.map { .resourceLimit($0) }
     steps += try Self.identity(of: sandbox)
@@ -87,7 +89,8 @@ public struct Plan: Sendable, Equatable {
     self.steps = steps
     cloneNamespaces = sandbox.namespaces.subtracting([.cgroup, .user])
     limits = sandbox.limits
-    usesInit = sandbox.usesInit && sandbox.image == nil
+    self.usesInit = usesInit
+    terminalSize = terminal
     // The filters that every child has, and the device rules that its cgroup was made with.
     let hasCommonFilter = sandbox.seccomp == .unconfined || sandbox.seccomp == .standard
     let hasCommonDevices = sandbox.limits.devices == DeviceRule.standard
@@ -96,7 +99,7 @@ public struct Plan: Sendable, Equatable {
     let hasPrivateMounts = sandbox.mounts.allSatisfy { $0.propagation == .private }
     canBegin =
       sandbox.root != nil && sandbox.namespaces.isSuperset(of: [.mount, .pid]) && hasCommonFilter && hasCommonDevices
-      && hasPrivateMounts && sandbox.image == nil && sandbox.usesInit && sandbox.lowPorts == nil
+      && hasPrivateMounts && usesInit && sandbox.lowPorts == nil
     hasOwnRoot = sandbox.root != nil
     hasImage = sandbox.image != nil
     hasOwnIDs = sandbox.userNamespace != nil

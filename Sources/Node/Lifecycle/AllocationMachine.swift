@@ -242,7 +242,7 @@ package struct AllocationMachine: Sendable {
         return failed ? (.failed, "Failed to prepare") : (.complete, "The allocation was stopped before it began")
       }
       if failed { return (.failed, "Failed tasks") }
-      return (.complete, ranOutOfTime ? "allocation exceeded max_run_duration" : "All tasks have completed")
+      return (.complete, ranOutOfTime ? Allocation.outOfTime : "All tasks have completed")
     }
     if failed || machines.contains(where: { $0.isRunning || $0.mayHaveProcess && $0.attempt > 0 && $0.killAsked }) {
       return (.running, "Tasks are running")

@@ -2,7 +2,7 @@ internal import CNetlink
 internal import Net
 
 /// An attribute of a message to the kernel.
-struct Attribute {
+struct Attribute: Sendable {
   let type: Int32
   let payload: [UInt8]
   /// Attributes that follow the payload inside this one.
@@ -34,19 +34,28 @@ struct Attribute {
 struct Attributes {
   private var payloads: [Int32: [UInt8]] = [:]
 
-  init(_ bytes: some Sequence<UInt8>) {
+  init(_ bytes: some Sequence<UInt8>) { payloads = Dictionary(Self.split(bytes)) { _, last in last } }
+
+  /// The elements of an attribute that is a list.
+  func list(_ type: some BinaryInteger) -> [Attributes] { Self.split(bytes(type) ?? []).map { Attributes($1) } }
+
+  private static func split(_ bytes: some Sequence<UInt8>) -> [(Int32, [UInt8])] {
     var bytes = Array(bytes)
-    var found: [Int32: [UInt8]] = [:]
+    var found: [(Int32, [UInt8])] = []
     bytes.withUnsafeMutableBytes { buffer in
       var remaining = Int32(clamping: buffer.count)
       var next = buffer.baseAddress?.assumingMemoryBound(to: nlattr.self)
       while let attribute = next, nla_ok(attribute, remaining) != 0 {
-        found[nla_type(attribute)] = Array(
-          UnsafeRawBufferPointer(start: nla_data(attribute), count: Int(nla_len(attribute))))
+        found.append(
+          (
+            nla_type(attribute),
+            Array(
+              UnsafeRawBufferPointer(start: nla_data(attribute), count: Int(nla_len(attribute))))
+          ))
         next = nla_next(attribute, &remaining)
       }
     }
-    payloads = found
+    return found
   }
 
   func bytes(_ type: some BinaryInteger) -> [UInt8]? { payloads[Int32(truncatingIfNeeded: type)] }

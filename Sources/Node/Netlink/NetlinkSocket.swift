@@ -44,7 +44,7 @@ final class NetlinkSocket {
   }
 
   /// Sends nftables messages as one transaction, and waits for its outcome.
-  func transact(_ messages: [(type: Int32, flags: Int32, attributes: [Attribute])], family: Int32, to purpose: Purpose)
+  func transact(_ messages: [Nftables.Message], family: Int32, to purpose: Purpose)
     throws(SystemError)
   {
     var bytes: [UInt8] = []
@@ -62,6 +62,10 @@ final class NetlinkSocket {
         nfgenmsg(nfgen_family: UInt8(family), version: 0, res_id: 0), message.attributes)
     }
     try append(NFNL_MSG_BATCH_END, 0, batch, [])
+    // A transaction is one datagram, and one that failed has left an answer to each of its messages.
+    var size: Int32 = Int32(clamping: bytes.count + 4096)
+    if size > 32 << 10 { setsockopt(nl_socket_get_fd(socket), SOL_SOCKET, SO_SNDBUFFORCE, &size, 4) }
+    defer { while recv(nl_socket_get_fd(socket), &size, 4, Int32(MSG_DONTWAIT)) >= 0 || errno == ENOBUFS {} }
     guard nl_sendto(socket, &bytes, bytes.count) >= 0 else {
       throw SystemError(purpose.operation, purpose.object, Errno(rawValue: errno))
     }

@@ -78,6 +78,7 @@ package struct AttachmentPlanner {
   ) throws(ClientError) -> AttachmentRequest {
     var request = AttachmentRequest(id: id, mode: try Self.mode(named: mode))
     request.tenant = plan.allocation.namespace
+    request.isIsolated = plan.namespace.isStrict
     for port in ports { request.ports += try mappings(of: port, on: addresses(of: port, isOfGroup: isOfGroup)) }
     request.ownAddresses = Set(ports.compactMap { IPAddress($0.hostIP) })
     // A name that `CNI_ARGS` cannot carry is left out: the job is valid, and most plugins never read it.

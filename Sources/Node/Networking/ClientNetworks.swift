@@ -30,12 +30,12 @@ package final class ClientNetworks: Sendable {
     var reconciled: Signal.Mark?
   }
 
-  private let manager: NetworkManager
-  private let configuration: NetworkConfiguration
+  let manager: NetworkManager
+  let configuration: NetworkConfiguration
   private let log: Logger
   package let dns: DNSServer = DNSServer()
   /// Threads of its own: a plugin that hangs must not hold up the set-up of other tasks.
-  private let pool: BlockingPool = BlockingPool(named: "network", threads: 32)
+  let pool: BlockingPool = BlockingPool(named: "network", threads: 32)
   /// Notified when firewall rules are deleted, by whomever.
   private let deletions: Signal = Signal()
   private let state: Mutex<State> = Mutex(State())
@@ -234,6 +234,9 @@ package final class ClientNetworks: Sendable {
   /// The bridge's address, as text.
   var gateway: String { configuration.bridge.gateway?.description ?? "" }
 
+  /// The bridge's subnets.
+  var subnets: [String] { [configuration.bridge.subnet, configuration.subnetIPv6].filter { !$0.isEmpty } }
+
   /// Begins to look at what the host supports. `describe` waits for it, but only a few seconds if plugins hang.
   package func beginProbe() {
     let deadline = Task<Void, Never> { await sleep(for: .seconds(5)) }
@@ -266,6 +269,7 @@ package final class ClientNetworks: Sendable {
     guard let support = state.withLock({ $0.support }) else { return }
     for (name, version) in support.pluginVersions { node.attributes["plugins.cni.version.\(name)"] = version }
     for (name, problem) in Self.problems(support) { node.attributes[NetworkAttribute.problemPrefix + name] = problem }
+    if support.policyProblem == nil { node.attributes[NetworkAttribute.policy] = "true" }
     guard support.namespaceProblem == nil else { return }
     for mode in (support.bridgeProblem == nil ? ["bridge"] : []) + support.networks.sorted().map({ "cni/\($0)" }) {
       var network = NetworkResource()
@@ -282,6 +286,7 @@ package final class ClientNetworks: Sendable {
   private static func problems(_ support: HostSupport) -> [String: String] {
     var problems = Dictionary(uniqueKeysWithValues: support.networkProblems.map { ("cni/\($0.key)", $0.value) })
     problems["bridge"] = support.namespaceProblem ?? support.bridgeProblem
+    if support.namespaceProblem == nil { problems["policy"] = support.policyProblem }
     if let problem = support.namespaceProblem {
       for name in support.networks { problems["cni/\(name)"] = problem }
     }

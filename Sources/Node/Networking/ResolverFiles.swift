@@ -20,6 +20,8 @@ package struct ResolverFiles {
   var servesDNS: Bool = false
   /// Whether the client answers for the domain `consul`.
   var answersCatalog: Bool = false
+  /// Whether a network policy has to see every query.
+  var hasPolicy: Bool = false
 
   /// Whether the task is in the group's namespace.
   var isInGroup: Bool = false
@@ -86,7 +88,9 @@ package struct ResolverFiles {
 
   /// Whether the task is to ask the client: for the catalog, or for a name server of the host that it cannot reach from its
   /// namespace.
-  func needsRelay(to host: ResolverConfiguration) -> Bool { asksCatalog || usesHostServers && host.hasLoopbackServer }
+  func needsRelay(to host: ResolverConfiguration) -> Bool {
+    asksCatalog || usesHostServers && (hasPolicy || host.hasLoopbackServer)
+  }
 
   /// The text of `/etc/resolv.conf`; nil when the one in the task's root will do.
   /// - Parameters:
@@ -100,7 +104,8 @@ package struct ResolverFiles {
       network.dns = dns
       if let problem = network.problemsWithNames(where: { _ in true }).first { throw ClientError(.invalid, problem) }
     }
-    let base = isReplaced ? host.outsideOfHost(relay: relay, upstream: upstream) : host
+    var base = isReplaced ? host.outsideOfHost(relay: relay, upstream: upstream) : host
+    if hasPolicy, let relay { base.servers = [relay] }
     return overrides.reduce(base) { $0.overridden(by: $1) }.text
   }
 }

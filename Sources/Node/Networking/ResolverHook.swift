@@ -58,6 +58,7 @@ package final class ResolverHook: TaskHook {
     if !files.extraHosts.isEmpty { files.gateway = networks.gateway }
     files.servesDNS = context.plan.ports.contains { files.network?.containerPort(of: $0) == 53 }
     files.answersCatalog = networks.dns.answersCatalog
+    files.hasPolicy = context.plan.namespace.egressMode != .allow
     return files
   }
 }

@@ -11,6 +11,7 @@ internal import LogForwarding
 package import Model
 internal import ServerConnection
 internal import Storage
+internal import TaskAccess
 package import Workload
 
 /// Runs one allocation: the shell around `AllocationMachine`. It carries out what the machine asks for (directories,
@@ -35,6 +36,8 @@ package actor AllocationRunner: HookContext {
   package var plan: AllocationPlan
   package var machine: AllocationMachine
   var handles: [String: TaskHandle] = [:]
+  /// Of the tasks that wait for a caller, by name.
+  let attachments: [String: TaskAttachment]
   var timers: [AllocationMachine.Timer: Task<Void, Never>] = [:]
   /// Which of the timers set for a purpose is the valid one.
   var timerNumbers: [AllocationMachine.Timer: Int] = [:]
@@ -74,6 +77,8 @@ package actor AllocationRunner: HookContext {
     self.allocation = allocation
     self.context = context
     plan = try AllocationPlan(allocation)
+    let attached: [JobTask] = plan.group.tasks.filter { $0.meta[TaskStreams.metaKey] == "true" }
+    attachments = Dictionary(attached.map { ($0.name, TaskAttachment()) }) { first, _ in first }
     machine = plan.machine(maxKillTimeout: context.configuration.maxKillTimeout)
     machine.isStandby = allocation.isStandby
     hooks = HookSet(context.makeHooks(context.configuration), tasks: machine.order)
@@ -163,6 +168,7 @@ package actor AllocationRunner: HookContext {
     if let wait = unsettledTasks.values.min() { setTimer(.settled, after: wait) }
     report()
     for effect in effects { perform(effect) }
+    updateAttachments(after: input)
     undoEndedAttempts()
     reportChecks()
   }

@@ -1,6 +1,7 @@
 internal import Async
 internal import Codec
 internal import Linux
+internal import Model
 internal import Synchronization
 internal import Workload
 
@@ -79,9 +80,12 @@ package final class DiskWatch: Sendable {
     for (id, entry) in state.withLock({ $0.entries }) {
       if let stoppedAt = entry.stoppedAt {
         if now - stoppedAt > Self.collectionNanoseconds { remove(id) }
-      } else if isUrgent
-        ? now >= entry.urgentlyDue : now >= entry.due && (isEnforced || !entry.canWait(under: before, now: now))
-      {
+      } else if now >= (isUrgent ? entry.urgentlyDue : entry.due) {
+        if !isUrgent, !isEnforced, entry.canWait(under: before, now: now),
+          await entry.runner?.plan.namespace.isStrict != true
+        {
+          continue
+        }
         await measure(id, entry.runner)
         state.withLock { $0.entries[id]?.seen = before }
       }

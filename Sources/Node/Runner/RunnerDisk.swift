@@ -23,13 +23,15 @@ extension AllocationRunner {
     let unlinked: UnlinkedFiles = UnlinkedFiles(
       tasks: handles.values.filter { $0.pid > 0 }.map { Int32(clamping: $0.pid) },
       group: context.configuration.supervisorCgroup)
-    let use: DiskUse = await BlockingPool.node.run { [directory, tasks = machine.order] in
+    // Without its tasks' names, what containers write counts like every other file.
+    let use: DiskUse = await BlockingPool.node.run {
+      [directory, tasks = plan.namespace.isStrict ? [] : machine.order] in
       DiskUse(of: directory, tasks: tasks, unlinked: unlinked)
     }
     guard !isDestroyed, !machine.finished else { return nil }
     let (isFirst, exceeded): (Bool, Bool) = (diskUse == nil, exceedsDisk)
     diskUse = use
-    if context.configuration.enforcesEphemeralDisk, use.breaks(limit: diskLimit) {
+    if context.configuration.enforcesEphemeralDisk || plan.namespace.isStrict, use.breaks(limit: diskLimit) {
       stop(for: .enforced)
     } else if exceedsDisk, !exceeded {
       warnOfDisk(use, isFirst: isFirst)
@@ -40,13 +42,10 @@ extension AllocationRunner {
 
   /// All tasks end as failed: they share what is taken, and whose it is cannot be told.
   func stop(for reason: DiskUse.Consequence) {
-    guard !isDestroyed, !machine.isStopping, let diskUse else { return }
+    guard !isDestroyed, !machine.isStopping || plan.namespace.isStrict, let diskUse else { return }
     let event: TaskEvent = diskUse.event(reason, limitMB: diskLimitMB, at: Moment.now.wall)
     log.warn("stopping the allocation for its use of the disk", ["reason": event.displayMessage])
-    for name in machine.order {
-      guard let task = machine.members[name]?.machine, !task.isDead, !task.killAsked else { continue }
-      handle(.task(name, .kill(event: event, fails: true)))
-    }
+    failTasks(with: event)
   }
 
   private func warnOfDisk(_ use: DiskUse, isFirst: Bool) {

@@ -100,12 +100,21 @@ extension AllocationRunner {
     handle(.signal(tasks: names, signal, reason: "User requested signal"))
   }
 
+  /// Takes the rules of a namespace, if they are its own and new.
+  package func update(_ rules: Namespace) {
+    guard rules.name == allocation.namespace, rules != allocation.namespaceRules, !machine.finished else { return }
+    allocation.namespaceRules = rules
+    plan = (try? AllocationPlan(allocation)) ?? plan
+    updateHooks()
+    storeAllocation()
+  }
+
   /// What the image tags of some of its tasks stand for now, by the full name of the image.
   package func lookUpImages(of names: [String]) async throws(ClientError) -> [String: String] {
     var digests: [String: String] = [:]
     for task in names.compactMap(hookTask) {
       do throws(DriverError) {
-        guard let image = try await task.driver.lookUpImage(config(of: task)),
+        guard let image = try await task.driver.lookUpImage(config(of: task), guardedBy: dialGuard(for: .image)),
           redacted(image.name, of: task.name) == image.name
         else { continue }
         digests[image.name] = image.digest

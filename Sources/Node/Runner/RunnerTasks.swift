@@ -8,6 +8,7 @@ internal import Lifecycle
 internal import Log
 internal import Model
 internal import Storage
+internal import TaskAccess
 package import Workload
 
 /// Starts tasks, waits for their ends and ends them, through their drivers.
@@ -91,6 +92,7 @@ extension AllocationRunner {
     let attemptID = AttemptID(allocation: id, task: name, attempt: attempt).description
     request.resources.cores = await context.cores.enter(attemptID, cores: request.resources.cores)
     do throws(DriverError) {
+      request.streams = try await streams(of: name, driver)
       let handle = try await driver.start(request)
       handles[name] = handle
       await context.cores.started(attemptID)
@@ -109,6 +111,8 @@ extension AllocationRunner {
   }
 
   func watchExit(_ name: String, _ handle: TaskHandle, _ driver: any TaskDriver) {
+    // Its caller has gone, or was attached to an earlier agent.
+    if attachments[name]?.started(handle) == false { Task { try await driver.kill(handle) } }
     Task { [weak self] in
       var backoff: Backoff = Backoff(first: .milliseconds(100), limit: .seconds(5))
       while true {
@@ -133,7 +137,8 @@ extension AllocationRunner {
     !isDestroyed && handles[name]?.id == handle.id
   }
 
-  func ended(_ name: String, _ handle: TaskHandle, _ outcome: TaskOutcome) {
+  func ended(_ name: String, _ handle: TaskHandle, _ outcome: TaskOutcome) async {
+    for hook in hooks.allocation { await hook.taskIsExiting(in: self) }
     guard isStillOurs(name, handle) else { return }
     self.handle(.task(name, .exited(outcome)))
   }

@@ -259,7 +259,8 @@ package actor ServerLink {
 
   /// Whoever leads after an outage waits for every node as long as it granted a heartbeat: this one is back in half of that.
   private var longestDelay: Duration {
-    guard let heartbeat else { return Self.retryDelays.longest }
+    // An agent that has just started may run tasks too, and assumes the default.
+    guard let heartbeat else { return .seconds(5) }
     return max(Self.retryDelays.first, min(Self.retryDelays.longest, .nanoseconds(heartbeat.ttl.count / 2)))
   }
 

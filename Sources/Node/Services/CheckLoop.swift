@@ -22,7 +22,8 @@ extension ServiceProbe {
             await $1.runScriptCheck(command, in: task, timeout: .nanoseconds(check.timeout.count))
           }
         } else {
-          outcome = await ask(check)
+          guard let dialGuard = await hook({ $1.dialGuard(for: .check) }) else { return }
+          outcome = await ask(check, guardedBy: dialGuard)
         }
         // The service is being stopped, so a failure means nothing.
         guard let outcome, !Task.isCancelled else { return }

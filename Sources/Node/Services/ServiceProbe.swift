@@ -30,7 +30,7 @@ package struct ServiceProbe: Sendable {
   }
 
   /// Asks once; the answer is there within the check's timeout. Ends early when the task is cancelled.
-  func ask(_ check: PlannedCheck) async -> CheckBoard.Outcome {
+  func ask(_ check: PlannedCheck, guardedBy dialGuard: DialGuard? = nil) async -> CheckBoard.Outcome {
     let host = check.address.contains(":") ? "[\(check.address)]" : check.address
     let timeout = Duration.nanoseconds(check.timeout.count)
     do throws(HTTPClientError) {
@@ -38,9 +38,9 @@ package struct ServiceProbe: Sendable {
       case .invalid(let problem): return CheckBoard.Outcome(isSuccess: false, output: "nomad: \(problem)")
       case .script: return CheckBoard.Outcome(isSuccess: false, output: "nomad: a script runs only in its task")
       case .grpc(let service, let isTLS, let skipsVerify):
-        return await askHealth(of: service, check, isTLS: isTLS, skipsVerify: skipsVerify)
+        return await askHealth(of: service, check, isTLS: isTLS, skipsVerify: skipsVerify, dialGuard)
       case .tcp:
-        try await client.connect(to: "http://\(host):\(check.port)", timeout: timeout)
+        try await client.connect(to: "http://\(host):\(check.port)", timeout: timeout, guardedBy: dialGuard)
         return CheckBoard.Outcome(isSuccess: true, output: "nomad: tcp ok")
       case .http(let path, let method, let header, let body, let isTLS, let skipsVerify):
         var request = HTTPClientRequest(
@@ -49,6 +49,7 @@ package struct ServiceProbe: Sendable {
         for (name, values) in header.sorted(by: { $0.key < $1.key }) {
           for value in values { request.headers.append(name, value) }
         }
+        request.dialGuard = dialGuard
         var tls = HTTPClientConfiguration.TLS()
         tls.skipVerify = skipsVerify
         tls.serverName = check.tlsServerName
@@ -61,8 +62,12 @@ package struct ServiceProbe: Sendable {
 
   /// Asks by gRPC's health checking protocol, at each address of the host until one can be reached.
   private func askHealth(
-    of service: String, _ check: PlannedCheck, isTLS: Bool, skipsVerify: Bool
+    of service: String, _ check: PlannedCheck, isTLS: Bool, skipsVerify: Bool, _ dialGuard: DialGuard?
   ) async -> CheckBoard.Outcome {
+    let place: HostPort = HostPort(host: check.address, port: UInt16(clamping: check.port))
+    if let refusal = dialGuard?.refusal(of: place) {
+      return CheckBoard.Outcome(isSuccess: false, output: "nomad: \(refusal)")
+    }
     let deadline = ContinuousClock.now + .nanoseconds(check.timeout.count)
     let hostName = IPAddress(check.address) == nil ? check.address : nil
     let tls = isTLS ? GRPCTLS(serverName: check.tlsServerName ?? hostName, skipsVerification: skipsVerify) : nil
@@ -74,6 +79,10 @@ package struct ServiceProbe: Sendable {
     }
     var problem = "\(check.address) has no address"
     for address in addresses {
+      if let refusal = dialGuard?.refusal(of: place, at: address.ip) {
+        problem = refusal
+        continue
+      }
       let channel = GRPCChannel(.tcp(host: address.host, port: check.port), tls: tls)
       defer { channel.close() }
       do throws(GRPCStatus) {

@@ -2,6 +2,7 @@ package import Codec
 package import Hooks
 internal import Lifecycle
 package import Model
+internal import Net
 internal import Workload
 
 /// Offers the services of the group and its tasks while those run, and runs their checks.
@@ -70,11 +71,24 @@ package final class ServicesHook: AllocationHook {
     let planner = ServicePlanner(
       plan: plan, nodeAddress: context.nodeValues["attr.unique.network.ip-address"] ?? "",
       interpolations: interpolations, networks: context.ownNetworks)
-    services = planner.services.flatMap { isExternal($0, in: context) ? [$0] : planner.withMeshEndpoint($0) }
+    services = planner.services.flatMap {
+      isExternal($0, in: context) ? [guarded($0, in: context)] : planner.withMeshEndpoint($0)
+    }
     checks.expect(services.filter { !isExternal($0, in: context) }.flatMap(\.checks))
     tasksChanged(in: context)
     // A changed check is pending again, which the machine must know before it next judges the allocation's health.
     context.checksWerePlanned()
+  }
+
+  /// Consul connects for its checks itself, so one that the job may not make is never registered.
+  private func guarded(_ service: PlannedService, in context: isolated any HookContext) -> PlannedService {
+    var service: PlannedService = service
+    for check in service.checks where check.source.type != "script" {
+      let refusal: String? = context.dialGuard(for: .check)?.refusal(
+        of: HostPort(host: check.address, port: UInt16(clamping: check.port)))
+      service.problem = service.problem ?? refusal.map { "check \"\(check.name)\": \($0)" }
+    }
+    return service
   }
 
   package func tasksChanged(in context: isolated any HookContext) {

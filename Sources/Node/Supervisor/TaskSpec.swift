@@ -11,6 +11,10 @@ public struct TaskSpec: Sendable, Equatable {
   public var logs: LogSpec?
   /// The names of variables that must not reach a disk. With any, the journal leaves them and the command's arguments out.
   public var secretVariables: [String] = []
+  /// Whether the last three descriptors of the request are its input, output and error. It has no `logs` then.
+  public var isAttached: Bool = false
+  /// With `isAttached`: the task gets a terminal. The second descriptor is a socket, over which its master is sent.
+  public var terminal: TerminalSize?
 
   /// A task.
   public init(id: String, sandbox: Sandbox, logs: LogSpec?) {

@@ -22,6 +22,9 @@ package struct AllocationPlan: Sendable {
     self.group = group
   }
 
+  /// What its namespace demands; nothing with servers of release 0.2.
+  package var namespace: Namespace { allocation.namespaceRules ?? Namespace() }
+
   package func task(_ name: String) -> JobTask? { group.tasks.first { $0.name == name } }
 
   /// The number in the allocation's name.
@@ -131,6 +134,8 @@ package struct AllocationPlan: Sendable {
     input.allocationID = allocation.id.description
     input.allocationName = allocation.name
     input.allocationIndex = index
+    input.gang = allocation.gangVariables
+    if !input.gang.isEmpty { input.gang["NOMAD_GANG_RANK"] = String(job.rank(ofGroup: group.name, index: index)) }
     input.taskName = task.name
     input.groupName = group.name
     input.jobID = job.id

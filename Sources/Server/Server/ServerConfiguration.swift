@@ -33,6 +33,8 @@ public struct ServerConfiguration: Sendable {
 
   /// What the task drivers find in a job without a node: why it cannot run, and warnings.
   public var driverFindings: @Sendable (Job) -> (problems: [String], warnings: [String]) = { _ in ([], []) }
+  /// What its tasks ask of their drivers that its namespace rules out.
+  public var namespaceProblems: @Sendable (Job, Namespace) -> [String] = { _, _ in [] }
 
   /// What new nodes must show.
   public var introduction: IntroductionConfiguration = IntroductionConfiguration()

@@ -43,6 +43,7 @@ public func fuzz(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
     precondition(URLParts(text).description.utf8.elementsEqual(text.utf8))
     precondition(!URLParts(text, anySlashes: true).hostAndPort.utf8.contains { "/?#@".utf8.contains($0) })
   case 4:
+    if let rule = EgressRule(text) { precondition(EgressRule(rule.description)?.port == rule.port) }
     if let address = IPAddress(text) {
       precondition(IPAddress(address.description) == address && SocketAddress(address, port: 1).ip == address.unmapped)
     }

@@ -68,7 +68,7 @@ import Testing
       try await server.succeeds("job", "run", try scratch.write("exit.hcl", job))
       #expect(try await server.succeeds("job", "dispatch", "-wait", "-meta", "code=0", "exit").contains("completed"))
       let failed = try await server.serai("job", "dispatch", "-wait", "-meta", "code=3", "exit")
-      #expect(failed.code == 1 && failed.output.contains("failed"), "\(failed)")
+      #expect(failed.code == 3 && failed.output.contains("failed"), "\(failed)")
 
       // The stream never ends, so its beginning is read from a pipe.
       let listen =

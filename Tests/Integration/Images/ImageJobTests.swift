@@ -51,9 +51,7 @@ private let canBuildServices: Bool =
   func nginxRedisAndPostgreSQLServeOnTheirMappedPorts() async throws {
     try await Scratch.with { scratch in
       let host = try await NetworkHost(scratch)
-      // The registry listens on the test's end of the link to that host.
-      let octets = host.managementAddress.split(separator: ".").compactMap { Int($0) }
-      let ip = "\(octets[0]).\(octets[1]).\(octets[2]).\(octets[3] - 1)"
+      let ip = host.testAddress
       let registry = try await Registry(scratch, ip: ip)
       try await pushServices(to: registry, scratch)
       let agent = try host.agent(clientSettings: "images {\n insecure_registries = [\"\(ip)\"]\n}")

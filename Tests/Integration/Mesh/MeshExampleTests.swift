@@ -36,9 +36,7 @@ struct MeshExampleTests {
 
   private func runExample(on host: NetworkHost) async throws -> Agent {
     let scratch = host.scratch
-    // The registry listens on the test's end of the link to that host.
-    let octets = host.managementAddress.split(separator: ".").compactMap { Int($0) }
-    let ip = "\(octets[0]).\(octets[1]).\(octets[2]).\(octets[3] - 1)"
+    let ip = host.testAddress
     let registry = try await Registry(scratch, ip: ip)
     let (nginx, echo) = (try await pushNginx(registry, scratch), try await pushEcho(registry, scratch))
     let agent = try host.agent(

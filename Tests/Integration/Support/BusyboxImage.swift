@@ -8,7 +8,8 @@ struct BusyboxImage {
   /// - Parameters:
   ///   - config: arguments of `umoci config`.
   ///   - layer: a script that makes the files of one more layer.
-  init(_ scratch: Scratch, config: String..., layer: String? = nil) async throws {
+  ///   - registry: where it is pushed; `archive` is then its name there.
+  init(_ scratch: Scratch, config: String..., layer: String? = nil, registry: Registry? = nil) async throws {
     let image = try await TestImage.busybox(scratch)
     try await image.addLayer(
       """
@@ -17,7 +18,8 @@ struct BusyboxImage {
       """)
     if let layer { try await image.addLayer(layer) }
     try await image.configure(["--config.volume=/data"] + config)
-    archive = try await image.archive("oci-archive")
+    archive =
+      if let registry { try await registry.push(image, as: "box:1") } else { try await image.archive("oci-archive") }
   }
 
   /// A job whose one task, of the job's name, runs a shell script in this image.
@@ -43,7 +45,7 @@ struct BusyboxImage {
         task "\(name)" {
           driver = "\(driver)"
           config {
-            image   = "oci-archive:\(archive)"
+            image   = "\(archive.first == "/" ? "oci-archive:" : "")\(archive)"
             command = "sh"
             args = ["-c", <<-EOS
     \(script)

@@ -137,3 +137,11 @@ extension Agent {
     return try #require(port?["Value"]?.intValue, "allocation \(allocation.id) has no port \(label)")
   }
 }
+
+extension NetworkHost {
+  /// The test's end of the link to the host.
+  var testAddress: String {
+    let octets = managementAddress.split(separator: ".").compactMap { Int($0) }
+    return "\(octets[0]).\(octets[1]).\(octets[2]).\(octets[3] - 1)"
+  }
+}

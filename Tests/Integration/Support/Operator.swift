@@ -1,5 +1,6 @@
 import Codec
 import HTTP
+import Linux
 import Testing
 
 /// Somebody who runs commands against one agent, with a token.
@@ -20,6 +21,37 @@ struct Operator: Sendable {
     try await agent.scratch.run(
       try Programs.path("serai"), arguments,
       environment: environment.merging(["NOMAD_ADDR": agent.address, "NOMAD_TOKEN": token]) { $1 })
+  }
+
+  /// Runs a script of bash in the scratch folder, with `serai` in its `PATH`.
+  func shell(_ script: String) async throws -> Outcome {
+    let path: String = Files.parent(of: try Programs.path("serai")) + ":/usr/bin:/bin"
+    return try await agent.scratch.run(
+      "/bin/bash", ["-e", "-o", "pipefail", "-c", script],
+      environment: environment.merging(["NOMAD_ADDR": agent.address, "NOMAD_TOKEN": token, "PATH": path]) { $1 })
+  }
+
+  /// Checks how such a script ends, and a part of its standard error.
+  func expect(
+    _ script: String, code: Int32 = 0, prints output: String? = nil, says text: String? = nil,
+    at location: SourceLocation = #_sourceLocation
+  ) async throws {
+    let outcome: Outcome = try await shell(script)
+    let isSaid: Bool = text.map { outcome.errors.contains($0) } ?? true
+    let isAsExpected: Bool = outcome.code == code && outcome.output == output ?? outcome.output && isSaid
+    #expect(isAsExpected, "\(script): \(outcome)", sourceLocation: location)
+  }
+
+  /// Somebody with these capabilities in the default namespace.
+  func granting(_ capabilities: String...) async throws -> Operator {
+    let name: String = capabilities.joined(separator: "-")
+    let rules: String = try agent.scratch.write(name, "namespace \"default\" { capabilities = \(capabilities) }")
+    try await succeeds("acl", "policy", "apply", name, rules)
+    return Operator(
+      agent: agent,
+      token: try await succeeds("acl", "token", "create", "-policy", name, "-t", "{{.SecretID}}").filter {
+        !$0.isWhitespace
+      })
   }
 
   /// What a command prints; throws if it fails.

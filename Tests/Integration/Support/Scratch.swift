@@ -113,7 +113,7 @@ final class Scratch: Sendable {
     return Outcome(status: status, output: try Files.readText(outputPath), errors: try Files.readText(errorPath))
   }
 
-  /// Starts a program that is killed when the test ends; what it prints is in a log file of its own.
+  /// Starts a program whose process group is killed when the test ends; what it prints is in a log file of its own.
   @discardableResult
   func launch(_ path: String, _ arguments: [String]) throws -> (pid: Int32, log: String) {
     let number = try Randomness.bytes(4).map { String($0) }.joined(separator: ".")
@@ -124,7 +124,7 @@ final class Scratch: Sendable {
     request.newSession = true
     let pid = try request.start()
     atEnd {
-      kill(pid, SIGKILL)
+      kill(-pid, SIGKILL)
       try await until("the killed program is reaped") {
         var status: Int32 = 0
         return waitpid(pid, &status, WNOHANG) == pid

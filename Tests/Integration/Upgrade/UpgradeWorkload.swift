@@ -103,6 +103,8 @@ struct UpgradeWorkload: Sendable {
     case web:
       let group = """
         \(networkBlock("bridge", "port \"http\" {\n static = \(port)\n to = 8000\n}", "port \"mesh\" { static = \(port + 1) }"))
+        # Without its agent, a node knows only the names that its tasks have asked for or spell out.
+        meta { peers = "\(web).service.consul" }
         service {
           name = "\(web)"
           port = "http"

@@ -43,6 +43,7 @@ public func runSimulations(_ arguments: [String]) -> Int32 {
     case "--bugs": isBugHunt = true
     case "--cluster": family = .cluster
     case "--rollouts": family = .rollouts
+    case "--quotas": family = .quotas
     case "--registers": family = .registers
     case "--elections": family = .elections
     case "--minority": family = .minority
@@ -63,12 +64,13 @@ public func runSimulations(_ arguments: [String]) -> Int32 {
 private func usage() -> Int32 {
   print(
     """
-    Usage: serai-sim [--cluster | --rollouts | --registers | --elections | --minority | --autoscaler] [--seed N | --seeds A..B]
+    Usage: serai-sim [--cluster | --rollouts | --quotas | --registers | --elections | --minority | --autoscaler] [--seed N | --seeds A..B]
                      [--seconds S] [--trace] [--messages] [--bug NAME | --bugs]
       --cluster     whole servers, worker nodes and jobs; this unless another is named
       --registers   consensus alone, with a few registers: more faults in less time
       --elections   registers, and one disturbed election after the other
       --rollouts    clusters whose nodes prepare standbys and take turns with a changing configuration
+      --quotas      the same under a quota
       --minority    registers, and only servers that the others can do without are in trouble
       --autoscaler  scaling policies under changing leaders; takes --seed, --seeds and --trace
       --seed N      one run

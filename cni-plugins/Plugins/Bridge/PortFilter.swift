@@ -8,6 +8,8 @@ package import Netlink
 package enum PortFilter {
   /// Offsets in an Ethernet frame.
   private enum Offset {
+    /// SKF_AD_OFF + SKF_AD_MARK, where a program finds the packet's mark.
+    static let mark: UInt32 = 0xFFFF_F014
     static let sourceMAC: UInt32 = 6
     static let etherType: UInt32 = 12
     static let ipv4Source: UInt32 = 26
@@ -20,6 +22,9 @@ package enum PortFilter {
     static let icmpv6Type: UInt32 = 54
     static let advertisedTarget: UInt32 = 62
   }
+
+  /// The bit of a packet's mark that says that another machine has addressed it to the bridge's subnet.
+  package static let routedMark: UInt32 = 0x1000
 
   private typealias Test = FrameTest
 
@@ -61,13 +66,14 @@ package enum PortFilter {
 
   /// Keeps from a container the packets of neighbours whose MAC address does not begin with the same four bytes.
   ///
-  /// A packet that a neighbour sends by way of the host has the bridge's MAC address and is dropped as well. Connections
-  /// to mapped ports pass, because they are masqueraded as the gateway.
+  /// A packet that a neighbour sends by way of the host has the bridge's MAC address and is dropped as well, as is one
+  /// with `routedMark`. Connections to mapped ports pass, because they are masqueraded as the gateway.
   package static func tenantIsolation(mac: MACAddress, bridge: MACAddress?, gateways: [IPNetwork]) -> [BPFInstruction] {
     var foreign: [Test] = gateways.map { gateway in
       let (isFamily, source) = gateway.family == .ipv4 ? (isIPv4, Offset.ipv4Source) : (isIPv6, Offset.ipv6Source)
       return .all([isFamily, .network(gateway, at: source), .not(.bytes(gateway.address.bytes, at: source))])
     }
+    foreign.append(.field(offset: Offset.mark, size: 4, mask: routedMark, value: routedMark))
     let linkLocal = IPNetwork(mac.linkLocalAddress, prefixLength: 10)
     let fromHost: Test = .any(bridge.map { [.bytes($0.bytes, at: Offset.sourceMAC)] } ?? [])
     foreign.append(.all([isIPv6, .network(linkLocal, at: Offset.ipv6Source), .not(fromHost)]))

@@ -35,7 +35,7 @@ extension SchedulerQuery {
     // Nothing is known of a pool that never had a node; its first one tells.
     let needed: Int =
       example.map { Trial(state: state, example: $0, blocked: blocked, now: now).neededNodes() }
-      ?? (blocked.contains { mayUsePool($0, reader) } ? 1 : 0)
+      ?? (blocked.contains { reader.mayFitQuota($0) && mayUsePool($0, reader) } ? 1 : 0)
     let starting: Int = max(0, count - nodes.count { $0.status == .ready })
     return .values([Double(max(0, needed - starting) + (includesPool ? count : 0))])
   }

@@ -20,7 +20,7 @@ public struct AllocMetric: Record {
   public var classExhausted: [String: Int] = [:]
   /// Exhausted nodes by what they were short of: `cpu`, `memory`, `disk`, a port, a device.
   public var dimensionExhausted: [String: Int] = [:]
-  /// Quota dimensions that were exhausted; always empty, quotas are not supported.
+  /// Quota dimensions that were exhausted.
   public var quotaExhausted: [String] = []
   /// By task.
   public var resourcesExhausted: [String: Resources] = [:]
@@ -74,4 +74,9 @@ public struct NodeScoreMeta: Record {
     v.field(2, "Scores", &scores)
     v.field(3, "NormScore", &normScore)
   }
+}
+
+extension AllocMetric {
+  /// Whether a placement failed for its quota before any node was found wanting.
+  public var lacksOnlyQuota: Bool { !quotaExhausted.isEmpty && nodesEvaluated == 0 }
 }

@@ -82,6 +82,12 @@ public struct Allocation: Record {
   public var imageDigests: [String: String] = [:]
   /// The digests that its deployment has agreed on, until that has succeeded.
   public var agreedImages: [String: String] = [:]
+  /// The `NOMAD_GANG_*` variables that all members have.
+  public var gangVariables: [String: String] = [:]
+  /// On a client: the `nodeRules` of its namespace, as the servers last sent them.
+  @Indirect public var namespaceRules: Namespace?
+  /// The `clientDescription` of one that is complete only because its time is over.
+  public static let outOfTime: String = "allocation exceeded max_run_duration"
   /// The answer to its last request for a turn in a template rollout.
   @Indirect public var templateOrder: TemplateOrder?
 
@@ -131,6 +137,8 @@ public struct Allocation: Record {
     v.field(141, "ImageDigests", &imageDigests, .omitEmpty)
     v.field(142, "AgreedImages", &agreedImages, .binaryOnly)
     v.field(143, "TemplateOrder", &_templateOrder, .binaryOnly)
+    v.field(144, "GangVariables", &gangVariables, .binaryOnly)
+    v.field(145, "NamespaceRules", &_namespaceRules, .binaryOnly)
   }
 }
 

@@ -12,6 +12,8 @@ public struct AllocationCondition: Record {
   public var images: [String: String] = [:]
   /// Absent until a source of its templates changes.
   @Indirect public var templates: TemplateStatus?
+  /// How often it has tried each destination that its network policy does not name.
+  public var egress: [String: Int] = [:]
 
   /// What still matters when the allocation has ended: the changes that broke it.
   public var afterEnd: AllocationCondition {
@@ -21,6 +23,7 @@ public struct AllocationCondition: Record {
       (status.failed, status.failure) = (templates.failed, templates.failure)
       kept.templates = status
     }
+    kept.egress = egress
     return kept
   }
 
@@ -34,6 +37,7 @@ public struct AllocationCondition: Record {
     v.field(3, "Preparation", &preparation)
     v.field(4, "Images", &images)
     v.field(5, "Templates", &_templates)
+    v.field(6, "Egress", &egress)
   }
 }
 

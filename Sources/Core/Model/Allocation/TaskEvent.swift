@@ -175,6 +175,8 @@ public struct TaskEventType: OpenText {
   public static let processOutOfMemory: TaskEventType = "Process OOM Killed"
   /// The allocation takes more disk than its `ephemeral_disk`. The task is stopped for it only if `fails_task` is set.
   public static let diskExceeded: TaskEventType = "Disk Resources Exceeded"
+  /// A connection or a name that the network policy does not allow.
+  public static let networkPolicy: TaskEventType = "Network Policy"
   /// A template waits, was rendered or failed.
   public static let template: TaskEventType = "Template"
   /// A workload identity or a `secret` block waits for the servers.

@@ -6,14 +6,20 @@ public struct Namespace: Record {
   public var name = ""
   /// Free text.
   public var description = ""
-  /// Name of an Enterprise quota; refused when set.
+  /// The name of the quota that limits it; empty for none.
   public var quota = ""
   /// Which task drivers and network modes jobs here may use; all when absent.
   @Indirect public var capabilities: NamespaceCapabilities?
-  /// Which node pools jobs here may use; an Enterprise feature, refused when set.
+  /// Which node pools jobs here may use; all when absent.
   @Indirect public var nodePoolConfiguration: NamespaceNodePoolConfiguration?
   /// Key and value pairs for people.
   public var meta: [String: String] = [:]
+  /// `strict` for code that is not trusted, or empty.
+  public var isolation: String = ""
+  /// Names of services, with globs, that only the namespaces which list them may use.
+  public var serviceNames: [String] = []
+  /// What its allocations may connect to; anything when absent.
+  @Indirect public var networkPolicy: NetworkPolicy?
   /// Log index at which it was created.
   public var createIndex: UInt64 = 0
   /// Log index of its last change.
@@ -32,7 +38,42 @@ public struct Namespace: Record {
     v.field(6, "Meta", &meta)
     v.field(7, "CreateIndex", &createIndex)
     v.field(8, "ModifyIndex", &modifyIndex)
+    v.field(9, "Isolation", &isolation, .omitEmpty)
+    v.field(10, "ServiceNames", &serviceNames, .omitEmpty)
+    v.field(11, "NetworkPolicy", &_networkPolicy, .omitEmpty)
   }
+
+  /// Whether its tasks get nothing of the host.
+  public var isStrict: Bool { isolation == "strict" }
+  /// What happens to connections that its policy does not name.
+  public var egressMode: NetworkPolicy.Mode { networkPolicy?.mode ?? .allow }
+  /// Whether its tasks need a sandbox and a network namespace that they cannot change.
+  public var isConfined: Bool { isStrict || egressMode == .deny }
+  /// Whether its tasks may share the host's network.
+  public var allowsHostNetwork: Bool { !isConfined && capabilities?.allows(networkMode: "host") != false }
+
+  /// Whether it has a setting that release 0.2 would drop or ignore.
+  public var hasLimits: Bool {
+    !quota.isEmpty || !isolation.isEmpty || !serviceNames.isEmpty || networkPolicy != nil
+      || nodePoolConfiguration ?? NamespaceNodePoolConfiguration() != NamespaceNodePoolConfiguration()
+  }
+
+  /// Only what a node enforces.
+  public var nodeRules: Namespace {
+    var rules: Namespace = Namespace()
+    (rules.name, rules.capabilities, rules.isolation, rules.networkPolicy) = (
+      name, capabilities, isolation, networkPolicy
+    )
+    return rules
+  }
+
+  /// The attributes that must be `true` on a node that runs its jobs.
+  public var neededAttributes: [String] {
+    (isStrict ? [Self.strictAttribute] : []) + (egressMode == .deny ? [NetworkAttribute.policy] : [])
+  }
+
+  /// `true` on clients that enforce strict isolation.
+  public static let strictAttribute: String = "serai.isolation.strict"
 }
 
 /// What jobs of a namespace may use.
@@ -56,14 +97,19 @@ public struct NamespaceCapabilities: Record {
     v.field(3, "EnabledNetworkModes", &enabledNetworkModes)
     v.field(4, "DisabledNetworkModes", &disabledNetworkModes)
   }
+
+  /// Whether the two lists let a job have this mode.
+  public func allows(networkMode mode: String) -> Bool {
+    !disabledNetworkModes.contains(mode) && (enabledNetworkModes.isEmpty || enabledNetworkModes.contains(mode))
+  }
 }
 
 /// Which pools jobs of a namespace may use.
 public struct NamespaceNodePoolConfiguration: Record {
   /// Pool of jobs that name none.
   public var `default` = ""
-  /// Only these pools may be named; globs allowed.
-  public var allowed: [String] = []
+  /// Only these pools and the default one may be named; globs allowed. Absent for all.
+  public var allowed: [String]?
   /// Pools that may not be named; globs allowed; excludes `allowed`.
   public var denied: [String] = []
 
@@ -75,5 +121,15 @@ public struct NamespaceNodePoolConfiguration: Record {
     v.field(1, "Default", &`default`)
     v.field(2, "Allowed", &allowed)
     v.field(3, "Denied", &denied)
+  }
+
+  /// The pool of jobs that name none.
+  public var defaultPool: String { `default`.isEmpty ? "default" : `default` }
+
+  /// Whether a job may name a pool. `all` has the nodes of the denied pools, so it is denied with them.
+  public func allows(_ pool: String) -> Bool {
+    if pool == defaultPool { return true }
+    if !denied.isEmpty { return pool != "all" && !denied.contains { Glob($0).matches(pool) } }
+    return allowed?.contains { Glob($0).matches(pool) } ?? true
   }
 }

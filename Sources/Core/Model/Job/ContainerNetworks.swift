@@ -44,3 +44,14 @@ extension ContainerOptions {
     addressKeys.filter { config[$0]?.stringValue?.isEmpty == false }
   }
 }
+
+extension TaskGroup {
+  /// The mode of the network that a task runs in; nil while a variable hides it.
+  public func networkMode(of task: JobTask) -> String? {
+    let shared: String = networks.first.flatMap { $0.mode.isEmpty ? nil : $0.mode } ?? "host"
+    guard ContainerOptions.drivers.contains(task.driver) else { return shared }
+    let name: String = task.config["network_mode"]?.stringValue ?? ""
+    if name.isEmpty { return shared == "host" ? "bridge" : shared }
+    return name.contains("${") ? nil : ContainerOptions.networkMode(named: name, driver: task.driver)
+  }
+}

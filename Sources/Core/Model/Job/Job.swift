@@ -17,6 +17,10 @@ public struct Job: Record {
   public var priority: Int?
   /// Place all allocations of one evaluation or none (`all_at_once`); false by default.
   public var allAtOnce: Bool?
+  /// The same, and when one allocation fails or is lost, all stop and are placed again together.
+  public var gang: Bool?
+  /// What each version waits for.
+  @Indirect public var dependency: Dependency?
   /// Datacenters that may run it, globs allowed; `["*"]`, any, by default.
   public var datacenters: [String] = []
   /// Node pool that may run it; the namespace's default, usually `default`, when absent.
@@ -124,6 +128,8 @@ public struct Job: Record {
     v.field(36, "ModifyIndex", &modifyIndex, .diffIgnore)
     v.field(37, "JobModifyIndex", &jobModifyIndex, .diffIgnore)
     v.field(38, "VersionTag", &_versionTag, .diffIgnore)
+    v.field(140, "Gang", &gang, .omitEmpty)
+    v.field(141, "Dependency", &_dependency, .omitEmpty)
   }
 }
 

@@ -19,6 +19,10 @@ public enum JobLimits {
   public static let mostOfAResource = Int(Int32.max)
   /// Most groups in a job: an allocation keeps its group's position in 16 bits.
   public static let maximumGroups: Int = Int(UInt16.max)
+  /// Most members of a gang: each has the addresses of all in its environment.
+  public static let largestGang: Int = 1024
+  /// Most jobs and groups in one `dependency` block.
+  public static let mostPrerequisites: Int = 1000
   /// Most errors or warnings reported about one job.
   public static let maximumReportedProblems: Int = 1000
   /// Weights of affinities; zero is refused besides.

@@ -6,6 +6,8 @@ public enum NetworkAttribute {
   public static let dns: String = "serai.network.dns"
   /// `true` on clients that know a container's named network and its fixed addresses.
   public static let named: String = "serai.network.named"
+  /// `true` on clients that enforce a network policy.
+  public static let policy: String = "serai.network.policy"
   /// Followed by a network mode or a file name: why the node does not offer it, and what to do.
   public static let problemPrefix: String = "unique.network.problem."
 }

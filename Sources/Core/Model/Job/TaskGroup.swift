@@ -48,6 +48,8 @@ public struct TaskGroup: Record {
   @Indirect public var consul: Consul?
   /// Superseded by `disconnect`.
   public var preventRescheduleOnLost: Bool?
+  /// What it waits for before it starts.
+  @Indirect public var dependency: Dependency?
   /// The digests that a revert or `-refresh-images` has tied tags to, by the full name of the image. Only servers set it.
   public var pinnedImages: [String: String] = [:]
 
@@ -80,6 +82,7 @@ public struct TaskGroup: Record {
     v.field(22, "Consul", &_consul)
     v.field(23, "PreventRescheduleOnLost", &preventRescheduleOnLost)
     v.field(140, "PinnedImages", &pinnedImages, [.binaryOnly, .diffIgnore])
+    v.field(141, "Dependency", &_dependency, .omitEmpty)
   }
 }
 

@@ -406,6 +406,8 @@ public struct NodeAllocationsMessage: Record {
   public var jobNumbers: [UInt64] = []
   /// Numbers of jobs that no later message refers to.
   public var releasedJobs: [UInt64] = []
+  /// The `nodeRules` of the allocations' namespaces, when they are first needed and when they change.
+  public var namespaces: [Namespace] = []
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -419,6 +421,7 @@ public struct NodeAllocationsMessage: Record {
     v.field(5, "Jobs", &jobs)
     v.field(6, "JobNumbers", &jobNumbers)
     v.field(7, "ReleasedJobs", &releasedJobs)
+    v.field(8, "Namespaces", &namespaces)
   }
 }
 

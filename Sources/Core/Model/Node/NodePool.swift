@@ -64,6 +64,8 @@ public struct SchedulerConfiguration: Record {
   public var rejectJobRegistration = false
   /// Keeps new evaluations waiting until it is set back.
   public var pauseEvalBroker = false
+  /// The order of waiting jobs; absent for the defaults.
+  @Indirect public var batchQueue: BatchQueueConfiguration?
   /// Log index at which it was created.
   public var createIndex: UInt64 = 0
   /// Log index of its last change.
@@ -81,6 +83,7 @@ public struct SchedulerConfiguration: Record {
     v.field(5, "PauseEvalBroker", &pauseEvalBroker)
     v.field(6, "CreateIndex", &createIndex)
     v.field(7, "ModifyIndex", &modifyIndex)
+    v.field(140, "BatchQueue", &_batchQueue, .omitEmpty)
   }
 }
 

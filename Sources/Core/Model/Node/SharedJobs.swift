@@ -17,9 +17,10 @@ public struct NumberedJob: Record {
   }
 }
 
-/// The receiving end of a stream of allocations: remembers the jobs that were sent and puts them into the allocations.
+/// The receiving end of a stream of allocations: remembers the jobs and namespaces that were sent and puts them into the allocations.
 public struct SharedJobReceiver: Sendable {
   private var jobs: [UInt64: Job] = [:]
+  private var namespaces: [String: Namespace] = [:]
 
   /// For the start of a stream.
   public init() {}
@@ -34,6 +35,10 @@ public struct SharedJobReceiver: Sendable {
         throw CodecError(offset: 0, problem: "an allocation refers to job number \(number), which was not sent")
       }
       resolved.allocations[place].job = job
+    }
+    for rules in message.namespaces { namespaces[rules.name] = rules }
+    for place in resolved.allocations.indices {
+      resolved.allocations[place].namespaceRules = namespaces[message.allocations[place].namespace]
     }
     for number in message.releasedJobs { jobs[number] = nil }
     return resolved

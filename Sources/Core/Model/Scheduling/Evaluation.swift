@@ -46,7 +46,7 @@ public struct Evaluation: Record {
   public var classEligibility: [String: Bool] = [:]
   /// A constraint looks at a single node's attributes, so that classes cannot tell whom a change concerns.
   public var escapedComputedClass = false
-  /// Quota that was reached; always empty, quotas are not supported.
+  /// The quota that it waits for; empty for none.
   public var quotaLimitReached = ""
   /// Whether `planAnnotations` are wanted.
   public var annotatePlan = false
@@ -137,6 +137,8 @@ public struct EvaluationTrigger: OpenText {
   public static let queuedAllocs: EvaluationTrigger = "queued-allocs"
   /// Allocations were evicted for another job and need a new place.
   public static let preemption: EvaluationTrigger = "preemption"
+  /// A dependency was met, or has failed.
+  public static let dependency: EvaluationTrigger = "dependency"
   /// A group was scaled.
   public static let jobScaling: EvaluationTrigger = "job-scaling"
   /// A node was out of reach for as long as its job allows.

@@ -165,3 +165,14 @@ extension TaskGroup {
     return services.contains(where: isNew) || tasks.contains { $0.services.contains(where: isNew) }
   }
 }
+
+extension CatalogInstance {
+  /// Removes what only those may read who may read its job.
+  public mutating func removeDetails() {
+    service.meta = [:]
+    for place in details.checks.indices {
+      service.catalog?.checks[place].output = ""
+      service.catalog?.checks[place].notes = ""
+    }
+  }
+}

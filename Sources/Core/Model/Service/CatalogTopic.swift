@@ -18,6 +18,8 @@ public struct CatalogTopic: Hashable, Sendable, CustomStringConvertible {
     case registrations
     /// For each such service of a namespace one registration that has only the name and all tags.
     case registry
+    /// The addresses and ports that the services of a namespace hold themselves, as registrations.
+    case peers
     /// The nodes of this name that are up.
     case node
     /// All nodes that are up.
@@ -45,7 +47,7 @@ public struct CatalogTopic: Hashable, Sendable, CustomStringConvertible {
     self.kind = kind
     switch kind {
     case .service, .hosts, .node, .offers: self.name = name.lowercased()
-    case .mesh, .registrations, .registry, .intentions: self.name = name
+    case .mesh, .registrations, .registry, .peers, .intentions: self.name = name
     case .names, .nodes, .datacenters, .clients, .servers: self.name = ""
     }
   }

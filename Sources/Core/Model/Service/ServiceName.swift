@@ -16,6 +16,24 @@ extension Job {
     return Self.filling(service.name, with: values)
   }
 
+  /// The names of its services that the job alone decides, in lower case.
+  /// - Parameter meshOnly: only those for which it gets a certificate of the mesh.
+  public func claimedNames(meshOnly: Bool) -> Set<String> {
+    var names: Set<String> = []
+    for place in taskGroups.indices where !meshOnly || taskGroups[place].usesMesh {
+      let group: TaskGroup = taskGroups[place]
+      for task in [nil] + group.tasks.map(Optional.some) {
+        for var service in task?.services ?? group.services where !meshOnly || service.meshRole != nil {
+          for name in [service.name] + service.linkedServices {
+            service.name = name
+            names.insert(claimedName(of: service, in: group, task).lowercased())
+          }
+        }
+      }
+    }
+    return names.filter { !$0.contains("${") }
+  }
+
   /// The variables that name the job and its parts.
   func nameValues(in group: TaskGroup, _ task: JobTask?) -> [String: String] {
     let (job, taskName) = (name ?? id, task?.name ?? "")

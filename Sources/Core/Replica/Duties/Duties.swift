@@ -13,10 +13,14 @@ struct Duties {
   enum Action {
     case propose(LogEntry)
     case notice(Notice)
+    /// A step that came to nothing. There may be more.
+    case proceed
   }
 
   var heartbeats: Heartbeats
   var evaluations = EvaluationQueue()
+  private(set) var queue: JobQueue = JobQueue()
+  private(set) var dependencies: DependencyWatch = DependencyWatch()
   var deployments = DeploymentWatch()
   var drains = NodeDrains()
   var launches: PeriodicLaunches
@@ -36,8 +40,11 @@ struct Duties {
   }
 
   /// Takes over with the state as it is.
-  mutating func begin(_ state: StateReader, now: Timestamp) {
+  mutating func begin(_ whole: State, now: Timestamp) {
+    let state: StateReader = whole.reader
     actions = []
+    queue = JobQueue(whole)
+    dependencies.begin(state)
     heartbeats.begin(state, now: now)
     evaluations.begin(state)
     deployments.begin(state)
@@ -81,10 +88,14 @@ struct Duties {
       case .row(let row) where row.table == .csiVolumes || (row.table == .csiClaims && row.isRemoval):
         evaluations.csiVolumesChanged()
         drains.markDirty()
-      case .row(let row) where row.table == .nodePools && !row.isRemoval: evaluations.rulesChanged(state)
+      case .row(let row) where [.nodePools, .namespaces, .quotas].contains(row.table) && !row.isRemoval:
+        evaluations.rulesChanged(state)
       case .row, .service, .serviceRemoved: break
       }
     }
+    queue.note(changes, state, columns)
+    dependencies.note(changes, state)
+    if !changes.freedQuotas.isEmpty { evaluations.quotasFreed(changes.freedQuotas, state) }
     if !changes.freedNodes.isEmpty { evaluations.roomAppeared(on: changes.freedNodes, columns: columns) }
   }
 
@@ -112,22 +123,45 @@ struct Duties {
       return .propose(.childJobLaunch(time))
     case nil: break
     }
+    if let action = dependencies.next(state.reader, now: now, random: &random) { return action }
     evaluations.wake(now: now)
     // An operator may have all evaluations wait.
     if state.reader.schedulerConfiguration.pauseEvalBroker { return reap(state.reader, now: now) }
-    if let update = evaluations.unblocked(columns: state.columns) { return .propose(.evaluationUpdate(update)) }
-    if let evaluation = evaluations.next() {
-      lastScheduled = ScheduledEvaluation(evaluation, now: now)
-      return .propose(
-        schedule(evaluation, state, now: now, usesStandbys: usesStandbys, random: &random, stopwatch: stopwatch))
+    return schedule(state, now: now, usesStandbys: usesStandbys, stopwatch: stopwatch) ?? reap(state.reader, now: now)
+  }
+
+  /// The scheduler's answer to the evaluation whose turn it is.
+  private mutating func schedule(_ state: State, now: Timestamp, usesStandbys: Bool, stopwatch: () -> Int64) -> Action?
+  {
+    let waiting: Evaluation? = queue.next(in: state, now: now)
+    if !queue.releasedNodes.isEmpty {
+      evaluations.roomAppeared(on: queue.releasedNodes.sorted(), columns: state.columns)
+      queue.releasedNodes = []
     }
-    return reap(state.reader, now: now)
+    if let update = evaluations.unblocked(columns: state.columns) { return .propose(.evaluationUpdate(update)) }
+    let pending: Evaluation? = evaluations.next(before: waiting, state.reader)
+    guard let evaluation = pending ?? waiting else { return nil }
+    lastScheduled = ScheduledEvaluation(evaluation, now: now)
+    let began: Int64 = stopwatch()
+    let job: Shared<Job>? = state.reader.job(JobKey(evaluation.namespace, evaluation.jobID))?.spec
+    let reservations: [Reservation] = job.map { queue.reservations(before: $0.value, in: state, now: now) } ?? []
+    let heldQuota: QuotaAmounts = job.map { queue.heldQuota(before: $0.value, in: state, now: now) } ?? QuotaAmounts()
+    var plan: PlanResult = Scheduler.schedule(
+      evaluation, state: state.reader, columns: state.columns, now: now, random: &random, usesStandbys: usesStandbys,
+      reservations: reservations, heldQuota: heldQuota
+    ).plan
+    if pending == nil, !queue.tried(evaluation, plan, state.reader) { return .proceed }
+    // The scheduler knows no clock: how long it took is written into what it has decided.
+    let spent = Nanoseconds((stopwatch() - began) / Int64(max(plan.placements.count, 1)))
+    for index in plan.metrics.indices { plan.metrics[index].allocationTime = spent }
+    return .propose(.planResult(plan))
   }
 
   /// Whether `next` may have something.
   func areDue(now: Timestamp) -> Bool {
     !actions.isEmpty || !deployments.isQuiet || !drains.isQuiet || !evaluations.isQuiet
-      || !templates.isQuiet || !purged.isQuiet || garbage.isForced || nextDeadline.map { $0 <= now } ?? false
+      || !queue.isQuiet || !dependencies.isQuiet || !templates.isQuiet || !purged.isQuiet || garbage.isForced
+      || nextDeadline.map { $0 <= now } ?? false
   }
 
   private mutating func reap(_ state: StateReader, now: Timestamp) -> Action? {
@@ -147,6 +181,7 @@ struct Duties {
     }
     consider(evaluations.nextDeadline)
     consider(deployments.nextDeadline)
+    consider(dependencies.nextDeadline)
     consider(drains.nextDeadline)
     consider(launches.nextDeadline)
     consider(garbage.nextDeadline)
@@ -189,18 +224,4 @@ extension Evaluation {
     jobID = job.id
     status = .pending
   }
-}
-
-/// The scheduler's answer to an evaluation, as the entry that makes it so.
-private func schedule(
-  _ evaluation: Evaluation, _ state: State, now: Timestamp, usesStandbys: Bool, random: inout RandomBits,
-  stopwatch: () -> Int64
-) -> LogEntry {
-  let began = stopwatch()
-  var result = Scheduler.schedule(
-    evaluation, state: state.reader, columns: state.columns, now: now, random: &random, usesStandbys: usesStandbys)
-  // The scheduler knows no clock: how long it took is written into what it has decided.
-  let spent = Nanoseconds((stopwatch() - began) / Int64(max(result.plan.placements.count, 1)))
-  for index in result.plan.metrics.indices { result.plan.metrics[index].allocationTime = spent }
-  return .planResult(result.plan)
 }

@@ -27,6 +27,7 @@ struct EvaluationQueue {
   private var toUnblock: Set<Identifier> = []
   /// The blocked ones whose jobs claim CSI volumes.
   private var waitingForVolumes: Set<Identifier> = []
+  private var waitingForQuota: Set<Identifier> = []
 
   mutating func begin(_ state: StateReader) {
     self = EvaluationQueue()
@@ -45,8 +46,11 @@ struct EvaluationQueue {
         insert(evaluation)
       }
     case .blocked:
-      blocked.insert(evaluation, state: state)
       let job: Job? = state.job(JobKey(evaluation.namespace, evaluation.jobID))?.spec.value
+      // `JobQueue` and `DependencyWatch` look after these.
+      if job?.type == .batch || evaluation.failedTGAllocs.isEmpty && job?.hasDependencies == true { return }
+      blocked.insert(evaluation, state: state)
+      if !evaluation.quotaLimitReached.isEmpty { waitingForQuota.insert(evaluation.id) }
       if job?.taskGroups.contains(where: \.hasCSIVolumes) == true { waitingForVolumes.insert(evaluation.id) }
     case .complete, .failed, .canceled: break
     }
@@ -61,6 +65,7 @@ struct EvaluationQueue {
     blocked.remove(id)
     toUnblock.remove(id)
     waitingForVolumes.remove(id)
+    waitingForQuota.remove(id)
   }
 
   private mutating func insert(_ evaluation: Evaluation) {
@@ -95,10 +100,18 @@ struct EvaluationQueue {
     }
   }
 
+  /// Less is used of these quotas.
+  mutating func quotasFreed(_ names: Set<String>, _ state: StateReader) {
+    for id in waitingForQuota {
+      guard let evaluation = blocked[id], names.contains(evaluation.quotaLimitReached) else { continue }
+      if state.mayFitQuota(evaluation) { toUnblock.insert(id) }
+    }
+  }
+
   /// A CSI volume or plugin has changed, or a claim was released.
   mutating func csiVolumesChanged() { toUnblock.formUnion(waitingForVolumes) }
 
-  /// Who may preempt, or how memory counts, is another matter now: whoever waits for room is tried again.
+  /// Who may preempt, how memory counts or what a namespace may use is another matter now: whoever waits for room is tried again.
   mutating func rulesChanged(_ state: StateReader) {
     for id in blocked.ids { if let evaluation = blocked[id] { blocked.insert(evaluation, state: state) } }
     toUnblock = Set(blocked.ids)
@@ -131,8 +144,19 @@ struct EvaluationQueue {
   }
 
   /// The next evaluation whose turn it is.
-  mutating func next() -> Evaluation? {
+  /// - Parameter queued: that of a batch job in line. It goes before new batch jobs of its priority, and before all below.
+  mutating func next(before queued: Evaluation?, _ state: StateReader) -> Evaluation? {
     guard let first = ready.first else { return nil }
+    if let queued, let own = pending[first.id] {
+      let job: Shared<Job>? = state.job(JobKey(own.namespace, own.jobID))?.spec
+      let other: Shared<Job>? = state.job(JobKey(queued.namespace, queued.jobID))?.spec
+      // A gang that starts again and the next stage of a job keep their place.
+      let continues: Bool =
+        (job?.value.gang == true || job?.value.hasStages == true)
+        && (job?.value.jobModifyIndex ?? 0) < (other?.value.jobModifyIndex ?? 0)
+      let yields: Bool = job?.value.type == .batch && !continues
+      if own.priority < queued.priority + (yields ? 1 : 0) { return nil }
+    }
     ready.removeFirst()
     return pending.removeValue(forKey: first.id)
   }

@@ -9,6 +9,9 @@ struct GarbageCollection {
   private(set) var nextDeadline: Timestamp?
   private(set) var isForced = false
 
+  /// The jobs that the current round keeps as the evidence for a dependency.
+  private var prerequisites: Set<JobKey> = []
+
   init(_ configuration: DutyConfiguration) { self.configuration = configuration }
 
   mutating func begin(now: Timestamp) { nextDeadline = now + configuration.gcInterval }
@@ -33,6 +36,7 @@ struct GarbageCollection {
     isForced = false
     nextDeadline = now + configuration.gcInterval
     var reaping = Reaping()
+    prerequisites = Self.prerequisites(in: state)
     collectEvaluations(state, now, force, &reaping)
     collectDeployments(state, now, force, &reaping)
     collectJobs(state, now, force, &reaping)
@@ -42,6 +46,14 @@ struct GarbageCollection {
       reaping.evaluations.isEmpty && reaping.allocations.isEmpty && reaping.deployments.isEmpty && reaping.jobs.isEmpty
       && reaping.nodes.isEmpty && reaping.csiPlugins.isEmpty
     return isEmpty ? nil : reaping
+  }
+
+  private static func prerequisites(in state: StateReader) -> Set<JobKey> {
+    var named: Set<JobKey> = []
+    for (key, job) in state.jobs where job.status != .dead {
+      for id in job.spec.value.prerequisiteJobs { named.insert(JobKey(key.namespace, id)) }
+    }
+    return named.union(named.compactMap { state.lastChild(of: $0)?.key })
   }
 
   /// An evaluation goes when it has ended and all its allocations have, and nothing may be rescheduled from them.
@@ -54,7 +66,7 @@ struct GarbageCollection {
       guard force || Timestamp(nanoseconds: evaluation.modifyTime) + threshold <= now else { continue }
       let job = state.job(JobKey(evaluation.namespace, evaluation.jobID))
       // A batch job that still exists needs its finished allocations: they say that the work is done.
-      if isBatch, let job, !job.isStopped { continue }
+      if isBatch, let job, !job.isStopped || prerequisites.contains(job.key) { continue }
       let allocations = state.allocations(ofEvaluation: id)
       guard allocations.allSatisfy({ canGo($0.value, state) }) else { continue }
       reaping.evaluations.append(id)
@@ -96,7 +108,7 @@ struct GarbageCollection {
     for (key, job) in state.jobs {
       let type = job.spec.value.type
       guard job.status == .dead, job.isStopped || type == .batch || type == .sysbatch else { continue }
-      if job.versions.contains(where: { $0.tag != nil }) { continue }
+      if prerequisites.contains(key) || job.versions.contains(where: { $0.tag != nil }) { continue }
       let evaluations = state.evaluations(ofJob: key)
       let allocations = state.allocations(ofJob: key)
       // It has been dead since its last allocation ended; evaluations that find nothing to do come later, too.
@@ -128,9 +140,10 @@ struct GarbageCollection {
   private func isLastFailedLaunch(_ job: StoredJob, _ state: StateReader) -> Bool {
     let key: JobKey = JobKey(job.key.namespace, job.spec.value.parentID ?? "")
     guard !job.isStopped, let parent = state.job(key), !parent.isStopped, !parent.spec.value.isParameterized,
-      state.allocations(ofJob: job.key).contains(where: {
-        [.failed, .lost].contains($0.value.clientStatus) && $0.value.nextAllocation.isNone
-      })
+      job.dependencies?.value.failed.isEmpty == false
+        || state.allocations(ofJob: job.key).contains(where: {
+          [.failed, .lost].contains($0.value.clientStatus) && $0.value.nextAllocation.isNone
+        })
     else { return false }
     // Their ids end in the time of the launch.
     return !(state.jobsByParent[key] ?? OrderedTable()).contains { name, _ in

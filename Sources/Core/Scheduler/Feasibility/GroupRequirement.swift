@@ -1,3 +1,4 @@
+import Codec
 import Model
 import State
 
@@ -41,7 +42,8 @@ struct GroupRequirement: Sendable {
     let limit: Int
   }
 
-  init(job: Job, group: TaskGroup) {
+  /// - Parameter state: adds what the job's namespace needs of a node.
+  init(job: Job, group: TaskGroup, _ state: StateReader? = nil) {
     jobName = job.id
     groupName = group.name
     count = group.count ?? 1
@@ -82,10 +84,15 @@ struct GroupRequirement: Sendable {
       needed.append(NetworkAttribute.named)
     }
     if group.needsConsulServices { needed.append(ServiceAttribute.consulServices) }
+    needed += state?.namespace(namespace)?.value.neededAttributes ?? []
     if group.usesMesh { needed.append(MeshTask.attribute) }
     if group.runsCSIPlugin { needed.append(TaskCSIPluginConfig.nodeAttribute) }
     for attribute in Set(needed).sorted() {
       plain.append(NodeConstraint(left: "${attr.\(attribute)}", operand: "=", right: "true"))
+    }
+    // Clients before 0.3 do not tell a member its rank.
+    if job.gang == true {
+      plain.append(NodeConstraint(left: "${attr.\(Node.standbyAttribute)}", operand: "is_set", right: ""))
     }
     // As a constraint, it has nodes examined one by one.
     for port in network.ports where port.hostNetworkName.isUniqueToNode {

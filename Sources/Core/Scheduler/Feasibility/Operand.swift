@@ -124,31 +124,3 @@ struct NodeAffinity: Sendable {
     weight = affinity.weight ?? 50
   }
 }
-
-/// Matches a datacenter's name against a job's `datacenters` entry, in which `*` stands for any text.
-enum DatacenterGlob {
-  static func matches(_ pattern: String, _ name: String) -> Bool {
-    let pattern = Array(pattern.utf8)
-    let name = Array(name.utf8)
-    var (at, position) = (0, 0)
-    // Where to go on after the last star when the text behind it doesn't fit: one more character belongs to the star.
-    var (starAt, starPosition): (Int?, Int) = (nil, 0)
-    while position < name.count {
-      if at < pattern.count, pattern[at] == UInt8(ascii: "*") {
-        starAt = at
-        starPosition = position
-        at += 1
-      } else if at < pattern.count, pattern[at] == name[position] {
-        at += 1
-        position += 1
-      } else if let star = starAt {
-        starPosition += 1
-        position = starPosition
-        at = star + 1
-      } else {
-        return false
-      }
-    }
-    return pattern[at...].allSatisfy { $0 == UInt8(ascii: "*") }
-  }
-}

@@ -46,8 +46,18 @@ struct GroupCensus {
     placed = regular.count
 
     count(regular)
-    if placed < counts.wanted { explainMissing(counts.wanted - placed, among: present, queued: queued) }
-    if isOnEveryNode, total == 0 { explainNoNode() }
+    if let (text, hasFailed) = job.dependencyHold(of: group) {
+      // An earlier version may run meanwhile, or the groups before this one.
+      let isIdle: Bool = state.activity[job.key]?.liveAllocations ?? 0 == 0
+      let kind: Trouble.Kind = hasFailed ? (placed > 0 ? .impaired : .fault) : isIdle ? .unplaced : .waiting
+      let subject: String = placed > 0 ? "version \(version ?? 0): " : ""
+      note(Trouble(kind, subject + text))
+      isChanging = placed > 0 && !hasFailed
+    } else if placed < counts.wanted {
+      explainMissing(counts.wanted - placed, among: present, queued: queued)
+    } else if isOnEveryNode, total == 0 {
+      explainNoNode()
+    }
     for canary in live where !isOnEveryNode && isCanary(canary.value) {
       guard let found = AllocationHealth(canary.value, state).trouble, found.kind > .unreported else { continue }
       note(Trouble(found.kind == .waiting ? .waiting : .rollout, "a canary: \(found.text())", of: found.allocation))
@@ -146,7 +156,11 @@ struct GroupCensus {
         && (allocation.job.value.version == version || deployment?.status == .failed)
     }.max { ($0.modifyIndex, $0.id) < ($1.modifyIndex, $1.id) }
     let hasFailed: Bool = ended.map { $0.clientStatus != .lost } ?? false
-    if queued > 0 {
+    if queued > 0, let limit = PlacementHold.limit(of: job.spec.value, state) { return note(Trouble(.unplaced, limit)) }
+    let isRestarting: Bool =
+      job.spec.value.gang == true
+      && state.evaluations(ofJob: key).contains { $0.value.status == .blocked && $0.value.failedTGAllocs.isEmpty }
+    if queued > 0, !isRestarting {
       let cause: String = ended.map { Self.end(of: $0) + "; " } ?? ""
       let text: String = cause + "\(counted(min(missing, queued), "allocation")) cannot be placed" + obstacle
       note(Trouble(hasFailed ? .fault : .unplaced, text, of: ended?.id ?? .none))

@@ -13,7 +13,7 @@ struct NodeSelection: Sendable {
 
   init(_ job: Job, _ columns: NodeColumns) {
     let patterns = job.datacenters.isEmpty ? ["*"] : job.datacenters
-    datacenters = columns.datacenters.names.map { name in patterns.contains { DatacenterGlob.matches($0, name) } }
+    datacenters = columns.datacenters.names.map { name in patterns.contains { Glob($0).matches(name) } }
     let name = job.nodePool.flatMap { $0.isEmpty ? nil : $0 } ?? "default"
     pool = name == Self.poolOfAllNodes ? nil : columns.pools.number(of: name)
     poolIsKnown = name == Self.poolOfAllNodes || pool != nil

@@ -46,6 +46,8 @@ struct NodeUse {
     taken[slot]?.holdings?.give(standby)
   }
 
+  mutating func withhold(_ reservation: Reservation) { reservation.withhold(from: &columns) }
+
   /// Notes that allocations of the node are to make room.
   mutating func evict(_ victims: [Identifier], slot: Int) { taken[slot, default: Taken()].victims += victims }
 

@@ -54,7 +54,7 @@ struct NodeObstacles {
     outdated: [StoredAllocation], all: [StoredAllocation], isWaiting: Bool
   ) {
     (self.job, self.state, self.columns, self.isWaiting) = (job, state, columns, isWaiting)
-    requirement = GroupRequirement(job: job, group: group)
+    requirement = GroupRequirement(job: job, group: group, state)
     selection = NodeSelection(job, columns)
     obstaclesOfClass = Array(repeating: nil, count: columns.classes.count)
     let present: Set<Int> = Set(live.map { Int($0.nameIndex) }).subtracting(outdated.map { Int($0.nameIndex) })
@@ -129,7 +129,7 @@ struct NodeObstacles {
     devices(slot, node, &found)
     distinctness(node, &found)
     // The node would do; there are not enough of them for all.
-    if found.isEmpty, job.allAtOnce == true, isWaiting {
+    if found.isEmpty, job.isAllAtOnce, isWaiting {
       let clause: String = "there is room for some allocations, but all_at_once needs room for all of the job"
       found.append(number(.constraint, "all_at_once", Shortfall(clause: clause)))
     }

@@ -18,15 +18,18 @@ public struct PlacementExplanation {
   private let allocations: [Shared<StoredAllocation>]
   private var now: Timestamp?
   private var showsNodes: Bool = false
+  /// The answer where nodes are open, but not to this job.
+  private var heldRoom: String?
 
   /// What keeps a job's groups from being placed; nil if there is no such job. Groups that are fully placed are left out.
   /// - Parameters:
   ///   - now: as for `PlacementHold.reasons`.
   ///   - showsNodes: whether sentences may quote the attributes of nodes.
+  ///   - place: the job in the queue.
   ///   - shouldStop: asked before each node. Once it is true the result is incomplete, and must not be used.
   public static func explain(
     _ key: JobKey, state: StateReader, columns: NodeColumns, now: Timestamp? = nil, showsNodes: Bool = false,
-    shouldStop: () -> Bool = { false }
+    place: QueuedJob? = nil, shouldStop: () -> Bool = { false }
   ) -> JobWhyResponse? {
     guard let stored = state.job(key) else { return nil }
     var response = JobWhyResponse()
@@ -37,10 +40,20 @@ public struct PlacementExplanation {
     }
     var explanation = PlacementExplanation(stored, state, columns)
     (explanation.now, explanation.showsNodes) = (now, showsNodes)
+    if place?.reason == JobQueue.behindOthers || place?.reason.hasPrefix(QuotaLedger.sentenceStart) == true {
+      explanation.heldRoom = place?.reason
+    }
     for group in explanation.job.taskGroups where !shouldStop() {
       if let found = explanation.explain(group, shouldStop) { response.groups.append(found.group) }
     }
     if response.groups.isEmpty { response.reasons = explanation.whyOldVersionRuns }
+    if let place, stored.spec.value.type == .batch || place.heldNodes > 0 {
+      let never: String = place.reason.hasSuffix(JobQueue.neverFits) ? JobQueue.neverFits : ""
+      let second: Int64 = place.expectedStart - place.expectedStart % 1_000_000_000
+      response.reasons.append(
+        "it is number \(place.position) in line" + (place.heldNodes > 0 ? "; \(place.reason)" : "")
+          + never + (second > 0 ? "; it is expected to start by \(Timestamp(nanoseconds: second))" : ""))
+    }
     response.waiting = explanation.allocations.map(\.value).filter { !$0.isTerminal }.flatMap {
       lostWriters(before: $0, state)
     }
@@ -73,6 +86,9 @@ public struct PlacementExplanation {
       return []
     }
     if state.schedulerConfiguration.pauseEvalBroker { return [PlacementHold.pausedScheduler] }
+    if let hold = job.taskGroups.first.flatMap(stored.dependencyHold) {
+      return ["version \(job.version ?? 0): \(hold.text)"]
+    }
     guard let deployment = state.currentDeployment(ofJob: stored.key) else { return [] }
     if deployment.isHeld { return ["version \(deployment.jobVersion) has not had this region's turn in the rollout"] }
     if deployment.status == .failed {
@@ -133,7 +149,7 @@ public struct PlacementExplanation {
 
     let room: [String]
     if let open = minimal.first, open.unmet.isEmpty {
-      room = hold.seeksNode ? [whyNotYet(spec.name, openNodes: open.slots.count)] : []
+      room = hold.seeksNode ? [heldRoom ?? whyNotYet(spec.name, openNodes: open.slots.count)] : []
     } else {
       // A job for every node misses nothing on the nodes that were never meant.
       let wanted: [NodeSet] = minimal.filter {

@@ -15,6 +15,7 @@ public struct PlacementFailure {
   /// Such as `2 nodes have less than 8 GiB of memory free; 1 node lacks the devices`.
   /// - Parameter node: what a node is called, such as "other node".
   public func sentence(calling node: String = "node") -> String {
+    if !metric.quotaExhausted.isEmpty { return QuotaLedger.sentence(metric.quotaExhausted) }
     let causes: [(nodes: Int, words: (verb: Shortfall.Verb, rest: String))] =
       metric.constraintFiltered.map { ($0.value, filter($0.key)) }
       + metric.dimensionExhausted.map { ($0.value, (.have, shortage($0.key))) }
@@ -24,7 +25,7 @@ public struct PlacementFailure {
       }.joined(separator: "; ")
     }
     // The figures of a group that had room itself are empty.
-    if job.allAtOnce == true, metric.nodesAvailable.isEmpty, metric.nodesInPool == 0, job.taskGroups.count > 1 {
+    if job.isAllAtOnce, metric.nodesAvailable.isEmpty, metric.nodesInPool == 0, job.taskGroups.count > 1 {
       return "the job is placed all at once, and a part of it finds no node"
     }
     let isAnywhere: Bool = job.datacenters.isEmpty || job.datacenters.contains("*")

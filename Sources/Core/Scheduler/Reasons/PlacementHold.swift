@@ -37,7 +37,9 @@ public struct PlacementHold {
   ) {
     (self.job, self.group, self.state, self.now) = (job, group, state, now)
     deployment = state.currentDeployment(ofJob: JobKey(job.namespace ?? "default", job.id))
-    if let deployment, deployment.isHeld {
+    if let dependency = state.job(JobKey(job.namespace ?? "default", job.id))?.dependencyHold(of: group) {
+      hold(dependency.text)
+    } else if let deployment, deployment.isHeld {
       hold(
         deployment.isActive
           ? "version \(deployment.jobVersion) waits for this region's turn in the rollout"
@@ -46,7 +48,10 @@ public struct PlacementHold {
       examineOnEveryNode(allocations.map(\.value))
     } else {
       examineByCount(allocations)
+      if seeksNode, let limit = Self.limit(of: job, state) { hold(limit) }
+      if seeksNode, job.gang == true { examineGang() }
     }
+    if seeksNode { examineQuota() }
     if state.schedulerConfiguration.pauseEvalBroker {
       reasons.insert(Self.pausedScheduler, at: 0)
       seeksNode = false
@@ -55,6 +60,31 @@ public struct PlacementHold {
 
   static let pausedScheduler: String =
     "the scheduler is paused; `serai operator scheduler set-config -pause-eval-broker=false` resumes it"
+
+  /// Nil unless the job has to wait for others of its parent.
+  static func limit(of job: Job, _ state: StateReader) -> String? {
+    state.reachedLimit(of: job).map {
+      "waits for another job of \"\(job.parentID ?? "")\" to end (max_running = \($0))"
+    }
+  }
+
+  private mutating func examineQuota() {
+    guard let ledger = QuotaLedger(job, state), let stored = state.job(JobKey(job.namespace ?? "default", job.id)),
+      !state.runsOlderVersion(of: stored),
+      let shortage = ledger.shortage(of: job, queued: stored.queued.filter { job.isAllAtOnce || $0.key == group.name })
+    else { return }
+    hold(shortage)
+  }
+
+  private mutating func examineGang() {
+    let all: [Shared<StoredAllocation>] = state.allocations(ofJob: JobKey(job.namespace ?? "default", job.id))
+    let restart: JobReconciler.Decision? = JobReconciler(
+      job: job, allocations: all, latestDeployment: nil, now: now ?? state.time, evaluationPriority: 0, isReturn: false,
+      nodeCondition: state.condition(ofNode:), stillSuits: { _, _ in true }, score: { _, _ in 0 }
+    ).restartOfGang(job)
+    guard let restart, restart.wait != nil || restart.groups.allSatisfy(\.placements.isEmpty) else { return }
+    hold(restart.wait ?? "a member of the gang has failed, and the others only start again with it")
+  }
 
   /// What an operator has to do before a deployment goes on; nil if nothing.
   static func pause(of deployment: Deployment, group: String?, _ state: StateReader) -> String? {

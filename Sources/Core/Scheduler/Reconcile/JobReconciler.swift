@@ -17,6 +17,8 @@ struct JobReconciler {
   let score: (TaskGroup, Identifier) -> Double
 
   var updatedFirst: Set<Identifier> = []
+  /// The groups that a dependency keeps from starting.
+  var heldGroups: Set<String> = []
 
   struct Decision {
     var groups: [GroupDecision] = []
@@ -26,6 +28,8 @@ struct JobReconciler {
     var beginsDeployment = false
     var deploymentChanges: [DeploymentStatusChange] = []
     var desiredTotals: [String: Int] = [:]
+    /// What has to happen before the placements are made. The job stands in line meanwhile.
+    var wait: String?
   }
 
   func decide(random: inout RandomBits) -> Decision {
@@ -34,6 +38,7 @@ struct JobReconciler {
       stopEverything(into: &decision)
       return decision
     }
+    if job.gang == true, let restart = restartOfGang(job) { return restart }
     var byGroup: [String: [Shared<StoredAllocation>]] = [:]
     for allocation in allocations { byGroup[allocation.value.groupName, default: []].append(allocation) }
 
@@ -47,6 +52,10 @@ struct JobReconciler {
     }
 
     for (index, group) in job.taskGroups.enumerated() {
+      if heldGroups.contains(group.name) {
+        stop(byGroup.removeValue(forKey: group.name) ?? [], group: group.name, reason: .updated, into: &decision)
+        continue
+      }
       let reconciler = GroupReconciler(
         job: job, group: group, groupIndex: index, now: now, deployment: current, supersededDeployment: superseded,
         isReturn: isReturn, nodeCondition: nodeCondition, stillSuits: stillSuits, score: score,
@@ -154,7 +163,7 @@ struct JobReconciler {
 
   /// Everything placed, proven, and nothing left to replace.
   private func isComplete(_ deployment: Deployment, _ decision: Decision) -> Bool {
-    guard deployment.status == .running else { return false }
+    guard deployment.status == .running, heldGroups.isEmpty else { return false }
     for group in decision.groups where group.groupIndex != nil {
       guard let state = deployment.taskGroups[group.name] else { continue }
       if group.advancesVersion { return false }

@@ -19,11 +19,13 @@ enum StopReason: Sendable {
   case originalKept
   case standbyCancelled
   case standbyFailed
+  case gangBroken
 
   var text: String {
     switch self {
     case .standbyCancelled: "no longer needed as a replacement; it never started"
     case .standbyFailed: "could not be prepared; the allocation that it was to replace was not stopped"
+    case .gangBroken: "another member of its gang has failed, was lost or stopped, or ran out of time"
     case .jobStopped: "job was stopped"
     case .groupRemoved: "group is no longer in the job"
     case .jobReplaced: "job was purged and registered anew"

@@ -111,6 +111,12 @@ extension SchedulingRun {
       if standby.nodeID == previous.value.nodeID || !standby.isKeptApart { present.remove(previous.value.id) }
       return true
     }
+    let leaves: Bool = reason != nil && !stopped.contains(previous.value.id)
+    if quota?.excess(of: standby.quotaAmounts, replacing: leaves ? previous.value : nil).isEmpty == false {
+      cancel(shared)
+      return false
+    }
+    quota?.take(standby.quotaAmounts)
     if let reason { stop(previous, reason) }
     var change: AllocationChange = AllocationChange()
     (change.id, change.releasesStandby) = (standby.id, true)

@@ -54,6 +54,7 @@ extension State {
       let version = StoredJob.Version(spec: Shared(spec), submission: submission.map { Shared($0) })
       var stored = StoredJob(versions: [version], status: .pending, modifyIndex: reader.index)
       if let kept { stored.keptVersions = max(kept, 1) }
+      stored.dependencies = dependencyProgress(of: spec, after: nil)
       setParent(of: key, from: nil, to: spec.parentID)
       put(stored, key, &changes)
     }
@@ -68,6 +69,8 @@ extension State {
     complete(
       &spec, version: (current.version ?? 0) + 1, createIndex: current.createIndex ?? reader.index,
       submitTime: submitTime)
+    stored.dependencies = dependencyProgress(of: spec, after: stored)
+    let spared: UInt64? = spared ?? stored.dependencies?.value.precedingVersion
     stored.versions.insert(StoredJob.Version(spec: Shared(spec)), at: 0)
     var untagged = 0
     let kept = stored.keptVersions

@@ -3,12 +3,7 @@ import Model
 
 extension State {
   mutating func apply(_ payload: NamespaceUpsert, _ changes: inout Changes) {
-    for namespace in payload.namespaces {
-      var namespace = namespace
-      namespace.createIndex = reader.namespace(namespace.name)?.value.createIndex ?? reader.index
-      namespace.modifyIndex = reader.index
-      put(namespace, in: NamespaceTable.self, &changes)
-    }
+    copy(payload.namespaces, into: NamespaceTable.self, &changes)
   }
 
   mutating func apply(_ payload: NamespaceDeletion, _ changes: inout Changes) throws(StateError) {

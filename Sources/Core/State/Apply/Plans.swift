@@ -5,6 +5,10 @@ extension State {
   mutating func apply(_ plan: PlanResult, _ changes: inout Changes) throws(StateError) {
     let key = JobKey(plan.namespace, plan.jobID)
     try check(plan, key)
+    if let progress = plan.dependencies, var job = reader.jobs[key] {
+      (job.dependencies, job.modifyIndex) = (Shared(progress), reader.index)
+      put(job, key, &changes)
+    }
     if let deployment = plan.deployment { put(deployment, &changes) }
     for update in plan.deploymentUpdates { setStatus(update, &changes) }
     var placed = DeploymentProgress()
@@ -33,10 +37,10 @@ extension State {
     put(plan.evaluations, &changes)
   }
 
-  /// An evaluation that is complete has looked at the whole job: what waited for room before is out of date. Where
+  /// An evaluation that has ended has looked at the whole job: what waited for room before is out of date. Where
   /// something still has no place, the plan brings the one evaluation that waits from now on.
   private mutating func cancelBlocked(by plan: PlanResult, _ key: JobKey, _ changes: inout Changes) {
-    guard let done = plan.evaluations.first(where: { $0.id == plan.evaluationID }), done.status == .complete,
+    guard let done = plan.evaluations.first(where: { $0.id == plan.evaluationID }), !done.isOpen,
       (reader.activity[key]?.openEvaluations ?? 0) > 0
     else { return }
     for record in reader.evaluations(ofJob: key) where record.value.status == .blocked {
@@ -131,12 +135,13 @@ extension State {
     if let score = placement.nodeScore { allocation.nodeScore = Int32(clamping: score) }
     allocation.oversubscribesMemory = reader.memoryOversubscription(inPool: spec.value.nodePool ?? "default")
     if placement.rescheduleTracker != nil || !placement.preempted.isEmpty || !placement.grants.isEmpty
-      || !placement.startsAfter.isEmpty
+      || !placement.startsAfter.isEmpty || !plan.gangVariables.isEmpty
     {
       allocation.changeRare { rare in
         rare.rescheduleTracker = placement.rescheduleTracker
         rare.preemptedAllocations = placement.preempted
         rare.grants = placement.grants
+        rare.gangVariables = plan.gangVariables
         rare.startsAfter = placement.startsAfter
       }
     }
@@ -167,6 +172,8 @@ extension State {
     if let slot = new.nodes[placement.node].slot { columns.take(allocation, slot) }
     changes.records.append(.allocation(record))
     if !placement.isStandby { claimHostVolumes(for: allocation, &changes) }
+    countRunningChild(allocation, 1)
+    meter(allocation, 1)
     new.add(record, node: placement.node)
   }
 

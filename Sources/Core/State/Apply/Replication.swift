@@ -10,6 +10,7 @@ package protocol ReplicatedRecord: Record {
 }
 
 extension Namespace: ReplicatedRecord { package var key: String { name } }
+extension QuotaSpec: ReplicatedRecord { package var key: String { name } }
 extension NodePool: ReplicatedRecord { package var key: String { name } }
 extension ACLPolicy: ReplicatedRecord { package var key: String { name } }
 extension ACLRole: ReplicatedRecord { package var key: String { id.description } }
@@ -33,6 +34,8 @@ extension State {
     for token in old.tokens { removeToken(token.accessorID, &changes) }
     for method in old.authMethods { remove(Name(method.name), from: AuthMethodTable.self, &changes) }
     for rule in old.bindingRules { remove(rule.id, from: BindingRuleTable.self, &changes) }
+    for quota in old.quotas { remove(Name(quota.name), from: QuotaTable.self, &changes) }
+    copy(new.quotas, into: QuotaTable.self, &changes)
     copy(new.namespaces, into: NamespaceTable.self, &changes)
     copy(new.nodePools, into: NodePoolTable.self, &changes)
     copy(new.policies, into: ACLPolicyTable.self, &changes)
@@ -44,7 +47,8 @@ extension State {
     if !new.tokens.isEmpty, reader.aclBootstrapIndex == 0 { reader.aclBootstrapIndex = reader.index }
   }
 
-  private mutating func copy<T: RecordTable>(_ records: [T.Item], into table: T.Type, _ changes: inout Changes)
+  /// Writes records with the indexes of this state.
+  mutating func copy<T: RecordTable>(_ records: [T.Item], into table: T.Type, _ changes: inout Changes)
   where T.Item: ReplicatedRecord {
     for var record in records {
       record.createIndex = reader[keyPath: T.rows][T.key(of: Shared(record))]?.value.createIndex ?? reader.index

@@ -48,6 +48,10 @@ public struct PlanResult: Record {
   public var desiredTotals: [String: Int] = [:]
   /// What was looked at for the placements, which refer to these.
   public var metrics: [PlacementMetric] = []
+  /// The job's progress, where this plan changes it.
+  public var dependencies: DependencyProgress?
+  /// The `NOMAD_GANG_*` variables of all its placements.
+  public var gangVariables: [String: String] = [:]
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -67,6 +71,8 @@ public struct PlanResult: Record {
     v.field(11, "Evaluations", &evaluations)
     v.field(12, "DesiredTotals", &desiredTotals)
     v.field(13, "Metrics", &metrics)
+    v.field(14, "Dependencies", &dependencies)
+    v.field(15, "GangVariables", &gangVariables)
   }
 }
 

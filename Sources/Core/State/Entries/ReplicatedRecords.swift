@@ -17,6 +17,8 @@ public struct ReplicatedRecords: Record {
   public var authMethods: [AuthMethod] = []
   /// Binding rules.
   public var bindingRules: [BindingRule] = []
+  /// Quotas.
+  public var quotas: [QuotaSpec] = []
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -30,6 +32,7 @@ public struct ReplicatedRecords: Record {
     v.field(5, "Tokens", &tokens)
     v.field(6, "AuthMethods", &authMethods)
     v.field(7, "BindingRules", &bindingRules)
+    v.field(8, "Quotas", &quotas)
   }
 }
 

@@ -29,6 +29,8 @@ enum AllocationTable: StateTable {
     if allocation.holdsResources, let slot = state.columns.slot(of: allocation.nodeID) {
       state.columns.take(allocation, slot)
     }
+    state.countRunningChild(allocation, 1)
+    state.meter(allocation, 1)
     if allocation.liveServices.isEmpty { return }
     for service in allocation.services {
       // When its last change was is not written down: no earlier than this, and who waits for a change looks once more.

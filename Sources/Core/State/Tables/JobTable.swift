@@ -27,6 +27,7 @@ enum JobTable: StateTable {
     }
     payload.status = job.status
     payload.queued = job.queued
+    payload.dependencies = job.dependencies?.value
     payload.modifyIndex = job.modifyIndex
     payload.summaryIndex = job.summaryIndex
     payload.lastLaunch = job.lastLaunch
@@ -51,12 +52,14 @@ enum JobTable: StateTable {
     return StoredJob(
       versions: versions, status: item.status, queued: item.queued, lastLaunch: item.lastLaunch,
       scalingEvents: item.scalingEvents.mapValues(\.events), modifyIndex: item.modifyIndex,
-      summaryIndex: item.summaryIndex, keptVersions: item.keptVersions ?? State.keptJobVersions)
+      summaryIndex: item.summaryIndex, keptVersions: item.keptVersions ?? State.keptJobVersions,
+      dependencies: item.dependencies.map { Shared($0) })
   }
 
   static func index(_ row: Row, in state: inout State) {
     state.setParent(of: row.key, from: nil, to: row.spec.value.parentID)
     state.indexChild(from: nil, to: row)
+    state.indexMeshNames(from: nil, to: row)
     state.indexChange(from: nil, to: row)
   }
 
@@ -111,6 +114,7 @@ struct JobItem: Record {
   /// Nil for the usual number.
   var keptVersions: Int?
   var summaryIndex: UInt64 = 0
+  var dependencies: DependencyProgress?
 
   /// A list in a map needs a record of its own in the binary format.
   struct ScalingEvents: Record {
@@ -127,5 +131,6 @@ struct JobItem: Record {
     v.field(6, "ScalingEvents", &scalingEvents)
     v.field(7, "KeptVersions", &keptVersions)
     v.field(8, "SummaryIndex", &summaryIndex)
+    v.field(9, "Dependencies", &dependencies)
   }
 }

@@ -13,6 +13,18 @@ enum NamespaceTable: RecordTable {
 
   static func key(of row: Row) -> Name { Name(row.value.name) }
 
+  static func index(_ row: Row, in state: inout State) {
+    state.meter(row.value)
+    if row.value.serviceNames.isEmpty, !row.value.isConfined { return }
+    state.reader.listedNames[row.value.name] = ListedNames(
+      globs: row.value.serviceNames.map { Glob($0.lowercased()) }, isConfined: row.value.isConfined)
+  }
+
+  static func unindex(_ row: Row, in state: inout State) {
+    state.reader.quotaUse.remove(key(of: row))
+    state.reader.listedNames[row.value.name] = nil
+  }
+
   static func withoutSecrets(_ row: Row) -> Row? { row }
 
   static func addWatchKeys(of row: Row, to keys: inout Set<WatchKey>) { keys.insert(.namespace(row.value.name)) }

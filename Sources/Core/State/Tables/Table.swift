@@ -6,6 +6,7 @@ public enum Table: UInt8, CaseIterable, Sendable {
   case authMethods = 27, bindingRules
   case signingKeys = 32
   case meshAuthorities = 48, intentions
+  case quotas = 52
   case catalog = 35
   case csiVolumes = 36, csiClaims, csiPlugins
   case runs = 41
@@ -24,7 +25,7 @@ extension Table {
     ACLPolicyTable.self, ACLRoleTable.self, ACLTokenTable.self, OneTimeTokenTable.self,
     AuthMethodTable.self, BindingRuleTable.self,
     SigningKeyTable.self, MeshAuthorityTable.self, IntentionTable.self,
-    RunTable.self,
+    RunTable.self, QuotaTable.self,
   ]
 }
 

@@ -14,6 +14,10 @@ enum VariableTable: RecordTable {
 
   static func key(of row: Row) -> VariableKey { VariableKey(row.value.namespace, row.value.path) }
 
+  static func index(_ row: Row, in state: inout State) { state.meter(row.value, 1) }
+
+  static func unindex(_ row: Row, in state: inout State) { state.meter(row.value, -1) }
+
   static func withoutSecrets(_ row: Row) -> Row? { nil }
 
   static func printed(secretAt key: VariableKey) -> String? { "\(key.namespace)/\(key.path)" }

@@ -10,7 +10,7 @@ enum SearchRights {
     "scaling_policy": [.listScalingPolicies, .readJob], "nodes": [.nodeRead], "node_pools": [.nodePoolRead],
     "namespaces": Capability.allCases.filter { $0.scope == .namespace }, "vars": [.variableList],
     "volumes": [.csiListVolume, .csiReadVolume, .listJobs, .readJob], "host_volumes": [.hostVolumeRead],
-    "plugins": [.pluginList],
+    "plugins": [.pluginList], "quotas": [.quotaRead],
   ]
 
   /// The wanted contexts that the caller may search, each with a request whose `includes` follows its rights there.

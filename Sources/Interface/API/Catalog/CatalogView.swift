@@ -1,3 +1,4 @@
+internal import ACL
 internal import Codec
 internal import ConsulAPI
 internal import HTTP
@@ -53,6 +54,7 @@ struct CatalogView {
     return all.compactMap { instance in
       var instance = instance
       if !seesNodes { instance.node.meta = [:] }
+      if !request.seesServiceDetails(of: instance.namespace) { instance.removeDetails() }
       let isShown =
         request.allows(.readServices, on: instance.namespace) && isSelected(instance.node)
         && (node == nil || node?.id == instance.node.id)
@@ -90,6 +92,11 @@ struct CatalogView {
 }
 
 extension APIRequest {
+  /// Every workload finds every service, but reads metadata and check output only in its namespace, or where a policy lets it.
+  func seesServiceDetails(of namespace: String) -> Bool {
+    caller.workload?.namespace == namespace || allows(.readJob, on: namespace)
+  }
+
   /// Refuses the namespaces, partitions and peers of Consul, which the catalog does not have.
   func refuseConsulScopes() throws(APIError) {
     for name in ["ns", "partition", "peer"] {

@@ -68,9 +68,11 @@ struct ServiceHealth: Record {
         job.isEmpty || allocation.jobKey.id == job
       else { continue }
       for service in allocation.reportedServices
-      where !service.isDeleted && (name.isEmpty || service.name.lowercased() == name) {
-        // The catalog shows its outputs and nodes to all who may read services.
-        let showsDetails: Bool = service.catalog != nil || request.allows(.readJob, on: namespace)
+      where !service.isDeleted && !state.isClosed(service.name, to: namespace)
+        && (name.isEmpty || service.name.lowercased() == name)
+      {
+        let showsDetails: Bool =
+          service.catalog != nil ? request.seesServiceDetails(of: namespace) : request.allows(.readJob, on: namespace)
         let key: [String] = [namespace, service.name, service.catalog == nil ? "nomad" : "consul"]
         found[key, default: ServiceHealth(namespace: namespace, name: service.name, provider: key[2])]
           .add(service, of: allocation, showsDetails: showsDetails)

@@ -107,7 +107,7 @@ let clientRoutes: [Route] = [
   Route([.get], "/v1/client/allocation/:id/exec", .allocation("id"), .exec(parameter: "id")) { request, context in
     try await runSession(
       request, context, inAllocation: try request.identifier("id", "alloc"), task: request.query["task"] ?? "",
-      command: try request.execCommand())
+      command: try request.flag("attach") ? nil : request.execCommand())
   }.measured("alloc.exec", "client_allocations.write", onClient: "allocations.exec").withHandshake(),
   Route([.get], "/v1/client/allocation/:id/port-forward", .allocation("id"), .exec(parameter: "id"), forwardPort),
   Route([.get, .put, .post], "/v1/client/allocation/:id/gc", .allocation("id"), .allocation(.submitJob, .gcAllocation))
@@ -133,14 +133,17 @@ let clientRoutes: [Route] = [
 ]
 
 /// Runs a command in a task over a WebSocket, as the rest of the query asks.
+/// - Parameter command: nil to attach to the task's own.
 func runSession(
-  _ request: APIRequest, _ context: APIContext, inAllocation id: Identifier, task: String, command: [String]
+  _ request: APIRequest, _ context: APIContext, inAllocation id: Identifier, task: String, command: [String]?
 ) async throws -> HTTPResponse {
   let hasHandshake = try request.flag("ws_handshake")
-  let exec = ExecRequest(task: task, command: command, hasTerminal: try request.flag("tty"))
+  let exec = ExecRequest(
+    task: task, command: command ?? [], hasTerminal: try request.flag("tty"), attaches: command == nil)
   let client: Client = try context.theClient()
   // A caller who has shown its right learns of mistakes before the upgrade.
-  let prepared: ExecSession? = request.deferredRight == nil ? try await client.session(inAllocation: id, exec) : nil
+  let prepared: (any TaskSession)? =
+    request.deferredRight == nil ? try await client.session(inAllocation: id, exec) : nil
   return WebSocket.upgrade(request.http, maxMessageBytes: 1 << 20) { socket in
     let channel = WebSocketExecChannel(socket: socket)
     do {

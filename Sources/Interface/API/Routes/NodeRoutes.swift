@@ -169,12 +169,12 @@ let namespaceRoutes: [Route] = [
   }.measured("namespace.list_namespace", "namespace.list").filtered(),
   Route([.put, .post], "/v1/namespaces", .server, .management) { request, context in
     let namespace = try request.requiredBody(Namespace.self)
-    return request.empty(index: try await context.theServer().namespaces.upsertNamespace(namespace))
+    return try await request.upsert(namespace, context)
   }.measured("namespace.upsert_namespaces", "namespace.write").inline().replicated()
     .about(Namespace.self, name: \.name),
   Route([.put, .post], "/v1/namespace", .server, .management) { request, context in
     let namespace = try request.requiredBody(Namespace.self)
-    return request.empty(index: try await context.theServer().namespaces.upsertNamespace(namespace))
+    return try await request.upsert(namespace, context)
   }.measured("namespace.upsert_namespaces", "namespace.write").inline().replicated()
     .about(Namespace.self, name: \.name),
   Route([.get], "/v1/namespace/:name", .server, .knownNamespace) { request, context in
@@ -193,7 +193,7 @@ let namespaceRoutes: [Route] = [
     guard namespace.name == request.parameter("name") else {
       throw APIError.badRequest("Namespace name does not match request path")
     }
-    return request.empty(index: try await context.theServer().namespaces.upsertNamespace(namespace))
+    return try await request.upsert(namespace, context)
   }.measured("namespace.upsert_namespaces", "namespace.write").inline().replicated()
     .about(Namespace.self, name: \.name),
   Route([.delete], "/v1/namespace/:name", .server, .management) { request, context in
@@ -202,6 +202,17 @@ let namespaceRoutes: [Route] = [
 ]
 
 extension APIRequest {
+  fileprivate func upsert(_ namespace: Namespace, _ context: APIContext) async throws -> HTTPResponse {
+    let given: [String] =
+      try JSON.decode(JSONValue.self, from: http.body, limits: .request).objectValue?.members.map {
+        $0.key.lowercased()
+      } ?? []
+    let namespaces: NamespaceEndpoints = try context.theServer().namespaces
+    let index: UInt64 = try await namespaces.upsertNamespace(namespace) { given.contains($0.lowercased()) }
+    let warnings: [String] = namespaces.warnings(aboutNamespace: namespace.name)
+    return warnings.isEmpty ? empty(index: index) : try json(["Warnings": warnings], headers: indexHeaders(index))
+  }
+
   /// What a list shows of a node, as `resources` and `os` of the query ask.
   fileprivate func nodeStub() throws -> (Node) -> NodeListStub {
     let withResources = try flag("resources")

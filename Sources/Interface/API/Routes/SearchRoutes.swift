@@ -31,8 +31,8 @@ private func search(
     ]
     + csiContexts
   let wanted = body.context.isEmpty || body.context == "all" ? contexts : [body.context]
-  for name in wanted where !contexts.contains(name) {
-    throw .badRequest("context must be one of \(contexts.joined(separator: ", ")) or all, not \"\(name)\"")
+  for name in wanted where !contexts.contains(name) && name != "quotas" {
+    throw .badRequest("context must be one of \(contexts.joined(separator: ", ")), quotas or all, not \"\(name)\"")
   }
   var response = SearchResponse()
   for (name, request) in try SearchRights.permitted(wanted, isForAll: wanted.count > 1, request) {
@@ -50,6 +50,7 @@ private func search(
       case "namespaces": namespaces(request, state).filter { $0.hasPrefix(body.prefix) }
       case "vars": variables(request, state).map(\.path).filter { $0.hasPrefix(body.prefix) }
       case "scaling_policy": scalingPolicies(body.prefix, request, state)
+      case "quotas": state.quotas.map(\.key.text).filter { $0.hasPrefix(body.prefix) }
       case "plugins": state.csiPlugins.map(\.key.text).filter { $0.hasPrefix(body.prefix) }
       case "volumes": csiVolumes(request, state).map(\.id).filter { $0.hasPrefix(body.prefix) }
       default: nodePools(request, state).filter { $0.hasPrefix(body.prefix) }

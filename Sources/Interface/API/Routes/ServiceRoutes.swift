@@ -22,7 +22,7 @@ let serviceRoutes: [Route] = [
         state.registrations(ofService: ServiceKey($0, key.id))
       }
       : state.registrations(ofService: key)
-    let selected = try request.selected(found) { $0 }
+    let selected = try request.selected(found.map(request.shown)) { $0 }
     if let choice = try request.choice() {
       return try request.json(selected.chosen(choice.count, by: choice.key), headers: request.indexHeaders(index))
     }
@@ -43,7 +43,7 @@ extension APIRequest {
   fileprivate func serviceLists(_ state: StateReader) throws(APIError) -> [ServiceRegistrationListStub] {
     func lists(of keys: [ServiceKey]) -> [ServiceRegistrationListStub] {
       var lists: [ServiceRegistrationListStub] = []
-      for key in keys {
+      for key in keys where !state.isClosed(key.id, to: key.namespace) {
         if lists.last?.namespace != key.namespace {
           lists.append(ServiceRegistrationListStub())
           lists[lists.count - 1].namespace = key.namespace
@@ -54,9 +54,15 @@ extension APIRequest {
     }
     let keys: [ServiceKey] = state.services.map { $0.key }.filter { includes($0.namespace) }
     if let whole = try? selected(lists(of: keys), by: { $0 }) { return whole }
-    let matching = try selected(keys.flatMap { state.registrations(ofService: $0) }) { $0 }
+    let matching = try selected(keys.flatMap { state.registrations(ofService: $0) }.map(shown)) { $0 }
     let names = Set(matching.map { ServiceKey($0.namespace, $0.serviceName) })
     return lists(of: keys.filter { names.contains($0) })
+  }
+
+  fileprivate func shown(_ registration: ServiceRegistration) -> ServiceRegistration {
+    var shown: ServiceRegistration = registration
+    if !shown.meta.isEmpty, !seesServiceDetails(of: shown.namespace) { shown.meta = [:] }
+    return shown
   }
 
   /// `?choose=<number>|<key>`: a few instances, the same ones for the same key. Nil when the query does not ask for that.
@@ -84,7 +90,9 @@ extension APIRequest {
     var (found, room): ([[ServiceRegistration]], Int) = ([], try pageSize ?? .max)
     try state.offerers(ofService: key).visit(from: start, descending: isReversed) { id, _ throws(APIError) in
       var own: [ServiceRegistration] = []
-      for each in state.registrations(of: id, named: key.id) where try filter.selects(each) { own.append(each) }
+      for each in state.registrations(of: id, named: key.id).map(shown) where try filter.selects(each) {
+        own.append(each)
+      }
       found.append(own)
       if id != start { room -= own.count }
       return room >= 0

@@ -399,6 +399,17 @@ let serverSchema = BlockSchema([
       bool("memory_oversubscription_enabled", "MemoryOversubscriptionEnabled"),
       bool("reject_job_registration", "RejectJobRegistration"), bool("pause_eval_broker", "PauseEvalBroker"),
       int("node_limit_for_feasibility_checks", "NodeLimitForFeasibilityChecks"),
+      one("batch_queue", "BatchQueue") {
+        BlockSchema([
+          string("type", "Type"), string("tenant_type", "TenantType"), string("metadata_key", "MetadataKey"),
+          one("config", "Config") {
+            BlockSchema([
+              duration("half_life", "HalfLife"), int("usage_weight", "UsageWeight"), int("age_weight", "AgeWeight"),
+              int("size_weight", "SizeWeight"),
+            ])
+          },
+        ])
+      },
       one("preemption_config", "PreemptionConfig") {
         BlockSchema([
           bool("batch_scheduler_enabled", "BatchSchedulerEnabled"),

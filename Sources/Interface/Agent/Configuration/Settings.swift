@@ -186,6 +186,9 @@ struct Settings {
         try JSON.decode(
           SchedulerConfiguration.self, from: JSON.encode(section.defaultSchedulerConfig))
       }
+      if let problem = result.schedulerConfiguration?.batchQueue?.problem {
+        throw ConfigurationError("server.default_scheduler_config.\(problem)")
+      }
     }
     return result
   }

@@ -134,9 +134,10 @@ struct APIClient: Sendable {
       T.self, from: try perform(request(.delete, path, query, namespace, body: body.map { JSON.encode($0) })).body)
   }
 
-  /// A PUT with a JSON body whose answer is not looked at.
-  func send<Body: FieldValue>(_ path: String, body: Body, namespace: String? = nil) throws {
-    _ = try perform(request(.put, path, [:], namespace, body: JSON.encode(body)))
+  /// A PUT with a JSON body; the answer's bytes.
+  @discardableResult
+  func send<Body: FieldValue>(_ path: String, body: Body, namespace: String? = nil) throws -> [UInt8] {
+    try perform(request(.put, path, [:], namespace, body: JSON.encode(body))).body
   }
 
   /// A request with headers of its own and no body; the answer's bytes.
@@ -236,7 +237,9 @@ struct APIClient: Sendable {
   ) throws(HTTPClientError) -> HTTPClientRequest {
     var items = repeated.map { HTTPQuery.Item(name: $0.0, value: $0.1) }
     items += query.map { HTTPQuery.Item(name: $0.key, value: $0.value) }.sorted { $0.name < $1.name }
-    if let region = settings.region { items.append(.init(name: "region", value: region)) }
+    if let region = settings.region, !items.contains(where: { $0.name == "region" }) {
+      items.append(.init(name: "region", value: region))
+    }
     if let namespace = namespace ?? settings.namespace { items.append(.init(name: "namespace", value: namespace)) }
     var headers: HTTPHeaders = [:]
     if let token = settings.token { headers["X-Nomad-Token"] = token }

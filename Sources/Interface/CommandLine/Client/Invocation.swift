@@ -3,7 +3,7 @@ internal import Codec
 /// Everything a command's `run` has: what was typed, the agent to ask, and where to print.
 struct Invocation: Sendable {
   let command: Command
-  let parsed: ParsedArguments
+  var parsed: ParsedArguments
   let environment: [String: String]
   let terminal: Terminal
   /// Nanoseconds since 1970-01-01T00:00:00Z.
@@ -27,6 +27,13 @@ struct Invocation: Sendable {
   func asking(region: String?) -> Invocation {
     var other: Invocation = self
     other.region = region
+    return other
+  }
+
+  /// The same command line with other values for these flags.
+  func replacing(_ flags: [String: String]) -> Invocation {
+    var other: Invocation = self
+    other.parsed = parsed.replacing(flags)
     return other
   }
 

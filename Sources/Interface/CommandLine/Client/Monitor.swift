@@ -51,6 +51,9 @@ struct Monitor {
         line(
           "Evaluation \"\(invocation.shown(evaluation.blockedEval))\" waits for more capacity to place the remainder")
       }
+    } else if !evaluation.blockedEval.isNone {
+      let blocked: Evaluation = try client.get("/v1/evaluation/\(evaluation.blockedEval)")
+      if blocked.status == .blocked { line("Not all of the job has started: \(blocked.statusDescription)") }
     }
     if !evaluation.nextEval.isNone, evaluation.wait == .zero { return try self.evaluation(evaluation.nextEval) }
     var status: Int32 = failed.isEmpty ? 0 : 2
@@ -181,7 +184,7 @@ struct Monitor {
 /// The reasons why a group could not be placed, one a line.
 func placementFailureLines(_ metric: AllocMetric) -> [String] {
   var lines: [String] = []
-  if metric.nodesEvaluated == 0 {
+  if metric.nodesEvaluated == 0, !metric.lacksOnlyQuota {
     lines.append("* No nodes were eligible for evaluation")
   }
   for (datacenter, count) in metric.nodesAvailable.sorted(by: { $0.key < $1.key }) where count == 0 {

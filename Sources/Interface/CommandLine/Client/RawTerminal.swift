@@ -1,7 +1,7 @@
 import Glibc
 
 /// The user's terminal while keys go to a program elsewhere: no echo, no lines, no signals of its own (cfmakeraw(3)).
-final class RawTerminal {
+final class RawTerminal: Sendable {
   private let before: termios
 
   /// Puts standard input into raw mode; nil when it is no terminal.

@@ -13,6 +13,16 @@ struct RemoteSession: Sendable {
   /// What is looked for in the input; nil when it is no terminal.
   let escape: EscapeFilter?
   let terminal: Terminal
+  /// Read in the place of standard input.
+  var input: OpenFile?
+  /// Written in the place of standard output or error, by its number. A write that fails ends the session with its `SystemError`.
+  var outputs: [Int32: OpenFile] = [:]
+  /// Set if the command is a task's own, which has yet to start. It is called for the first signal that asks this process to
+  /// end, and the session goes on until the task has ended or another such signal comes.
+  var stopTask: (@Sendable () throws -> Void)?
+
+  /// What a session with `stopTask` handles.
+  static let signals: [Int32] = [SIGWINCH, SIGTERM, SIGHUP, SIGINT]
 
   /// How often a message without content says that we are there, for proxies in between.
   private static let heartbeat = Duration.seconds(10)
@@ -22,15 +32,18 @@ struct RemoteSession: Sendable {
   /// - Returns: the command's exit status; 128 + signal when a signal ends this process' part.
   func run(hasTerminal: Bool, connect: @escaping @Sendable () async throws -> WebSocket) throws -> Int32 {
     // Before any other thread exists, so that all of them have these blocked.
-    let signals = try SignalQueue([SIGWINCH, SIGTERM, SIGHUP])
+    let signals = try SignalQueue(Self.signals.filter { $0 != SIGINT || stopTask != nil })
     let isOver = try SessionEnd()
     let socket = Mutexed<WebSocket?>(nil)
-    let raw = hasTerminal ? RawTerminal() : nil
+    // Until a task has started, Ctrl-C has to stay a signal.
+    let raw = Mutexed<RawTerminal?>(hasTerminal && stopTask == nil ? RawTerminal() : nil)
+    defer { raw.value?.restore() }
+    var interruption: Int32?
     Task {
       do {
         let opened = try await connect()
         socket.value = opened
-        isOver.finish(.success(try await converse(over: opened, hasTerminal: hasTerminal)))
+        isOver.finish(.success(try await converse(over: opened, hasTerminal: hasTerminal, raw)))
       } catch {
         isOver.finish(.failure(error))
       }
@@ -41,39 +54,47 @@ struct RemoteSession: Sendable {
     while true {
       let tokens = Set(try queue.wait(timeoutMilliseconds: nil).map(\.token))
       if tokens.contains(1), let signal = try signals.next() {
-        guard signal == SIGWINCH else {
-          raw?.restore()
-          return 128 + signal
+        if signal == SIGWINCH {
+          if hasTerminal, let socket = socket.value { Task { try? await Self.sendSize(over: socket) } }
+        } else {
+          guard let stopTask, interruption == nil, socket.value != nil else { return 128 + signal }
+          interruption = 128 + signal
+          BlockingPool.shared.submit { do { try stopTask() } catch { isOver.finish(.failure(error)) } }
         }
-        if hasTerminal, let socket = socket.value { Task { try? await Self.sendSize(over: socket) } }
       }
-      if let result = isOver.result {
-        raw?.restore()
-        return try result.get()
-      }
+      if let result = isOver.result { return try interruption ?? result.get() }
     }
   }
 
-  private func converse(over socket: WebSocket, hasTerminal: Bool) async throws -> Int32 {
-    if hasTerminal { try await Self.sendSize(over: socket) }
+  private func converse(over socket: WebSocket, hasTerminal: Bool, _ raw: Mutexed<RawTerminal?>) async throws -> Int32 {
+    if hasTerminal || stopTask != nil { try await Self.sendSize(over: socket) }
     let beating = Task {
       while await sleep(for: Self.heartbeat) { try await Self.send(ExecInput(), over: socket) }
     }
     defer { beating.cancel() }
     let userLeft = Mutexed(false)
     // Not waited for: its thread may be in read(2) until this process ends.
-    Task {
-      if try await feed(socket) {
-        userLeft.value = true
-        await socket.close()
+    func beginFeeding() {
+      Task {
+        if try await feed(socket, closes: hasInput || !hasTerminal) {
+          userLeft.value = true
+          await socket.close()
+        }
       }
     }
+    var hasStarted: Bool = stopTask == nil
+    if hasStarted { beginFeeding() }
     do {
       while let message = try await socket.receive() {
         guard case .text(let text) = message else { continue }
         let output = try JSON.decode(ExecOutput.self, from: Array(text.utf8))
-        if let data = output.stdout?.data.bytes, !data.isEmpty { await write(data, to: STDOUT_FILENO) }
-        if let data = output.stderr?.data.bytes, !data.isEmpty { await write(data, to: STDERR_FILENO) }
+        if !hasStarted, output.stdout != nil {
+          hasStarted = true
+          if hasTerminal && hasInput { raw.value = RawTerminal() }
+          beginFeeding()
+        }
+        if let data = output.stdout?.data.bytes, !data.isEmpty { try await write(data, to: STDOUT_FILENO) }
+        if let data = output.stderr?.data.bytes, !data.isEmpty { try await write(data, to: STDERR_FILENO) }
         if output.exited {
           await socket.close()
           return Int32(clamping: output.result?.exitCode ?? 0)
@@ -89,7 +110,7 @@ struct RemoteSession: Sendable {
   }
 
   /// Hands standard input on until its end; true when the user asks to end the session.
-  private func feed(_ socket: WebSocket) async throws -> Bool {
+  private func feed(_ socket: WebSocket, closes: Bool) async throws -> Bool {
     var escape = escape
     while hasInput {
       let bytes = await readInput()
@@ -98,7 +119,7 @@ struct RemoteSession: Sendable {
       if !kept.isEmpty { try await Self.sendInput(ExecStreamData(kept), over: socket) }
       if ends { return true }
     }
-    try await Self.sendInput(ExecStreamData([], close: true), over: socket)
+    if closes { try await Self.sendInput(ExecStreamData([], close: true), over: socket) }
     return false
   }
 
@@ -109,9 +130,8 @@ struct RemoteSession: Sendable {
   }
 
   private static func sendSize(over socket: WebSocket) async throws {
-    guard let size = RawTerminal.size else { return }
     var message = ExecInput()
-    message.terminalSize = ExecTerminalSize(height: size.rows, width: size.columns)
+    message.terminalSize = RawTerminal.size.map { ExecTerminalSize(height: $0.rows, width: $0.columns) }
     try await send(message, over: socket)
   }
 
@@ -121,10 +141,19 @@ struct RemoteSession: Sendable {
 
   /// The next bytes of standard input; empty at its end, or when it cannot be read.
   private func readInput() async -> [UInt8] {
-    await BlockingPool.shared.run { (try? FileDescriptor.duplicate(of: STDIN_FILENO).read(upTo: 16 << 10)) ?? [] }
+    let number: Int32 = input?.descriptor.number ?? STDIN_FILENO
+    do {
+      return try await BlockingPool.shared.run { try FileDescriptor.duplicate(of: number).read(upTo: 16 << 10) }
+    } catch {
+      terminal.printError("Failed to read the input, so the command sees its end: \(error)")
+      return []
+    }
   }
 
-  private func write(_ bytes: [UInt8], to descriptor: Int32) async {
+  private func write(_ bytes: [UInt8], to descriptor: Int32) async throws {
+    if let output = outputs[descriptor] {
+      return try await BlockingPool.shared.run { try output.descriptor.writeAll(bytes) }
+    }
     await BlockingPool.shared.run { terminal.write(bytes: bytes, to: descriptor) }
   }
 }
@@ -142,15 +171,5 @@ private final class SessionEnd: Sendable {
   func finish(_ result: Result<Int32, any Error>) {
     stored.withLock { $0 = result }
     wakeUp.signal()
-  }
-}
-
-/// A value that two tasks share.
-private final class Mutexed<Value: Sendable>: Sendable {
-  private let stored: Mutex<Value>
-  init(_ value: Value) { stored = Mutex(value) }
-  var value: Value {
-    get { stored.withLock { $0 } }
-    set { stored.withLock { $0 = newValue } }
   }
 }

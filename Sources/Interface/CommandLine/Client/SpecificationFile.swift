@@ -19,6 +19,14 @@ enum SpecificationFile {
     return try CommandFailure.wrapping("\(name) is not \(what)") { try JSON.decode(type, from: json) }
   }
 
+  /// The paths in a JSON file that are set, and that `decode` passes over.
+  static func unknownKeys<Value: FieldValue>(of type: Value.Type, in json: [UInt8]) -> [String] {
+    var unknown: [String]? = []
+    guard let original = try? JSON.decode(JSONValue.self, from: json) else { return [] }
+    _ = try? JSON.decode(type, from: json, unknownKeys: &unknown)
+    return (unknown ?? []).filter { isSet(at: $0, in: original) }
+  }
+
   private static func object(_ source: SourceFile, _ schema: BlockSchema, isVersion1: Bool) throws -> JSONObject {
     let object: JSONObject
     let diagnostics: [Diagnostic]
@@ -34,5 +42,18 @@ enum SpecificationFile {
     let problems: [Diagnostic] = diagnostics.filter { $0.severity == .error }
     guard problems.isEmpty else { throw CommandFailure(DiagnosticRenderer([source]).render(problems)) }
     return object
+  }
+
+  /// Whether the value at a path such as `TaskGroups[0].Name` is anything but zero, empty or `default`.
+  private static func isSet(at path: String, in root: JSONValue) -> Bool {
+    var value: JSONValue? = root
+    for part in path.split(whereSeparator: { $0 == "." || $0 == "[" || $0 == "]" }) {
+      if let elements = value?.arrayValue, let index = Int(part), elements.indices.contains(index) {
+        value = elements[index]
+      } else {
+        value = value?[String(part)]
+      }
+    }
+    return ![JSONValue.null, false, 0, "", "default", [], [:]].contains(value ?? .null)
   }
 }

@@ -11,6 +11,7 @@ import { settings, theme, token } from "./core/session";
 import { accessPage } from "./pages/access";
 import { allocationDetailPage } from "./pages/allocation";
 import { evaluationsPage } from "./pages/evaluations";
+import { queuePage } from "./pages/queue";
 import { intentionsPage } from "./pages/intentions";
 import { jobDetailPage } from "./pages/job";
 import { jobsPage } from "./pages/jobs";
@@ -44,6 +45,7 @@ const routes = new Map<string, Route>([
   ["clients", (path) => (path.length === 0 ? nodesPage() : nodeDetailPage(path))],
   ["topology", leaf(topologyPage)],
   ["servers", serversPage],
+  ["queue", leaf(queuePage)],
   ["evaluations", leaf(evaluationsPage)],
   ["services", servicesPage],
   ["intentions", leaf(intentionsPage)],

@@ -18,6 +18,7 @@ let groupSchema = BlockSchema(
     one("restart", "RestartPolicy") { restartSchema },
     one("reschedule", "ReschedulePolicy") { rescheduleSchema },
     one("disconnect", "Disconnect") { disconnectSchema },
+    one("dependency", "Dependency") { dependencySchema },
     one("ephemeral_disk", "EphemeralDisk") {
       BlockSchema([bool("sticky", "Sticky"), bool("migrate", "Migrate"), int("size", "SizeMB")])
     },

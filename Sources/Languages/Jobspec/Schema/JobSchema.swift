@@ -11,6 +11,7 @@ let jobSchema = BlockSchema(
     string("type", "Type"),
     int("priority", "Priority"),
     bool("all_at_once", "AllAtOnce"),
+    bool("gang", "Gang"),
     strings("datacenters", "Datacenters"),
     string("node_pool", "NodePool"),
     string("id", "ID"),
@@ -24,6 +25,7 @@ let jobSchema = BlockSchema(
     one("reschedule", "Reschedule") { rescheduleSchema },
     one("periodic", "Periodic") { periodicSchema },
     one("parameterized", "ParameterizedJob") { parameterizedSchema },
+    one("dependency", "Dependency") { dependencySchema },
     one("multiregion", "Multiregion") { multiregionSchema },
     one("ui", "UI") { uiSchema },
     one("vault", "Vault") { vaultSchema },
@@ -84,6 +86,17 @@ let parameterizedSchema = BlockSchema([
   string("payload", "Payload"),
   strings("meta_required", "MetaRequired"),
   strings("meta_optional", "MetaOptional"),
+  int("max_running", "MaxRunning"),
+])
+
+let dependencySchema: BlockSchema = BlockSchema([
+  duration("timeout", "Timeout"),
+  many("job", "Jobs") { prerequisiteSchema },
+  many("group", "Groups") { prerequisiteSchema },
+])
+
+private let prerequisiteSchema: BlockSchema = BlockSchema([
+  string("name", "Name", required: true), string("status", "Status"),
 ])
 
 let multiregionSchema = BlockSchema([

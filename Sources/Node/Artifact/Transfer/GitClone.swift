@@ -28,6 +28,10 @@ struct GitClone: Sendable {
     }
     // A repository of this host belongs to another user than the one who clones it.
     var settings: String = "[safe]\ndirectory = *\n[advice]\ndetachedHead = false\n"
+    if remotes != nil {
+      settings +=
+        "[http]\nfollowRedirects = false\n[fetch]\nrecurseSubmodules = no\n[filter \"lfs\"]\nprocess =\nsmudge =\nrequired = false\n"
+    }
     if let authorities {
       try sandbox.write("authorities.pem", authorities)
       settings += "[http]\nsslCAInfo = ~/authorities.pem\n"
@@ -36,7 +40,9 @@ struct GitClone: Sendable {
     if let key = repository.sshKey { try sandbox.write("key", key) }
     let knownHosts = Self.variable("HOME").flatMap { try? Files.read($0 + "/.ssh/known_hosts") }
     try sandbox.write("known_hosts", knownHosts ?? [])
-    let url = repository.hostPath == nil ? repository.url : "file://" + sandbox.repositoryPath
+    let url =
+      repository.hostPath == nil
+      ? try remotes?.admit(repository.url) ?? repository.url : "file://" + sandbox.repositoryPath
     let depth = repository.depth.map { ["--depth=\($0)"] } ?? []
     let ref = repository.ref
     if let ref, !depth.isEmpty, !Self.isCommit(ref) {
@@ -46,11 +52,35 @@ struct GitClone: Sendable {
       if let ref, !depth.isEmpty { try git(["-C", "tree", "fetch", "--quiet"] + depth + ["origin", ref]) }
       if let ref { try git(["-C", "tree", "checkout", "--quiet", ref, "--"]) }
     }
-    if sandbox.home.descriptor.has("tree/.gitmodules") {
-      try git(["-C", "tree", "submodule", "--quiet", "update", "--init", "--recursive"] + depth)
-    }
+    try updateSubmodules(in: "tree", depth)
     return try context.system { () throws(SystemError) in
       OpenFile(try sandbox.home.descriptor.open(beneath: "tree", [.readOnly, .directory]))
+    }
+  }
+
+  private var remotes: GitRemotes? {
+    context.limits.dialGuard.map { GitRemotes(dialGuard: $0, sandbox: sandbox, context: context) }
+  }
+
+  private func updateSubmodules(in tree: String, _ depth: [String], level: Int = 0) throws(ArtifactError) {
+    guard sandbox.home.descriptor.has(tree + "/.gitmodules") else { return }
+    let submodule: [String] = ["-C", tree, "submodule", "--quiet"]
+    guard let remotes else {
+      try git(submodule + ["update", "--init", "--recursive"] + depth)
+      return
+    }
+    guard level < 32 else { throw context.refusal("its submodules are nested more than 32 deep") }
+    try git(submodule + ["init"])
+    for entry in try git(["-C", tree, "config", "--local", "--list", "--null"]).split(separator: 0) {
+      let pair: [String] = entry.split(separator: 0x0A, maxSplits: 1).map { String(decoding: $0, as: UTF8.self) }
+      guard pair.count == 2, entry.starts(with: "submodule.".utf8), pair[0].utf8.suffix(4).elementsEqual(".url".utf8)
+      else { continue }
+      let url: String = try remotes.admit(pair[1])
+      if url != pair[1] { try git(["-C", tree, "config", "--local", pair[0], url]) }
+    }
+    try git(submodule + ["update"] + depth)
+    for path in try git(submodule + ["foreach", "printf '%s\\0' \"$sm_path\""]).split(separator: 0) {
+      try updateSubmodules(in: tree + "/" + String(decoding: path, as: UTF8.self), depth, level: level + 1)
     }
   }
 
@@ -82,7 +112,8 @@ struct GitClone: Sendable {
     return all.map { "\($0.key)=\($0.value)" }
   }
 
-  private func git(_ arguments: [String]) throws(ArtifactError) {
+  /// - Returns: what it has printed.
+  @discardableResult private func git(_ arguments: [String]) throws(ArtifactError) -> [UInt8] {
     let output = try context.system { () throws(SystemError) in OpenFile(try FileDescriptor.memory(name: "git")) }
     let ticks = Atomic<Int>(0)
     let status = try sandbox.run(
@@ -94,7 +125,11 @@ struct GitClone: Sendable {
       guard ticks.add(1, ordering: .relaxed).newValue % 10 == 0, isTooLarge else { return nil }
       return context.tooLarge(context.limits.unpackedBytes, isUnpacked: false)
     }
-    guard status.exitCode != 0 else { return }
+    guard status.exitCode != 0 else {
+      return try context.system { () throws(SystemError) in
+        try output.descriptor.read(upTo: Int(clamping: Self.size(of: output)), at: 0)
+      }
+    }
     let start = Int64(clamping: Self.size(of: output)) - 1000
     let tail = (try? output.descriptor.read(upTo: 1000, at: max(0, start))) ?? []
     let words = tail.split { $0 <= 0x20 || $0 == 0x7F }.map { String(decoding: $0, as: UTF8.self) }

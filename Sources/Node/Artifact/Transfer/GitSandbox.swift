@@ -1,5 +1,6 @@
 internal import Glibc
 internal import Linux
+internal import Net
 internal import Synchronization
 
 /// A temporary home directory in which git runs with as few rights as the host allows.
@@ -62,9 +63,18 @@ final class GitSandbox: Sendable {
     }
   }
 
+  /// Has git find only these addresses for a host.
+  func pin(_ host: String, to addresses: [IPAddress]) throws(ArtifactError) {
+    try context.system { () throws(SystemError) in
+      let file = try home.descriptor.open(beneath: "hosts", [.writeOnly, .create, .append], permissions: 0o644)
+      try file.setPermissions(0o644)
+      try file.writeAll(Array(addresses.map { "\($0) \(host)\n" }.joined().utf8))
+    }
+  }
+
   /// Runs a program to its end and then kills what it has left running.
   /// - Parameters:
-  ///   - output: receives its standard error.
+  ///   - output: receives what it prints.
   ///   - check: called ten times a second; what it throws kills the program.
   func run(
     _ command: [String], environment: [String], output: OpenFile, check: @escaping @Sendable () -> ArtifactError?
@@ -92,7 +102,7 @@ final class GitSandbox: Sendable {
     var request = SpawnRequest(
       path: "/usr/bin/setpriv", arguments: ["setpriv"] + user + ["--pdeathsig=KILL", "--"] + command,
       environment: environment)
-    request.streams = [nil, nil, output.descriptor.number]
+    request.streams = [nil, output.descriptor.number, output.descriptor.number]
     request.newSession = true
     return try request.start()
   }
@@ -112,6 +122,10 @@ final class GitSandbox: Sendable {
     try CurrentProcess.unshare(.mount)
     try MountTree.separate(slave: true)
     try homeMount.attach(to: try FileDescriptor.open(homePath, [.path, .directory]))
+    if home.descriptor.has("hosts") {
+      try DetachedMount.clone(try FileDescriptor.open(homePath + "/hosts", [.path, .noFollow]), recursive: false)
+        .attach(to: try FileDescriptor.open("/etc/hosts", [.path]))
+    }
     guard let repositoryMount else { return }
     try DetachedMount.attach(
       mountOf: repositoryMount.descriptor, to: try FileDescriptor.open(repositoryPath, [.path, .directory, .noFollow]))

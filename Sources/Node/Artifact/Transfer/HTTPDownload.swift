@@ -30,6 +30,7 @@ enum HTTPDownload {
   ) throws(ArtifactError) -> Rejection? {
     var configuration = HTTPClientConfiguration()
     configuration.tls.skipVerify = context.isInsecure
+    configuration.dialGuard = context.limits.dialGuard
     var isSuccess = false
     var isEncoded: Bool = false
     var body: [UInt8] = []

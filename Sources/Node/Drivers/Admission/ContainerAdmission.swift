@@ -6,7 +6,7 @@ internal import Model
 
 /// The part of `DriverAdmission` for `docker` and `podman`.
 enum ContainerAdmission {
-  private static let known: KnownValues = KnownValues(standIns: [
+  static let known: KnownValues = KnownValues(standIns: [
     "command": "program", "entrypoint": "program", "host_path": "/dev/device", "image": "image",
     "network_mode": "network", "source": "source", "target": "/target",
   ])

@@ -54,7 +54,7 @@ enum ProgramAdmission {
   }
 
   /// A node that also has the seccomp profile which the block names.
-  private static func allowingEverything(for config: JSONObject) -> IsolationSettings {
+  static func allowingEverything(for config: JSONObject) -> IsolationSettings {
     var settings: IsolationSettings = IsolationSettings()
     (settings.allowedCapabilities, settings.allowedHostPaths, settings.deniedUsers) = (Capability.allNames, ["/"], [])
     (settings.allowsUnconfinedSeccomp, settings.allowsSeccompLog, settings.allowsNewPrivileges) = (true, true, true)

@@ -4,6 +4,7 @@ public import Images
 internal import Isolation
 internal import Linux
 internal import Model
+public import Net
 
 /// `docker` and `podman`: a container image in the same sandbox as `exec`, without a daemon.
 public struct ContainerDriver: SupervisedDriver {
@@ -57,10 +58,10 @@ public struct ContainerDriver: SupervisedDriver {
     switch source {
     case .registry(let reference):
       return try await Self.imageResult { () async throws(ImageError) in
-        try await pull(request(for: reference, config), for: task, progress: progress)
+        try await pull(request(for: reference, config, task.dialGuard), for: task, progress: progress)
       }
     case .archive(let path, let imageName):
-      let file: OpenFile = try await open(archive: path, task.directories)
+      let file: OpenFile = try await open(archive: path, for: task)
       progress("Loading image from \(path)")
       _ = try await Self.imageResult { () async throws(ImageError) in
         try await images.load(file, name: imageName, holder: holder)
@@ -69,13 +70,16 @@ public struct ContainerDriver: SupervisedDriver {
     }
   }
 
-  private func request(for reference: ImageReference, _ config: ContainerImageConfig) -> PullRequest {
+  private func request(for reference: ImageReference, _ config: ContainerImageConfig, _ dialGuard: DialGuard?)
+    -> PullRequest
+  {
     var request: PullRequest = PullRequest(reference)
     if name == "podman" { request.policy = .ifMissing }
     if config.forcesPull { request.policy = .always }
     request.credentials = config.credentials
     request.ignoresAuthFailure = config.ignoresAuthFailure
     request.verifiesTLS = config.verifiesTLS
+    request.dialGuard = dialGuard
     request.timeout = .nanoseconds(config.timeout.count)
     return request
   }
@@ -101,13 +105,15 @@ public struct ContainerDriver: SupervisedDriver {
   }
 
   /// See `TaskDriver`.
-  public func lookUpImage(_ config: JSONObject) async throws(DriverError) -> TaggedImage? {
+  public func lookUpImage(_ config: JSONObject, guardedBy dialGuard: DialGuard?) async throws(DriverError)
+    -> TaggedImage?
+  {
     let image: ContainerImageConfig = try ContainerConfig(config, settings).image
     return try await Self.imageResult { () async throws(ImageError) in
       guard case .registry(let reference) = try image.source(), reference.digest == nil, reference.id == nil else {
         return nil
       }
-      return try await images.lookUp(request(for: reference, image)).map {
+      return try await images.lookUp(request(for: reference, image, dialGuard)).map {
         TaggedImage(name: reference.description, digest: $0)
       }
     }
@@ -201,14 +207,15 @@ public struct ContainerDriver: SupervisedDriver {
   }
 
   /// Opens an archive in the allocation's directory without following links, or one of the host where volumes are enabled.
-  private func open(archive path: String, _ directories: TaskDirectories) async throws(DriverError) -> OpenFile {
+  private func open(archive path: String, for task: TaskPreparationRequest) async throws(DriverError) -> OpenFile {
+    let directories: TaskDirectories = task.directories
     let full: String = (path.isAbsolutePath ? path : directories.task + "/" + path).normalizedPath
     let inside: String? = full.path(below: directories.allocation.normalizedPath)
-    guard inside != nil || settings.allowsVolumes else {
+    guard inside != nil || settings.allowsVolumes && !task.isStrict else {
       throw DriverError(
         .configuration,
-        "the image archive \(path) lies outside the allocation's directory: fetch it with an artifact block, or enable "
-          + "volumes on this node")
+        "the image archive \(path) lies outside the allocation's directory: fetch it with an artifact block, "
+          + (task.isStrict ? "because strict isolation allows no host path" : "or enable volumes on this node"))
     }
     return try await Self.blocking("open the image archive") { () throws(SystemError) in
       let flags: OpenFlags = [.readOnly, .nonBlocking, .noControllingTerminal]

@@ -24,7 +24,7 @@ public struct ContainerSettings: Sendable {
   var allowsPrivileged: Bool = false
   var allowedCapabilities: [String] = Capability.defaultNames
   /// Whether jobs may mount named volumes and host paths outside their allocation's directory.
-  public private(set) var allowsVolumes: Bool = false
+  public var allowsVolumes: Bool = false
   var allowedRuntimes: [String] = ["nvidia", "runc"]
   /// Whether a task may have the host's ids (`allow_host_userns`).
   public private(set) var allowsHostIDs: Bool = true

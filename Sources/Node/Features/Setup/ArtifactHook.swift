@@ -78,7 +78,9 @@ final class ArtifactHook: TaskHook {
       isInsecure: artifact.getterInsecure ?? false, directory: place.base, destination: place.relative,
       owner: ArtifactOwner(uid: owner.uid, gid: owner.gid))
     var limits = limits
-    if enforcesDisk, let diskMB = context.plan.group.ephemeralDisk?.sizeMB {
+    limits.dialGuard = context.dialGuard(for: .artifact)
+    if context.plan.namespace.isStrict { (limits.hostPaths, limits.instanceRoleEnvironment) = ([], nil) }
+    if enforcesDisk || context.plan.namespace.isStrict, let diskMB = context.plan.group.ephemeralDisk?.sizeMB {
       limits.downloadBytes = min(limits.downloadBytes, Int64(diskMB) << 20)
       limits.unpackedBytes = min(limits.unpackedBytes, Int64(diskMB) << 20)
     }
@@ -92,7 +94,9 @@ final class ArtifactHook: TaskHook {
 
   /// The disk watch begins only when the first task has started.
   private func checkDisk(in context: isolated any HookContext) async throws(HookFailure) {
-    guard enforcesDisk, let diskMB = context.plan.group.ephemeralDisk?.sizeMB else { return }
+    guard enforcesDisk || context.plan.namespace.isStrict, let diskMB = context.plan.group.ephemeralDisk?.sizeMB else {
+      return
+    }
     let (directory, tasks): (AllocationDirectory, [String]) = (context.directory, context.plan.group.tasks.map(\.name))
     let use: DiskUse = await BlockingPool.node.run { DiskUse(of: directory, tasks: tasks) }
     guard use.breaks(limit: UInt64(clamping: diskMB) << 20) else { return }

@@ -97,6 +97,8 @@ final class DriverHook: TaskHook {
       allocationID: context.id, taskName: name, config: context.config(of: task),
       directories: context.directories(of: name))
     request.digests = context.plan.imageDigests
+    request.dialGuard = context.dialGuard(for: .image)
+    request.isStrict = context.plan.namespace.isStrict
     request.insistsOnDigest =
       context.machine.isStandby && !context.plan.group.pinnedImages.isEmpty
       && !context.plan.allocation.deploymentID.isNone

@@ -1,4 +1,5 @@
 internal import Linux
+public import Net
 internal import Synchronization
 
 /// An image to pull, and on whose behalf.
@@ -23,6 +24,8 @@ public struct PullRequest: Sendable {
   public var ignoresAuthFailure: Bool = false
   /// Whether the registry's certificate is verified.
   public var verifiesTLS: Bool = true
+  /// Where it may connect; nil for anywhere.
+  public var dialGuard: DialGuard?
   /// How long the caller waits.
   public var timeout: Duration = .seconds(300)
 

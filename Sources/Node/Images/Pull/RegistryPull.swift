@@ -48,6 +48,7 @@ struct RegistryPull: Sendable {
     var configuration = HTTPClientConfiguration()
     configuration.idleTimeout = .seconds(30)
     configuration.bufferBytes = 1 << 20
+    configuration.dialGuard = request.dialGuard
     client = HTTPClient(configuration: configuration)
   }
 

@@ -116,13 +116,13 @@ extension Child {
     streamsPlaced = true
     if isInRoot { try takeOwnNull() }
     guard let account else { return }
-    // Without this the task could write to its streams but not open /dev/stdout.
-    for number: Int32 in [1, 2] {
+    // Without this the task could write to its streams but not open /dev/stdout or /dev/stdin.
+    for number: Int32 in 0...2 {
       let stream = try FileDescriptor.duplicate(of: number)
       if try stream.status().kind == .fifo {
-        try stream.setOwner(uid: hostID(account.uid), gid: hostID(account.gid))
+        if number > 0 { try stream.setOwner(uid: hostID(account.uid), gid: hostID(account.gid)) }
         // An image's entry script may change to any user. Only the task can reach the pipe.
-        if plan.hasImage { try stream.setPermissions(0o666) }
+        if plan.hasImage || number == 0 { try stream.setPermissions(0o666) }
       }
     }
   }

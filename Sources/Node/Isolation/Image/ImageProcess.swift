@@ -1,8 +1,9 @@
 import Linux
 
 extension Plan {
-  /// Whether a container has an init. The task can look into it, so a keeper records the status, as for a task without one.
-  var usesImageInit: Bool { if case .execute(_, useInit: true)? = steps.last { hasImage } else { false } }
+  /// Whether a container, or a task with a terminal, has an init. The task can look into it, so a keeper
+  /// records the status, as for a task without one.
+  var usesImageInit: Bool { if case .execute(_, useInit: true)? = steps.last { !usesInit } else { false } }
 
   /// Whether /dev/console, to which init systems write, is the container's terminal.
   var hasConsole: Bool {
@@ -58,6 +59,7 @@ extension Child {
     let master = OpenFile(FileDescriptor(adopting: ends.master))
     let peer = OpenFile(FileDescriptor(adopting: ends.peer))
     defer { withExtendedLifetime((master, peer)) {} }
+    if let size = plan.terminalSize { try Terminal.resize(master.descriptor, rows: size.rows, columns: size.columns) }
     let socket = UnixSocket(adopting: try FileDescriptor.duplicate(of: reportSocket))
     _ = try socket.send([Report.terminalKind], descriptors: [ends.master, 1], blocking: true)
     if let account { try peer.descriptor.setOwner(uid: hostID(account.uid), gid: hostID(5)) }

@@ -81,6 +81,9 @@ package final class CatalogFeed: Sendable {
     }
   }
 
+  /// The last copies of topics that are followed already; nil before the first answer.
+  package func lastReading(of topics: [CatalogTopic]) -> Reading? { state.withLock { Self.reading(topics, &$0) } }
+
   /// Returns when there is a first copy of a topic, or after `wait`.
   package func waitForCopy(of topic: CatalogTopic, for wait: Duration) async {
     hold([topic])

@@ -72,7 +72,7 @@ struct WholeCatalog {
     case .intentions:
       guard let all = trust.contents?.intentions else { return nil }
       records.intentions = all.filter { $0.destination == topic.name }
-    case .registrations, .registry: heading.refusal = "the server runs release 0.2"
+    case .registrations, .registry, .peers: heading.refusal = "the server runs release 0.2"
     case .clients, .servers: break
     }
     row.records = records.isEmpty ? nil : records

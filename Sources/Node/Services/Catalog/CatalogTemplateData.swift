@@ -9,8 +9,10 @@ internal import Workload
 struct CatalogTemplateData: ConsulData {
   let catalog: BuiltInCatalog
   let namespace: String
+  /// Whether other namespaces' services come without their metadata and check output.
+  var hidesDetails: Bool = false
 
-  var key: String { "catalog/\(namespace)" }
+  var key: String { "catalog/\(namespace)" + (hidesDetails ? "/own" : "") }
   var system: String { "Serai's catalog (its keys are the variables under consul/kv/)" }
 
   func read(_ query: ConsulQuery, after index: UInt64, wait: Duration) async throws(TemplateSourceError) -> ConsulAnswer
@@ -32,7 +34,7 @@ struct CatalogTemplateData: ConsulData {
     func read(_ topics: [CatalogTopic]) async throws(ClientError) -> [CatalogRecords] {
       let reading: CatalogFeed.Reading = try await catalog.feed.read(topics + near, after: index, wait: wait)
       answer.index = reading.index
-      return reading.topics
+      return hidesDetails ? reading.topics.map(withOwnDetails) : reading.topics
     }
     func origin(_ found: [CatalogRecords]) -> CatalogNode? {
       near.isEmpty ? nil : found.last?.nodes.first { isNamed($0, query.near) }
@@ -80,6 +82,14 @@ struct CatalogTemplateData: ConsulData {
       answer.nodeServices = found[1].instances.sorted { $0.id < $1.id }.map { ConsulInstance($0).service }
     }
     return answer
+  }
+
+  private func withOwnDetails(_ records: CatalogRecords) -> CatalogRecords {
+    var shown: CatalogRecords = records
+    for place in shown.instances.indices where shown.instances[place].namespace != namespace {
+      shown.instances[place].removeDetails()
+    }
+    return shown
   }
 
   /// They mean this client's node.

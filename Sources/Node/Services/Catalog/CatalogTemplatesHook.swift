@@ -27,7 +27,8 @@ package final class CatalogTemplatesHook: EarlyTaskHook, TemplateSourceProvider 
 
   private func addSource(in context: isolated any HookContext) {
     guard let catalog else { return }
-    let data = CatalogTemplateData(catalog: catalog, namespace: context.plan.allocation.namespace)
+    let data = CatalogTemplateData(
+      catalog: catalog, namespace: context.plan.allocation.namespace, hidesDetails: context.plan.namespace.isConfined)
     templateSources = [ConsulTemplateSource(data: data, settings: settings)]
   }
 }

@@ -18,6 +18,8 @@ final class DNSResponder: Sendable {
   let isOnHost: Bool
   /// The one that answered last comes first.
   private let servers: Mutex<[String]>
+  /// Nil without a network policy.
+  let gate: Mutex<EgressGate?> = Mutex(nil)
 
   /// - Parameters:
   ///   - catalog: nil passes the domain `consul` on like any other.
@@ -42,7 +44,10 @@ final class DNSResponder: Sendable {
     guard query.opcode == 0 else { return .ready(query.response(.notImplemented).encoded()) }
     guard let catalog, let name = CatalogName(query.questions[0].name) else {
       guard forwards else { return .ready(query.response(.refused).encoded()) }
-      return .later { [self] in exchange(bytes, isStream: isStream) ?? query.response(.serverFailure).encoded() }
+      guard permits(query.questions[0].name) else { return .ready(query.response(.nameError).encoded()) }
+      return .later { [self] in
+        forward(bytes, about: query.questions[0].name, isStream: isStream) ?? query.response(.serverFailure).encoded()
+      }
     }
     guard query.questions[0].recordClass == DNSQuestion.internet else {
       return .ready(query.response(.refused).encoded())
@@ -104,7 +109,8 @@ final class DNSResponder: Sendable {
   private func response(to query: DNSMessage, for name: CatalogName, in catalog: DNSCatalog) throws(DNSCatalog.Unknown)
     -> DNSMessage
   {
-    let zone: CatalogZone = try catalog.zone(for: name, isOnHost: isOnHost)
+    let whole: CatalogZone = try catalog.zone(for: name, isOnHost: isOnHost)
+    let zone: CatalogZone = gate.withLock { $0 }?.narrow(whole, for: name) ?? whole
     var random = SystemRandomNumberGenerator()
     var response = zone.response(to: query, for: name, using: &random)
     if forwards { response.flags.insert(.recursionAvailable) }
@@ -128,10 +134,20 @@ final class DNSResponder: Sendable {
       let answers = Self.block { [self, query] in await awaitedResponse(to: query, for: name, in: catalog) }?.answers
       return answers?.filter { $0.type == question.type } ?? []
     }
-    guard let bytes = exchange(query.encoded(), isStream: false), let response = try? DNSMessage(parsing: bytes),
+    guard permits(question.name), let bytes = forward(query.encoded(), about: question.name, isStream: false),
+      let response = try? DNSMessage(parsing: bytes),
       response.id == query.id
     else { return [] }
     return response.answers.filter { $0.type == question.type || $0.type == .cname }
+  }
+
+  private func permits(_ name: DNSName) -> Bool { gate.withLock { $0 }?.permits(name) ?? true }
+
+  /// The servers' answer, once its addresses are open. Blocks.
+  private func forward(_ query: [UInt8], about name: DNSName, isStream: Bool) -> [UInt8]? {
+    guard let bytes = exchange(query, isStream: isStream) else { return nil }
+    return gate.withLock { $0 }?.learn((try? DNSMessage(parsing: bytes))?.answers ?? [], of: name) == false
+      ? nil : bytes
   }
 
   /// Asks the servers in turn until one answers. Blocks.

@@ -61,6 +61,8 @@ package final class DNSServer: Sendable {
     /// The same, as another process would get them.
     var listening: [String: DNSListening] = [:]
     var isHostAsked: Bool = false
+    /// By attachment, also before it has a listener.
+    var gatings: [String: DNSGating] = [:]
     /// By the numbers of their sockets.
     var sources: [UInt64: Listener] = [:]
   }
@@ -131,6 +133,17 @@ package final class DNSServer: Sendable {
     }
   }
 
+  /// Puts the queries of a namespace under a network policy, or under none. Call it again when the gate's settings change.
+  package func setGate(_ gate: EgressGate?, of network: OwnNetwork) {
+    let gating: DNSGating? = gate.map { DNSGating(gate: $0, path: network.namespacePath, version: $0.version) }
+    state.withLock { state in
+      state.gatings[network.id] = gating
+      state.listening[network.id]?.gating = gating
+      state.listeners[network.id]?.responder.gate.withLock { $0 = gate }
+    }
+    changes.notify()
+  }
+
   /// Whether the listener of this id is at `place`. One that is elsewhere is closed.
   private func keep(_ id: String, at place: String, forwardingTo servers: [String]) -> Bool {
     guard let known = state.withLock({ $0.listening[id] }) else { return false }
@@ -170,6 +183,9 @@ package final class DNSServer: Sendable {
     try state.withLock { state throws(SystemError) in
       guard state.listeners[id] == nil else { return }
       let responder = DNSResponder(catalog: state.catalog, forwardingTo: sockets.servers, isOnHost: id == Self.host)
+      var sockets: DNSListening = sockets
+      sockets.gating = state.gatings[id] ?? sockets.gating
+      responder.gate.withLock { [gate = sockets.gating?.gate] in $0 = gate }
       let listener: Listener = Listener(sockets, responder: responder)
       let poller = if let running = state.poller { running } else { try startPolling() }
       state.poller = poller

@@ -87,9 +87,7 @@ package final class DNSStandby: Sendable {
         var version: [UInt64] = state.catalogVersion
         if let catalog = server.catalog, catalog.version != version {
           version = catalog.version
-          let file: OpenFile = OpenFile(try FileDescriptor.memory(name: "serai-catalog"))
-          try file.descriptor.writeAll(Binary.encode(catalog.snapshot))
-          current.catalogFile = file
+          current.catalogFile = try OpenFile.holding(catalog.snapshot, named: "serai-catalog")
         }
         try current.send(over: child.socket, known: &state.sent)
         (state.catalogVersion, state.hasFailed) = (version, false)

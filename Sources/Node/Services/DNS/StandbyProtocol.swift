@@ -4,7 +4,7 @@ internal import Linux
 /// One message between an agent and a DNS standby. An agent reads those of an earlier release's standby.
 struct StandbyMessage: Record {
   enum Kind: String {
-    /// Comes with the listener's UDP and TCP sockets.
+    /// Comes with the listener's UDP and TCP sockets, and under a network policy with a file that holds its `EgressSettings`.
     case listener
     /// The listener is closed.
     case release
@@ -19,12 +19,15 @@ struct StandbyMessage: Record {
   var place: String = ""
   /// Where it forwards to.
   var servers: [String] = []
+  /// Its network namespace, under a network policy.
+  var path: String = ""
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Kind", &kind)
     v.field(2, "ID", &id)
     v.field(3, "Place", &place)
     v.field(4, "Servers", &servers)
+    v.field(5, "Path", &path)
   }
 }
 
@@ -34,6 +37,29 @@ struct DNSListening: Sendable {
   var servers: [String]
   let datagrams: DNSSocket
   let connections: DNSSocket
+  var gating: DNSGating?
+}
+
+/// The network policy of a listener.
+struct DNSGating: Sendable {
+  let gate: EgressGate
+  /// Of the listener's network namespace.
+  let path: String
+  /// Of the gate's settings.
+  let version: Int
+}
+
+extension OpenFile {
+  /// A file in memory that holds a record.
+  static func holding(_ record: some Record, named name: String) throws(SystemError) -> OpenFile {
+    let file: OpenFile = OpenFile(try FileDescriptor.memory(name: name))
+    try file.descriptor.writeAll(Binary.encode(record))
+    return file
+  }
+
+  fileprivate func record<Value: Record>(_ type: Value.Type) -> Value? {
+    try? Binary.decode(type, from: descriptor.read(upTo: Int(clamping: descriptor.status().size), at: 0))
+  }
 }
 
 extension DNSListening {
@@ -51,12 +77,7 @@ struct DNSHandover: Sendable {
   var listeners: [String: DNSListening] = [:]
   var catalogFile: OpenFile?
 
-  var snapshot: DNSCatalog.Snapshot? {
-    guard let file = catalogFile, let size = try? file.descriptor.status().size,
-      let bytes = try? file.descriptor.read(upTo: Int(clamping: size), at: 0)
-    else { return nil }
-    return try? Binary.decode(DNSCatalog.Snapshot.self, from: bytes)
-  }
+  var snapshot: DNSCatalog.Snapshot? { catalogFile?.record(DNSCatalog.Snapshot.self) }
 
   /// Takes in one message, if one comes in time. Returns false when the peer has closed or stays silent.
   mutating func receive(from socket: borrowing UnixSocket, timeoutMilliseconds: Int32) -> Bool {
@@ -66,10 +87,16 @@ struct DNSHandover: Sendable {
     let message: StandbyMessage = (try? Binary.decode(StandbyMessage.self, from: received.bytes)) ?? StandbyMessage()
     let numbers: [Int32] = received.descriptors
     switch (StandbyMessage.Kind(rawValue: message.kind), numbers.count) {
-    case (.listener, 2):
+    case (.listener, 2), (.listener, 3):
       listeners[message.id] = DNSListening(
         place: message.place, servers: message.servers, datagrams: DNSSocket(adopting: numbers[0]),
         connections: DNSSocket(adopting: numbers[1]))
+      guard numbers.count == 3 else { break }
+      // Settings that cannot be read allow nothing.
+      let settings: EgressSettings? = OpenFile(FileDescriptor(adopting: numbers[2])).record(EgressSettings.self)
+      let gate: EgressGate = EgressGate(settings ?? EgressSettings(), feed: nil, catalog: nil)
+      gate.add(network: message.id, at: message.path)
+      listeners[message.id]?.gating = DNSGating(gate: gate, path: message.path, version: 0)
     case (.release, 0): listeners[message.id] = nil
     case (.catalog, 1): catalogFile = OpenFile(FileDescriptor(adopting: numbers[0]))
     default: for number in numbers { _ = FileDescriptor(adopting: number) }
@@ -89,10 +116,16 @@ struct DNSHandover: Sendable {
       known.listeners[id] = nil
     }
     for (id, listener) in listeners
-    where known.listeners[id]?.datagrams !== listener.datagrams || known.listeners[id]?.servers != listener.servers {
+    where known.listeners[id]?.datagrams !== listener.datagrams || known.listeners[id]?.servers != listener.servers
+      || known.listeners[id]?.gating?.version != listener.gating?.version
+    {
+      var files: [OpenFile] = []
+      if let gate = listener.gating?.gate { files = [try OpenFile.holding(gate.settings, named: "serai-egress")] }
+      defer { withExtendedLifetime(files) {} }
       try Self.send(
-        .listener, StandbyMessage(id: id, place: listener.place, servers: listener.servers),
-        [listener.datagrams.number, listener.connections.number], over: socket)
+        .listener,
+        StandbyMessage(id: id, place: listener.place, servers: listener.servers, path: listener.gating?.path ?? ""),
+        [listener.datagrams.number, listener.connections.number] + files.map { $0.descriptor.number }, over: socket)
       known.listeners[id] = listener
     }
   }

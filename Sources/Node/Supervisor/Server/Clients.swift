@@ -89,7 +89,7 @@ extension SupervisorServer {
       if let session = client.sessions[request] { end(session) }
       return send(.done, to: client, number: number)
     }
-    if case .start(let spec) = request { return start(spec, mounts: files, for: client, request: number) }
+    if case .start(let spec) = request { return start(spec, files: files, for: client, request: number) }
     if case .execute(let id, let command, let user, let terminal) = request {
       do throws(SupervisorError) {
         let task = try running(id)

@@ -3,9 +3,14 @@ import Linux
 
 // From a start request to a running task.
 extension SupervisorServer {
-  /// - Parameter mounts: detached ones, for the sandbox's mounts that are handed over.
-  func start(_ spec: TaskSpec, mounts: [OpenFile], for client: ClientConnection, request: UInt64) {
+  /// - Parameter files: detached mounts, for those of the sandbox that are handed over; then an attached task's streams.
+  func start(_ spec: TaskSpec, files: [OpenFile], for client: ClientConnection, request: UInt64) {
     do throws(SupervisorError) {
+      guard !spec.isAttached || (files.count >= 3 && spec.logs == nil) else {
+        throw SupervisorError(.invalidRequest, "an attached task needs three descriptors for its streams, and no logs")
+      }
+      let streams: [OpenFile] = files.suffix(spec.isAttached ? 3 : 0)
+      let mounts: [OpenFile] = files.dropLast(streams.count)
       let network = try sharedNetwork(of: spec.sandbox) ?? networkOnlyClientSees(of: spec.sandbox, client)
       var spec = spec
       if let override = spec.sandbox.cgroupOverride {
@@ -42,12 +47,12 @@ extension SupervisorServer {
         task.record.spec.sandbox.files = files
         tasks[spec.id] = task
         do {
-          try launch(task, plan, spec, mounts, network)
+          try launch(task, plan, spec, mounts, network, streams)
         } catch {
           try undo(task, error)
         }
       }
-      if network == nil { wantSpare(like: plan, root: spec.sandbox.root) }
+      if network == nil, !spec.isAttached { wantSpare(like: plan, root: spec.sandbox.root) }
     } catch {
       send(.failed(error), to: client, number: request)
     }
@@ -111,7 +116,7 @@ extension SupervisorServer {
       throw SupervisorError(.invalidRequest, "log name \"\(logs.task)\" must be one path component")
     }
     do {
-      let plan = try Plan(spec.sandbox)
+      let plan = try Plan(spec.sandbox, terminal: spec.terminal)
       _ = try filters.filter(for: spec.sandbox)
       try cgroups.check(plan.limits, unavailable: unavailableLimits)
       return plan
@@ -218,7 +223,8 @@ extension SupervisorServer {
   // MARK: With a new child
 
   private func launch(
-    _ task: SupervisedTask, _ plan: Plan, _ spec: TaskSpec, _ mounts: [OpenFile], _ network: OpenFile?
+    _ task: SupervisedTask, _ plan: Plan, _ spec: TaskSpec, _ mounts: [OpenFile], _ network: OpenFile?,
+    _ streams: [OpenFile]
   ) throws(SystemError) {
     let filter: SeccompFilter?
     var plan = plan
@@ -242,11 +248,11 @@ extension SupervisorServer {
     else {
       // Not our end of the socket: with it open the gate would never see that the supervisor is gone, and the child would
       // wait for ever, with the lock of the runtime directory, which no other supervisor could then take.
-      let kept = ChildDescriptors.keep(
-        [
-          null.descriptor.number, out.number, err.number, theirs.number,
-          plan.usesInit ? status.number : null.descriptor.number, initProgram.descriptor.number,
-        ] + (network.map { [$0.descriptor.number] } ?? []) + mounts.map { $0.descriptor.number })
+      var numbers: [Int32] = streams.map { $0.descriptor.number }
+      if numbers.isEmpty { numbers = [null.descriptor.number, out.number, err.number] }
+      numbers += [theirs.number, plan.usesInit ? status.number : null.descriptor.number, initProgram.descriptor.number]
+      if let network { numbers.append(network.descriptor.number) }
+      let kept: [Int32] = ChildDescriptors.keep(numbers + mounts.map { $0.descriptor.number })
       var resources = ChildResources(
         kept, cgroup: task.record.cgroup, isInCgroup: group != nil, templates: runtime.templatesPath, filter: filter)
       resources.mounts = Array(kept.suffix(mounts.count))

@@ -4,13 +4,19 @@ import Linux
 // The output of a container with a terminal. A process of its own copies it into the task's log pipe: if the supervisor
 // held the terminal's master, its death or upgrade would hang up on the task.
 extension SupervisorServer {
-  /// Starts the relay, which ends when the task has closed its terminal and the output has been read.
+  /// Starts the relay, which ends when the task has closed its terminal and the output has been read. The master of an
+  /// attached task goes to the agent instead.
   ///
   /// - Parameter files: the terminal's master and the pipe.
   func relayTerminal(of task: SupervisedTask, _ files: [OpenFile]) {
     guard files.count == 2 else { return }
     defer { withExtendedLifetime(files) {} }
     do throws(SystemError) {
+      if task.record.spec.terminal != nil {
+        _ = try UnixSocket.send(
+          [1], descriptors: [files[0].descriptor.number], over: files[1].descriptor.number, blocking: false)
+        return
+      }
       switch try cloneProcess(namespaces: []) {
       case .child: Self.relay(from: files[0].descriptor.number, to: files[1].descriptor.number)
       case .parent(_, let handle):

@@ -1,13 +1,27 @@
+import Isolation
+
+extension TerminalSize: WireValue {
+  func encode(to w: inout WireWriter) {
+    w.field(1, UInt64(rows))
+    w.field(2, UInt64(columns))
+  }
+  init(from r: WireReader) throws(WireError) { self.init(rows: try r.uint32(1), columns: try r.uint32(2)) }
+}
+
 extension TaskSpec: WireValue {
   func encode(to w: inout WireWriter) {
     w.field(1, id)
     w.field(2, sandbox)
     if let logs { w.field(3, logs) }
     for name in secretVariables { w.field(4, name) }
+    if isAttached { w.field(5, true) }
+    if let terminal { w.field(6, terminal) }
   }
   init(from r: WireReader) throws(WireError) {
     self.init(id: try r.string(1), sandbox: try r.value(2), logs: try r.optionalValue(3))
     secretVariables = try r.strings(4)
+    isAttached = try r.bool(5)
+    terminal = try r.optionalValue(6)
   }
 }
 

@@ -13,6 +13,35 @@ public protocol ExecChannel: Sendable {
   func send(_ message: ExecOutput) async throws
 }
 
+/// Joins a process of a task to a channel.
+public protocol TaskSession: Sendable {
+  /// Returns when the process has ended, which is sent as the last message. It is killed when the other side has gone.
+  func run(over channel: any ExecChannel) async throws(ClientError)
+}
+
+extension ExecChannel {
+  /// Sends a line of the agent's as standard error.
+  func send(line: String, end: String = "\n") async throws {
+    var message: ExecOutput = ExecOutput()
+    message.stderr = ExecStreamData(Array((line + end).utf8))
+    try await send(message)
+  }
+
+  /// Sends the last message. Whoever is not there to hear it has no use for it.
+  func send(exitCode: Int) async {
+    var (last, result): (ExecOutput, ExecResult) = (ExecOutput(), ExecResult())
+    result.exitCode = exitCode
+    last.exited = true
+    last.result = result
+    try? await send(last)
+  }
+}
+
+extension DriverError {
+  /// What a shell exits with if it cannot find or execute a command; nil for any other failure.
+  var shellStatus: Int? { code != .commandNotFound ? nil : message.contains("ENOENT") ? 127 : 126 }
+}
+
 /// A command to run in a task, as a user asks for it.
 public struct ExecRequest: Sendable {
   /// The allocation's task; "" for the only one.
@@ -21,18 +50,21 @@ public struct ExecRequest: Sendable {
   public var command: [String]
   /// Whether it gets a terminal.
   public var hasTerminal: Bool
+  /// Whether the task's own command is meant, which waits for a caller.
+  public var attaches: Bool
 
   /// A request.
-  public init(task: String, command: [String], hasTerminal: Bool) {
+  public init(task: String, command: [String], hasTerminal: Bool, attaches: Bool = false) {
     self.task = task
     self.command = command
     self.hasTerminal = hasTerminal
+    self.attaches = attaches
   }
 }
 
 /// One command inside a running task, and the streams between it and a channel. Ready to run: what can be wrong with the
 /// request is known.
-public struct ExecSession: Sendable {
+public struct ExecSession: TaskSession {
   package let driver: any TaskDriver
   package let handle: TaskHandle
   package let request: ExecRequest
@@ -53,6 +85,26 @@ public struct ExecSession: Sendable {
       try SessionStreams(isTerminal: request.hasTerminal, pid: handle.pid)
     }
     let running = Task { await execute(streams: streams.numbers) }
+    try await Self.relay(streams, over: channel, heartbeat: heartbeat, while: running) {
+      (ended) async throws(ClientError) -> Int in
+      switch ended {
+      case .success(let outcome): return outcome.code
+      case .failure(let error):
+        guard let status = error.shellStatus else { throw ClientError(.system, error.message) }
+        try? await channel.send(line: error.message)
+        return status
+      }
+    }
+  }
+
+  /// Moves bytes in both directions until `running` has ended, and cancels it if the other side goes before.
+  /// - Parameter lingers: waits until the other side closes. Closing first would cost a slow reader what is still on its way.
+  /// - Parameter exitCode: called after the last output, for the last message.
+  static func relay(
+    _ streams: SessionStreams, over channel: any ExecChannel, heartbeat: Duration, lingers: Bool = false,
+    while running: Task<Result<TaskOutcome, DriverError>, Never>,
+    exitCode: (Result<TaskOutcome, DriverError>) async throws(ClientError) -> Int
+  ) async throws(ClientError) {
     let feeding = Task {
       await Self.feed(streams, from: channel)
       // Nobody is there any more whom the command could answer.
@@ -62,7 +114,10 @@ public struct ExecSession: Sendable {
     let beating: Task<Void, Never> = Task {
       // The heartbeat's period: no event tells of a caller that has gone.
       while await sleep(for: heartbeat) {
-        do { try await channel.send(ExecOutput()) } catch { return running.cancel() }
+        do { try await channel.send(ExecOutput()) } catch {
+          running.cancel()
+          return feeding.cancel()
+        }
       }
     }
     let draining = Task {
@@ -75,25 +130,18 @@ public struct ExecSession: Sendable {
     } onCancel: {
       running.cancel()
     }
-    beating.cancel()
+    if !lingers { beating.cancel() }
+    defer { beating.cancel() }
     streams.commandEnded()
     await draining.value
     defer { feeding.cancel() }
-    var last = ExecOutput()
-    last.exited = true
-    var result = ExecResult()
-    switch ended {
-    case .success(let outcome): result.exitCode = outcome.code
-    case .failure(let error):
-      guard error.code == .commandNotFound else { throw ClientError(.system, error.message) }
-      var text = ExecOutput()
-      text.stderr = ExecStreamData(Array((error.message + "\n").utf8))
-      try? await channel.send(text)
-      result.exitCode = error.message.contains("ENOENT") ? 127 : 126
+    await channel.send(exitCode: try await exitCode(ended))
+    guard lingers else { return }
+    await withTaskCancellationHandler {
+      await feeding.value
+    } onCancel: {
+      feeding.cancel()
     }
-    last.result = result
-    // Whoever is not there to hear it has no use for it.
-    try? await channel.send(last)
   }
 
   /// Runs the command without input and with its output thrown away; one that takes longer is killed.

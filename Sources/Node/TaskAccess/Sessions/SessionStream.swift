@@ -43,6 +43,8 @@ final class SessionStream: Sendable {
   /// The next bytes; empty at the end of the stream, or after `stop` when there are none at once.
   func read() async -> [UInt8] {
     while true {
+      // Asked before reading: what was written until the stop is read in any case.
+      let wasStopped: Bool = stopped.load(ordering: .acquiring)
       do throws(SystemError) {
         let bytes = try descriptor.read(upTo: Self.pieceBytes)
         if stopped.load(ordering: .acquiring),
@@ -54,7 +56,7 @@ final class SessionStream: Sendable {
       } catch {
         if error.errno == .interrupted { continue }
         // EIO: the last holder of a terminal's other side has closed it.
-        guard error.errno == .wouldBlock, !stopped.load(ordering: .acquiring) else { return [] }
+        guard error.errno == .wouldBlock, !wasStopped else { return [] }
         await wait(reading: true)
       }
     }

@@ -38,6 +38,14 @@ final class SessionStreams: Sendable {
     self.error = try SessionStream(adopting: error.read, reads: true, writes: false)
   }
 
+  /// Takes the master of a terminal that the command has already.
+  init(adoptingTerminal master: Int32) throws(SystemError) {
+    let stream: SessionStream = try SessionStream(adopting: master, reads: true, writes: true)
+    (isTerminal, output, error) = (true, stream, nil)
+    theirs = Mutex([])
+    input = Mutex(stream)
+  }
+
   deinit { closeTheirs() }
 
   private static func terminal(seenBy pid: Int) throws(SystemError) -> Terminal {
@@ -55,6 +63,14 @@ final class SessionStreams: Sendable {
   var numbers: [Int32] {
     let all = theirs.withLock { $0 }
     return isTerminal ? all + all + all : all
+  }
+
+  /// The command's ends of the pipes, which the caller owns from now on.
+  func takeTheirs() -> [OpenFile] {
+    theirs.withLock { numbers in
+      defer { numbers = [] }
+      return numbers.map { OpenFile(FileDescriptor(adopting: $0)) }
+    }
   }
 
   /// Hands bytes to the command.
@@ -86,11 +102,5 @@ final class SessionStreams: Sendable {
     input.withLock { $0 }?.stop()
   }
 
-  private func closeTheirs() {
-    let numbers = theirs.withLock { numbers in
-      defer { numbers = [] }
-      return numbers
-    }
-    for number in numbers { _ = FileDescriptor(adopting: number) }
-  }
+  private func closeTheirs() { _ = takeTheirs() }
 }

@@ -53,6 +53,8 @@ package struct TaskEnvironmentInput: Sendable {
   package var ports: [Port] = []
   /// A container's `port_map`, whose labels need not be those of `ports`.
   package var portMap: [String: Int] = [:]
+  /// The `NOMAD_GANG_*` variables.
+  var gang: [String: String] = [:]
   /// Those of all the group's sidecars.
   package var upstreams: [ConsulUpstream] = []
   /// The job's, group's and task's meta, the more specific winning.
@@ -80,7 +82,7 @@ package struct TaskEnvironment: Sendable {
   /// - Parameter node: values by full name, as `NodeValues` makes them.
   package init(_ input: TaskEnvironmentInput, node nodeValues: [String: String]) {
     let budget: InterpolationBudget = InterpolationBudget()
-    var own: [String: String] = [:]
+    var own: [String: String] = input.gang
     for (name, value) in Self.fixed(input) { own[name] = value }
     for (label, port) in input.portMap { own[Self.cleaned("NOMAD_PORT_" + label)] = String(port) }
     for port in input.ports { Self.add(port, to: &own) }

@@ -10,6 +10,7 @@ struct CurlHandle: ~Copyable {
   let pointer: UnsafeMutableRawPointer
   private var headerList: UnsafeMutablePointer<curl_slist>?
   private var connectTo: UnsafeMutablePointer<curl_slist>?
+  private var dial: GuardedDial?
   /// libcurl's own words for a failure go here.
   private let errorText: UnsafeMutablePointer<CChar>
 
@@ -51,6 +52,7 @@ struct CurlHandle: ~Copyable {
     -> HTTPClientError?
   {
     guard code != CURLE_OK else { return nil }
+    if code == CURLE_COULDNT_CONNECT, let refusal = dial?.refusal { return HTTPClientError(.limit, refusal) }
     var (number, tunnelStatus): (Int, Int) = (0, 0)
     _ = serai_curl_get_long(pointer, CURLINFO_HTTP_CONNECTCODE, &tunnelStatus)
     if tunnelStatus >= 300 { return HTTPClientError(proxyAnswered: HTTPStatus(tunnelStatus), request, configuration) }
@@ -74,6 +76,13 @@ struct CurlHandle: ~Copyable {
       if let user = parts.userInfo { try set(CURLOPT_USERPWD, user) }
     }
     try set(CURLOPT_URL, url)
+    if let dialGuard = request.dialGuard ?? configuration.dialGuard { dial = try GuardedDial(dialGuard, to: parts) }
+    // A proxy is the operator's, and looks the host up itself.
+    if let dial, configuration.proxy(for: request) == nil {
+      try dial.install(in: pointer)
+      connectTo = serai_curl_slist_append(connectTo, "::\(dial.place)")
+      set(CURLOPT_CONNECT_TO, connectTo)
+    }
     guard serai_curl_allow_only_http(pointer) == CURLE_OK else {
       throw HTTPClientError(.other, "libcurl cannot be restricted to http and https: install version 7.74 or later")
     }

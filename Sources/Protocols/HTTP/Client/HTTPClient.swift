@@ -1,3 +1,5 @@
+public import Net
+
 /// An HTTP client: any number of requests at a time over one thread, with connections kept for the next request.
 ///
 /// The thread starts with the first request and ends with the client.
@@ -38,9 +40,12 @@ public final class HTTPClient: Sendable {
 
   /// Opens a connection and closes it again, to see whether something listens there.
   /// - Parameter url: "http://host:port".
-  public func connect(to url: String, timeout: Duration) async throws(HTTPClientError) {
+  public func connect(to url: String, timeout: Duration, guardedBy dialGuard: DialGuard? = nil)
+    async throws(HTTPClientError)
+  {
     var request = HTTPClientRequest(url: url, timeout: timeout)
     request.connectsOnly = true
+    request.dialGuard = dialGuard
     let transfer = Transfer(request: request, configuration: configuration, loop: loop)
     try loop.start(transfer)
     _ = try await transfer.waitForHead()

@@ -1,4 +1,4 @@
-internal import Net
+public import Net
 
 /// How a client reaches and trusts servers.
 public struct HTTPClientConfiguration: Sendable {
@@ -33,6 +33,8 @@ public struct HTTPClientConfiguration: Sendable {
   public var usesProxy = true
   /// The proxies that the environment names.
   public var proxies: ProxySettings = .inherited
+  /// Where it may connect; nil for anywhere.
+  public var dialGuard: DialGuard?
   /// Whether a connection is kept for the next request. A server that has one thread serves nobody else meanwhile.
   public var keepsConnections = true
   /// Bytes of a response that may wait for their reader before the server is held back.
@@ -66,6 +68,8 @@ public struct HTTPClientRequest: Sendable {
   public var acceptsCompression = false
   /// The key with which the request is signed; nil for no signature.
   public var signature: AWSSignature?
+  /// Replaces the client's, which must then not keep connections.
+  public var dialGuard: DialGuard?
   /// Nothing is asked: the exchange is over when the connection stands.
   var connectsOnly = false
   /// What messages name instead of `url`.

@@ -15,7 +15,8 @@ struct LocalExchange: ~Copyable {
   /// Whether a request is one of these; if not, it is libcurl's.
   static func canDo(_ request: HTTPClientRequest, _ configuration: HTTPClientConfiguration) -> Bool {
     guard request.url.hasPrefix("http://"), request.maxRedirects == 0, !request.acceptsCompression,
-      request.signature == nil, URLParts(request.url).userInfo == nil
+      request.dialGuard ?? configuration.dialGuard == nil, request.signature == nil,
+      URLParts(request.url).userInfo == nil
     else { return false }
     // What libcurl would refuse or change in a URL is left to it.
     guard request.url.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F && $0 != UInt8(ascii: "#") }) else { return false }

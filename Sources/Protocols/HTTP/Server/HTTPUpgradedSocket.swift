@@ -205,6 +205,8 @@ final class UpgradeContext: Sendable {
       handle.close()
       return
     }
+    // The library turns Nagle's algorithm on for an upgrade, which holds a second small message back for 40 ms.
+    _ = serai_net_no_delay(connection?.descriptor ?? socket)
     let upgraded = HTTPUpgradedSocket(descriptor: socket, early: early, loop: loop) { handle.close() }
     // With TLS, `socket` is one of a pair. The library relays bytes to it, but not the end of the peer's stream.
     if connection?.security != nil { connection?.continues(as: upgraded) }

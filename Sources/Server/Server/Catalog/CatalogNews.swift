@@ -25,7 +25,9 @@ final class CatalogNews: Sendable {
     let isNews: Bool = contents.withLock { contents in
       defer { contents.state = state }
       for changes in all { contents.changes.add(changes) }
-      if isReplaced || all.contains(where: \.isRestoration) { contents.isReplaced = true }
+      if isReplaced || all.contains(where: { $0.isRestoration || $0.hasNewServiceOwners }) {
+        contents.isReplaced = true
+      }
       guard contents.before == nil, contents.isReplaced || !contents.changes.isEmpty else { return false }
       contents.before = contents.state
       return true

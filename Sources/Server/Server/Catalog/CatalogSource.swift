@@ -12,7 +12,7 @@ struct CatalogSource {
 
   /// Why a node may not follow a topic; nil if it may.
   func refusal(of topic: CatalogTopic, to node: Identifier) -> String? {
-    guard enforcesACLs, topic.kind == .registrations || topic.kind == .registry,
+    guard enforcesACLs, [.registrations, .registry, .peers].contains(topic.kind),
       !state.runs(namespace: topic.serviceKey.namespace, on: node)
     else { return nil }
     return "node \(node) runs nothing in namespace \"\(topic.serviceKey.namespace)\""
@@ -22,6 +22,11 @@ struct CatalogSource {
 
   func row(_ key: String, of topic: CatalogTopic) -> CatalogRecords {
     var row: CatalogRecords = state.row(key, of: topic)
+    row.instances.removeAll { instance in
+      instance.service.meshServices.contains {
+        !state.isMeshNameOpen($0, to: instance.namespace, enforcesACLs: enforcesACLs)
+      }
+    }
     if topic.kind == .servers { row.instances = serverInstances }
     if topic.kind == .clients, let node = Identifier(key).flatMap(state.node)?.value, node.status == .ready {
       row.instances = AgentService.clients.instances(on: CatalogNode(node), at: node.httpAddr, tags: ["http"])

@@ -127,7 +127,7 @@ extension NodeUpdateAllocationsRequest {
       if known.map(\.asReported) != update.services { change.services = OfferedServices(update.services) }
       let stored: AllocationCondition? = state.allocation(update.id)?.value.condition
       if update.clientStatus.isTerminal {
-        if update.condition.afterEnd.templates != nil, update.condition.afterEnd != stored {
+        if update.condition.afterEnd != AllocationCondition(), update.condition.afterEnd != stored {
           change.condition = update.condition.afterEnd
         }
       } else if update.condition != stored {

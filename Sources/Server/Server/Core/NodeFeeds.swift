@@ -1,4 +1,5 @@
 internal import Codec
+internal import Model
 internal import State
 
 /// The streams on which clients learn of their allocations.
@@ -8,6 +9,8 @@ struct NodeFeeds {
     let index: UInt64
     let changed: [Shared<StoredAllocation>]
     let removed: [Identifier]
+    /// Those that were written, whether or not the node runs anything of them.
+    let namespaces: [Namespace]
   }
 
   /// Changes that may wait for a client. With more its stream ends: with the next one it gets everything that is its own.
@@ -57,10 +60,11 @@ struct NodeFeeds {
       default: break
       }
     }
-    for node in Set(changed.keys).union(removed.keys) {
+    let namespaces: [Namespace] = changes.namespaces
+    for node in namespaces.isEmpty ? Set(changed.keys).union(removed.keys) : Set(feeds.keys) {
       let delta = Delta(
         index: changes.index, changed: (changed[node] ?? [:]).values.sorted { $0.value.id < $1.value.id },
-        removed: removed[node] ?? [])
+        removed: removed[node] ?? [], namespaces: namespaces)
       for continuation in (feeds[node] ?? [:]).values {
         if case .dropped = continuation.yield(delta) { continuation.finish() }
       }

@@ -2,6 +2,7 @@ internal import Codec
 internal import Model
 internal import Raft
 internal import Replica
+internal import Scheduler
 internal import State
 internal import Transport
 
@@ -61,4 +62,9 @@ extension ServerCore {
 
   /// A copy of the state with all proposals applied, for work that takes too long for the core's thread.
   var currentState: State { replica.state }
+
+  /// The same with the leader's queue.
+  var currentQueue: (state: State, queue: JobQueue?) { (replica.state, replica.queue) }
+
+  var dependents: Set<JobKey> { replica.dependents }
 }

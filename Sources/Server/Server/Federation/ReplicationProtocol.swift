@@ -43,7 +43,7 @@ struct ReplicationAnswer: Record {
 /// The replicated records of one state, each with its digest.
 struct ReplicaContents {
   static let tables: [Table] = [
-    .namespaces, .nodePools, .aclPolicies, .aclRoles, .aclTokens, .authMethods, .bindingRules,
+    .namespaces, .nodePools, .aclPolicies, .aclRoles, .aclTokens, .authMethods, .bindingRules, .quotas,
   ]
   /// The bytes of records in one answer and in one log entry, beyond the first record.
   static let batchBytes: Int = 256 << 10
@@ -67,6 +67,7 @@ struct ReplicaContents {
   init(_ state: StateReader, includingACLs: Bool) {
     var records = ReplicatedRecords()
     records.namespaces = state.namespaces.map(\.value.value)
+    records.quotas = state.quotas.map(\.value.value)
     records.nodePools = state.nodePools.map(\.value.value)
     if includingACLs {
       records.policies = state.aclPolicies.map(\.value.value)
@@ -91,6 +92,7 @@ struct ReplicaContents {
             add: { [record] in $0[keyPath: list].append(record) }))
       }
     }
+    add(\.quotas, kind: 8)
     add(\.namespaces, kind: 1)
     add(\.nodePools, kind: 2)
     add(\.policies, kind: 3)

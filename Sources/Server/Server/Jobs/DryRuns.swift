@@ -21,8 +21,13 @@ public struct DryRuns: Subsystem {
   public func run<Value: Sendable>(
     _ body: @escaping @Sendable (State, Cancellation) throws(ServerError) -> Value
   ) async throws(ServerError) -> Value {
-    let state: State = await core.currentState
-    return try await pool.runCancellable { cancellation throws(ServerError) in
+    try await run(on: core.currentState, body)
+  }
+
+  private func run<Value: Sendable>(
+    on state: State, _ body: @escaping @Sendable (State, Cancellation) throws(ServerError) -> Value
+  ) async throws(ServerError) -> Value {
+    try await pool.runCancellable { cancellation throws(ServerError) in
       if !cancellation.isCancelled {
         let value: Value = try body(state, cancellation)
         if !cancellation.isCancelled { return value }
@@ -40,10 +45,15 @@ public struct DryRuns: Subsystem {
     refresh.pin(in: &job, after: reader.job(job.key))
     // The state keeps a job that is not stopped without this field, and the diff must not see a change there.
     if job.stop == false { job.stop = nil }
-    var response: JobPlanResponse = try await run { [job, now] state, cancellation throws(ServerError) in
-      try dryRun(job, on: state, now: now, withDiff: request.diff) { cancellation.isCancelled }
+    let (state, queue): (State, JobQueue?) = await core.currentQueue
+    var response: JobPlanResponse = try await run(on: state) { [job, now] state, cancellation throws(ServerError) in
+      try dryRun(job, on: state, queue ?? JobQueue(), now: now, withDiff: request.diff) { cancellation.isCancelled }
     }
-    response.warnings = ([warnings] + refresh.warnings).filter { !$0.isEmpty }.joined(separator: "\n")
+    let waits: [String] = response.createdEvals.filter { $0.status == .blocked && $0.failedTGAllocs.isEmpty }.map {
+      "not all of the job starts at once: \($0.statusDescription)"
+    }
+    response.warnings = ([warnings, response.warnings] + waits + refresh.warnings).filter { !$0.isEmpty }.joined(
+      separator: "\n")
     for move in refresh.moves { response.diff?.addImage(move.image, from: move.old, to: move.new, inGroup: move.group) }
     if job.isPeriodic, !job.isParameterized, let periodic = job.periodic,
       let schedule = PeriodicLaunches(timeZone: configuration.duties.timeZone).schedule(periodic)
@@ -78,12 +88,38 @@ public struct DryRuns: Subsystem {
     }
   }
 
+  /// A page of the waiting jobs in the namespaces that the caller sees.
+  public func queuedJobs(skipping: Int, limit: Int, sees: @escaping @Sendable (String) -> Bool)
+    async throws(ServerError) -> [QueuedJob]
+  {
+    let dependents: Set<JobKey> = await core.dependents
+    return try await report { $0.jobs(dependents: dependents, skipping: skipping, limit: limit) { sees($0.namespace) } }
+  }
+
+  /// The tenants with work in those namespaces.
+  public func queueTenants(sees: @escaping @Sendable (String) -> Bool) async throws(ServerError) -> [QueueTenant] {
+    try await report { $0.tenants(sees: sees) }
+  }
+
+  private func report<Value: Sendable>(_ read: @escaping @Sendable (QueueReport) -> Value) async throws(ServerError)
+    -> Value
+  {
+    let (state, queue): (State, JobQueue?) = await core.currentQueue
+    return try await run(on: state) { [now] state, _ in read(QueueReport(queue ?? JobQueue(state), state, now: now)) }
+  }
+
   /// What keeps a job's groups from being placed: for each that isn't fully placed what holds it back, and the smallest sets
   /// of requirements whose relaxation would place it.
   /// - Parameter showsNodes: whether the caller may read the attributes of nodes.
   public func explainPlacement(of key: JobKey, showsNodes: Bool = false) async throws(ServerError) -> JobWhyResponse {
-    let response: JobWhyResponse? = try await run { [now] state, cancellation in
-      PlacementExplanation.explain(key, state: state.reader, columns: state.columns, now: now, showsNodes: showsNodes) {
+    let (state, queue): (State, JobQueue?) = await core.currentQueue
+    let response: JobWhyResponse? = try await run(on: state) { [now] state, cancellation in
+      let isQueued: Bool = state.reader.job(key)?.queued.values.contains { $0 > 0 } == true
+      let place: QueuedJob? =
+        isQueued ? QueueReport(queue ?? JobQueue(state), state, now: now).jobs(limit: 1) { $0 == key }.first : nil
+      return PlacementExplanation.explain(
+        key, state: state.reader, columns: state.columns, now: now, showsNodes: showsNodes, place: place
+      ) {
         cancellation.isCancelled
       }
     }
@@ -93,7 +129,7 @@ public struct DryRuns: Subsystem {
 }
 
 private func dryRun(
-  _ job: Job, on state: State, now: Timestamp, withDiff: Bool, shouldStop: @escaping () -> Bool
+  _ job: Job, on state: State, _ queue: JobQueue, now: Timestamp, withDiff: Bool, shouldStop: @escaping () -> Bool
 ) throws(ServerError) -> JobPlanResponse {
   let current: StoredJob? = state.reader.job(job.key)
   var random = RandomBits(seed: UInt64(bitPattern: now.nanoseconds))
@@ -102,8 +138,15 @@ private func dryRun(
   response.index = state.reader.index
   if !job.launchesChildren {
     do throws(StateError) {
-      let result = try Scheduler.plan(job, on: state, now: now, random: &random, shouldStop: shouldStop)
+      var queue: JobQueue = queue
+      let held: [Reservation] = queue.reservations(before: job, in: state, now: now)
+      let result = try Scheduler.plan(
+        job, on: state, now: now, random: &random, reservations: held, shouldStop: shouldStop)
+      if !held.isEmpty, !result.evaluation.failedTGAllocs.isEmpty {
+        response.warnings = "room that is held for jobs in line counts as used; see `serai queue jobs`"
+      }
       response.annotations = result.annotations
+      if result.evaluation.status == .failed { response.warnings = result.evaluation.statusDescription }
       response.failedTGAllocs = result.evaluation.failedTGAllocs
       response.createdEvals = Array(result.plan.evaluations.dropFirst())
     } catch {

@@ -1,6 +1,7 @@
 public import Codec
 public import Model
 internal import Replica
+internal import Scheduler
 internal import State
 internal import Synchronization
 
@@ -36,7 +37,7 @@ public final class JobAdmission: Subsystem {
 
   /// What a job that is not registered now would be refused for later: by the version before it, and by the log.
   func rehearse(_ job: inout Job) throws(ServerError) {
-    try reconcile(&job, with: reader.job(job.key))
+    try reconcile(&job, in: reader)
     let (bytes, limit): (Int, Int) = (Binary.encode(job).count, ReplicaConfiguration().maximumEntryBytes)
     if bytes > limit { throw ServerError.tooLarge(bytes: bytes, limit: limit) }
   }
@@ -58,7 +59,7 @@ public final class JobAdmission: Subsystem {
   {
     var job: Job = try admitted(request, namespace: namespace, asManagement: asManagement).job
     let (key, state) = (job.key, reader)
-    try reconcile(&job, of: request, with: state.job(key))
+    try reconcile(&job, of: request, in: state)
     guard state.job(key)?.isUnchanged(by: job) == true, let deployment = state.currentDeployment(ofJob: key),
       deployment.isActive || deployment.status == .successful
     else { return nil }
@@ -74,10 +75,16 @@ public final class JobAdmission: Subsystem {
     return try admitted(request.job, namespace: namespace)
   }
 
-  /// Checks a job against the one that it replaces, and takes over from that what the request asks to keep.
-  func reconcile(_ job: inout Job, of request: JobRegisterRequest = JobRegisterRequest(), with stored: StoredJob?)
+  /// Checks a job against other jobs and the version that it replaces, and takes over from that what the request asks to keep.
+  func reconcile(_ job: inout Job, of request: JobRegisterRequest = JobRegisterRequest(), in state: StateReader)
     throws(ServerError)
   {
+    if let cycle = DependencyGate.cycle(through: job, state) {
+      throw ServerError(
+        .invalid, "the dependencies form a cycle: \(cycle.joined(separator: " -> ")); remove one of them")
+    }
+    try requireOwnNames(job, in: state)
+    let stored: StoredJob? = state.job(job.key)
     if request.enforceIndex { try enforce(request.jobModifyIndex, on: stored) }
     guard let current = stored?.spec.value else { return }
     try checkTransition(from: current, to: job)
@@ -138,7 +145,8 @@ public final class JobAdmission: Subsystem {
     job.canonicalize()
     job.addMeshTasks()
     job.addConsulRequirements(configuration.consulIdentities)
-    job.fillRegistrationDefaults()
+    job.fillRegistrationDefaults(
+      nodePool: reader.namespace(job.key.namespace)?.value.nodePoolConfiguration?.defaultPool ?? "default")
     job.addIdentityRequirements(configuration.identity)
     return (job, StandaloneChecks.problems(of: job, given: given) + problems(of: job))
   }
@@ -146,7 +154,7 @@ public final class JobAdmission: Subsystem {
   /// What is allowed and yet probably not meant, one sentence each.
   private func warnings(about job: Job) -> [String] {
     StandaloneChecks.warnings(about: job) + oversubscriptionWarnings(job) + disconnectWarnings(job) + meshWarnings(job)
-      + (autoscaler?.warnings(about: job) ?? []) + configuration.driverFindings(job).warnings
+      + (autoscaler?.warnings(about: job) ?? []) + configuration.driverFindings(job).warnings + namespaceWarnings(job)
   }
 
   /// Names groups that a short network outage would stop for good.
@@ -193,8 +201,9 @@ public final class JobAdmission: Subsystem {
     if let pool = job.nodePool, !pool.isEmpty, state.nodePool(pool) == nil {
       errors.append("job: node pool \"\(pool)\" does not exist")
     }
-    let capabilities = reader.namespace(job.namespace ?? "default")?.value.capabilities
-    if let capabilities { errors += capabilities.problems(of: job) }
+    if let namespace = state.namespace(job.key.namespace)?.value {
+      errors += namespace.problems(of: job) + configuration.namespaceProblems(job, namespace)
+    }
     return errors + configuration.driverFindings(job).problems
   }
 
@@ -210,7 +219,7 @@ public final class JobAdmission: Subsystem {
   }
 
   /// Whether some client that is up uses a real Consul. It visits every node, so ask it last.
-  private var hasConsulClients: Bool {
+  var hasConsulClients: Bool {
     reader.nodes.contains { $0.value.value.status != .down && $0.value.value.attributes["consul.configured"] == "true" }
   }
 

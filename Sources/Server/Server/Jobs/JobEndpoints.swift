@@ -32,7 +32,7 @@ public struct JobEndpoints: Subsystem {
       registration.job.submitTime = now.nanoseconds
       registration.submission = submission.kept
       if keptVersions != State.keptJobVersions { registration.keptVersions = keptVersions }
-      try self.admission.reconcile(&registration.job, of: request, with: state.job(job.key))
+      try self.admission.reconcile(&registration.job, of: request, in: state)
       refresh.pin(in: &registration.job, after: state.job(job.key))
       // What was missing may be there now.
       registration.forcesVersion =

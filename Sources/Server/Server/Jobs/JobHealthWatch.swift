@@ -86,8 +86,7 @@ final class JobHealthWatch: Sendable {
       let key: JobKey = keys[next]
       next += 1
       let new: Known? = state.job(key).map { job in
-        let parent: JobKey? = job.spec.value.parentID.flatMap { $0.isEmpty ? nil : JobKey(key.namespace, $0) }
-        return Known(health: JobHealth(of: job, in: state), parent: parent)
+        Known(health: JobHealth(of: job, in: state), parent: job.spec.value.parentKey)
       }
       let old: Known? = contents.withLock { contents in
         defer { contents.known[key] = new }

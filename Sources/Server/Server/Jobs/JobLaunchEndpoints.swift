@@ -46,6 +46,13 @@ extension JobEndpoints {
       applied = try await core.propose { state throws(ServerError) in
         guard let job = state.job(key) else { throw ServerError(.notFound, "job not found") }
         try check(request, against: job, maximumPriority: maximumPriority)
+        if let namespace = state.namespace(key.namespace)?.value,
+          namespace.isConfined || namespace.nodePoolConfiguration != nil,
+          let problem =
+            (namespace.problems(of: job.spec.value) + configuration.namespaceProblems(job.spec.value, namespace)).first
+        {
+          throw ServerError(.invalid, problem)
+        }
         // Between the look above and this turn another request may have brought the same token.
         if !token.isEmpty, state.child(of: key, withToken: token) != nil { throw ServerError(.conflict, tokenUsed) }
         var launch = ChildJobLaunch()

@@ -59,6 +59,14 @@ private func check(
   _ count: Int64, of group: TaskGroup, in job: StoredJob, most: Int, _ state: StateReader
 ) throws(ServerError) {
   if job.isStopped { throw ServerError(.invalid, "job \"\(job.key.id)\" is stopped: register it again first") }
+  if job.isHeldByDependency, job.status == .running {
+    throw ServerError(
+      .invalid, "a dependency holds back the current version of job \"\(job.key.id)\": meet or remove it, then scale")
+  }
+  if job.spec.value.type == .batch, job.spec.value.hasStages, state.activity[job.key]?.allocations ?? 0 > 0 {
+    throw ServerError(
+      .invalid, "scaling would start job \"\(job.key.id)\" again from its first stage: run the changed job to do that")
+  }
   if job.spec.value.type == .system, count > 1 {
     throw ServerError(.invalid, "job \"\(job.key.id)\" is a system job: it can only be scaled between 0 and 1")
   }

@@ -59,6 +59,11 @@ public struct MeshEndpoints: Subsystem {
     guard ServiceIdentity.isValidName(request.service) else {
       throw ServerError(.invalid, "the name of a service in the mesh has \(ServiceIdentity.nameRule): rename it")
     }
+    guard
+      reader.isMeshNameOpen(request.service, to: allocation.jobKey.namespace, enforcesACLs: configuration.acl.isEnabled)
+    else {
+      throw ServerError(.permissionDenied, Namespace.refusal(ofName: request.service))
+    }
     return try await sign(request.publicKey, for: request.service, as: role)
   }
 

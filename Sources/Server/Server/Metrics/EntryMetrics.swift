@@ -43,6 +43,7 @@ struct EntryMetrics {
     case .deploymentHealth: "apply_deployment_alloc_health"
     case .namespaceUpsert: "apply_namespace_upsert"
     case .namespaceDeletion: "apply_namespace_delete"
+    case .quotaChange(let change): change.isDeletion ? "apply_quota_spec_delete" : "apply_quota_spec_upsert"
     case .nodePoolUpsert: "apply_node_pool_upsert"
     case .nodePoolDeletion: "apply_node_pool_delete"
     case .authMethodUpsert: "apply_acl_auth_method_upsert"

@@ -32,7 +32,8 @@ struct DrainRehearsal {
     var stranded: [(allocation: StoredAllocation, reason: String)] = try move(own)
     if spec.deadline != .zero {
       let reason: String = "batch work is not moved: it is stopped for good if it still runs at the deadline"
-      stranded += own.filter { $0.job.value.type == .batch }.map { ($0, reason) }
+      let ofGang: String = "its whole gang is stopped and starts again if it still runs at the deadline"
+      stranded += own.filter { $0.job.value.type == .batch }.map { ($0, $0.job.value.gang == true ? ofGang : reason) }
     }
 
     var preview = DrainPreview()

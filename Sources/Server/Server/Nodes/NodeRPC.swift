@@ -76,6 +76,8 @@ struct NodeRPC: Subsystem {
     var first = sender.message(for: reader.allocations(onNode: watch.nodeID))
     first.index = reader.index
     first.isComplete = true
+    var rules: NamespaceRulesSender = NamespaceRulesSender(reader)
+    rules.add(to: &first)
     try await stream.write(ClientRPC.frame(first))
     metrics?.record(since: began, by: self)
     for await delta in deltas {
@@ -83,6 +85,8 @@ struct NodeRPC: Subsystem {
       var message = sender.message(for: delta.changed)
       message.index = delta.index
       message.removed = delta.removed
+      rules.add(to: &message, written: delta.namespaces)
+      if delta.changed.isEmpty, delta.removed.isEmpty, message.namespaces.isEmpty { continue }
       try await stream.write(ClientRPC.frame(message))
       metrics?.record(since: began, by: self)
     }

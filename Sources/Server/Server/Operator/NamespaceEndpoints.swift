@@ -1,5 +1,6 @@
 internal import Codec
 public import Model
+internal import Net
 internal import State
 
 /// Requests about namespaces and node pools.
@@ -9,19 +10,61 @@ public struct NamespaceEndpoints: Subsystem {
   let regions: Regions
 
   /// Makes or replaces a namespace.
-  public func upsertNamespace(_ namespace: Namespace) async throws(ServerError) -> UInt64 {
-    guard isName(namespace.name) else {
-      throw ServerError(.invalid, "invalid name \"\(namespace.name)\". Must be 1 to 128 letters, digits and hyphens")
+  /// - Parameter isGiven: whether the request has a field. Nomad's tools leave out those that they do not know, which then stay.
+  public func upsertNamespace(_ namespace: Namespace, isGiven: @escaping @Sendable (String) -> Bool = { _ in true })
+    async throws(ServerError) -> UInt64
+  {
+    try requireName(namespace.name, described: namespace.description)
+    if let problem = namespace.problem { throw ServerError(.invalid, problem) }
+    return try await core.propose { state throws(ServerError) in
+      guard namespace.quota.isEmpty || state.quota(namespace.quota) != nil else {
+        throw ServerError(.invalid, "quota \"\(namespace.quota)\" does not exist: create it with `serai quota apply`")
+      }
+      if let pool = namespace.nodePoolConfiguration?.defaultPool, state.nodePool(pool) == nil {
+        throw ServerError(
+          .invalid,
+          "node_pool_config: the default pool \"\(pool)\" does not exist: create it with `serai node pool apply`")
+      }
+      let old: Namespace = state.namespace(namespace.name)?.value ?? Namespace()
+      var new: Namespace = namespace
+      if !isGiven("Isolation") { new.isolation = old.isolation }
+      if !isGiven("ServiceNames") { new.serviceNames = old.serviceNames }
+      if !isGiven("NetworkPolicy") { new.networkPolicy = old.networkPolicy }
+      return .namespaceUpsert(NamespaceUpsert.with { $0.namespaces = [new] })
+    }.index
+  }
+
+  /// The first registered jobs that do not keep to a namespace's settings.
+  public func warnings(aboutNamespace name: String) -> [String] {
+    let state: StateReader = reader
+    guard let namespace = state.namespace(name)?.value else { return [] }
+    var found: [String] = []
+    for stored in namespace.serviceNames.isEmpty ? state.jobs(inNamespace: name) : state.jobs.map(\.value) {
+      let (job, key): (Job, JobKey) = (stored.spec.value, stored.key)
+      if found.count >= 20 { break }
+      if stored.status == .dead || job.parentKey != nil { continue }
+      if key.namespace == name {
+        found += configuration.namespaceProblems(job, namespace).prefix(1).map {
+          "job \"\(key.id)\" can no longer run: \($0)"
+        }
+        found += namespace.problems(of: job).map { "\($0); it runs on until it is stopped" }
+      }
+      for service in job.claimedNames(meshOnly: false).sorted()
+      where state.isClosed(service, to: key.namespace)
+        && (state.namespaces(listing: service) + [key.namespace]).contains(name)
+      {
+        found.append(
+          "job \"\(key.id)\" of namespace \"\(key.namespace)\" may no longer offer the service \"\(service)\"")
+      }
     }
-    if namespace.description.utf8.count > 256 { throw ServerError(.invalid, "description longer than 256 bytes") }
-    guard namespace.quota.isEmpty else {
-      throw ServerError(.invalid, "Quota: this version has no quotas: leave it out")
+    return found
+  }
+
+  func requireName(_ name: String, described description: String) throws(ServerError) {
+    guard isName(name) else {
+      throw ServerError(.invalid, "invalid name \"\(name)\". Must be 1 to 128 letters, digits and hyphens")
     }
-    if let pools = namespace.nodePoolConfiguration, pools != NamespaceNodePoolConfiguration() {
-      throw ServerError(
-        .invalid, "NodePoolConfiguration: this version does not tie namespaces to node pools: leave it out")
-    }
-    return try await core.propose(.namespaceUpsert(NamespaceUpsert.with { $0.namespaces = [namespace] })).index
+    if description.utf8.count > 256 { throw ServerError(.invalid, "description longer than 256 bytes") }
   }
 
   /// Removes a namespace without jobs.
@@ -51,9 +94,48 @@ public struct NamespaceEndpoints: Subsystem {
   /// Removes a node pool that nothing uses.
   public func deleteNodePool(_ name: String) async throws(ServerError) -> UInt64 {
     try await regions.requireUnusedElsewhere(DeletionQuery(nodePool: name))
-    return try await core.propose(.nodePoolDeletion(NodePoolDeletion.with { $0.names = [name] })).index
+    return try await core.propose { state throws(ServerError) in
+      for (key, namespace) in state.namespaces
+      where namespace.value.nodePoolConfiguration?.defaultPool == name
+        && state.obstacle(toDeletingNodePool: name) == nil
+      {
+        throw ServerError(
+          .invalid, "node pool \"\(name)\" is the default of namespace \"\(key.text)\": change that first")
+      }
+      return .nodePoolDeletion(NodePoolDeletion.with { $0.names = [name] })
+    }.index
   }
 
+}
+
+extension Namespace {
+  fileprivate var problem: String? {
+    guard isolation.isEmpty || isStrict else {
+      return "isolation is \"\(isolation)\": write \"strict\" or leave it out"
+    }
+    if serviceNames.count > 1024 { return "service_names has more than 1024 entries: use globs" }
+    if let name = serviceNames.first(where: { !isName(String($0.map { "*.".contains($0) ? "-" : $0 })) }) {
+      return
+        "service_names has \"\(name.prefix(200))\": write 1 to 128 letters, digits, hyphens, underscores, dots and *"
+    }
+    if let pools = nodePoolConfiguration, !pools.denied.isEmpty {
+      if pools.allowed?.isEmpty == false { return "node_pool_config takes allowed or denied, not both" }
+      if pools.denied.contains(where: { Glob($0).matches(pools.defaultPool) }) {
+        return "node_pool_config denies its default pool \"\(pools.defaultPool)\": name another default"
+      }
+    }
+    guard let policy = networkPolicy else { return nil }
+    guard NetworkPolicy.Mode(rawValue: policy.default) != nil else {
+      return "network_policy: default is \"\(policy.default)\": write \"deny\", \"audit\" or \"allow\""
+    }
+    if policy.egress.count > NetworkPolicy.mostEntries {
+      return "network_policy: egress has more than \(NetworkPolicy.mostEntries) entries"
+    }
+    return policy.egress.first { EgressRule($0) == nil }.map {
+      "network_policy: egress has \"\($0.prefix(300))\": write a service, a network or a host name, with one port or none, such as "
+        + "\"db.service.consul\", \"10.1.0.0/16:5432\", \"[fd00::1]:443\" or \"*.example.org:443\""
+    }
+  }
 }
 
 private func isName(_ name: String) -> Bool {

@@ -13,7 +13,13 @@ extension OperatorEndpoints {
     if configuration.schedulerAlgorithm.isEmpty { payload.configuration.schedulerAlgorithm = "binpack" }
     try checkAlgorithm(payload.configuration.schedulerAlgorithm)
     payload.expectedIndex = expectedIndex
-    return try await core.propose(.schedulerConfiguration(payload)).index
+    if let problem = configuration.batchQueue?.problem { throw ServerError(.invalid, problem) }
+    return try await core.propose { [payload] state throws(ServerError) in
+      var payload: SchedulerConfigurationUpdate = payload
+      // Nomad's tools do not know the queue, and must not reset it.
+      payload.configuration.batchQueue = configuration.batchQueue ?? state.schedulerConfiguration.batchQueue
+      return .schedulerConfiguration(payload)
+    }.index
   }
 
   /// Removes evaluations. The scheduler has to be paused, so that none of them is worked on meanwhile; allocations stay.

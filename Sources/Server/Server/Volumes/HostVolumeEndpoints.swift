@@ -82,6 +82,7 @@ public struct HostVolumeEndpoints: Subsystem {
     let region: String = configuration.region
     _ = try await core.propose { state throws(ServerError) in
       var volume: DynamicHostVolume = try Self.checked(specification, state)
+      try state.requireQuota(for: volume, region: region)
       guard isNew else { return .noOperation }
       do throws(HostVolumePlacement.Failure) {
         volume.nodeID = try HostVolumePlacement.node(for: volume, state: state, region: region)

@@ -80,6 +80,7 @@ extension ClusterWorkload {
     job.type = ["job0": .batch, "job1": .system, "job2": .sysbatch][id] ?? .service
     job.datacenters = ["*"]
     job.priority = 20 + 10 * random.below(7)
+    if job.type == .batch, job.priority ?? 0 >= 60 { job.gang = true }
     var group = TaskGroup()
     group.name = "web"
     group.count = random.below(6)

@@ -86,7 +86,7 @@ extension ClusterWorkload {
         if !isBlocked {
           return "\(spec.id) has done \(done) of \(wanted) and nothing is blocked\(account(of: key, state))"
         }
-        if let place = Placeability.node(for: group, of: spec, state) {
+        if spec.gang != true, let place = Placeability.node(for: group, of: spec, state) {
           return "\(spec.id) has done \(done) of \(wanted) and is blocked, but would fit on \(place)"
         }
       default: if let found = unrest(of: group, onEveryNodeOf: spec, all, state) { return found }
@@ -188,6 +188,7 @@ enum Placeability {
   static func hasRoom(
     on node: Node, for group: TaskGroup, _ state: StateReader, without gone: Set<Identifier> = []
   ) -> Bool {
+    if SimulatedQuota.excess(in: state, adding: group, without: gone) != nil { return false }
     let demand = Demand(of: group)
     let devices = group.tasks.reduce(0) { $0 + ($1.resources?.devices.reduce(0) { $0 + Int($1.count ?? 1) } ?? 0) }
     let statics = group.networks.flatMap(\.reservedPorts).map(\.value)

@@ -131,6 +131,7 @@ extension ClusterWorkload {
     func key(_ id: String) -> JobKey { JobKey("default", id) }
     switch change {
     case .register(let job):
+      if simulator.plan.hasQuota, let entry = SimulatedQuota.missingEntry(in: state) { return entry }
       var payload = JobRegistration()
       payload.job = job
       payload.job.submitTime = host.clock.wall(now)

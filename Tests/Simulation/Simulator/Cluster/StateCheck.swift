@@ -41,7 +41,7 @@ struct StateCheck {
       placed.append(allocation.value)
       if let found = placement(allocation.value, reader) { return found }
     }
-    if let found = updates(placed, reader) { return found }
+    if let found = updates(placed, reader) ?? SimulatedQuota.excess(in: reader) { return found }
     for node in nodes.sorted() { if let found = Self.node(node, reader) { return found } }
     for job in jobs.sorted() { if let found = Self.names(of: job, reader) { return found } }
     return nil

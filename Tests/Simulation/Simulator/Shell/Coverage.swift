@@ -111,7 +111,7 @@ public enum Occurrence: Int, CaseIterable, Sendable {
         .crash, .messageCut, .messageCutOneWay, .slowSync, .diskFull, .heldByPause, .clockDrift, .clockJump,
         .minorityInTrouble, .diskPutBack,
       ].contains(self)
-    case .rollouts: rawValue >= Occurrence.standbyReleased.rawValue
+    case .rollouts, .quotas: rawValue >= Occurrence.standbyReleased.rawValue
     case .cluster: rawValue < Occurrence.voterCrash.rawValue
     }
   }

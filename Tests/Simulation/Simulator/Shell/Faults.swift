@@ -79,6 +79,8 @@ public enum Family: String, CaseIterable, Sendable {
   case cluster
   /// The same with nodes that prepare standbys, and a configuration that changes.
   case rollouts
+  /// The same under a quota.
+  case quotas
 }
 
 /// Everything that a seed decides about a run before it begins.
@@ -135,6 +137,8 @@ public struct Plan: Sendable {
   public var hasVolumes: Bool = false
   /// Whether nodes prepare standbys and take turns with a changing configuration.
   public var hasRollouts: Bool = false
+  /// Whether a quota limits the jobs.
+  public var hasQuota: Bool = false
   /// Their plugin has a controller that attaches them. Otherwise every node can write to them, as with NFS.
   public var attachesVolumes: Bool = true
   /// Operators change policies, roles and tokens.
@@ -349,9 +353,9 @@ public struct Plan: Sendable {
     case .registers: self.init(seed: seed)
     case .elections: self.init(elections: seed)
     case .minority: self.init(minority: seed)
-    case .cluster, .rollouts:
+    case .cluster, .rollouts, .quotas:
       self.init(cluster: seed)
-      hasRollouts = family == .rollouts
+      (hasRollouts, hasQuota) = (family != .cluster, family == .quotas)
     }
   }
 

@@ -94,6 +94,10 @@ struct FieldListTests {
     WaitConfig.self,
     SourceChange.self, TemplateStatus.self, TemplateOrder.self, TemplatePromotionResponse.self, ResolvedImage.self,
     ImageLookupRequest.self, ImageLookupResponse.self,
+    QuotaSpec.self, QuotaLimit.self, QuotaResources.self, QuotaStorage.self, QuotaUsage.self, NetworkPolicy.self,
+    EgressObservation.self,
+    Dependency.self, Prerequisite.self, DependencyLink.self, BatchQueueConfiguration.self, BatchQueueWeights.self,
+    QueuedJob.self, QueueTenant.self,
     WorkloadIdentity.self,
   ]
 

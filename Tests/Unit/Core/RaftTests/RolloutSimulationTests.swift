@@ -21,4 +21,10 @@ import Testing
     #expect(
       (1...40 as ClosedRange<UInt64>).contains { Simulator(Plan(.rollouts, seed: $0), bug: bug).run().failure != nil })
   }
+
+  @Test func noQuotaIsExceeded() {
+    for seed in 1...6 as ClosedRange<UInt64> {
+      #expect(Simulator(Plan(.quotas, seed: seed)).run().failure == nil, "seed \(seed)")
+    }
+  }
 }

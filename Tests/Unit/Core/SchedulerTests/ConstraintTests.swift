@@ -63,6 +63,6 @@ import Testing
     ("*", "dc1", true), ("dc*", "dc1", true), ("d*1", "dc21", true), ("d*1", "dc12", false), ("dc1", "dc1", true),
     ("dc1", "dc11", false), ("**", "", true), ("", "", true), ("*a*b*", "xxaxxbxx", true), ("*a*b*", "xxbxxaxx", false),
   ]) func datacentersMatchWithStars(pattern: String, name: String, expected: Bool) {
-    #expect(DatacenterGlob.matches(pattern, name) == expected)
+    #expect(Glob(pattern).matches(name) == expected)
   }
 }

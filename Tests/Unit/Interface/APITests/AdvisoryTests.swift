@@ -10,21 +10,13 @@ import Testing
 
 /// Faults that Nomad's advisories describe, tried on this API. `Tests/advisories.md` lists them all.
 @Suite(.timeLimit(.minutes(10))) struct AdvisoryTests {
-  /// The workload identity of the job `payroll`.
-  private func identity(_ api: SecuredAPI) async throws -> String {
-    var request = NodeSignIdentityRequest()
-    (request.nodeID, request.secretID, request.allocationID) = (api.node.id, api.node.secretID, try api.allocation.id)
-    (request.selector.task, request.selector.name) = ("main", "default")
-    return try await api.test.server.identities.signIdentity(request).token
-  }
-
   @Test("CVE-2023-1299, CVE-2022-3866, CVE-2025-4922, CVE-2024-12678") func anIdentityHasOnlyItsOwnRights() async throws
   {
     try await SecuredAPI.with { api in
       for name in ["payroll", "payroll2"] {
         try await api.manage(.put, "/v1/var/nomad/jobs/\(name)?namespace=prod", #"{"Items": {"a": "b"}}"#)
       }
-      let jwt = try await identity(api)
+      let jwt = try await api.identity()
       #expect(try await api.ask(.get, "/v1/vars?namespace=prod", as: jwt).members("Path") == ["nomad/jobs/payroll"])
       for path in ["acl/tokens", "nodes", "var/payroll?namespace=prod"] {
         #expect(try await api.ask(.get, "/v1/\(path)", as: jwt).status == 403, "\(path)")

@@ -20,7 +20,7 @@ import Testing
     "v1/consul/health/service/:name", "v1/consul/health/checks/:name", "v1/consul/health/state/:state",
     "v1/consul/agent/self",
     "v1/metrics", "v1/namespaces", "v1/node/pools", "v1/acl/policies", "v1/acl/roles", "v1/acl/token/self",
-    "v1/acl/can", "v1/scaling/status",
+    "v1/acl/can", "v1/scaling/status", "v1/quotas", "v1/quota-usages",
     "v1/search", "v1/vars", "v1/acl/token/self/rights", "v1/search/fuzzy",
   ]
   /// The routes that every valid token may use.

@@ -74,6 +74,14 @@ struct SecuredAPI {
       .put, "/v1/acl/policy/\(name)", JSON.text(["Name": .string(name), "Rules": .string(rules)] as JSONValue))
   }
 
+  /// The workload identity of the job `payroll`.
+  func identity() async throws -> String {
+    var request = NodeSignIdentityRequest()
+    (request.nodeID, request.secretID, request.allocationID) = (node.id, node.secretID, try allocation.id)
+    (request.selector.task, request.selector.name) = ("main", "default")
+    return try await test.server.identities.signIdentity(request).token
+  }
+
   /// A token with one new policy.
   func token(_ name: String, _ rules: String, ttl: String = "") async throws -> (secret: String, accessor: String) {
     try await policy(name, rules)

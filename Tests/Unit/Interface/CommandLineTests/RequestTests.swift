@@ -247,7 +247,6 @@ import Testing
   }
 
   @Test func whatIsNotThereIsRefusedByName() async throws {
-    #expect(await runTool(["namespace", "apply", "-quota", "prod", "team"]).errors.hasPrefix("-quota is not possible"))
     #expect(
       await runTool(["tls", "ca", "create", "-additional-domain", "a"]).errors.contains("needs -name-constraint"))
   }

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Server
 
-/// What namespaces allow, and what of them this version does not do.
+/// What namespaces allow.
 @Suite(.timeLimit(.minutes(10))) struct NamespaceTests {
   @Test(arguments: [
     (["java"], [], "task drivers \"exec\""), ([], ["exec"], "task drivers \"exec\""), (["exec"], ["exec"], "\"exec\""),
@@ -47,26 +47,6 @@ import Testing
     _ = try await server.server.namespaces.upsertNamespace(namespace)
     _ = try await server.run(makeJob("web") { $0.namespace = "team" })
     #expect(server.reader.job(JobKey("team", "web")) != nil)
-    try await server.remove()
-  }
-
-  @Test func quotasAndNodePoolsOfNamespacesAreRefusedByName() async throws {
-    let server = try await TestServer()
-    var namespace = Namespace()
-    namespace.name = "team"
-    namespace.quota = "small"
-    let quota = await #expect(throws: ServerError.self) {
-      try await server.server.namespaces.upsertNamespace(namespace)
-    }
-    #expect(quota?.message.contains("Quota") == true)
-    namespace.quota = ""
-    var pools = NamespaceNodePoolConfiguration()
-    pools.default = "gpu"
-    namespace.nodePoolConfiguration = pools
-    let refused = await #expect(throws: ServerError.self) {
-      try await server.server.namespaces.upsertNamespace(namespace)
-    }
-    #expect(refused?.message.contains("NodePoolConfiguration") == true)
     try await server.remove()
   }
 }

@@ -39,6 +39,8 @@ public struct ParameterizedJobConfig: Record {
   public var metaRequired: [String] = []
   /// Further keys that a dispatch may give.
   public var metaOptional: [String] = []
+  /// How many dispatched jobs run at a time; absent for no limit.
+  public var maxRunning: Int?
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -48,6 +50,7 @@ public struct ParameterizedJobConfig: Record {
     v.field(1, "Payload", &payload)
     v.field(2, "MetaRequired", &metaRequired)
     v.field(3, "MetaOptional", &metaOptional)
+    v.field(140, "MaxRunning", &maxRunning, .omitEmpty)
   }
 }
 

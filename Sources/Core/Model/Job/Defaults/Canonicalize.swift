@@ -18,6 +18,7 @@ extension Job {
     fill(&nodePool, "")
     fill(&type, .service)
     fill(&allAtOnce, false)
+    if gang == false { gang = nil }
     fill(&consulNamespace, "")
     fill(&vaultNamespace, "")
     fill(&nomadTokenID, "")

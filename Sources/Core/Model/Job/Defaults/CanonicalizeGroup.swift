@@ -43,6 +43,8 @@ extension TaskGroup {
     edit(&migrate) { $0.canonicalize() }
 
     var restart = RestartPolicy.standard(for: type)
+    // A member that restarts alone finds the others in the middle of their work.
+    if job.gang == true { restart.attempts = 0 }
     if let own = restartPolicy { restart.merge(own) }
     restartPolicy = restart
   }

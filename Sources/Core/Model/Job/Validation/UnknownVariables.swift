@@ -18,6 +18,12 @@ private struct RuntimeVariables {
 
   init(job: Job) {
     add(meta: job.meta.keys)
+    if job.isAllAtOnce {
+      names.formUnion(["ID", "RANK", "SIZE", "IPS", "LEADER_IP"].map { "GANG_" + $0 })
+      for port in job.taskGroups.flatMap(\.networks).flatMap({ $0.reservedPorts + $0.dynamicPorts }) {
+        names.formUnion(["ADDRS", "LEADER_PORT"].map { JobTask.variableName("GANG_\($0)_\(port.label)") })
+      }
+    }
     add(meta: (job.parameterizedJob?.metaRequired ?? []) + (job.parameterizedJob?.metaOptional ?? []))
   }
 

@@ -139,6 +139,7 @@ struct JobValidator {
     validateAffinities(job.affinities)
     validateSpreads(job.spreads)
     validateLaunch()
+    validateBatchOptions()
     validateMultiregion()
     for group in job.taskGroups { within("group", group.name) { $0.validateGroup(group) } }
   }

@@ -15,8 +15,7 @@ let jobDispatch = Command(
       "id-prefix-template", "text", "Text to insert between \"dispatch-\" and the time in the dispatched job's ID."),
     .value("idempotency-token", "text", "Prevent duplicates: a second dispatch with the same token has no effect."),
     .value("priority", "number", "Override the priority of the parameterized job."),
-    .bool("wait", "Return when the dispatched job has ended: with 0 only if all its allocations completed."),
-    detachFlag, verboseFlag, uiFlag,
+    waitFlag, detachFlag, verboseFlag, uiFlag,
   ], completes: .jobs
 ) { invocation in
   try invocation.expectArguments(1...2)
@@ -39,35 +38,15 @@ let jobDispatch = Command(
   {
     invocation.terminal.print(
       "Job \"\(response.dispatchedJobID)\" already dispatched with idempotency token \"\(token)\".")
-    return waits ? try waitForEnd(of: response.dispatchedJobID, in: identity.namespace, invocation) : 0
+    return waits ? try waitForEnd(of: response.dispatchedJobID, in: identity.namespace, since: 0, invocation) : 0
   }
   var pairs = [(key: "Dispatched Job ID", value: response.dispatchedJobID)]
   if !response.evalID.isNone { pairs.append(("Evaluation ID", invocation.shown(response.evalID))) }
   invocation.terminal.print(Table.keyValues(pairs))
-  if invocation.has("detach") || response.evalID.isNone { return 0 }
+  if invocation.has("detach") || (response.evalID.isNone && !waits) { return 0 }
   invocation.terminal.print("")
   let status: Int32 = try follow(response.evalID, invocation)
-  // With 2 the job waits for room, and may yet run.
-  guard waits, status != 1 else { return status }
-  return try waitForEnd(of: response.dispatchedJobID, in: identity.namespace, invocation)
-}
-
-/// - Returns: 0 if the job was not stopped and each allocation, or the last replacement of it, is complete.
-private func waitForEnd(of id: String, in namespace: String, _ invocation: Invocation) throws -> Int32 {
-  let path: String = "/v1/job/\(id.pathEncoded)"
-  invocation.terminal.print("Waiting for job \"\(id)\" to end")
-  let job: Job = try invocation.client.watch(path, namespace: namespace) { (job: Job) in
-    job.status == .dead || job.periodic != nil ? job : nil
-  }
-  if job.status != .dead { throw CommandFailure("Job \"\(id)\" is periodic, so it has no end to wait for") }
-  let all: [AllocationListStub] = try invocation.client.get(path + "/allocations", namespace: namespace)
-  let last: [AllocationListStub] = all.filter(\.nextAllocation.isNone)
-  invocation.terminal.print(
-    Table.columns(
-      ["ID", "Task Group", "Status"], last.map { [invocation.shown($0.id), $0.taskGroup, $0.clientStatus.rawValue] }))
-  let isComplete: Bool = job.stop != true && last.allSatisfy { $0.clientStatus == .complete }
-  invocation.terminal.print("Job \"\(id)\" \(isComplete ? "completed" : job.stop == true ? "was stopped" : "failed")")
-  return isComplete ? 0 : 1
+  return waits ? try waitForEnd(of: response.dispatchedJobID, in: identity.namespace, since: 0, invocation) : status
 }
 
 let jobPeriodicForce = Command(

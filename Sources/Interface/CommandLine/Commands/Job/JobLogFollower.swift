@@ -27,6 +27,8 @@ final class JobLogFollower: Sendable {
     var lastWarning: Int64?
     /// Ends the command.
     var refusal: APIError?
+    /// The allocations are to be listed before the interval is over.
+    var needsRefresh: Bool = false
   }
 
   private static let maxStreams: Int = 40
@@ -58,7 +60,12 @@ final class JobLogFollower: Sendable {
         }
       }
       state.withLock { state in
+        let ended: Set<TaskLog.Name> = state.growing.subtracting(growing)
         state.growing = growing
+        // The last request for a log need not wait.
+        for index in state.queue.indices where ended.contains(state.queue[index].entry.log.name) {
+          state.queue[index].due = 0
+        }
         state.queue += added
         state.unfinished += added.count
       }
@@ -82,6 +89,12 @@ final class JobLogFollower: Sendable {
     }
   }
 
+  /// Has `follow` look at the job at once. May be called from any thread.
+  func refresh() {
+    state.withLock { $0.needsRefresh = true }
+    requestEnded.signal()
+  }
+
   /// Starts the requests that are due, each on a thread.
   private func serve(until end: Int64) throws {
     repeat {
@@ -89,6 +102,7 @@ final class JobLogFollower: Sendable {
       while let (entry, isLast, streams) = takeNext() {
         try DetachedThread.start(stackBytes: 1 << 20) { [self] in request(entry, isLast: isLast, streams: streams) }
       }
+      if state.withLock({ exchange(&$0.needsRefresh, with: false) }) { return }
     } while requestEnded.wait(until: end) && Clock.monotonicNanoseconds < end
   }
 
@@ -142,8 +156,10 @@ final class JobLogFollower: Sendable {
       state.refusal = state.refusal ?? refusal
       if isDone {
         state.unfinished -= 1
+        if state.unfinished == 0 { state.needsRefresh = true }
       } else {
-        state.queue.append((entry, Clock.monotonicNanoseconds + Self.interval))
+        let hasJustEnded: Bool = !isLast && !state.growing.contains(entry.log.name)
+        state.queue.append((entry, hasJustEnded ? 0 : Clock.monotonicNanoseconds + Self.interval))
       }
     }
     requestEnded.signal()

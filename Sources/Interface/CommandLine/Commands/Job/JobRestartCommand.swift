@@ -44,6 +44,12 @@ let jobRestart = Command(
   if invocation.has("reschedule"), running[0].jobType == JobType.sysbatch.rawValue {
     throw CommandFailure("Allocations of a sysbatch job are not replaced when they are stopped: leave -reschedule out")
   }
+  if invocation.has("reschedule"), running[0].jobType == JobType.batch.rawValue {
+    let job: Job = try client.get("/v1/job/\(identity.id.pathEncoded)", namespace: identity.namespace)
+    if job.gang == true {
+      throw CommandFailure("A gang is rescheduled as a whole: `serai alloc stop \(running[0].id.short)` does that")
+    }
+  }
   let size = try batchSize(invocation.parsed.value("batch-size") ?? "1", of: running.count)
   let wait = try BatchWait(invocation.parsed.value("batch-wait") ?? "0s")
   if case .ask = wait, !terminal.isInteractive, !invocation.has("yes") {

@@ -26,10 +26,12 @@ let jobRun = Command(
     registers the job and follows it until placement or deployment is complete.
 
     Exit status: 0 if everything was placed and the deployment succeeded, 2 if
-    some allocations could not be placed, 1 for any other error.
+    some allocations could not be placed, 1 for any other error. With -wait: 0 if
+    the job completed, else the exit status of the task that failed, or 1.
     """,
   flags: jobspecFlags + [
     .bool("detach", "Print the evaluation ID and return as soon as the job is registered."),
+    waitFlag,
     .value(
       "check-index", "index",
       "Register only if the job's modify index equals this. 0 requires that the job does not exist."),
@@ -55,6 +57,7 @@ let jobRun = Command(
 }
 
 private func register(_ job: Job, _ submission: JobSubmission, _ invocation: Invocation) throws -> Int32 {
+  if invocation.has("wait") { try checkWait(for: job, invocation) }
   var request = JobRegisterRequest()
   request.job = job
   request.submission = submission
@@ -73,6 +76,11 @@ private func register(_ job: Job, _ submission: JobSubmission, _ invocation: Inv
   let page = WebPage.job(job.id, namespace: job.namespace ?? invocation.settings.namespace ?? "default")
   page.printHint(invocation)
   if invocation.has("ui") { page.open(invocation) }
+  if invocation.has("wait") {
+    _ = try follow(response.evalID, invocation)
+    return try waitForEnd(
+      of: job.id, in: job.namespace, since: max(response.evalCreateIndex, response.jobModifyIndex), invocation)
+  }
   if response.evalID.isNone {
     invocation.terminal.print("Job registration successful")
     if let next = nextLaunch(of: job, now: invocation.clock()) {
@@ -86,6 +94,16 @@ private func register(_ job: Job, _ submission: JobSubmission, _ invocation: Inv
     return 0
   }
   return try Monitor(invocation).evaluation(response.evalID)
+}
+
+private func checkWait(for job: Job, _ invocation: Invocation) throws(UsageError) {
+  if invocation.has("detach") { throw UsageError("-wait and -detach exclude each other") }
+  if job.isParameterized {
+    throw UsageError("-wait: register a parameterized job without it, then use job dispatch -wait")
+  }
+  guard job.type == .batch || job.type == .sysbatch, job.periodic == nil, job.multiregion == nil else {
+    throw UsageError("-wait needs a job with one end: of type batch or sysbatch, and neither periodic nor multiregion")
+  }
 }
 
 let jobPlan = Command(

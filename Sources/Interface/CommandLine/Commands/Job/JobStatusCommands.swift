@@ -76,6 +76,7 @@ private func showJob(_ prefix: String, _ invocation: Invocation) throws -> Int32
   printSummary(job, summary, terminal)
   if job.launchesChildren { return try printChildren(of: job, invocation) }
   printGroupHealth(health, terminal)
+  try printDependencies(of: job, invocation)
   let evaluations: [Evaluation] = try client.get(path + "/evaluations", namespace: identity.namespace)
   if invocation.has("evals") { printEvaluations(evaluations, invocation) }
   printPlacementFailures(evaluations, terminal)
@@ -131,12 +132,14 @@ private func printSummary(_ job: Job, _ summary: JobSummary, _ terminal: Termina
   if job.launchesChildren, let children = summary.children {
     if let parameters = job.parameterizedJob, job.isParameterized {
       func list(_ keys: [String]) -> String { keys.isEmpty ? "<none>" : keys.sorted().joined(separator: ", ") }
+      let limit: [(key: String, value: String)] = parameters.maxRunning.map { [("Max Running", "\($0)")] } ?? []
       terminal.print("\n" + terminal.bold("Parameterized Job"))
       terminal.print(
-        Table.keyValues([
-          ("Payload", parameters.payload.isEmpty ? "optional" : parameters.payload),
-          ("Required Metadata", list(parameters.metaRequired)), ("Optional Metadata", list(parameters.metaOptional)),
-        ]))
+        Table.keyValues(
+          [
+            ("Payload", parameters.payload.isEmpty ? "optional" : parameters.payload),
+            ("Required Metadata", list(parameters.metaRequired)), ("Optional Metadata", list(parameters.metaOptional)),
+          ] + limit))
     }
     terminal.print("\n" + terminal.bold("\(job.isParameterized ? "Parameterized" : "Children") Job Summary"))
     terminal.print(

@@ -140,7 +140,7 @@ final class Migration {
   private func reportTheRest() throws {
     for (kind, name) in inventory.unsupported {
       try record(kind, name) {
-        $0.leave("Serai has no quotas or Sentinel policies. Enforce <its|their> rules where jobs are submitted.")
+        $0.leave("Serai has no Sentinel policies. Enforce <its|their> rules where jobs are submitted.")
       }
     }
     for region in inventory.otherRegions {

@@ -17,8 +17,12 @@ let namespaceStatus = Command(
   guard let found = try invocation.decode(Namespace.self, bytes) else { return 0 }
   invocation.terminal.print(
     Table.keyValues(
-      [("Name", found.name), ("Description", found.description)]
+      [("Name", found.name), ("Description", found.description)] + found.limits
         + found.meta.sorted { $0.key < $1.key }.map { ("Meta \($0.key)", $0.value) }))
+  if !found.quota.isEmpty, let quota: QuotaSpec = try invocation.client.optional("/v1/quota/\(found.quota.pathEncoded)")
+  {
+    QuotaReport(quota, invocation.client).print(on: invocation)
+  }
   return 0
 }
 
@@ -42,28 +46,43 @@ let namespaceApply = Command(
   flags: [
     .bool("json", "Read the file as JSON in the API's format."),
     .value("description", "text", "The description, if the argument is a name."),
-    .value("quota", "name", "Not supported: Serai has no quotas. Only an empty name is accepted."),
+    .value("quota", "name", "The quota, if the argument is a name; empty for none."),
   ], completes: .namespaces
 ) { invocation in
   let argument = try invocation.onlyArgument()
-  if let quota = invocation.parsed.value("quota"), !quota.isEmpty {
-    throw UsageError("-quota is not possible: there are no quotas here, so nothing would be limited")
-  }
   var namespace: Namespace
   // A folder of that name says nothing about the namespace.
-  if try argument == "-" || LocalFile.exists(argument) && !LocalFile.isFolder(argument) {
-    guard invocation.parsed.value("description") == nil else {
-      throw UsageError("-description is for a namespace that is named; write it into \(argument)")
+  let isFile: Bool = try argument == "-" || LocalFile.exists(argument) && !LocalFile.isFolder(argument)
+  if isFile {
+    for flag in ["description", "quota"] where invocation.parsed.value(flag)?.isEmpty == false {
+      throw UsageError("-\(flag) is for a namespace that is named; write it into \(argument)")
+    }
+    let bytes: [UInt8] = try LocalFile.read(argument)
+    for key in SpecificationFile.unknownKeys(of: Namespace.self, in: bytes) {
+      invocation.terminal.printError("Warning: \(key) is ignored: a namespace in JSON has no such field")
     }
     namespace = try NamespaceSpecification.parse(
-      try LocalFile.read(argument), name: argument == "-" ? "standard input" : argument,
+      bytes, name: argument == "-" ? "standard input" : argument,
       format: invocation.has("json") ? "json" : nil)
   } else {
     namespace = try invocation.client.optional("/v1/namespace/\(argument.pathEncoded)") ?? Namespace()
     namespace.name = argument
     if let description = invocation.parsed.value("description") { namespace.description = description }
+    if let quota = invocation.parsed.value("quota") { namespace.quota = quota }
   }
-  try invocation.client.send("/v1/namespace/\(namespace.name.pathEncoded)", body: namespace)
+  if isFile, let old: Namespace = try? invocation.client.get("/v1/namespace/\(namespace.name.pathEncoded)"),
+    old.isStrict && namespace.isolation.isEmpty || old.egressMode == .deny && namespace.networkPolicy == nil
+  {
+    invocation.terminal.printError(
+      "Warning: the file leaves out the isolation or network_policy that is set, and so removes it")
+  }
+  // The servers keep these unless they are named.
+  var body: JSONObject = try JSON.decode(JSONObject.self, from: JSON.encode(namespace))
+  for key in ["Isolation", "ServiceNames", "NetworkPolicy"] where isFile { body[key] = body[key] ?? JSONValue.null }
+  let answer: [UInt8] = try invocation.client.send("/v1/namespace/\(namespace.name.pathEncoded)", body: body)
+  for warning in (try? JSON.decode([String: [String]].self, from: answer))?["Warnings"] ?? [] {
+    invocation.terminal.printError("Warning: \(warning)")
+  }
   invocation.terminal.print("Successfully applied namespace \"\(namespace.name)\"!")
   return 0
 }
@@ -75,4 +94,49 @@ let namespaceDelete = Command(
   try invocation.client.remove("/v1/namespace/\(name.pathEncoded)")
   invocation.terminal.print("Successfully deleted namespace \"\(name)\"!")
   return 0
+}
+
+let namespaceEgress: Command = Command(
+  path: ["namespace", "egress"], arguments: "<namespace>",
+  summary: "Print the network policy that the observed traffic needs",
+  details: """
+    Prints the namespace's policy, with an entry for each destination that its
+    allocations have tried and the policy did not name. Read it before you apply
+    it: it allows whatever the tasks have tried.
+    """, flags: readFlags, completes: .namespaces
+) { invocation in
+  let path: String = "/v1/namespace/\(try invocation.onlyArgument().pathEncoded)"
+  guard let observed = try invocation.decode([EgressObservation].self, invocation.client.raw(path + "/egress")) else {
+    return 0
+  }
+  let namespace: Namespace = try invocation.client.get(path)
+  guard namespace.egressMode != .allow || !observed.isEmpty else {
+    throw CommandFailure(
+      "nothing is observed in namespace \"\(namespace.name)\": give it `network_policy { default = \"audit\" }`")
+  }
+  var lines: [String] = namespace.networkPolicy?.egress.map { "    \"\($0)\"," } ?? []
+  for row in observed where !row.isAllowed {
+    let entry: String = row.destination.hasPrefix("(") ? "# further destinations," : "\"\(row.destination)\", #"
+    lines.append(
+      "    \(entry) \(counted(row.count, "time")) by \(row.jobs.prefix(5).map(\.debugDescription).joined(separator: ", "))"
+    )
+  }
+  for line in ["network_policy {", "  default = \"deny\"", "  egress = ["] + lines + ["  ]", "}"] {
+    invocation.terminal.print("\(line)")
+  }
+  return 0
+}
+
+extension Namespace {
+  /// Those that are set, for `namespace status`.
+  fileprivate var limits: [(String, String)] {
+    let pools: NamespaceNodePoolConfiguration? = nodePoolConfiguration
+    let all: [(String, [String]?)] = [
+      ("Quota", [quota]), ("Isolation", [isolation]), ("Service Names", serviceNames),
+      ("Default Node Pool", pools.map { [$0.defaultPool] }),
+      ("Allowed Node Pools", pools?.allowed.map { $0.isEmpty ? ["<none>"] : $0 }), ("Denied Node Pools", pools?.denied),
+      ("Network Policy", networkPolicy.map { [$0.default] }), ("Egress", networkPolicy?.egress),
+    ]
+    return all.map { ($0, $1?.joined(separator: ", ") ?? "") }.filter { !$1.isEmpty }
+  }
 }

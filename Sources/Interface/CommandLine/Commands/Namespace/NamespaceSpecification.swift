@@ -1,3 +1,4 @@
+internal import Codec
 internal import HCLSchema
 internal import Model
 
@@ -14,10 +15,12 @@ enum NamespaceSpecification {
     return namespace
   }
 
-  /// What this version can't do is named, too: the servers refuse it with a reason.
   private static let schema = BlockSchema([
     string("name", "Name", required: true), string("description", "Description"), string("quota", "Quota"),
-    stringMap("meta", "Meta"),
+    stringMap("meta", "Meta"), string("isolation", "Isolation"), strings("service_names", "ServiceNames"),
+    many("network_policy", "NetworkPolicy") {
+      BlockSchema([string("default", "Default", required: true), strings("egress", "Egress")])
+    },
     one("capabilities", "Capabilities") {
       BlockSchema([
         strings("enabled_task_drivers", "EnabledTaskDrivers"), strings("disabled_task_drivers", "DisabledTaskDrivers"),
@@ -28,5 +31,10 @@ enum NamespaceSpecification {
     one("node_pool_config", "NodePoolConfiguration") {
       BlockSchema([string("default", "Default"), strings("allowed", "Allowed"), strings("denied", "Denied")])
     },
-  ])
+  ]) { object, reshaping in
+    // HCL 1 would merge two blocks, and an "allow" would win unseen.
+    guard let policies = object["NetworkPolicy"]?.arrayValue else { return }
+    if policies.count > 1 { reshaping.errors.append(("Duplicate network_policy block", "A namespace has only one.")) }
+    object["NetworkPolicy"] = policies.first
+  }
 }

@@ -35,18 +35,18 @@ let operatorSchedulerGetConfig = Command(
   guard let response = try invocation.fetch(SchedulerConfigurationResponse.self, schedulerPath) else { return 0 }
   let configuration = response.schedulerConfig ?? SchedulerConfiguration()
   let preemption = configuration.preemptionConfig
-  invocation.terminal.print(
-    Table.keyValues([
-      ("Scheduler Algorithm", configuration.schedulerAlgorithm),
-      ("Memory Oversubscription", "\(configuration.memoryOversubscriptionEnabled)"),
-      ("Reject Job Registration", "\(configuration.rejectJobRegistration)"),
-      ("Pause Eval Broker", "\(configuration.pauseEvalBroker)"),
-      ("Preemption System Scheduler", "\(preemption.systemSchedulerEnabled)"),
-      ("Preemption Service Scheduler", "\(preemption.serviceSchedulerEnabled)"),
-      ("Preemption Batch Scheduler", "\(preemption.batchSchedulerEnabled)"),
-      ("Preemption SysBatch Scheduler", "\(preemption.sysBatchSchedulerEnabled)"),
-      ("Modify Index", "\(configuration.modifyIndex)"),
-    ]))
+  let pairs: [(key: String, value: String)] = [
+    ("Scheduler Algorithm", configuration.schedulerAlgorithm),
+    ("Memory Oversubscription", "\(configuration.memoryOversubscriptionEnabled)"),
+    ("Reject Job Registration", "\(configuration.rejectJobRegistration)"),
+    ("Pause Eval Broker", "\(configuration.pauseEvalBroker)"),
+    ("Preemption System Scheduler", "\(preemption.systemSchedulerEnabled)"),
+    ("Preemption Service Scheduler", "\(preemption.serviceSchedulerEnabled)"),
+    ("Preemption Batch Scheduler", "\(preemption.batchSchedulerEnabled)"),
+    ("Preemption SysBatch Scheduler", "\(preemption.sysBatchSchedulerEnabled)"),
+    ("Modify Index", "\(configuration.modifyIndex)"),
+  ]
+  invocation.terminal.print(Table.keyValues(pairs + (configuration.batchQueue ?? BatchQueueConfiguration()).pairs))
   return 0
 }
 
@@ -65,6 +65,17 @@ let operatorSchedulerSetConfig = Command(
     .truth("preempt-service-scheduler", "Whether service jobs may preempt other allocations."),
     .truth("preempt-batch-scheduler", "Whether batch jobs may preempt other allocations."),
     .truth("preempt-sysbatch-scheduler", "Whether sysbatch jobs may preempt other allocations."),
+    .value(
+      "batch-queue-type", "name", "The order of waiting jobs: dynamic_priority or fifo.",
+      completion: .oneOf(["dynamic_priority", "fifo"])),
+    .value(
+      "batch-queue-tenant-type", "name", "Who takes turns: namespace or metadata.",
+      completion: .oneOf(["namespace", "metadata"])),
+    .value("batch-queue-metadata-key", "key", "The key in a job's meta that names its tenant."),
+    .value("batch-queue-half-life", "duration", "After this time past use counts half."),
+    .value("batch-queue-usage-weight", "number", "The weight of a tenant's recent use."),
+    .value("batch-queue-age-weight", "number", "The weight of waiting."),
+    .value("batch-queue-size-weight", "number", "The weight of a job's size."),
     .withoutEffect("node-limit-for-feasibility-checks", "count", because: "the scheduler scores every feasible node"),
   ]
 ) { invocation in
@@ -78,6 +89,7 @@ let operatorSchedulerSetConfig = Command(
   try invocation.set("preempt-service-scheduler", &configuration.preemptionConfig.serviceSchedulerEnabled)
   try invocation.set("preempt-batch-scheduler", &configuration.preemptionConfig.batchSchedulerEnabled)
   try invocation.set("preempt-sysbatch-scheduler", &configuration.preemptionConfig.sysBatchSchedulerEnabled)
+  configuration.batchQueue = try (configuration.batchQueue ?? BatchQueueConfiguration()).changed(by: invocation)
   // Without an index of the user's, the one that was just read: what somebody else changes in between is not undone.
   let index = try invocation.parsed.unsigned("check-index") ?? configuration.modifyIndex
   let answer: SchedulerSetConfigurationResponse = try invocation.client.put(

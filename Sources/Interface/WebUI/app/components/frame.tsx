@@ -18,7 +18,7 @@ type Entry = [label: string, path: string, icon: IconName];
 
 const groups: [string, Entry[]][] = [
   ["", [["Overview", "", "overview"]]],
-  ["Workloads", [["Jobs", "jobs", "job"], ["Services", "services", "service"], ["Intentions", "intentions", "intention"], ["Variables", "variables", "variable"], ["Storage", "storage", "storage"]]],
+  ["Workloads", [["Jobs", "jobs", "job"], ["Queue", "queue", "queue"], ["Services", "services", "service"], ["Intentions", "intentions", "intention"], ["Variables", "variables", "variable"], ["Storage", "storage", "storage"]]],
   ["Cluster", [["Nodes", "clients", "node"], ["Topology", "topology", "topology"], ["Servers", "servers", "server"], ["Evaluations", "evaluations", "evaluation"]]],
   ["Administration", [["Namespaces", "administration/namespaces", "namespace"], ["Access", "administration", "key"]]],
 ];

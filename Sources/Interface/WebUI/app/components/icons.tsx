@@ -12,6 +12,7 @@ const shapes = {
   node: "M4 4h8v8H4zM6.5 1.5V4M9.5 1.5V4M6.5 12v2.5M9.5 12v2.5M1.5 6.5H4M1.5 9.5H4M12 6.5h2.5M12 9.5h2.5",
   topology: "M2 2h7v5H2zM11.5 2H14v5h-2.5zM2 9.5h3V14H2zM7.5 9.5H14V14H7.5z",
   server: "M2 2.5h12V7H2zM2 9h12v4.5H2zM4.5 4.75h1M4.5 11.25h1",
+  queue: "M2 4v8M5.5 4v8M9 8h5M12 5.5L14.5 8 12 10.5",
   evaluation: "M2 4l1.5 1.5L6 2.5M8.5 4H14M2 11l1.5 1.5L6 9.5M8.5 11H14",
   namespace: "M1.5 13V3h4.5l1.5 2h7v8z",
   key: "M5 8a3 3 0 1 0 0 6 3 3 0 0 0 0-6zM7.2 8.8 13.5 2.5M11.5 4.5l2 2",

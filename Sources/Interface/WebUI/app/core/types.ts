@@ -39,12 +39,14 @@ export interface TaskGroup {
   Services: List<Service>;
   Update: { MaxParallel: number; MinHealthyTime: number; HealthyDeadline: number } | null;
   Scaling: { Min: number; Max: number } | null;
+  Dependency?: object;
 }
 
 export interface Job extends JobName {
   Status: string;
   Name: string;
   Region: string | null;
+  Dependency?: object;
   Multiregion: { Regions: List<{ Name: string }> } | null;
   Type: string;
   Priority: number;
@@ -330,6 +332,11 @@ export interface HostStats {
 export interface Namespace {
   Name: string;
   Description: string;
+  Quota: string;
+  Isolation?: string;
+  ServiceNames?: string[];
+  NodePoolConfiguration: { Default: string; Allowed: List<string>; Denied: List<string> } | null;
+  NetworkPolicy?: { Default: string; Egress: List<string> };
   Capabilities: Dictionary<List<string>>;
   Meta: Dictionary<string>;
   ModifyIndex: number;

@@ -10,6 +10,7 @@ import { denied } from "../core/rights";
 import { navigate } from "../core/router";
 import { namespace } from "../core/session";
 import { Namespace, NodeStub } from "../core/types";
+import { policySection, quotaSection } from "./namespace-limits";
 
 const base = "/ui/administration/namespaces";
 /** A field of `Capabilities`, and its label. */
@@ -22,6 +23,14 @@ const isLimited = "Limit drivers and network modes";
 const route = (name: string): string => encoded`/v1/namespace/${name}`;
 const limitsOf = (space?: Namespace): [string, string][] =>
   limits.map(([field, label]): [string, string] => [label, space?.Capabilities?.[field]?.join(", ") ?? ""]).filter(([, names]) => names !== "");
+function wallsOf({ Quota, Isolation, NetworkPolicy, ServiceNames, NodePoolConfiguration: pools }: Namespace): [string, string][] {
+  const all: [string, string][] = [
+    ["Quota", Quota], ["Isolation", Isolation ?? ""], ["Network policy", NetworkPolicy?.Default ?? ""], ["Service names", ServiceNames?.join(", ") ?? ""],
+    ["Default node pool", pools?.Default ?? ""], ["Only these node pools", pools?.Allowed ? pools.Allowed.join(", ") || "the default one" : ""],
+    ["Never these node pools", pools?.Denied?.join(", ") ?? ""],
+  ];
+  return all.filter(([, value]) => value !== "");
+}
 const contents = ({ Name }: Namespace): Content => (
   <span class="links">{["Jobs", "Services", "Variables"].map((label) => <a href={withQuery(`/ui/${label.toLowerCase()}`, { namespace: Name })}>{label}</a>)}</span>
 );
@@ -79,7 +88,9 @@ export function namespacesPage([name, ...rest]: string[]): JSX.Element {
   const found = all.data?.find((each) => each.Name === name);
   if (found || (name && name !== "new")) {
     const content = (): Content => (!found ? <Empty>There is no such namespace, or your token has no right in it.</Empty> : [
-      <Facts facts={[["Description", found.Description], ...limitsOf(found), ["Contents", contents(found)]]} />,
+      <Facts facts={[["Description", found.Description], ...limitsOf(found), ...wallsOf(found), ["Contents", contents(found)]]} />,
+      quotaSection(found),
+      policySection(found),
       <Section title="Meta">{keyValueTable(found.Meta, "It has no metadata.")}</Section>,
     ]);
     return <Page title={name} trail={[["Namespaces", base]]} actions={found && [editAction(found), deleteAction(found)]}>{loaded(all, content)}</Page>;
@@ -93,7 +104,7 @@ export function namespacesPage([name, ...rest]: string[]): JSX.Element {
         columns: [
           ["Name", (each) => <a href={base + encoded`/${each.Name}`}>{each.Name}</a>],
           ["Description", (each) => each.Description],
-          ["Limits", (each) => limitsOf(each).map(([label, names]) => <div>{label}: {names}</div>)],
+          ["Limits", (each) => [...limitsOf(each), ...wallsOf(each)].map(([label, names]) => <div>{label}: {names}</div>)],
           ["", contents],
         ],
       }))}

@@ -94,7 +94,7 @@ class VariableView extends Component<{ metadata: Metadata; isEdited: boolean }, 
         run={({ Items }) => change(metadata, this.editedIndex, Items)}
         done="Saved."
       />,
-      <Action label="Delete" tone="danger" denied={may("destroy")} question={`Delete ${Path}? This cannot be undone.`} run={() => change(metadata, metadata.ModifyIndex).then(() => navigate(base))} done="Deleted." />,
+      <Action label="Delete" tone="danger" denied={may("destroy")} question={`Delete ${Path}? This cannot be undone.`} run={() => change(metadata, (variable.data ?? metadata).ModifyIndex).then(() => navigate(base))} done="Deleted." />,
     ];
     return (
       <Page title={Path} trail={trailOf(Path)} actions={actions}>

@@ -6,8 +6,7 @@ import State
 
 /// What a cluster must come to when nothing goes wrong any more.
 extension PlayedCluster {
-  /// Ends all faults, and lets everything take its time.
-  mutating func comeToRest() {
+  mutating func endFaults() {
     hasFaults = false
     note("--- no more faults")
     for id in clients.keys.sorted() { reconnect(id) }
@@ -28,6 +27,11 @@ extension PlayedCluster {
       }
       propose(.deploymentStatusUpdates(payload))
     }
+  }
+
+  /// Ends all faults, and lets everything take its time.
+  mutating func comeToRest() {
+    endFaults()
     run(for: .hours(5))
     // What can't run is tried again now and then: a moment without that has to come.
     var found = unrest()

@@ -210,7 +210,8 @@ extension PlayedCluster {
         case .lasts: .minutes(90)
         case .good, .fails: .seconds(Int64(isBatch ? pick(1...90) : 10))
         }
-      schedule(.step(id), on: node, after: time)
+      let given = (run.allocation.group?.tasks.first?.env["SECONDS"]).flatMap { Int64($0) }
+      schedule(.step(id), on: node, after: given.map { .seconds($0) } ?? time)
     case .running:
       let type = run.allocation.job.value.type
       if conduct == .fails || (hasFaults && pick(0...19) == 0) {

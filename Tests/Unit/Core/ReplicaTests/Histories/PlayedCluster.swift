@@ -37,7 +37,7 @@ struct PlayedCluster {
     random = RandomBits(seed: seed)
     configure(&configuration)
     duties = Duties(configuration: configuration, random: RandomBits(seed: seed &+ 1))
-    duties.begin(state.reader, now: now)
+    duties.begin(state, now: now)
   }
 
   var reader: StateReader { state.reader }
@@ -86,6 +86,7 @@ struct PlayedCluster {
         if keepsStory { describe(entry) }
         if apply(entry) == nil { violations.append("the state refuses what the leader proposes: \(entry)") }
       case .notice(let notice): note(notice.message)
+      case .proceed: break
       }
     }
   }
@@ -94,7 +95,7 @@ struct PlayedCluster {
   mutating func changeLeader() {
     note("another leader")
     duties = Duties(configuration: configuration, random: RandomBits(seed: random.next()))
-    duties.begin(state.reader, now: now)
+    duties.begin(state, now: now)
     work()
   }
 
@@ -160,6 +161,7 @@ struct PlayedCluster {
   // MARK: what must hold at every moment
 
   private mutating func check(_ changes: Changes) {
+    violations += BatchRules.violations(in: changes, reader)
     var nodes: Set<Identifier> = []
     for case .allocation(let allocation) in changes.records { nodes.insert(allocation.value.nodeID) }
     for id in nodes.sorted() {

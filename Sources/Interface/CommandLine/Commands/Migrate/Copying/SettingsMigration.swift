@@ -7,6 +7,7 @@ extension Migration {
     if let scheduler = inventory.scheduler { try copy(scheduler) }
     if let autopilot = inventory.autopilot { try copy(autopilot) }
     for pool in inventory.pools { try copy(pool) }
+    for quota in inventory.quotas { try copy(quota) }
     for (namespace, enterprise) in inventory.namespaces { try copy(namespace, without: enterprise) }
   }
 
@@ -105,18 +106,36 @@ extension Migration {
     }
   }
 
+  private func copy(_ given: QuotaSpec) throws {
+    let path: String = "/v1/quota/\(given.name.pathEncoded)"
+    func settings(_ stored: QuotaSpec) -> QuotaSpec {
+      var quota: QuotaSpec = stored
+      (quota.createIndex, quota.modifyIndex) = (0, 0)
+      for place in quota.limits.indices { quota.limits[place].hash = "" }
+      return quota
+    }
+    try record("quota", given.name) { result in
+      let old: QuotaSpec? = (try target.optional(path) as QuotaSpec?).map(settings)
+      try settle(&result, isSame: old.map { $0 == settings(given) }, in: Self.places(old, settings(given))) {
+        try target.send(path, body: given)
+      }
+    }
+  }
+
   private func copy(_ given: Namespace, without enterprise: [String]) throws {
     let path: String = "/v1/namespace/\(given.name.pathEncoded)"
     try record("namespace", given.name) { result in
       let old: Namespace? = try target.optional(path)
       var namespace: Namespace = given
       (namespace.createIndex, namespace.modifyIndex) = (old?.createIndex ?? 0, old?.modifyIndex ?? 0)
-      (namespace.quota, namespace.nodePoolConfiguration) = ("", old?.nodePoolConfiguration)
-      if !given.quota.isEmpty { result.notes.append("its quota \"\(given.quota)\" is left out: Serai has no quotas") }
+      // Nomad has none of these.
+      (namespace.isolation, namespace.serviceNames, namespace.networkPolicy) = (
+        old?.isolation ?? "", old?.serviceNames ?? [], old?.networkPolicy
+      )
       if !enterprise.isEmpty {
         result.notes.append("its \(enterprise.joined(separator: " and ")) is left out")
         result.ask(
-          "A namespace neither chooses nor limits node pools, Vault clusters or Consul clusters here. Name them in <its|their> job files."
+          "A namespace neither chooses nor limits Vault clusters or Consul clusters here. Name them in <its|their> job files."
         )
       }
       let isUntouched: Bool = old.map { $0.name == "default" && $0.createIndex == $0.modifyIndex } ?? true

@@ -19,10 +19,8 @@ struct ImportedJob {
   private(set) var stopNote: String?
 
   init(json: [UInt8]) throws(CodecError) {
-    var unknown: [String]? = []
-    job = try JSON.decode(Job.self, from: json, unknownKeys: &unknown)
-    let original: JSONValue = try JSON.decode(JSONValue.self, from: json)
-    notes += (unknown ?? []).filter { Self.isSet(at: $0, in: original) }.map {
+    job = try JSON.decode(Job.self, from: json)
+    notes += SpecificationFile.unknownKeys(of: Job.self, in: json).map {
       "\($0) is left out: Serai has no such field"
     }
     let isSingleRun: Bool =
@@ -101,18 +99,5 @@ struct ImportedJob {
       impliedVersions.contains { attribute.hasPrefix($0.attribute) && $0.versions.contains(constraint.rTarget) }
     default: false
     }
-  }
-
-  /// Whether the value at a path such as `TaskGroups[0].Name` is anything but zero, empty or `default`.
-  private static func isSet(at path: String, in root: JSONValue) -> Bool {
-    var value: JSONValue? = root
-    for part in path.split(whereSeparator: { $0 == "." || $0 == "[" || $0 == "]" }) {
-      if let elements = value?.arrayValue, let index = Int(part), elements.indices.contains(index) {
-        value = elements[index]
-      } else {
-        value = value?[String(part)]
-      }
-    }
-    return ![JSONValue.null, false, 0, "", "default", [], [:]].contains(value ?? .null)
   }
 }

@@ -11,6 +11,7 @@ struct MigrationInventory {
   private(set) var scheduler: SchedulerConfiguration?
   private(set) var autopilot: AutopilotConfiguration?
   private(set) var pools: [NodePool] = []
+  private(set) var quotas: [QuotaSpec] = []
   /// With the names of the settings of Nomad Enterprise that each has.
   private(set) var namespaces: [(namespace: Namespace, enterprise: [String])] = []
   private(set) var hasACLs: Bool = false
@@ -40,7 +41,7 @@ struct MigrationInventory {
     let scope: String = options.scope
     try readACLs(withTokens: options.copiesTokens)
     for json in try source.get("/v1/namespaces") as [JSONValue] where scope == "*" || json.text("Name") == scope {
-      let enterprise: [String] = ["NodePoolConfiguration", "VaultConfiguration", "ConsulConfiguration"].filter { key in
+      let enterprise: [String] = ["VaultConfiguration", "ConsulConfiguration"].filter { key in
         // Nomad Enterprise gives each block to every namespace, with the default and no limits.
         (json[key]?.objectValue?.members ?? []).contains { ![JSONValue.null, "", "default", []].contains($0.value) }
       }
@@ -123,8 +124,9 @@ struct MigrationInventory {
       "the scheduler configuration", "/v1/operator/scheduler/configuration")
     scheduler = answer?.schedulerConfig
     autopilot = try read("the autopilot configuration", "/v1/operator/autopilot/configuration")
-    for (kind, path) in [("quota", "/v1/quotas"), ("Sentinel policy", "/v1/sentinel/policies")] {
-      unsupported += try list("the list at \(path)", path).map { (kind, $0.text("Name")) }
+    quotas = try list("the list at /v1/quotas", "/v1/quotas").map { try $0.decoded() }
+    unsupported += try list("the list at /v1/sentinel/policies", "/v1/sentinel/policies").map {
+      ("Sentinel policy", $0.text("Name"))
     }
     let regions: [String] = try read("regions", "/v1/regions") ?? []
     guard regions.count > 1 else { return }

@@ -1,14 +1,14 @@
 /// A name in which `*` stands for any run of bytes.
-struct Glob: Sendable {
+package struct Glob: Sendable, Equatable {
   private static let star: UInt8 = UInt8(ascii: "*")
   private let pattern: [UInt8]
 
-  init(_ text: String) { pattern = Array(text.utf8) }
+  package init(_ text: String) { pattern = Array(text.utf8) }
 
   /// The number of bytes that are not `*`. Of the globs that match a name, the one with the most is the closest.
-  var literalCount: Int { pattern.count { $0 != Self.star } }
+  package var literalCount: Int { pattern.count { $0 != Self.star } }
 
-  func matches(_ text: String) -> Bool {
+  package func matches(_ text: String) -> Bool {
     let bytes: String.UTF8View = text.utf8
     var (place, position): (Int, String.Index) = (0, bytes.startIndex)
     // Where to go on when the last star has to take one more byte.

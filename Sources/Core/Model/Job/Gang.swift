@@ -1,0 +1,18 @@
+extension Job {
+  /// Whether it is placed as a whole or not at all.
+  public var isAllAtOnce: Bool { allAtOnce == true || gang == true }
+
+  /// How many allocations its groups have together; nil if that is too many for a gang.
+  public var gangSize: Int? {
+    let size: Int = taskGroups.reduce(0) { $0 + min(max($1.count ?? 1, 0), JobLimits.largestGang + 1) }
+    return size <= JobLimits.largestGang ? size : nil
+  }
+
+  /// A gang's members are numbered through its groups, in their order.
+  public func rank(ofGroup name: String, index: Int) -> Int {
+    taskGroups.prefix { $0.name != name }.reduce(index) { $0 &+ ($1.count ?? 1) }
+  }
+
+  /// Whether it has a part that servers before 0.3 would ignore.
+  public var usesBatchOptions: Bool { gang == true || hasDependencies || parameterizedJob?.maxRunning != nil }
+}

@@ -1,0 +1,117 @@
+import Codec
+import Model
+import State
+
+/// Whether a job or a group has the status that another waits for. The texts are clauses about it, such as "has failed".
+enum Outcome: Equatable {
+  case met
+  case waiting(String)
+  case impossible(String)
+
+  /// Of a job's current version. For a job that launches others, of its last launch once all have ended.
+  init(of key: JobKey, _ goal: Prerequisite.Goal, _ state: StateReader) {
+    guard let stored = state.job(key) else {
+      self = .waiting("is not registered")
+      return
+    }
+    guard stored.spec.value.launchesChildren else {
+      self = Self.ofRun(stored, goal, state)
+      return
+    }
+    let children: JobChildrenSummary = state.summary(ofJob: key)?.children ?? JobChildrenSummary()
+    if goal == .healthy {
+      self = .impossible("only launches other jobs; wait for \"successful\"")
+    } else if children.pending + children.running > 0 {
+      self = .waiting("has a launch that has not ended")
+    } else if let last = state.lastChild(of: key) {
+      self = Self.ofRun(last, goal, state)
+    } else if stored.isStopped {
+      self = goal == .dead ? .met : .impossible("was stopped")
+    } else {
+      self = .waiting("has launched nothing")
+    }
+  }
+
+  private static func ofRun(_ stored: StoredJob, _ goal: Prerequisite.Goal, _ state: StateReader) -> Outcome {
+    // Stopping makes a version, but does not undo the work of the one before.
+    let job: Job = (stored.versions.first { $0.spec.value.stop != true } ?? stored.versions[0]).spec.value
+    if goal == .successful, job.isLongRunning {
+      return .impossible("is a \(job.type ?? .service) job, which does not end; wait for \"healthy\"")
+    }
+    if goal != .healthy, stored.status != .dead { return .waiting("is \(stored.status)") }
+    let all: [Shared<StoredAllocation>] = state.allocations(ofJob: stored.key)
+    if goal == .dead { return all.allSatisfy(\.value.isClientTerminal) ? .met : .waiting("is stopping") }
+    let byGroup: [String: [Shared<StoredAllocation>]] = Dictionary(grouping: all) { $0.value.groupName }
+    if stored.dependencies?.value.failed.isEmpty == false { return .impossible("has a dependency that failed") }
+    let isReached: Bool = job.taskGroups.allSatisfy { reaches(goal, $0, of: job, byGroup[$0.name] ?? [], state) }
+    if isReached, !stored.isHeldByDependency, !(stored.isStopped && job.isLongRunning) { return .met }
+    if stored.isStopped { return .impossible("was stopped") }
+    if stored.status == .dead { return failure(of: job, all) }
+    return ofDeployment(of: stored.key, state)
+  }
+
+  /// Of a group that is not held back itself.
+  static func ofGroup(
+    _ group: TaskGroup, of stored: StoredJob, _ goal: Prerequisite.Goal, _ allocations: [Shared<StoredAllocation>],
+    _ state: StateReader, now: Timestamp
+  ) -> Outcome {
+    let job: Job = stored.spec.value
+    if reaches(goal, group, of: job, allocations, state) { return .met }
+    if job.isLongRunning { return ofDeployment(of: stored.key, state) }
+    guard allocations.allSatisfy(\.value.isClientTerminal) else { return .waiting("is running") }
+    let decision: GroupDecision = GroupReconciler(
+      job: job, group: group, groupIndex: 0, now: now, deployment: nil, supersededDeployment: nil, isReturn: false,
+      nodeCondition: state.condition(ofNode:), stillSuits: { _, _ in true }, score: { _, _ in 0 }
+    ).decide(allocations)
+    guard decision.placements.isEmpty, decision.delayed.isEmpty else { return .waiting("is pending") }
+    return goal == .dead ? .met : failure(of: job, allocations)
+  }
+
+  private static func ofDeployment(of key: JobKey, _ state: StateReader) -> Outcome {
+    state.currentDeployment(ofJob: key)?.status == .failed
+      ? .impossible("has a deployment that failed") : .waiting("is not healthy")
+  }
+
+  /// Whether all of a group's allocations have succeeded, or else are healthy if that is the goal.
+  private static func reaches(
+    _ goal: Prerequisite.Goal, _ group: TaskGroup, of job: Job, _ allocations: [Shared<StoredAllocation>],
+    _ state: StateReader
+  ) -> Bool {
+    let own: [Shared<StoredAllocation>] = allocations.filter {
+      $0.value.runs(job) && !$0.value.isServerTerminal && !$0.value.isStandby
+        && !(job.isLongRunning && $0.value.isClientTerminal)
+    }
+    let good: Int = own.count { $0.value.hasSucceeded || goal == .healthy && isHealthy($0.value, state) }
+    guard job.runsOnEveryNode, group.count != 0 else { return good >= group.count ?? 1 }
+    return good > 0 && good == own.count
+  }
+
+  private static func isHealthy(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
+    if allocation.isTerminal { return false }
+    if state.deployment(allocation.deploymentID)?.value.isActive == true, allocation.deploymentStatus?.healthy != true {
+      return false
+    }
+    let health: AllocationHealth = AllocationHealth(allocation, state)
+    return health.isRunning && (health.trouble?.kind ?? .unreported) == .unreported
+  }
+
+  private static func failure(of job: Job, _ allocations: [Shared<StoredAllocation>]) -> Outcome {
+    let last: [StoredAllocation] = allocations.map(\.value).filter { $0.runs(job) && $0.nextAllocation.isNone }
+    if let cause = last.first(where: { $0.clientStatus == .failed && !$0.isServerTerminal }).flatMap(
+      TaskFailure.init(of:))
+    {
+      return .impossible("has failed (\(cause.sentence))")
+    }
+    return .impossible(
+      last.contains { $0.clientDescription == Allocation.outOfTime } ? "exceeded its max_run_duration" : "has failed")
+  }
+}
+
+extension StoredAllocation {
+  /// Whether it is of this version of the job.
+  func runs(_ version: Job) -> Bool {
+    job.value.version == version.version && job.value.createIndex == version.createIndex
+  }
+
+  fileprivate var hasSucceeded: Bool { clientStatus == .complete && clientDescription != Allocation.outOfTime }
+}

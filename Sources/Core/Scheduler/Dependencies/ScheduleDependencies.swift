@@ -1,0 +1,29 @@
+import Codec
+import Model
+import State
+
+extension SchedulingRun {
+  /// Schedules what the job's dependencies let start.
+  mutating func schedule(behind gate: DependencyGate, random: inout RandomBits) -> SchedulingResult {
+    let known: DependencyProgress? = state.job(key)?.dependencies?.value
+    let active: Deployment? = latestDeployment.flatMap { $0.isActive ? $0 : nil }
+    if gate.holdsJob {
+      goBack(to: gate.progress.precedingVersion)
+      let begun: Set<String> = Set(
+        state.allocations(ofJob: key).filter { [job] in job?.value.isLongRunning == true || $0.value.job === job }
+          .map(\.value.groupName))
+      heldGroups = Set((job?.value.taskGroups ?? []).filter { $0.dependency != nil }.map(\.name)).subtracting(begun)
+    } else {
+      heldGroups = gate.heldGroups
+    }
+    wait = gate.wait
+    if gate.progress.failed != known?.failed || evaluation.triggeredBy == .jobRegister { failure = gate.failure }
+    var result: SchedulingResult = schedule(random: &random)
+    if gate.progress != known { result.plan.dependencies = gate.progress }
+    if gate.holdsJob, let active {
+      result.plan.deploymentUpdates.append(
+        DeploymentStatusChange(active.id, .cancelled, "Cancelled due to newer version of job"))
+    }
+    return result
+  }
+}

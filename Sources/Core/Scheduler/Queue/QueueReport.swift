@@ -1,0 +1,124 @@
+public import Codec
+public import Model
+public import State
+
+/// The queue as users see it. It works on a copy.
+public struct QueueReport {
+  private struct Cursor: Ranked {
+    var rank: QueueRank
+    var rest: OrderedTable<QueueLine.Turn, Identifier>.Iterator
+
+    func comes(before other: Cursor) -> Bool { rank < other.rank }
+  }
+
+  private var queue: JobQueue
+  private let state: State
+  private let now: Timestamp
+
+  /// The order at `now`, with all reservations.
+  public init(_ queue: JobQueue, _ state: State, now: Timestamp) {
+    (self.queue, self.state, self.now) = (queue, state, now)
+    self.queue.order = nil
+    let lines: Int = self.queue.ranks(in: state, now: now).count
+    self.queue.examine(upTo: lines, state, now: now)
+    self.queue.holders = queue.holders
+  }
+
+  /// The tenants that have work in a namespace that the caller sees, the next first.
+  public func tenants(sees: (String) -> Bool) -> [QueueTenant] {
+    var namespaces: [String: Set<String>] = queue.shares.accounts.mapValues(\.namespaces)
+    for line in queue.lines.values {
+      if let job = line.first?.key.job { namespaces[line.shape.tenant, default: []].insert(job.namespace) }
+    }
+    return (queue.order?.tenants ?? [:]).values.filter { namespaces[$0.name]?.contains(where: sees) == true }
+      .sorted { ($1.score, $0.name) < ($0.score, $1.name) }
+  }
+
+  /// A page of the jobs that `include` selects: those in line, and then those of `dependents` that are not.
+  public func jobs(dependents: Set<JobKey> = [], skipping: Int = 0, limit: Int, include: (JobKey) -> Bool)
+    -> [QueuedJob]
+  {
+    var heap: Heap<Cursor> = Heap()
+    for (number, line) in queue.lines {
+      var rest: OrderedTable<QueueLine.Turn, Identifier>.Iterator = line.turns.makeIterator()
+      if let turn = rest.next()?.key { heap.insert(Cursor(rank: queue.rank(of: turn, in: number), rest: rest)) }
+    }
+    var (rows, position, skipped): ([QueuedJob], Int, Int) = ([], 0, 0)
+    var reasons: [Int: String] = [:]
+    var queue: JobQueue = queue
+    while rows.count < limit, var cursor = heap.first {
+      let rank: QueueRank = cursor.rank
+      heap.removeFirst()
+      if let turn = cursor.rest.next()?.key {
+        heap.insert(Cursor(rank: queue.rank(of: turn, in: rank.line), rest: cursor.rest))
+      }
+      position += 1
+      guard include(rank.turn.job) else { continue }
+      skipped += 1
+      guard skipped > skipping, let job = state.reader.job(rank.turn.job) else { continue }
+      var row: QueuedJob = row(of: job)
+      row.position = position
+      if let held = queue.order?.reservations.first(where: { $0.reservation.job == job.key })?.reservation {
+        (row.heldNodes, row.expectedStart) = (held.nodes.count, held.start?.nanoseconds ?? 0)
+        row.reason = "room is held for it on \(counted(row.heldNodes, "node"))"
+      } else {
+        row.reason = reasons[rank.line] ?? reason(of: job, at: rank, &queue)
+        reasons[rank.line] = row.reason
+      }
+      rows.append(row)
+    }
+    let others: [JobKey] = dependents.filter { include($0) && queue.places[$0] == nil }.sorted()
+    for job in others.dropFirst(max(skipping - skipped, 0)).prefix(limit - rows.count).compactMap(state.reader.job) {
+      guard let gate = DependencyGate(job, state.reader, now: now), let wait = gate.wait else { continue }
+      let held: Set<String> = gate.heldGroups
+      var row: QueuedJob = row(of: job)
+      row.allocations = job.spec.value.taskGroups.filter { gate.holdsJob || held.contains($0.name) }.reduce(0) {
+        $0 &+ ($1.count ?? 1)
+      }
+      row.reason = wait
+      rows.append(row)
+    }
+    return rows
+  }
+
+  private func row(of stored: StoredJob) -> QueuedJob {
+    var row: QueuedJob = QueuedJob()
+    (row.namespace, row.jobID) = (stored.key.namespace, stored.key.id)
+    (row.priority, row.submitTime) = (stored.spec.value.priority ?? 50, stored.spec.value.submitTime ?? 0)
+    row.tenant = queue.shares.configuration.tenant(of: stored.spec.value)
+    row.allocations = stored.queued.values.reduce(0, &+)
+    return row
+  }
+
+  private func reason(of job: StoredJob, at rank: QueueRank, _ queue: inout JobQueue) -> String {
+    if state.reader.schedulerConfiguration.pauseEvalBroker { return PlacementHold.pausedScheduler }
+    if let limit = PlacementHold.limit(of: job.spec.value, state.reader) { return limit }
+    guard let id = queue.lines[rank.line]?.turns[rank.turn], let evaluation = state.reader.evaluation(id) else {
+      return ""
+    }
+    if let shortage = queue.quotaShortage(of: job, evaluation.value, in: state, now: now) { return shortage }
+    var run = SchedulingRun(evaluation: evaluation.value, state: state.reader, columns: state.columns, now: now)
+    var random: RandomBits = RandomBits(seed: 0)
+    run.isProbe = true
+    let result: SchedulingResult = run.decide(random: &random)
+    guard result.plan.placements.isEmpty,
+      let (group, metric) = result.evaluation.failedTGAllocs.max(by: {
+        ($0.value.nodesInPool, $1.key) < ($1.value.nodesInPool, $0.key)
+      })
+    else {
+      // The MHz of cores and the models of devices are known only from an attempt.
+      let excess: [String] = evaluation.value.failedTGAllocs.values.flatMap(\.quotaExhausted).sorted()
+      if !excess.isEmpty { return QuotaLedger.sentence(excess, of: evaluation.value.quotaLimitReached) }
+      return queue.order?.reservations.isEmpty == false ? JobQueue.behindOthers : "it is about to be placed"
+    }
+    let search = ReservationSearch(
+      evaluation: evaluation.value, job: job, running: queue.running, state: state.reader, now: now)
+    return PlacementFailure(metric, job.spec.value, group: group).sentence()
+      + (queue.canEverFit(rank.line, search, state.columns) ? "" : JobQueue.neverFits)
+  }
+}
+
+extension JobQueue {
+  static let neverFits: String = "; it would not fit with all batch work ended, so no room is held for it"
+  static let behindOthers: String = "the free room is held for a job before it in line"
+}

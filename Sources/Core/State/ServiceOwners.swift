@@ -1,0 +1,79 @@
+// Which namespace may use the name of a service.
+
+import Codec
+import Model
+
+/// What a namespace says about the names of services.
+struct ListedNames: Equatable {
+  /// Its `service_names`, in lower case.
+  let globs: [Glob]
+  let isConfined: Bool
+}
+
+extension StateReader {
+  /// Whether any name is closed to any namespace.
+  public var hasListedNames: Bool { !listedNames.isEmpty }
+
+  /// The namespaces that have a name in their `service_names`.
+  public func namespaces(listing name: String) -> [String] {
+    listedNames.filter { $0.value.globs.contains { $0.matches(name.lowercased()) } }.keys.sorted()
+  }
+
+  /// Whether only other namespaces list a name. A confined one must list a name of the agents to use it.
+  public func isClosed(_ name: String, to namespace: String) -> Bool {
+    if listedNames.isEmpty { return false }
+    let owners: [String] = namespaces(listing: name)
+    let isReserved: Bool =
+      listedNames[namespace]?.isConfined == true && AgentService(rawValue: name.lowercased()) != nil
+    return (isReserved || !owners.isEmpty) && !owners.contains(namespace)
+  }
+
+  /// The same for a service and for those whose calls it accepts.
+  func isClosed(_ service: OfferedService, to namespace: String) -> Bool {
+    !listedNames.isEmpty && ([service.name] + service.meshServices).contains { isClosed($0, to: namespace) }
+  }
+
+  /// The namespaces whose jobs have a name in the mesh. One that only a node completes is that of its oldest allocation.
+  public func namespaces(usingMeshName name: String) -> [String] {
+    if let users = meshNames[Name(name.lowercased())] { return users.keys.sorted() }
+    let oldest: Shared<StoredAllocation>? = meshEndpoints[Name(name)]?.compactMap { allocations[$0.key] }.min {
+      $0.value.createIndex < $1.value.createIndex
+    }
+    return oldest.map { [$0.value.jobKey.namespace] } ?? []
+  }
+
+  /// Whether a namespace may have the certificate and the calls of a name in the mesh.
+  public func isMeshNameOpen(_ name: String, to namespace: String, enforcesACLs: Bool) -> Bool {
+    var owners: [String] = namespaces(listing: name)
+    if owners.isEmpty, enforcesACLs { owners = namespaces(usingMeshName: name) }
+    return owners.isEmpty || owners.contains(namespace)
+  }
+}
+
+extension State {
+  /// A launched job is left out, because nothing checks the names that its parameters make.
+  mutating func indexMeshNames(from old: StoredJob?, to new: StoredJob?) {
+    if old?.spec === new?.spec { return }
+    for (job, amount) in [(old, -1), (new, 1)] {
+      guard let job, job.spec.value.parentKey == nil else { continue }
+      for name in job.spec.value.claimedNames(meshOnly: true).sorted() {
+        reader.meshNames.modify(Name(name), initial: [:]) { users in
+          let count: Int = users[job.key.namespace, default: 0] + amount
+          users[job.key.namespace] = count > 0 ? count : nil
+          return !users.isEmpty
+        }
+      }
+    }
+  }
+
+  /// Has all services read again, because instances may have been hidden or shown.
+  mutating func noteListedNames(_ changes: inout Changes) {
+    for (name, var offers) in reader.catalog {
+      offers.modifyIndex = reader.index
+      reader.catalog.set(name, offers)
+      changes.catalogNames.append(name.text)
+    }
+    changes.tables.insert(.catalog)
+    changes.hasNewServiceOwners = true
+  }
+}

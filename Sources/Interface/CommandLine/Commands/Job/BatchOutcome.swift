@@ -1,0 +1,48 @@
+internal import Codec
+internal import Model
+
+/// What the allocations of a dead job say of it. Attempts that were restarted or replaced do not count.
+struct BatchOutcome {
+  /// The last allocation of each instance, the oldest first.
+  let last: [AllocationListStub]
+  private let version: UInt64?
+
+  init(_ allocations: [AllocationListStub], of job: Job) {
+    version = job.version
+    var instances: [String: AllocationListStub] = [:]
+    for allocation in allocations.sorted(by: { $0.createIndex < $1.createIndex }) where allocation.nextAllocation.isNone
+    {
+      // Those of a sysbatch job have the same name on every node.
+      instances[allocation.name + (job.type == .batch ? "" : allocation.nodeID.description)] = allocation
+    }
+    last = instances.values.sorted { ($0.createIndex, $0.name) < ($1.createIndex, $1.name) }
+  }
+
+  /// The first failure, with a status from 1 to 255; nil if every allocation has done its work.
+  var failure: (status: Int32, reason: String)? {
+    let incomplete: [AllocationListStub] = last.filter { $0.clientStatus != .complete }
+    let tasks: [(id: Identifier, name: String, state: TaskState)] = incomplete.flatMap { allocation in
+      allocation.taskStates.filter(\.value.failed).map { (id: allocation.id, name: $0.key, state: $0.value) }
+    }
+    guard let task = tasks.min(by: { $0.state.finishedAt < $1.state.finishedAt }) else {
+      if let lost = incomplete.first {
+        return (1, "Allocation \(lost.id.short) is \(lost.clientStatus.rawValue): \(lost.clientDescription)")
+      }
+      // Work that was cut short is "complete" too.
+      if let late = last.first(where: { $0.clientDescription == Allocation.outOfTime }) {
+        return (1, "Allocation \(late.id.short) exceeded its max_run_duration")
+      }
+      return last.first { $0.desiredStatus != .run && $0.jobVersion == version }.map {
+        (1, "Allocation \($0.id.short) did not finish: \($0.desiredDescription)")
+      }
+    }
+    let aftermath: [TaskEventType] = [.notRestarting, .killed, .allocUnhealthy, .siblingFailed]
+    let event: TaskEvent? = task.state.events.last {
+      !aftermath.contains($0.type) && ($0.type != .killing || $0.details["fails_task"] != nil)
+    }
+    let reason: String = "Task \"\(task.name)\" of allocation \(task.id.short) failed: \(event?.displayMessage ?? "")"
+    if let signal = event?.details["signal"].flatMap({ Int8($0) }), signal > 0 { return (128 + Int32(signal), reason) }
+    let code: UInt8 = event?.details["exit_code"].flatMap { UInt8($0) } ?? 1
+    return (max(Int32(code), 1), reason)
+  }
+}

@@ -1,0 +1,92 @@
+internal import CNetlink
+public import Linux
+internal import Net
+internal import Synchronization
+
+/// The `EgressRuleset` of one network namespace in the kernel. It keeps the namespace alive, and all its methods block.
+///
+/// Every namespace belongs to the host's user namespace, so only CAP_NET_ADMIN of the host can change its rules.
+public final class EgressFilter: Sendable {
+  /// Destinations with the marks of their entries.
+  public typealias Entries = [EgressRuleset.Destination: UInt32]
+
+  private typealias Shelf = EgressRuleset.Shelf
+
+  /// NFPROTO_INET.
+  private static let family: Int32 = 1
+  /// Kept open, because closing it after a change waits for an RCU grace period.
+  private let socket: Mutex<NetlinkSocket>
+
+  /// For the calling thread's namespace. It changes nothing.
+  public init() throws(SystemError) { socket = Mutex(try NetlinkSocket(protocol: NETLINK_NETFILTER)) }
+
+  /// What is replaced in one step.
+  public struct Changes: Sendable {
+    /// Nil leaves the rules.
+    public var ruleset: EgressRuleset?
+    /// The instances of services, single addresses with ports. `old` is what was set last, if that is known.
+    public var services: (old: Entries?, new: Entries)?
+
+    /// Leaves the services.
+    public init(ruleset: EgressRuleset? = nil) { self.ruleset = ruleset }
+  }
+
+  /// The first changes must have a ruleset.
+  public func apply(_ changes: Changes) throws(SystemError) {
+    var messages: [Nftables.Message] = changes.ruleset?.messages ?? []
+    if let (old, new) = changes.services {
+      messages +=
+        old.map { EgressRuleset.deletions($0.filter { new[$0.key] != $0.value }.keys, from: .service) }
+        ?? Shelf.all(.service, hasPort: true).map { EgressRuleset.table.flush($0.name) }
+      messages += EgressRuleset.additions(new.filter { old?[$0.key] != $0.value }) { _ in .service }
+    }
+    try transact(messages)
+  }
+
+  /// Lets everything pass again.
+  public func remove() throws(SystemError) { try transact([EgressRuleset.table.add(), EgressRuleset.table.deletion]) }
+
+  /// Opens a single address for a time.
+  public func allow(_ destination: EgressRuleset.Destination, mark: UInt32, for time: Duration) throws(SystemError) {
+    let timeout: Attribute = Attribute(4, value: UInt64(clamping: max(time.nanoseconds / 1_000_000, 1)).bigEndian)
+    let addition: [Nftables.Message] = EgressRuleset.additions([destination: mark], [timeout]) { _ in .resolved }
+    // Before Linux 6.12 only a new element gets a new timeout. Adding it first fails only if it is there with another mark.
+    let renewal: [Nftables.Message] = EgressRuleset.deletions([destination], from: .resolved) + addition
+    do { try transact(addition + renewal) } catch { try transact(renewal) }
+  }
+
+  /// What no entry has allowed since the last call, and how often.
+  public func takeRefused() throws(SystemError) -> [EgressRuleset.Destination: Int] {
+    var found: [EgressRuleset.Destination: Int] = [:]
+    for shelf in Shelf.all(.refused, hasPort: true) + Shelf.all(.refused, hasPort: false) {
+      let length: Int = shelf.shape.family.bitCount / 8
+      for element in try elements(of: shelf) {
+        guard let key = element.nested(1).bytes(1), let address = IPAddress(bytes: Array(key.prefix(length))) else {
+          continue
+        }
+        let port: UInt16? = load(UInt16.self, from: Array(key.dropFirst(length)))?.bigEndian
+        let packets: UInt64 = element.nested(7).nested(2).value(2, as: UInt64.self)?.bigEndian ?? 1
+        found[EgressRuleset.Destination(IPNetwork(address), port: port)] = Int(UInt32(clamping: packets))
+      }
+    }
+    try transact(EgressRuleset.deletions(found.keys, from: .refused))
+    return found
+  }
+
+  private func elements(of shelf: Shelf) throws(SystemError) -> [Attributes] {
+    let request: Nftables.Message = EgressRuleset.table.listing(shelf.name)
+    let header: nfgenmsg = nfgenmsg(nfgen_family: UInt8(Self.family), version: 0, res_id: 0)
+    return try socket.withLock { socket throws(SystemError) in
+      try socket.dump(request.type, header: header, request.attributes, to: ("list the nftables set", shelf.name)) {
+        $0.attributes.list(3)
+      }.flatMap { $0 }
+    }
+  }
+
+  private func transact(_ messages: [Nftables.Message]) throws(SystemError) {
+    if messages.isEmpty { return }
+    try socket.withLock { socket throws(SystemError) in
+      try socket.transact(messages, family: Self.family, to: ("change the nftables table", EgressRuleset.table.name))
+    }
+  }
+}

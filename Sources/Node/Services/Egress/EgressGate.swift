@@ -1,0 +1,255 @@
+internal import DNS
+internal import Linux
+package import Model
+package import Net
+internal import Netlink
+package import ServerConnection
+internal import Synchronization
+
+/// Enforces one allocation's network policy: in its network namespaces, in its DNS, and where the agent connects for it.
+package final class EgressGate: Sendable {
+  /// So many destinations of an allocation are counted apart.
+  package static let mostObserved: Int = 128
+  /// Stands for the rest.
+  package static let others: String = "(others)"
+  /// Programs keep an answer for up to a minute, whatever its time to live.
+  private static let lifetimes: ClosedRange<Int> = 65...86_400
+  private static let mostAnswers: Int = 16_384
+
+  private struct Network {
+    let path: String
+    var filter: EgressFilter?
+    /// The `version` that the kernel has.
+    var version: Int = 0
+    var instances: EgressFilter.Entries?
+  }
+
+  private struct Answer: Hashable {
+    let name: String
+    let address: IPAddress
+  }
+
+  private struct State {
+    var policy: EgressPolicy
+    var version: Int = 1
+    /// That of the reading which the policy has followed.
+    var index: UInt64?
+    /// With the ends of their lifetimes.
+    var answers: [Answer: ContinuousClock.Instant] = [:]
+    var observed: [String: Int] = [:]
+    var lastRefusedName: String = ""
+
+    mutating func observe(_ rule: EgressRule, _ count: Int = 1) {
+      observed[observed.count < mostObserved || observed["\(rule)"] != nil ? "\(rule)" : others, default: 0] += count
+    }
+  }
+
+  /// Both are nil in a process that has no servers.
+  private let feed: CatalogFeed?
+  private let catalog: BuiltInCatalog?
+  private let state: Mutex<State>
+  /// By attachment. It is held while the kernel is changed, and taken before `state`.
+  private let networks: Mutex<[String: Network]> = Mutex([:])
+
+  package init(_ settings: EgressSettings, feed: CatalogFeed?, catalog: BuiltInCatalog?) {
+    (self.feed, self.catalog) = (feed, catalog)
+    state = Mutex(State(policy: EgressPolicy(settings)))
+  }
+
+  /// The kernel follows at the next `enforce`.
+  package var settings: EgressSettings {
+    get { state.withLock { $0.policy.settings } }
+    set {
+      let policy: EgressPolicy = EgressPolicy(newValue)
+      state.withLock { ($0.policy, $0.version, $0.index) = (policy, $0.version + 1, nil) }
+    }
+  }
+
+  /// Changes with the settings.
+  var version: Int { state.withLock { $0.version } }
+  /// What the node must follow for it.
+  package var topics: [CatalogTopic] { state.withLock { $0.policy.topics } }
+
+  /// With the services as the node knows them now.
+  private var current: (policy: EgressPolicy, version: Int) {
+    state.withLock { state in
+      if let reading = feed?.lastReading(of: state.policy.topics), reading.index != state.index {
+        state.policy.follow(reading.topics, local: catalog?.localServices)
+        state.index = reading.index
+      }
+      return (state.policy, state.version)
+    }
+  }
+
+  // MARK: - The kernel; all of these block
+
+  /// Takes in a network namespace, whose rules the next `enforce` writes.
+  package func add(network id: String, at path: String) {
+    networks.withLock { if $0[id] == nil { $0[id] = Network(path: path) } }
+  }
+
+  package func remove(network id: String) { _ = networks.withLock { $0.removeValue(forKey: id) } }
+
+  /// Brings the kernel up to date. Without the servers, services stay as it has them.
+  package func enforce() throws {
+    if feed == nil { return }
+    try withFilters { network, filter in
+      let (policy, version): (EgressPolicy, Int) = current
+      if policy.settings.policy.mode == .allow {
+        if network.version != version { try filter.remove() }
+        return (network.version, network.instances) = (version, nil)
+      }
+      let answers: [Answer: ContinuousClock.Instant] = network.version == version ? [:] : state.withLock { $0.answers }
+      var changes: EgressFilter.Changes = EgressFilter.Changes()
+      if network.version != version {
+        changes.ruleset = policy.ruleset
+        changes.ruleset?.nodeAddresses = try Self.nodeAddresses()
+        // Before the rules, so that a connection which the new policy names is not cut.
+        if network.version > 0 { try? Self.open(answers, by: policy, in: filter) }
+      }
+      if let instances = policy.instances, instances != network.instances {
+        changes.services = (network.instances.take(), instances)
+      }
+      try filter.apply(changes)
+      (network.version, network.instances) = (version, policy.instances ?? network.instances)
+    }
+  }
+
+  /// What the policy has not named since the last call, as entries, and how often.
+  package func takeObserved() -> [String: Int] {
+    var refused: [EgressRuleset.Destination: Int] = [:]
+    try? withFilters { _, filter in refused.merge((try? filter.takeRefused()) ?? [:], uniquingKeysWith: +) }
+    let known: [CatalogInstance] =
+      refused.isEmpty ? [] : feed?.copies(of: [.service, .mesh, .servers, .clients]).values.flatMap(\.instances) ?? []
+    return state.withLock { state in
+      let names: [IPAddress: [Answer]] = refused.isEmpty ? [:] : Dictionary(grouping: state.answers.keys, by: \.address)
+      for (destination, count) in refused {
+        let (address, port): (String, Int?) = ("\(destination.network.address)", destination.port.map(Int.init))
+        let service: OfferedService? = known.first {
+          $0.service.port == port && $0.service.address == address && $0.namespace != state.policy.settings.namespace
+        }?.service
+        var rules: [EgressRule] =
+          names[destination.network.address]?.compactMap {
+            // Where the name's entry was not enough, the address is needed.
+            let rule: EgressRule = EgressRule(.host($0.name), port: destination.port)
+            return state.policy.entries(for: $0.name).contains { $0.rule.covers(rule) } ? nil : rule
+          } ?? []
+        if let service {
+          rules = [EgressRule(.service((service.meshServices.first ?? service.name).lowercased()), port: nil)]
+        }
+        for rule in rules.isEmpty ? [EgressRule(.network(destination.network), port: destination.port)] : rules {
+          state.observe(rule, count)
+        }
+      }
+      defer { state.observed = [:] }
+      return state.observed
+    }
+  }
+
+  private func withFilters(_ body: (inout Network, EgressFilter) throws -> Void) throws {
+    try networks.withLock { networks in
+      for (id, var network) in networks {
+        defer { networks[id] = network }
+        let filter: EgressFilter = try network.filter ?? NetworkNamespace(path: network.path).run { try EgressFilter() }
+        network.filter = filter
+        try body(&network, filter)
+      }
+    }
+  }
+
+  private static func open(
+    _ answers: [Answer: ContinuousClock.Instant], by policy: EgressPolicy, in filter: EgressFilter
+  ) throws {
+    for (answer, end) in answers.sorted(by: { $0.value < $1.value }) {
+      for (destination, mark) in policy.openings(for: answer.name, at: answer.address) {
+        try filter.allow(destination, mark: mark, for: max(end - .now, .seconds(lifetimes.lowerBound)))
+      }
+    }
+  }
+
+  /// Without loopback and link-local ones.
+  package static func nodeAddresses() throws -> [IPAddress] {
+    let socket: RouteSocket = try RouteSocket()
+    return try IPAddress.Family.allCases.flatMap { try socket.addresses($0) }.map(\.address.address).filter { address in
+      !address.isLoopback && !EgressRuleset.linkLocal.contains { $0.contains(address) }
+    }
+  }
+
+  // MARK: - DNS
+
+  /// Whether a name may be looked up. A refusal is counted.
+  func permits(_ name: DNSName) -> Bool {
+    let (text, policy): (String, EgressPolicy) = (name.words.joined(separator: "."), current.policy)
+    // A label may hold a dot, and the name would then only look like one of an allowed domain.
+    if policy.ruleset.isAudit || DNSName(text) == name && !policy.entries(for: text).isEmpty { return true }
+    if let rule = EgressRule(text), rule.matches(name: text), name.words.last != "arpa",
+      !name.words.dropLast().contains("consul")
+    {
+      state.withLock { state in
+        // A resolver goes on with each of its search domains.
+        if state.lastRefusedName.contains("."), text.hasPrefix(state.lastRefusedName + ".") { return }
+        state.lastRefusedName = text
+        state.observe(rule)
+      }
+    }
+    return false
+  }
+
+  /// Opens the addresses of an answer for their lifetime. Blocks.
+  /// - Returns: false if the answer must not be sent.
+  func learn(_ records: [DNSRecord], of name: DNSName) -> Bool {
+    let (text, now): (String, ContinuousClock.Instant) = (name.words.joined(separator: "."), .now)
+    guard EgressRule(text)?.matches(name: text) == true else { return true }
+    var new: [Answer: ContinuousClock.Instant] = [:]
+    for record in records {
+      guard case .address(let bytes) = record.content, let address = IPAddress(bytes: bytes) else { continue }
+      let seconds: Int = min(max(Int(record.timeToLive) + 5, Self.lifetimes.lowerBound), Self.lifetimes.upperBound)
+      new[Answer(name: text, address: address)] = now + .seconds(seconds)
+    }
+    let (policy, hasRoom): (EgressPolicy, Bool) = state.withLock { state in
+      if state.answers.count >= Self.mostAnswers { state.answers = state.answers.filter { $0.value > now } }
+      if state.answers.count < Self.mostAnswers { state.answers.merge(new, uniquingKeysWith: max) }
+      return (state.policy, state.answers.count < Self.mostAnswers)
+    }
+    return hasRoom && (try? withFilters { try Self.open(new, by: policy, in: $1) }) != nil || policy.ruleset.isAudit
+  }
+
+  /// What the allocation may see of a name in the domain `consul`: all of a service that is named, or else its namespace's part.
+  func narrow(_ zone: CatalogZone, for name: CatalogName) -> CatalogZone {
+    let policy: EgressPolicy = current.policy
+    // The answer must not come before the rule. It takes microseconds, and the hook reports a failure.
+    try? enforce()
+    func isNamed(_ service: String) -> Bool { policy.topics.contains(CatalogTopic(.service, service)) }
+    if policy.ruleset.isAudit {
+      // A connection to such an instance shows only its host name.
+      for (service, all) in zone.contents.services
+      where !isNamed(service) && all.contains(where: { IPAddress($0.service.address) == nil }) {
+        state.withLock { $0.observe(EgressRule(.service(service), port: nil)) }
+      }
+      return zone
+    }
+    var contents: CatalogContents = CatalogContents()
+    contents.nodes = zone.contents.nodes.filter { IPAddress($0.address).map(policy.leads) == true }
+    guard case .service(let service, _, _) = name else { return CatalogZone(region: zone.region, contents: contents) }
+    for (key, all) in zone.contents.services {
+      let shown: [CatalogInstance] = isNamed(key) ? all : all.filter { $0.namespace == policy.settings.namespace }
+      if !shown.isEmpty { contents.services[key] = shown }
+    }
+    if !isNamed(service), contents.services.isEmpty, !zone.contents.services.isEmpty || zone.agents?.isEmpty == false {
+      state.withLock { $0.observe(EgressRule(.service(service), port: nil)) }
+    }
+    return CatalogZone(region: zone.region, contents: contents, agents: isNamed(service) ? zone.agents : nil)
+  }
+
+  // MARK: - The agent's own connections
+
+  /// Whether the agent may go on, as `DialGuard.Decision` asks. What the policy does not name is counted.
+  package func allows(_ place: HostPort, at address: IPAddress?) -> Bool {
+    let policy: EgressPolicy = current.policy
+    let isNamed: Bool =
+      address.map { policy.allows(place, at: $0, isNode: (try? Self.nodeAddresses())?.contains($0) ?? true) }
+      ?? policy.entries(for: place.host).contains { $0.rule.port ?? place.port == place.port }
+    if !isNamed, let rule = EgressRule("\(place)") { state.withLock { $0.observe(rule) } }
+    return isNamed || policy.ruleset.isAudit
+  }
+}

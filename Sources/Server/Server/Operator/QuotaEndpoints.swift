@@ -1,0 +1,106 @@
+internal import Codec
+public import Model
+internal import State
+
+/// Requests about quotas.
+extension NamespaceEndpoints {
+  /// Makes or replaces a quota.
+  public func upsertQuota(_ given: QuotaSpec) async throws(ServerError) -> UInt64 {
+    try requireName(given.name, described: given.description)
+    var quota: QuotaSpec = given
+    guard Set(quota.limits.map(\.region)).subtracting([""]).count == quota.limits.count else {
+      throw ServerError(.invalid, "each limit needs a region, and a region can have only one")
+    }
+    let known: [String] = (otherRegions + [configuration.region]).sorted()
+    if let first = quota.limits.first, !quota.limits.contains(where: { known.contains($0.region) }) {
+      throw ServerError(
+        .invalid,
+        "region \"\(first.region)\" is not known, so nothing would be limited: the regions are \(known.joined(separator: ", "))"
+      )
+    }
+    for (place, var limit) in quota.limits.enumerated() {
+      if let problem = limit.regionLimit.problem {
+        throw ServerError(.invalid, "the limit for \"\(limit.region)\": \(problem)")
+      }
+      if let older = limit.variablesLimit, older != 0, limit.regionLimit.storage?.variablesMB ?? 0 == 0 {
+        limit.regionLimit.storage = limit.regionLimit.storage ?? QuotaStorage()
+        limit.regionLimit.storage?.variablesMB = older
+      }
+      // Nomad's command line shows the older field.
+      limit.variablesLimit = limit.regionLimit.storage?.variablesMB
+      // Sixteen hexadecimal digits are base 64 too.
+      limit.hash = ""
+      limit.hash = String(XXHash64.hash(Binary.encode(limit)) | 1 << 63, radix: 16)
+      quota.limits[place] = limit
+    }
+    return try await core.propose(.quotaChange(QuotaChange.with { $0.quota = quota })).index
+  }
+
+  /// Removes a quota that no namespace names.
+  public func deleteQuota(_ name: String) async throws(ServerError) -> UInt64 {
+    try await core.propose { state throws(ServerError) in
+      guard state.quota(name) != nil else { throw ServerError(.notFound, "quota \"\(name)\" not found") }
+      if let user = state.namespaces(withQuota: name).first {
+        throw ServerError(.conflict, "quota \"\(name)\" is in use by namespace \"\(user)\": remove it there first")
+      }
+      return .quotaChange(QuotaChange.with { ($0.quota.name, $0.isDeletion) = (name, true) })
+    }.index
+  }
+}
+
+extension QuotaResources {
+  fileprivate var problem: String? {
+    guard nodePool.isEmpty, Set(nodePools.map(\.nodePool)).subtracting(["", "all"]).count == nodePools.count else {
+      return "each node_pool needs a name of its own, other than \"all\""
+    }
+    if nodePools.contains(where: { $0.storage ?? QuotaStorage() != QuotaStorage() || !$0.nodePools.isEmpty }) {
+      return "a node_pool takes neither storage nor a node_pool: move it to the region_limit"
+    }
+    let all: [RequestedDevice] = devices + nodePools.flatMap(\.devices)
+    guard all.count + nodePools.count <= 1024 else { return "it has more than 1024 devices and node pools" }
+    return all.first {
+      !(1...3).contains($0.name.split(separator: "/").count) || $0.count == nil || !$0.constraints.isEmpty
+        || !$0.affinities.isEmpty
+    }.map {
+      "device \"\($0.name)\" needs a name such as \"nvidia/gpu\" and a count, and takes no constraint or affinity"
+    }
+  }
+}
+
+/// Stored data cannot wait in line, so what would exceed its quota is refused. It may always shrink.
+extension StateReader {
+  func requireQuota(for change: VariableChange, region: String) throws(ServerError) {
+    guard let (name, limit) = storageLimit(of: change.namespace, region), let sealed = change.sealed else { return }
+    let growth: Int =
+      sealed.bytes.count - (variables[VariableKey(change.namespace, change.path)]?.value.sealed.bytes.count ?? 0)
+    if growth > 0 {
+      try Self.require(
+        (variableBytes(ofQuota: name) + growth + (1 << 20) - 1) >> 20, within: limit.variablesMB, "variables", name)
+    }
+  }
+
+  func requireQuota(for volume: DynamicHostVolume, region: String) throws(ServerError) {
+    guard let (name, limit) = storageLimit(of: volume.namespace, region), limit.hostVolumesMB != 0 else { return }
+    var asked: DynamicHostVolume = volume
+    asked.capacityBytes = max(volume.capacityBytes, volume.requestedCapacityMinBytes, volume.requestedCapacityMaxBytes)
+    guard asked.quotaMB > 0 else {
+      throw ServerError(.invalid, "quota \"\(name)\" limits host volumes: give the volume a capacity_max")
+    }
+    let growth: Int = asked.quotaMB - (hostVolumes[volume.id]?.value.quotaMB ?? 0)
+    if growth > 0 {
+      try Self.require(hostVolumeMB(ofQuota: name) &+ growth, within: limit.hostVolumesMB, "host_volumes", name)
+    }
+  }
+
+  private func storageLimit(of namespace: String, _ region: String) -> (String, QuotaStorage)? {
+    quotaName(of: namespace).flatMap { name in quota(name)?.limit(in: region)?.regionLimit.storage.map { (name, $0) } }
+  }
+
+  private static func require(_ needed: Int, within limit: Int, _ what: String, _ quota: String) throws(ServerError) {
+    guard limit != 0, needed > limit else { return }
+    throw ServerError(
+      .invalid,
+      "quota \"\(quota)\": \(what) exhausted (\(needed) MB needed > \(max(limit, 0)) MB limit): delete some, or raise the quota"
+    )
+  }
+}

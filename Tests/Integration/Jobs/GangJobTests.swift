@@ -1,0 +1,51 @@
+import Codec
+import Glibc
+import Linux
+import Testing
+
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(20))) struct GangJobTests {
+  @Test func aGangWaitsForItsDependencyOverARestartAndKnowsItsRanks() async throws {
+    try await Scratch.with { scratch in
+      let server = try Agent(scratch, .server, label: "server")
+      try await server.start()
+      let options = "gang = true\ndependency {\njob { name = \"first\" }\n}\ngroup \"gang\" {\ncount = 2"
+      let job = shellJob("gang", type: "batch", script: "echo $NOMAD_GANG_RANK of $NOMAD_GANG_SIZE")
+      try await server.submit("gang", job.replacing("group \"gang\" {", with: options))
+      try await server.succeeds("operator", "snapshot", "save", "\(scratch.folder)/saved")
+      try await server.succeeds("operator", "snapshot", "restore", "\(scratch.folder)/saved")
+      try await server.restart()
+      try await Agent(scratch, .client(server: server.rpcPort), label: "client").start()
+      #expect(try await server.succeeds("queue", "jobs").contains("waits for job \"first\""))
+      #expect(try await server.succeeds("job", "status", "gang").contains("job \"first\" is not registered"))
+      try await server.submit("first", shellJob("first", type: "batch", script: "true"))
+      #expect(try await output(of: "gang", task: "gang", server) == ["0 of 2\n", "1 of 2\n"])
+      #expect(try await server.succeeds("queue", "tenants").contains("100.0%"))
+    }
+  }
+
+  @Test(.enabled(if: getenv("SERAI_PYTORCH") != nil, "make test-pytorch runs it"), .serialized, arguments: [0, 1])
+  func pyTorchRunsOnTwoNodes(gpus: Int) async throws {
+    try await Scratch.with { scratch in
+      let server = try Agent(scratch, .server, label: "server")
+      try await server.start()
+      let host = try await StandInGPUs(scratch, [StandInGPUs.four[0]])
+      for label in ["one", "two"] {
+        let launcher = ["\(StandInGPUs.sources)/enter.sh", host.folder]
+        try await Agent(scratch, .client(server: server.rpcPort), label: label, launcher: launcher).start()
+      }
+      let example = Programs.packageFolder + "/docs/examples/pytorch.nomad.hcl"
+      try await server.succeeds("job", "run", "-detach", "-var", "gpus=\(gpus)", example)
+      let expected = [0, 1].map { "[default0]:rank \($0): sum 3, GPUs \(gpus == 0 ? "none" : "GPU-a")\n" }
+      #expect(try await output(of: "pytorch", task: "train", server) == expected)
+    }
+  }
+
+  private func output(of job: String, task: String, _ agent: Agent) async throws -> [String] {
+    try await until("\(job) has ended") { try await agent.get("/v1/job/\(job)")["Status"] == "dead" }
+    var texts: [String] = []
+    for allocation in try await agent.allocations(of: job) {
+      texts.append(try await agent.log(allocation, task, allocation.status == "complete" ? "stdout" : "stderr"))
+    }
+    return texts.sorted()
+  }
+}

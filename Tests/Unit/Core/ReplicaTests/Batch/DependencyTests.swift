@@ -1,0 +1,126 @@
+import Codec
+import Model
+import Scheduler
+import State
+import TestJobfiles
+import Testing
+
+@testable import Replica
+
+@Suite struct DependencyTests {
+  @Test(arguments: ["batch", "service", "system", "sysbatch"]) func aJobWaitsForOneThatIsRegisteredLater(type: String)
+    throws
+  {
+    var cluster = PlayedCluster.batch()
+    try cluster.submit(Jobfile(id: "app", type: type, job: after("job", "migrate")))
+    #expect(
+      cluster.health("app").status == .blocked
+        && cluster.line.map(\.reason) == [#"waits for job "migrate" to be successful"#])
+    try cluster.submit(work("migrate", slots: 4))
+    cluster.changeLeader()
+    cluster.run(for: .seconds(70))
+    try #require(cluster.started == ["migrate", "app"])
+    #expect(cluster.placed[1].createTime == cluster.placed[0].modifyTime && cluster.line.isEmpty)
+  }
+
+  @Test func aFailureFailsTheChainAfterTheLastAttemptAndAnotherRunMendsIt() throws {
+    var cluster = PlayedCluster.batch()
+    let second = work("b", job: after("job", "a"))
+    try cluster.submit(
+      work("a", fails: true), second, work("c", job: after("job", "b")), work("tidy", job: after("job", "c", "dead")))
+    cluster.run(for: .minutes(5))
+    #expect(cluster.started == ["a", "a", "tidy"] && cluster.health("c").status == .failed)
+    #expect(cluster.health("b").reason.contains(#"job "a" has failed"#))
+    #expect(
+      DependencyGate.chain(of: JobKey("default", "tidy"), cluster.reader).map(\.state) == ["met", "failed", "failed"])
+    try cluster.submit(work("a"), second)
+    cluster.run(for: .minutes(5))
+    #expect(cluster.started.suffix(2) == ["a", "b"] && cluster.health("b").status == .complete)
+  }
+
+  @Test func aTimeoutOutlivesItsLeader() throws {
+    var cluster = PlayedCluster.batch()
+    try cluster.submit(work("b", job: after("job", "a", timeout: "10m")))
+    cluster.run(for: .minutes(9))
+    cluster.changeLeader()
+    #expect(cluster.stored("b")?.status == .pending)
+    cluster.run(for: .seconds(61))
+    #expect(cluster.stored("b")?.status == .dead && cluster.health("b").reason.contains("timed out"))
+  }
+
+  @Test func successOutlivesStopAndCollectionButNotAPurge() throws {
+    var cluster = PlayedCluster.batch()
+    try cluster.submit(work("a"), work("unnamed"), work("p", job: "parameterized {}\n" + after("job", "a")))
+    cluster.run(for: .minutes(2))
+    cluster.stop("a")
+    cluster.duties.garbage.force()
+    cluster.work()
+    cluster.dispatch("p", as: "p/1")
+    #expect(cluster.started == ["a", "p/1"])
+    cluster.stop("a", purge: true)
+    cluster.dispatch("p", as: "p/2")
+    #expect(cluster.line.map(\.jobID) == ["p/2"])
+    try cluster.submit(work("a"))
+    cluster.stop("a")
+    #expect(cluster.health("p/2").reason.contains("was stopped"))
+  }
+
+  @Test(arguments: [false, true]) func stagesRunInOrderInEachLaunch(fails: Bool) throws {
+    var cluster = PlayedCluster.batch()
+    let stages =
+      Jobfile.group("tidy", after("group", "load", "dead")) + "\n" + Jobfile.group("load", after("group", "web"))
+    try cluster.submit(
+      work("p", fails: fails, job: "parameterized {}", more: stages), work("next", job: after("job", "p")))
+    cluster.dispatch("p", as: "p/1")
+    cluster.run(for: .minutes(10))
+    #expect(cluster.placed.map(\.groupName) == (fails ? ["web", "web", "tidy"] : ["web", "load", "tidy", "web"]))
+    #expect(cluster.health("next").status == (fails ? .failed : .complete) && cluster.violations == [])
+  }
+
+  @Test func aServiceKeepsItsVersionRunningWhileTheNextWaits() throws {
+    var cluster = PlayedCluster.batch()
+    var app = Jobfile(
+      id: "app", job: after("job", "db", "healthy"), more: Jobfile.group("front", after("group", "web", "healthy")))
+    try cluster.submit(app, Jobfile(id: "db"))
+    cluster.run(for: .minutes(2))
+    #expect(cluster.placed.map(\.name) == ["db.web[0]", "app.web[0]", "app.front[0]"])
+    #expect(cluster.deployment("app")?.status == .successful)
+    cluster.stop("db", purge: true)
+    app.count = 2
+    try cluster.submit(app)
+    cluster.run(for: .minutes(2))
+    for version in 0..<8 {
+      app.task = "env { V = \(version) }"
+      try cluster.submit(app)
+    }
+    let lost = try #require(cluster.running("app").first)
+    cluster.end(lost.id, on: lost.nodeID, failed: true)
+    cluster.run(for: .minutes(2))
+    #expect(cluster.running("app").map(\.job.value.version) == [1, 1, 1])
+    try cluster.submit(Jobfile(id: "db"))
+    cluster.run(for: .minutes(5))
+    #expect(cluster.running("app").map(\.job.value.version) == [9, 9, 9] && cluster.violations == [])
+  }
+
+  @Test func aCycleOfJobsIsFound() throws {
+    var cluster = PlayedCluster.batch()
+    try cluster.submit(work("a", job: after("job", "b")), work("b", group: after("job", "c")))
+    #expect(
+      DependencyGate.cycle(through: try work("c", job: after("job", "a")).parsed(), cluster.reader) == [
+        "c", "a", "b", "c",
+      ])
+    #expect(DependencyGate.cycle(through: try work("d", job: after("job", "a")).parsed(), cluster.reader) == nil)
+  }
+
+  @Test(arguments: [
+    (work("a", group: after("group", "b"), more: Jobfile.group("b", after("group", "web"))), "cycle"),
+    (work("a", job: after("job", "")), "name is missing"),
+    (work("a", job: after("job", "a")), "itself"), (work("a", group: after("group", "x")), "no group"),
+    (work("a", job: after("job", "b", "done")), "status"), (work("a", job: "dependency {}"), "names nothing"),
+    (work("a", job: "gang = true", group: after("job", "b")), "together"), (Jobfile(job: "gang = true"), "batch"),
+    (work("a", count: 1025, job: "gang = true"), "1024"),
+    (work("a", job: "parameterized { max_running = 0 }"), "max_running"),
+  ]) func mistakesAreRefused(_ file: Jobfile, _ words: String) throws {
+    #expect(try file.parsed().validate().map { $0.problem.contains(words) } == [true])
+  }
+}
