@@ -148,7 +148,7 @@ class Agent:
             connection.request(method, path, None if body is None else json.dumps(body), self.headers)
             response = connection.getresponse()
             text = response.read()
-        if response.status != 200:
+        if response.status not in (200, 204):
             raise APIError(f"{method} {path}: {response.status} {text[:300].decode(errors='replace')}")
         return json.loads(text) if text else None
 

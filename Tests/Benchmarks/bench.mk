@@ -1,7 +1,7 @@
 # `make bench` runs every benchmark below and the bench-SUBJECT targets beside this file.
 # `make bench-floors` compares with crun, etcd and the kernel's floor. ROUNDS=50 shortens it, and PARTS="starts commands" selects
 # from: starts roots commands density logs evaluations commits heartbeats million encoding.
-BENCH_SUBJECTS := nomad bridge cni docker pull gpu acl ui floors update cluster
+BENCH_SUBJECTS := nomad bridge cni docker pull gpu acl ui floors update cluster batch
 BENCH_PACKAGES := crun runc bubblewrap etcd-server
 BENCH_PRODUCTS := serai-bench codec-bench
 BENCH := $(BUILD)/bench

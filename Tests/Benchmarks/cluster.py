@@ -116,6 +116,7 @@ def measure_played(options: argparse.Namespace, nodes: int) -> dict[str, float]:
                 with played.deploying(0.1):
                     played.ask(f"churn steady {options.churn // 10}")
                 figures[f"largest server after {options.churn // 10 * tenth:,} changes, MB"] = max(map(resident_megabytes, cluster.servers))
+                print(*list(figures.items())[-1], file=sys.stderr)
             played.settle()
             with cluster.leader_killed(figures, options.seconds) as old:
                 moved = f"away {ADDRESSES[cluster.started.index(old)]}"

@@ -1,8 +1,10 @@
 // Times the scheduler on simulated clusters, with the state and the log as the server uses them. Build it optimised:
-// `make bench-scheduler`. Arguments choose rows: a, a2, server, b, c, d, e, f, packing.
+// `make bench-scheduler`. Arguments choose rows: a, a2, server, b, c, d, e, f, packing, arrays, dispatches.
 
 let chosen = Set(CommandLine.arguments.dropFirst())
-func wants(_ row: String) -> Bool { chosen.isEmpty ? row != "a2" && row != "server" : chosen.contains(row) }
+func wants(_ row: String) -> Bool {
+  chosen.isEmpty ? !["a2", "server", "arrays", "dispatches"].contains(row) : chosen.contains(row)
+}
 
 if wants("b") { try latencyByNodes([100, 1_000, 10_000, 100_000]) }
 if wants("c") {
@@ -17,3 +19,5 @@ if wants("packing") { try binPacking(jobs: 2_000) }
 if wants("a") { try await placementsCommitted(jobs: 1_000, count: 1_000, nodes: 5_000) }
 if wants("a2") { try await placementsCommitted(jobs: 2_000, count: 1_000, nodes: 6_100) }
 if wants("server") { try await placementsCommittedByAServer(jobs: 1_000, count: 1_000, nodes: 5_000) }
+if wants("arrays") { try await backlog(tasks: [1_000, 1_000_000], count: 100) }
+if wants("dispatches") { try await backlog(tasks: [1_000, 100_000], count: 1) }
