@@ -161,7 +161,7 @@ import Testing
       let marks = "\(scratch.folder)/killed-after"
       try Files.makeDirectories(marks, permissions: 0o700)
       let killer = try await scratch.library("killer", HookCrashTests.killer)
-      let only = Self.seconds > 0 ? "" : "KILL_ONLY='prerun.template postrun.named_services'"
+      let only = Self.seconds > 0 ? "" : "KILL_ONLY='prerun.template postrun.namespace'"
       let client = try Agent(
         scratch, .client(server: server.rpcPort), label: "client", settings: Self.volumes,
         clientSettings: "disk_free_mb = 100000",
@@ -174,7 +174,7 @@ import Testing
         if try client.runningPID() != nil { return false }
         try await disk.cutPower(of: client)
         try client.launch()
-        return Files.exists(marks + "/postrun.named_services")
+        return Files.exists(marks + "/postrun.namespace")
       }
       _ = try await server.allocation(of: child, being: "complete")
       #expect(Files.exists(marks + "/prerun.template"))

@@ -82,7 +82,9 @@ import Testing
       func carryOn(until what: String, _ condition: () async throws -> Bool) async throws {
         try await until(what, within: 300, orSay: { String(client.logText.suffix(3000)) }) {
           try #require(!client.logText.contains("failed to start the agent"))
-          guard try kills().count > restarts else { return try await condition() }
+          // The condition may have become true by a kill.
+          let holds = try await condition()
+          guard try kills().count > restarts else { return holds }
           _ = try await client.waitForEnd()
           restarts += 1
           try client.launch()
@@ -103,7 +105,7 @@ import Testing
       }
 
       try await server.succeeds("job", "stop", "-detach", "hooked")
-      try await carryOn(until: "the last hook is undone") { try kills().contains("postrun.named_services") }
+      try await carryOn(until: "the last hook is undone") { try kills().contains("postrun.namespace") }
       let ended = try await server.allocation(of: "hooked", being: "complete")
       try await client.waitUntilHealthy()
       #expect(try await server.allocations(of: "hooked").map(\.id) == [allocation.id])
