@@ -184,7 +184,9 @@ class Runner:
             return
         print(output, flush=True)
         self.failures.append(f"{batch.name}: status {status} after {cost.wall:.0f} s")
-        self.failures += [line for line in output.splitlines() if "✘" in line] or output.splitlines()[-10:]
+        # An issue's comment follows it, up to the next event.
+        issues: list[str] = re.findall(r"✘[^✘✔◇]{,2000}", output)
+        self.failures += [issue.rstrip() for issue in issues] or output.splitlines()[-10:]
 
     def run_all(self, batches: list[Batch], processes: int) -> None:
         """Runs `processes` batches at a time, and up to half as many more while the CPUs have time to spare."""
