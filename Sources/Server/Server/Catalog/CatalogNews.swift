@@ -1,5 +1,6 @@
 internal import Async
 internal import Codec
+internal import Replica
 internal import State
 internal import Synchronization
 
@@ -20,13 +21,16 @@ final class CatalogNews: Sendable {
   init(_ state: StateReader) { contents = Mutex(Contents(state: Shared(state), haveServersChanged: true)) }
 
   /// Takes in what has become durable.
-  /// - Parameter isReplaced: more than `all` has changed.
-  func note(_ all: [Changes], leadingTo state: Shared<StateReader>, isReplaced: Bool = false) {
+  func note(_ publications: [Publication], leadingTo state: Shared<StateReader>) {
     let isNews: Bool = contents.withLock { contents in
       defer { contents.state = state }
-      for changes in all { contents.changes.add(changes) }
-      if isReplaced || all.contains(where: { $0.isRestoration || $0.hasNewServiceOwners }) {
-        contents.isReplaced = true
+      for publication in publications {
+        switch publication {
+        case .applied(let applied):
+          contents.changes.add(applied.changes)
+          if applied.changes.isRestoration || applied.changes.hasNewServiceOwners { contents.isReplaced = true }
+        case .replaced: contents.isReplaced = true
+        }
       }
       guard contents.before == nil, contents.isReplaced || !contents.changes.isEmpty else { return false }
       contents.before = contents.state

@@ -86,6 +86,8 @@ extension ServerCore {
   func publish(_ publications: [Publication]) {
     guard !publications.isEmpty else { return }
     let state = Shared(replica.committed)
+    // First, so that a node's first copy of a topic, and its right to it, are never older than an answer or an allocation.
+    catalogNews.note(publications, leadingTo: state)
     // What nobody needs any more of the state before is let go when all is said.
     let former = committed.publish(state)
     defer { withExtendedLifetime(former) {} }
@@ -107,12 +109,9 @@ extension ServerCore {
         feeds.closeAll()
         events.dropFollowers()
         jobHealth.noteReplacement(by: state)
-        catalogNews.note([], leadingTo: state, isReplaced: true)
         watches.wakeAll()
       }
     }
-    // Before a node hears of an allocation, which may give it the right to a topic.
-    catalogNews.note(changes, leadingTo: state)
     tell(of: changes)
     jobHealth.note(changes, leadingTo: state)
   }
