@@ -25,7 +25,7 @@ struct ReleasedDataTests {
     #expect(outcome.output.contains("restored state") == flags.contains("--restored"), "\(outcome)")
   }
 
-  @Test(FakeClock.isThere, arguments: releases) func theDataDirectoryOpensWhole(release: String) async throws {
+  @Test(arguments: releases) func theDataDirectoryOpensWhole(release: String) async throws {
     try await Scratch.with { scratch in
       let unpacked = try await scratch.run(
         "/usr/bin/tar", ["--xattrs", "--xattrs-include=*", "-xzSf", "\(release)/data.tar.gz"])
@@ -42,14 +42,12 @@ struct ReleasedDataTests {
         launcher = ["/usr/bin/unshare", "--mount"] + launcher
         script = "mkdir -p '\(place)'; mount --bind '\(scratch.folder)' '\(place)'; " + script
       }
-      // The agent starts an hour or two after the release's stop. Three days later it rightly drops a retired mesh authority.
-      let stored = try FileStatus.of("\(scratch.folder)/data/server").modifiedNanoseconds
-      let hours = (stored - Clock.realtimeNanoseconds) / 3_600_000_000_000 + 1
+      // A retired mesh authority is dropped after one certificate lifetime. The longest keeps a sample whole for a year.
       let agent = try Agent(
-        scratch, .both, label: "fixture", dataFolder: dataFolder ?? "\(scratch.folder)/data",
-        environment: FakeClock.environment(of: "fixture", ahead: hours, scratch), launcher: launcher + [script])
+        scratch, .both, label: "fixture", serverSettings: #"mesh { certificate_ttl = "8760h" }"#,
+        dataFolder: dataFolder ?? "\(scratch.folder)/data",
+        launcher: launcher + [script])
       try await agent.start()
-      try FakeClock.cleanUp(after: agent, scratch)
       try await check(agent, against: release)
       let hasACLs = try await agent.request(.get, "/v1/jobs").status == .forbidden
       #expect(hasACLs == words.contains("acl"))
@@ -70,7 +68,6 @@ struct ReleasedDataTests {
     let (jobs, variables) = (try await agent.get("/v1/jobs?namespace=*"), try await agent.get("/v1/vars?namespace=*"))
     _ = try scratch.write("fixture.hcl", HostProcess.text("\(scratch.folder)/fixture.hcl") + "acl { enabled = true }\n")
     try await agent.restart()
-    try FakeClock.cleanUp(after: agent, scratch)
     #expect(try await agent.request(.get, "/v1/jobs").status == .forbidden)
     let secret = try #require(try await agent.request(.put, "/v1/acl/bootstrap").json["SecretID"]?.stringValue)
     func get(_ path: String) async throws -> JSONValue {

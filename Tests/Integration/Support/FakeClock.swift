@@ -11,14 +11,12 @@ enum FakeClock {
     if: Files.exists(preloaded), "sets clocks by libfaketime: `make setup` installs it")
 
   /// What the agent of this label has to be started with.
-  static func environment(of label: String, ahead hours: Int64 = 0, _ scratch: Scratch) throws -> [String: String] {
+  static func environment(of label: String, _ scratch: Scratch) throws -> [String: String] {
     [
-      "LD_PRELOAD": preloaded, "FAKETIME_TIMESTAMP_FILE": try scratch.write("\(label).clock", offset(hours)),
+      "LD_PRELOAD": preloaded, "FAKETIME_TIMESTAMP_FILE": try scratch.write("\(label).clock", "+0h"),
       "FAKETIME_CACHE_DURATION": "1",
     ]
   }
-
-  private static func offset(_ hours: Int64) -> String { "\(hours < 0 ? "" : "+")\(hours)h" }
 
   /// libfaketime leaves its shared memory behind when a process is killed.
   static func cleanUp(after agent: Agent, _ scratch: Scratch) throws {
@@ -31,7 +29,7 @@ enum FakeClock {
 
   /// Returns when the agent has the new time.
   static func set(of agent: Agent, ahead hours: Int64, _ scratch: Scratch) async throws {
-    try scratch.write("\(agent.label).clock", offset(hours))
+    try scratch.write("\(agent.label).clock", "\(hours < 0 ? "" : "+")\(hours)h")
     try await until("\(agent.label) sees the new time", orSay: { agent.logText }) {
       abs(try await agent.secondsAhead() - hours * 3600) < 60
     }
