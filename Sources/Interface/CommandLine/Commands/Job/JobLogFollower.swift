@@ -79,7 +79,9 @@ final class JobLogFollower: Sendable {
         let hasEnded: Bool = try state.withLock { $0.unfinished == 0 } && selection.jobHasEnded()
         let allocations: [AllocationListStub] = try selection.allocations()
         note(allocations, tail: nil)
-        if hasEnded, allocations.allSatisfy(\.hasEnded), state.withLock({ $0.unfinished == 0 }) { return }
+        if hasEnded, allocations.allSatisfy(\.hasEnded), state.withLock({ $0.unfinished == 0 && $0.refusal == nil }) {
+          return
+        }
         isFailing = false
       } catch {
         if let refusal = error as? APIError, refusal.isAboutPermission { throw error }
