@@ -161,6 +161,7 @@ package final class EgressHook: AllocationHook {
       var index: UInt64 = (try? await feed.read(topics, after: 0, wait: .milliseconds(300)))?.index ?? 0
       while !Task.isCancelled, await hook({ await $0.look(in: $1) }) == true {
         do { index = try await feed.read(topics, after: index, wait: .seconds(1)).index } catch {
+          // A failed read may return at once, and the loop must not spin.
           await sleep(for: .seconds(1))
         }
       }

@@ -27,6 +27,7 @@ struct BatchRun: Sendable {
         if answer?.isAboutPermission == true || error is CodecError { throw error }
         if backoff.attempts == 0 { terminal.printError("Failed to read job \"\(id)\", retrying: \(error)") }
         let pause: Duration = backoff.next()
+        // No blocking query can wait for an agent that does not answer.
         _ = waiting { await sleep(for: pause) }
       }
     }
