@@ -51,6 +51,11 @@ fuzz-dns: ## fuzzes the reader and writer of DNS messages for FUZZ_SECONDS
 	  > .build/fuzz-dns/corpus/response
 	$(call fuzz_run,dns)
 
+fuzz-catalog: ## fuzzes a client's reader of the catalog's stream for FUZZ_SECONDS
+	Tests/Fuzz/build.sh Tests/Fuzz/Catalog/FuzzCatalog.swift
+	printf '\3\0\0\0\15\12\11service/a\30\1\0\0\0\13\52\1k\62\6\12\0\22\0\42\0\0\0\0\2\70\1' > .build/fuzz-catalog/corpus/batch
+	$(call fuzz_run,catalog)
+
 fuzz-cloud: ## fuzzes the XML of AWS's responses, profiles and retry_join entries for FUZZ_SECONDS
 	Tests/Fuzz/build.sh Tests/Fuzz/Cloud/FuzzCloud.swift
 	printf '<?xml?><a b=">"><c/><!-- d --><e>&amp;&#xE9;<![CDATA[f]]></e></a>' > .build/fuzz-cloud/corpus/xml
