@@ -273,7 +273,7 @@ public struct Replica: Sendable {
   public var queue: JobQueue? { isLeading ? duties.queue : nil }
 
   /// The jobs that wait for a dependency, while this server leads.
-  public var dependents: Set<JobKey> { isLeading ? Set(duties.dependencies.waiting.keys) : [] }
+  public var dependents: QueueReport.Dependents { isLeading ? duties.dependencies.waiting : OrderedTable() }
 
   /// The next round of garbage collection is due now and takes everything, whatever its age.
   public mutating func forceGarbageCollection() { duties.garbage.force() }

@@ -27,59 +27,48 @@ extension StateReader {
 
   /// The healthy controllers of a plugin on nodes that are ready, by node id.
   public func csiControllers(of plugin: String) -> [(node: Identifier, info: CSIInfo)] {
-    nodes.compactMap { id, node in
-      guard node.value.status == .ready, let info = node.value.csiControllerPlugins[plugin], info.healthy else {
-        return nil
-      }
+    csiPluginUsers[Name(plugin)]?.nodes.compactMap { id, _ in
+      guard let node = node(id), node.value.status == .ready, let info = node.value.csiControllerPlugins[plugin],
+        info.healthy
+      else { return nil }
       return (id, info)
-    }
+    } ?? []
   }
 
-  /// The ids of the plugins that a node reports, a volume belongs to, or a job that is not stopped runs.
-  public var csiPluginsInUse: Set<String> {
-    var used: Set<String> = Set(csiVolumes.map(\.value.value.volume.pluginID))
-    for (_, node) in nodes where node.value.status != .down {
-      used.formUnion(node.value.csiControllerPlugins.keys)
-      used.formUnion(node.value.csiNodePlugins.keys)
-    }
-    for (_, job) in jobs where !job.isStopped {
-      used.formUnion(job.spec.value.taskGroups.flatMap(\.csiPlugins).map(\.id))
-    }
-    return used
-  }
+  /// Whether a node reports the plugin, a volume belongs to it, or a job that is not stopped runs it.
+  public func isInUse(csiPlugin id: String) -> Bool { csiPluginUsers[Name(id)] != nil }
 
-  /// All plugins as the API shows them, by id.
-  public var csiPluginViews: [String: CSIPlugin] {
-    var views: [String: CSIPlugin] = [:]
-    for (id, stored) in csiPlugins { views[id.text] = stored.value.plugin }
-    if views.isEmpty { return views }
-    for (id, node) in nodes where node.value.status != .down {
-      let isReady: Bool = node.value.status == .ready
-      for (plugin, info) in node.value.csiControllerPlugins {
-        views[plugin]?.controllers[id.description] = info
-        if isReady, info.healthy { views[plugin]?.controllersHealthy += 1 }
-      }
-      for (plugin, info) in node.value.csiNodePlugins {
-        views[plugin]?.nodes[id.description] = info
-        if isReady, info.healthy { views[plugin]?.nodesHealthy += 1 }
-      }
+  /// A plugin as the API shows it.
+  /// - Parameter withInstances: whether its controllers, nodes and allocations are listed, and not only counted.
+  public func csiPlugin(_ id: String, withInstances: Bool = false) -> CSIPlugin? {
+    guard var view = csiPlugins[Name(id)]?.value.plugin else { return nil }
+    let users: CSIPluginUsers = csiPluginUsers[Name(id)] ?? CSIPluginUsers()
+    for node in users.nodes.compactMap({ node($0.key) }) {
+      let (controller, own): (CSIInfo?, CSIInfo?) = (node.value.csiControllerPlugins[id], node.value.csiNodePlugins[id])
+      if node.value.status == .ready, controller?.healthy == true { view.controllersHealthy += 1 }
+      if node.value.status == .ready, own?.healthy == true { view.nodesHealthy += 1 }
+      guard withInstances else { continue }
+      view.controllers[node.value.id.description] = controller
+      view.nodes[node.value.id.description] = own
     }
-    for (key, job) in jobs where !job.isStopped {
+    for job in users.jobs.compactMap({ job($0.key) }) {
       for group in job.spec.value.taskGroups {
-        for plugin in group.csiPlugins {
-          let live = allocations(ofJob: key).map(\.value).filter { !$0.isTerminal && $0.groupName == group.name }
+        for plugin in group.csiPlugins where plugin.id == id {
+          let live: [Shared<StoredAllocation>] = allocations(ofJob: job.key).filter {
+            !$0.value.isTerminal && $0.value.groupName == group.name
+          }
           let expected: Int = job.spec.value.runsOnEveryNode ? live.count : group.count ?? 1
-          if plugin.isController { views[plugin.id]?.controllersExpected += expected }
-          if plugin.isNode { views[plugin.id]?.nodesExpected += expected }
-          views[plugin.id]?.allocations += live.map(\.listStub)
+          if plugin.isController { view.controllersExpected += expected }
+          if plugin.isNode { view.nodesExpected += expected }
+          if withInstances { view.allocations += live.map(\.value.listStub) }
         }
       }
     }
-    return views
+    return view
   }
 
   /// A volume as the API shows it.
-  /// - Parameter plugin: its plugin, of `csiPluginViews`.
+  /// - Parameter plugin: its plugin, of `csiPlugin`.
   public func view(of stored: StoredCSIVolume, plugin: CSIPlugin?, withAllocations: Bool) -> CSIVolume {
     var volume: CSIVolume = stored.volume
     if stored.hasMountFlags { volume.mountOptions?.mountFlags = ["[REDACTED]"] }

@@ -15,8 +15,7 @@ extension StateReader {
     case .offers: return texts(Identifier(topic.name).flatMap { allocationsByNode[$0] })
     case .names: return catalog.map { $0.key.text }
     case .registrations: return texts(offerers(ofService: topic.serviceKey))
-    case .registry:
-      return services.from(ServiceKey(topic.name, "")).prefix { $0.key.namespace == topic.name }.map { $0.key.id }
+    case .registry: return serviceKeys(inNamespace: topic.name).map(\.id)
     case .peers:
       return allocationsByJob.from(JobKey(topic.name, "")).prefix { $0.key.namespace == topic.name }.flatMap { job in
         job.value.filter { allocations[$0.key].map { heldEndpoints(of: $0.value).isEmpty } == false }.map {

@@ -27,9 +27,22 @@ extension OrderedTable {
   ) throws(Failure) {
     _ = try root.visit(from: start, descending: descending, body)
   }
+
+  /// The number of keys below `key`. It adds up the sizes of leaves and reads the entries of only one.
+  public func count(below key: Key) -> Int { root.count(below: key) }
 }
 
 extension OrderedTable.Node {
+  /// - Parameter key: nil for all entries.
+  fileprivate func count(below key: Key?) -> Int {
+    switch self {
+    case .leaf(let entries): return key.map { Self.position(of: $0, in: entries) } ?? entries.count
+    case .inner(let children):
+      let last: Int = key.map { Self.child(for: $0, in: children) } ?? children.count - 1
+      return (0..<last + 1).reduce(0) { $0 + children[$1].node.count(below: $1 == last ? key : nil) }
+    }
+  }
+
   /// - Returns: false if `body` has ended the visit.
   fileprivate func visit<Failure: Error>(
     from start: Key?, descending: Bool, _ body: (Key, Value) throws(Failure) -> Bool

@@ -53,7 +53,6 @@ extension StateReader {
 extension State {
   /// A launched job is left out, because nothing checks the names that its parameters make.
   mutating func indexMeshNames(from old: StoredJob?, to new: StoredJob?) {
-    if old?.spec === new?.spec { return }
     for (job, amount) in [(old, -1), (new, 1)] {
       guard let job, job.spec.value.parentKey == nil else { continue }
       for name in job.spec.value.claimedNames(meshOnly: true).sorted() {

@@ -78,6 +78,11 @@ extension StateReader {
     offerers(ofService: key).flatMap { registrations(of: $0.key, named: key.id) }
   }
 
+  /// The services of one namespace, by name.
+  public func serviceKeys(inNamespace namespace: String) -> [ServiceKey] {
+    services.from(ServiceKey(namespace, "")).prefix { $0.key.namespace == namespace }.map(\.key)
+  }
+
   /// The allocations that offer a service.
   public func offerers(ofService key: ServiceKey) -> IdentifierSet { services[key]?.allocations ?? IdentifierSet() }
 

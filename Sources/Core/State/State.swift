@@ -171,15 +171,22 @@ public struct State: Sendable {
 
   mutating func put(_ job: StoredJob, _ key: JobKey, _ changes: inout Changes) {
     let old = reader.jobs.set(key, job)
-    indexChild(from: old, to: job)
-    indexMeshNames(from: old, to: job)
-    indexChange(from: old, to: job)
+    indexJob(key, from: old, to: job)
     changes.records.append(.job(key, job))
     changes.tables.insert(.jobs)
     noteChild(key, of: job.spec.value.parentID, &changes)
     if let old, old.spec.value.parentID != job.spec.value.parentID {
       noteChild(key, of: old.spec.value.parentID, &changes)
     }
+  }
+
+  mutating func indexJob(_ key: JobKey, from old: StoredJob?, to new: StoredJob?) {
+    indexChild(from: old, to: new)
+    indexChange(from: old, to: new)
+    if old?.spec === new?.spec { return }
+    indexMeshNames(from: old, to: new)
+    indexScalingPolicies(from: old, to: new)
+    indexCSIPlugins(of: key, from: old, to: new)
   }
 
   /// Notes that what a job's summary says has changed.
@@ -204,6 +211,7 @@ public struct State: Sendable {
     let wasCandidate = known.map { columns.isCandidate($0) } ?? false
     let old: Shared<Node>? = reader.nodes.set(id, record)
     indexName(of: id, from: old?.value.name, to: record.value.name)
+    indexCSIPlugins(of: id, from: old, to: record)
     let slot = columns.set(record, at: known)
     if known == nil {
       // A node that was removed may come back before its allocations have ended.
@@ -354,6 +362,7 @@ public struct State: Sendable {
     guard let old = reader.nodes.remove(id) else { return }
     columns.remove(id)
     indexName(of: id, from: old.value.name, to: nil)
+    indexCSIPlugins(of: id, from: old, to: nil)
     changes.records.append(.nodeRemoved(old))
     removeHostVolumes(with: old.value, &changes)
     changes.tables.insert(.nodes)
@@ -362,9 +371,7 @@ public struct State: Sendable {
   mutating func removeJob(_ key: JobKey, _ changes: inout Changes) {
     guard let old = reader.jobs.remove(key) else { return }
     setParent(of: key, from: old.spec.value.parentID, to: nil)
-    indexChild(from: old, to: nil)
-    indexMeshNames(from: old, to: nil)
-    indexChange(from: old, to: nil)
+    indexJob(key, from: old, to: nil)
     noteChild(key, of: old.spec.value.parentID, &changes)
     changes.records.append(.jobRemoved(key))
     changes.removedJobs.append(old)

@@ -33,6 +33,9 @@ public struct StateReader: Sendable {
   public internal(set) var csiClaims: OrderedTable<CSIClaimKey, Shared<CSIClaim>> = OrderedTable()
   /// By id.
   public internal(set) var csiPlugins: OrderedTable<Name, Shared<StoredCSIPlugin>> = OrderedTable()
+  var csiPluginUsers: OrderedTable<Name, CSIPluginUsers> = OrderedTable()
+  /// The job of each scaling policy, by the policy's id.
+  public internal(set) var scaledJobs: OrderedTable<Identifier, JobKey> = OrderedTable()
   var csiClaimsByNode: OrderedTable<Identifier, OrderedTable<CSIClaimKey, Nothing>> = OrderedTable()
   /// By name.
   public internal(set) var namespaces = OrderedTable<Name, Shared<Namespace>>()

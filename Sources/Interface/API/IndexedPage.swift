@@ -20,13 +20,11 @@ extension APIRequest {
   /// - Parameters:
   ///   - range: nothing outside of it is listed.
   ///   - select: nil for a row that is not listed.
-  ///   - record: what the query's filter looks at.
-  func page<Key: PageKey, Value, Listed, R: Record, Shown: FieldValue>(
+  func unfilteredPage<Key: PageKey, Value, Listed, Shown: FieldValue>(
     of table: OrderedTable<Key, Value>, within range: ClosedRange<Key>? = nil, index: UInt64,
-    select: (Key, Value) -> Listed?, record: (Listed) -> R, show: (Listed) -> Shown
+    select: (Key, Value) throws(APIError) -> Listed?, show: (Listed) -> Shown
   ) throws(APIError) -> HTTPResponse {
     let (isReversed, size): (Bool, Int) = (try flag("reverse"), try pageSize ?? .max)
-    let filter: ListFilter = try ListFilter(query["filter"])
     let starts: [Key] = [
       pageToken.map { isReversed ? Key(token: $0).lastOfToken : Key(token: $0) },
       isReversed ? range?.upperBound : range?.lowerBound,
@@ -35,10 +33,25 @@ extension APIRequest {
     try table.visit(from: isReversed ? starts.min() : starts.max(), descending: isReversed) {
       key, value throws(APIError) in
       if let range, isReversed ? key < range.lowerBound : range.upperBound < key { return false }
-      if let row = select(key, value), try filter.selects(record(row)) { found.append((key, row)) }
+      if let row = try select(key, value) { found.append((key, row)) }
       return found.count <= size
     }
     return try firstPage(of: found, index: index, key: \.key.token) { show($0.row) }
+  }
+
+  /// The same with the query's filter.
+  /// - Parameter record: what the filter looks at.
+  func page<Key: PageKey, Value, Listed, R: Record, Shown: FieldValue>(
+    of table: OrderedTable<Key, Value>, within range: ClosedRange<Key>? = nil, index: UInt64,
+    select: (Key, Value) -> Listed?, record: (Listed) -> R, show: (Listed) -> Shown
+  ) throws(APIError) -> HTTPResponse {
+    let filter: ListFilter = try ListFilter(query["filter"])
+    return try unfilteredPage(
+      of: table, within: range, index: index,
+      select: { key, value throws(APIError) -> Listed? in
+        guard let row = select(key, value), try filter.selects(record(row)) else { return nil }
+        return row
+      }, show: show)
   }
 
   /// The same where the filter looks at what is shown.

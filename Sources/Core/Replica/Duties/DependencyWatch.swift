@@ -13,7 +13,7 @@ struct DependencyWatch {
   }
 
   /// The jobs with a block that is not decided.
-  private(set) var waiting: [JobKey: (prerequisites: [JobKey], deadline: Timestamp?)] = [:]
+  private(set) var waiting: QueueReport.Dependents = OrderedTable()
   private var dependents: [JobKey: Set<JobKey>] = [:]
   private var deadlines: OrderedTable<Deadline, JobKey> = OrderedTable()
   private var due: OrderedTable<JobKey, Bool> = OrderedTable()
@@ -51,7 +51,7 @@ struct DependencyWatch {
     let hasChanged: Bool = gate.progress != job.dependencies?.value
     guard hasChanged || gate.wait != nil else { return .proceed }
     let prerequisites: [JobKey] = job.spec.value.prerequisiteJobs.map { JobKey(key.namespace, $0) }
-    waiting[key] = (prerequisites, gate.deadline)
+    waiting.set(key, (prerequisites, gate.deadline))
     for other in prerequisites { dependents[other, default: []].insert(key) }
     if let time = gate.deadline { deadlines.set(Deadline(time: time, job: key), key) }
     guard hasChanged,
@@ -64,7 +64,7 @@ struct DependencyWatch {
 
   private mutating func forget(_ key: JobKey) {
     due.remove(key)
-    guard let (prerequisites, deadline) = waiting.removeValue(forKey: key) else { return }
+    guard let (prerequisites, deadline) = waiting.remove(key) else { return }
     if let deadline { deadlines.remove(Deadline(time: deadline, job: key)) }
     for other in prerequisites {
       dependents[other]?.remove(key)

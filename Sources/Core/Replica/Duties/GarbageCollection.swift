@@ -152,9 +152,7 @@ struct GarbageCollection {
   }
 
   private func collectCSIPlugins(_ state: StateReader, _ now: Timestamp, _ force: Bool, _ reaping: inout Reaping) {
-    if state.csiPlugins.isEmpty { return }
-    let used: Set<String> = state.csiPluginsInUse
-    for (id, record) in state.csiPlugins where !used.contains(id.text) {
+    for (id, record) in state.csiPlugins where !state.isInUse(csiPlugin: id.text) {
       let due = Timestamp(nanoseconds: record.value.plugin.modifyTime) + configuration.csiPluginGCThreshold
       if force || due <= now { reaping.csiPlugins.append(id.text) }
     }

@@ -90,11 +90,13 @@ extension JobQueue {
       .sorted()
     order?.ranks = ranks
     // An older job has come to stand before it.
-    for key in holders.keys where places[key].flatMap({ lines[$0.line]?.first?.key.job }) != key {
+    for key in holders.keys where !isFirstInLine(key) {
       release(nodes: holders.removeValue(forKey: key)?.nodes ?? [])
     }
     return ranks
   }
+
+  func isFirstInLine(_ key: JobKey) -> Bool { places[key].flatMap { lines[$0.line]?.first?.key.job } == key }
 
   func rank(of turn: QueueLine.Turn, in line: Int) -> QueueRank {
     let shape: QueueLine.Shape? = lines[line]?.shape

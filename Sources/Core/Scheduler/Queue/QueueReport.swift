@@ -4,9 +4,13 @@ public import State
 
 /// The queue as users see it. It works on a copy.
 public struct QueueReport {
+  /// The jobs that wait for a dependency, each with the jobs that it names and the time at which it gives up.
+  public typealias Dependents = OrderedTable<JobKey, (prerequisites: [JobKey], deadline: Timestamp?)>
+  private typealias Turns = IteratorSequence<OrderedTable<QueueLine.Turn, Identifier>.Iterator>
+
   private struct Cursor: Ranked {
     var rank: QueueRank
-    var rest: OrderedTable<QueueLine.Turn, Identifier>.Iterator
+    var rest: Turns
 
     func comes(before other: Cursor) -> Bool { rank < other.rank }
   }
@@ -21,7 +25,7 @@ public struct QueueReport {
     self.queue.order = nil
     let lines: Int = self.queue.ranks(in: state, now: now).count
     self.queue.examine(upTo: lines, state, now: now)
-    self.queue.holders = queue.holders
+    self.queue.holders = queue.holders.filter { queue.isFirstInLine($0.key) }
   }
 
   /// The tenants that have work in a namespace that the caller sees, the next first.
@@ -34,18 +38,27 @@ public struct QueueReport {
       .sorted { ($1.score, $0.name) < ($0.score, $1.name) }
   }
 
+  /// The row of a job that is in line.
+  public func place(of key: JobKey) -> QueuedJob? {
+    queue.places[key] == nil ? nil : jobs(from: key, limit: 1) { $0 == key }.first
+  }
+
   /// A page of the jobs that `include` selects: those in line, and then those of `dependents` that are not.
-  public func jobs(dependents: Set<JobKey> = [], skipping: Int = 0, limit: Int, include: (JobKey) -> Bool)
-    -> [QueuedJob]
-  {
-    var heap: Heap<Cursor> = Heap()
-    for (number, line) in queue.lines {
-      var rest: OrderedTable<QueueLine.Turn, Identifier>.Iterator = line.turns.makeIterator()
-      if let turn = rest.next()?.key { heap.insert(Cursor(rank: queue.rank(of: turn, in: number), rest: rest)) }
-    }
-    var (rows, position, skipped): ([QueuedJob], Int, Int) = ([], 0, 0)
-    var reasons: [Int: String] = [:]
+  /// - Parameters:
+  ///   - first: the job that begins the page.
+  ///   - skipping: how many jobs come before the page, if `first` is nil or no longer waits.
+  public func jobs(
+    dependents: Dependents = Dependents(), from first: JobKey? = nil, skipping: Int = 0, limit: Int,
+    include: (JobKey) -> Bool
+  ) -> [QueuedJob] {
     var queue: JobQueue = queue
+    let first: JobKey? = first.flatMap { include($0) && (queue.places[$0] != nil || dependents[$0] != nil) ? $0 : nil }
+    let start: QueueRank? = first.flatMap { queue.places[$0] }.map { queue.rank(of: $0.turn, in: $0.line) }
+    let firstDependent: JobKey? = start == nil ? first : nil
+    let skipping: Int = first == nil ? skipping : 0
+    var (heap, position): (Heap<Cursor>, Int) = firstDependent == nil ? cursors(from: start) : (Heap(), 0)
+    var (rows, skipped): ([QueuedJob], Int) = ([], 0)
+    var reasons: [Int: String] = [:]
     while rows.count < limit, var cursor = heap.first {
       let rank: QueueRank = cursor.rank
       heap.removeFirst()
@@ -67,9 +80,13 @@ public struct QueueReport {
       }
       rows.append(row)
     }
-    let others: [JobKey] = dependents.filter { include($0) && queue.places[$0] == nil }.sorted()
-    for job in others.dropFirst(max(skipping - skipped, 0)).prefix(limit - rows.count).compactMap(state.reader.job) {
-      guard let gate = DependencyGate(job, state.reader, now: now), let wait = gate.wait else { continue }
+    for (key, _) in dependents.from(firstDependent ?? JobKey("", "")) {
+      guard rows.count < limit else { break }
+      guard include(key), queue.places[key] == nil, let job = state.reader.job(key),
+        let gate = DependencyGate(job, state.reader, now: now), let wait = gate.wait
+      else { continue }
+      skipped += 1
+      guard skipped > skipping else { continue }
       let held: Set<String> = gate.heldGroups
       var row: QueuedJob = row(of: job)
       row.allocations = job.spec.value.taskGroups.filter { gate.holdsJob || held.contains($0.name) }.reduce(0) {
@@ -79,6 +96,26 @@ public struct QueueReport {
       rows.append(row)
     }
     return rows
+  }
+
+  /// Each line from its first job that is not before `start`, and how many jobs are before `start` in all.
+  private func cursors(from start: QueueRank?) -> (Heap<Cursor>, Int) {
+    var (heap, before): (Heap<Cursor>, Int) = (Heap(), 0)
+    for (number, line) in queue.lines {
+      var rest: Turns = IteratorSequence(line.turns.makeIterator())
+      var next: QueueRank? = rest.next().map { queue.rank(of: $0.key, in: number) }
+      // Only the first of a line can hold room. The ranks of the others differ in their turns alone.
+      if let start, let rank = next, rank < start { next = rest.next().map { queue.rank(of: $0.key, in: number) } }
+      if let start, let rank = next, rank < start {
+        let isLevel: Bool =
+          (rank.priority, rank.heldSince, rank.score) == (start.priority, start.heldSince, start.score)
+        rest = line.turns.from(start.turn)
+        next = isLevel ? rest.next().map { queue.rank(of: $0.key, in: number) } : nil
+      }
+      before += next.map { line.turns.count(below: $0.turn) } ?? line.turns.count
+      if let next { heap.insert(Cursor(rank: next, rest: rest)) }
+    }
+    return (heap, before)
   }
 
   private func row(of stored: StoredJob) -> QueuedJob {

@@ -60,6 +60,14 @@ enum CSIVolumeTable: RecordTable {
 
   static func key(of row: Row) -> CSIVolumeKey { row.value.key }
 
+  static func index(_ row: Row, in state: inout State) {
+    state.changeUsers(of: row.value.volume.pluginID) { $0.volumes += 1 }
+  }
+
+  static func unindex(_ row: Row, in state: inout State) {
+    state.changeUsers(of: row.value.volume.pluginID) { $0.volumes -= 1 }
+  }
+
   static func withoutSecrets(_ row: Row) -> Row? {
     var stored: StoredCSIVolume = row.value
     (stored.sealed, stored.hasMountFlags) = (nil, false)

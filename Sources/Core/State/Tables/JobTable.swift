@@ -58,9 +58,7 @@ enum JobTable: StateTable {
 
   static func index(_ row: Row, in state: inout State) {
     state.setParent(of: row.key, from: nil, to: row.spec.value.parentID)
-    state.indexChild(from: nil, to: row)
-    state.indexMeshNames(from: nil, to: row)
-    state.indexChange(from: nil, to: row)
+    state.indexJob(row.key, from: nil, to: row)
   }
 
   /// Removes the HCL variables that each version was submitted with. The jobs themselves stay as they are.

@@ -21,6 +21,7 @@ enum NodeTable: StateTable {
   static func index(_ row: Row, in state: inout State) {
     state.columns.set(row)
     state.indexName(of: row.value.id, from: nil, to: row.value.name)
+    state.indexCSIPlugins(of: row.value.id, from: nil, to: row)
   }
 
   static func withoutSecrets(_ row: Row) -> Row? {

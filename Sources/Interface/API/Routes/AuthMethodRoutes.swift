@@ -10,8 +10,7 @@ let authMethodRoutes: [Route] = [
   // Whoever is about to log in has no token yet.
   Route([.get], "/v1/acl/auth-methods", .server, .public) { request, context in
     let (state, index) = try await request.read(context, table: .authMethods)
-    let methods: [AuthMethodListStub] = state.authMethods.map { AuthMethodListStub($0.value.value) }
-    return try request.page(methods, index: index, key: \.name)
+    return try request.page(of: state.authMethods, index: index) { AuthMethodListStub($0) }
   }.measured("acl.list_auth_methods", "acl.list"),
   Route([.put, .post], "/v1/acl/auth-method", .server, .management, upsertAuthMethod).measured(
     "acl.upsert_auth_methods", "acl.write"
@@ -35,8 +34,7 @@ let authMethodRoutes: [Route] = [
 
   Route([.get], "/v1/acl/binding-rules", .server, .management) { request, context in
     let (state, index) = try await request.read(context, table: .bindingRules)
-    let rules: [BindingRuleListStub] = state.bindingRules.map { BindingRuleListStub($0.value.value) }
-    return try request.page(rules, index: index, key: \.id.description)
+    return try request.page(of: state.bindingRules, index: index) { BindingRuleListStub($0) }
   }.measured("acl.list_binding_rules", "acl.list"),
   Route([.put, .post], "/v1/acl/binding-rule", .server, .management, upsertBindingRule).measured(
     "acl.upsert_binding_rules", "acl.write"

@@ -19,11 +19,18 @@ let scalingRoutes: [Route] = [
     let (state, index) = try await request.read(context, watching: [.table(.jobs)]) { $0.index(of: .jobs) }
     let job = request.query["job"] ?? ""
     let type = request.query["type"] ?? ""
-    let stubs = state.scalingPolicies.filter { policy in
-      request.includes(policy.namespace) && (job.isEmpty || policy.target["Job"] == job)
-        && (type.isEmpty || policy.type == type)
-    }.map { policy in
-      var stub = ScalingPolicyListStub()
+    var jobs: OrderedTable<Identifier, JobKey> = state.scaledJobs
+    if !job.isEmpty, request.namespace != "*" {
+      let key: JobKey = JobKey(request.namespace, job)
+      jobs = OrderedTable()
+      for id in state.job(key)?.scalingPolicyIDs ?? [] { jobs.set(id, key) }
+    }
+    func listed(_ id: Identifier, _ key: JobKey) -> ScalingPolicy? {
+      guard request.includes(key.namespace), job.isEmpty || key.id == job else { return nil }
+      return state.scalingPolicy(id).flatMap { type.isEmpty || $0.type == type ? $0 : nil }
+    }
+    return try request.unfilteredPage(of: jobs, index: index, select: listed) { policy in
+      var stub: ScalingPolicyListStub = ScalingPolicyListStub()
       stub.id = policy.id
       stub.enabled = policy.enabled ?? true
       stub.type = policy.type
@@ -31,8 +38,7 @@ let scalingRoutes: [Route] = [
       stub.createIndex = policy.createIndex
       stub.modifyIndex = policy.modifyIndex
       return stub
-    }.sorted { $0.id < $1.id }
-    return try request.page(stubs, index: index) { $0.id }
+    }
   }.measured("scaling.list_policies", "scaling.list"),
   Route([.get], "/v1/scaling/status", .leader, .anyone(seeing: .readScalingPolicy, .operatorRead)) { request, context in
     guard let autoscaler = try context.theServer().admission.autoscaler else {
@@ -47,7 +53,7 @@ let scalingRoutes: [Route] = [
   Route([.get], "/v1/scaling/policy/:id", .server, .scalingPolicy) { request, context in
     let id = request.parameter("id")
     let (state, index) = try await request.read(context, watching: [.table(.jobs)]) { $0.index(of: .jobs) }
-    guard let policy = state.scalingPolicies.first(where: { $0.id == id }) else {
+    guard let policy = Identifier(id).flatMap(state.scalingPolicy) else {
       throw APIError.notFound("policy not found")
     }
     return try request.json(policy, headers: request.indexHeaders(index))
@@ -58,7 +64,7 @@ extension Right {
   /// Reading the scaling policy that the path names.
   fileprivate static let scalingPolicy: Right = checked(.readScalingPolicy) { request, context in
     let id: String = request.parameter("id")
-    guard let policy = try context.theServer().reader.scalingPolicies.first(where: { $0.id == id }) else { return }
+    guard let policy = Identifier(id).flatMap(try context.theServer().reader.scalingPolicy) else { return }
     try request.require(.readScalingPolicy, on: policy.namespace)
   }
 }

@@ -42,11 +42,13 @@ private func search(
         request.namespace == "*"
           ? state.jobs.filter { request.sees($0.0.namespace) }.map { $0.0.id }.filter { $0.hasPrefix(body.prefix) }
           : state.jobs(inNamespace: request.namespace, prefix: body.prefix).map(\.key.id)
-      case "evals": ids(body.prefix, state.evaluations) { request.includes($0.namespace) }
-      case "allocs": ids(body.prefix, state.allocations) { request.includes($0.jobKey.namespace) }
-      case "host_volumes": ids(body.prefix, state.hostVolumes) { request.includes($0.namespace) }
-      case "nodes": ids(body.prefix, state.nodes) { _ in true }
-      case "deployment": ids(body.prefix, state.deployments) { request.includes($0.namespace) }
+      case "evals": ids(body.prefix, state.evaluations, limit: limit + 1) { request.includes($0.value.namespace) }
+      case "allocs":
+        ids(body.prefix, state.allocations, limit: limit + 1) { request.includes($0.value.jobKey.namespace) }
+      case "host_volumes":
+        ids(body.prefix, state.hostVolumes, limit: limit + 1) { request.includes($0.value.namespace) }
+      case "nodes": ids(body.prefix, state.nodes, limit: limit + 1) { _ in true }
+      case "deployment": ids(body.prefix, state.deployments, limit: limit + 1) { request.includes($0.value.namespace) }
       case "namespaces": namespaces(request, state).filter { $0.hasPrefix(body.prefix) }
       case "vars": variables(request, state).map(\.path).filter { $0.hasPrefix(body.prefix) }
       case "scaling_policy": scalingPolicies(body.prefix, request, state)
@@ -64,14 +66,14 @@ private func search(
 }
 
 private func ids<Value: Sendable>(
-  _ prefix: String, _ table: OrderedTable<Identifier, Shared<Value>>, _ isIncluded: (Value) -> Bool
+  _ prefix: String, _ table: OrderedTable<Identifier, Value>, limit: Int = .max, _ isIncluded: (Value) -> Bool
 ) -> [String] {
-  if prefix.isEmpty { return table.filter { isIncluded($0.1.value) }.map { $0.0.description } }
-  guard let range = IdentifierPrefix(prefix) else { return [] }
+  let range: IdentifierPrefix? = prefix.isEmpty ? nil : IdentifierPrefix(prefix)
+  guard range != nil || prefix.isEmpty else { return [] }
   var found: [String] = []
-  for (id, record) in table.from(range.lower) {
-    guard id <= range.upper else { break }
-    if isIncluded(record.value) { found.append(id.description) }
+  for (id, record) in table.from(range?.lower ?? .none) {
+    guard id <= range?.upper ?? id, found.count < limit else { break }
+    if isIncluded(record) { found.append(id.description) }
   }
   return found
 }
@@ -95,10 +97,8 @@ private func nodePools(_ request: APIRequest, _ state: StateReader) -> [String] 
   state.nodePools.map { $0.0.text }.filter { request.allows(.nodePoolRead, on: $0) }
 }
 
-/// Ids of policies, which are views of jobs and in no table of their own.
 private func scalingPolicies(_ prefix: String, _ request: APIRequest, _ state: StateReader) -> [String] {
-  let prefix = prefix.lowercased()
-  return state.scalingPolicies.filter { request.includes($0.namespace) && $0.id.hasPrefix(prefix) }.map(\.id).sorted()
+  ids(prefix, state.scaledJobs) { request.includes($0.namespace) }
 }
 
 /// Shorter texts are in nearly every name.
@@ -179,8 +179,8 @@ private func fuzzyMatches(_ request: APIRequest, _ context: String, _ text: Stri
     for (id, allocation) in state.allocations where request.includes(allocation.value.jobKey.namespace) {
       add(allocation.value.name, [allocation.value.jobKey.namespace, id.description])
     }
-  case "evals": for id in ids(text, state.evaluations, { request.includes($0.namespace) }) { add(id, []) }
-  case "deployment": for id in ids(text, state.deployments, { request.includes($0.namespace) }) { add(id, []) }
+  case "evals": for id in ids(text, state.evaluations, { request.includes($0.value.namespace) }) { add(id, []) }
+  case "deployment": for id in ids(text, state.deployments, { request.includes($0.value.namespace) }) { add(id, []) }
   case "namespaces": for name in namespaces(request, state) { add(name, []) }
   case "vars": for key in variables(request, state) { add(key.path, [key.namespace, key.path]) }
   case "scaling_policy": for id in scalingPolicies(text, request, state) { add(id, []) }

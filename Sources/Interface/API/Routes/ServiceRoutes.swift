@@ -7,7 +7,7 @@ internal import State
 let serviceRoutes: [Route] = [
   Route([.get], "/v1/services", .server, .listing(.readServices, mayBeEmpty: true)) { request, context in
     let (state, index) = try await request.read(context, watching: [.table(.services)]) { $0.index(of: .services) }
-    return try request.page(try request.serviceLists(state), index: index) { $0.namespace }
+    return try request.servicePage(state, index: index)
   }.measured("service_registration.list", "service_registration.list").filtered(),
   Route([.get], "/v1/service/:name", .server, .listing(.readServices)) { request, context in
     let key = ServiceKey(request.namespace, request.parameter("name"))
@@ -15,18 +15,13 @@ let serviceRoutes: [Route] = [
     let (state, index) = try await request.read(
       context, watching: [isEveryNamespace ? .table(.services) : .service(key)]
     ) { isEveryNamespace ? $0.index(of: .services) : $0.index(ofService: key) }
-    if !isEveryNamespace, try request.choice() == nil { return try request.registrationPage(key, state, index: index) }
-    let found =
+    let keys: [ServiceKey] =
       isEveryNamespace
-      ? state.namespaces.map(\.key.text).filter(request.includes).flatMap {
-        state.registrations(ofService: ServiceKey($0, key.id))
-      }
-      : state.registrations(ofService: key)
-    let selected = try request.selected(found.map(request.shown)) { $0 }
-    if let choice = try request.choice() {
-      return try request.json(selected.chosen(choice.count, by: choice.key), headers: request.indexHeaders(index))
-    }
-    return try request.page(selected, index: index) { $0.pageToken }
+      ? state.namespaces.map(\.key.text).filter(request.includes).map { ServiceKey($0, key.id) } : [key]
+    guard let choice = try request.choice() else { return try request.registrationPage(keys, state, index: index) }
+    let found: [ServiceRegistration] = keys.flatMap(state.registrations(ofService:)).map(request.shown)
+    return try request.json(
+      request.selected(found) { $0 }.chosen(choice.count, by: choice.key), headers: request.indexHeaders(index))
   }.measured("service_registration.get_service", "service_registration.read").filtered(),
   Route([.delete], "/v1/service/:name/:id", .server, .namespace(.submitJob, .deleteServiceRegistration)) {
     request, context in
@@ -40,23 +35,29 @@ let serviceRoutes: [Route] = [
 extension APIRequest {
   /// The services by namespace. A filter names either the fields of a namespace's list (`Namespace`, `Services`), or those
   /// of a registration (`"web" in Tags`): then the services with a matching registration are listed.
-  fileprivate func serviceLists(_ state: StateReader) throws(APIError) -> [ServiceRegistrationListStub] {
-    func lists(of keys: [ServiceKey]) -> [ServiceRegistrationListStub] {
-      var lists: [ServiceRegistrationListStub] = []
-      for key in keys where !state.isClosed(key.id, to: key.namespace) {
-        if lists.last?.namespace != key.namespace {
-          lists.append(ServiceRegistrationListStub())
-          lists[lists.count - 1].namespace = key.namespace
+  fileprivate func servicePage(_ state: StateReader, index: UInt64) throws(APIError) -> HTTPResponse {
+    let filter: ListFilter = try ListFilter(query["filter"])
+    func list(_ name: Name, _: Shared<Namespace>) throws(APIError) -> ServiceRegistrationListStub? {
+      guard includes(name.text) else { return nil }
+      var list: ServiceRegistrationListStub = ServiceRegistrationListStub()
+      list.namespace = name.text
+      list.services = state.serviceKeys(inNamespace: name.text).filter { !state.isClosed($0.id, to: $0.namespace) }
+        .map(state.stub(ofService:))
+      if list.services.isEmpty { return nil }
+      if let isSelected = try? filter.selects(list) { return isSelected ? list : nil }
+      var matching: [ServiceRegistrationStub] = []
+      for stub in list.services {
+        for each in state.registrations(ofService: ServiceKey(name.text, stub.serviceName))
+        where try filter.selects(shown(each)) {
+          matching.append(stub)
+          break
         }
-        lists[lists.count - 1].services.append(state.stub(ofService: key))
       }
-      return lists
+      list.services = matching
+      return matching.isEmpty ? nil : list
     }
-    let keys: [ServiceKey] = state.services.map { $0.key }.filter { includes($0.namespace) }
-    if let whole = try? selected(lists(of: keys), by: { $0 }) { return whole }
-    let matching = try selected(keys.flatMap { state.registrations(ofService: $0) }.map(shown)) { $0 }
-    let names = Set(matching.map { ServiceKey($0.namespace, $0.serviceName) })
-    return lists(of: keys.filter { names.contains($0) })
+    let range: ClosedRange<Name>? = namespace == "*" ? nil : Name(namespace)...Name(namespace)
+    return try unfilteredPage(of: state.namespaces, within: range, index: index, select: list) { $0 }
   }
 
   fileprivate func shown(_ registration: ServiceRegistration) -> ServiceRegistration {
@@ -76,27 +77,33 @@ extension APIRequest {
   }
 }
 
-extension ServiceRegistration {
-  fileprivate var pageToken: String { "\(allocID).\(id)" }
-}
-
 extension APIRequest {
   /// Reads only the allocations of the page. The one of the token may also have instances on the page before.
-  fileprivate func registrationPage(_ key: ServiceKey, _ state: StateReader, index: UInt64) throws(APIError)
+  /// - Parameter keys: in the order of their namespaces.
+  fileprivate func registrationPage(_ keys: [ServiceKey], _ state: StateReader, index: UInt64) throws(APIError)
     -> HTTPResponse
   {
-    let start: Identifier? = pageToken.map { Identifier(token: $0.cut(atFirst: ".")?.before ?? $0) }
+    let place: String? = pageToken.map { $0.cut(atFirst: ".")?.before ?? $0 }
+    let first: String? = place?.cut(atFirst: ",")?.before
+    let allocation: Identifier? = place.map { Identifier(token: $0.cut(atFirst: ",")?.after ?? $0) }
     let (isReversed, filter): (Bool, ListFilter) = (try flag("reverse"), try ListFilter(query["filter"]))
     var (found, room): ([[ServiceRegistration]], Int) = ([], try pageSize ?? .max)
-    try state.offerers(ofService: key).visit(from: start, descending: isReversed) { id, _ throws(APIError) in
-      var own: [ServiceRegistration] = []
-      for each in state.registrations(of: id, named: key.id).map(shown) where try filter.selects(each) {
-        own.append(each)
+    for key in isReversed ? keys.reversed() : keys where room >= 0 {
+      if let first, isReversed ? Name(first) < Name(key.namespace) : Name(key.namespace) < Name(first) { continue }
+      let start: Identifier? = first == nil || first == key.namespace ? allocation : nil
+      try state.offerers(ofService: key).visit(from: start, descending: isReversed) { id, _ throws(APIError) in
+        var own: [ServiceRegistration] = []
+        for each in state.registrations(of: id, named: key.id).map(shown) where try filter.selects(each) {
+          own.append(each)
+        }
+        found.append(own)
+        if id != start { room -= own.count }
+        return room >= 0
       }
-      found.append(own)
-      if id != start { room -= own.count }
-      return room >= 0
     }
-    return try page((isReversed ? found.reversed() : found).flatMap { $0 }, index: index, key: \.pageToken)
+    // A comma sorts before every character of a namespace's name, so tokens are in the order of the list.
+    return try page((isReversed ? found.reversed() : found).flatMap { $0 }, index: index) {
+      (namespace == "*" ? $0.namespace + "," : "") + "\($0.allocID).\($0.id)"
+    }
   }
 }

@@ -36,7 +36,7 @@ private let csiVolumeRoutes: [Route] = [
     let key: CSIVolumeKey = request.csiVolumeKey
     let (state, index) = try await request.read(context, watching: volumeKeys, index: indexOfVolumes)
     guard let stored = state.csiVolumes[key]?.value else { return request.missing("volume not found", index: index) }
-    let volume = state.view(of: stored, plugin: state.csiPluginViews[stored.volume.pluginID], withAllocations: true)
+    let volume = state.view(of: stored, plugin: state.csiPlugin(stored.volume.pluginID), withAllocations: true)
     return try request.json(volume, headers: request.indexHeaders(index))
   }.measured("volume.get", "csi_volume.read"),
   Route([.put, .post], "/v1/volume/csi/:id*", .server, writingVolumes) { request, context in
@@ -95,16 +95,13 @@ private let csiPluginRoutes: [Route] = [
       throw APIError.badRequest("the query's type is csi, not \"\(type)\"")
     }
     let (state, index) = try await request.read(context, watching: pluginKeys, index: indexOfPlugins)
-    let views: [String: CSIPlugin] = state.shownCSIPlugins
-    var found: [CSIPlugin] = state.csiPlugins.compactMap { views[$0.key.text] }.filter { request.hasPrefix($0.id) }
-    for place in found.indices {
-      (found[place].controllers, found[place].nodes, found[place].allocations) = ([:], [:], [])
+    return try request.page(of: state.csiPlugins, within: request.nameRange, index: index) {
+      state.shownCSIPlugin($0.plugin.id, withInstances: false)
     }
-    return try request.page(try request.selected(found) { $0 }, index: index, key: \.id)
   }.measured("plugin.list", "csi_plugin.list").filtered(),
   Route([.get], "/v1/plugin/csi/:id*", .server, .cluster(.pluginRead)) { request, context in
     let (state, index) = try await request.read(context, watching: pluginKeys, index: indexOfPlugins)
-    guard var plugin = state.shownCSIPlugins[request.parameter("id")] else {
+    guard var plugin = state.shownCSIPlugin(request.parameter("id"), withInstances: true) else {
       return request.missing("plugin not found", index: index)
     }
     plugin.allocations.removeAll { !request.allows(.readJob, on: $0.namespace) }
@@ -128,22 +125,21 @@ private let volumeKeys: [WatchKey] = volumeTables.map(WatchKey.table)
 
 extension StateReader {
   /// The record of a plugin that nothing uses waits for garbage collection.
-  fileprivate var shownCSIPlugins: [String: CSIPlugin] {
-    if csiPlugins.isEmpty { return [:] }
-    let used: Set<String> = csiPluginsInUse
-    return csiPluginViews.filter { used.contains($0.key) }
+  fileprivate func shownCSIPlugin(_ id: String, withInstances: Bool) -> CSIPlugin? {
+    isInUse(csiPlugin: id) ? csiPlugin(id, withInstances: withInstances) : nil
   }
 }
 
 private func listCSIVolumes(_ request: APIRequest, _ context: APIContext) async throws -> HTTPResponse {
   let (state, index) = try await request.read(context, watching: volumeKeys, index: indexOfVolumes)
-  let plugins: [String: CSIPlugin] = state.csiPluginViews
+  var plugins: [String: CSIPlugin] = [:]
   let (plugin, node) = (request.query["plugin_id"] ?? "", request.query["node_id"] ?? "")
   func listed(_ key: CSIVolumeKey, _ stored: Shared<StoredCSIVolume>) -> CSIVolume? {
     let pluginID: String = stored.value.volume.pluginID
     guard request.includes(key.namespace), request.hasPrefix(key.id), plugin.isEmpty || plugin == pluginID else {
       return nil
     }
+    plugins[pluginID] = plugins[pluginID] ?? state.csiPlugin(pluginID)
     let volume: CSIVolume = state.view(of: stored.value, plugin: plugins[pluginID], withAllocations: false)
     return node.isEmpty || volume.claims.contains { $0.nodeID == Identifier(node) } ? volume : nil
   }

@@ -66,5 +66,5 @@ extension ServerCore {
   /// The same with the leader's queue.
   var currentQueue: (state: State, queue: JobQueue?) { (replica.state, replica.queue) }
 
-  var dependents: Set<JobKey> { replica.dependents }
+  var dependents: QueueReport.Dependents { replica.dependents }
 }

@@ -89,11 +89,13 @@ public struct DryRuns: Subsystem {
   }
 
   /// A page of the waiting jobs in the namespaces that the caller sees.
-  public func queuedJobs(skipping: Int, limit: Int, sees: @escaping @Sendable (String) -> Bool)
+  public func queuedJobs(from first: JobKey?, skipping: Int, limit: Int, sees: @escaping @Sendable (String) -> Bool)
     async throws(ServerError) -> [QueuedJob]
   {
-    let dependents: Set<JobKey> = await core.dependents
-    return try await report { $0.jobs(dependents: dependents, skipping: skipping, limit: limit) { sees($0.namespace) } }
+    let dependents: QueueReport.Dependents = await core.dependents
+    return try await report {
+      $0.jobs(dependents: dependents, from: first, skipping: skipping, limit: limit) { sees($0.namespace) }
+    }
   }
 
   /// The tenants with work in those namespaces.
@@ -116,7 +118,7 @@ public struct DryRuns: Subsystem {
     let response: JobWhyResponse? = try await run(on: state) { [now] state, cancellation in
       let isQueued: Bool = state.reader.job(key)?.queued.values.contains { $0 > 0 } == true
       let place: QueuedJob? =
-        isQueued ? QueueReport(queue ?? JobQueue(state), state, now: now).jobs(limit: 1) { $0 == key }.first : nil
+        isQueued ? QueueReport(queue ?? JobQueue(state), state, now: now).place(of: key) : nil
       return PlacementExplanation.explain(
         key, state: state.reader, columns: state.columns, now: now, showsNodes: showsNodes, place: place
       ) {

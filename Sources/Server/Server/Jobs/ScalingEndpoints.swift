@@ -93,33 +93,3 @@ private func check(
       .invalid, "job scaling blocked due to active deployment \(deployment.id): wait for it, or fail it")
   }
 }
-
-extension StateReader {
-  /// The scaling policies of jobs that are not stopped, by job and group. They are views of the jobs' `scaling` blocks.
-  public var scalingPolicies: [ScalingPolicy] { jobs.flatMap { $0.1.scalingPolicies } }
-}
-
-extension StoredJob {
-  /// The policies of the job's groups. A policy's id depends on job and group alone, so it outlives versions.
-  public var scalingPolicies: [ScalingPolicy] {
-    if isStopped { return [] }
-    let job = spec.value
-    return job.taskGroups.compactMap { group in
-      guard var policy = group.scaling else { return nil }
-      policy.target = ["Namespace": key.namespace, "Job": key.id, "Group": group.name]
-      policy.namespace = key.namespace
-      policy.type = policy.type.isEmpty ? "horizontal" : policy.type
-      policy.enabled = policy.enabled ?? true
-      policy.id = policyID(key, group.name).description
-      policy.createIndex = job.createIndex ?? 0
-      policy.modifyIndex = job.jobModifyIndex ?? 0
-      return policy
-    }
-  }
-}
-
-/// 128 bits of a digest over the target; a NUL can be in none of its names.
-private func policyID(_ key: JobKey, _ group: String) -> Identifier {
-  let bytes = Array("\(key.namespace)\0\(key.id)\0\(group)\0horizontal".utf8)
-  return Identifier(random: XXHash64.hash(bytes), XXHash64.hash(bytes, seed: 0x5343_414C))
-}

@@ -30,7 +30,7 @@ public struct CSIEndpoints: Subsystem {
       let state: StateReader = reader
       let stored: StoredCSIVolume = try state.csiVolume(key)
       results.append(
-        state.view(of: stored, plugin: state.csiPluginViews[stored.volume.pluginID], withAllocations: true))
+        state.view(of: stored, plugin: state.csiPlugin(stored.volume.pluginID), withAllocations: true))
     }
     return results
   }

@@ -40,6 +40,35 @@ import Testing
     try cluster.apply(.csiVolumeUpsert(CSIVolumeUpsert(stored)))
   }
 
+  @Test func aPluginIsInUseWhileItHasANodeAJobOrAVolume() throws {
+    var (cluster, nodes) = try cluster()
+    func expectUse(_ isUsed: Bool, healthy: Int = 0, expected: Int = 0) {
+      let plugin = cluster.reader.csiPlugin("p", withInstances: true)
+      #expect(cluster.reader.isInUse(csiPlugin: "p") == isUsed)
+      #expect(plugin?.nodesHealthy == healthy && plugin?.nodes.count == healthy && plugin?.nodesExpected == expected)
+      #expect(cluster.reader.csiControllers(of: "p").count == healthy)
+    }
+    expectUse(true, healthy: 2)
+    for node in nodes { try cluster.setStatus(node, .down) }
+    expectUse(false)
+    for _ in 0..<2 { try register("data", in: &cluster) }
+    expectUse(true)
+    var removal = CSIVolumeRemoval()
+    (removal.namespace, removal.volumeID) = ("default", "data")
+    try cluster.apply(.csiVolumeRemoval(removal))
+    expectUse(false)
+    var plugin = TaskCSIPluginConfig()
+    (plugin.id, plugin.type) = ("p", "node")
+    for purge in [false, true] {
+      try cluster.run(makeJob("plugin", count: 3) { $0.editTask { $0.csiPluginConfig = plugin } })
+      expectUse(true, expected: 3)
+      try cluster.stop("plugin", purge: purge)
+      expectUse(false)
+    }
+    try cluster.setStatus(nodes[0], .ready)
+    expectUse(true, healthy: 1)
+  }
+
   private func job(
     _ id: String, _ mode: CSIAccessMode = .singleNodeWriter, readOnly: Bool = false, count: Int = 1,
     perAlloc: Bool = false, type: JobType = .service

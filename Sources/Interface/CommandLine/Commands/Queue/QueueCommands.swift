@@ -6,13 +6,11 @@ let queueJobs: Command = Command(
   details: "Places count the jobs of all namespaces. A job that waits for a dependency has none yet.",
   flags: readFlags + [
     .value("per-page", "count", "How many jobs to show; at most 1000."),
-    .value("page-token", "count", "How many jobs to skip."),
+    .value("page-token", "token", "The token of the page to start at, or how many jobs to skip."),
   ]
 ) { invocation in
   try invocation.expectArguments(0...0)
-  let size: UInt64 = try invocation.parsed.unsigned("per-page").flatMap { (1...1000).contains($0) ? $0 : nil } ?? 1000
-  let start: UInt64 = try invocation.parsed.unsigned("page-token") ?? 0
-  let bytes: [UInt8] = try invocation.client.raw("/v1/queue/jobs", ["per_page": "\(size)", "next_token": "\(start)"])
+  let (bytes, nextPage): ([UInt8], String?) = try invocation.client.page("/v1/queue/jobs", try invocation.page)
   guard let jobs = try invocation.decode([QueuedJob].self, bytes) else { return 0 }
   let now: Int64 = invocation.clock()
   let rows: [[String]] = jobs.map { job in
@@ -26,7 +24,7 @@ let queueJobs: Command = Command(
     "Place", "Job ID", "Namespace", "Tenant", "Priority", "Allocations", "Submitted", "Expected Start", "Reason",
   ]
   invocation.terminal.print(rows.isEmpty ? "No jobs are waiting" : Table.columns(header, rows))
-  if jobs.count == size { invocation.terminal.print("\nThere may be more: add -page-token \(String(start &+ size))") }
+  invocation.printNextPage(nextPage)
   return 0
 }
 

@@ -92,7 +92,7 @@ extension PlayedCluster {
   func health(_ id: String) -> JobHealth { stored(id).map { JobHealth(of: $0, in: reader) } ?? JobHealth() }
 
   var line: [QueuedJob] {
-    QueueReport(duties.queue, state, now: now).jobs(dependents: Set(duties.dependencies.waiting.keys), limit: 100) {
+    QueueReport(duties.queue, state, now: now).jobs(dependents: duties.dependencies.waiting, limit: 100) {
       _ in true
     }
   }

@@ -46,6 +46,31 @@ import Testing
     #expect(cluster.started.dropFirst(3).first == "wide")
   }
 
+  @Test func aPageThatBeginsAtAJobIsThatPartOfTheWholeQueue() throws {
+    var cluster = PlayedCluster.batch()
+    try cluster.submit(work("running", slots: 4, seconds: 600))
+    for number in 0..<90 {
+      let setting = ["namespace = \"other\"", "priority = 60", after("job", "running"), "", "", "", ""][number % 7]
+      try cluster.submit(work("job\(number)", slots: number % 3 == 0 ? 2 : 1, job: setting))
+    }
+    cluster.run(for: .seconds(30))
+    let (whole, dependents) = (cluster.line, cluster.duties.dependencies.waiting)
+    #expect(whole.count == 90 && whole[0].heldNodes == 1 && whole[89].position == 0)
+    let report = QueueReport(cluster.duties.queue, cluster.state, now: cluster.now)
+    for (offset, row) in whole.enumerated() {
+      let (key, expected) = (JobKey(row.namespace, row.jobID), Array(whole[offset...].prefix(3)))
+      var visited = 0
+      let page = report.jobs(dependents: dependents, from: key, limit: 3) { _ in
+        visited += 1
+        return true
+      }
+      #expect(page == expected && visited <= 4)
+      #expect(report.place(of: key) == (row.position > 0 ? row : nil))
+      let gone = JobKey("default", "gone")
+      #expect(report.jobs(dependents: dependents, from: gone, skipping: offset, limit: 3) { _ in true } == expected)
+    }
+  }
+
   @Test func whatCanBePreemptedUsesHeldRoom() throws {
     var cluster = PlayedCluster.batch()
     try cluster.configure(#"{"PreemptionConfig": {"BatchSchedulerEnabled": true}}"#)
