@@ -9,6 +9,7 @@ public final class RPCStream: Sendable {
     var inbox: [[UInt8]] = []
     var taken = 0
     var ended = false
+    var hasFinishedWriting: Bool = false
     var failure: RPCError?
     var readers: [CheckedContinuation<Void, Never>] = []
     var receiver: Receiver?
@@ -121,11 +122,16 @@ public final class RPCStream: Sendable {
   public func write(_ bytes: [UInt8]) async throws {
     while true {
       try Task.checkCancellation()
-      let turn = try state.withLock { state in
+      let (turn, isOver): (Int, Bool) = try state.withLock { state in
         if let failure = state.failure { throw failure }
-        return state.writerTurn
+        return (state.writerTurn, state.ended || state.hasFinishedWriting)
       }
-      if try connection.write(id, bytes) { return }
+      do throws(RPCError) {
+        if try connection.write(id, bytes) { return }
+      } catch {
+        // The connection drops a stream before it tells it why. The reason wakes the writers.
+        if isOver || error.code != .cancelled { throw error }
+      }
       await withTaskCancellationHandler {
         await withCheckedContinuation { continuation in
           let now = state.withLock { state in
@@ -142,7 +148,11 @@ public final class RPCStream: Sendable {
   }
 
   /// Says that no more will be written. For the side that answers, this ends the stream.
-  public func finish() { connection.finish(id) }
+  public func finish() {
+    state.withLock { $0.hasFinishedWriting = true }
+    connection.finish(id)
+    wakeWriters()
+  }
 
   /// Ends the stream at once, both ways; the other side's reads and writes fail with the error.
   public func cancel(_ error: RPCError = RPCError(.cancelled, "the other side cancelled the stream")) {
