@@ -25,11 +25,11 @@ public struct AllocationUpdateBatch {
       let unhealthy = change.deploymentStatus?.healthy == false && allocation.deploymentStatus?.healthy != false
       // Heard of again: somebody may run in its place.
       let isBack = allocation.clientStatus == .unknown && change.clientStatus != .unknown
-      // A gang starts again when the last of its members has stopped.
-      let freesGang: Bool =
-        ended && allocation.isServerTerminal
+      // A gang starts again when the last of its members has stopped, and stops when one is out of time.
+      let movesGang: Bool =
+        ended && (allocation.isServerTerminal || change.clientDescription == Allocation.outOfTime)
         && state.job(allocation.jobKey).map { $0.spec.value.gang == true && !$0.isStopped } == true
-      if unhealthy || freesGang || ended && Self.needsAnother(allocation, change.clientStatus) {
+      if unhealthy || movesGang || ended && Self.needsAnother(allocation, change.clientStatus) {
         jobs[allocation.jobKey] = .allocFailure
       } else if ended, jobs[allocation.jobKey] == nil, Self.waits(allocation, state) {
         jobs[allocation.jobKey] = .queuedAllocs

@@ -32,6 +32,24 @@ import Testing
       #expect(many.code == 5 && many.output.contains("many] is 0") && many.output.contains("many] is 1"), "\(many)")
       let late = try await wait(for: job("late", "exec sleep 600", group: "max_run_duration = \"1s\""), as: user)
       #expect(late.code == 1 && late.errors.contains("max_run_duration"), "\(late)")
+      #expect(try await user.succeeds("job", "status", "late").contains("exceeded max_run_duration"))
+      let timed = """
+        gang = true
+        group "timed" {
+          max_run_duration = "1s"
+          task "sleep" {
+            driver = "exec"
+            config {
+              command = "/bin/sleep"
+              args    = ["6000"]
+            }
+          }
+        }
+        group "gang" {
+        """
+      let gang = try await wait(
+        for: job("gang", "exec sleep 6000").replacing("group \"gang\" {", with: timed), as: user)
+      #expect(gang.code == 1 && gang.errors.contains("exceeded its max_run_duration"), "\(gang)")
       let dependency = "dependency {\n timeout = \"1s\"\n job { name = \"absent\" }\n}"
       let held = try await wait(for: job("held", "true", group: dependency), as: user)
       #expect(held.code == 1 && (held.output + held.errors).contains("timed out"), "\(held)")
@@ -64,6 +82,16 @@ import Testing
         let ended: Outcome = try await outcome
         #expect(ended.code == code, "\(ended)")
       }
+    }
+  }
+
+  @Test func workThatIsScaledAwayHasNotCompleted() async throws {
+    try await Scratch.with { scratch in
+      let user = Operator(agent: try await Agent.development(scratch))
+      let file = try scratch.write("job.hcl", job("long", "echo begun; exec sleep 600"))
+      try await user.expect(
+        "serai job run -wait \(file) | { grep -q ^begun; serai job scale -detach long 0; cat; }", code: 1,
+        says: "did not finish")
     }
   }
 

@@ -43,11 +43,28 @@ enum Outcome: Equatable {
     if goal == .dead { return all.allSatisfy(\.value.isClientTerminal) ? .met : .waiting("is stopping") }
     let byGroup: [String: [Shared<StoredAllocation>]] = Dictionary(grouping: all) { $0.value.groupName }
     if stored.dependencies?.value.failed.isEmpty == false { return .impossible("has a dependency that failed") }
+    if !job.isLongRunning, job.taskGroups.contains(where: { isCutShort($0, of: stored, byGroup[$0.name] ?? []) }) {
+      return .impossible("was scaled to 0 before it had succeeded")
+    }
     let isReached: Bool = job.taskGroups.allSatisfy { reaches(goal, $0, of: job, byGroup[$0.name] ?? [], state) }
     if isReached, !stored.isHeldByDependency, !(stored.isStopped && job.isLongRunning) { return .met }
     if stored.isStopped { return .impossible("was stopped") }
     if stored.status == .dead { return failure(of: job, all) }
     return ofDeployment(of: stored.key, state)
+  }
+
+  /// A group without instances has nothing left to do, but scaling it there does not do the work that it had.
+  private static func isCutShort(_ group: TaskGroup, of stored: StoredJob, _ allocations: [Shared<StoredAllocation>])
+    -> Bool
+  {
+    guard group.count == 0,
+      let event = stored.scalingEvents[group.name]?.first(where: { $0.count != nil && $0.previousCount > 0 }),
+      event.count == 0,
+      let before = stored.versions.first(where: { $0.spec.value.group(named: group.name)?.count != 0 })?.spec.value,
+      before.jobModifyIndex ?? 0 < event.createIndex
+    else { return false }
+    let own: [StoredAllocation] = allocations.map(\.value).filter { $0.runs(before) && $0.nextAllocation.isNone }
+    return own.count < event.previousCount || !own.allSatisfy { $0.hasSucceeded && !$0.isServerTerminal }
   }
 
   /// Of a group that is not held back itself.
@@ -113,5 +130,5 @@ extension StoredAllocation {
     job.value.version == version.version && job.value.createIndex == version.createIndex
   }
 
-  fileprivate var hasSucceeded: Bool { clientStatus == .complete && clientDescription != Allocation.outOfTime }
+  var hasSucceeded: Bool { clientStatus == .complete && clientDescription != Allocation.outOfTime }
 }

@@ -108,7 +108,7 @@ struct GroupCensus {
 
   /// A batch allocation that has done its work.
   private func isDone(_ allocation: StoredAllocation) -> Bool {
-    allocation.job.value.version == version && allocation.clientStatus == .complete && !allocation.isServerTerminal
+    allocation.job.value.version == version && allocation.hasSucceeded && !allocation.isServerTerminal
   }
 
   private mutating func count(_ allocations: [Shared<StoredAllocation>]) {
@@ -167,7 +167,9 @@ struct GroupCensus {
       return
     }
     let hold: String? = PlacementHold.reasons(group: name, of: key, state: state, now: nil).first
-    if let ended, hasFailed || job.status == .dead {
+    if let ended, ended.clientDescription == Allocation.outOfTime {
+      note(Trouble(.fault, Allocation.outOfTime, of: ended.id))
+    } else if let ended, hasFailed || job.status == .dead {
       note(Trouble(.fault, hold ?? Self.end(of: ended), of: ended.id))
     } else if job.status == .dead, isBatch {
       // Its allocations were collected.

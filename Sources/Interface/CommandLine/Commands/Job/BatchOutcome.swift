@@ -6,9 +6,12 @@ struct BatchOutcome {
   /// The last allocation of each instance, the oldest first.
   let last: [AllocationListStub]
   private let version: UInt64?
+  /// The groups in which no later allocation takes over the work of one that was stopped.
+  private let emptyGroups: Set<String>
 
   init(_ allocations: [AllocationListStub], of job: Job) {
     version = job.version
+    emptyGroups = Set(job.taskGroups.filter { $0.count == 0 }.map(\.name))
     var instances: [String: AllocationListStub] = [:]
     for allocation in allocations.sorted(by: { $0.createIndex < $1.createIndex }) where allocation.nextAllocation.isNone
     {
@@ -32,9 +35,10 @@ struct BatchOutcome {
       if let late = last.first(where: { $0.clientDescription == Allocation.outOfTime }) {
         return (1, "Allocation \(late.id.short) exceeded its max_run_duration")
       }
-      return last.first { $0.desiredStatus != .run && $0.jobVersion == version }.map {
-        (1, "Allocation \($0.id.short) did not finish: \($0.desiredDescription)")
-      }
+      return last.first { $0.desiredStatus != .run && ($0.jobVersion == version || emptyGroups.contains($0.taskGroup)) }
+        .map {
+          (1, "Allocation \($0.id.short) did not finish: \($0.desiredDescription)")
+        }
     }
     let aftermath: [TaskEventType] = [.notRestarting, .killed, .allocUnhealthy, .siblingFailed]
     let event: TaskEvent? = task.state.events.last {

@@ -29,7 +29,11 @@ func waitForEnd(of id: String, in namespace: String?, since index: UInt64, _ inv
   let outcome: BatchOutcome = BatchOutcome(try run.allocations().filter { !earlier.contains($0.id) }, of: ended)
   let rows: [[String]] = outcome.last.map { [invocation.shown($0.id), $0.taskGroup, $0.clientStatus.rawValue] }
   if !rows.isEmpty { terminal.print(Table.columns(["ID", "Task Group", "Status"], rows)) }
-  let refusal: String? = try run.refusal(since: index)
+  if ended.version != job.version, ended.stop != true {
+    terminal.printError("The job was changed meanwhile: this is the result of version \(ended.version ?? 0)")
+  }
+  let isEmptied: Bool = ended.taskGroups.instanceCount == 0 && job.taskGroups.instanceCount > 0
+  let refusal: String? = try run.refusal(since: index) ?? (isEmptied ? "The job was scaled to 0" : nil)
   for reason in [outcome.failure?.reason, refusal].compactMap({ $0 }) { terminal.printError(reason) }
   let status: Int32 = outcome.failure?.status ?? (refusal != nil || ended.stop == true ? 1 : 0)
   terminal.print("Job \"\(id)\" \(status == 0 ? "completed" : ended.stop == true ? "was stopped" : "failed")")

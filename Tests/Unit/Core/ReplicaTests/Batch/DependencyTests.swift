@@ -38,6 +38,23 @@ import Testing
     #expect(cluster.started.suffix(2) == ["a", "b"] && cluster.health("b").status == .complete)
   }
 
+  @Test(arguments: [
+    (work("a"), true), (work("a", count: 0), true), (work("a", fails: true), false), (work("a", seconds: 3600), false),
+    (work("a", slots: 5), false),
+  ]) func scalingToZeroNeitherMakesNorUndoesASuccess(first: Jobfile, isMet: Bool) throws {
+    var cluster = PlayedCluster.batch()
+    try cluster.submit(first)
+    cluster.run(for: .minutes(5))
+    let job = try #require(cluster.stored("a")).spec.value
+    var scaling = JobScaling()
+    (scaling.namespace, scaling.jobID, scaling.group, scaling.event.count) = ("default", "a", job.taskGroups[0].name, 0)
+    scaling.evaluations = [Evaluation(of: job, because: .jobScaling, random: &cluster.random)]
+    cluster.propose(.jobScaling(scaling))
+    try cluster.submit(work("b", job: after("job", "a")))
+    cluster.run(for: .minutes(1))
+    #expect(cluster.started.contains("b") == isMet && cluster.health("b").reason.contains("scaled to 0") != isMet)
+  }
+
   @Test func aTimeoutOutlivesItsLeader() throws {
     var cluster = PlayedCluster.batch()
     try cluster.submit(work("b", job: after("job", "a", timeout: "10m")))
