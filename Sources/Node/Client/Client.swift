@@ -53,6 +53,7 @@ public actor Client {
   /// The client is ending: no new runner may start tasks, which nobody would stop or watch.
   var isStopping: Bool = false
   var destroying: Set<Identifier> = []
+  var pendingCollection: Task<Void, Never>?
   /// Allocations that the servers think to have ended, and that have not.
   var givenUp: [Identifier: AllocationRunner] = [:]
   /// Tasks that nothing explained, being ended, by number.
@@ -258,6 +259,7 @@ public actor Client {
     isStopping = true
     for chore in chores { chore.cancel() }
     silence?.watch.cancel()
+    pendingCollection?.cancel()
     if endingTasks {
       await features?.releaseCSIVolumes { await self.endUsersOfCSIVolumes() }
       for runner in runners.values { await runner.stop() }

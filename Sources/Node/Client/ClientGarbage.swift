@@ -2,6 +2,7 @@ internal import Async
 internal import ClientConfig
 public import Codec
 internal import Fingerprint
+internal import Lifecycle
 internal import Log
 internal import Runner
 internal import ServerConnection
@@ -42,10 +43,15 @@ extension Client {
     return ended
   }
 
-  /// Looks for what is too much now, as it has become more, without keeping anybody waiting.
+  /// Looks for what is too much once the grace of those that have ended is over, without keeping anybody waiting.
   func collectBecauseOfNewAllocations() {
-    if runners.count - destroying.count <= configuration.garbageCollection.maxAllocations { return }
-    Task { await collectByThresholds() }
+    let limits: ClientConfiguration.GarbageCollection = configuration.garbageCollection
+    guard pendingCollection == nil, runners.count - destroying.count > limits.maxAllocations else { return }
+    pendingCollection = Task {
+      guard await sleep(for: .nanoseconds(limits.grace.count)) else { return }
+      pendingCollection = nil
+      await collectByThresholds()
+    }
   }
 
   func collectByThresholds() async {
@@ -55,7 +61,7 @@ extension Client {
     let victims = GarbageCollection.victims(
       ended, total: runners.count - destroying.count,
       fullness: storage.map { .init(diskPercent: $0.usedPercent, inodePercent: $0.inodesUsedPercent) },
-      limits: configuration.garbageCollection)
+      limits: configuration.garbageCollection, now: Moment.now.wall)
     for id in victims {
       log.info("deleting an ended allocation's directory to free space", ["alloc_id": id.description])
       await remove(id)

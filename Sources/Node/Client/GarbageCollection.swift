@@ -18,10 +18,13 @@ enum GarbageCollection {
   /// The allocations to delete now: the longest ended first, as many as are too many, and one more when the disk is too
   /// full (the next look, after it has gone, decides about another).
   static func victims(
-    _ candidates: [Candidate], total: Int, fullness: Fullness?, limits: ClientConfiguration.GarbageCollection
+    _ candidates: [Candidate], total: Int, fullness: Fullness?, limits: ClientConfiguration.GarbageCollection,
+    now: Timestamp
   ) -> [Identifier] {
     let oldestFirst = candidates.sorted { ($0.finishedAt, $0.id) < ($1.finishedAt, $1.id) }
-    var count = min(max(total - limits.maxAllocations, 0), candidates.count)
+    // An end in the future is from before the clock was set back.
+    let unspared: Int = candidates.count { $0.finishedAt + limits.grace <= now || $0.finishedAt > now + limits.grace }
+    var count: Int = min(max(total - limits.maxAllocations, 0), unspared)
     if let fullness, count == 0,
       fullness.diskPercent > limits.diskUsageThreshold || fullness.inodePercent > limits.inodeUsageThreshold
     {

@@ -41,6 +41,8 @@ public struct ClientConfiguration: Sendable {
     public var inodeUsageThreshold = 70.0
     /// So many directories of ended allocations may stay.
     public var maxAllocations = 50
+    /// How long an ended allocation is spared by that count, so that who follows its logs can read their end.
+    public var grace: Nanoseconds = .seconds(10)
 
     /// Nomad's defaults.
     public init() {}

@@ -25,6 +25,9 @@ import Testing
         #expect(
           mended.code == 0 && mended.output.contains("\nsecond\n") && !mended.output.contains("first"), "\(mended)")
       }
+      #expect(!failed.errors.contains("may be missing"))
+      #expect(try await user.request(.put, "/v1/client/gc").status == .ok)
+      #expect(try await wait(for: job("one", "echo second"), as: user).errors.contains("1 allocation may be missing"))
       #expect(try await wait(for: job("signal", "kill -TERM $$"), as: user).code == 143)
       let many = try await wait(
         for: job("many", "echo is $NOMAD_ALLOC_INDEX; exit $((NOMAD_ALLOC_INDEX * 5))", group: Self.once + "count = 2"),

@@ -222,6 +222,7 @@ final class ClientFixture: Sendable {
       configuration.supervisorCgroup = name
       configuration.version = "0.1.0"
       configuration.garbageCollection.maxAllocations = maxAllocations
+      configuration.garbageCollection.grace = .zero
       return configuration
     }
   }

@@ -13,6 +13,8 @@ final class JobLogFollower: Sendable {
     var log: TaskLog
     /// Its last request failed, and that has been said.
     var isFailing: Bool = false
+    /// A stream has read it until its task ended.
+    var hasStreamed: Bool = false
   }
 
   private struct State {
@@ -21,6 +23,7 @@ final class JobLogFollower: Sendable {
     var unfinished: Int = 0
     /// The logs whose tasks may still write.
     var growing: Set<TaskLog.Name> = []
+    var missed: Set<Identifier> = []
     var streams: Int = 0
     var polls: Int = 0
     /// When a failure was last printed, on the monotonic clock.
@@ -91,6 +94,9 @@ final class JobLogFollower: Sendable {
     }
   }
 
+  /// The allocations with a log that was not there to be read to its end.
+  var missed: Set<Identifier> { state.withLock { $0.missed } }
+
   /// Has `follow` look at the job at once. May be called from any thread.
   func refresh() {
     state.withLock { $0.needsRefresh = true }
@@ -137,15 +143,17 @@ final class JobLogFollower: Sendable {
     var refusal: APIError?
     do {
       try entry.log.print(follow: streams)
-      entry.isFailing = false
+      (entry.isFailing, entry.hasStreamed) = (false, streams)
     } catch {
       let answer: APIError? = error as? APIError
       if answer?.isAboutPermission == true {
         refusal = answer
       } else if answer?.status == .tooManyRequests {
         isDone = false
-      } else if answer?.status != .notFound, !entry.isFailing {
-        // Not found is a log that its node has deleted.
+      } else if answer?.status == .notFound {
+        let id: Identifier = entry.log.name.allocation
+        if isLast, !entry.hasStreamed { _ = state.withLock { $0.missed.insert(id) } }
+      } else if !entry.isFailing {
         if isLast || mayWarn() {
           invocation.terminal.printError("Failed to read \(entry.log.name)\(isLast ? "" : ", retrying"): \(error)")
         }

@@ -32,7 +32,7 @@ func waitForEnd(of id: String, in namespace: String?, since index: UInt64, _ inv
   if ended.version != job.version, ended.stop != true {
     terminal.printError("The job was changed meanwhile: this is the result of version \(ended.version ?? 0)")
   }
-  let isEmptied: Bool = ended.taskGroups.instanceCount == 0 && job.taskGroups.instanceCount > 0
+  let isEmptied: Bool = ended.taskGroups.allSatisfy { $0.count == 0 } && job.taskGroups.contains { $0.count != 0 }
   let refusal: String? = try run.refusal(since: index) ?? (isEmptied ? "The job was scaled to 0" : nil)
   for reason in [outcome.failure?.reason, refusal].compactMap({ $0 }) { terminal.printError(reason) }
   let status: Int32 = outcome.failure?.status ?? (refusal != nil || ended.stop == true ? 1 : 0)
@@ -58,5 +58,9 @@ private func printOutput(
   return {
     follower.refresh()
     thread.join()
+    if follower.missed.isEmpty { return }
+    invocation.terminal.printError(
+      "Output of \(counted(follower.missed.count, "allocation")) may be missing: the logs are disabled, "
+        + "or were deleted before they were read (see the client's gc_max_allocs)")
   }
 }
