@@ -300,8 +300,10 @@ extension FileDescriptor {
   }
 
   /// renameat2(2) inside this directory; an existing `new` is replaced.
-  public borrowing func rename(_ old: String, to new: String) throws(SystemError) {
-    try check(serai_renameat(number, old, number, new, 0), "rename", "\(old) to \(new)")
+  public borrowing func rename(_ old: some PathBytes, to new: some PathBytes) throws(SystemError) {
+    let number: Int32 = number
+    try check(
+      old.withPath { old in new.withPath { serai_renameat(number, old, number, $0, 0) } }, "rename", "\(old) to \(new)")
   }
 
   /// renameat2(2) into another directory of the same file system, under the same name; an empty directory of that name

@@ -174,6 +174,7 @@ struct Tool: Sendable {
       let invocation = Invocation(
         command: command, parsed: parsed, environment: environment, terminal: output, clock: clock)
       let status = try command.run(invocation)
+      try Terminal.checkOutput(status: status)
       if parsed.has("ui") { try WebPage(showing: invocation)?.open(invocation) }
       UIProxy.serveUntilInterrupted(output)
       return status

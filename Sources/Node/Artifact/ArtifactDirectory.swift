@@ -113,6 +113,21 @@ final class ArtifactDirectory: Sendable {
     do throws(SystemError) { try root.rename(old, to: path) } catch { throw ArtifactError(error, "write \(what)") }
   }
 
+  func has(_ path: EntryPath) -> Bool {
+    !path.isEmpty && (try? root.open(beneath: ExactPath(bytes: path.bytes), [.path, .noFollow]).status()) != nil
+  }
+
+  /// Renames a file within its directory, or else removes it.
+  func replace(_ path: EntryPath, bySibling new: EntryPath, _ what: String) throws(ArtifactError) {
+    do throws(SystemError) {
+      try Self.directory(path.directory, in: root, owner).rename(
+        ExactPath(bytes: new.name.bytes), to: ExactPath(bytes: path.name.bytes))
+    } catch {
+      remove(new)
+      throw Self.failure(error, "write \(path) of \(what)")
+    }
+  }
+
   /// Removes a file of ours; one that is not there is no error.
   func remove(_ path: EntryPath) {
     // What cannot be removed now goes with the allocation's directory.

@@ -25,6 +25,8 @@ import Testing
         serai alloc cp -job tree/bytes box:/local/-x; serai alloc cp -job box:/local/-x .; cmp tree/bytes ./-x
         stat -c %a back/plain back/program; serai exec -job box stat -c %U /local/-x
         """#, prints: "644\n755\nnobody\n")
+      try await user.expect("serai alloc cp -job tree box:/local/-x", code: 1, says: "is a file")
+      try await user.expect("echo old >kept; serai alloc cp -job box:/local/-x kept; cmp tree/bytes kept")
       try await user.expect("serai alloc cp -job tree box:/usr", code: 1, says: "incomplete")
       try await user.expect("serai alloc cp -job box:/missing .", code: 1, says: "No such file")
       try await user.expect("serai alloc cp -job tree box:/local/none/", code: 1, says: "no directory")
@@ -51,6 +53,8 @@ import Testing
         """
       }
       try await user.expect(copy("d/good") + "; cat out/d/good", prints: "data\n")
+      try await user.expect("serai exec -job box truncate -s 514 /local/sent; serai alloc cp -job box:/d out", code: 1)
+      try await user.expect("ls -A out/d; cat out/d/good", prints: "good\ndata\n")
       for name in ["d/../../outside/bad", "sibling", scratch.folder + "/outside/bad"] {
         try await user.expect(copy(name), code: 1, says: "not asked for")
       }

@@ -33,6 +33,16 @@ import Testing
       try await user.expect("serai task run -memory much true", code: 125, says: "-memory")
       try await user.expect("serai task run -t sh -c 'tty >/dev/tty'", prints: "/dev/pts/0\r\n")
       try await user.expect(#"printf 'exit 4\nunread\n' | serai task run -it sh"#, code: 4)
+      try await user.expect("printf abc | serai task run -it sh -c 'exit $(wc -c)'", code: 3)
+      try await user.expect("serai task run -i wc -c </", code: 125, says: "all its input")
+      try await user.expect("serai node status >/dev/full", code: 1, says: "No space left")
+      for (launcher, code) in [("env --default-signal=HUP", Int32(129)), ("nohup", 5)] {
+        try await user.expect(
+          """
+          rm -f to from; mkfifo to from; \(launcher) serai task run -i sh -c 'echo; cat; exit 5' <to >from &
+          exec 3>to 4<from; read <&4; kill -HUP $!; exec 3>&-; wait $!
+          """, code: code)
+      }
       try await waitUntilNothingIsLeft(user.agent)
     }
   }

@@ -21,8 +21,14 @@ struct RemoteSession: Sendable {
   /// end, and the session goes on until the task has ended or another such signal comes.
   var stopTask: (@Sendable () throws -> Void)?
 
-  /// What a session with `stopTask` handles.
-  static let signals: [Int32] = [SIGWINCH, SIGTERM, SIGHUP, SIGINT]
+  private let hasLostInput: Mutexed<Bool> = Mutexed(false)
+
+  /// What a session with `stopTask` handles. SIGHUP stays ignored under `nohup`.
+  static let signals: [Int32] = {
+    var action: sigaction = sigaction()
+    sigaction(SIGHUP, nil, &action)
+    return [SIGWINCH, SIGTERM, SIGINT] + (action.__sigaction_handler.sa_handler == nil ? [SIGHUP] : [])
+  }()
 
   /// How often a message without content says that we are there, for proxies in between.
   private static let heartbeat = Duration.seconds(10)
@@ -97,6 +103,7 @@ struct RemoteSession: Sendable {
         if let data = output.stderr?.data.bytes, !data.isEmpty { try await write(data, to: STDERR_FILENO) }
         if output.exited {
           await socket.close()
+          if stopTask != nil, hasLostInput.value { throw CommandFailure("The command did not get all its input") }
           return Int32(clamping: output.result?.exitCode ?? 0)
         }
       }
@@ -145,6 +152,7 @@ struct RemoteSession: Sendable {
     do {
       return try await BlockingPool.shared.run { try FileDescriptor.duplicate(of: number).read(upTo: 16 << 10) }
     } catch {
+      hasLostInput.value = true
       terminal.printError("Failed to read the input, so the command sees its end: \(error)")
       return []
     }

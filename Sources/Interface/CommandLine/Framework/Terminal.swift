@@ -1,5 +1,6 @@
 import Glibc
 import Log
+import Synchronization
 
 /// Where a command writes and whether colour may be used there.
 struct Terminal: Sendable {
@@ -9,6 +10,18 @@ struct Terminal: Sendable {
   let isScreen: Bool
   /// Takes bytes and the descriptor they are meant for.
   private let sink: @Sendable (UnsafeRawBufferPointer, Int32) -> Void
+
+  /// The `errno` of a write to the process' standard output that has failed, or 0.
+  fileprivate static let outputError: Atomic<Int32> = Atomic(0)
+
+  /// Fails the command if some of its output was lost.
+  static func checkOutput(status: Int32) throws(CommandFailure) {
+    let error: Int32 = outputError.load(ordering: .relaxed)
+    // Whoever closes standard output does not want it.
+    if error == 0 || error == EBADF { return }
+    throw CommandFailure(
+      "Failed to write to standard output: \(String(cString: strerror(error)))", status: status == 0 ? nil : status)
+  }
 
   /// Colour on a terminal only, unless forbidden (`-no-color`, `NOMAD_CLI_NO_COLOR`, `NO_COLOR`) or forced
   /// (`-force-color`, `NOMAD_CLI_FORCE_COLOR`).
@@ -65,6 +78,13 @@ struct Terminal: Sendable {
     let written = Glibc.write(descriptor, rest.baseAddress, rest.count)
     if written < 0 {
       if errno == EINTR { continue }
+      // Another process may have made a shared descriptor non-blocking.
+      if errno == EAGAIN {
+        var room: pollfd = pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)
+        Glibc.poll(&room, 1, -1)
+        continue
+      }
+      if descriptor == STDOUT_FILENO { Terminal.outputError.store(errno, ordering: .relaxed) }
       // A closed pipe (`| head`) ends the program. Once libcurl is loaded, SIGPIPE has a handler and does not do so itself.
       if errno == EPIPE {
         signal(SIGPIPE, SIG_DFL)

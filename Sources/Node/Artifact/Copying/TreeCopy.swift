@@ -63,6 +63,7 @@ package struct TreeCopy: Sendable {
     let directory = try ArtifactDirectory(EntryPath(""), in: folder + "/.", owner: nil, marksPrograms: false)
     var writer = TreeWriter(into: directory, root: EntryPath(""), onlyFile: nil, maximumEntries: .max, context)
     let reader: ArchiveReader = try ArchiveReader(stream, compression: nil, context)
+    let partial: [UInt8] = Array(".serai-\(UInt32.random(in: 0 ... .max)).part".utf8)
     while var entry = try reader.next() {
       let inside: EntryPath = entry.path.relative(to: root) ?? entry.path
       entry.path = try renamed(entry.path)
@@ -80,7 +81,13 @@ package struct TreeCopy: Sendable {
         continue
       default: break
       }
+      // A file takes the place of another only when it is whole.
+      let path: EntryPath = entry.path
+      if case .file = entry.kind, directory.has(path) {
+        entry.path = EntryPath(components: path.directory.components + [partial])
+      }
       try writer.add(entry) { sink throws(ArtifactError) in try reader.read(into: sink) }
+      if entry.path != path { try directory.replace(path, bySibling: entry.path, context.what) }
     }
     try writer.finish()
     // The sender pads the archive behind its last entry.

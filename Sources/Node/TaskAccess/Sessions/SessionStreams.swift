@@ -10,6 +10,7 @@ final class SessionStreams: Sendable {
   /// nil once it is closed.
   private let input: Mutex<SessionStream?>
   private let isTerminal: Bool
+  private let isWithinLine: Atomic<Bool> = Atomic(false)
   /// The command's input, output and error. Ours as well until the command has ended, so that the end of the output is
   /// not seen before the command is there.
   private let theirs: Mutex<[Int32]>
@@ -75,13 +76,14 @@ final class SessionStreams: Sendable {
 
   /// Hands bytes to the command.
   func write(_ bytes: [UInt8]) async {
+    if let last = bytes.last { isWithinLine.store(![0x0A, 0x0D, 4].contains(last), ordering: .relaxed) }
     // A command that has closed its input does not want them.
     if let input = input.withLock({ $0 }) { _ = await input.write(bytes) }
   }
 
-  /// No more bytes come. A terminal has no end but the character for it, VEOF.
+  /// No more bytes come. A terminal has no end but the character for it, VEOF, which within a line only sends the line.
   func closeInput() async {
-    if isTerminal { return await write([4]) }
+    if isTerminal { return await write(isWithinLine.load(ordering: .relaxed) ? [4, 4] : [4]) }
     input.withLock { $0 = nil }
   }
 

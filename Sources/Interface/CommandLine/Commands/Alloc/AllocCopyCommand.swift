@@ -78,6 +78,13 @@ private struct TaskCopy: Sendable {
     let answer: Int32 = try run(["test", "-d", destination.path], in: session)
     if answer != 1 { try check(answer, of: "test") }
     let (folder, name) = try target(isFolder: answer == 0)
+    // tar would delete the file.
+    if try file.descriptor.status().kind == .directory,
+      try run(["test", "-f", "\(folder)/\(name)"], in: self.session) == 0
+    {
+      throw CommandFailure(
+        "\"\(name)\" in \(folder) is a file, which a directory does not replace: choose another name")
+    }
     let pipe: (read: Int32, write: Int32) = try Pipe().release()
     var session: RemoteSession = RemoteSession(hasInput: true, escape: nil, terminal: invocation.terminal)
     session.input = OpenFile(FileDescriptor(adopting: pipe.read))
