@@ -8,7 +8,10 @@ extension StateReader {
     func texts(_ ids: IdentifierSet?) -> [String] { ids?.map { $0.key.description } ?? [] }
     let name: Name = Name(topic.name)
     switch topic.kind {
-    case .service: return texts(catalog[name]?.allocations)
+    case .service:
+      let offerers: IdentifierSet? = catalog[name]?.allocations
+      return texts(offerers)
+        + (drainingServices[name]?.filter { offerers?[$0.key] == nil }.map(\.key.description) ?? [])
     case .hosts:
       return Set(catalog[name]?.allocations.compactMap { allocations[$0.key]?.value.nodeID } ?? []).map(\.description)
     case .mesh: return texts(meshEndpoints[name])
@@ -37,7 +40,9 @@ extension StateReader {
     var row: CatalogRecords = CatalogRecords()
     let id: Identifier = Identifier(key) ?? .none
     switch topic.kind {
-    case .service: row.instances = instances(of: id) { $0.catalogServices(named: topic.name) }
+    case .service:
+      row.instances = instances(of: id) { $0.catalogServices(named: topic.name) }
+      if row.instances.isEmpty { row.registrations = drainingEndpoints(of: id, named: topic.name) }
     case .mesh: row.instances = instances(of: id) { $0.liveServices.filter { $0.meshServices.contains(topic.name) } }
     case .offers: row.instances = instances(of: id, \.catalogServices)
     case .names: row.instances = Self.summary(of: catalogInstances(of: key))

@@ -79,9 +79,8 @@ extension StoredAllocation {
 
   /// Whether its job can keep it running for long after it is told to stop.
   public var mayOutlastStop: Bool {
-    let tasks: [JobTask] = group?.tasks ?? []
-    return tasks.contains { $0.lifecycle?.hook == "poststop" || $0.shutdownDelay > .seconds(60) }
-      || group?.shutdownDelay ?? .zero > .seconds(60)
+    guard let group else { return false }
+    return group.tasks.contains { $0.lifecycle?.hook == "poststop" } || group.longestShutdownDelay > .seconds(60)
   }
 
   /// Whether it is a failed instance of a service that nothing has replaced.

@@ -38,12 +38,12 @@ struct NetworkPolicyTests {
 
   /// Runs a web server as a service at a port of the node.
   @discardableResult private func offer(
-    _ name: String, at port: Int, in namespace: String, _ agent: Agent, _ host: NetworkHost
+    _ name: String, at port: Int, in namespace: String, group more: String = "", _ agent: Agent, _ host: NetworkHost
   ) async throws -> Allocation {
     let group =
       networkBlock("bridge", "port \"p\" { static = \(port) }") + "service {\nname = \"\(name)\"\nport = \"p\"\n}\n"
     let file = try host.scratch.write(
-      "\(name).hcl", shellJob(name, script: webServerScript(text: "ok", ports: "\(port)", "9999"), group: group))
+      "\(name).hcl", shellJob(name, script: webServerScript(text: "ok", ports: "\(port)", "9999"), group: group + more))
     try await agent.succeeds("job", "run", "-detach", "-namespace", namespace, file)
     _ = try await host.answer("http://\(Self.node):\(port)/")
     return Allocation(
@@ -195,6 +195,24 @@ struct NetworkPolicyTests {
       try await expect(["own.service.consul:\(number)": 0, "\(node).node.consul:\(number)": 0], from: caller, agent)
       try await agent.succeeds("job", "stop", "-detach", "own")
       try await expect(["own.service.consul:\(number)": 6, "\(Self.node):\(number)": 0], from: caller, agent)
+    }
+  }
+
+  @Test func anotherNamespacesInstanceIsOpenUntilItsShutdownDelayEnds() async throws {
+    try await Scratch.with { scratch in
+      let host = try await NetworkHost(scratch)
+      let agent = try await start(host)
+      try await apply(policy("deny", "pay.service.consul"), agent)
+      try await agent.submit("caller", shellJob("caller", script: "sleep 600", group: networkBlock()))
+      let caller = try await agent.allocation(of: "caller", being: "running")
+      let pay = try await offer("pay", at: 9002, in: "other", group: "shutdown_delay = \"10m\"", agent, host)
+      try await expect(["pay.service.consul:9002": 0], from: caller, agent)
+      try await agent.succeeds("job", "stop", "-detach", "-namespace", "other", "pay")
+      try await expect(["pay.service.consul:9002": 6, "\(Self.node):9002": 0], from: caller, agent)
+      try await agent.succeeds("alloc", "stop", "-detach", "-no-shutdown-delay", "-namespace", "other", pay.id)
+      try await until("it has ended") { try await agent.get("/v1/allocation/\(pay.id)")["ClientStatus"] == "complete" }
+      try await offer("secret", at: 9002, in: "other", agent, host)
+      try await expect(["\(Self.node):9002": 7], from: caller, agent)
     }
   }
 

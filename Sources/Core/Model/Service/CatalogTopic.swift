@@ -4,7 +4,8 @@ public import Codec
 public struct CatalogTopic: Hashable, Sendable, CustomStringConvertible {
   /// What it has, and what `name` stands for.
   public enum Kind: String, Sendable, CaseIterable {
-    /// The instances of a service, without their nodes' metadata. One row for each allocation.
+    /// The instances of a service, without their nodes' metadata. One row for each allocation. During its
+    /// `shutdown_delay` the row has only its published ports, as registrations.
     case service
     /// The nodes that offer a service, with their metadata.
     case hosts

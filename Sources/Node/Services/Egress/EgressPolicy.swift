@@ -100,6 +100,10 @@ struct EgressPolicy: Sendable {
         }
         add(instance.service.address, port, on: instance.node.id, mark)
       }
+      for draining in byTopic[CatalogTopic(.service, name)]?.registrations ?? []
+      where rule.port.map({ $0 == draining.port }) ?? true {
+        add(draining.address, UInt16(clamping: draining.port), on: draining.nodeID, mark)
+      }
     }
     for peer in records.first?.registrations ?? [] where peer.port > 0 {
       add(peer.address, UInt16(clamping: peer.port), on: peer.nodeID, EgressRuleset.lastingMark)

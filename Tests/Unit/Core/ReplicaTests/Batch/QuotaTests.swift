@@ -87,14 +87,16 @@ extension PlayedCluster {
     #expect(cluster.live == [stops ? "batch" : "web"])
   }
 
-  @Test(arguments: ["5s", "1h"]) func whatMayOutlastItsStopCountsUntilItEnds(_ delay: String) throws {
+  @Test(arguments: ["5s", "59s", "1h"]) func whatMayOutlastItsStopCountsUntilItEnds(_ delay: String) throws {
     var cluster = PlayedCluster.batch(nodes: 2)
     try cluster.limit(#""CPU": 1000"#)
     try cluster.submit(
-      Jobfile(id: "web", group: "shutdown_delay = \"\(delay)\"", resources: "cpu = 1000"), work("batch"))
+      Jobfile(
+        id: "web", group: "shutdown_delay = \"\(delay)\"", task: "shutdown_delay = \"5s\"", resources: "cpu = 1000"),
+      work("batch"))
     cluster.run(for: .minutes(1))
     cluster.stop("web")
-    #expect(cluster.live == (delay == "1h" ? [] : ["batch"]))
+    #expect(cluster.live == (delay != "5s" ? [] : ["batch"]))
     cluster.run(for: .minutes(62))
     #expect(cluster.started == ["web", "batch"])
   }
