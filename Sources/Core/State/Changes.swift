@@ -40,6 +40,8 @@ public struct Changes: Sendable {
   public internal(set) var removedJobs: [StoredJob] = []
   /// The services of the catalog that changed.
   var catalogNames: [String] = []
+  /// The services of provider `nomad` that may have changed without a record.
+  var serviceKeys: [ServiceKey] = []
   /// The tables that changed.
   public internal(set) var tables: TableSet = []
 

@@ -1,7 +1,7 @@
 // Which namespace may use the name of a service.
 
 import Codec
-import Model
+public import Model
 
 /// What a namespace says about the names of services.
 struct ListedNames: Equatable {
@@ -20,17 +20,26 @@ extension StateReader {
   }
 
   /// Whether only other namespaces list a name. A confined one must list a name of the agents to use it.
+  /// The name of a service's sidecar is closed with that of the service.
   public func isClosed(_ name: String, to namespace: String) -> Bool {
     if listedNames.isEmpty { return false }
+    let suffix: String = MeshEndpoint.sidecarSuffix
+    return isListedByOthers(name, than: namespace)
+      || name.lowercased().hasSuffix(suffix) && isListedByOthers(String(name.dropLast(suffix.count)), than: namespace)
+  }
+
+  private func isListedByOthers(_ name: String, than namespace: String) -> Bool {
     let owners: [String] = namespaces(listing: name)
     let isReserved: Bool =
       listedNames[namespace]?.isConfined == true && AgentService(rawValue: name.lowercased()) != nil
     return (isReserved || !owners.isEmpty) && !owners.contains(namespace)
   }
 
-  /// The same for a service and for those whose calls it accepts.
-  func isClosed(_ service: OfferedService, to namespace: String) -> Bool {
-    !listedNames.isEmpty && ([service.name] + service.meshServices).contains { isClosed($0, to: namespace) }
+  /// The same for a service and for those whose calls it accepts. A job does not choose its sidecar's name, so no glob takes that away.
+  public func isClosed(_ service: OfferedService, to namespace: String) -> Bool {
+    if listedNames.isEmpty { return false }
+    let isSidecar: Bool = service.meshServices.contains { $0 + MeshEndpoint.sidecarSuffix == service.name }
+    return ((isSidecar ? [] : [service.name]) + service.meshServices).contains { isClosed($0, to: namespace) }
   }
 
   /// The namespaces whose jobs have a name in the mesh. One that only a node completes is that of its oldest allocation.
@@ -72,7 +81,12 @@ extension State {
       reader.catalog.set(name, offers)
       changes.catalogNames.append(name.text)
     }
-    changes.tables.insert(.catalog)
+    for (key, var offers) in reader.services {
+      offers.modifyIndex = reader.index
+      reader.services.set(key, offers)
+      changes.serviceKeys.append(key)
+    }
+    changes.tables.formUnion([.catalog, .services])
     changes.hasNewServiceOwners = true
   }
 }

@@ -18,7 +18,7 @@ extension ServicePlanner {
   private func sidecar(of parent: PlannedService) -> PlannedService {
     let block = parent.source.connect?.sidecarService ?? ConsulSidecarService()
     var service = Service()
-    (service.name, service.provider) = (parent.offered.name + "-sidecar-proxy", parent.source.provider)
+    (service.name, service.provider) = (parent.offered.name + MeshEndpoint.sidecarSuffix, parent.source.provider)
     (service.taskName, service.onUpdate) = (parent.source.taskName, parent.source.onUpdate)
     service.tags = block.tags.isEmpty ? parent.offered.tags : block.tags
     service.meta = block.meta.isEmpty ? parent.offered.meta : block.meta

@@ -235,6 +235,7 @@ struct NetworkPolicyTests {
         let text = try await agent.succeeds("namespace", "egress", "default")
         return text.contains("\"good.test:8000\"") && text.contains("\"pay.service.consul\"") ? text : nil
       }
+      #expect(needed.contains("1 job on the host's network: \"bare\""))
       try await apply(needed, agent)
       let wanted: KeyValuePairs = [
         "good.test:8000": 0, "pay.service.consul:9002": 0, "\(Self.remote):8000": 7, "bad.test:8000": 6,

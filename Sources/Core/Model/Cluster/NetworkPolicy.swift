@@ -28,6 +28,9 @@ public struct NetworkPolicy: Record {
 
 /// A destination that the policy did not name, in `GET /v1/namespace/:name/egress`.
 public struct EgressObservation: Record {
+  /// The destination of the row that counts the allocations on the host's network, whose traffic is not seen.
+  public static let unobserved: String = "(host network)"
+
   /// As an entry of `egress`.
   public var destination: String = ""
   /// How often it was tried.

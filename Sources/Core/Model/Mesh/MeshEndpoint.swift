@@ -2,6 +2,9 @@ public import Codec
 
 /// Marks an instance in Serai's catalog whose port accepts the mesh's mutual TLS.
 public struct MeshEndpoint: Record {
+  /// Follows the name and the id of a service in those of its sidecar.
+  public static let sidecarSuffix: String = "-sidecar-proxy"
+
   /// A `MeshRole`.
   public var role: String = ""
   /// The services that are reached through it.

@@ -38,6 +38,12 @@ struct AllocationHealth {
       judgeChecks(of: allocation)
       isOfCheck = trouble != nil
     }
+    if (trouble?.kind).isBelow(.impaired), state.hasListedNames,
+      let hidden = allocation.reportedServices.first(where: { state.isClosed($0, to: allocation.jobKey.namespace) })
+    {
+      trouble = Trouble(.impaired, "service \"\(hidden.name)\" is not registered: the name is closed to this namespace")
+      isOfCheck = false
+    }
     trouble?.allocation = allocation.id
   }
 

@@ -26,6 +26,7 @@ extension Changes {
   /// The keys of all blocking queries that this entry wakes.
   public var watchKeys: Set<WatchKey> {
     var keys = Set(tables.map(WatchKey.table) + catalogNames.map(WatchKey.catalogService))
+    keys.formUnion(serviceKeys.map(WatchKey.service))
     for record in records {
       switch record {
       case .row(let row): row.addWatchKeys(to: &keys)

@@ -68,7 +68,7 @@ struct ServiceHealth: Record {
         job.isEmpty || allocation.jobKey.id == job
       else { continue }
       for service in allocation.reportedServices
-      where !service.isDeleted && !state.isClosed(service.name, to: namespace)
+      where !service.isDeleted && !state.isClosed(service, to: namespace)
         && (name.isEmpty || service.name.lowercased() == name)
       {
         let showsDetails: Bool =

@@ -24,7 +24,13 @@ private func observations(in namespace: Namespace, _ state: StateReader) -> [Egr
     $0.key.namespace == namespace.name
   }) {
     for allocation in state.allocations(ofJob: key) {
-      for (destination, count) in allocation.value.condition.egress {
+      var tried: [String: Int] = allocation.value.condition.egress
+      if namespace.egressMode == .audit, !allocation.value.isServerTerminal, let group = allocation.value.group,
+        group.tasks.contains(where: { group.networkMode(of: $0) == "host" })
+      {
+        tried[EgressObservation.unobserved] = 1
+      }
+      for (destination, count) in tried {
         found[destination, default: (0, [])].count += Int(Int32(clamping: count))
         found[destination]?.jobs.insert(allocation.value.job.value.parentKey?.id ?? key.id)
       }

@@ -42,7 +42,7 @@ let healthRoutes: [Route] = [
 ]
 
 /// What the health of jobs is derived from. A node that goes or returns gives its jobs an evaluation.
-let healthTables: [Table] = [.jobs, .allocations, .deployments, .evaluations, .schedulerConfiguration]
+let healthTables: [Table] = [.jobs, .allocations, .deployments, .evaluations, .schedulerConfiguration, .namespaces]
 
 extension StateReader {
   /// The index of the last change that may have changed any job's health.

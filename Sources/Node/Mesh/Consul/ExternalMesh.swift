@@ -11,7 +11,7 @@ extension ExternalService {
   private static let checkInterval: Nanoseconds = .seconds(2)
 
   /// The id of a sidecar's registration.
-  static func sidecarID(of serviceID: String) -> String { serviceID + "-sidecar-proxy" }
+  static func sidecarID(of serviceID: String) -> String { serviceID + MeshEndpoint.sidecarSuffix }
 
   /// The service as a native one or a gateway, or followed by its sidecar.
   /// - Parameters:

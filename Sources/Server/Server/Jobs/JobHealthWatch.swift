@@ -40,6 +40,10 @@ final class JobHealthWatch: Sendable {
           isTouched = true
         }
       }
+      if all.contains(where: \.hasNewServiceOwners) {
+        contents.touched.formUnion(state.value.jobs.lazy.map(\.key))
+        isTouched = true
+      }
       guard isTouched else { return false }
       defer { contents.state = state }
       return contents.state == nil

@@ -20,6 +20,7 @@ extension JobEndpoints {
         throw ServerError(.invalid, "periodic job \"\(key.id)\" is disabled: set enabled = true first")
       }
       if job.isStopped { throw ServerError(.invalid, "job \"\(key.id)\" is stopped: register it again first") }
+      try configuration.requireStillAllowed(job.spec.value, in: state)
       var random = RandomSource()
       return .childJobLaunch(PeriodicLaunches.launch(job.spec.value, key, at: now, state, random: &random.bits))
     }
@@ -46,13 +47,7 @@ extension JobEndpoints {
       applied = try await core.propose { state throws(ServerError) in
         guard let job = state.job(key) else { throw ServerError(.notFound, "job not found") }
         try check(request, against: job, maximumPriority: maximumPriority)
-        if let namespace = state.namespace(key.namespace)?.value,
-          namespace.isConfined || namespace.nodePoolConfiguration != nil,
-          let problem =
-            (namespace.problems(of: job.spec.value) + configuration.namespaceProblems(job.spec.value, namespace)).first
-        {
-          throw ServerError(.invalid, problem)
-        }
+        try configuration.requireStillAllowed(job.spec.value, in: state)
         // Between the look above and this turn another request may have brought the same token.
         if !token.isEmpty, state.child(of: key, withToken: token) != nil { throw ServerError(.conflict, tokenUsed) }
         var launch = ChildJobLaunch()

@@ -79,16 +79,30 @@ extension JobAdmission {
       {
         let users: [String] = state.namespaces(usingMeshName: name)
         if users.isEmpty || users.contains(job.key.namespace) { continue }
-        if policy.egress.contains(where: { EgressRule($0)?.target == .service(name) }) { continue }
-        found.append("upstream \"\(name)\": the namespace's network policy has no entry \"\(name).service.consul\"")
+        if policy.egress.contains(where: { EgressRule($0) == EgressRule(.service(name), port: nil) }) { continue }
+        found.append(
+          "upstream \"\(name)\": the namespace's network policy has no entry \"\(name).service.consul\" without a port")
       }
     }
-    if var namespace = state.namespace(job.key.namespace)?.value, namespace.egressMode == .audit, !namespace.isStrict {
-      namespace.networkPolicy?.default = NetworkPolicy.Mode.deny.rawValue
-      found += configuration.namespaceProblems(job, namespace).map {
-        "with default = \"deny\" this would be refused: \($0)"
-      }
-    }
-    return found
+    return found + (state.namespace(job.key.namespace).map { configuration.auditWarnings(job, $0.value) } ?? [])
+  }
+}
+
+extension ServerConfiguration {
+  /// Under `audit`, what `deny` would rule out.
+  func auditWarnings(_ job: Job, _ namespace: Namespace) -> [String] {
+    guard namespace.egressMode == .audit, !namespace.isStrict else { return [] }
+    var denying: Namespace = namespace
+    denying.networkPolicy?.default = NetworkPolicy.Mode.deny.rawValue
+    return namespaceProblems(job, denying).map { "with default = \"deny\" this would be refused: \($0)" }
+  }
+
+  /// Refuses more work of a registered job that its namespace has ruled out since.
+  func requireStillAllowed(_ job: Job, in state: StateReader) throws(ServerError) {
+    guard let namespace = state.namespace(job.key.namespace)?.value,
+      namespace.isConfined || namespace.nodePoolConfiguration != nil,
+      let problem = (namespace.problems(of: job) + namespaceProblems(job, namespace)).first
+    else { return }
+    throw ServerError(.invalid, problem)
   }
 }

@@ -44,6 +44,7 @@ extension JobEndpoints {
       payload.event.meta = request.meta
       if let count = request.count {
         try check(count, of: target, in: job, most: most, state)
+        if count > target.count ?? 1 { try configuration.requireStillAllowed(spec, in: state) }
         if !spec.launchesChildren {
           var random = RandomSource()
           payload.evaluations = [Evaluation(of: spec, because: .jobScaling, random: &random.bits)]

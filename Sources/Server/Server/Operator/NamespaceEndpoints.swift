@@ -34,11 +34,11 @@ public struct NamespaceEndpoints: Subsystem {
     }.index
   }
 
-  /// The first registered jobs that do not keep to a namespace's settings.
+  /// Settings of a namespace that do not do what they seem to, and the first registered jobs that do not keep to them.
   public func warnings(aboutNamespace name: String) -> [String] {
     let state: StateReader = reader
     guard let namespace = state.namespace(name)?.value else { return [] }
-    var found: [String] = []
+    var found: [String] = Array(namespace.doubts(in: state).prefix(10))
     for stored in namespace.serviceNames.isEmpty ? state.jobs(inNamespace: name) : state.jobs.map(\.value) {
       let (job, key): (Job, JobKey) = (stored.spec.value, stored.key)
       if found.count >= 20 { break }
@@ -47,6 +47,7 @@ public struct NamespaceEndpoints: Subsystem {
         found += configuration.namespaceProblems(job, namespace).prefix(1).map {
           "job \"\(key.id)\" can no longer run: \($0)"
         }
+        found += configuration.auditWarnings(job, namespace).prefix(1).map { "job \"\(key.id)\": \($0)" }
         found += namespace.problems(of: job).map { "\($0); it runs on until it is stopped" }
       }
       for service in job.claimedNames(meshOnly: false).sorted()
@@ -109,6 +110,28 @@ public struct NamespaceEndpoints: Subsystem {
 }
 
 extension Namespace {
+  fileprivate func doubts(in state: StateReader) -> [String] {
+    let modes: [String] = capabilities.map { $0.enabledNetworkModes + $0.disabledNetworkModes } ?? []
+    var found: [String] = modes.filter { !["host", "bridge", "none"].contains($0) && !$0.hasPrefix("cni/") }.map {
+      "there is no network mode \"\($0)\": write host, bridge, none or cni/NAME"
+    }
+    for entry in networkPolicy?.egress ?? [] {
+      guard case .service(let service) = EgressRule(entry)?.target else { continue }
+      if AgentService(rawValue: service) != nil, state.namespaces(listing: service).isEmpty {
+        found.append(
+          "egress \"\(entry)\": a job of any namespace without deny or strict can take this name; list it in a trusted one's service_names"
+        )
+      } else if state.catalogInstances(of: service).isEmpty,
+        state.namespaces.contains(where: {
+          $0.key.text != name && state.services[ServiceKey($0.key.text, service)] != nil
+        })
+      {
+        found.append("egress \"\(entry)\" opens nothing: that service has the provider \"nomad\", and needs \"consul\"")
+      }
+    }
+    return found
+  }
+
   fileprivate var problem: String? {
     guard isolation.isEmpty || isStrict else {
       return "isolation is \"\(isolation)\": write \"strict\" or leave it out"

@@ -26,7 +26,7 @@ extension SecuredAPI {
   }
 
   /// Two instances of `web`, tagged with the namespace, and one of `db`.
-  fileprivate func offerServices(in namespace: String, status: AllocationClientStatus = .running) async throws {
+  func offerServices(in namespace: String, status: AllocationClientStatus = .running) async throws {
     let key = JobKey(namespace, "web")
     try await until("the job is placed") { !state.allocations(ofJob: key).isEmpty }
     var update = AllocationStatusChange()

@@ -58,6 +58,61 @@ import Testing
     }
   }
 
+  @Test func aJobDoesNotGrowInAPoolThatWasDenied() async throws {
+    try await SecuredAPI.with { api in
+      let periodic = #""Type": "batch", "Periodic": {"Spec": "@yearly", "SpecType": "cron"}"#
+      try await api.manage(.put, "/v1/jobs", job("j").replacing(/"Type": "\w+"/, with: periodic, maxReplacements: 1))
+      func scale(_ count: Int) async throws -> String {
+        try await refusal(api, "/v1/job/j/scale", #"{"Count": \#(count), "Target": {"Group": "g"}}"#)
+      }
+      #expect(try await scale(2) + refusal(api, "/v1/job/j/periodic/force") == "")
+      try await api.manage(.put, "/v1/node/pool/gpu", #"{"Name": "gpu"}"#)
+      try await api.manage(
+        .put, "/v1/namespace/default", #"{"NodePoolConfiguration": {"Default": "gpu", "Allowed": []}}"#)
+      #expect(try await scale(3).contains("does not allow the node pool"))
+      #expect(try await refusal(api, "/v1/job/j/periodic/force").contains("does not allow the node pool"))
+      #expect(try await scale(1) == "")
+    }
+  }
+
+  @Test func settingsThatMisleadGetAWarning() async throws {
+    try await SecuredAPI.with { api in
+      func warnings(_ settings: String, of name: String = "dev") async throws -> String {
+        try await api.manage(.put, "/v1/namespace/\(name)", "{\(settings)}").text
+      }
+      func egress(_ name: String) -> String {
+        #""NetworkPolicy": {"Default": "audit", "Egress": ["\#(name).service.consul"]}"#
+      }
+      let modes = try await warnings(#""Capabilities": {"EnabledNetworkModes": ["brige", "cni/a"]}"#)
+      #expect(modes.contains("brige") && !modes.contains("cni/a"))
+      #expect(try await warnings(egress("nomad")).contains("can take this name"))
+      _ = try await warnings(#""ServiceNames": ["nomad"]"#, of: "default")
+      #expect(try await !warnings(egress("nomad")).contains("egress"))
+      #expect(try await warnings(egress("db"), of: "prod").contains("would be refused"))
+      try await api.manage(.put, "/v1/jobs", job("web"))
+      try await api.offerServices(in: "default")
+      #expect(try await warnings(egress("db")).contains("opens nothing"))
+      #expect(try await !api.manage(.get, "/v1/job/web/health").text.contains("is closed"))
+      let index = api.state.index(of: .services)
+      _ = try await warnings(#""ServiceNames": ["db"]"#)
+      #expect(try await api.manage(.get, "/v1/job/web/health").text.contains("is closed"))
+      #expect(api.state.index(of: .services) > index)
+    }
+  }
+
+  @Test func aSidecarsNameGoesWithItsService() async throws {
+    try await SecuredAPI.with { api in
+      try await api.manage(.put, "/v1/namespace/prod", #"{"ServiceNames": ["shop-*", "db"]}"#)
+      for name in ["shop", "db"] {
+        var service = OfferedService()
+        (service.name, service.catalog) = (name + "-sidecar-proxy", CatalogDetails())
+        #expect(api.state.isClosed(service, to: "dev") && !api.state.isClosed(service, to: "prod"))
+        service.catalog?.mesh = MeshEndpoint(.sidecar, services: [name])
+        #expect(api.state.isClosed(service, to: "dev") == (name == "db"))
+      }
+    }
+  }
+
   @Test func aQuotaLimitsStorageAndIsSeenByItsTeam() async throws {
     try await SecuredAPI.with { api in
       let quota =

@@ -116,10 +116,12 @@ let namespaceEgress: Command = Command(
   }
   var lines: [String] = namespace.networkPolicy?.egress.map { "    \"\($0)\"," } ?? []
   for row in observed where !row.isAllowed {
+    let jobs: String = row.jobs.prefix(5).map(\.debugDescription).joined(separator: ", ")
     let entry: String = row.destination.hasPrefix("(") ? "# further destinations," : "\"\(row.destination)\", #"
     lines.append(
-      "    \(entry) \(counted(row.count, "time")) by \(row.jobs.prefix(5).map(\.debugDescription).joined(separator: ", "))"
-    )
+      row.destination == EgressObservation.unobserved
+        ? "    # Not observed, and stopped by \"deny\": \(counted(row.jobs.count, "job")) on the host's network: \(jobs)"
+        : "    \(entry) \(counted(row.count, "time")) by \(jobs)")
   }
   for line in ["network_policy {", "  default = \"deny\"", "  egress = ["] + lines + ["  ]", "}"] {
     invocation.terminal.print("\(line)")
