@@ -3,11 +3,6 @@ public import Model
 
 /// Scaling policies are views of the `scaling` blocks of jobs that are not stopped.
 extension StateReader {
-  /// All policies, by job and group.
-  public var scalingPolicies: [ScalingPolicy] {
-    Set(scaledJobs.map(\.value)).sorted().flatMap { job($0)?.scalingPolicies ?? [] }
-  }
-
   /// The policy with this id.
   public func scalingPolicy(_ id: Identifier) -> ScalingPolicy? {
     guard let job = scaledJobs[id].flatMap(job) else { return nil }
@@ -16,10 +11,7 @@ extension StateReader {
 }
 
 extension StoredJob {
-  /// The policies of the job's groups.
-  public var scalingPolicies: [ScalingPolicy] { scaledGroups.compactMap(policy) }
-
-  /// Their ids.
+  /// The ids of the policies of its groups.
   public var scalingPolicyIDs: [Identifier] { scaledGroups.map(policyID) }
 
   fileprivate var scaledGroups: [TaskGroup] { isStopped ? [] : spec.value.taskGroups.filter { $0.scaling != nil } }

@@ -230,6 +230,8 @@ struct NetworkPolicyTests {
       let caller = try await agent.allocation(of: "caller", being: "running")
       _ = try await agent.allocation(of: "bare", being: "running")
       try await apply(policy("audit", "late.test:8001"), agent)
+      let again = try await agent.serai("namespace", "apply", scratch.folder + "/namespace.hcl")
+      #expect(again.errors.contains("job \"bare\": with default") && !again.errors.contains("caller"), "\(again)")
       let needed: String = try await eventually("the traffic is observed") {
         try await expect(["good.test:8000": 0, "pay.service.consul:9002": 0], from: caller, agent)
         let text = try await agent.succeeds("namespace", "egress", "default")

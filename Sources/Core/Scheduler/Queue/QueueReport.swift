@@ -40,22 +40,32 @@ public struct QueueReport {
 
   /// The row of a job that is in line.
   public func place(of key: JobKey) -> QueuedJob? {
-    queue.places[key] == nil ? nil : jobs(from: key, limit: 1) { $0 == key }.first
+    queue.places[key] == nil ? nil : jobs(from: bookmark(at: key), limit: 1) { $0 == key }.first
+  }
+
+  /// Where a job stands.
+  public func bookmark(at key: JobKey) -> QueueBookmark {
+    QueueBookmark(job: key, rank: queue.places[key].map { queue.rank(of: $0.turn, in: $0.line) })
+  }
+
+  /// The place of a bookmark. Scores change with time, so its tenant's is taken anew.
+  private func rank(of mark: QueueBookmark, isVisible: Bool) -> QueueRank? {
+    guard let old = mark.rank, isVisible else { return mark.rank }
+    let tenant: String =
+      state.reader.job(mark.job).map { queue.shares.configuration.tenant(of: $0.spec.value) } ?? mark.job.namespace
+    return QueueRank(
+      priority: old.priority, heldSince: old.heldSince, score: queue.order?.tenants[tenant]?.score ?? old.score,
+      turn: old.turn, line: 0)
   }
 
   /// A page of the jobs that `include` selects: those in line, and then those of `dependents` that are not.
-  /// - Parameters:
-  ///   - first: the job that begins the page.
-  ///   - skipping: how many jobs come before the page, if `first` is nil or no longer waits.
   public func jobs(
-    dependents: Dependents = Dependents(), from first: JobKey? = nil, skipping: Int = 0, limit: Int,
+    dependents: Dependents = Dependents(), from first: QueueBookmark? = nil, skipping: Int = 0, limit: Int,
     include: (JobKey) -> Bool
   ) -> [QueuedJob] {
     var queue: JobQueue = queue
-    let first: JobKey? = first.flatMap { include($0) && (queue.places[$0] != nil || dependents[$0] != nil) ? $0 : nil }
-    let start: QueueRank? = first.flatMap { queue.places[$0] }.map { queue.rank(of: $0.turn, in: $0.line) }
-    let firstDependent: JobKey? = start == nil ? first : nil
-    let skipping: Int = first == nil ? skipping : 0
+    let start: QueueRank? = first.flatMap { rank(of: $0, isVisible: include($0.job)) }
+    let firstDependent: JobKey? = start == nil ? first?.job : nil
     var (heap, position): (Heap<Cursor>, Int) = firstDependent == nil ? cursors(from: start) : (Heap(), 0)
     var (rows, skipped): ([QueuedJob], Int) = ([], 0)
     var reasons: [Int: String] = [:]

@@ -13,22 +13,19 @@ let queueRoutes: [Route] = [
     let (_, index) = try await request.read(context, watching: healthTables.map(WatchKey.table)) { $0.healthIndex }
     let asked: Int = try request.integer("per_page", clampedTo: 0...longestQueuePage) ?? 0
     let size: Int = asked > 0 ? asked : longestQueuePage
-    // The token is the number of jobs before the page, and may go on with the job that begins it.
-    let token: String = request.pageToken ?? "0"
-    guard let start = Int(token.cut(atFirst: ".")?.before ?? token, in: 0...Int(Int32.max)) else {
-      throw APIError.badRequest(
-        "the query's next_token is \"\(token)\": send X-Nomad-NextToken or a number of jobs to skip")
+    if try request.flag("reverse") {
+      throw APIError.badRequest("the queue has one order: leave the query's reverse out")
     }
-    let jobs: [QueuedJob] = try await context.theServer().dryRuns.queuedJobs(
-      from: token.cut(atFirst: ".").map { JobKey(token: $0.after) }, skipping: start, limit: size + 1
+    let first: QueueBookmark? = request.pageToken.flatMap(QueueBookmark.init)
+    let skipping: Int = first == nil ? try request.integer("next_token", clampedTo: 0...Int(Int32.max)) ?? 0 : 0
+    let (jobs, next): ([QueuedJob], QueueBookmark?) = try await context.theServer().dryRuns.queuedJobs(
+      from: first, skipping: skipping, limit: size
     ) {
-      (request.namespace == "*" || request.namespace == $0) && request.sees($0)
+      request.includes($0.namespace) && request.hasPrefix($0.id)
     }
-    var headers = request.indexHeaders(index)
-    if let next = jobs.dropFirst(size).first {
-      headers["X-Nomad-NextToken"] = PageToken.encode("\(start + size).\(JobKey(next.namespace, next.jobID).token)")
-    }
-    return try request.json(Array(jobs.prefix(size)), headers: headers)
+    var headers: HTTPHeaders = request.indexHeaders(index)
+    if let next { headers["X-Nomad-NextToken"] = PageToken.encode(next.description) }
+    return try request.json(jobs, headers: headers)
   },
   Route([.get], "/v1/queue/tenants", .leader, .listing(.readJob)) { request, context in
     let (_, index) = try await request.read(context, watching: healthTables.map(WatchKey.table)) { $0.healthIndex }

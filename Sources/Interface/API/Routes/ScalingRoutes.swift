@@ -27,9 +27,10 @@ let scalingRoutes: [Route] = [
     }
     func listed(_ id: Identifier, _ key: JobKey) -> ScalingPolicy? {
       guard request.includes(key.namespace), job.isEmpty || key.id == job else { return nil }
-      return state.scalingPolicy(id).flatMap { type.isEmpty || $0.type == type ? $0 : nil }
+      return state.scalingPolicy(id).flatMap { $0.type.hasPrefix(type) ? $0 : nil }
     }
-    return try request.unfilteredPage(of: jobs, index: index, select: listed) { policy in
+    return try request.unfilteredPage(of: jobs, within: try request.identifierRange, index: index, select: listed) {
+      policy in
       var stub: ScalingPolicyListStub = ScalingPolicyListStub()
       stub.id = policy.id
       stub.enabled = policy.enabled ?? true

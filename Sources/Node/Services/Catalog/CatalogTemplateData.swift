@@ -50,7 +50,7 @@ struct CatalogTemplateData: ConsulData {
         [CatalogTopic(.service, name), CatalogTopic(.hosts, name), agents].compactMap { $0 })
       // The agents and Vault count where no job offers a service of their name.
       let all: [CatalogInstance] =
-        found[0].isEmpty
+        found[0].instances.isEmpty
         ? catalog.localServices.instances(of: name.lowercased(), agents: agents == nil ? nil : found[2], isOnHost: true)
         : found[0].instances.placed(on: found[1].nodes)
       answer.instances = Self.sorted(all.filter { isAsked($0.node) }, near: origin(found)) { $0.node }.map {

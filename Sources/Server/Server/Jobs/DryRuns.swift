@@ -2,7 +2,7 @@ public import Async
 public import Codec
 public import Model
 internal import Replica
-internal import Scheduler
+public import Scheduler
 public import State
 
 /// Runs the scheduler on copies of the state, for answers that change nothing.
@@ -89,12 +89,19 @@ public struct DryRuns: Subsystem {
   }
 
   /// A page of the waiting jobs in the namespaces that the caller sees.
-  public func queuedJobs(from first: JobKey?, skipping: Int, limit: Int, sees: @escaping @Sendable (String) -> Bool)
-    async throws(ServerError) -> [QueuedJob]
+  public func queuedJobs(
+    from first: QueueBookmark?, skipping: Int, limit: Int, include: @escaping @Sendable (JobKey) -> Bool
+  )
+    async throws(ServerError) -> (jobs: [QueuedJob], next: QueueBookmark?)
   {
     let dependents: QueueReport.Dependents = await core.dependents
-    return try await report {
-      $0.jobs(dependents: dependents, from: first, skipping: skipping, limit: limit) { sees($0.namespace) }
+    return try await report { report in
+      let jobs: [QueuedJob] = report.jobs(
+        dependents: dependents, from: first, skipping: skipping, limit: limit + 1, include: include)
+      return (
+        Array(jobs.prefix(limit)),
+        jobs.dropFirst(limit).first.map { report.bookmark(at: JobKey($0.namespace, $0.jobID)) }
+      )
     }
   }
 

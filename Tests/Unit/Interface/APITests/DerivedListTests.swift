@@ -87,11 +87,14 @@ extension SecuredAPI {
         }
       }
       let path = "/v1/scaling/policies?namespace="
-      for (query, count) in [("*", 8), ("dev", 4), ("*&job=a", 2), ("dev&job=a", 1), ("*&type=vertical", 0)] {
+      for (query, count) in [
+        ("*", 8), ("dev", 4), ("*&job=a", 2), ("dev&job=a", 1), ("*&type=vertical", 0), ("*&type=horiz", 8),
+      ] {
         let ids = try await api.paged(path + query).compactMap { $0["ID"]?.stringValue }
         #expect(ids.count == count && ids == ids.sorted(), "\(query)")
       }
       let one = "/v1/scaling/policy/" + (try await api.manage(.get, path + "dev&job=a").members("ID").joined())
+      #expect(try await api.paged(path + "*&prefix=" + one.suffix(36).prefix(8)).count == 1)
       #expect(try await api.manage(.get, one).json["Target"]?["Job"] == "a")
       try await api.manage(.put, "/v1/jobs?namespace=dev", job("a"))
       try await api.manage(.delete, "/v1/job/b?namespace=dev")
@@ -140,7 +143,13 @@ extension SecuredAPI {
       try await waitForQueue(3)
       #expect(try await api.manage(.get, path + "&next_token=" + token).members("JobID") == ["c.1", "d"])
       #expect(try await api.manage(.get, path + "&next_token=2").members("JobID") == ["d"])
-      #expect(try await api.ask(.get, path + "&next_token=x", as: api.root).status == 400)
+      #expect(try await api.manage(.get, path + "&prefix=c").members("JobID") == ["c.1"])
+      try await api.manage(.delete, "/v1/job/c.1?purge=true")
+      try await waitForQueue(2)
+      #expect(try await api.manage(.get, path + "&next_token=" + token).members("JobID") == ["d"])
+      for query in ["&next_token=x", "&reverse=true"] {
+        #expect(try await api.ask(.get, path + query, as: api.root).status == 400)
+      }
     }
   }
 }

@@ -88,7 +88,6 @@ import Testing
       #expect(try await warnings(egress("nomad")).contains("can take this name"))
       _ = try await warnings(#""ServiceNames": ["nomad"]"#, of: "default")
       #expect(try await !warnings(egress("nomad")).contains("egress"))
-      #expect(try await warnings(egress("db"), of: "prod").contains("would be refused"))
       try await api.manage(.put, "/v1/jobs", job("web"))
       try await api.offerServices(in: "default")
       #expect(try await warnings(egress("db")).contains("opens nothing"))

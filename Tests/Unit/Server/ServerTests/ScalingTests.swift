@@ -155,3 +155,7 @@ import Testing
     try await second.remove()
   }
 }
+
+extension StateReader {
+  fileprivate var scalingPolicies: [ScalingPolicy] { scaledJobs.compactMap { scalingPolicy($0.key) } }
+}

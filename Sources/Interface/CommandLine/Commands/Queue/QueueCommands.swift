@@ -11,6 +11,7 @@ let queueJobs: Command = Command(
 ) { invocation in
   try invocation.expectArguments(0...0)
   let (bytes, nextPage): ([UInt8], String?) = try invocation.client.page("/v1/queue/jobs", try invocation.page)
+  defer { invocation.printNextPage(nextPage) }
   guard let jobs = try invocation.decode([QueuedJob].self, bytes) else { return 0 }
   let now: Int64 = invocation.clock()
   let rows: [[String]] = jobs.map { job in
@@ -24,7 +25,6 @@ let queueJobs: Command = Command(
     "Place", "Job ID", "Namespace", "Tenant", "Priority", "Allocations", "Submitted", "Expected Start", "Reason",
   ]
   invocation.terminal.print(rows.isEmpty ? "No jobs are waiting" : Table.columns(header, rows))
-  invocation.printNextPage(nextPage)
   return 0
 }
 

@@ -60,14 +60,15 @@ import Testing
     for (offset, row) in whole.enumerated() {
       let (key, expected) = (JobKey(row.namespace, row.jobID), Array(whole[offset...].prefix(3)))
       var visited = 0
-      let page = report.jobs(dependents: dependents, from: key, limit: 3) { _ in
+      let page = report.jobs(
+        dependents: dependents, from: QueueBookmark(report.bookmark(at: key).description), limit: 3
+      ) { _ in
         visited += 1
         return true
       }
       #expect(page == expected && visited <= 4)
       #expect(report.place(of: key) == (row.position > 0 ? row : nil))
-      let gone = JobKey("default", "gone")
-      #expect(report.jobs(dependents: dependents, from: gone, skipping: offset, limit: 3) { _ in true } == expected)
+      #expect(report.jobs(dependents: dependents, skipping: offset, limit: 3) { _ in true } == expected)
     }
   }
 
