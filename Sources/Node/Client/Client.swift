@@ -53,6 +53,8 @@ public actor Client {
   /// The client is ending: no new runner may start tasks, which nobody would stop or watch.
   var isStopping: Bool = false
   var destroying: Set<Identifier> = []
+  /// As the servers last said it.
+  var restoredAt: UInt64 = 0
   var pendingCollection: Task<Void, Never>?
   /// Allocations that the servers think to have ended, and that have not.
   var givenUp: [Identifier: AllocationRunner] = [:]

@@ -54,9 +54,10 @@ extension Client {
     // What ends here comes first: others of the same message may have got its room.
     var added: [Allocation] = []
     var released: [Allocation] = []
+    let isRolledBack: Bool = message.isComplete && exchange(&restoredAt, with: message.restoredAt) != message.restoredAt
     for allocation in message.allocations {
       if let runner = runners[allocation.id] {
-        await runner.update(allocation)
+        await runner.update(allocation, isRolledBack: isRolledBack)
         if await runner.isGivenUp { givenUp[allocation.id] = runner }
         if await runner.isReleased { released.append(allocation) }
       } else {

@@ -10,7 +10,8 @@ package import Workload
 /// What servers and users ask of an allocation that runs.
 extension AllocationRunner {
   /// Takes the servers' newer record of the allocation.
-  package func update(_ newer: Allocation) {
+  /// - Parameter isRolledBack: the servers may have lost reports that the record does not show, as of services and checks.
+  package func update(_ newer: Allocation, isRolledBack: Bool = false) {
     var newer = newer
     if newer.job == nil { newer.job = allocation.job }
     let before = allocation
@@ -40,7 +41,7 @@ extension AllocationRunner {
       report()
     }
     followClock()
-    if disagrees(with: newer) { report(evenIfSame: true) }
+    if isRolledBack && !machine.finished || disagrees(with: newer) { report(evenIfSame: true) }
   }
 
   /// Whether it may still use room that the servers count as free.

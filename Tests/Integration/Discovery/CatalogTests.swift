@@ -78,6 +78,7 @@ import Testing
       let after = try await catalog.consul("/v1/health/service/web").headers["X-Consul-Index"]
       #expect(after == before, "a restart of the agent changes nothing in the catalog")
 
+      try await server.succeeds("operator", "snapshot", "save", "\(scratch.folder)/passing")
       async let news = catalog.consul("/v1/health/service/web?passing&index=\(before)&wait=80s")
       try Files.remove("\(agent.dataFolder)/alloc/\(first.id)/web/local/ok")
       #expect(try await news.json.arrayValue?.map { $0["Service"]?["Tags"] } == [["index-1"]])
@@ -86,6 +87,16 @@ import Testing
         rendered().contains("web=w/passing, any=2\ntagged=0") && rendered().hasPrefix("key=two")
       }
       #expect(try await catalog.digInFull(["index-0.web.service.consul"]).contains("status: NXDOMAIN"))
+
+      try await agent.succeeds("node", "meta", "apply", "later=yes")
+      let node = try #require(try await server.get("/v1/nodes").arrayValue?.first?["ID"]?.stringValue)
+      try await until("the node has changed") { try await server.get("/v1/node/\(node)")["Meta"]?["later"] == "yes" }
+      try await server.succeeds("operator", "snapshot", "restore", "\(scratch.folder)/passing")
+      try await until("the restored server knows of the failed check", orSay: { rendered() }) {
+        try await catalog.consul("/v1/health/service/web?passing").json.arrayValue?.count == 1
+          && rendered().hasPrefix("key=one") && rendered().contains("web=w/passing, any=2")
+      }
+      try await until("and of the node") { try await server.get("/v1/node/\(node)")["Meta"]?["later"] == "yes" }
 
       try await server.kill()
       #expect(try await catalog.dig("web.service.consul", "SRV").count == 1, "DNS needs no server")

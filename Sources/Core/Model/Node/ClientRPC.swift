@@ -408,6 +408,8 @@ public struct NodeAllocationsMessage: Record {
   public var releasedJobs: [UInt64] = []
   /// The `nodeRules` of the allocations' namespaces, when they are first needed and when they change.
   public var namespaces: [Namespace] = []
+  /// With `isComplete`: the index at which a snapshot was last restored, which undid what clients had reported since it was saved.
+  public var restoredAt: UInt64 = 0
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -422,6 +424,7 @@ public struct NodeAllocationsMessage: Record {
     v.field(6, "JobNumbers", &jobNumbers)
     v.field(7, "ReleasedJobs", &releasedJobs)
     v.field(8, "Namespaces", &namespaces)
+    v.field(9, "RestoredAt", &restoredAt)
   }
 }
 

@@ -75,7 +75,7 @@ struct NodeRPC: Subsystem {
     var began: Int64 = Metrics.now
     var first = sender.message(for: reader.allocations(onNode: watch.nodeID))
     first.index = reader.index
-    first.isComplete = true
+    (first.isComplete, first.restoredAt) = (true, reader.restoredAt)
     var rules: NamespaceRulesSender = NamespaceRulesSender(reader)
     rules.add(to: &first)
     try await stream.write(ClientRPC.frame(first))
@@ -112,7 +112,12 @@ struct NodeRPC: Subsystem {
     var node: Node = request.node
     (node.secretID, node.status) = (request.secretID, .ready)
     // All clients of a server that fails come at once, and have nothing new to say.
-    if let timeToLive = try await core.heartbeat(ifRegisteredAs: node) {
+    var timeToLive: Nanoseconds? = try await core.heartbeat(ifRegisteredAs: node)
+    // A new leader may not have applied all of its log yet.
+    if timeToLive == nil, (try? await core.confirmRead(.lease)) != nil {
+      timeToLive = try await core.heartbeat(ifRegisteredAs: node)
+    }
+    if let timeToLive {
       return response(timeToLive, index: reader.index, status: .ready, of: node.id)
     }
     let applied = try await core.propose { [node] state throws(ServerError) in
