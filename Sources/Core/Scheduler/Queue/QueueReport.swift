@@ -18,14 +18,17 @@ public struct QueueReport {
   private var queue: JobQueue
   private let state: State
   private let now: Timestamp
+  private let epoch: Int
 
   /// The order at `now`, with all reservations.
-  public init(_ queue: JobQueue, _ state: State, now: Timestamp) {
-    (self.queue, self.state, self.now) = (queue, state, now)
+  /// - Parameter mark: where the listing stands that this report goes on with.
+  public init(_ queue: JobQueue, _ state: State, now: Timestamp, continuing mark: QueueBookmark? = nil) {
+    let epoch: Int = mark?.epoch ?? queue.counter
+    (self.queue, self.state, self.now, self.epoch) = (queue, state, now, epoch)
     self.queue.order = nil
     let lines: Int = self.queue.ranks(in: state, now: now).count
     self.queue.examine(upTo: lines, state, now: now)
-    self.queue.holders = queue.holders.filter { queue.isFirstInLine($0.key) }
+    self.queue.holders = queue.holders.filter { queue.isFirstInLine($0.key) && $0.value.since <= epoch }
   }
 
   /// The tenants that have work in a namespace that the caller sees, the next first.
@@ -45,7 +48,7 @@ public struct QueueReport {
 
   /// Where a job stands.
   public func bookmark(at key: JobKey) -> QueueBookmark {
-    QueueBookmark(job: key, rank: queue.places[key].map { queue.rank(of: $0.turn, in: $0.line) })
+    QueueBookmark(job: key, rank: queue.places[key].map { queue.rank(of: $0.turn, in: $0.line) }, epoch: epoch)
   }
 
   /// The place of a bookmark. Scores change with time, so its tenant's is taken anew.

@@ -95,7 +95,7 @@ public struct DryRuns: Subsystem {
     async throws(ServerError) -> (jobs: [QueuedJob], next: QueueBookmark?)
   {
     let dependents: QueueReport.Dependents = await core.dependents
-    return try await report { report in
+    return try await report(continuing: first) { report in
       let jobs: [QueuedJob] = report.jobs(
         dependents: dependents, from: first, skipping: skipping, limit: limit + 1, include: include)
       return (
@@ -110,11 +110,15 @@ public struct DryRuns: Subsystem {
     try await report { $0.tenants(sees: sees) }
   }
 
-  private func report<Value: Sendable>(_ read: @escaping @Sendable (QueueReport) -> Value) async throws(ServerError)
+  private func report<Value: Sendable>(
+    continuing mark: QueueBookmark? = nil, _ read: @escaping @Sendable (QueueReport) -> Value
+  ) async throws(ServerError)
     -> Value
   {
     let (state, queue): (State, JobQueue?) = await core.currentQueue
-    return try await run(on: state) { [now] state, _ in read(QueueReport(queue ?? JobQueue(state), state, now: now)) }
+    return try await run(on: state) { [now] state, _ in
+      read(QueueReport(queue ?? JobQueue(state), state, now: now, continuing: mark))
+    }
   }
 
   /// What keeps a job's groups from being placed: for each that isn't fully placed what holds it back, and the smallest sets

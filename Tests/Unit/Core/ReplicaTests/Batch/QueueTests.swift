@@ -72,6 +72,17 @@ import Testing
     }
   }
 
+  @Test func aPageKeepsTheJobThatHasComeToHoldRoom() throws {
+    var cluster = PlayedCluster.batch()
+    try cluster.submit(work("running", seconds: 600), work("a", slots: 4), work("b", slots: 4), work("c", slots: 4))
+    let mark = QueueReport(cluster.duties.queue, cluster.state, now: cluster.now).bookmark(at: JobKey("default", "b"))
+    for name in ["a", "b"] { cluster.stop(name) }
+    try cluster.submit(work("d"))
+    let report = QueueReport(cluster.duties.queue, cluster.state, now: cluster.now, continuing: mark)
+    let page = report.jobs(from: mark, limit: 9) { _ in true }
+    #expect(page.map(\.jobID) == ["c", "d"] && page.map(\.heldNodes) == [1, 0] && page.map(\.position) == [1, 2])
+  }
+
   @Test func whatCanBePreemptedUsesHeldRoom() throws {
     var cluster = PlayedCluster.batch()
     try cluster.configure(#"{"PreemptionConfig": {"BatchSchedulerEnabled": true}}"#)
