@@ -77,6 +77,9 @@ extension APIRequest {
     return found
   }
 
+  /// Whether an id begins with the query's prefix.
+  func hasPrefix(_ id: String) -> Bool { id.utf8.starts(with: (query["prefix"] ?? "").utf8) }
+
   /// Whether something of `namespace` belongs into the answer: the caller asked for it and may see it.
   func includes(_ namespace: String) -> Bool {
     let asked: String = self.namespace

@@ -70,7 +70,7 @@ package actor ServerLink {
   /// What the servers said of this node last.
   package private(set) var standing: (status: NodeStatus, isIneligible: Bool) = (.initializing, false)
   /// Wakes those who wait for a registered connection.
-  private let registration: Signal = Signal()
+  nonisolated let registration: Signal = Signal()
   /// Calls that wait for something to happen.
   private var blockingCalls = 0
   private var work: [Task<Void, Never>] = []

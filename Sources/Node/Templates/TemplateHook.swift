@@ -1,6 +1,7 @@
 package import Codec
 package import Hooks
 internal import Lifecycle
+internal import Log
 internal import Model
 internal import Synchronization
 internal import TaskAccess
@@ -167,7 +168,13 @@ package final class TemplateHook: TaskHook {
           context.hookStateChanged()
         }
       } failed: { problem in
-        await hook { $1.report(.templateFailure(problem, at: Moment.now.wall), of: name) }
+        await hook { _, context in
+          // The event cannot be read while the servers are away.
+          if problem.hasPrefix(StalenessNotes.opening) {
+            context.log.info("templates", ["task": name, "event": problem])
+          }
+          context.report(.templateFailure(problem, at: Moment.now.wall), of: name)
+        }
       }
       return watch
     }

@@ -108,6 +108,35 @@ import Testing
     }
   }
 
+  @Test func templatesDoNotSitOutTheirPauseWhenTheServersAreBack() async throws {
+    try await Scratch.with { scratch in
+      let server = try Agent(scratch, .server, label: "server")
+      let retries = ["consul", "nomad"].map { "\($0)_retry {\nbackoff = \"1h\"\nmax_backoff = \"1h\"\n}\n" }.joined()
+      let agent = try Agent(scratch, .clientOf([server]), clientSettings: "template {\n\(retries)}")
+      try await server.start()
+      try await agent.start()
+      let template = #"""
+        template {
+          destination = "local/out"
+          change_mode = "noop"
+          data        = "{{ len (service \"web|any\") }} {{ len (nomadService \"web\") }} {{ nomadVarExists \"v\" }}"
+        }
+        """#
+      try await agent.submit("reader", shellJob("reader", script: "sleep 600", task: template))
+      let reader = try await agent.allocation(of: "reader", being: "running")
+      try await server.kill()
+      try await until("the templates are stale") { agent.logText.contains("are stale since") }
+      try await server.start()
+      try await server.succeeds("var", "put", "v", "a=b")
+      for provider in ["consul", "nomad"] {
+        let service = "service {\nname = \"web\"\nprovider = \"\(provider)\"\n}"
+        try await server.submit(provider, shellJob(provider, script: "sleep 600", group: service))
+      }
+      func rendered() -> String { HostProcess.text("\(agent.dataFolder)/alloc/\(reader.id)/reader/local/out") }
+      try await until("the template follows", orSay: { rendered() }) { rendered() == "1 1 true" }
+    }
+  }
+
   @Test func theAPIShowsOnlyWhatTheTokenMayRead() async throws {
     try await Scratch.with { scratch in
       let catalog = try CatalogAgent(scratch, settings: "acl {\n enabled = true\n}")

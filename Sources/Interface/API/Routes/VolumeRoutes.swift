@@ -186,8 +186,6 @@ extension APIRequest {
 
   fileprivate var csiVolumeKey: CSIVolumeKey { CSIVolumeKey(singleNamespace, parameter("id")) }
 
-  fileprivate func hasPrefix(_ id: String) -> Bool { id.utf8.starts(with: (query["prefix"] ?? "").utf8) }
-
   fileprivate func pluginID() throws(APIError) -> String {
     guard let id = query["plugin_id"], !id.isEmpty else { throw .badRequest("the query's plugin_id is missing") }
     return id

@@ -27,6 +27,7 @@ package final class CatalogFeed: Sendable {
   private let log: Logger
   private let observer: Signal?
   private let interest: Signal = Signal()
+  private let recovered: Signal = Signal()
   private let state: Mutex<State> = Mutex(State())
 
   /// Nothing is asked before the first use.
@@ -41,6 +42,9 @@ package final class CatalogFeed: Sendable {
       return state.work
     }?.cancel()
   }
+
+  /// They tell that a read of the servers that has failed may succeed now.
+  package var recovery: [Signal] { [recovered, servers.registration] }
 
   // MARK: - Reading
 
@@ -146,7 +150,7 @@ package final class CatalogFeed: Sendable {
         // The link logs it.
         fail(error)
         await sleep(for: .milliseconds(10))
-        if (try? await servers.connection(timeout: .seconds(3600))) != nil { state.withLock { $0.problem = nil } }
+        if (try? await servers.connection(timeout: .seconds(3600))) != nil { recover() }
         continue
       }
       let began: ContinuousClock.Instant = .now
@@ -204,13 +208,13 @@ package final class CatalogFeed: Sendable {
   }
 
   private func apply(_ batch: [TopicUpdate], at index: UInt64) {
-    let signals: [Signal] = state.withLock { state in
-      state.problem = nil
-      return state.followed.apply(batch, at: index)
-    }
+    let signals: [Signal] = state.withLock { $0.followed.apply(batch, at: index) }
+    recover()
     for signal in signals { signal.notify() }
     if !signals.isEmpty { observer?.notify() }
   }
+
+  private func recover() { if state.withLock({ $0.problem.take() }) != nil { recovered.notify() } }
 
   private func fail(_ error: any Error) {
     let signals: [Signal] = state.withLock { state in

@@ -21,7 +21,7 @@ struct CatalogTemplateData: ConsulData {
       // The first answer has to be waited for once.
       return try await answer(query, after: index, wait: index == 0 ? ServerLink.callTimeout : wait)
     } catch {
-      throw TemplateSourceError(error.message)
+      throw TemplateSourceError(error.message, recovery: catalog.feed.recovery)
     }
   }
 

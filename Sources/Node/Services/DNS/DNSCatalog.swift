@@ -101,7 +101,7 @@ final class DNSCatalog: Sendable {
       // The agents and Vault are services without a job, and a dot mostly ends a tag.
       let isRare: Bool = AgentService(rawValue: topic.name) != nil || topic != topics.first
       let found: CatalogRecords = try read(topic) { isRare ? CatalogRecords() : nil }
-      if !found.isEmpty { contents.services[topic.name] = found.instances }
+      if !found.instances.isEmpty { contents.services[topic.name] = found.instances }
     }
     var zone: CatalogZone = CatalogZone(region: region, contents: contents)
     guard let service = zone.agentService(askedBy: name) else { return zone }

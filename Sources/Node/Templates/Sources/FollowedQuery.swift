@@ -127,7 +127,8 @@ final class FollowedQuery: Sendable {
         shared.changes.notify()
         // One failure may be chance.
         if last.outage != nil { shared.wakeWaiters() }
-        await backoff.wait(atLeast: min(error.retryAfter ?? .zero, longestRetryAfter))
+        await Signal.wait(
+          forAnyOf: error.recovery, for: backoff.next(atLeast: min(error.retryAfter ?? .zero, longestRetryAfter)))
       }
     }
   }

@@ -67,7 +67,7 @@ package actor TemplateCatalog {
       return .services(response)
     } catch {
       if error.code == .forbidden { return nil }
-      throw TemplateSourceError(error.message)
+      throw TemplateSourceError(error.message, recovery: feed.recovery)
     }
   }
 
@@ -111,7 +111,7 @@ package actor TemplateCatalog {
     do {
       return try await servers.blockingCall(method, request, timeout: .nanoseconds(wait.count) + ServerLink.callTimeout)
     } catch {
-      throw TemplateSourceError("\(error)")
+      throw TemplateSourceError("\(error)", recovery: feed.recovery)
     }
   }
 }

@@ -1,3 +1,4 @@
+package import Async
 package import ClientConfig
 package import TemplateEngine
 package import Workload
@@ -62,8 +63,11 @@ package struct TemplateSourceError: Error {
   package var message: String
   /// How long the source wants to be left alone.
   package var retryAfter: Duration?
+  /// They tell that the source is back, which ends the pause before the next attempt.
+  package var recovery: [(signal: Signal, mark: Signal.Mark)]
 
-  package init(_ message: String, retryAfter: Duration? = nil) {
+  package init(_ message: String, retryAfter: Duration? = nil, recovery: [Signal] = []) {
+    self.recovery = recovery.map { ($0, $0.mark) }
     self.message = message
     self.retryAfter = retryAfter
   }

@@ -1,5 +1,6 @@
 internal import Codec
 internal import Model
+internal import Raft
 internal import Replica
 internal import State
 internal import Synchronization
