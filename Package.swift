@@ -160,7 +160,7 @@ let modules: [Target] = [
   module(
     "Node/Templates",
     [
-      "Async", "ClientConfig", "Codec", "ConsulAPI", "Drivers", "Hooks", "Lifecycle", "Linux", "Model",
+      "Async", "ClientConfig", "Codec", "ConsulAPI", "Drivers", "Hooks", "Lifecycle", "Linux", "Log", "Model",
       "ServerConnection", "Sockaddr", "TaskAccess", "TemplateEngine", "Workload",
     ]),
   module(

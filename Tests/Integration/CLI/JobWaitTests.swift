@@ -95,6 +95,13 @@ import Testing
       try await user.expect(
         "serai job run -wait \(file) | { grep -q ^begun; serai job scale -detach long 0; cat; }", code: 1,
         says: "did not finish")
+      let large =
+        "group \"large\" {\ntask \"t\" {\ndriver = \"exec\"\nconfig { command = \"true\" }\nresources { memory = 9999999 }\n}\n}\n"
+      try scratch.write(
+        "job.hcl", job("two", "echo begun").replacing("group ", with: large + "group ", maxReplacements: 1))
+      try await user.expect(
+        "serai job run -wait \(file) | { grep -q begun; serai job scale -detach two large 0; cat; }", code: 1,
+        says: "\"large\" was scaled to 0")
     }
   }
 

@@ -1,23 +1,29 @@
 import Codec
 import State
 
-/// Where a page of the queue begins. It holds when its job, or those before it, have left.
+/// Where a page of the queue begins. It carries the order of the first page, so that no job moves past it while others leave.
 public struct QueueBookmark: Sendable, CustomStringConvertible {
+  /// More would not fit into a header.
+  static let mostScores: Int = 100
+
   let job: JobKey
   /// Where the job stood; nil if it waited for a dependency.
-  let rank: QueueRank?
-  /// The queue's counter at the first page. A job that has come to hold room since is listed where it was, or it would be missed.
-  let epoch: Int
+  var rank: QueueRank?
+  /// The queue's counter at the first page. A job that has come to hold room since is listed where it was.
+  var epoch: Int = 0
+  /// Those of the listed tenants at the first page, by `digest`.
+  var scores: [UInt64: Double] = [:]
+
+  static func digest(ofTenant name: String) -> UInt64 { XXHash64.hash(Array(name.utf8)) >> 32 }
 
   /// The numbers with underscores between, the namespace and the id.
   public var description: String {
-    let numbers: [UInt64] =
-      rank.map {
-        [
-          UInt64(clamping: $0.priority), UInt64(clamping: $0.heldSince), $0.score.bitPattern,
-          $0.turn.handicap.bitPattern, $0.turn.index, UInt64(clamping: epoch),
-        ]
-      } ?? []
+    var numbers: [UInt64] = []
+    if let rank {
+      numbers = [epoch, rank.priority, rank.heldSince].map { UInt64(clamping: $0) }
+      numbers += [rank.score.bitPattern, rank.turn.handicap.bitPattern, rank.turn.index]
+      numbers += scores.sorted { $0.key < $1.key }.flatMap { [$0.key, $0.value.bitPattern] }
+    }
     return numbers.map { String($0, radix: 36) }.joined(separator: "_") + ".\(job.namespace).\(job.id)"
   }
 }
@@ -26,15 +32,14 @@ extension QueueBookmark {
   /// Reads a `description`.
   public init?(_ text: String) {
     guard let (head, rest) = text.cut(atFirst: "."), let (namespace, id) = rest.cut(atFirst: ".") else { return nil }
+    job = JobKey(namespace, id)
+    if head.isEmpty { return }
     let numbers: [UInt64] = head.split(separator: "_").compactMap { UInt64($0, radix: 36) }
-    guard head.isEmpty || numbers.count == 6 else { return nil }
-    (job, epoch) = (JobKey(namespace, id), Int(clamping: numbers.last ?? 0))
-    rank =
-      head.isEmpty
-      ? nil
-      : QueueRank(
-        priority: Int(clamping: numbers[0]), heldSince: Int(clamping: numbers[1]),
-        score: Double(bitPattern: numbers[2]),
-        turn: QueueLine.Turn(handicap: Double(bitPattern: numbers[3]), index: numbers[4], job: job), line: 0)
+    guard numbers.count >= 6, numbers.count % 2 == 0 else { return nil }
+    epoch = Int(clamping: numbers[0])
+    rank = QueueRank(
+      priority: Int(clamping: numbers[1]), heldSince: Int(clamping: numbers[2]), score: Double(bitPattern: numbers[3]),
+      turn: QueueLine.Turn(handicap: Double(bitPattern: numbers[4]), index: numbers[5], job: job), line: 0)
+    for at in stride(from: 6, to: numbers.count, by: 2) { scores[numbers[at]] = Double(bitPattern: numbers[at + 1]) }
   }
 }

@@ -8,7 +8,7 @@ extension JobQueue {
   static let mostReservations: Int = 8
 
   struct Order: Sendable {
-    let tenants: [String: QueueTenant]
+    var tenants: [String: QueueTenant]
     /// The first job of each line.
     var ranks: [QueueRank] = []
     /// How far the pass has come.

@@ -29,6 +29,11 @@ public struct QueueReport {
     let lines: Int = self.queue.ranks(in: state, now: now).count
     self.queue.examine(upTo: lines, state, now: now)
     self.queue.holders = queue.holders.filter { queue.isFirstInLine($0.key) && $0.value.since <= epoch }
+    for name in self.queue.order.map({ Array($0.tenants.keys) }) ?? [] {
+      if let score = mark?.scores[QueueBookmark.digest(ofTenant: name)] {
+        self.queue.order?.tenants[name]?.score = score
+      }
+    }
   }
 
   /// The tenants that have work in a namespace that the caller sees, the next first.
@@ -47,11 +52,19 @@ public struct QueueReport {
   }
 
   /// Where a job stands.
-  public func bookmark(at key: JobKey) -> QueueBookmark {
-    QueueBookmark(job: key, rank: queue.places[key].map { queue.rank(of: $0.turn, in: $0.line) }, epoch: epoch)
+  /// - Parameter sees: the namespaces that are listed.
+  public func bookmark(at key: JobKey, sees: (String) -> Bool = { _ in false }) -> QueueBookmark {
+    var mark: QueueBookmark = QueueBookmark(
+      job: key, rank: queue.places[key].map { queue.rank(of: $0.turn, in: $0.line) }, epoch: epoch)
+    let listed: [QueueTenant] = tenants(sees: sees).filter { $0.waiting > 0 }
+    // One tenant's jobs keep their order anyway, and their positions stay current.
+    for tenant in listed.prefix(QueueBookmark.mostScores) where listed.count > 1 {
+      mark.scores[QueueBookmark.digest(ofTenant: tenant.name)] = tenant.score
+    }
+    return mark
   }
 
-  /// The place of a bookmark. Scores change with time, so its tenant's is taken anew.
+  /// The place of a bookmark. Its tenant's score may have changed, unless the bookmark fixes it.
   private func rank(of mark: QueueBookmark, isVisible: Bool) -> QueueRank? {
     guard let old = mark.rank, isVisible else { return mark.rank }
     let tenant: String =

@@ -19,10 +19,8 @@ let queueRoutes: [Route] = [
     let first: QueueBookmark? = request.pageToken.flatMap(QueueBookmark.init)
     let skipping: Int = first == nil ? try request.integer("next_token", clampedTo: 0...Int(Int32.max)) ?? 0 : 0
     let (jobs, next): ([QueuedJob], QueueBookmark?) = try await context.theServer().dryRuns.queuedJobs(
-      from: first, skipping: skipping, limit: size
-    ) {
-      request.includes($0.namespace) && request.hasPrefix($0.id)
-    }
+      from: first, skipping: skipping, limit: size, sees: { request.includes($0) },
+      include: { request.hasPrefix($0.id) })
     var headers: HTTPHeaders = request.indexHeaders(index)
     if let next { headers["X-Nomad-NextToken"] = PageToken.encode(next.description) }
     return try request.json(jobs, headers: headers)

@@ -90,17 +90,19 @@ public struct DryRuns: Subsystem {
 
   /// A page of the waiting jobs in the namespaces that the caller sees.
   public func queuedJobs(
-    from first: QueueBookmark?, skipping: Int, limit: Int, include: @escaping @Sendable (JobKey) -> Bool
+    from first: QueueBookmark?, skipping: Int, limit: Int, sees: @escaping @Sendable (String) -> Bool,
+    include: @escaping @Sendable (JobKey) -> Bool
   )
     async throws(ServerError) -> (jobs: [QueuedJob], next: QueueBookmark?)
   {
     let dependents: QueueReport.Dependents = await core.dependents
     return try await report(continuing: first) { report in
       let jobs: [QueuedJob] = report.jobs(
-        dependents: dependents, from: first, skipping: skipping, limit: limit + 1, include: include)
+        dependents: dependents, from: first, skipping: skipping, limit: limit + 1
+      ) { sees($0.namespace) && include($0) }
       return (
         Array(jobs.prefix(limit)),
-        jobs.dropFirst(limit).first.map { report.bookmark(at: JobKey($0.namespace, $0.jobID)) }
+        jobs.dropFirst(limit).first.map { report.bookmark(at: JobKey($0.namespace, $0.jobID), sees: sees) }
       )
     }
   }

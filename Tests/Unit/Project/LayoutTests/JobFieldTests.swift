@@ -35,6 +35,7 @@ import Testing
       "validation warns that it has no effect; it has none in Nomad either"
     ),
     ("Vault.policies", "validation warns that it has no effect, as in Nomad"),
+    ("JobTask.scalingPolicies", "validation warns that it has no effect"),
     ("Vault.cluster", "read through Vault.clusterName"),
     ("TaskSecret.env WorkloadIdentity.serviceName", "validation refuses them in a task"),
     ("TaskArtifact.chown", "fetched files always belong to the task's user"),

@@ -32,8 +32,12 @@ func waitForEnd(of id: String, in namespace: String?, since index: UInt64, _ inv
   if ended.version != job.version, ended.stop != true {
     terminal.printError("The job was changed meanwhile: this is the result of version \(ended.version ?? 0)")
   }
-  let isEmptied: Bool = ended.taskGroups.allSatisfy { $0.count == 0 } && job.taskGroups.contains { $0.count != 0 }
-  let refusal: String? = try run.refusal(since: index) ?? (isEmptied ? "The job was scaled to 0" : nil)
+  let emptied: TaskGroup? = job.taskGroups.first { group in
+    ended.group(named: group.name)?.count == 0
+      && outcome.last.count { $0.taskGroup == group.name && $0.clientStatus == .complete } < group.count ?? 1
+  }
+  let refusal: String? =
+    try run.refusal(since: index) ?? emptied.map { "Group \"\($0.name)\" was scaled to 0 before it had completed" }
   for reason in [outcome.failure?.reason, refusal].compactMap({ $0 }) { terminal.printError(reason) }
   let status: Int32 = outcome.failure?.status ?? (refusal != nil || ended.stop == true ? 1 : 0)
   terminal.print("Job \"\(id)\" \(status == 0 ? "completed" : ended.stop == true ? "was stopped" : "failed")")

@@ -83,6 +83,22 @@ import Testing
     #expect(page.map(\.jobID) == ["c", "d"] && page.map(\.heldNodes) == [1, 0] && page.map(\.position) == [1, 2])
   }
 
+  @Test(arguments: [["a1"], ["a1", "a2"]]) func laterPagesKeepTheOrderOfTenants(leaving: [String]) throws {
+    var cluster = PlayedCluster.batch()
+    for name in ["a1", "b1", "b2", "a2"] {
+      try cluster.submit(work(name, slots: 5, job: name < "b" ? "" : "namespace = \"other\""))
+      cluster.run(for: .minutes(1))
+    }
+    let order = cluster.line.map(\.jobID)
+    try #require(order == ["a1", "a2", "b1", "b2"])
+    let first = QueueReport(cluster.duties.queue, cluster.state, now: cluster.now)
+    let mark = QueueBookmark(first.bookmark(at: JobKey("default", "a2")) { _ in true }.description)
+    for name in leaving { cluster.stop(name) }
+    cluster.run(for: .minutes(10))
+    let report = QueueReport(cluster.duties.queue, cluster.state, now: cluster.now, continuing: mark)
+    #expect(report.jobs(from: mark, limit: 9) { _ in true }.map(\.jobID) == order.filter { !leaving.contains($0) })
+  }
+
   @Test func whatCanBePreemptedUsesHeldRoom() throws {
     var cluster = PlayedCluster.batch()
     try cluster.configure(#"{"PreemptionConfig": {"BatchSchedulerEnabled": true}}"#)
