@@ -41,7 +41,8 @@ final class GuardedDial {
       refusal = reason
       return -1
     }
+    // SOCK_CLOEXEC has the same value, but which C module declares it depends on the build.
     return socket(
-      address.pointee.family, address.pointee.socktype | Int32(SOCK_CLOEXEC.rawValue), address.pointee.protocol)
+      address.pointee.family, address.pointee.socktype | O_CLOEXEC, address.pointee.protocol)
   }
 }
