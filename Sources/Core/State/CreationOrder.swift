@@ -22,7 +22,7 @@ public typealias CreationOrder = OrderedTable<CreationKey, StateReader.Nothing>
 extension OrderedTable {
   /// Calls `body` with the entries from `start` on, until it returns false.
   /// - Parameter start: need not be in the table; nil for the first key in that direction.
-  public func visit<Failure: Error>(
+  @inlinable public func visit<Failure: Error>(
     from start: Key?, descending: Bool, _ body: (Key, Value) throws(Failure) -> Bool
   ) throws(Failure) {
     _ = try root.visit(from: start, descending: descending, body)
@@ -44,7 +44,7 @@ extension OrderedTable.Node {
   }
 
   /// - Returns: false if `body` has ended the visit.
-  fileprivate func visit<Failure: Error>(
+  @inlinable func visit<Failure: Error>(
     from start: Key?, descending: Bool, _ body: (Key, Value) throws(Failure) -> Bool
   ) throws(Failure) -> Bool {
     switch self {

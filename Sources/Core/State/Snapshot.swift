@@ -139,11 +139,11 @@ private struct EndSection: SnapshotSection {
 }
 
 extension StateTable {
-  fileprivate static func section(of reader: StateReader) -> any SnapshotSection {
+  static func section(of reader: StateReader) -> any SnapshotSection {
     TableSection<Self>(rows: reader[keyPath: rows].makeIterator())
   }
 
-  fileprivate static func restore(
+  static func restore(
     _ bytes: [UInt8], _ range: Range<Int>, _ shared: SharedValues, into state: inout State
   ) throws(CodecError) {
     let row = try Self.row(from: try Binary.decode(Item.self, from: bytes, range: range), shared)

@@ -2,8 +2,8 @@ import Codec
 import Model
 import State
 
-/// Counts a group's allocations and finds what is most wrong with it.
-struct GroupCensus {
+/// Counts a group's allocations and finds what is most wrong with it. As a value, each copy would retain every table of the state.
+final class GroupCensus {
   private(set) var counts: JobHealth.Group = JobHealth.Group()
   private(set) var trouble: Trouble?
   /// Allocations that are to run and have not ended.
@@ -79,7 +79,7 @@ struct GroupCensus {
     }
   }
 
-  private mutating func note(_ found: Trouble) { if (trouble?.kind).isBelow(found.kind) { trouble = found } }
+  private func note(_ found: Trouble) { if (trouble?.kind).isBelow(found.kind) { trouble = found } }
 
   /// For each place on a node the newest allocation, if the job still wants that place. A node that is lost or closed is no lack,
   /// unless it took unfinished batch work with it.
@@ -111,7 +111,7 @@ struct GroupCensus {
     allocation.job.value.version == version && allocation.hasSucceeded && !allocation.isServerTerminal
   }
 
-  private mutating func count(_ allocations: [Shared<StoredAllocation>]) {
+  private func count(_ allocations: [Shared<StoredAllocation>]) {
     var unready: [Trouble] = []
     for allocation in allocations {
       let health = AllocationHealth(allocation.value, state)
@@ -144,7 +144,7 @@ struct GroupCensus {
 
   // MARK: Allocations that are missing
 
-  private mutating func explainMissing(_ missing: Int, among all: [Shared<StoredAllocation>], queued: Int) {
+  private func explainMissing(_ missing: Int, among all: [Shared<StoredAllocation>], queued: Int) {
     let (key, name, state) = (job.key, counts.name, state)
     // What was replaced, or stopped, is history.
     let ended: StoredAllocation? = all.lazy.map(\.value).filter { [self] allocation in
@@ -185,7 +185,7 @@ struct GroupCensus {
     TaskFailure(of: allocation)?.sentence ?? "its tasks have ended"
   }
 
-  private mutating func explainNoNode() {
+  private func explainNoNode() {
     let evaluations = state.evaluations(ofJob: job.key)
     if evaluations.contains(where: { $0.value.status == .pending && $0.value.triggeredBy == .jobRegister }) {
       note(Trouble(.waiting, "the scheduler has not looked at it yet"))
@@ -196,17 +196,19 @@ struct GroupCensus {
 
   /// Why the scheduler last found no node, beginning with a colon; empty if that is forgotten.
   private var obstacle: String {
-    let evaluations = state.evaluations(ofJob: job.key).map(\.value).filter {
-      $0.status != .canceled && $0.failedTGAllocs[counts.name] != nil
+    let evaluations = state.evaluations(ofJob: job.key).filter {
+      $0.value.status != .canceled && $0.value.failedTGAllocs[counts.name] != nil
     }
-    let last: Evaluation? = evaluations.max { ($0.modifyIndex, $0.createIndex) < ($1.modifyIndex, $1.createIndex) }
-    guard let metric = last?.failedTGAllocs[counts.name] else { return "" }
+    let last: Shared<Evaluation>? = evaluations.max {
+      ($0.value.modifyIndex, $0.value.createIndex) < ($1.value.modifyIndex, $1.value.createIndex)
+    }
+    guard let metric = last?.value.failedTGAllocs[counts.name] else { return "" }
     return ": " + PlacementFailure(metric, job.spec.value, group: counts.name).sentence()
   }
 
   // MARK: The deployment
 
-  private mutating func judgeStandbys(_ all: [Shared<StoredAllocation>]) {
+  private func judgeStandbys(_ all: [Shared<StoredAllocation>]) {
     for standby in all.lazy.map(\.value) where standby.isStandby {
       guard let previous = state.allocation(standby.previousAllocation)?.value, !previous.isTerminal else { continue }
       let isRetried: Bool =
@@ -226,7 +228,7 @@ struct GroupCensus {
   }
 
   /// A rollout of templates is the cause of what else is wrong, so it has the last word.
-  private mutating func judge(_ turns: TemplateTurns) {
+  private func judge(_ turns: TemplateTurns) {
     guard let (text, haltedBy) = turns.progress else { return }
     isChanging = true
     let kind: Trouble.Kind = haltedBy == nil ? .rollout : .impaired
@@ -236,7 +238,7 @@ struct GroupCensus {
       of: haltedBy ?? graver?.allocation ?? .none)
   }
 
-  private mutating func judgeRollout(outdated: Int, queued: Int) {
+  private func judgeRollout(outdated: Int, queued: Int) {
     let isActive: Bool = deployment?.isActive == true
     if queued > 0, placed >= counts.wanted, isActive || outdated > 0 {
       let text: String = "version \(version ?? 0) cannot be placed" + obstacle

@@ -38,6 +38,11 @@ protocol StateTable: Sendable {
   static func printed(_ row: Row) -> any FieldValue
   /// What it prints in place of a secret row. By default nothing.
   static func printed(secretAt key: Key) -> String?
+
+  // No table implements these. As requirements, their defaults are compiled for each table's own types.
+  static func section(of reader: StateReader) -> any SnapshotSection
+  static func restore(_ bytes: [UInt8], _ range: Range<Int>, _ shared: SharedValues, into state: inout State)
+    throws(CodecError)
 }
 
 extension StateTable {
