@@ -188,7 +188,7 @@ extension HookContext {
     guard let role = service.meshRole, role.isProxy else { return nil }
     var text: Interpolation = groupEnvironment.interpolation
     // Paths are as the proxy's task sees them.
-    text.values.merge(["NOMAD_ALLOC_DIR": "/alloc", "NOMAD_TASK_DIR": "/local", "NOMAD_SECRETS_DIR": "/secrets"]) { $1 }
+    text.merge(["NOMAD_ALLOC_DIR": "/alloc", "NOMAD_TASK_DIR": "/local", "NOMAD_SECRETS_DIR": "/secrets"]) { $1 }
     let planner = ServicePlanner(plan: plan, nodeAddress: "", interpolations: ["": text])
     return try ProxyPlan(
       service, as: role, ports: plan.ports(visibleTo: nil), network: results.network, planner.interpolation(of: nil))

@@ -220,7 +220,7 @@ package struct ServicePlanner {
       "JOB": job, "TASKGROUP": plan.group.name, "TASK": task?.name ?? "",
       "BASE": [job, plan.group.name, task?.name].compactMap { $0 }.joined(separator: "-"),
     ]
-    text.values.merge(own) { known, _ in known }
+    text.merge(own) { known, _ in known }
     return text
   }
 

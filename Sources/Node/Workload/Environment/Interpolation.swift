@@ -5,21 +5,31 @@ package import Codec
 /// A name that nobody knows stays as it is written, so that a shell's own `${i}` in a script passes through.
 package struct Interpolation: Sendable {
   /// Values by full name: `attr.kernel.name`, `meta.rack`, `node.class`, `NOMAD_ALLOC_ID`, …
-  package var values: [String: String]
+  package var values: [String: String] { node.merging(own) { _, value in value } }
+  private var own: [String: String]
+  /// Kept apart, so that all tasks share one copy.
+  private let node: [String: String]
 
   /// Shared by all copies. Once it is spent, names stay as they are written and it has a `problem`.
   package let budget: InterpolationBudget
 
-  /// Makes one from values by full name.
-  package init(values: [String: String], budget: InterpolationBudget = InterpolationBudget()) {
-    (self.values, self.budget) = (values, budget)
+  /// Makes one from values by full name, which stand above those of `node`.
+  package init(
+    values: [String: String], node: [String: String] = [:], budget: InterpolationBudget = InterpolationBudget()
+  ) {
+    (own, self.node, self.budget) = (values, node, budget)
+  }
+
+  /// Adds values above the node's.
+  package mutating func merge(_ more: [String: String], uniquingKeysWith choose: (String, String) -> String) {
+    own.merge(more, uniquingKeysWith: choose)
   }
 
   /// Interpolates a path without using up `budget`, for whoever does so again and again. Nil if no file can have so long a path.
   package func path(_ text: String) -> String? {
-    let own: Interpolation = Interpolation(values: values, budget: InterpolationBudget(bytes: 4096))
-    let path: String = own(text)
-    return own.budget.problem == nil ? path : nil
+    let short: Interpolation = Interpolation(values: own, node: node, budget: InterpolationBudget(bytes: 4096))
+    let path: String = short(text)
+    return short.budget.problem == nil ? path : nil
   }
 
   /// `text` with every known `${name}` replaced. Replacements are not looked into again: a value cannot inject names.
@@ -46,7 +56,7 @@ package struct Interpolation: Sendable {
 
   /// A port's label or a meta key may be written as in the job, with a dash where the variable's name has `_`.
   private func value(of name: String) -> String? {
-    values[name] ?? (name.hasPrefix("NOMAD_") ? values[TaskEnvironment.cleaned(name)] : nil)
+    own[name] ?? node[name] ?? (name.hasPrefix("NOMAD_") ? own[TaskEnvironment.cleaned(name)] : nil)
   }
 
   /// The full names that `text` asks for, known or not.

@@ -83,34 +83,37 @@ package struct TaskEnvironment: Sendable {
   package init(_ input: TaskEnvironmentInput, node nodeValues: [String: String]) {
     let budget: InterpolationBudget = InterpolationBudget()
     var own: [String: String] = input.gang
+    own.reserveCapacity(40)
     for (name, value) in Self.fixed(input) { own[name] = value }
     for (label, port) in input.portMap { own[Self.cleaned("NOMAD_PORT_" + label)] = String(port) }
     for port in input.ports { Self.add(port, to: &own) }
     // Whoever dispatches a job chooses its meta, so meta can't name the job's `env` or the host's variables.
-    let runtime = nodeValues.merging(own) { _, variable in variable }
-    let withMeta = runtime.merging(Self.meta(input.meta, runtime, budget)) { _, meta in meta }
-    own.merge(Self.meta(input.meta, withMeta, budget)) { _, meta in meta }
+    func meta(given values: [String: String]) -> [String: String] {
+      Self.meta(input.meta, Interpolation(values: values, node: nodeValues, budget: budget))
+    }
+    let withMeta: [String: String] = own.merging(meta(given: own)) { _, meta in meta }
+    own.merge(meta(given: withMeta)) { _, meta in meta }
     if !input.upstreams.isEmpty {
-      let text = Interpolation(values: nodeValues.merging(own) { _, variable in variable }, budget: budget)
+      let text = Interpolation(values: own, node: nodeValues, budget: budget)
       for upstream in input.upstreams { Self.add(upstream, text, to: &own) }
     }
-    var all = input.base.merging(own) { _, variable in variable }
+    var all = own.merging(input.base) { variable, _ in variable }
     // Nor can meta name a secret.
     let node = nodeValues.merging(input.secrets) { _, secret in secret }
-    let first = Interpolation(values: node.merging(all) { _, variable in variable }, budget: budget)
+    let first = Interpolation(values: all, node: node, budget: budget)
     // A name such as `my-var` is passed as written, and also as `my_var`, which a shell can read.
     let named = input.user.sorted { $0.key < $1.key }.map { (name: first($0.key), value: first($0.value)) }
     for (name, value) in named where !name.isEmpty { all[Self.cleaned(name)] = value }
     for (name, value) in named where JobTask.isVariableName(name) { all[name] = value }
     variables = all
-    interpolation = Interpolation(values: node.merging(all) { _, variable in variable }, budget: budget)
+    interpolation = Interpolation(values: all, node: node, budget: budget)
   }
 
   /// The same with more variables, which stand above those of the same name.
   package func adding(_ more: [String: String]) -> TaskEnvironment {
     var result = self
     result.variables.merge(more) { _, new in new }
-    result.interpolation.values.merge(more) { _, new in new }
+    result.interpolation.merge(more) { _, new in new }
     return result
   }
 
@@ -122,10 +125,7 @@ package struct TaskEnvironment: Sendable {
   }
 
   /// The `NOMAD_META_*` variables: each key as it is written, and in upper case unless another key is written so.
-  private static func meta(_ meta: [String: String], _ values: [String: String], _ budget: InterpolationBudget)
-    -> [String: String]
-  {
-    let interpolation = Interpolation(values: values, budget: budget)
+  private static func meta(_ meta: [String: String], _ interpolation: Interpolation) -> [String: String] {
     let pairs = meta.sorted { $0.key < $1.key }.map { (key: $0.key, value: interpolation($0.value)) }
     var variables: [String: String] = [:]
     for (key, value) in pairs { variables[cleaned("NOMAD_META_" + key.uppercased())] = value }
