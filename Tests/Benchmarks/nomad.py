@@ -39,8 +39,11 @@ def settle(agent: Agent) -> None:
 def idle(agent: Agent) -> Figures:
     """The memory of an agent without jobs."""
     time.sleep(2)
+    early: float = agent.pss_megabytes()
+    time.sleep(IDLE_SECONDS)
     return {
-        "idle server and client, MB PSS": agent.pss_megabytes(),
+        "server and client 2 s after their start, MB PSS": early,
+        f"after {IDLE_SECONDS} idle seconds more, MB PSS": agent.pss_megabytes(),
         "of which anonymous (not the program's file), MB": agent.pss_megabytes("Pss_Anon"),
     }
 
