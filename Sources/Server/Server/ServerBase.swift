@@ -70,7 +70,7 @@ extension Subsystem {
 
   // MARK: reading
 
-  /// The state as it is durable, for reading on any thread.
+  /// The state as it is durable, for reading on any thread. A copy keeps every row that is replaced later: hold none across a long wait.
   public var reader: StateReader { core.committed.reader }
   /// The server's clock.
   public var now: Timestamp { base.clock() }
@@ -88,16 +88,27 @@ extension Subsystem {
     let end = ContinuousClock.now + .nanoseconds(max(0, (deadline - now).count))
     while true {
       let generation = watches.generation
-      let current = reader
-      if isNews(current) || ContinuousClock.now >= end || Task.isCancelled { return current }
+      if case let current = reader, isNews(current) || ContinuousClock.now >= end || Task.isCancelled { return current }
       await withTimeout(end - .now) { await watches.wait(for: keys, since: generation) }
     }
   }
 
-  /// Waits until `table` is not as in `state` any more.
-  func waitForChange(of table: Table, since state: StateReader, for limit: Nanoseconds = .hours(1)) async {
-    _ = await reader(watching: [.table(table)], deadline: now + limit) {
-      $0.index(of: table) != state.index(of: table) || $0.restoredAt != state.restoredAt
-    }
+  /// What `waitForChange` compares with. Take it before reading the table.
+  func mark(of table: Table) -> TableMark { TableMark(table, in: reader) }
+
+  /// Waits until a table is not as at `mark` any more.
+  func waitForChange(since mark: TableMark, for limit: Nanoseconds = .hours(1)) async {
+    _ = await reader(watching: [.table(mark.table)], deadline: now + limit) { TableMark(mark.table, in: $0) != mark }
+  }
+}
+
+/// A version of a table, without its rows.
+struct TableMark: Equatable {
+  let table: Table
+  private let index: UInt64
+  private let restoredAt: UInt64
+
+  init(_ table: Table, in state: StateReader) {
+    (self.table, index, restoredAt) = (table, state.index(of: table), state.restoredAt)
   }
 }

@@ -13,19 +13,29 @@ struct NodeFeeds {
     let namespaces: [Namespace]
   }
 
+  /// An open stream. It may last for months, so it has no copy of the state.
+  struct Feed: Sendable {
+    let token: UInt64
+    let restoredAt: UInt64
+    let rules: NamespaceRulesSender
+    /// The first has all of the node's allocations.
+    let deltas: AsyncStream<Delta>
+  }
+
   /// Changes that may wait for a client. With more its stream ends: with the next one it gets everything that is its own.
   private static let waitingDeltas = 4096
 
   private var feeds: [Identifier: [UInt64: AsyncStream<Delta>.Continuation]] = [:]
   private var nextToken: UInt64 = 0
 
-  /// A stream of what changes for `node` from now on.
-  mutating func open(_ node: Identifier) -> (token: UInt64, stream: AsyncStream<Delta>) {
+  /// A stream of what `node` has in `state`, and of what changes from then on.
+  mutating func open(_ node: Identifier, in state: StateReader) -> Feed {
     nextToken += 1
     let (stream, continuation) = AsyncStream.makeStream(
       of: Delta.self, bufferingPolicy: .bufferingOldest(Self.waitingDeltas))
     feeds[node, default: [:]][nextToken] = continuation
-    return (nextToken, stream)
+    continuation.yield(Delta(index: state.index, changed: state.allocations(onNode: node), removed: [], namespaces: []))
+    return Feed(token: nextToken, restoredAt: state.restoredAt, rules: NamespaceRulesSender(state), deltas: stream)
   }
 
   mutating func close(_ node: Identifier, token: UInt64) {

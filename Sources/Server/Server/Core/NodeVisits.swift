@@ -44,9 +44,8 @@ extension ServerCore {
   func node(_ id: Identifier) -> Node? { replica.state.reader.node(id)?.value }
 
   /// Opens a node's stream: what it has now, and everything that changes from then on.
-  func openFeed(_ node: Identifier) -> (reader: StateReader, token: UInt64, stream: AsyncStream<NodeFeeds.Delta>) {
-    let (token, stream) = feeds.open(node)
-    return (committed.reader, token, stream)
+  func openFeed(_ node: Identifier) -> NodeFeeds.Feed {
+    feeds.open(node, in: committed.reader)
   }
 
   /// Closes what `openFeed` opened.

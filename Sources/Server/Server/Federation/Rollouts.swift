@@ -45,16 +45,22 @@ struct Rollouts: Subsystem {
 
   func keepRollingOut() async {
     while !Task.isCancelled {
-      let state: StateReader = reader
-      let active: [Deployment] = state.deployments.compactMap {
-        $0.value.value.isMultiregion && $0.value.value.isActive ? $0.value.value : nil
-      }
-      if !active.isEmpty { await advance(active, in: state) }
+      let mark: TableMark = mark(of: .deployments)
+      let hasActive: Bool = await advanceActive(in: reader)
       // Other regions tell of no change, so they are asked while a rollout lasts. The pause also bounds how often a busy region's
       // deployments are searched.
       await sleep(for: Self.rolloutInterval)
-      if active.isEmpty { await waitForChange(of: .deployments, since: state) }
+      if !hasActive { await waitForChange(since: mark) }
     }
+  }
+
+  /// - Returns: whether a rollout is active.
+  private func advanceActive(in state: StateReader) async -> Bool {
+    let active: [Deployment] = state.deployments.compactMap {
+      $0.value.value.isMultiregion && $0.value.value.isActive ? $0.value.value : nil
+    }
+    if !active.isEmpty { await advance(active, in: state) }
+    return !active.isEmpty
   }
 
   private func advance(_ deployments: [Deployment], in state: StateReader) async {

@@ -63,8 +63,8 @@ extension MeshEndpoints {
   /// The leader's work. Authorities age with the wall clock, which may be set; a cluster without one is left alone.
   func keepMeshAuthorities() async {
     repeat {
-      let state: StateReader = reader
-      if state.meshAuthoritiesByAge.isEmpty { await waitForChange(of: .meshAuthorities, since: state) }
+      let mark: TableMark = mark(of: .meshAuthorities)
+      if reader.meshAuthoritiesByAge.isEmpty { await waitForChange(since: mark) }
       if !Task.isCancelled { await maintainMeshAuthorities() }
     } while await sleep(for: .seconds(1))
   }

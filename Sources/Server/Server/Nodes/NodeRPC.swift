@@ -58,36 +58,33 @@ struct NodeRPC: Subsystem {
     }
     _ = try await authenticated(watch.nodeID, watch.secretID)
     clients.remember(request.connection, for: watch.nodeID)
-    let (reader, token, deltas) = await core.openFeed(watch.nodeID)
+    let feed: NodeFeeds.Feed = await core.openFeed(watch.nodeID)
     do {
-      try await feed(stream, watch, reader, deltas, request.metrics)
+      try await send(feed, on: stream, watch, request.metrics)
     } catch {
-      await core.closeFeed(watch.nodeID, token: token)
+      await core.closeFeed(watch.nodeID, token: feed.token)
       throw error
     }
-    await core.closeFeed(watch.nodeID, token: token)
+    await core.closeFeed(watch.nodeID, token: feed.token)
   }
 
-  private func feed(
-    _ stream: RPCStream, _ watch: NodeWatchAllocationsRequest, _ reader: StateReader,
-    _ deltas: AsyncStream<NodeFeeds.Delta>, _ metrics: RequestMetrics?
+  private func send(
+    _ feed: NodeFeeds.Feed, on stream: RPCStream, _ watch: NodeWatchAllocationsRequest, _ metrics: RequestMetrics?
   ) async throws {
     var sender = SharedJobSender(isAccepted: watch.acceptsSharedJobs)
-    var began: Int64 = Metrics.now
-    var first = sender.message(for: reader.allocations(onNode: watch.nodeID))
-    first.index = reader.index
-    (first.isComplete, first.restoredAt) = (true, reader.restoredAt)
-    var rules: NamespaceRulesSender = NamespaceRulesSender(reader)
-    rules.add(to: &first)
-    try await stream.write(ClientRPC.frame(first))
-    metrics?.record(since: began, by: self)
-    for await delta in deltas {
-      began = Metrics.now
+    var rules: NamespaceRulesSender = feed.rules
+    var isFirst: Bool = true
+    for await delta in feed.deltas {
+      let began: Int64 = Metrics.now
       var message = sender.message(for: delta.changed)
       message.index = delta.index
       message.removed = delta.removed
       rules.add(to: &message, written: delta.namespaces)
-      if delta.changed.isEmpty, delta.removed.isEmpty, message.namespaces.isEmpty { continue }
+      if exchange(&isFirst, with: false) {
+        (message.isComplete, message.restoredAt) = (true, feed.restoredAt)
+      } else if delta.changed.isEmpty, delta.removed.isEmpty, message.namespaces.isEmpty {
+        continue
+      }
       try await stream.write(ClientRPC.frame(message))
       metrics?.record(since: began, by: self)
     }
@@ -205,9 +202,7 @@ struct NodeRPC: Subsystem {
     var response = NodeServicesResponse()
     response.index = index(state)
     if namesAll {
-      for (key, _) in state.services where key.namespace == request.namespace {
-        response.services.append(state.stub(ofService: key))
-      }
+      response.services = state.serviceKeys(inNamespace: request.namespace).map { state.stub(ofService: $0) }
     } else {
       response.registrations = state.registrations(ofService: key)
     }

@@ -14,8 +14,8 @@ extension CSIEndpoints {
     let busy = BusyVolumes()
     await withDiscardingTaskGroup { group in
       while !Task.isCancelled {
-        let state: StateReader = reader
-        let waiting = Set(state.csiClaims.lazy.filter { $0.value.value.controllerOperation != nil }.map(\.key.volume))
+        let mark: TableMark = mark(of: .csiClaims)
+        let waiting = Set(reader.csiClaims.lazy.filter { $0.value.value.controllerOperation != nil }.map(\.key.volume))
         for volume in waiting where busy.keys.withLock({ $0.insert(volume).inserted }) {
           group.addTask {
             // Looking and leaving under one lock, so that a claim that comes in between finds a task or gets a new one.
@@ -25,7 +25,7 @@ extension CSIEndpoints {
               && busy.keys.withLock({ !reader.waitingClaims(on: volume).isEmpty || $0.remove(volume) == nil })
           }
         }
-        await waitForChange(of: .csiClaims, since: state)
+        await waitForChange(since: mark)
       }
     }
   }
@@ -43,7 +43,8 @@ extension CSIEndpoints {
       }
       guard let next = waiting.map({ retries[$0.step]?.due ?? now }).min() else { return }
       guard let (claim, step) = waiting.first(where: { retries[$0.step]?.due ?? now <= now }) else {
-        await waitForChange(of: .csiClaims, since: state, for: Nanoseconds(Int64((next - now) / .nanoseconds(1))))
+        await waitForChange(
+          since: TableMark(.csiClaims, in: state), for: Nanoseconds(Int64((next - now) / .nanoseconds(1))))
         continue
       }
       let response: CSIPluginResponse = await callController(for: claim, in: state)
