@@ -7,6 +7,8 @@ public struct AllocationUpdateBatch {
   private var payload = AllocationClientUpdates()
   /// Jobs that need an evaluation.
   private var jobs: [JobKey: EvaluationTrigger] = [:]
+  /// Where in `payload` the numbered report of each allocation is.
+  private var positions: [Identifier: Int] = [:]
 
   /// Nobody has spoken.
   public init() {}
@@ -20,18 +22,22 @@ public struct AllocationUpdateBatch {
   public mutating func add(_ changes: [AllocationStatusChange], from node: Identifier, _ state: StateReader) {
     for change in changes {
       guard let allocation = state.allocation(change.id)?.value, allocation.nodeID == node else { continue }
-      payload.updates.append(change)
+      guard !change.precedes(allocation.reportSequence), insert(change) else { continue }
+
+      let cause: EndCause? = allocation.endCause(after: change)
       let ended = [.failed, .complete, .lost].contains(change.clientStatus) && !allocation.isClientTerminal
       let unhealthy = change.deploymentStatus?.healthy == false && allocation.deploymentStatus?.healthy != false
       // Heard of again: somebody may run in its place.
       let isBack = allocation.clientStatus == .unknown && change.clientStatus != .unknown
       // A gang starts again when the last of its members has stopped, and stops when one is out of time.
       let movesGang: Bool =
-        ended && (allocation.isServerTerminal || change.clientDescription == Allocation.outOfTime)
+        ended && (allocation.isServerTerminal || cause == .timedOut)
         && state.job(allocation.jobKey).map { $0.spec.value.gang == true && !$0.isStopped } == true
-      if unhealthy || movesGang || ended && Self.needsAnother(allocation, change.clientStatus) {
+      if unhealthy || movesGang || ended && Self.needsAnother(allocation, cause) {
         jobs[allocation.jobKey] = .allocFailure
       } else if ended, jobs[allocation.jobKey] == nil, Self.waits(allocation, state) {
+        jobs[allocation.jobKey] = .queuedAllocs
+      } else if cause == .succeeded, jobs[allocation.jobKey] == nil, Self.awaitsReplacement(allocation, state) {
         jobs[allocation.jobKey] = .queuedAllocs
       } else if isBack, jobs[allocation.jobKey] == nil {
         jobs[allocation.jobKey] = .reconnect
@@ -39,6 +45,23 @@ public struct AllocationUpdateBatch {
         jobs[allocation.jobKey] = .rollingUpdate
       }
     }
+  }
+
+  /// Of an allocation's numbered reports only the newest stays. Each leaves out what equals the stored state, so the newer
+  /// could not undo what the older changes.
+  /// - Returns: false if a newer one is here already.
+  private mutating func insert(_ change: AllocationStatusChange) -> Bool {
+    if change.sequence != 0 {
+      if let position = positions[change.id] {
+        if change.precedes(payload.updates[position].sequence) { return false }
+        payload.updates[position] = change
+        return true
+      }
+      positions[change.id] = payload.updates.count
+    }
+
+    payload.updates.append(change)
+    return true
   }
 
   /// The changes, with one evaluation for each job that needs it.
@@ -66,12 +89,18 @@ public struct AllocationUpdateBatch {
   }
 
   /// Whether something is to run where an allocation has ended: it was wanted, and has not done what it was for.
-  private static func needsAnother(_ allocation: StoredAllocation, _ status: AllocationClientStatus) -> Bool {
+  private static func needsAnother(_ allocation: StoredAllocation, _ cause: EndCause?) -> Bool {
     guard allocation.desiredStatus == .run else { return false }
     switch allocation.job.value.type {
-    case .batch, .sysbatch: return status != .complete
+    case .batch, .sysbatch: return cause?.concludesBatchWork != true
     default: return true
     }
+  }
+
+  /// Whether a stopped allocation's replacement may still be queued, which its success makes needless.
+  private static func awaitsReplacement(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
+    allocation.isServerTerminal && !allocation.hasSucceeded
+      && state.evaluations(ofJob: allocation.jobKey).contains { $0.value.status == .blocked }
   }
 
   /// Whether a job has more to place than it found room for. A batch job waits for its turn in the queue instead.

@@ -29,8 +29,8 @@ extension Replica {
   mutating func enqueue(_ entry: LogEntry, token: UInt64?, at instant: Instant) -> ProposalFailure? {
     if let failure = proposalFailure { return failure }
     var entry = entry
-    if formatFailure(entry) != nil {
-      entry = entry.withoutOptionalFields
+    if case .unreadable(_, let common, _)? = formatFailure(entry) {
+      entry = entry.withoutOptionalFields(newerThan: common)
       if let failure = formatFailure(entry) { return failure }
     }
     let bytes = entry.encoded(at: instant.wall)

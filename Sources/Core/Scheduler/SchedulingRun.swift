@@ -89,6 +89,7 @@ struct SchedulingRun {
     change.id = allocation.value.id
     change.desiredStatus = .stop
     change.desiredDescription = reason.text
+    change.stopReason = reason
     // One that has ended keeps the status that its client reported.
     if !allocation.value.isClientTerminal { change.clientStatus = reason.clientStatus }
     plan.changes.append(change)

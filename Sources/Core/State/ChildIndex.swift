@@ -71,6 +71,23 @@ extension StateReader {
       .max { ($0.spec.value.createIndex ?? 0) < ($1.spec.value.createIndex ?? 0) }
   }
 
+  /// The jobs launched from `parent` that were unfinished at some time after a log index. It visits them all.
+  public func children(of parent: JobKey, unfinishedAfter index: UInt64) -> [StoredJob] {
+    (jobsByParent[parent] ?? OrderedTable()).compactMap { name, _ in
+      guard let child = jobs[JobKey(parent.namespace, name.text)] else { return nil }
+      return wasUnfinished(child, after: index) ? child : nil
+    }
+  }
+
+  private func wasUnfinished(_ job: StoredJob, after index: UInt64) -> Bool {
+    if job.status != .dead || job.spec.value.createIndex ?? 0 > index { return true }
+    if job.modifyIndex <= index { return false }
+
+    // A finished job also changes when it is stopped or evaluated. It was unfinished only if it still ran, or waited to.
+    return allocations(ofJob: job.key).contains { $0.value.modifyIndex > index }
+      || evaluations(ofJob: job.key).contains { $0.value.createIndex <= index && $0.value.modifyIndex > index }
+  }
+
   /// The job that was dispatched from `parent` with an idempotency token.
   public func child(of parent: JobKey, withToken token: String) -> StoredJob? {
     childIndexes[parent]?.byToken[Name(token)].flatMap { jobs[JobKey(parent.namespace, $0)] }

@@ -11,6 +11,8 @@ public struct DependencyProgress: Record {
   public var failed: [String: String] = [:]
   /// The version that keeps running until the job's own block is met.
   public var precedingVersion: UInt64?
+  /// The log index at which failed blocks were last tried again.
+  public var retryIndex: UInt64?
 
   /// Every field at its default.
   public init() {}
@@ -21,6 +23,7 @@ public struct DependencyProgress: Record {
     v.field(2, "Released", &released)
     v.field(3, "Failed", &failed)
     v.field(4, "PrecedingVersion", &precedingVersion)
+    v.field(5, "RetryIndex", &retryIndex)
   }
 
   /// What the job's own block is known by.
@@ -28,6 +31,13 @@ public struct DependencyProgress: Record {
 }
 
 extension StoredJob {
+  /// The log index at which the current version began to wait for its dependencies.
+  public func waitStart(given progress: DependencyProgress) -> UInt64 {
+    if let retry = progress.retryIndex { return retry }
+    let scaled: ArraySlice<Version> = versions.dropFirst().prefix { spec.value.onlyScalesService($0.spec.value) }
+    return (scaled.last?.spec ?? spec).value.jobModifyIndex ?? 0
+  }
+
   /// Whether the job's own `dependency` block keeps its current version from starting.
   public var isHeldByDependency: Bool {
     spec.value.dependency != nil && dependencies.map { $0.value.released[DependencyProgress.wholeJob] == nil } == true
@@ -38,13 +48,7 @@ extension State {
   /// What a new version begins with; nil if it waits for nothing.
   func dependencyProgress(of spec: Job, after old: StoredJob?) -> Shared<DependencyProgress>? {
     guard spec.hasDependencies, spec.stop != true, !spec.launchesChildren else { return nil }
-    func withoutCounts(_ job: Job) -> Job {
-      var job: Job = Self.withoutServersFields(job)
-      for index in job.taskGroups.indices { job.taskGroups[index].count = nil }
-      return job
-    }
-    // Scaling a service starts nothing new.
-    if spec.isLongRunning, let old, withoutCounts(old.spec.value) == withoutCounts(spec) { return old.dependencies }
+    if let old, spec.onlyScalesService(old.spec.value) { return old.dependencies }
     var progress: DependencyProgress = DependencyProgress()
     progress.since = reader.time
     if spec.dependency != nil, let old {
@@ -52,5 +56,16 @@ extension State {
         old.isHeldByDependency ? old.dependencies?.value.precedingVersion : old.spec.value.version
     }
     return Shared(progress)
+  }
+}
+
+extension Job {
+  /// Scaling a service starts nothing new, so its wait goes on.
+  fileprivate func onlyScalesService(_ earlier: Job) -> Bool { isLongRunning && withoutCounts == earlier.withoutCounts }
+
+  private var withoutCounts: Job {
+    var job: Job = State.withoutServersFields(self)
+    for index in job.taskGroups.indices { job.taskGroups[index].count = nil }
+    return job
   }
 }

@@ -64,47 +64,15 @@ public enum LogEntry: Sendable, Equatable {
   /// - 1: entry kinds 0 to 28.
   /// - 2: a Raft configuration can name servers that were removed. Release 0.1 reads up to this format.
   /// - 3: a stopped job keeps its source; a transition can have `migrateDisablePlacement`. Release 0.2 reads up to this format.
-  /// - 4: all that release 0.2 cannot store.
-  public static let newestFormat: UInt8 = 4
+  /// - 4: all that release 0.2 cannot store. Release 0.3 reads up to this format.
+  /// - 5: codes for why allocations and deployments end, the order of reports, and when a dependency was tried again.
+  public static let newestFormat: UInt8 = 5
 
   /// The number that the log stores for this case.
   public var kind: UInt8 { identity.kind }
 
   /// The oldest log format whose readers can apply this entry.
   public var format: UInt8 { identity.format }
-
-  /// The entry without the optional fields that need a newer format. A leader writes this while some server does not read it, so
-  /// that jobs can be stopped and nodes drained during an upgrade and all servers still reach the same state.
-  public var withoutOptionalFields: LogEntry {
-    switch self {
-    case .jobDeregistration(var value):
-      value.keepsSubmission = false
-      return .jobDeregistration(value)
-    case .allocationClientUpdates(var value):
-      for place in value.updates.indices { value.updates[place].condition = nil }
-      return .allocationClientUpdates(value)
-    case .allocationTransitions(var value):
-      value.transition.migrateDisablePlacement = nil
-      value.transition.prepare = nil
-      return .allocationTransitions(value)
-    case .planResult(var value):
-      value.gangVariables = [:]
-      return .planResult(value)
-    case .nodePoolUpsert(var value):
-      for place in value.pools.indices { value.pools[place].nodeIdentityTTL = .zero }
-      return .nodePoolUpsert(value)
-    case .variableChange(var value):
-      value.keepsModifyIndex = false
-      return .variableChange(value)
-    case .deploymentStatusUpdates(var value):
-      for place in value.updates.indices { value.updates[place].failures = [] }
-      return .deploymentStatusUpdates(value)
-    case .deploymentHealth(var value):
-      value.update?.failures = []
-      return .deploymentHealth(value)
-    default: return self
-    }
-  }
 
   /// A kind's number is never reused. A new kind needs a format that no release has read before: raise `newestFormat`. So does
   /// a new field that an older server must not ignore: name the newer format when the payload has that field.
@@ -125,14 +93,18 @@ public enum LogEntry: Sendable, Equatable {
     case .nodeEligibilityUpdate: (kind: 8, format: 1)
     case .nodeDrainUpdate: (kind: 9, format: 1)
     case .evaluationUpdate: (kind: 10, format: 1)
+    case .planResult(let value) where value.needsFormat5: (kind: 11, format: 5)
     case .planResult(let value) where value.dependencies != nil || !value.gangVariables.isEmpty: (kind: 11, format: 4)
     case .planResult(let value): (kind: 11, format: value.placements.contains(where: \.isStandby) ? 4 : 1)
     case .templateOrders: (kind: 79, format: 4)
+    case .allocationClientUpdates(let value) where value.updates.contains(where: \.needsFormat5): (kind: 12, format: 5)
     case .allocationClientUpdates(let value): (kind: 12, format: value.updates.contains { $0.condition != nil } ? 4 : 1)
     case .allocationTransitions(let value) where value.transition.prepare != nil: (kind: 13, format: 4)
     case .allocationTransitions(let value): (kind: 13, format: value.transition.migrateDisablePlacement == nil ? 1 : 3)
+    case .deploymentStatusUpdates(let value) where value.updates.contains(where: \.needsFormat5): (kind: 14, format: 5)
     case .deploymentStatusUpdates(let value): (kind: 14, format: value.updates.allSatisfy(\.failures.isEmpty) ? 1 : 4)
     case .deploymentPromotion: (kind: 15, format: 1)
+    case .deploymentHealth(let value) where value.update?.needsFormat5 == true: (kind: 16, format: 5)
     case .deploymentHealth(let value): (kind: 16, format: value.update?.failures.isEmpty == false ? 4 : 1)
     case .hostVolumeChange: (kind: 66, format: 3)
     case .namespaceUpsert(let value): (kind: 17, format: value.namespaces.contains(where: \.hasLimits) ? 4 : 1)

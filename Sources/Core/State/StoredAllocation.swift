@@ -52,9 +52,15 @@ public struct StoredAllocation: Sendable {
   public internal(set) var oversubscribesMemory = false
   /// Its node only prepares it, and `previousAllocation` keeps running. It stays true for one that ends like that.
   public internal(set) var isStandby: Bool = false
+  /// What its node said of its end, if it sent a code. Decisions read `endCause`.
+  var reportedEndCause: EndCause?
+  /// Why the servers stopped it, if the plan had a code. Decisions read `stopReason`.
+  var plannedStopReason: StopReason?
   /// The score of its node in millionths, where none had to be chosen; -1 where `metric` has the scores. (An optional would
   /// take eight bytes more.)
   var nodeScore: Int32 = -1
+  /// The highest `sequence` among the reports that were applied; 0 if none had one.
+  public internal(set) var reportSequence: UInt64 = 0
   /// Log index of its placement.
   public internal(set) var createIndex: UInt64 = 0
   /// Log index of its last change from either side.
@@ -219,6 +225,7 @@ public struct StoredAllocation: Sendable {
     result.desiredTransition = desiredTransition
     result.clientStatus = clientStatus
     result.clientDescription = clientDescription
+    result.endCause = endCause
     result.taskStates = taskStates
     result.allocStates = allocStates
     result.previousAllocation = previousAllocation

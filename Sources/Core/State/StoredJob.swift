@@ -103,7 +103,7 @@ public struct JobActivity: Equatable, Sendable {
     public internal(set) var starting: Int32 = 0
     /// Running.
     public internal(set) var running: Int32 = 0
-    /// Ended with success.
+    /// Ended without a failure. As in Nomad, this includes work that was stopped.
     public internal(set) var complete: Int32 = 0
     /// Ended with failure.
     public internal(set) var failed: Int32 = 0

@@ -239,10 +239,10 @@ package struct AllocationMachine: Sendable {
     if machines.allSatisfy(\.isDead) {
       if machines.isEmpty { return (.pending, "No tasks have started") }
       if isStandby {
-        return failed ? (.failed, "Failed to prepare") : (.complete, "The allocation was stopped before it began")
+        return failed ? (.failed, LegacyText.failedToPrepare) : (.complete, LegacyText.stoppedBeforeStart)
       }
       if failed { return (.failed, "Failed tasks") }
-      return (.complete, ranOutOfTime ? Allocation.outOfTime : "All tasks have completed")
+      return (.complete, ranOutOfTime ? LegacyText.outOfTime : "All tasks have completed")
     }
     if failed || machines.contains(where: { $0.isRunning || $0.mayHaveProcess && $0.attempt > 0 && $0.killAsked }) {
       return (.running, "Tasks are running")
@@ -250,9 +250,6 @@ package struct AllocationMachine: Sendable {
     if machines.contains(where: { !$0.state.startedAt.isZero }) { return (.running, "Tasks are running") }
     return (.pending, "No tasks have started")
   }
-
-  /// Whether all main tasks have ended: what is left only cleans up after them.
-  package var hasDoneItsWork: Bool { members.values.allSatisfy { $0.stage != .main || $0.machine.isDead } }
 
   /// The tasks that its health depends on. A poststart task counts until it has done its work.
   package var watchedTasks: [TaskMachine] {

@@ -21,6 +21,7 @@ package struct TaskLocalState: Record {
   var isUnhealthy = false
   var groupHasWaited = false
   var isPausing: Bool = false
+  var finishedBeforeKill: Bool = false
   /// The driver's handle of the attempt that runs.
   package var handle: TaskHandle?
   /// By the hook's name.
@@ -41,6 +42,12 @@ package struct TaskLocalState: Record {
     let waiting: TaskMachine.Phase = state.startedAt.isZero ? .waiting : .backingOff
     phase = (state.state == .dead ? .dead : state.state == .running ? .running : waiting).rawValue
     attempt = state.startedAt.isZero ? 0 : 1
+
+    // A task that ended by itself has its exit as the last step of its life.
+    let steps: [TaskEventType] = [.terminated, .killed, .restarting]
+    let lastStep: TaskEventType? = state.events.last { steps.contains($0.type) }?.type
+    killAsked =
+      state.state == .dead && !state.failed && (lastStep == .killed || lastStep == .restarting || attempt == 0)
   }
 
   package init(_ machine: TaskMachine) {
@@ -56,6 +63,7 @@ package struct TaskLocalState: Record {
     isUnhealthy = machine.isUnhealthy
     groupHasWaited = machine.groupHasWaited
     isPausing = machine.isPausing
+    finishedBeforeKill = machine.finishedBeforeKill
   }
 
   package mutating func visit<V: FieldVisitor>(_ v: inout V) {
@@ -73,6 +81,7 @@ package struct TaskLocalState: Record {
     v.field(12, "GroupHasWaited", &groupHasWaited)
     v.field(14, "IsPausing", &isPausing)
     v.field(16, "HookStates", &hookStates)
+    v.field(20, "FinishedBeforeKill", &finishedBeforeKill)
     v.field(30, "Handle", &handle)
   }
 
@@ -91,6 +100,7 @@ package struct TaskLocalState: Record {
     machine.isUnhealthy = isUnhealthy
     machine.groupHasWaited = groupHasWaited
     machine.isPausing = isPausing
+    machine.finishedBeforeKill = finishedBeforeKill
     machine.state = state
   }
 }
@@ -109,8 +119,6 @@ package struct AllocationLocalState: Record {
   package var firstUserID = 0
   /// The first host id of its high range; 0 for none.
   package var firstHighUserID: Int = 0
-  /// It was stopped before its tasks had ended by themselves.
-  package var wasBrokenOff = false
   /// When `max_run_duration` began to count, on the wall clock.
   package var begunAt: Timestamp = Timestamp(nanoseconds: 0)
   package var ranOutOfTime: Bool = false
@@ -127,7 +135,7 @@ package struct AllocationLocalState: Record {
     v.field(5, "HealthDecidedAt", &healthDecidedAt)
     v.field(6, "HealthDeadline", &healthDeadline)
     v.field(7, "FirstUserID", &firstUserID)
-    v.field(8, "WasBrokenOff", &wasBrokenOff)
+    // Releases up to 0.3 have used tag 8.
     v.field(9, "BegunAt", &begunAt)
     v.field(10, "RanOutOfTime", &ranOutOfTime)
     v.field(11, "HookStates", &hookStates)

@@ -10,8 +10,6 @@ extension TaskEvent {
     TaskEvent(type, time: time.nanoseconds, message: text, details: details)
   }
 
-  package static let userRestartReason: String = "User requested task to restart"
-
   package static func received(at time: Timestamp) -> TaskEvent { make(.received, time, "Task received by client") }
 
   package static func settingUp(at time: Timestamp) -> TaskEvent {

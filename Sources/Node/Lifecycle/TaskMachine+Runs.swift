@@ -41,7 +41,7 @@ extension TaskMachine {
     (run.peakMemoryBytes, run.memoryLimitBytes) = (exit.usage.peakMemoryBytes, exit.usage.memoryLimitBytes)
     run.cpuTime = Nanoseconds(Int64(clamping: exit.usage.cpuNanoseconds))
     let isAtFault: Bool = (killAsked && killFails) || isUnhealthy
-    let wasAsked: Bool = killAsked || restartAsked || isPausing
+    let wasAsked: Bool = (killAsked || restartAsked || isPausing) && !finishesBeforeKill(exit)
     let outcome: RunOutcome =
       if exit.outOfMemory {
         exit.usage.wasHostShortOfMemory ? .hostMemory : .memoryLimit

@@ -82,6 +82,10 @@ package struct TaskMachine: Sendable {
   /// The task is to end for good; decided before or while it runs.
   package internal(set) var killAsked = false
   var killFails = false
+  /// It was to be killed, but had done its work before it was signalled.
+  var finishedBeforeKill: Bool = false
+  /// Its process is known to have exited unsignalled, and the exit is not handled yet.
+  private var hasExitedUnsignalled: Bool = false
   /// The group's shutdown delay has passed, for this task or for one that was ended before it.
   var groupHasWaited = false
   /// After the next exit the task starts again at once.
@@ -126,6 +130,21 @@ package struct TaskMachine: Sendable {
     case .starting, .running, .shutdownDelay, .killing, .forceKilling: true
     case .waiting, .settingUp, .backingOff, .paused, .dead: false
     }
+  }
+
+  /// Whether it ran to its own end with status 0.
+  package var hasSucceeded: Bool { isDead && !hasFailed && !wasCutShort }
+  var wasCutShort: Bool { killAsked && !finishedBeforeKill }
+
+  private var wasSignalled: Bool { (phase == .killing || phase == .forceKilling) && !hasExitedUnsignalled }
+
+  /// Says that the process is gone, ahead of the input with its exit status. A stop that comes in between cuts nothing short.
+  package mutating func noteExit() { hasExitedUnsignalled = !wasSignalled }
+
+  /// Whether an exit completes the work of a task that is being killed. Status 0 after the signal only means a clean shutdown.
+  func finishesBeforeKill(_ exit: TaskOutcome) -> Bool {
+    guard killAsked, !killFails, !isUnhealthy else { return false }
+    return tracker.successEnds && exit.isSuccess && !wasSignalled
   }
 
   package mutating func emit(_ event: TaskEvent) {
@@ -215,6 +234,7 @@ package struct TaskMachine: Sendable {
     phase = .starting
     tracker.starts(now: now.steady)
     attempt += 1
+    hasExitedUnsignalled = false
     isUnhealthy = false
     return [.start(attempt: attempt)]
   }
@@ -252,7 +272,8 @@ package struct TaskMachine: Sendable {
     emit(.terminated(exit))
     let effects: [Effect] = [.cancelTimers, .destroy]
     if killAsked {
-      emit(.killed(at: now.wall))
+      finishedBeforeKill = finishesBeforeKill(exit)
+      if !finishedBeforeKill { emit(.killed(at: now.wall)) }
       return effects + die(failed: killFails, now)
     }
     if restartAsked {

@@ -49,8 +49,6 @@ package actor AllocationRunner: HookContext {
   var storeFailures: Int = 0
   var samples: [String: UsageSample] = [:]
   var metrics: RunnerMetrics = RunnerMetrics()
-  /// It was stopped before its tasks had ended by themselves.
-  var wasBrokenOff = false
   /// The first of the host ids that the allocation's users are; 0 before it has any.
   var userIDs: UserNamespace?
   /// What sets the allocation and its tasks up, and undoes that.

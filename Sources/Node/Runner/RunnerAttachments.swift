@@ -27,9 +27,16 @@ extension AllocationRunner {
     return try await attachment.takeStreams()
   }
 
+  /// A command that shuts down cleanly when it is stopped must not pass for one that has done its work.
+  private func result(of name: String, _ outcome: TaskOutcome) -> Result<TaskOutcome, DriverError> {
+    guard outcome.isSuccess, machine.members[name]?.machine.hasSucceeded == false else { return .success(outcome) }
+    let reason: String = allocation.desiredStatus == .run ? "its node interrupted it" : allocation.desiredDescription
+    return .failure(DriverError(.system, "the command did not finish: \(reason)"))
+  }
+
   /// Tells the callers what has become of their tasks.
   func updateAttachments(after input: AllocationMachine.Input? = nil) {
-    if case .task(let name, .exited(let outcome))? = input { attachments[name]?.finish(.success(outcome)) }
+    if case .task(let name, .exited(let outcome))? = input { attachments[name]?.finish(result(of: name, outcome)) }
     if case .task(let name, .startFailed(let error))? = input { attachments[name]?.finish(.failure(error)) }
     for (name, attachment) in attachments {
       guard let task = machine.members[name]?.machine else { continue }

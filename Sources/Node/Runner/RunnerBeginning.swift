@@ -121,7 +121,6 @@ extension AllocationRunner {
     }
     machine.stopAsked = stored.local.stopAsked || allocation.desiredStatus != .run
     machine.finished = stored.local.finished
-    wasBrokenOff = stored.local.wasBrokenOff
     watchedDeployment = stored.local.deploymentID
     restoreIDs(stored.local)
     begunAt = stored.local.begunAt
@@ -216,6 +215,7 @@ extension AllocationRunner {
         machine.members[name]?.machine.phase = .starting
         machine.members[name]?.machine.attempt = task.attempt
       }
+      if task.hasEnded { machine.members[name]?.machine.noteExit() }
       Task { await recover(name, handle, driver, attempt: task.attempt) }
     }
   }

@@ -43,7 +43,6 @@ extension AllocationRunner {
     local.healthDeadline = machine.health?.deadline ?? .zeroValue
     local.firstUserID = Int(userIDs?.firstID ?? 0)
     local.firstHighUserID = Int(userIDs?.firstHighID ?? 0)
-    local.wasBrokenOff = wasBrokenOff
     local.begunAt = begunAt
     local.ranOutOfTime = machine.ranOutOfTime
     local.hookStates = HookSet.states(of: hooks.allocation)
@@ -67,23 +66,7 @@ extension AllocationRunner {
 
   /// What the servers are to know.
   var currentUpdate: AllocationClientUpdate {
-    var update = AllocationClientUpdate()
-    update.id = id
-    (update.clientStatus, update.clientDescription) = machine.status
-    update.taskStates = machine.members.mapValues(\.machine.state)
-    // Work that was broken off is not done, unless somebody asked to stop it: no server was reached, or an older state is restored.
-    // What is lost is replaced at once, whatever its `reschedule` block says.
-    let isBatch: Bool = [.batch, .sysbatch].contains(plan.job.type)
-    if wasBrokenOff, update.clientStatus == .complete,
-      allocation.desiredStatus == .run || isBatch && allocation.clientStatus == .lost
-    {
-      (update.clientStatus, update.clientDescription) = (.lost, "Stopped before its work was done")
-    }
-    // An earlier agent reported the end but could not store it. What ended here since then is no result.
-    if wasBrokenOff, machine.finished, [.failed, .complete].contains(allocation.clientStatus) {
-      (update.clientStatus, update.clientDescription) = (allocation.clientStatus, allocation.clientDescription)
-      update.taskStates = allocation.taskStates
-    }
+    var update: AllocationClientUpdate = machine.report(for: allocation)
     if update.clientStatus == .running, exceedsDisk {
       update.clientDescription += "; the allocation exceeds its ephemeral_disk of \(diskLimitMB) MiB"
     }
@@ -128,6 +111,7 @@ extension AllocationRunner {
     let update = currentUpdate
     current.clientStatus = update.clientStatus
     current.clientDescription = update.clientDescription
+    current.endCause = update.endCause
     current.taskStates = update.taskStates
     if let status = update.networkStatus { current.networkStatus = status }
     if let status = update.deploymentStatus { current.deploymentStatus = status }

@@ -69,10 +69,7 @@ extension AllocationRunner {
       || (ours.deploymentStatus?.healthy != nil && servers.deploymentStatus?.healthy == nil)
   }
 
-  package func stop() {
-    if !machine.hasDoneItsWork { wasBrokenOff = true }
-    handle(.stop)
-  }
+  package func stop() { handle(.stop) }
 
   /// Restarts running tasks, or one; all that ended too with `all`.
   package func restart(task: String?, all: Bool) throws(ClientError) {
@@ -81,7 +78,7 @@ extension AllocationRunner {
       throw ClientError(.conflict, "task \"\(task)\" of allocation \(id) is not running")
     }
     if machine.finished { throw ClientError(.conflict, "allocation \(id) has ended") }
-    handle(.restart(tasks: names, all: all, reason: TaskEvent.userRestartReason))
+    handle(.restart(tasks: names, all: all, reason: LegacyText.userRestart))
   }
 
   package func signal(task: String?, _ signal: String) throws(ClientError) {

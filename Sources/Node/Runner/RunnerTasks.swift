@@ -138,6 +138,7 @@ extension AllocationRunner {
   }
 
   func ended(_ name: String, _ handle: TaskHandle, _ outcome: TaskOutcome) async {
+    if isStillOurs(name, handle) { machine.members[name]?.machine.noteExit() }
     for hook in hooks.allocation { await hook.taskIsExiting(in: self) }
     guard isStillOurs(name, handle) else { return }
     self.handle(.task(name, .exited(outcome)))
@@ -149,6 +150,8 @@ extension AllocationRunner {
     guard let number = signal.isEmpty ? stopSignal : SignalNames.number(signal), number != 0 else { return }
     do throws(DriverError) {
       if machine.members[name]?.machine.phase == .killing {
+        // The next agent must know of the signal, or it would take a clean shutdown for finished work.
+        if !plan.job.isLongRunning { try? await context.store.write(storedState) }
         try await driver.stop(handle, signal: number)
       } else {
         try await driver.signal(handle, number)

@@ -453,10 +453,15 @@ package actor ServerLink {
         do {
           let connection = try await connection(timeout: .seconds(3600))
           let node = await client.node()
-          let request = NodeUpdateAllocationsRequest(nodeID: node.id, secretID: identity.secretID, updates: updates)
-          let _: NodeUpdateAllocationsResponse = try await Self.call(
+          let request = NodeUpdateAllocationsRequest(
+            nodeID: node.id, secretID: identity.secretID, updates: client.updates.numbered(updates))
+          let answer: NodeUpdateAllocationsResponse = try await Self.call(
             ClientRPC.updateAllocations, request, over: connection)
-          client.updates.confirm(updates)
+          if answer.supersededBy == 0 {
+            client.updates.confirm(updates)
+          } else {
+            client.updates.putBack(updates, supersededBy: answer.supersededBy)
+          }
           sent = true
         } catch {
           if isClosed { return }

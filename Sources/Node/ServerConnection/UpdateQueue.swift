@@ -18,7 +18,7 @@ package final class UpdateQueue: Sendable {
     var isTimed = false
 
     var isClosed = false
-
+    var numbering: ReportNumbering = .init(epoch: 0)
   }
 
   private let state = Mutex(State())
@@ -56,6 +56,20 @@ package final class UpdateQueue: Sendable {
       }
       state.isDue = true
     }
+  }
+
+  /// Sets the epoch of this agent's reports, before the first is sent.
+  package func begin(epoch: UInt32) { state.withLock { $0.numbering = ReportNumbering(epoch: epoch) } }
+
+  /// What was taken, as it is to be sent.
+  func numbered(_ updates: [AllocationClientUpdate]) -> [AllocationClientUpdate] {
+    state.withLock { state in updates.map { state.numbering.numbered($0) } }
+  }
+
+  /// Takes back what the servers ignored for an earlier agent's higher number. It goes out again with a number above that.
+  func putBack(_ updates: [AllocationClientUpdate], supersededBy sequence: UInt64) {
+    state.withLock { $0.numbering.advance(past: sequence) }
+    putBack(updates)
   }
 
   /// The servers have these.

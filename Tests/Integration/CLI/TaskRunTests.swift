@@ -43,6 +43,11 @@ import Testing
           exec 3>to 4<from; read <&4; kill -HUP $!; exec 3>&-; wait $!
           """, code: code)
       }
+      try await user.expect(
+        """
+        rm -f from; mkfifo from; serai task run sh -c 'trap "exit 0" INT; echo; sleep 600 & wait' >from &
+        exec 4<from; read <&4; serai node drain -self -enable -force -yes -detach >/dev/null; wait $!
+        """, code: 125, says: "did not finish")
       try await waitUntilNothingIsLeft(user.agent)
     }
   }

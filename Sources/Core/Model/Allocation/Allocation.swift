@@ -86,8 +86,8 @@ public struct Allocation: Record {
   public var gangVariables: [String: String] = [:]
   /// On a client: the `nodeRules` of its namespace, as the servers last sent them.
   @Indirect public var namespaceRules: Namespace?
-  /// The `clientDescription` of one that is complete only because its time is over.
-  public static let outOfTime: String = "allocation exceeded max_run_duration"
+  /// Why it has ended; nil until then.
+  public var endCause: EndCause?
   /// The answer to its last request for a turn in a template rollout.
   @Indirect public var templateOrder: TemplateOrder?
 
@@ -139,6 +139,7 @@ public struct Allocation: Record {
     v.field(143, "TemplateOrder", &_templateOrder, .binaryOnly)
     v.field(144, "GangVariables", &gangVariables, .binaryOnly)
     v.field(145, "NamespaceRules", &_namespaceRules, .binaryOnly)
+    v.field(146, "EndCause", &endCause, .omitEmpty)
   }
 }
 

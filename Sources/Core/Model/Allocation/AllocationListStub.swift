@@ -60,6 +60,8 @@ public struct AllocationListStub: Record {
   public var modifyTime: Int64 = 0
   /// Its node only prepares it.
   public var isStandby: Bool = false
+  /// Why it has ended; nil until then.
+  public var endCause: EndCause?
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -95,5 +97,6 @@ public struct AllocationListStub: Record {
     v.field(27, "ModifyTime", &modifyTime)
     v.field(28, "PreviousAllocation", &previousAllocation)
     v.field(140, "Standby", &isStandby, .omitEmpty)
+    v.field(141, "EndCause", &endCause, .omitEmpty)
   }
 }

@@ -26,9 +26,12 @@ public struct TaskEvent: Record {
   }
 
   /// Whether it announces a restart that the restart policy decided, and not one that was asked for.
-  public var isRestartAfterFailure: Bool {
-    let reason: String = detail("restart_reason")
-    return type == .restarting && (reason == "Restart within policy" || reason.hasPrefix("Exceeded allowed attempts"))
+  public var isRestartAfterFailure: Bool { restartCause == .failure }
+
+  /// Why the task restarts; nil for other events and other causes.
+  public var restartCause: RestartCause? {
+    if type == .restarting { return LegacyText.restartCause(ofRestarting: detail("restart_reason")) }
+    return type == .restartSignaled ? LegacyText.restartCause(ofSignal: displayMessage) : nil
   }
 
   /// Each field once, with the tag of the binary format and the name in JSON.
@@ -122,6 +125,18 @@ public struct TaskEvent: Record {
     v.field(tag, name, &value, .jsonOnly)
     if value != before { details[key] = value.description }
   }
+}
+
+/// Why a task restarts.
+public enum RestartCause: Equatable, Sendable {
+  /// It has failed, and its `restart` block allows another run.
+  case failure
+  /// `alloc restart` or `job restart`.
+  case user
+  /// `check_restart`, with the check in words: `check "alive"`.
+  case failedCheck(String)
+  /// It is a CSI plugin that did not become healthy.
+  case unhealthyPlugin
 }
 
 /// The kinds of task events that clients make.

@@ -30,6 +30,7 @@ extension AllocationListStub {
     nextAllocation = allocation.nextAllocation
     previousAllocation = allocation.previousAllocation
     isStandby = allocation.isStandby
+    endCause = allocation.endCause
     rescheduleTracker = allocation.rescheduleTracker
     preemptedAllocations = allocation.preemptedAllocations
     preemptedByAllocation = allocation.preemptedByAllocation

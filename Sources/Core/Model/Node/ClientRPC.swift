@@ -450,6 +450,10 @@ public struct AllocationClientUpdate: Record {
   public var services: [OfferedService] = []
   /// Its checks and the tasks that keep failing. Clients before 0.3 leave it empty.
   public var condition: AllocationCondition = AllocationCondition()
+  /// Why it has ended; nil until then, and from clients up to 0.3.
+  public var endCause: EndCause?
+  /// Its place among the reports of this allocation (`ReportNumbering`); 0 from clients up to 0.3.
+  public var sequence: UInt64 = 0
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -466,6 +470,8 @@ public struct AllocationClientUpdate: Record {
     v.field(8, "ModifyTime", &modifyTime)
     v.field(9, "Services", &services)
     v.field(10, "Condition", &condition)
+    v.field(11, "EndCause", &endCause)
+    v.field(12, "Sequence", &sequence)
   }
 }
 
@@ -500,6 +506,8 @@ public struct NodeUpdateAllocationsRequest: Record {
 public struct NodeUpdateAllocationsResponse: Record {
   /// Log index at which the report was recorded.
   public var index: UInt64 = 0
+  /// The highest stored `sequence` that a report was ignored for; 0 if none was ignored.
+  public var supersededBy: UInt64 = 0
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -507,6 +515,7 @@ public struct NodeUpdateAllocationsResponse: Record {
   /// Each field once, with the tag of the binary format and the name in JSON.
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Index", &index)
+    v.field(2, "SupersededBy", &supersededBy)
   }
 }
 

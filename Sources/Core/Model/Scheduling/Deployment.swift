@@ -43,6 +43,10 @@ public struct Deployment: Record {
   public var precedingVersion: UInt64?
   /// What was wrong at the moment when it failed. It outlives the allocations, and holds nothing of their logs.
   public var failures: [DeploymentFailure] = []
+  /// Why it failed, where that was stored as a code. Decisions read `endCause`.
+  public var failureCause: EndCause?
+  /// The version that its job was rolled back to, stored with `failureCause`. Decisions read `rollbackTarget`.
+  public var rollbackVersion: UInt64?
 
   /// The description of a multiregion deployment that has just become complete in its own region.
   public static let blockedDescription: String = "Deployment is complete, waiting for other regions"
@@ -74,6 +78,8 @@ public struct Deployment: Record {
     v.field(136, "IsHeld", &isHeld, .binaryOnly)
     v.field(137, "PrecedingVersion", &precedingVersion, .binaryOnly)
     v.field(138, "Failures", &failures, .binaryOnly)
+    v.field(139, "FailureCause", &failureCause, .omitEmpty)
+    v.field(140, "RollbackVersion", &rollbackVersion, .omitEmpty)
   }
 }
 
@@ -217,12 +223,25 @@ public struct DeploymentAllocHealthRequest: Record {
 }
 
 extension Deployment {
-  /// How the description begins when a standby has failed.
-  public static let preparationFailure: String = "Failed to prepare the new version"
+  /// Why it has ended; nil until then.
+  public var endCause: EndCause? {
+    switch status {
+    case .successful: .succeeded
+    case .cancelled: .stopped
+    case .failed: failureCause ?? LegacyText.failureCause(ofDeployment: statusDescription)
+    case .running, .paused, .initializing, .pending, .blocked, .unblocking: nil
+    }
+  }
+
+  /// The version that its job was rolled back to when it failed.
+  public var rollbackTarget: UInt64? {
+    guard status == .failed else { return nil }
+    return failureCause == nil ? LegacyText.rollbackTarget(ofDeployment: statusDescription) : rollbackVersion
+  }
 
   /// It failed because a replacement could not be prepared.
-  public var hasFailedToPrepare: Bool { status == .failed && statusDescription.hasPrefix(Self.preparationFailure) }
+  public var hasFailedToPrepare: Bool { endCause == .preparationFailed }
 
   /// It failed, and its job went back to an earlier version.
-  public var wasRolledBack: Bool { status == .failed && statusDescription.contains("rolling back to job version") }
+  public var wasRolledBack: Bool { rollbackTarget != nil }
 }

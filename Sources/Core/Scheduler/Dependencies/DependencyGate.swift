@@ -24,7 +24,11 @@ public struct DependencyGate {
     (progress, self.stored, self.state, self.now, positions) = (known, stored, state, now, job.groupPositions)
     allocations =
       job.hasStages ? Dictionary(grouping: state.allocations(ofJob: stored.key)) { $0.value.groupName } : [:]
-    if triesAgain, !progress.failed.isEmpty { (progress.failed, progress.since) = ([:], now) }
+    if triesAgain, !progress.failed.isEmpty {
+      progress.failed = [:]
+      progress.since = now
+      progress.retryIndex = state.index
+    }
     if let dependency = job.dependency {
       // A rollback does not wait.
       if state.isReturn(job, after: state.latestDeployment(ofJob: stored.key)?.value) {
@@ -106,7 +110,10 @@ public struct DependencyGate {
   }
 
   private func outcome(of other: Prerequisite, isJob: Bool) -> Outcome {
-    if isJob { return Outcome(of: JobKey(stored.key.namespace, other.name), other.goal, state) }
+    if isJob {
+      let key: JobKey = .init(stored.key.namespace, other.name)
+      return Outcome(of: key, other.goal, state, waitStart: stored.waitStart(given: progress))
+    }
     guard let index = positions[other.name] else { return .impossible("does not exist") }
     if progress.failed[other.name] != nil {
       return other.goal == .dead ? .met : .impossible("has a dependency that failed")
@@ -130,6 +137,28 @@ public struct DependencyGate {
     return links
   }
 
+  /// The jobs that garbage collection must keep, because a dependency is decided by them.
+  public static func evidence(in state: StateReader) -> Set<JobKey> {
+    var named: Set<JobKey> = []
+    var earliestWaits: [JobKey: UInt64] = [:]
+    for (key, job) in state.jobs where job.status != .dead {
+      let prerequisites: [JobKey] = job.spec.value.prerequisiteJobs.map { JobKey(key.namespace, $0) }
+      named.formUnion(prerequisites)
+
+      guard let progress = job.dependencies?.value, job.hasUndecidedDependency else { continue }
+      let start: UInt64 = job.waitStart(given: progress)
+      for other in prerequisites { earliestWaits[other] = min(earliestWaits[other] ?? start, start) }
+    }
+
+    var kept: Set<JobKey> = named.union(named.compactMap { state.lastChild(of: $0)?.key })
+    for (parent, start) in earliestWaits {
+      // The outcome is the same without an earlier launch that has succeeded.
+      let awaited: [StoredJob] = state.children(of: parent, unfinishedAfter: start)
+      kept.formUnion(awaited.filter { Outcome.ofRun($0, .successful, state) != .met }.map(\.key))
+    }
+    return kept
+  }
+
   /// The ids along a cycle that registering `job` would close, from the job to itself; nil if there is none.
   public static func cycle(through job: Job, _ state: StateReader) -> [String]? {
     guard job.hasDependencies, job.stop != true else { return nil }
@@ -148,6 +177,10 @@ public struct DependencyGate {
 }
 
 extension StoredJob {
+  fileprivate var hasUndecidedDependency: Bool {
+    spec.value.taskGroups.contains { dependencyHold(of: $0)?.hasFailed == false }
+  }
+
   /// Why a dependency keeps a group from starting. It changes only with this job.
   func dependencyHold(of group: TaskGroup) -> (text: String, hasFailed: Bool)? {
     guard let progress = dependencies?.value else { return nil }

@@ -8,8 +8,9 @@ enum Outcome: Equatable {
   case waiting(String)
   case impossible(String)
 
-  /// Of a job's current version. For a job that launches others, of its last launch once all have ended.
-  init(of key: JobKey, _ goal: Prerequisite.Goal, _ state: StateReader) {
+  /// Of a job's current version. For a job that launches others, of its launches once all have ended.
+  /// - Parameter waitStart: the log index at which the dependent job began to wait.
+  init(of key: JobKey, _ goal: Prerequisite.Goal, _ state: StateReader, waitStart: UInt64) {
     guard let stored = state.job(key) else {
       self = .waiting("is not registered")
       return
@@ -24,7 +25,7 @@ enum Outcome: Equatable {
     } else if children.pending + children.running > 0 {
       self = .waiting("has a launch that has not ended")
     } else if let last = state.lastChild(of: key) {
-      self = Self.ofRun(last, goal, state)
+      self = Self.ofLaunches(last: last, awaited: state.children(of: key, unfinishedAfter: waitStart), goal, state)
     } else if stored.isStopped {
       self = goal == .dead ? .met : .impossible("was stopped")
     } else {
@@ -32,7 +33,23 @@ enum Outcome: Equatable {
     }
   }
 
-  private static func ofRun(_ stored: StoredJob, _ goal: Prerequisite.Goal, _ state: StateReader) -> Outcome {
+  private static func ofLaunches(
+    last: StoredJob, awaited: [StoredJob], _ goal: Prerequisite.Goal, _ state: StateReader
+  ) -> Outcome {
+    let ofLast: Outcome = ofRun(last, goal, state)
+    guard ofLast == .met else { return ofLast }
+
+    for launch in awaited {
+      switch ofRun(launch, goal, state) {
+      case .met: continue
+      case .waiting(let clause): return .waiting("has a launch, \"\(launch.key.id)\", that \(clause)")
+      case .impossible(let clause): return .impossible("has a launch, \"\(launch.key.id)\", that \(clause)")
+      }
+    }
+    return .met
+  }
+
+  static func ofRun(_ stored: StoredJob, _ goal: Prerequisite.Goal, _ state: StateReader) -> Outcome {
     // Stopping makes a version, but does not undo the work of the one before.
     let job: Job = (stored.versions.first { $0.spec.value.stop != true } ?? stored.versions[0]).spec.value
     if goal == .successful, job.isLongRunning {
@@ -48,9 +65,15 @@ enum Outcome: Equatable {
     }
     let isReached: Bool = job.taskGroups.allSatisfy { reaches(goal, $0, of: job, byGroup[$0.name] ?? [], state) }
     if isReached, !stored.isHeldByDependency, !(stored.isStopped && job.isLongRunning) { return .met }
+    // Its node may yet report that the work ended before the stop arrived.
+    if goal == .successful, all.contains(where: { willReport($0.value, state) }) { return .waiting("is stopping") }
     if stored.isStopped { return .impossible("was stopped") }
     if stored.status == .dead { return failure(of: job, all) }
     return ofDeployment(of: stored.key, state)
+  }
+
+  private static func willReport(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
+    allocation.clientStatus == .running && state.node(allocation.nodeID)?.value.status == .ready
   }
 
   /// A group without instances has nothing left to do, but scaling it there does not do the work that it had.
@@ -63,8 +86,8 @@ enum Outcome: Equatable {
       let before = stored.versions.first(where: { $0.spec.value.group(named: group.name)?.count != 0 })?.spec.value,
       before.jobModifyIndex ?? 0 < event.createIndex
     else { return false }
-    let own: [StoredAllocation] = allocations.map(\.value).filter { $0.runs(before) && $0.nextAllocation.isNone }
-    return own.count < event.previousCount || !own.allSatisfy { $0.hasSucceeded && !$0.isServerTerminal }
+    let progress: BatchProgress = .init(of: before, allocations)
+    return progress.succeeded < event.previousCount || !progress.unfinished.isEmpty
   }
 
   /// Of a group that is not held back itself.
@@ -94,13 +117,20 @@ enum Outcome: Equatable {
     _ goal: Prerequisite.Goal, _ group: TaskGroup, of job: Job, _ allocations: [Shared<StoredAllocation>],
     _ state: StateReader
   ) -> Bool {
-    let own: [Shared<StoredAllocation>] = allocations.filter {
-      $0.value.runs(job) && !$0.value.isServerTerminal && !$0.value.isStandby
-        && !(job.isLongRunning && $0.value.isClientTerminal)
+    var good: Int = 0
+    let open: [StoredAllocation]
+    if job.isLongRunning {
+      open = allocations.map(\.value).filter { $0.runs(job) && !$0.isTerminal && !$0.isStandby }
+    } else {
+      let progress: BatchProgress = .init(of: job, allocations)
+      good = progress.succeeded
+      open = progress.unfinished
     }
-    let good: Int = own.count { $0.value.hasSucceeded || goal == .healthy && isHealthy($0.value, state) }
+
+    let healthy: Int = goal == .healthy ? open.count { isHealthy($0, state) } : 0
+    good += healthy
     guard job.runsOnEveryNode, group.count != 0 else { return good >= group.count ?? 1 }
-    return good > 0 && good == own.count
+    return good > 0 && healthy == open.count
   }
 
   private static func isHealthy(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
@@ -120,7 +150,7 @@ enum Outcome: Equatable {
       return .impossible("has failed (\(cause.sentence))")
     }
     return .impossible(
-      last.contains { $0.clientDescription == Allocation.outOfTime } ? "exceeded its max_run_duration" : "has failed")
+      last.contains { $0.endCause == .timedOut } ? "exceeded its max_run_duration" : "has failed")
   }
 }
 
@@ -129,6 +159,4 @@ extension StoredAllocation {
   func runs(_ version: Job) -> Bool {
     job.value.version == version.version && job.value.createIndex == version.createIndex
   }
-
-  var hasSucceeded: Bool { clientStatus == .complete && clientDescription != Allocation.outOfTime }
 }

@@ -171,7 +171,7 @@ public struct PlacementExplanation {
   /// It runs or is to, or is batch work of this version that is done.
   private func hasItsPlace(_ allocation: StoredAllocation) -> Bool {
     guard allocation.isTerminal else { return true }
-    return !allocation.isServerTerminal && allocation.clientStatus == .complete
+    return allocation.endCause?.concludesBatchWork == true && allocation.nextAllocation.isNone
       && (job.type == .batch || job.type == .sysbatch) && allocation.job.value.version == job.version
   }
 

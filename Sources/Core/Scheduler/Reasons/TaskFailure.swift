@@ -58,6 +58,8 @@ public struct TaskFailure: Sendable, Equatable {
 
   private static func ofNode(_ allocation: StoredAllocation) -> TaskFailure? {
     switch allocation.clientStatus {
+    case .lost where allocation.endCause == .interrupted:
+      TaskFailure("node \"\(allocation.nodeName)\" stopped it before its work was done")
     case .lost: TaskFailure("node \"\(allocation.nodeName)\" was lost")
     case .unknown: TaskFailure("node \"\(allocation.nodeName)\" is disconnected")
     case .pending, .running, .complete, .failed: nil
@@ -79,12 +81,12 @@ public struct TaskFailure: Sendable, Equatable {
     }
     // The verdicts are those of a client's `HealthWatch`.
     let verdict: String? = tasks.lazy.compactMap(\.verdict).first
-    if verdict?.hasPrefix("Services") == true {
+    if let verdict, LegacyText.blamesChecks(verdict: verdict) {
       return ofChecks(allocation, countingPending: true) ?? TaskFailure("its checks did not pass by healthy_deadline")
     }
     if let past = tasks.lazy.compactMap(\.failure).first { return past }
     guard let verdict else { return TaskFailure("the allocation was marked as unhealthy") }
-    if verdict.contains("min_healthy_time") {
+    if LegacyText.blamesMinimumHealthyTime(verdict: verdict) {
       return TaskFailure("it had not been healthy for min_healthy_time by healthy_deadline")
     }
     return delay(of: allocation) ?? TaskFailure("its tasks were not all running by healthy_deadline")
@@ -135,13 +137,12 @@ private struct TaskHistory {
       case .driverFailure, .failedValidation: note("could not start: \(message)")
       case .restartSignaled:
         wasAskedToEnd = true
-        if message.hasPrefix("healthcheck: ") {
-          let check: Substring = message.dropFirst("healthcheck: ".count).dropLast(" unhealthy".count)
+        if case .failedCheck(let check)? = event.restartCause {
           failure = TaskFailure(
             "task \"\(name)\" was restarted because \(check) failed", task: name,
             output: event.details["check_output"] ?? "", source: DeploymentFailure.check)
           hasRecovered = false
-        } else if message.hasPrefix("CSI plugin ") {
+        } else if event.restartCause == .unhealthyPlugin {
           note("was restarted: \(message)", hasRun: true)
         }
       case .killing, .diskExceeded:

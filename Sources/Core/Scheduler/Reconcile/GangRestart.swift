@@ -9,11 +9,14 @@ extension JobReconciler {
     guard let placedAt = allocations.lazy.map(\.value.createIndex).max() else { return nil }
     let members: [Shared<StoredAllocation>] = allocations.filter { $0.value.createIndex == placedAt }
     let isCurrent: Bool = members.allSatisfy { $0.value.runs(job) }
+    // A stop that reached no member in time has not broken the attempt.
+    if isCurrent, members.allSatisfy(\.value.hasSucceeded) { return nil }
+
     let failed: Shared<StoredAllocation>? = members.first {
       $0.value.clientStatus == .failed && !$0.value.isServerTerminal
     }
     let isDisplaced: Bool = members.contains { self.isDisplaced($0.value) }
-    let isOutOfTime: Bool = isCurrent && members.contains { $0.value.clientDescription == Allocation.outOfTime }
+    let isOutOfTime: Bool = isCurrent && members.contains { $0.value.endCause == .timedOut }
     let isWhole: Bool =
       failed == nil && !isOutOfTime && !isDisplaced && !members.contains(where: \.value.isServerTerminal)
     if isWhole, isCurrent || takeOver(job, members) { return nil }
@@ -79,9 +82,9 @@ extension JobReconciler {
 
   /// Lost, preempted, drained or stopped by a user.
   private func isDisplaced(_ member: StoredAllocation) -> Bool {
-    if member.clientStatus == .complete, !member.isServerTerminal { return false }
+    if member.endCause?.concludesBatchWork == true, !member.isServerTerminal { return false }
     let transition: DesiredTransition = member.desiredTransition
-    return member.clientStatus == .lost || member.desiredStatus == .evict || loss(of: member) != nil
+    return member.wasInterrupted || member.desiredStatus == .evict || loss(of: member) != nil
       || transition.migrate == true || transition.reschedule == true || transition.migrateDisablePlacement == true
   }
 

@@ -5,11 +5,11 @@ extension State {
   /// An allocation that is not there any more was collected while its client still spoke of it: passed over.
   mutating func apply(_ payload: AllocationClientUpdates, _ changes: inout Changes) {
     for update in payload.updates {
-      guard let old = reader.allocations[update.id] else { continue }
-      // What has ended or is given up holds nothing, and its room may be others' by now: a word that it runs is late, or of
-      // a client that was not heard of. That client is told to end it, and lets nothing begin in its place before.
-      if old.value.isClientTerminal, ![.complete, .failed].contains(update.clientStatus) { continue }
+      guard let old = reader.allocations[update.id], old.value.accepts(update) else { continue }
       var allocation = old.value
+      allocation.reportSequence = max(allocation.reportSequence, update.sequence)
+      // The cause comes with the end. An agent that repeats the end later may know less about it.
+      if update.clientStatus != allocation.clientStatus { allocation.reportedEndCause = update.endCause }
       if old.value.clientStatus == .unknown, update.clientStatus != .unknown {
         note(update.clientStatus, in: &allocation)
       }
@@ -42,6 +42,10 @@ extension State {
         if !old.value.isTerminal { countHealth(of: allocation, from: health.0, to: healthy) }
       } else if allocation.isReported(as: old.value) {
         // A client that was started again repeats what it knows. When an allocation ended decides how long it is kept.
+        // Only the number is kept, so that an earlier report that is still on its way is recognized as late.
+        if allocation.reportSequence != old.value.reportSequence {
+          reader.allocations.set(allocation.id, Shared(allocation))
+        }
         continue
       }
       put(allocation, replacing: old, &changes)
@@ -166,6 +170,18 @@ extension State {
 }
 
 extension StoredAllocation {
+  /// Whether a report may change the allocation.
+  fileprivate func accepts(_ report: AllocationStatusChange) -> Bool {
+    if report.precedes(reportSequence) { return false }
+
+    // A node that lost power may have forgotten the success that it reported.
+    if reportedEndCause == .succeeded { return report.clientStatus == .complete }
+
+    // What has ended or is given up holds nothing, and its room may be others' by now: a word that it runs is late, or of
+    // a client that was not heard of. That client is told to end it, and lets nothing begin in its place before.
+    return !isClientTerminal || report.clientStatus == .complete || report.clientStatus == .failed
+  }
+
   /// Whether a client's word about it says nothing but what was known.
   fileprivate func isReported(as known: StoredAllocation) -> Bool {
     clientStatus == known.clientStatus && clientDescription == known.clientDescription

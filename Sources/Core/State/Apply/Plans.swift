@@ -252,7 +252,10 @@ extension State {
     guard let old = reader.allocations[change.id] else { return }
     var allocation = old.value
     if let status = change.desiredStatus { allocation.desiredStatus = status }
-    if let description = change.desiredDescription { allocation.desiredDescription = description }
+    if let description = change.desiredDescription {
+      allocation.desiredDescription = description
+      allocation.plannedStopReason = change.stopReason
+    }
     if let status = change.clientStatus {
       if status == .unknown, allocation.clientStatus != .unknown { note(status, in: &allocation) }
       allocation.clientStatus = status

@@ -49,6 +49,8 @@ extension Deployment {
     let isBlocked: Bool = isMultiregion && update.status == .successful && status != .blocked
     (status, statusDescription) = isBlocked ? (.blocked, Self.blockedDescription) : (update.status, update.description)
     failures = update.failures
+    failureCause = update.failureCause
+    rollbackVersion = update.rollbackVersion
     if status == .initializing { (isHeld, precedingVersion) = (false, nil) }
   }
 }

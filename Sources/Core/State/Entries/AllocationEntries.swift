@@ -40,6 +40,13 @@ public struct AllocationStatusChange: Record {
   public var services: OfferedServices?
   /// Replaces it; nil leaves it as it is.
   public var condition: AllocationCondition?
+  /// Why it has ended; nil until then, and from clients up to 0.3.
+  public var endCause: EndCause?
+  /// Higher in every report that says something new, and the same in a repetition; 0 for a report without an order.
+  public var sequence: UInt64 = 0
+
+  /// Whether the node made this report before the one with the number `other`.
+  public func precedes(_ other: UInt64) -> Bool { sequence != 0 && sequence < other }
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -55,6 +62,8 @@ public struct AllocationStatusChange: Record {
     v.field(7, "AllocStates", &allocStates)
     v.field(8, "Services", &services)
     v.field(9, "Condition", &condition)
+    v.field(10, "EndCause", &endCause)
+    v.field(11, "Sequence", &sequence)
   }
 }
 

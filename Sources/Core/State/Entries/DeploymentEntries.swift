@@ -33,6 +33,10 @@ public struct DeploymentStatusChange: Record {
   public var description: String = ""
   /// What made it fail.
   public var failures: [DeploymentFailure] = []
+  /// Why it failed.
+  public var failureCause: EndCause?
+  /// With `failureCause`: the version that its job is rolled back to.
+  public var rollbackVersion: UInt64?
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -48,6 +52,8 @@ public struct DeploymentStatusChange: Record {
     v.field(2, "Status", &status)
     v.field(3, "Description", &description)
     v.field(4, "Failures", &failures, .omitEmpty)
+    v.field(5, "FailureCause", &failureCause)
+    v.field(6, "RollbackVersion", &rollbackVersion)
   }
 }
 

@@ -143,6 +143,8 @@ public struct AllocationChange: Record {
   public var desiredStatus: AllocationDesiredStatus?
   /// Why.
   public var desiredDescription: String?
+  /// The same as a code; set or cleared with `desiredDescription`.
+  public var stopReason: StopReason?
   /// `lost` and `unknown` are decided by servers.
   public var clientStatus: AllocationClientStatus?
   /// The evaluation that will replace it after the reschedule delay.
@@ -173,5 +175,6 @@ public struct AllocationChange: Record {
     v.field(8, "Ports", &ports)
     v.field(9, "ReleasesStandby", &releasesStandby)
     v.field(10, "CancelsMigration", &cancelsMigration)
+    v.field(11, "StopReason", &stopReason)
   }
 }

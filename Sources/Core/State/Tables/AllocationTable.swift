@@ -135,6 +135,9 @@ struct AllocationItem: Record {
   /// Nil for none.
   var nodeScore: Int?
   var isStandby: Bool = false
+  var endCause: EndCause?
+  var stopReason: StopReason?
+  var reportSequence: UInt64 = 0
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "ID", &id)
@@ -169,6 +172,9 @@ struct AllocationItem: Record {
     v.field(30, "OversubscribesMemory", &oversubscribesMemory)
     v.field(31, "NodeScore", &nodeScore)
     v.field(32, "Standby", &isStandby)
+    v.field(33, "EndCause", &endCause)
+    v.field(34, "StopReason", &stopReason)
+    v.field(35, "ReportSequence", &reportSequence)
   }
 
   init() {}
@@ -177,6 +183,9 @@ struct AllocationItem: Record {
     id = allocation.id
     self.metric = metric
     isStandby = allocation.isStandby
+    endCause = allocation.reportedEndCause
+    stopReason = allocation.plannedStopReason
+    reportSequence = allocation.reportSequence
     oversubscribesMemory = allocation.oversubscribesMemory
     nodeScore = allocation.nodeScore < 0 ? nil : Int(allocation.nodeScore)
     self.specification = specification
@@ -228,6 +237,9 @@ struct AllocationItem: Record {
     result.rare = rare.map { Shared($0) }
     result.metric = metric
     result.isStandby = isStandby
+    result.reportedEndCause = endCause
+    result.plannedStopReason = stopReason
+    result.reportSequence = reportSequence
     result.oversubscribesMemory = oversubscribesMemory
     result.nodeScore = nodeScore.map { Int32(clamping: $0) } ?? -1
     result.createIndex = createIndex

@@ -250,6 +250,7 @@ extension AllocationListStub {
     nextAllocation = stored.nextAllocation
     previousAllocation = stored.previousAllocation
     isStandby = stored.isStandby
+    endCause = stored.endCause
     rescheduleTracker = stored.rescheduleTracker
     preemptedAllocations = stored.preemptedAllocations
     preemptedByAllocation = stored.preemptedByAllocation

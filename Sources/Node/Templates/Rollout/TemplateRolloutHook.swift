@@ -114,9 +114,7 @@ package final class TemplateRolloutHook: AllocationHook {
   func valuesForStart(of task: String, found: HeldValues, in context: isolated any HookContext) -> HeldValues {
     let history: [TaskEvent] = context.machine.members[task]?.machine.state.events ?? []
     let recent: ArraySlice<TaskEvent> = history[(history.lastIndex { $0.type == .started } ?? 0)...]
-    let isByUser: Bool = recent.contains {
-      $0.type == .restartSignaled && $0.displayMessage.hasPrefix(TaskEvent.userRestartReason)
-    }
+    let isByUser: Bool = recent.contains { $0.restartCause == .user }
     let hasFailed: Bool = recent.last { $0.type == .restarting }?.isRestartAfterFailure == true
     note(found, of: task, restart: isByUser ? .byUser : hasFailed ? .afterFailure : nil, in: context)
     rendered[task] = values(of: task).generation

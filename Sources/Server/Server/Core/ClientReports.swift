@@ -69,10 +69,14 @@ extension ServerCore {
 
   /// Whether the log has all this already. A client that has lost its server repeats what the next one may lack.
   private func areDurable(_ updates: [AllocationStatusChange]) -> Bool {
+    let storesOrder: Bool = look { $0.allRead(LogFormat.orderedReports) }
     for update in updates {
       guard let known = look({ $0.state.reader.allocation(update.id) }), update.repeats(known.value),
-        committed.reader.allocation(update.id)?.value.modifyIndex == known.value.modifyIndex
+        let durable = committed.reader.allocation(update.id), durable.value.modifyIndex == known.value.modifyIndex
       else { return false }
+
+      // A higher number means that a different report may still be on its way. Only the stored number keeps that one out.
+      if storesOrder, !known.value.isClientTerminal, update.sequence > durable.value.reportSequence { return false }
     }
     let now: UInt64 = instant().monotonic
     return !updates.isEmpty && failure == nil && look { $0.isLeading && $0.core.isSurelyLeading(at: now) }
@@ -111,6 +115,19 @@ extension NodeEmitEventsRequest {
 }
 
 extension NodeUpdateAllocationsRequest {
+  /// The answer, once the reports are committed.
+  func response(after applied: ServerCore.Applied) -> NodeUpdateAllocationsResponse {
+    var response: NodeUpdateAllocationsResponse = .init()
+    response.index = applied.index
+    for update in updates where update.sequence != 0 {
+      guard let stored = applied.reader.allocation(update.id)?.value, stored.nodeID == nodeID else { continue }
+      if stored.reportSequence > update.sequence {
+        response.supersededBy = max(response.supersededBy, stored.reportSequence)
+      }
+    }
+    return response
+  }
+
   fileprivate func changes(in state: StateReader) throws(ServerError) -> [AllocationStatusChange] {
     _ = try NodeAuthentication.node(nodeID, secretID, in: state)
     return updates.compactMap { update in
@@ -120,6 +137,8 @@ extension NodeUpdateAllocationsRequest {
       change.id = update.id
       change.clientStatus = update.clientStatus
       change.clientDescription = update.clientDescription
+      change.endCause = update.endCause
+      change.sequence = update.sequence
       change.taskStates = update.taskStates
       change.networkStatus = update.networkStatus
       // Every report has all of them, and few change any: the log gets what is new.

@@ -58,9 +58,7 @@ extension NodeRPC {
       core.take(.allocations(updates)) { core, result in
         core.answer(reply, request, result) { applied in
           request.metrics?.record(since: began, by: self)
-          var response = NodeUpdateAllocationsResponse()
-          response.index = applied.index
-          return Binary.encode(response)
+          return Binary.encode(updates.response(after: applied))
         }
       }
     }

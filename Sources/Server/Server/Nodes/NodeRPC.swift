@@ -182,9 +182,7 @@ struct NodeRPC: Subsystem {
   }
 
   func updateAllocations(_ request: NodeUpdateAllocationsRequest) async throws -> NodeUpdateAllocationsResponse {
-    var response = NodeUpdateAllocationsResponse()
-    response.index = try await core.take(.allocations(request)).index
-    return response
+    request.response(after: try await core.take(.allocations(request)))
   }
 
   /// Of this server's own state: it may be a moment behind, and the next answer has what is new.

@@ -40,6 +40,36 @@ import Testing
     #expect(cluster.running("b").count == 1)
   }
 
+  @Test(arguments: [JobType.batch, .sysbatch], [EndCause.stopped, .succeeded])
+  func aDrainedJobIsCompleteOnlyIfItsWorkEndedFirst(type: JobType, cause: EndCause) throws {
+    var cluster: Cluster = .init()
+    try cluster.addNodes(2)
+    try cluster.run(makeJob("b", type: type, count: type == .batch ? 2 : 1))
+    let ids: [Identifier] = cluster.running("b").map(\.id)
+    try cluster.report(ids[0], .complete, cause: .succeeded)
+    try cluster.transition([ids[1]]) { ($0.migrate, $0.migrateDisablePlacement) = (true, true) }
+    try cluster.evaluate("b", .nodeDrain)
+    try cluster.report(ids[1], .complete, cause: cause)
+
+    let job: StoredJob = try #require(cluster.reader.job(JobKey("default", "b")))
+    #expect(JobHealth(of: job, in: cluster.reader).status == (cause == .succeeded ? .complete : .failed))
+  }
+
+  @Test(arguments: [JobType.batch, .sysbatch], [EndCause.stopped, .succeeded])
+  func lostWorkRunsAgainUnlessItTurnsOutToBeDone(type: JobType, cause: EndCause) throws {
+    var cluster: Cluster = .init()
+    try cluster.addNodes(1)
+    try cluster.run(makeJob("b", type: type, count: 1))
+    let first: StoredAllocation = try #require(cluster.running("b").first)
+    try cluster.setStatus(first.nodeID, .down)
+    try cluster.evaluate("b", .nodeUpdate)
+
+    try cluster.setStatus(first.nodeID, .ready)
+    try cluster.report(first.id, .complete, cause: cause)
+    try cluster.evaluate("b")
+    #expect(cluster.running("b").count == (cause == .succeeded ? 0 : 1))
+  }
+
   @Test(arguments: [0, 30] as [Int64]) func aStopWithRescheduleFollowsTheRescheduleBlock(delay: Int64) throws {
     var cluster = Cluster()
     try cluster.addNodes(2)

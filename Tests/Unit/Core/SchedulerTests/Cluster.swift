@@ -143,11 +143,13 @@ struct Cluster {
   // MARK: What clients report
 
   mutating func report(
-    _ allocation: Identifier, _ status: AllocationClientStatus, healthy: Bool? = nil, finishedAt: Timestamp? = nil
+    _ allocation: Identifier, _ status: AllocationClientStatus, healthy: Bool? = nil, finishedAt: Timestamp? = nil,
+    cause: EndCause? = nil
   ) throws(StateError) {
     var update = AllocationStatusChange()
     update.id = allocation
     update.clientStatus = status
+    update.endCause = cause
     if let healthy {
       var health = reader.allocation(allocation)?.value.deploymentStatus ?? AllocDeploymentStatus()
       health.healthy = healthy

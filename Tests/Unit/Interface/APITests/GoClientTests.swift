@@ -32,7 +32,7 @@ import Testing
     pools.pools[0].nodeIdentityTTL = .hours(1)
     (renewal.operation, renewal.keepsModifyIndex) = (.renew, true)
     for entry in [LogEntry.nodePoolUpsert(pools), .variableChange(renewal)] {
-      #expect(entry.format == 4 && entry.withoutOptionalFields.format == 1)
+      #expect(entry.format == 4 && entry.withoutOptionalFields(newerThan: 3).format == 1)
     }
   }
 

@@ -669,3 +669,81 @@ private struct Rig {
     #expect(failed.machine.health?.verdict == false)
   }
 }
+
+@Suite struct EndCauseTests {
+  private func running(shutdownDelay: Nanoseconds = .zero) -> Rig {
+    var rig: Rig = .init()
+    rig.add("work", batch: true, attempts: 0, shutdownDelay: shutdownDelay)
+    rig.handle(.begin)
+    rig.run("work")
+    return rig
+  }
+
+  @Test(arguments: [(0, EndCause.succeeded), (1, .failed)])
+  func aLaterStopChangesNothing(code: Int, cause: EndCause) {
+    var rig: Rig = running()
+    #expect(rig.machine.endCause == nil)
+    rig.exit("work", code)
+    rig.handle(.stop)
+    #expect(rig.machine.report(for: Allocation()).endCause == cause)
+  }
+
+  @Test func aCleanShutdownIsNoSuccess() {
+    var rig: Rig = running()
+    rig.handle(.stop)
+    rig.machine.members["work"]?.machine.noteExit()
+    rig.exit("work", 0)
+
+    var record: Allocation = .init()
+    let byItsNode: AllocationClientUpdate = rig.machine.report(for: record)
+    #expect(byItsNode.clientStatus == .lost && byItsNode.endCause == .interrupted)
+
+    record.desiredStatus = .stop
+    let byTheServers: AllocationClientUpdate = rig.machine.report(for: record)
+    #expect(byTheServers.clientStatus == .complete && byTheServers.endCause == .stopped)
+  }
+
+  @Test func workThatEndsBeforeItsSignalHasSucceeded() throws {
+    var rig: Rig = running(shutdownDelay: .seconds(5))
+    rig.handle(.stop)
+    let exit: AllocationMachine.Input = .task("work", .exited(TaskOutcome(code: 0, signal: 0, time: rig.now.wall)))
+    #expect(rig.machine.runs(endedBy: exit, now: rig.now.wall).map(\.outcome) == ["succeeded"])
+    rig.handle(exit)
+    #expect(rig.machine.endCause == .succeeded)
+
+    let task: TaskMachine = try #require(rig.machine.members["work"]).machine
+    var restored: TaskMachine = .init(settings: task.settings, tracker: task.tracker)
+    let stored: [UInt8] = Binary.encode(TaskLocalState(task))
+    try Binary.decode(TaskLocalState.self, from: stored).restore(&restored, state: task.state)
+    #expect(restored.hasSucceeded)
+  }
+
+  @Test func workThatEndedWhileNoAgentRanHasSucceeded() {
+    var rig: Rig = running()
+    rig.machine.members["work"]?.machine.noteExit()
+    rig.handle(.stop)
+    rig.exit("work", 0)
+    #expect(rig.machine.endCause == .succeeded)
+  }
+
+  @Test func aTimeLimitIsNoSuccess() {
+    var rig: Rig = running()
+    rig.handle(.outOfTime(limit: .seconds(1)))
+    rig.exit("work", 0)
+    #expect(rig.machine.endCause == .timedOut)
+  }
+
+  @Test(arguments: [false, true]) func onlyALeaderSucceedsForTheOtherTasks(isLeader: Bool) {
+    var rig: Rig = .init()
+    rig.add("first", leader: isLeader, batch: true)
+    rig.add("second", batch: true)
+    rig.handle(.begin)
+    rig.run("first")
+    rig.run("second")
+
+    rig.exit("first", 0)
+    rig.handle(.stop)
+    rig.exit("second", 0)
+    #expect(rig.machine.endCause == (isLeader ? .succeeded : .stopped))
+  }
+}

@@ -54,6 +54,7 @@ private func allocationPairs(_ allocation: Allocation, _ invocation: Invocation)
     ("Desired Status", allocation.desiredStatus.rawValue), ("Desired Description", allocation.desiredDescription),
     ("Created", time(allocation.createTime)), ("Modified", time(allocation.modifyTime)),
   ]
+  if let cause = allocation.endCause { pairs.append(("End Cause", cause.rawValue)) }
   if let network = allocation.networkStatus {
     let addresses = [network.address, network.addressIPv6].filter { !$0.isEmpty }.joined(separator: ", ")
     if !addresses.isEmpty { pairs.append(("Network Address", "\(addresses) (\(network.interfaceName))")) }

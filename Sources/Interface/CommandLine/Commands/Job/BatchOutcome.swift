@@ -3,7 +3,7 @@ internal import Model
 
 /// What the allocations of a dead job say of it. Attempts that were restarted or replaced do not count.
 struct BatchOutcome {
-  /// The last allocation of each instance, the oldest first.
+  /// Of each instance, the allocation that has succeeded or else the last; the oldest first.
   let last: [AllocationListStub]
   private let version: UInt64?
   /// The groups in which no later allocation takes over the work of one that was stopped.
@@ -13,12 +13,25 @@ struct BatchOutcome {
     version = job.version
     emptyGroups = Set(job.taskGroups.filter { $0.count == 0 }.map(\.name))
     var instances: [String: AllocationListStub] = [:]
-    for allocation in allocations.sorted(by: { $0.createIndex < $1.createIndex }) where allocation.nextAllocation.isNone
-    {
+    for allocation in allocations.sorted(by: { $0.createIndex < $1.createIndex }) {
+      // The next attempt of a gang does the work of all members again.
+      let isDone: Bool = allocation.hasSucceeded && job.gang != true
+      guard isDone || allocation.nextAllocation.isNone else { continue }
+
       // Those of a sysbatch job have the same name on every node.
-      instances[allocation.name + (job.type == .batch ? "" : allocation.nodeID.description)] = allocation
+      let instance: String = allocation.name + (job.type == .batch ? "" : allocation.nodeID.description)
+      if let earlier = instances[instance], earlier.hasSucceeded, earlier.jobVersion == allocation.jobVersion {
+        continue
+      }
+      instances[instance] = allocation
     }
     last = instances.values.sorted { ($0.createIndex, $0.name) < ($1.createIndex, $1.name) }
+  }
+
+  /// Whether every instance of a group has succeeded.
+  func hasSucceeded(_ group: TaskGroup) -> Bool {
+    let own: [AllocationListStub] = last.filter { $0.taskGroup == group.name }
+    return own.count >= group.count ?? 1 && own.allSatisfy(\.hasSucceeded)
   }
 
   /// The first failure, with a status from 1 to 255; nil if every allocation has done its work.
@@ -32,10 +45,10 @@ struct BatchOutcome {
         return (1, "Allocation \(lost.id.short) is \(lost.clientStatus.rawValue): \(lost.clientDescription)")
       }
       // Work that was cut short is "complete" too.
-      if let late = last.first(where: { $0.clientDescription == Allocation.outOfTime }) {
+      if let late = last.first(where: { $0.knownEndCause == .timedOut }) {
         return (1, "Allocation \(late.id.short) exceeded its max_run_duration")
       }
-      return last.first { $0.desiredStatus != .run && ($0.jobVersion == version || emptyGroups.contains($0.taskGroup)) }
+      return last.first { !$0.hasSucceeded && ($0.jobVersion == version || emptyGroups.contains($0.taskGroup)) }
         .map {
           (1, "Allocation \($0.id.short) did not finish: \($0.desiredDescription)")
         }

@@ -27,19 +27,21 @@ func waitForEnd(of id: String, in namespace: String?, since index: UInt64, _ inv
   finishOutput()
   guard let ended else { throw purged }
   let outcome: BatchOutcome = BatchOutcome(try run.allocations().filter { !earlier.contains($0.id) }, of: ended)
-  let rows: [[String]] = outcome.last.map { [invocation.shown($0.id), $0.taskGroup, $0.clientStatus.rawValue] }
-  if !rows.isEmpty { terminal.print(Table.columns(["ID", "Task Group", "Status"], rows)) }
+  let rows: [[String]] = outcome.last.map {
+    [invocation.shown($0.id), $0.taskGroup, $0.clientStatus.rawValue, $0.knownEndCause?.rawValue ?? ""]
+  }
+  if !rows.isEmpty { terminal.print(Table.columns(["ID", "Task Group", "Status", "End Cause"], rows)) }
   if ended.version != job.version, ended.stop != true {
     terminal.printError("The job was changed meanwhile: this is the result of version \(ended.version ?? 0)")
   }
   let emptied: TaskGroup? = job.taskGroups.first { group in
-    ended.group(named: group.name)?.count == 0
-      && outcome.last.count { $0.taskGroup == group.name && $0.clientStatus == .complete } < group.count ?? 1
+    ended.group(named: group.name)?.count == 0 && !outcome.hasSucceeded(group)
   }
   let refusal: String? =
     try run.refusal(since: index) ?? emptied.map { "Group \"\($0.name)\" was scaled to 0 before it had completed" }
   for reason in [outcome.failure?.reason, refusal].compactMap({ $0 }) { terminal.printError(reason) }
-  let status: Int32 = outcome.failure?.status ?? (refusal != nil || ended.stop == true ? 1 : 0)
+  let wasStoppedEarly: Bool = ended.stop == true && !ended.taskGroups.allSatisfy(outcome.hasSucceeded)
+  let status: Int32 = outcome.failure?.status ?? (refusal != nil || wasStoppedEarly ? 1 : 0)
   terminal.print("Job \"\(id)\" \(status == 0 ? "completed" : ended.stop == true ? "was stopped" : "failed")")
   return status
 }

@@ -31,6 +31,7 @@ function note(allocation: AllocationStub, failingCheck: string | undefined): Con
   if (failingCheck) return brief(failingCheck);
   if (pastVerdict(allocation)) return <div class="muted">{brief(pastVerdict(allocation))}</div>;
   if (allocation.DesiredDescription) return <span class="muted">{allocation.DesiredDescription}</span>;
+  if (allocation.EndCause === "timed-out") return <span class="muted">{allocation.ClientDescription}</span>;
   return task !== undefined && others.length === 0 && <a href={`${taskPage(allocation.ID, task)}/logs`}>Logs</a>;
 }
 

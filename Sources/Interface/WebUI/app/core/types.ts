@@ -158,6 +158,7 @@ export interface AllocationStub {
   NodeName: string;
   ClientStatus: string;
   ClientDescription: string;
+  EndCause?: string;
   DesiredStatus: string;
   DesiredDescription: string;
   TaskStates: Dictionary<TaskState>;
@@ -205,6 +206,7 @@ export interface Deployment {
   JobVersion: number;
   Status: string;
   StatusDescription: string;
+  RollbackVersion?: number;
   CreateTime: number;
   TaskGroups: Dictionary<{
     AutoRevert: boolean;

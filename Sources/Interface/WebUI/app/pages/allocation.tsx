@@ -97,6 +97,7 @@ function allocationOverview(allocation: Allocation): Content {
         ["ID", <Copyable text={allocation.ID} shown={shortID(allocation.ID)} what="allocation ID" />], ["Group", allocation.TaskGroup], ["Version", allocation.Job.Version],
         ["Node", <a href={nodePage(allocation.NodeID)}>{allocation.NodeName}</a>], ["Created", <Time at={allocation.CreateTime} />],
         ["Desired", [allocation.DesiredStatus, allocation.DesiredDescription].filter(Boolean).join(": ")],
+        ["End cause", allocation.EndCause],
         ["Replaces", related(allocation.PreviousAllocation)], ["Replaced by", related(allocation.NextAllocation)],
         ["Preempted by", related(allocation.PreemptedByAllocation)],
       ]}

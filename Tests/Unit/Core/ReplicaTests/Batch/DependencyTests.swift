@@ -55,6 +55,34 @@ import Testing
     #expect(cluster.started.contains("b") == isMet && cluster.health("b").reason.contains("scaled to 0") != isMet)
   }
 
+  @Test(arguments: [false, true]) func aFailedLaunchCountsIfItWasWaitedFor(wasWaitedFor: Bool) throws {
+    var cluster: PlayedCluster = .batch()
+    let merge: Jobfile = work("merge", job: after("job", "p"))
+    try cluster.submit(work("p", fails: true, job: "parameterized {}"))
+    cluster.dispatch("p", as: "p/bad")
+    try cluster.submit(work("p", seconds: 600, job: "parameterized {}"))
+    cluster.dispatch("p", as: "p/good")
+
+    if wasWaitedFor { try cluster.submit(merge) }
+    cluster.run(for: .minutes(5))
+    try #require(cluster.health("p/bad").status == .failed)
+    if !wasWaitedFor { try cluster.submit(merge) }
+
+    cluster.stop("p/bad")
+    cluster.changeLeader()
+    cluster.duties.garbage.force()
+    cluster.work()
+    cluster.run(for: .minutes(10))
+    #expect(cluster.started.contains("merge") != wasWaitedFor)
+    #expect(cluster.health("merge").reason.contains("p/bad") == wasWaitedFor)
+
+    // Another try begins a new wait.
+    cluster.dispatch("p", as: "p/again")
+    try cluster.submit(merge)
+    cluster.run(for: .minutes(15))
+    #expect(cluster.health("merge").status == .complete)
+  }
+
   @Test func aTimeoutOutlivesItsLeader() throws {
     var cluster = PlayedCluster.batch()
     try cluster.submit(work("b", job: after("job", "a", timeout: "10m")))

@@ -1,0 +1,38 @@
+import Codec
+public import Model
+
+/// How an allocation has ended: the one definition of success. Its node knows whether the work ran to its own end, and the
+/// servers know why they stopped it.
+extension StoredAllocation {
+  /// Why it has ended; nil until then.
+  public var endCause: EndCause? { endCause(given: reportedEndCause, clientStatus, clientDescription) }
+
+  /// Whether its work is done. A stop that came too late to cut the work short does not change that.
+  public var hasSucceeded: Bool { endCause == .succeeded }
+
+  /// Whether its work was lost or interrupted through no fault of the job, so that `reschedule` does not limit another run.
+  public var wasInterrupted: Bool { endCause == .interrupted || endCause == .lost }
+
+  /// Why the servers stopped it; nil if they have not, or have evicted it.
+  public var stopReason: StopReason? {
+    desiredStatus == .stop ? plannedStopReason ?? LegacyText.stopReason(desiredDescription) : nil
+  }
+
+  /// What `endCause` is by a report that is not applied yet.
+  public func endCause(after report: AllocationStatusChange) -> EndCause? {
+    endCause(given: report.endCause, report.clientStatus, report.clientDescription)
+  }
+
+  private func endCause(given code: EndCause?, _ status: AllocationClientStatus, _ description: String) -> EndCause? {
+    guard status.isTerminal else { return nil }
+    let reported: EndCause? = code ?? LegacyText.endCause(status, description, desired: desiredStatus)
+    guard reported == .stopped else { return reported }
+
+    return switch desiredStatus {
+    case .stop: stopReason?.endCause ?? .stopped
+    case .evict: .preempted
+    // The order to stop was lost when a snapshot was restored.
+    case .run: .interrupted
+    }
+  }
+}

@@ -1,0 +1,77 @@
+import Codec
+import Model
+
+extension LogEntry {
+  /// The entry without the optional fields that a reader of `format` does not know. A leader writes this while some server reads
+  /// no newer format, so that jobs can be stopped and nodes drained during an upgrade and all servers still reach the same state.
+  public func withoutOptionalFields(newerThan format: UInt8) -> LogEntry {
+    switch self {
+    case .jobDeregistration(var value) where format < 3:
+      value.keepsSubmission = false
+      return .jobDeregistration(value)
+    case .allocationClientUpdates(var value):
+      for place in value.updates.indices { value.updates[place].removeFields(newerThan: format) }
+      return .allocationClientUpdates(value)
+    case .allocationTransitions(var value):
+      if format < 3 { value.transition.migrateDisablePlacement = nil }
+      if format < 4 { value.transition.prepare = nil }
+      return .allocationTransitions(value)
+    case .planResult(var value):
+      value.removeFields(newerThan: format)
+      return .planResult(value)
+    case .nodePoolUpsert(var value) where format < 4:
+      for place in value.pools.indices { value.pools[place].nodeIdentityTTL = .zero }
+      return .nodePoolUpsert(value)
+    case .variableChange(var value) where format < 4:
+      value.keepsModifyIndex = false
+      return .variableChange(value)
+    case .deploymentStatusUpdates(var value):
+      for place in value.updates.indices { value.updates[place].removeFields(newerThan: format) }
+      return .deploymentStatusUpdates(value)
+    case .deploymentHealth(var value):
+      value.update?.removeFields(newerThan: format)
+      return .deploymentHealth(value)
+    default: return self
+    }
+  }
+}
+
+extension AllocationStatusChange {
+  var needsFormat5: Bool { sequence != 0 || endCause != nil }
+
+  fileprivate mutating func removeFields(newerThan format: UInt8) {
+    if format < 4 { condition = nil }
+    if format < 5 {
+      sequence = 0
+      endCause = nil
+    }
+  }
+}
+
+extension DeploymentStatusChange {
+  var needsFormat5: Bool { failureCause != nil || rollbackVersion != nil }
+
+  fileprivate mutating func removeFields(newerThan format: UInt8) {
+    if format < 4 { failures = [] }
+    if format < 5 {
+      failureCause = nil
+      rollbackVersion = nil
+    }
+  }
+}
+
+extension PlanResult {
+  var needsFormat5: Bool {
+    dependencies?.retryIndex != nil || changes.contains { $0.stopReason != nil }
+      || deploymentUpdates.contains(where: \.needsFormat5)
+  }
+
+  fileprivate mutating func removeFields(newerThan format: UInt8) {
+    if format < 4 { gangVariables = [:] }
+    if format < 5 {
+      dependencies?.retryIndex = nil
+      for place in changes.indices { changes[place].stopReason = nil }
+    }
+    for place in deploymentUpdates.indices { deploymentUpdates[place].removeFields(newerThan: format) }
+  }
+}
