@@ -239,10 +239,10 @@ private struct NodePass {
       occupied.insert(slot)
       return
     }
-    if value.isServerTerminal { return }
+    if value.isServerTerminal, !value.hasSucceeded { return }
     if value.isClientTerminal {
       // A sysbatch allocation runs once on each node; of the other kind any that has ended is made up for.
-      if job.type == .sysbatch, isCurrent, value.clientStatus != .lost, let slot = plan.columns.slot(of: value.nodeID) {
+      if job.type == .sysbatch, isCurrent, !value.wasInterrupted, let slot = plan.columns.slot(of: value.nodeID) {
         occupied.insert(slot)
         updates.ignore += 1
       } else if job.type == .system, isCurrent, value.clientStatus != .lost {

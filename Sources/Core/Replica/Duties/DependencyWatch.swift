@@ -31,6 +31,14 @@ struct DependencyWatch {
     if waiting.isEmpty { return }
     var changed: Set<JobKey> = []
     changes.forEachJob { changed.insert($0) }
+    // A dependency waits for the result of a stopping allocation only while its node can report one.
+    for record in changes.records {
+      switch record {
+      case .node(let node) where node.value.status != .ready, .nodeRemoved(let node):
+        changed.formUnion(state.allocations(onNode: node.value.id).map(\.value.jobKey))
+      default: break
+      }
+    }
     let parents: [JobKey] =
       changed.compactMap { state.job($0)?.spec.value.parentKey }
       + changes.removedJobs.compactMap(\.spec.value.parentKey)

@@ -54,8 +54,8 @@ public struct DeploymentWatch: Sendable {
       $0.preparingAllocs > 0 && $0.healthyAllocs >= $0.placedAllocs && $0.requireProgressBy <= now
     }
     let reason: String =
-      isPreparing ? Deployment.preparationFailure + " by the progress deadline" : "Failed due to progress deadline"
-    return failed(deployment, state, reason, random: &random)
+      isPreparing ? LegacyText.preparationFailure + " by the progress deadline" : LegacyText.progressDeadline
+    return failed(deployment, state, reason, cause: isPreparing ? .preparationFailed : .timedOut, random: &random)
   }
 
   /// Time spent waiting for an operator is no lack of progress. So a group gets its whole `progress_deadline` again when the
@@ -87,12 +87,13 @@ public struct DeploymentWatch: Sendable {
       let cause: String =
         TaskFailure(of: standby.value).map { ": " + $0.reason.prefix(512).prefix { !$0.isNewline } } ?? ""
       return failed(
-        deployment, whole, Deployment.preparationFailure + ", so the old one keeps running" + cause, random: &random)
+        deployment, whole, LegacyText.preparationFailure + ", so the old one keeps running" + cause,
+        cause: .preparationFailed, random: &random)
     }
     if unhealthy.contains(where: { $0.progressDeadline == .zero })
       || !unhealthy.isEmpty && Self.isGivenUp(deployment, state)
     {
-      return failed(deployment, whole, "Failed due to unhealthy allocations", random: &random)
+      return failed(deployment, whole, "Failed due to unhealthy allocations", cause: .failed, random: &random)
     }
     let needsPromotion = groups.contains { $0.desiredCanaries > 0 && !$0.promoted }
     let isDone = groups.allSatisfy { $0.healthyAllocs >= $0.desiredTotal } && !needsPromotion
@@ -131,17 +132,18 @@ public struct DeploymentWatch: Sendable {
   }
 
   private func failed(
-    _ deployment: Deployment, _ state: State, _ reason: String, random: inout RandomBits
+    _ deployment: Deployment, _ state: State, _ reason: String, cause: EndCause, random: inout RandomBits
   ) -> LogEntry {
     .deploymentStatusUpdates(
-      Self.failure(of: deployment, state.reader, reason, columns: state.columns, random: &random).update)
+      Self.failure(of: deployment, state.reader, reason, cause: cause, columns: state.columns, random: &random).update)
   }
 
   /// Ends a deployment as failed. Where a group asks for it, the job goes back to its last stable version.
   /// - Parameter columns: to record why a group has found no node.
   /// - Returns: the entry's payload, and the version that the job goes back to.
   public static func failure<G: RandomNumberGenerator>(
-    of deployment: Deployment, _ state: StateReader, _ reason: String, columns: NodeColumns? = nil, random: inout G
+    of deployment: Deployment, _ state: StateReader, _ reason: String, cause: EndCause = .failed,
+    columns: NodeColumns? = nil, random: inout G
   ) -> (update: DeploymentStatusUpdates, revertsTo: UInt64?) {
     var update = DeploymentStatusUpdates()
     var description = reason
@@ -168,13 +170,15 @@ public struct DeploymentWatch: Sendable {
           registration.submission = stable.submission?.value
           update.revertedJob = registration
           version = number
-          description += " - rolling back to job version \(number)"
+          description += " - \(LegacyText.rollback) \(number)"
         }
       } else {
         description += " - no stable job version to auto revert to"
       }
     }
     update.updates = [DeploymentStatusChange(deployment.id, .failed, description)]
+    update.updates[0].failureCause = cause
+    update.updates[0].rollbackVersion = version
     update.updates[0].failures = DeploymentFailures.atFailure(of: deployment, state: state, columns: columns)
     update.evaluations = evaluations(deployment, state, &random)
     return (update, version)

@@ -1,5 +1,6 @@
 internal import Codec
 internal import Model
+internal import Scheduler
 internal import State
 
 /// Finds what nobody asks for any more: ended evaluations with their allocations, dead jobs, old deployments, nodes that
@@ -36,7 +37,7 @@ struct GarbageCollection {
     isForced = false
     nextDeadline = now + configuration.gcInterval
     var reaping = Reaping()
-    prerequisites = Self.prerequisites(in: state)
+    prerequisites = DependencyGate.evidence(in: state)
     collectEvaluations(state, now, force, &reaping)
     collectDeployments(state, now, force, &reaping)
     collectJobs(state, now, force, &reaping)
@@ -46,14 +47,6 @@ struct GarbageCollection {
       reaping.evaluations.isEmpty && reaping.allocations.isEmpty && reaping.deployments.isEmpty && reaping.jobs.isEmpty
       && reaping.nodes.isEmpty && reaping.csiPlugins.isEmpty
     return isEmpty ? nil : reaping
-  }
-
-  private static func prerequisites(in state: StateReader) -> Set<JobKey> {
-    var named: Set<JobKey> = []
-    for (key, job) in state.jobs where job.status != .dead {
-      for id in job.spec.value.prerequisiteJobs { named.insert(JobKey(key.namespace, id)) }
-    }
-    return named.union(named.compactMap { state.lastChild(of: $0)?.key })
   }
 
   /// An evaluation goes when it has ended and all its allocations have, and nothing may be rescheduled from them.
@@ -142,7 +135,7 @@ struct GarbageCollection {
     guard !job.isStopped, let parent = state.job(key), !parent.isStopped, !parent.spec.value.isParameterized,
       job.dependencies?.value.failed.isEmpty == false
         || state.allocations(ofJob: job.key).contains(where: {
-          [.failed, .lost].contains($0.value.clientStatus) && $0.value.nextAllocation.isNone
+          !$0.value.hasSucceeded && $0.value.nextAllocation.isNone
         })
     else { return false }
     // Their ids end in the time of the launch.

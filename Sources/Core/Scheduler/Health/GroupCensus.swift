@@ -40,7 +40,7 @@ final class GroupCensus {
     let regular = isOnEveryNode ? live : live.filter { !isCanary($0.value) }
     let outdated: Int = regular.count { $0.value.job.value.version != version }
     let queued: Int = job.queued[group.name] ?? 0
-    let done: Int = isBatch ? present.count { isDone($0.value) } : 0
+    let done: Int = isBatch ? BatchProgress(of: job.spec.value, all).succeeded : 0
     let total: Int = isOnEveryNode ? present.count + max(queued - outdated, 0) : group.count ?? 1
     counts.wanted = max(total - done, 0)
     placed = regular.count
@@ -92,8 +92,9 @@ final class GroupCensus {
     return all.sorted { ($0.value.createIndex, $0.value.id) > ($1.value.createIndex, $1.value.id) }.filter { shared in
       let allocation: StoredAllocation = shared.value
       guard seen.insert(Place(node: allocation.nodeID, index: allocation.nameIndex)).inserted else { return false }
-      if allocation.clientStatus == .lost { return isBatch && allocation.job.value.version == version }
-      if allocation.isServerTerminal { return false }
+      if allocation.clientStatus == .lost || allocation.isServerTerminal {
+        return isBatch && allocation.job.value.version == version
+      }
       guard allocation.isClientTerminal else { return true }
       guard allocation.job.value.version == version else { return false }
       let node: Node? = state.node(allocation.nodeID)?.value
@@ -104,11 +105,6 @@ final class GroupCensus {
   private func isCanary(_ allocation: StoredAllocation) -> Bool {
     allocation.deploymentStatus?.canary == true
       && state.deployment(allocation.deploymentID)?.value.taskGroups[counts.name]?.promoted == false
-  }
-
-  /// A batch allocation that has done its work.
-  private func isDone(_ allocation: StoredAllocation) -> Bool {
-    allocation.job.value.version == version && allocation.hasSucceeded && !allocation.isServerTerminal
   }
 
   private func count(_ allocations: [Shared<StoredAllocation>]) {
@@ -152,7 +148,7 @@ final class GroupCensus {
       let isGivenUp: Bool =
         allocation.clientStatus == .lost || allocation.desiredTransition.migrateDisablePlacement == true
       return allocation.isClientTerminal && allocation.nextAllocation.isNone && !isCanary(allocation)
-        && (isGivenUp || !allocation.isServerTerminal) && !(isBatch && isDone(allocation))
+        && (isGivenUp || !allocation.isServerTerminal) && !(isBatch && allocation.hasSucceeded)
         && (allocation.job.value.version == version || deployment?.status == .failed)
     }.max { ($0.modifyIndex, $0.id) < ($1.modifyIndex, $1.id) }
     let hasFailed: Bool = ended.map { $0.clientStatus != .lost } ?? false
@@ -167,10 +163,12 @@ final class GroupCensus {
       return
     }
     let hold: String? = PlacementHold.reasons(group: name, of: key, state: state, now: nil).first
-    if let ended, ended.clientDescription == Allocation.outOfTime {
-      note(Trouble(.fault, Allocation.outOfTime, of: ended.id))
+    if let ended, ended.endCause == .timedOut {
+      note(Trouble(.fault, LegacyText.outOfTime, of: ended.id))
     } else if let ended, hasFailed || job.status == .dead {
       note(Trouble(.fault, hold ?? Self.end(of: ended), of: ended.id))
+    } else if job.status == .dead, isBatch, let stopped = BatchProgress(of: job.spec.value, all).unfinished.last {
+      note(Trouble(.fault, hold ?? "its work was cut short: \(stopped.desiredDescription)", of: stopped.id))
     } else if job.status == .dead, isBatch {
       // Its allocations were collected.
       counts.wanted = 0

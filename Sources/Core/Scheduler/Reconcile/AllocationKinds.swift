@@ -36,12 +36,15 @@ extension GroupReconciler {
   ) -> (kept: [Kept], canaries: [Kept]) {
     var kept: [Kept] = []
     var canaries: [Kept] = []
+    var doneBeforeStop: [Kept] = []
     kept.reserveCapacity(allocations.count)
     for shared in allocations {
       let allocation = shared.value
       if allocation.isServerTerminal {
         if isEndedByDrain(allocation) {
           kept.append(Kept(allocation: shared, kind: .done, index: Int(allocation.nameIndex)))
+        } else if isBatch, allocation.hasSucceeded, allocation.runs(job) {
+          doneBeforeStop.append(Kept(allocation: shared, kind: .done, index: Int(allocation.nameIndex)))
         } else if awaitsRescheduling(allocation), let kind = kindOfFailed(shared, replacements, into: &decision) {
           kept.append(Kept(allocation: shared, kind: kind, index: Int(allocation.nameIndex)))
         }
@@ -69,6 +72,11 @@ extension GroupReconciler {
       case .migrating: decision.stops.append((shared, .migrating))
       default: canaries.append(item)
       }
+    }
+    if !doneBeforeStop.isEmpty {
+      // A replacement that was placed before the success was known keeps the name. Counting both would stop another instance.
+      var taken: Set<Int> = Set(kept.map(\.index))
+      kept += doneBeforeStop.filter { taken.insert($0.index).inserted }
     }
     return (kept, canaries)
   }
@@ -105,7 +113,8 @@ extension GroupReconciler {
     let allocation = shared.value
     if allocation.isClientTerminal {
       switch allocation.clientStatus {
-      case .complete where isBatch: return isCurrent(allocation) ? .done : nil
+      case .complete where isBatch:
+        return isCurrent(allocation) && allocation.endCause?.concludesBatchWork == true ? .done : nil
       case .failed, .complete: return kindOfFailed(shared, replacements, into: &decision)
       default: return nil
       }
