@@ -99,6 +99,7 @@ public actor Client {
   public func start() async throws(ClientError) {
     try await ensureDirectories()
     identity = try await loadIdentity()
+    updates.begin(epoch: await ReportEpoch.next(in: store, log: log))
     metadata = try await NodeMetadataStore(fixed: configuration.meta, store: store)
     let servers: ServerLink = makeServerLink()
     let changed: @Sendable () async -> Void = { [weak self] in await self?.refreshNode() }

@@ -104,6 +104,7 @@ extension Client {
       var update = AllocationClientUpdate()
       update.id = allocation.id
       update.clientStatus = .failed
+      update.endCause = .failed
       update.clientDescription = error.message
       update.modifyTime = Moment.now.wall
       updates.put(update)
@@ -143,7 +144,8 @@ extension Client {
     var update = AllocationClientUpdate()
     update.id = allocation.id
     update.clientStatus = .complete
-    update.clientDescription = "The allocation was stopped before it began"
+    update.clientDescription = LegacyText.stoppedBeforeStart
+    update.endCause = .stopped
     update.taskStates = allocation.taskStates
     update.modifyTime = Moment.now.wall
     updates.put(update)
