@@ -40,7 +40,9 @@ final class GroupCensus {
     let regular = isOnEveryNode ? live : live.filter { !isCanary($0.value) }
     let outdated: Int = regular.count { $0.value.job.value.version != version }
     let queued: Int = job.queued[group.name] ?? 0
-    let done: Int = isBatch ? present.count { isDone($0.value) } : 0
+    let finished: [Shared<StoredAllocation>] = isBatch ? present.filter { isDone($0.value) } : []
+    // A disconnected allocation and its replacement may both have finished.
+    let done: Int = isOnEveryNode ? finished.count : Set(finished.map(\.value.nameIndex)).count
     let total: Int = isOnEveryNode ? present.count + max(queued - outdated, 0) : group.count ?? 1
     counts.wanted = max(total - done, 0)
     placed = regular.count

@@ -72,6 +72,7 @@ struct GroupReconciler {
     let disconnected = kept.filter { if case .disconnected = $0.kind { true } else { false } }
     kept.removeAll { if case .disconnected = $0.kind { true } else { false } }
     yieldNames(&kept, into: &decision)
+    keepOneCopyOfEachInstance(&kept, into: &decision)
     reduce(&kept, into: &decision)
     let needsCanaries = update(kept, into: &decision)
     place(

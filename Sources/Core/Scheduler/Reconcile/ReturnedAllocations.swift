@@ -30,16 +30,65 @@ extension GroupReconciler {
     var named: [Name: Kept] = [:]
     for item in kept.sorted(by: { isOlder($0.allocation.value, $1.allocation.value) })
     where live[item.allocation.value.id] != nil && !leaving.contains(item.allocation.value.id) {
-      let name = Name(index: item.index, version: item.allocation.value.job.value.version ?? 0)
+      let name = Name(item)
       if let original = named[name] { decide(original.allocation, item.allocation) }
       if named[name].map({ leaving.contains($0.allocation.value.id) }) ?? true { named[name] = item }
     }
     if !leaving.isEmpty { kept.removeAll { leaving.contains($0.allocation.value.id) } }
   }
 
+  /// Decides between copies of an instance of which at least one has ended or is leaving. Counted twice, the instance would
+  /// push another one out of the group's count.
+  func keepOneCopyOfEachInstance(_ kept: inout [Kept], into decision: inout GroupDecision) {
+    var best: [Name: Kept] = [:]
+    for item in kept {
+      if let other = best[Name(item)], rank(other) > rank(item) { continue }
+      best[Name(item)] = item
+    }
+    if best.count == kept.count { return }
+
+    kept.removeAll { item in
+      guard let winner = best[Name(item)]?.allocation, winner !== item.allocation else { return false }
+
+      switch item.kind {
+      case .done: break
+      case .lost(let reason): decision.stops.append((item.allocation, reason))
+      default:
+        let isOriginal: Bool = isOlder(item.allocation.value, winner.value)
+        decision.stops.append((item.allocation, isOriginal ? .replacementKept : .originalKept))
+      }
+      decision.delayed.removeAll { $0.allocation === item.allocation }
+      return true
+    }
+  }
+
+  /// How far a copy has got with its instance's work, from the least to the most.
+  private enum Progress: Comparable {
+    case failed, lost, cutShort, unreachable, migrating, running, succeeded
+  }
+
+  private func rank(_ item: Kept) -> (Progress, UInt64) {
+    let allocation: StoredAllocation = item.allocation.value
+    let progress: Progress =
+      switch item.kind {
+      case .done: allocation.hasSucceeded && !allocation.isServerTerminal ? .succeeded : .cutShort
+      case .live: .running
+      case .migrating: .migrating
+      case .settled, .disconnected: allocation.isTerminal ? .failed : .unreachable
+      case .lost: .lost
+      case .rescheduled: .failed
+      }
+    return (progress, allocation.createIndex)
+  }
+
   private struct Name: Hashable {
     let index: Int
     let version: UInt64
+
+    init(_ item: Kept) {
+      index = item.index
+      version = item.allocation.value.job.value.version ?? 0
+    }
   }
 
   func isOlder(_ left: StoredAllocation, _ right: StoredAllocation) -> Bool {
