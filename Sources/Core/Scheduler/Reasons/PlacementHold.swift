@@ -187,7 +187,10 @@ public struct PlacementHold {
     let start: String =
       "node \"\(first.nodeName)\" does not answer; \(names(first, of: silent.count)) \(silent.count == 1 ? "is" : "are")"
     if DisconnectPolicy(group).replaces, let due = timeouts.first(where: { $0.allocation.value.id == first.id })?.due {
-      reasons.append("\(start) replaced at \(moment(due)), when stop_on_client_after has passed")
+      let why: String =
+        DisconnectPolicy(group).lostAfter == nil
+        ? "stop_on_client_after has passed" : "lost_after has passed: the reschedule block allows no second copy"
+      reasons.append("\(start) replaced at \(moment(due)), when \(why)")
     } else {
       reasons.append("\(start) not replaced while it is disconnected, because of `replace = false`")
     }

@@ -149,11 +149,20 @@ extension GroupReconciler {
         decision.updates.disconnect += 1
       }
       if let end { decision.timeouts.append((shared, end)) }
-      return isReplaced || policy.replaces ? .disconnected : .settled
+      let getsSecondCopy: Bool = policy.replaces && hasRescheduleAttempt(shared.value)
+      return isReplaced || getsSecondCopy ? .disconnected : .settled
     case .running(let end):
       decision.timeouts.append((shared, end))
       return isReplaced ? .disconnected : .settled
     }
+  }
+
+  /// Whether the `reschedule` block allows another run of an allocation that is unknown, or becomes so now.
+  private func hasRescheduleAttempt(_ allocation: StoredAllocation) -> Bool {
+    guard let policy = group.reschedulePolicy ?? job.reschedule else { return true }
+
+    let events: [RescheduleEvent] = allocation.rescheduleTracker?.events ?? []
+    return RescheduleHistory(policy: policy, events: events, failedAt: allocation.unknownSince ?? now).hasAttemptsLeft
   }
 
   /// A service's allocation that completed by itself is treated as one that failed: it was to run on.
