@@ -12,6 +12,7 @@ extension SchedulingRun {
     var byGroup: [String: [Shared<StoredAllocation>]] = [:]
     for allocation in allocations { byGroup[allocation.value.groupName, default: []].append(allocation) }
     var followUps: [Evaluation] = []
+    let launchNodes: Set<Identifier>? = nodesOfFinishedLaunch(job.value, allocations)
     for (index, group) in job.value.taskGroups.enumerated() {
       var byIndex = Dictionary(grouping: byGroup.removeValue(forKey: group.name) ?? []) { Int($0.value.nameIndex) }
       (annotations.desiredTGUpdates[group.name], queued[group.name]) = (DesiredUpdates(), 0)
@@ -21,6 +22,7 @@ extension SchedulingRun {
         var pass = NodePass(job: job.value, group: group, groupIndex: index, deployment: known, run: self)
         if nameIndex > 0, pass.requirement.distinctHosts != nil { break }
         pass.nameIndex = nameIndex
+        pass.allowedNodes = launchNodes
         pass.updates = annotations.desiredTGUpdates[group.name] ?? DesiredUpdates()
         pass.isDeployed = new?.taskGroups[group.name] != nil || (known?.isActive == true && pass.rollout?.state != nil)
         let existing = byIndex.removeValue(forKey: nameIndex) ?? []
@@ -46,6 +48,17 @@ extension SchedulingRun {
     return finish(followUps: followUps, random: &random)
   }
 
+  /// The nodes that a periodic or dispatched launch has run on, if it is over and is only evaluated because a node has changed.
+  /// It may make up for what was lost there, but goes to no other node.
+  private func nodesOfFinishedLaunch(_ job: Job, _ allocations: [Shared<StoredAllocation>]) -> Set<Identifier>? {
+    let nodeTriggers: [EvaluationTrigger] = [.nodeUpdate, .nodeDrain, .reconnect, .maxDisconnectTimeout]
+    guard job.type == .sysbatch, job.parentKey != nil, nodeTriggers.contains(evaluation.triggeredBy) else { return nil }
+
+    let isWaiting: Bool = state.evaluations(ofJob: key).contains { $0.value.status == .blocked }
+    guard !isWaiting, allocations.allSatisfy(\.value.isTerminal) else { return nil }
+    return Set(allocations.map(\.value.nodeID))
+  }
+
   private mutating func stopAll(_ allocations: [Shared<StoredAllocation>], of group: String, _ reason: StopReason) {
     var updates: DesiredUpdates = annotations.desiredTGUpdates[group] ?? DesiredUpdates()
     for allocation in allocations where !allocation.value.isTerminal {
@@ -67,6 +80,8 @@ private struct NodePass {
   let groupIndex: Int
   /// The number in the names of the allocations.
   var nameIndex: Int = 0
+  /// The only nodes that may get a new allocation; nil for all.
+  var allowedNodes: Set<Identifier>?
   let requirement: GroupRequirement
   let selection: NodeSelection
   var feasibility: ClassFeasibility
@@ -159,6 +174,7 @@ private struct NodePass {
     for slot32 in order where !occupied.contains(Int(slot32)) {
       if plan.shouldStop() { break }
       let slot = Int(slot32)
+      if allowedNodes?.contains(ids[slot]) == false { continue }
       let last = isForAll ? nil : before[slot]?.value.job.value
       if !isForAll, last == nil { continue }
       counts.evaluated += 1
