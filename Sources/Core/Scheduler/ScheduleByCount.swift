@@ -11,7 +11,8 @@ extension SchedulingRun {
       job: job?.value, allocations: allocations, latestDeployment: latestDeployment, now: now,
       evaluationPriority: evaluation.priority, isReturn: isReturn, nodeCondition: { [self] in condition(of: $0) },
       stillSuits: { suitability.suits(group: $0, node: $1) }, score: { suitability.score(group: $0, node: $1) },
-      updatedFirst: standbys.updatedFirst(among: allocations), heldGroups: heldGroups)
+      updatedFirst: standbys.updatedFirst(among: allocations), heldGroups: heldGroups,
+      crowded: crowdedAllocations(suitability))
     var decision = reconciler.decide(random: &random)
     admit(&decision)
     let surplus: [Stop] = deferStops(of: &decision)
@@ -153,10 +154,11 @@ extension SchedulingRun {
     for request in requests {
       if shouldStop() { return }
       let incumbent = incumbent(of: request)
+      let vacated: [Int] = requirement.distinctProperties.isEmpty ? [] : slotsOfCopies(replacedBy: request, in: group)
       // What has failed once fails again, but for who may take the place that its predecessor leaves.
       // With volumes that have the allocations' numbers in their names, every number has nodes of its own.
-      if hasFailed, requirement.volumesPerAllocation.isEmpty, !(incumbent.map { columns.isCandidate($0.slot) } ?? false)
-      {
+      let hasOwnPlace: Bool = !vacated.isEmpty || incumbent.map { columns.isCandidate($0.slot) } == true
+      if hasFailed, requirement.volumesPerAllocation.isEmpty, !hasOwnPlace {
         fail(group.name)
         continue
       }
@@ -165,6 +167,9 @@ extension SchedulingRun {
       let sticky =
         requirement.prefersPreviousNode ? request.previous.flatMap { columns.slot(of: $0.value.nodeID) } : nil
       let explains = requests.count <= Self.explainedPlacements || metric == nil
+      ranking.countForProperties(-1, on: vacated, columns)
+      // The search for victims has dropped the nodes that were closed until now.
+      if !vacated.isEmpty { preemption = nil }
       var chosen = ranking.choose(
         index: request.nameIndex, avoiding: avoided, replacing: incumbent, preferring: sticky,
         explaining: explains ? Self.explainedNodes : 0, use: use, random: &random)
@@ -179,6 +184,7 @@ extension SchedulingRun {
           index: request.nameIndex, replacing: incumbent, explaining: explains ? Self.explainedNodes : 0,
           ranking: &ranking, use: use, stopped: stopped, random: &random)
       }
+      ranking.countForProperties(1, on: vacated, columns)
       guard let choice = chosen else {
         hasFailed = true
         if failed[group.name] == nil {
@@ -227,6 +233,7 @@ extension SchedulingRun {
       let staysCounted: Bool = placement.isStandby && requirement.keepsApart && incumbent?.slot != choice.slot
       switch (request.cause, request.previous) {
       case (.update, let previous?) where placement.isStandby: if !staysCounted { present.remove(previous.value.id) }
+      case (.migrating, let previous?): if !staysCounted { present.remove(previous.value.id) }
       case (.update, let previous?): stop(previous, .updated)
       case (.rescheduled, let previous?):
         stop(previous, previous.value.desiredTransition.reschedule == true ? .rescheduleRequested : .rescheduled)
@@ -237,6 +244,16 @@ extension SchedulingRun {
       ranking.placed(choice, replacing: staysCounted ? nil : incumbent, use: use)
       preemption?.changed(choice.slot, ranking: ranking, use: use, stopped: stopped)
     }
+  }
+
+  /// Where the instance that a request places is still counted: as its predecessor, or as an original that is disconnected.
+  /// Only one copy stays in the end, so they do not count against it.
+  private func slotsOfCopies(replacedBy request: PlacementRequest, in group: TaskGroup) -> [Int] {
+    var copies: [Shared<StoredAllocation>] = request.isCanary ? [] : disconnected[request.nameIndex] ?? []
+    if let previous = request.previous, !copies.contains(where: { $0 === previous }) { copies.append(previous) }
+
+    return copies.filter { $0.value.groupName == group.name && present.contains($0.value.id) }
+      .compactMap { columns.slot(of: $0.value.nodeID) }
   }
 
   /// Counts a placement as failed if it would exceed the quota.
@@ -264,7 +281,7 @@ extension SchedulingRun {
     guard request.cause == .update || request.cause == .migrating, let previous = request.previous?.value,
       previous.holdsResources, let slot = columns.slot(of: previous.nodeID)
     else { return nil }
-    return GroupRanking.Incumbent(slot: slot, allocation: previous, isCounted: request.cause == .update)
+    return GroupRanking.Incumbent(slot: slot, allocation: previous, isCounted: present.contains(previous.id))
   }
 }
 

@@ -12,6 +12,7 @@ extension SchedulingRun {
     var byGroup: [String: [Shared<StoredAllocation>]] = [:]
     for allocation in allocations { byGroup[allocation.value.groupName, default: []].append(allocation) }
     var followUps: [Evaluation] = []
+    let crowded: Set<Identifier> = holdDistinctPlaces(of: job.value, allocations)
     let launchNodes: Set<Identifier>? = nodesOfFinishedLaunch(job.value, allocations)
     for (index, group) in job.value.taskGroups.enumerated() {
       var byIndex = Dictionary(grouping: byGroup.removeValue(forKey: group.name) ?? []) { Int($0.value.nameIndex) }
@@ -22,6 +23,7 @@ extension SchedulingRun {
         var pass = NodePass(job: job.value, group: group, groupIndex: index, deployment: known, run: self)
         if nameIndex > 0, pass.requirement.distinctHosts != nil { break }
         pass.nameIndex = nameIndex
+        pass.crowded = crowded
         pass.allowedNodes = launchNodes
         pass.updates = annotations.desiredTGUpdates[group.name] ?? DesiredUpdates()
         pass.isDeployed = new?.taskGroups[group.name] != nil || (known?.isActive == true && pass.rollout?.state != nil)
@@ -82,6 +84,8 @@ private struct NodePass {
   var nameIndex: Int = 0
   /// The only nodes that may get a new allocation; nil for all.
   var allowedNodes: Set<Identifier>?
+  /// The allocations that `distinct_hosts` or `distinct_property` does not let stay.
+  var crowded: Set<Identifier> = []
   let requirement: GroupRequirement
   let selection: NodeSelection
   var feasibility: ClassFeasibility
@@ -185,6 +189,10 @@ private struct NodePass {
         counts.filter(reason, slot, columns)
         continue
       }
+      if let reason = distinctObstacle(on: slot, &plan) {
+        counts.filter(reason, slot, columns)
+        continue
+      }
       // Only now: where the present version doesn't suit, an earlier one would be stopped again.
       if let last, last.version != job.version {
         others[last.version ?? 0, default: []].append(slot)
@@ -196,7 +204,20 @@ private struct NodePass {
       }
     }
     for version in others.keys.sorted() { resume(version, on: others[version] ?? [], &plan, &random) }
+
+    // Nothing waits for a full node once another with the same value has taken the instance.
+    let waiting: [Int32] = counts.exhaustedSlots.filter { distinctObstacle(on: Int($0), &plan) == nil }
+    counts.exhaustedSlots = waiting
     finish(&plan)
+  }
+
+  private func distinctPlace(on node: Node) -> DistinctPlaces.Place {
+    .init(group: group.name, index: nameIndex, node: node.id)
+  }
+
+  private func distinctObstacle(on slot: Int, _ plan: inout SchedulingRun) -> String? {
+    guard requirement.keepsApart, let node = plan.columns.nodes[slot]?.value else { return nil }
+    return plan.distinctPlaces?.obstacle(to: distinctPlace(on: node), on: node, under: requirement)
   }
 
   /// Begins an earlier version of the group anew on nodes that had it.
@@ -213,6 +234,7 @@ private struct NodePass {
     (pass.counts, pass.updates) = (counts, updates)
     var delayed: Set<Int> = []
     for slot in slots where pass.suits(slot, plan.columns) {
+      guard distinctObstacle(on: slot, &plan) == nil, pass.distinctObstacle(on: slot, &plan) == nil else { continue }
       if let last = before[slot], !last.value.isServerTerminal, last.value.isClientTerminal,
         last.value.clientStatus != .lost
       {
@@ -261,7 +283,7 @@ private struct NodePass {
       if job.type == .sysbatch, isCurrent, value.clientStatus != .lost, let slot = plan.columns.slot(of: value.nodeID) {
         occupied.insert(slot)
         updates.ignore += 1
-      } else if job.type == .system, isCurrent, value.clientStatus != .lost {
+      } else if job.type == .system, isCurrent, value.clientStatus != .lost, !crowded.contains(value.id) {
         retry(allocation, &occupied, plan)
       }
       return
@@ -286,6 +308,10 @@ private struct NodePass {
       return
     }
     guard occupied.insert(slot).inserted else { return end(allocation, .countReduced, &plan) }
+    if crowded.contains(value.id) {
+      closed += 1
+      return end(allocation, .nodeNoLongerEligible, &plan)
+    }
     guard suits(slot, plan.columns) else { return end(allocation, .nodeNoLongerEligible, &plan) }
     if isCurrent {
       updates.ignore += 1
@@ -452,6 +478,7 @@ private struct NodePass {
     if let incumbent, !placement.isStandby { plan.stop(incumbent, reason) }
     placed.append(plan.plan.placements.count)
     plan.place(placement, group: group, choice: choice)
+    plan.distinctPlaces?.hold(distinctPlace(on: node.value), on: node)
     plan.claimCSIVolumes(of: group, index: nameIndex, slot: slot)
     return true
   }

@@ -23,8 +23,12 @@ struct SchedulingRun {
   var classEligibility: [String: Bool] = [:]
   var escapesClasses = false
   var present: PresentAllocations = PresentAllocations()
+  /// Nil unless it is a system or sysbatch job with `distinct_hosts` or `distinct_property`.
+  var distinctPlaces: DistinctPlaces?
   /// Allocations that the plan stops, those of other jobs that it preempts included.
   var stopped: Set<Identifier> = []
+  /// The allocations that are unknown once the plan is applied, by the number in their names.
+  private(set) var disconnected: [Int: [Shared<StoredAllocation>]] = [:]
   var standbys: Standbys = Standbys()
   /// The groups that a dependency keeps from starting.
   var heldGroups: Set<String> = []
@@ -104,6 +108,11 @@ struct SchedulingRun {
     change.id = allocation.value.id
     change.clientStatus = .unknown
     plan.changes.append(change)
+    noteDisconnected(allocation)
+  }
+
+  private mutating func noteDisconnected(_ allocation: Shared<StoredAllocation>) {
+    disconnected[Int(allocation.value.nameIndex), default: []].append(allocation)
   }
 
   mutating func updateInPlace(_ allocation: Shared<StoredAllocation>) {
@@ -173,6 +182,7 @@ struct SchedulingRun {
     for allocation in allocations where !allocation.value.isTerminal {
       guard let slot = columns.slot(of: allocation.value.nodeID) else { continue }
       present.insert(allocation.value.id, slot: slot, group: allocation.value.groupName)
+      if allocation.value.clientStatus == .unknown { noteDisconnected(allocation) }
     }
   }
 

@@ -79,6 +79,26 @@ struct Buckets {
     }
   }
 
+  /// Counts an allocation of the group for `distinct_property` alone.
+  mutating func addToProperties(_ amount: Int, slot: Int, _ columns: NodeColumns) {
+    if properties.isEmpty { return }
+    let bucket: Int = number(slot: slot, columns)
+    let positions: [Int] = values[bucket]
+    for index in spreads.count..<operands.count where positions[index] >= 0 {
+      counts[index].add(amount, at: positions[index])
+    }
+  }
+
+  /// Counts an allocation of the group for `spread` alone.
+  mutating func addToSpreads(_ amount: Int, slot: Int, _ columns: NodeColumns) {
+    if spreads.isEmpty { return }
+    let bucket: Int = number(slot: slot, columns)
+    tallies[bucket] += amount
+    for index in spreads.indices where values[bucket][index] >= 0 {
+      counts[index].add(amount, at: values[bucket][index])
+    }
+  }
+
   private func isJobWide(_ index: Int) -> Bool {
     index >= spreads.count && properties[index - spreads.count].scope == .job
   }
@@ -121,12 +141,9 @@ struct Buckets {
   func obstacle(_ bucket: Int) -> String? {
     for index in properties.indices {
       let position = values[bucket][spreads.count + index]
-      if position < 0 { return "missing property \"\(properties[index].text)\"" }
       let column = counts[spreads.count + index]
-      if column.counts[position] >= properties[index].limit {
-        return
-          "distinct_property: \(properties[index].text)=\(column.values[position]) used by \(column.counts[position]) allocs"
-      }
+      let use: (value: String, count: Int)? = position < 0 ? nil : (column.values[position], column.counts[position])
+      if let obstacle = properties[index].obstacle(use) { return obstacle }
     }
     return nil
   }

@@ -309,8 +309,15 @@ struct GroupRanking {
     if (occupancy[slot] ?? 0) > (leaves && requirement.distinctHosts != nil ? 1 : 0) { return false }
     var buckets = buckets
     let bucket = buckets.number(slot: slot, columns)
-    if leaves { buckets.add(-1, slot: slot, isOfGroup: true, columns) }
     return buckets.obstacle(bucket) == nil
+  }
+
+  /// Takes allocations of the group out of the counts of `distinct_property` (-1) while their replacement is chosen, or puts
+  /// them back (1).
+  mutating func countForProperties(_ amount: Int, on slots: [Int], _ columns: NodeColumns) {
+    if slots.isEmpty { return }
+    for slot in slots { buckets.addToProperties(amount, slot: slot, columns) }
+    buckets.refresh()
   }
 
   /// Whether a node is one of those to choose from and what the group asks for, whatever its load.
@@ -391,6 +398,7 @@ struct GroupRanking {
     if let stay, requirement.prefersPreviousNode { return stay }
     // The node that has the data of a sticky disk, when it has room.
     if let preferred, candidateOfSlot[preferred] >= 0, partCounts[Int(candidateOfSlot[preferred])] > 0,
+      isOpen(preferred, replacing: nil, use.columns),
       let choice = try? choice(of: preferred, index: index, score: 0, use: use, random: &random)
     {
       return choice
@@ -450,10 +458,10 @@ struct GroupRanking {
     // What the incumbent holds stays held until its client says otherwise.
     holdings.take(incumbent.allocation)
     let counted = incumbent.isCounted ? 1 : 0
-    buckets.add(-counted, slot: slot, isOfGroup: true, columns)
+    buckets.addToSpreads(-counted, slot: slot, columns)
     buckets.refresh()
     let part = partOfBucket(slot, columns)
-    buckets.add(counted, slot: slot, isOfGroup: true, columns)
+    buckets.addToSpreads(counted, slot: slot, columns)
     buckets.refresh()
     if part.isNaN { return nil }
     let others = max((collisions[slot] ?? 0) - counted, 0)

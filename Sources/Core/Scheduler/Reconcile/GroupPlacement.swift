@@ -74,6 +74,7 @@ extension GroupReconciler {
     }
     let ofCanaries = Set(canaries.map(\.index))
     var ofNew = Set(kept.lazy.filter { isCurrent($0.allocation.value) }.map(\.index))
+    ofNew.formUnion(decision.inPlace.map { Int($0.value.nameIndex) })
     if missing > 0, !needsCanaries || earlier == nil {
       let taken = names.union(ofCanaries)
       var index = 0

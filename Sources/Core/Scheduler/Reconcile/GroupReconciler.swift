@@ -23,6 +23,8 @@ struct GroupReconciler {
 
   /// The allocations that an update replaces before the others.
   var updatedFirst: Set<Identifier> = []
+  /// The allocations that `distinct_hosts` or `distinct_property` keeps from being updated in place.
+  var crowded: Set<Identifier> = []
 
   enum NodeCondition: Sendable {
     case available

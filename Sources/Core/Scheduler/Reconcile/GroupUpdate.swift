@@ -22,7 +22,7 @@ extension GroupReconciler {
           verdicts[version] = needsReplacement
         }
         if needsReplacement || UpdateEffect.runsOtherImage(item.allocation.value, than: group)
-          || !stillSuits(group, item.allocation.value.nodeID)
+          || !stillSuits(group, item.allocation.value.nodeID) || crowded.contains(item.allocation.value.id)
         {
           outdated.append(item.allocation)
         } else {

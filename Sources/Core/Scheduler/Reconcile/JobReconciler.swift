@@ -19,6 +19,8 @@ struct JobReconciler {
   var updatedFirst: Set<Identifier> = []
   /// The groups that a dependency keeps from starting.
   var heldGroups: Set<String> = []
+  /// The allocations that `distinct_hosts` or `distinct_property` keeps from being updated in place.
+  var crowded: Set<Identifier> = []
 
   struct Decision {
     var groups: [GroupDecision] = []
@@ -59,7 +61,7 @@ struct JobReconciler {
       let reconciler = GroupReconciler(
         job: job, group: group, groupIndex: index, now: now, deployment: current, supersededDeployment: superseded,
         isReturn: isReturn, nodeCondition: nodeCondition, stillSuits: stillSuits, score: score,
-        updatedFirst: updatedFirst)
+        updatedFirst: updatedFirst, crowded: crowded)
       decision.groups.append(reconciler.decide(byGroup.removeValue(forKey: group.name) ?? []))
     }
     for name in byGroup.keys.sorted() {

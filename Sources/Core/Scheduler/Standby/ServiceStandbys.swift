@@ -78,7 +78,9 @@ extension SchedulingRun {
         var request: PlacementRequest = request
         request.wantsStandby = reason != nil && isKeptForStandby(previous.value)
         if request.deferredStop != nil {
-          present.remove(previous.value.id)
+          // It runs until its standby is ready, and for good if that fails: no other instance may take its place yet.
+          let keepsItsPlace: Bool = request.deferredStop == .migrating && previous.value.isKeptApart
+          if !keepsItsPlace { present.remove(previous.value.id) }
           request.avoidedNodes += (standbys.failed[previous.value.id] ?? []).map(\.value.nodeID)
         }
         return request

@@ -196,5 +196,5 @@ extension GroupRequirement {
 }
 
 extension StoredAllocation {
-  fileprivate var isKeptApart: Bool { group.map { GroupRequirement(job: job.value, group: $0).keepsApart } ?? false }
+  var isKeptApart: Bool { group.map { GroupRequirement(job: job.value, group: $0).keepsApart } ?? false }
 }

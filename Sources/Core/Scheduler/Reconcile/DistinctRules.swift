@@ -1,0 +1,84 @@
+import Codec
+import Model
+import State
+
+/// Applies `distinct_hosts` and `distinct_property` to the allocations that a job has already.
+extension SchedulingRun {
+  /// The allocations of a service or batch job that could be updated in place, but for these rules.
+  func crowdedAllocations(_ suitability: NodeSuitability) -> Set<Identifier> {
+    guard let job = job?.value, job.hasDistinctRules else { return [] }
+
+    let staying: [StoredAllocation] = state.allocations(ofJob: key).map(\.value).filter { allocation in
+      guard present.contains(allocation.id), allocation.job.value.createIndex == job.createIndex else { return false }
+      if allocation.runs(job) { return true }
+
+      guard case .available = condition(of: allocation.nodeID), let group = job.group(named: allocation.groupName),
+        !allocation.isStandby, allocation.desiredTransition.migrate != true
+      else { return false }
+      return suitability.suits(group: group, node: allocation.nodeID)
+        && !UpdateEffect.needsReplacement(allocation, toRun: group, of: job)
+    }
+
+    var places: DistinctPlaces = .init()
+    return places.admit(staying.sorted(by: Self.hasBetterClaim), to: job, state)
+  }
+
+  /// Fills in `distinctPlaces` for a system or sysbatch job.
+  /// - Returns: the allocations that have to leave their nodes.
+  mutating func holdDistinctPlaces(of job: Job, _ allocations: [Shared<StoredAllocation>]) -> Set<Identifier> {
+    // An earlier version may be placed again while a rollout is halted.
+    let hasRules: Bool =
+      job.hasDistinctRules || allocations.contains { !$0.value.runs(job) && $0.value.job.value.hasDistinctRules }
+    guard hasRules else { return [] }
+
+    let suitability: NodeSuitability = .init(job: job, columns: columns)
+    let holders: [StoredAllocation] = allocations.map(\.value).filter { holdsItsNode($0, of: job, suitability) }
+
+    var places: DistinctPlaces = .init()
+    let crowded: Set<Identifier> = places.admit(holders.sorted(by: Self.hasBetterClaim), to: job, state)
+    distinctPlaces = places
+    return crowded
+  }
+
+  /// Whether an instance of a system or sysbatch job runs on the allocation's node, will run there again, or has done its work there.
+  private func holdsItsNode(_ allocation: StoredAllocation, of job: Job, _ suitability: NodeSuitability) -> Bool {
+    guard allocation.job.value.createIndex == job.createIndex, allocation.clientStatus != .lost,
+      let group = job.group(named: allocation.groupName), allocation.nameIndex < group.count ?? 1,
+      let slot = columns.slot(of: allocation.nodeID)
+    else { return false }
+
+    if allocation.desiredTransition.migrateDisablePlacement == true { return allocation.runs(job) }
+    if job.type == .sysbatch, allocation.hasSucceeded { return allocation.runs(job) }
+    if allocation.isServerTerminal { return false }
+    if allocation.isClientTerminal, job.type == .sysbatch { return allocation.runs(job) }
+    guard suitability.suits(group: group, node: allocation.nodeID) else { return false }
+
+    if allocation.isClientTerminal { return allocation.runs(job) && columns.isCandidate(slot) }
+    if case .down(let since) = condition(of: allocation.nodeID) {
+      return DisconnectPolicy(group).verdict(on: allocation, silentSince: since, now: now) != .lost
+    }
+    return allocation.desiredTransition.migrate != true || columns.isCandidate(slot)
+  }
+
+  /// Those come last that are likely to go anyway: what has ended, canaries, and the indexes that a lower count removes.
+  private static func hasBetterClaim(_ left: StoredAllocation, _ right: StoredAllocation) -> Bool {
+    func rank(_ allocation: StoredAllocation) -> (Int, UInt32, UInt16, Identifier) {
+      let isLeaving: Bool = allocation.isTerminal || allocation.deploymentStatus?.canary == true
+      return (isLeaving ? 1 : 0, allocation.nameIndex, allocation.groupIndex, allocation.id)
+    }
+    return rank(left) < rank(right)
+  }
+}
+
+extension Job {
+  fileprivate var hasDistinctRules: Bool {
+    func isDistinct(_ constraint: Constraint) -> Bool {
+      constraint.operand == "distinct_hosts" || constraint.operand == "distinct_property"
+    }
+    return constraints.contains(where: isDistinct)
+      || taskGroups.contains { group in
+        group.constraints.contains(where: isDistinct)
+          || group.tasks.contains { $0.constraints.contains(where: isDistinct) }
+      }
+  }
+}
