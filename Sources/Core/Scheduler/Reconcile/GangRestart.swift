@@ -88,7 +88,7 @@ extension JobReconciler {
   /// Whether all members can go on under a new version, with the ranks that they have.
   private func takeOver(_ job: Job, _ members: [Shared<StoredAllocation>]) -> Bool {
     let old: Job = members[0].value.job.value
-    return old.createIndex == job.createIndex && old.gang == true
+    return old.createIndex == job.createIndex && old.gang == true && crowded.isEmpty
       && old.taskGroups.elementsEqual(job.taskGroups) {
         $0.name == $1.name && $0.count == $1.count && !UpdateEffect.needsReplacement(group: $0.name, old: old, new: job)
       }
