@@ -58,6 +58,7 @@ tests:
       - {series: 'nomad_client_allocs_oom_killed{job="later"}', values: 0x25 1x4}
       - {series: 'nomad_client_allocs_restart{job="web"}', values: 0+1x30}
       - {series: 'nomad_nomad_nodes{status="down"}', values: 1x30}
+      - {series: 'nomad_nomad_nodes{status="initializing"}', values: 0x27 1x2}
       - {series: nomad_client_host_disk_inodes_percent, values: 95x30}
       - {series: nomad_client_host_memory_available, values: 1x30}
       - {series: nomad_client_host_memory_total, values: 100x30}
@@ -69,4 +70,4 @@ tests:
     promql_expr_test:
       - expr: count(count by (alertname) (ALERTS{alertstate="firing"}))
         eval_time: 30m
-        exp_samples: [{labels: "{}", value: 23}]
+        exp_samples: [{labels: "{}", value: 24}]

@@ -125,6 +125,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Nodes are {{ $labels.status }}. See `serai node status`, and purge those that are gone for good."
+      - alert: SeraiNodesSilent
+        expr: nomad_nomad_nodes{status="initializing"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Nodes are silent and their work is not replaced yet. If they are lost, run `serai node end-hold`."
       - alert: SeraiNodeDiskFull
         expr: nomad_client_host_disk_used_percent > 90 or nomad_client_host_disk_inodes_percent > 90
         for: 10m

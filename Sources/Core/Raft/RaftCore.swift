@@ -59,7 +59,8 @@ public struct RaftCore: Sendable {
 
   /// The current term.
   public internal(set) var term: UInt64
-  var vote: ServerID?
+  /// The server that got this one's vote in `term`.
+  public internal(set) var vote: ServerID?
   /// Everything up to here is on a majority's disks.
   public internal(set) var commit: UInt64
   var log: Log

@@ -47,7 +47,8 @@ extension Replica {
       unproposedBytes += bytes.count
       pending.append(Pending(position: Position(index: index, term: core.term), changes: changes, token: token))
       if changes.isRestoration {
-        duties.begin(state, now: instant.wall)
+        outages.noteRecovery(index: changes.index, now: instant.monotonic)
+        beginDuties()
       } else {
         duties.note(changes, state.reader, columns: state.columns, now: instant.wall)
       }
@@ -77,6 +78,7 @@ extension Replica {
 
   /// Takes in what the core has put out.
   mutating func absorb() {
+    outages.note(core, indexOffset: state.reader.indexOffset, now: last.monotonic)
     let taken = core.takeOutput()
     output.messages += taken.messages
     output.writes += taken.writes
@@ -179,7 +181,12 @@ extension Replica {
     let began: Int64 = measuredTime
     defer { measure(.applied(decoded), since: began) }
     switch state.apply(decoded, index: entry.index + state.reader.indexOffset, time: time) {
-    case .success(let changes): publish(entry.position, changes, token)
+    case .success(let changes):
+      // A server that starts also replays restores that are long past.
+      if changes.isRestoration, last.wall - time < duties.heartbeats.detectionTime {
+        outages.noteRecovery(index: changes.index, now: last.monotonic)
+      }
+      publish(entry.position, changes, token)
     case .failure(let error):
       // Nobody logs what is refused, but if somebody did, every server would refuse it by the same rule.
       applied = entry.position
@@ -239,8 +246,17 @@ extension Replica {
 
   private mutating func beginLeading() {
     leadingTerm = core.term
-    duties.begin(state, now: last.wall)
+    beginDuties()
     output.notices.append(Notice(.info, "became the leader in term \(core.term)"))
+  }
+
+  private mutating func beginDuties() {
+    duties.begin(state, now: last.wall)
+
+    let detectionTime: UInt64 = .init(clamping: duties.heartbeats.detectionTime.count)
+    if let index = outages.indexBeforeOutage(now: last.monotonic, detectionTime: detectionTime) {
+      duties.heartbeats.awaitNodes(registeredBy: index, state.reader, now: last.wall)
+    }
   }
 
   private mutating func endLeading() {

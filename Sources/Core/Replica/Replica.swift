@@ -38,6 +38,7 @@ public struct Replica: Sendable {
   public internal(set) var applied: Position
 
   var duties: Duties
+  var outages: OutageWatch
   var peerFormats: PeerFormats = PeerFormats()
   /// The term in which this server leads and has begun its duties.
   var leadingTerm: UInt64?
@@ -108,6 +109,7 @@ public struct Replica: Sendable {
     committed = state.reader
     applied = recovered.snapshot?.position ?? recovered.base
     duties = Duties(configuration: configuration.duties, random: random)
+    outages = OutageWatch(term: recovered.hardState.term, limits: configuration.limits)
     last = instant
     lastSnapshot = applied.index
     core = RaftCore(

@@ -150,7 +150,7 @@ public struct TemplateTurns {
   }
 
   private func isHeardOf(_ allocation: StoredAllocation) -> Bool {
-    allocation.clientStatus != .unknown && state.node(allocation.nodeID)?.value.status == .ready
+    allocation.silence(in: state) == nil
   }
 
   private func serves(_ allocation: StoredAllocation) -> Bool {

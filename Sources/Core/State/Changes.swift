@@ -42,6 +42,8 @@ public struct Changes: Sendable {
   var catalogNames: [String] = []
   /// The services of provider `nomad` that may have changed without a record.
   var serviceKeys: [ServiceKey] = []
+  /// The jobs with an allocation on a node whose `NodeContact` has changed; perhaps repeatedly.
+  var jobsWithChangedContact: [JobKey] = []
   /// The tables that changed.
   public internal(set) var tables: TableSet = []
 
@@ -70,8 +72,9 @@ public struct Changes: Sendable {
     }
   }
 
-  /// Calls `body` with each job that has changed, or whose allocations, evaluations or deployments have; perhaps repeatedly.
+  /// Calls `body` with each job that has changed, or whose allocations, nodes, evaluations or deployments have; perhaps repeatedly.
   public func forEachJob(_ body: (JobKey) -> Void) {
+    for key in jobsWithChangedContact { body(key) }
     // The allocations of a plan are mostly of one job.
     var last: Shared<Job>?
     for record in records {

@@ -212,6 +212,7 @@ public struct State: Sendable {
     let old: Shared<Node>? = reader.nodes.set(id, record)
     indexName(of: id, from: old?.value.name, to: record.value.name)
     indexCSIPlugins(of: id, from: old, to: record)
+    noteContact(from: old, to: record, &changes)
     let slot = columns.set(record, at: known)
     if known == nil {
       // A node that was removed may come back before its allocations have ended.

@@ -27,7 +27,8 @@ enum CommandRegistry {
       pluginStatus,
     ],
     [
-      nodeStatus, nodeEligibility, nodeDrain, nodeConfig, nodeIntroCreate, nodeMetaRead, nodeMetaApply, nodePoolList,
+      nodeStatus, nodeEligibility, nodeEndHold, nodeDrain, nodeConfig, nodeIntroCreate, nodeMetaRead, nodeMetaApply,
+      nodePoolList,
       nodePoolInfo, nodePoolNodes, nodePoolJobs, nodePoolInit, nodePoolApply, nodePoolDelete, nodeIdentityGet,
       nodeIdentityRenew,
     ],

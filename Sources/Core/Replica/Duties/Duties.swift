@@ -61,7 +61,7 @@ struct Duties {
       purged.note(record, state)
       switch record {
       case .node(let node):
-        heartbeats.note(node, now: now)
+        heartbeats.note(node, state, now: now)
         drains.note(node)
         templates.note(node: node.value, state)
         if node.value.hasCSIPlugins { evaluations.csiVolumesChanged() }
@@ -109,7 +109,7 @@ struct Duties {
       for node in silence.update.updates {
         actions.append(.notice(Notice(.warning, "node \(node.node) is \(node.status.rawValue): \(node.message)")))
       }
-      return .propose(.nodeStatusUpdate(withEvaluations(silence.update, state.reader)))
+      return .propose(.nodeStatusUpdate(silence.update.withEvaluations(state.reader, random: &random)))
     }
     if let entry = deployments.next(state, now: now, random: &random) { return .propose(entry) }
     if let entry = drains.next(state.reader, now: now, usesStandbys: usesStandbys, random: &random) {
@@ -186,15 +186,6 @@ struct Duties {
     consider(launches.nextDeadline)
     consider(garbage.nextDeadline)
     return earliest
-  }
-
-  /// Every job with something on a node that went down is evaluated, in the same entry.
-  private mutating func withEvaluations(_ update: NodeStatusUpdate, _ state: StateReader) -> NodeStatusUpdate {
-    var update = update
-    for change in update.updates where change.status != .initializing {
-      update.evaluations += nodeEvaluations(change.node, state, random: &random)
-    }
-    return update
   }
 }
 

@@ -15,8 +15,10 @@ public struct DutyConfiguration: Sendable {
   /// heard nobody meanwhile: no node is taken to have been silent for that time. A busy machine makes it late by less.
   public var standstill = Nanoseconds.milliseconds(200)
   /// When more than this share of the nodes is silent at once, and at least five are, that is taken for a fault of the
-  /// network: what runs on them is not replaced. 1 for never.
+  /// network: what runs on them is not replaced yet. 1 for never.
   public var nodeLossLimit = 0.5
+  /// The longest that replacement is held then, and how long nodes have to come back after a lost quorum or a restore.
+  public var failoverHeartbeatTTL: Nanoseconds = .minutes(5)
 
   /// Whether a replacement is prepared before the allocation that it replaces is stopped.
   public var preparesUpdates: Bool = true

@@ -14,10 +14,8 @@ struct AllocationHealth {
   private(set) var unready: ReportedCheck?
 
   init(_ allocation: StoredAllocation, _ state: StateReader) {
-    let node: NodeStatus? = state.node(allocation.nodeID)?.value.status
-    if allocation.clientStatus == .unknown || node == nil || node == .down || node == .disconnected {
-      let word: String = allocation.clientStatus == .unknown || node == .disconnected ? "disconnected" : "down"
-      trouble = Trouble(.fault, "node \"\(allocation.nodeName)\" is \(word)", of: allocation.id)
+    if let silence = allocation.silence(in: state) {
+      trouble = Trouble(.fault, silence, of: allocation.id)
       return
     }
     let (tasks, states) = (allocation.group?.tasks ?? [], allocation.taskStates)
@@ -106,6 +104,17 @@ extension TaskState {
 }
 
 extension StoredAllocation {
+  /// Why its last report says nothing about how it is doing now; nil while its node is heard.
+  func silence(in state: StateReader) -> String? {
+    switch clientStatus == .unknown ? .disconnected : state.contact(withNode: nodeID) {
+    case .heard: nil
+    case .silent:
+      "node \"\(nodeName)\" has missed its heartbeats, and replacement is on hold; `serai node end-hold` ends that"
+    case .disconnected: "node \"\(nodeName)\" is disconnected"
+    case .down: "node \"\(nodeName)\" is down"
+    }
+  }
+
   /// Whether it runs and nothing is known to be wrong with it.
   public func passes(in state: StateReader) -> Bool { AllocationHealth(self, state).trouble == nil }
 }

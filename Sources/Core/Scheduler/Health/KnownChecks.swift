@@ -13,8 +13,12 @@ extension StoredAllocation {
   }
 
   /// The status of the worst check of one of its services, and that in words unless it passes. For a service in the catalog it
-  /// is the status that DNS and proxies act on.
-  public func health(of service: OfferedService) -> (status: ReportedCheck.Status, reason: String) {
+  /// is the status that DNS and proxies act on, except that they keep the last known status of a silent node.
+  public func health(of service: OfferedService, in state: StateReader) -> (
+    status: ReportedCheck.Status, reason: String
+  ) {
+    if let silence = silence(in: state) { return (.unknown, silence) }
+
     let (known, areAll) = checks
     let own: [ReportedCheck] =
       service.catalog != nil

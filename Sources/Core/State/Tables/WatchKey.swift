@@ -27,6 +27,7 @@ extension Changes {
   public var watchKeys: Set<WatchKey> {
     var keys = Set(tables.map(WatchKey.table) + catalogNames.map(WatchKey.catalogService))
     keys.formUnion(serviceKeys.map(WatchKey.service))
+    keys.formUnion(jobsWithChangedContact.map(WatchKey.jobAllocations))
     for record in records {
       switch record {
       case .row(let row): row.addWatchKeys(to: &keys)

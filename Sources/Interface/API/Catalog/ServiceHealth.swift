@@ -75,18 +75,20 @@ struct ServiceHealth: Record {
           service.catalog != nil ? request.seesServiceDetails(of: namespace) : request.allows(.readJob, on: namespace)
         let key: [String] = [namespace, service.name, service.catalog == nil ? "nomad" : "consul"]
         found[key, default: ServiceHealth(namespace: namespace, name: service.name, provider: key[2])]
-          .add(service, of: allocation, showsDetails: showsDetails)
+          .add(service, of: allocation, in: state, showsDetails: showsDetails)
       }
     }
     return found.sorted { $0.key.lexicographicallyPrecedes($1.key) }.map { $0.value.summed }
   }
 
-  private mutating func add(_ service: OfferedService, of allocation: StoredAllocation, showsDetails: Bool) {
+  private mutating func add(
+    _ service: OfferedService, of allocation: StoredAllocation, in state: StateReader, showsDetails: Bool
+  ) {
     var instance = Instance(
       id: service.id(allocation: allocation.id, group: allocation.groupName), allocID: allocation.id,
       jobID: allocation.jobKey.id, nodeID: allocation.nodeID, address: service.address, port: service.port,
       tags: service.tags)
-    let (status, reason) = allocation.health(of: service)
+    let (status, reason) = allocation.health(of: service, in: state)
     instance.status = status
     if showsDetails { (instance.nodeName, instance.reason) = (allocation.nodeName, reason) }
     if let mesh = service.catalog?.mesh, mesh.role == MeshRole.sidecar.rawValue {

@@ -35,14 +35,16 @@ let healthRoutes: [Route] = [
   }.filtered(),
   Route([.get], "/v1/services/health", .server, .listing(.readServices, mayBeEmpty: true)) { request, context in
     // The checks of provider `nomad` are part of their allocations.
-    let (state, index) = try await request.read(context, tables: .services, .catalog, .allocations)
+    let (state, index) = try await request.read(context, tables: .services, .catalog, .allocations, .nodes)
     let all: [ServiceHealth] = try request.selected(ServiceHealth.all(in: state, for: request)) { $0 }
     return try request.json(all, headers: request.indexHeaders(index))
   }.filtered(),
 ]
 
-/// What the health of jobs is derived from. A node that goes or returns gives its jobs an evaluation.
-let healthTables: [Table] = [.jobs, .allocations, .deployments, .evaluations, .schedulerConfiguration, .namespaces]
+/// What the health of jobs is derived from.
+let healthTables: [Table] = [
+  .jobs, .allocations, .deployments, .evaluations, .schedulerConfiguration, .namespaces, .nodes,
+]
 
 extension StateReader {
   /// The index of the last change that may have changed any job's health.
@@ -53,6 +55,7 @@ extension StateReader {
     let indexes: [UInt64] =
       allocations(ofJob: key).map(\.value.modifyIndex) + evaluations(ofJob: key).map(\.value.modifyIndex)
       + deployments(ofJob: key).map(\.value.modifyIndex)
-    return max(indexes.max() ?? 0, job.modifyIndex, job.summaryIndex, index(of: .schedulerConfiguration))
+    let ofNodes: [UInt64] = allocations(ofJob: key).compactMap { node($0.value.nodeID)?.value.modifyIndex }
+    return max((indexes + ofNodes).max() ?? 0, job.modifyIndex, job.summaryIndex, index(of: .schedulerConfiguration))
   }
 }

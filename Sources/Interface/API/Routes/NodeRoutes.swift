@@ -15,6 +15,13 @@ let nodeRoutes: [Route] = [
       of: state.nodes, within: try request.identifierRange, index: index, select: { $1.value }, record: { $0 },
       show: try request.nodeStub())
   }.measured("client.list", "node.list").filtered(),
+  Route([.put, .post], "/v1/nodes/end-hold", .server, .cluster(.nodeWrite)) { request, context in
+    let result = try await context.theServer().nodes.endHold()
+
+    var answer: JSONObject = .init()
+    answer["NodeIDs"] = .array(result.nodes.map { .string($0.description) })
+    return try request.json(answer, headers: request.indexHeaders(result.index))
+  },
   Route([.get], "/v1/node/pools", .server, .anyone()) { request, context in
     let (state, index) = try await request.read(context, watching: [.table(.nodePools)]) { $0.index(of: .nodePools) }
     return try request.page(of: state.nodePools, within: request.nameRange, index: index) {

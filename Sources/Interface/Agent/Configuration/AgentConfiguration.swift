@@ -152,6 +152,7 @@ struct ServerSection: Record {
   var minHeartbeatTTL = Nanoseconds.seconds(10)
   var maxHeartbeatsPerSecond = 1000
   var maxNodeLossPercent = 50
+  var failoverHeartbeatTTL: Nanoseconds = .minutes(5)
   var prepareUpdates: Bool = true
   var templateRollouts: Bool = true
   var nodeGCThreshold = "24h"
@@ -209,6 +210,7 @@ struct ServerSection: Record {
     v.field(28, "VariablesKeyFile", &variablesKeyFile)
     v.field(29, "RaftSnapshotInterval", &raftSnapshotInterval)
     v.field(30, "MaxNodeLossPercent", &maxNodeLossPercent)
+    v.field(31, "FailoverHeartbeatTTL", &failoverHeartbeatTTL)
     v.field(190, "PrepareUpdates", &prepareUpdates)
     v.field(191, "TemplateRollouts", &templateRollouts)
     v.field(60, "ACLTokenGCThreshold", &aclTokenGCThreshold)

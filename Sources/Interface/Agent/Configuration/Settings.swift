@@ -162,6 +162,7 @@ struct Settings {
     (result.duties.preparesUpdates, result.duties.rollsOutTemplates) = (
       section.prepareUpdates, section.templateRollouts
     )
+    result.duties.failoverHeartbeatTTL = section.failoverHeartbeatTTL
     result.duties.nodeLossLimit = Double(section.maxNodeLossPercent) / 100
     result.duties.evalGCThreshold = duration(section.evalGCThreshold)
     result.duties.batchEvalGCThreshold = duration(section.batchEvalGCThreshold)

@@ -19,7 +19,7 @@ struct UnusedOptions {
     "telemetry.disable_quota_utilization_metrics",
     "server.num_schedulers", "server.enabled_schedulers", "server.raft_protocol", "server.raft_multiplier",
     "server.raft_boltdb", "server.raft_logstore", "server.plan_rejection_tracker",
-    "server.eval_nack_timeout_seconds", "server.deployment_query_rate_limit", "server.failover_heartbeat_ttl",
+    "server.eval_nack_timeout_seconds", "server.deployment_query_rate_limit",
     "server.csi_volume_claim_gc_interval", "server.csi_volume_claim_gc_threshold",
     "server.root_key_gc_interval", "server.root_key_gc_threshold",
     "server.root_key_rotation_threshold", "server.node_intro_gc_threshold", "server.search", "server.event_buffer_size",

@@ -78,6 +78,18 @@ public struct NodeEndpoints: Subsystem {
     return (applied.newEvaluations, applied.index)
   }
 
+  /// Gives up the silent nodes whose replacement is on hold.
+  public func endHold() async throws(ServerError) -> (nodes: [Identifier], index: UInt64) {
+    let applied = try await core.propose { state throws(ServerError) in
+      var random: RandomSource = .init()
+      return .nodeStatusUpdate(.endingHold(in: state, random: &random.bits))
+    }
+
+    var nodes: [Identifier] = []
+    for case .node(let node) in applied.changes.records { nodes.append(node.value.id) }
+    return (nodes, applied.index)
+  }
+
   /// Forgets a node; what it ran is replaced elsewhere.
   public func purgeNode(_ id: Identifier) async throws(ServerError) -> (evaluations: [Identifier], index: UInt64) {
     let applied = try await core.propose { state throws(ServerError) in

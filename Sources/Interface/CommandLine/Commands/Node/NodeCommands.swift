@@ -91,6 +91,22 @@ let nodeEligibility = Command(
   return 0
 }
 
+let nodeEndHold: Command = .init(
+  path: ["node", "end-hold"], summary: "Stop waiting for silent nodes, and replace their allocations",
+  details: """
+    When most nodes miss their heartbeats at once, or after an outage of the servers,
+    silent nodes are "initializing" and keep their allocations for up to
+    failover_heartbeat_ttl. This gives up all of them now. They can still rejoin.
+    """
+) { invocation in
+  let answer: JSONObject = try invocation.client.put("/v1/nodes/end-hold", body: JSONObject())
+  let nodes: [JSONValue] = answer["NodeIDs"]?.arrayValue ?? []
+
+  if nodes.isEmpty { invocation.terminal.print("No node is on hold") }
+  for case .string(let id) in nodes { invocation.terminal.print("Node \"\(id)\" is no longer waited for") }
+  return 0
+}
+
 let nodeConfig = Command(
   path: ["node", "config"], aliases: [["client-config"]], arguments: "[server...]",
   summary: "Show or update a client's list of servers",

@@ -1,0 +1,53 @@
+internal import Raft
+
+/// Tells the end of an outage (a lost quorum, or a restore) from an ordinary election.
+///
+/// Followers watch too: the first leader after an outage may lose its office before it has recorded which nodes are missing.
+struct OutageWatch: Sendable {
+  private struct Recovery {
+    let term: UInt64
+    /// On the monotonic clock.
+    let time: UInt64
+    /// The last index of the state from before.
+    let index: UInt64
+  }
+
+  /// An election takes one or two timeouts, and a few more if votes are split.
+  private static let timeoutsOfOutage: UInt64 = 20
+
+  private let longestElection: UInt64
+  private var term: UInt64
+  /// When a leader was last known to have a quorum; nil if none was since this server started.
+  private var lastQuorum: UInt64?
+  private var recovery: Recovery?
+
+  init(term: UInt64, limits: Limits) {
+    self.term = term
+    longestElection = limits.electionTimeout * Self.timeoutsOfOutage
+  }
+
+  /// Looks at the consensus after an input.
+  mutating func note(_ core: borrowing RaftCore, indexOffset: UInt64, now: UInt64) {
+    guard core.leader != nil else { return }
+    guard core.term != term else {
+      lastQuorum = max(lastQuorum ?? 0, now - min(core.sinceContact, now))
+      return
+    }
+
+    // A server that has missed the election was away itself, and the others may have had a quorum all along.
+    let hasVoted: Bool = core.vote != nil
+    let wasLeaderless: Bool = lastQuorum.map { now > $0 + longestElection } ?? true
+    term = core.term
+    lastQuorum = now
+    if hasVoted, wasLeaderless { noteRecovery(index: core.last.index + indexOffset, now: now) }
+  }
+
+  mutating func noteRecovery(index: UInt64, now: UInt64) { recovery = Recovery(term: term, time: now, index: index) }
+
+  /// For a new leader: the last index before an outage that has just ended; nil after an ordinary election.
+  /// - Parameter detectionTime: how long a leader takes to mark the nodes that are missing.
+  func indexBeforeOutage(now: UInt64, detectionTime: UInt64) -> UInt64? {
+    guard let recovery, recovery.term == term || now < recovery.time + detectionTime else { return nil }
+    return recovery.index
+  }
+}
