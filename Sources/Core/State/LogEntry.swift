@@ -56,6 +56,7 @@ public enum LogEntry: Sendable, Equatable {
   indirect case meshAuthorityChange(MeshAuthorityChange)
   indirect case intentionChange(IntentionChange)
   indirect case autopilotConfiguration(AutopilotConfigurationUpdate)
+  indirect case clockCorrection(ClockCorrection)
   indirect case restorePiece(RestorePiece)
   indirect case restoreEnd(RestoreEnd)
 
@@ -65,7 +66,7 @@ public enum LogEntry: Sendable, Equatable {
   /// - 2: a Raft configuration can name servers that were removed. Release 0.1 reads up to this format.
   /// - 3: a stopped job keeps its source; a transition can have `migrateDisablePlacement`. Release 0.2 reads up to this format.
   /// - 4: all that release 0.2 cannot store.
-  public static let newestFormat: UInt8 = 4
+  public static let newestFormat: UInt8 = 5
 
   /// The number that the log stores for this case.
   public var kind: UInt8 { identity.kind }
@@ -163,6 +164,7 @@ public enum LogEntry: Sendable, Equatable {
     case .meshAuthorityChange: (kind: 71, format: 3)
     case .intentionChange: (kind: 72, format: 3)
     case .autopilotConfiguration: (kind: 26, format: 1)
+    case .clockCorrection: (kind: 85, format: 5)
     case .restorePiece: (kind: 27, format: 1)
     case .restoreEnd: (kind: 28, format: 1)
     }
@@ -224,6 +226,7 @@ public enum LogEntry: Sendable, Equatable {
     case .meshAuthorityChange(let value): payload(value)
     case .intentionChange(let value): payload(value)
     case .autopilotConfiguration(let value): payload(value)
+    case .clockCorrection(let value): payload(value)
     case .restorePiece(let value): payload(value)
     case .restoreEnd(let value): payload(value)
     }
@@ -283,6 +286,7 @@ public enum LogEntry: Sendable, Equatable {
       case 71: try payload(LogEntry.meshAuthorityChange)
       case 72: try payload(LogEntry.intentionChange)
       case 26: try payload(LogEntry.autopilotConfiguration)
+      case 85: try payload(LogEntry.clockCorrection)
       case 27: try payload(LogEntry.restorePiece)
       case 28: try payload(LogEntry.restoreEnd)
       default:

@@ -126,6 +126,7 @@ public struct State: Sendable {
     case .meshAuthorityChange(let payload): apply(payload, &changes)
     case .intentionChange(let payload): try apply(payload, &changes)
     case .autopilotConfiguration(let payload): try apply(payload)
+    case .clockCorrection(let payload): apply(payload, &changes)
     case .restorePiece(let payload): try apply(payload)
     case .restoreEnd(let payload): try apply(payload, &changes)
     }
