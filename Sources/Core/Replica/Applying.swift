@@ -19,8 +19,7 @@ extension Replica {
     }
     last = instant
     guard abs(jump) > 1_000_000_000 else { return }
-    output.notices.append(Notice(.warning, "the wall clock jumped by \(Nanoseconds(jump))"))
-    duties.heartbeats.shift(by: Nanoseconds(jump))
+    noteClockStep(Nanoseconds(jump))
   }
 
   // MARK: into the log
@@ -29,6 +28,10 @@ extension Replica {
   mutating func enqueue(_ entry: LogEntry, token: UInt64?, at instant: Instant) -> ProposalFailure? {
     if let failure = proposalFailure { return failure }
     var entry = entry
+    if case .allocationClientUpdates(var reports) = entry {
+      reports.limitTimes(to: instant.wall)
+      entry = .allocationClientUpdates(reports)
+    }
     if formatFailure(entry) != nil {
       entry = entry.withoutOptionalFields
       if let failure = formatFailure(entry) { return failure }
@@ -252,6 +255,7 @@ extension Replica {
 
   private mutating func beginDuties() {
     duties.begin(state, now: last.wall)
+    uncorrectedStep = .zero
 
     let detectionTime: UInt64 = .init(clamping: duties.heartbeats.detectionTime.count)
     if let index = outages.indexBeforeOutage(now: last.monotonic, detectionTime: detectionTime) {

@@ -11,6 +11,8 @@ public enum LogFormat {
 
   /// The first format with standbys, image digests and template rollouts.
   public static let rollouts: UInt8 = 4
+  /// The first format with `ClockCorrection`.
+  static let clockCorrections: UInt8 = 5
   /// What a member is assumed to read while gossip does not know it.
   static let oldest: UInt8 = 1
 

@@ -63,6 +63,8 @@ public struct Replica: Sendable {
   var waitingReads: [(index: UInt64, token: UInt64)] = []
   /// What both clocks said at the last input.
   var last: Instant
+  /// How far the wall clock has jumped since the stored times were checked against it; nil if they need no check.
+  var uncorrectedStep: Nanoseconds?
   var lastSnapshot: UInt64
   var bytesSinceSnapshot = 0
   var isTakingSnapshot = false
@@ -201,7 +203,7 @@ public struct Replica: Sendable {
 
   /// Whether `work` may have something to do, which may take milliseconds.
   public func hasDuties(at now: Timestamp) -> Bool {
-    proposalFailure == nil && duties.areDue(now: now)
+    proposalFailure == nil && (duties.areDue(now: now) || needsClockCorrection(at: now))
   }
 
   /// Does one thing that a leader does of its own accord. False when there is nothing to do until the next input.
@@ -209,6 +211,7 @@ public struct Replica: Sendable {
   ///   time since then, because its heartbeat may be waiting in a queue.
   public mutating func work(at instant: Instant, heardUntil: Timestamp? = nil) -> Bool {
     enter(instant)
+    if correctClock(at: instant) { return true }
     let began: Int64 = measuredTime
     guard proposalFailure == nil,
       let action = duties.next(
@@ -250,6 +253,7 @@ public struct Replica: Sendable {
   /// a failure.
   public mutating func propose(_ entry: LogEntry, token: UInt64, at instant: Instant) {
     enter(instant)
+    correctClock(at: instant)
     if let failure = enqueue(entry, token: token, at: instant) { output.failures.append((token, failure)) }
   }
 

@@ -31,6 +31,8 @@ public struct DeploymentWatch: Sendable {
   /// Whether `next` has nothing but deadlines to look after.
   var isQuiet: Bool { changed.isEmpty }
 
+  mutating func shift(by step: Nanoseconds) { resumed = resumed.mapValues { $0 + step } }
+
   mutating func forget(_ id: Identifier) {
     active[id] = nil
     resumed[id] = nil

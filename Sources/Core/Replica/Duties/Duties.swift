@@ -49,10 +49,25 @@ struct Duties {
     evaluations.begin(state)
     deployments.begin(state)
     drains.begin(state)
-    launches.begin(state)
+    launches.begin(state, now: now)
     garbage.begin(now: now)
     purged.begin(state)
     templates.begin(state)
+  }
+
+  /// The wall clock was set: moves the timers that exist only here.
+  mutating func shift(by step: Nanoseconds) {
+    heartbeats.shift(by: step)
+    deployments.shift(by: step)
+    drains.shift(by: step)
+    garbage.shift(by: step)
+  }
+
+  /// Stored times were corrected: rebuilds what has accumulated from them.
+  mutating func rereadTimes(_ state: State, now: Timestamp) {
+    queue = JobQueue(state)
+    evaluations.begin(state.reader)
+    launches.begin(state.reader, now: now)
   }
 
   /// Learns what an entry changed.
@@ -77,7 +92,7 @@ struct Duties {
         templates.note(JobKey(deployment.value.namespace, deployment.value.jobID))
       case .deploymentRemoved(let id): deployments.forget(id)
       case .job(let key, let job):
-        launches.note(key, job)
+        launches.note(key, job, now: now)
         templates.note(key)
         drains.markDirty()
       case .jobRemoved(let key): launches.forget(key)

@@ -16,6 +16,8 @@ struct GarbageCollection {
 
   mutating func begin(now: Timestamp) { nextDeadline = now + configuration.gcInterval }
 
+  mutating func shift(by step: Nanoseconds) { nextDeadline = nextDeadline.map { $0 + step } }
+
   /// The next round takes everything, whatever its age.
   mutating func force() { isForced = true }
 
@@ -114,7 +116,8 @@ struct GarbageCollection {
       // It has been dead since its last allocation ended; evaluations that find nothing to do come later, too.
       let end =
         allocations.map(\.value.modifyTime.nanoseconds).max() ?? evaluations.map(\.value.modifyTime).max() ?? 0
-      let age = now.nanoseconds - max(end, job.spec.value.submitTime ?? 0)
+      let submitted: Timestamp = .init(nanoseconds: job.spec.value.submitTime ?? 0)
+      let age = now.nanoseconds - (submitted.isAhead(of: now) ? end : max(end, submitted.nanoseconds))
       guard force || age >= configuration.jobGCThreshold.count else { continue }
       if !force, isLastFailedLaunch(job, state) { continue }
       if job.isStopped {
@@ -145,9 +148,9 @@ struct GarbageCollection {
           [.failed, .lost].contains($0.value.clientStatus) && $0.value.nextAllocation.isNone
         })
     else { return false }
-    // Their ids end in the time of the launch.
     return !(state.jobsByParent[key] ?? OrderedTable()).contains { name, _ in
-      name.text > job.key.id && state.job(JobKey(key.namespace, name.text))?.status == .dead
+      guard let other = state.job(JobKey(key.namespace, name.text)), other.status == .dead else { return false }
+      return (other.spec.value.createIndex ?? 0) > (job.spec.value.createIndex ?? 0)
     }
   }
 

@@ -41,6 +41,10 @@ struct NodeDrains {
   /// Whether `next` has nothing but deadlines to look after.
   var isQuiet: Bool { draining.isEmpty || !isDirty }
 
+  mutating func shift(by step: Nanoseconds) {
+    pluginDeadlines = pluginDeadlines.mapValues { deadline in deadline.map { $0 + step } }
+  }
+
   mutating func forget(_ node: Identifier) {
     if draining.isEmpty { return }
     draining[node] = nil

@@ -22,6 +22,9 @@ public struct PeriodicLaunches: Sendable {
     var next: Timestamp?
   }
 
+  /// A launch that came earlier than this does not count for the time that it was meant for.
+  private static let earliestLaunch: Nanoseconds = .hours(3)
+
   private let timeZone: @Sendable (String) -> TimeZone?
   private var jobs: [JobKey: Tracked] = [:]
   /// No later than the earliest launch; recomputed when it is reached.
@@ -31,20 +34,46 @@ public struct PeriodicLaunches: Sendable {
   /// - Parameter timeZone: the zone of a name; nil where there is none.
   public init(timeZone: @escaping @Sendable (String) -> TimeZone?) { self.timeZone = timeZone }
 
-  mutating func begin(_ state: StateReader) {
+  mutating func begin(_ state: StateReader, now: Timestamp) {
     (jobs, nextDeadline) = ([:], nil)
-    for (key, job) in state.jobs { note(key, job) }
+    for (key, job) in state.jobs { note(key, job, now: now) }
   }
 
-  mutating func note(_ key: JobKey, _ job: StoredJob) {
+  mutating func note(_ key: JobKey, _ job: StoredJob, now: Timestamp) {
     let spec = job.spec.value
     guard spec.isPeriodic, !spec.isParameterized, !job.isStopped, let periodic = spec.periodic,
       let schedule = schedule(periodic)
     else { return forget(key) }
-    let since = max(job.lastLaunch, Timestamp(nanoseconds: spec.submitTime ?? 0))
-    let next = Self.next(schedule, after: since)
+    let next = Self.next(schedule, after: Self.coveredUntil(job, now: now))
     jobs[key] = Tracked(schedule: schedule, prohibitsOverlap: periodic.prohibitOverlap ?? false, next: next)
     if let next { nextDeadline = nextDeadline.map { min($0, next) } ?? next }
+  }
+
+  /// The time up to which a job needs no launch.
+  private static func coveredUntil(_ job: StoredJob, now: Timestamp) -> Timestamp {
+    let submitted: Timestamp = .init(nanoseconds: job.spec.value.submitTime ?? 0)
+
+    // A `ClockCorrection` cannot change the time of submission. It sets `lastLaunch` in its place.
+    if submitted.isAhead(of: now), !job.lastLaunch.isZero { return job.lastLaunch }
+    return max(job.lastLaunch, submitted)
+  }
+
+  /// The jobs that would miss a launch because they were launched or submitted while the clock was ahead.
+  func stalledJobs(_ state: StateReader, now: Timestamp) -> [JobName] {
+    state.jobs.compactMap { key, job -> JobName? in
+      guard job.spec.value.periodic != nil else { return nil }
+      let covered: Timestamp = Self.coveredUntil(job, now: now)
+      guard covered.isAhead(of: now) else { return nil }
+
+      // The next launch has been made already, a little early. It is not made twice.
+      let next: Timestamp? = jobs[key].flatMap { Self.next($0.schedule, after: now) }
+      if next == job.lastLaunch, covered - now <= Self.earliestLaunch { return nil }
+
+      var name: JobName = .init()
+      name.namespace = key.namespace
+      name.id = key.id
+      return name
+    }
   }
 
   mutating func forget(_ key: JobKey) { jobs[key] = nil }

@@ -75,16 +75,18 @@ extension JobHealth {
 
   /// A periodic job does as its last launch does, or the one before while that has no outcome.
   private mutating func judgeLaunches(of key: JobKey, _ state: StateReader) {
-    // Their ids end in the time of the launch.
-    for (name, _) in Array(state.jobsByParent[key]?.suffix(2) ?? []).reversed() {
-      guard let launch = state.job(JobKey(key.namespace, name.text)), !launch.spec.value.launchesChildren else {
-        return
-      }
+    // Not by their ids, which end in the time of a clock that may have been wrong.
+    let launches: [StoredJob] = (state.jobsByParent[key] ?? OrderedTable())
+      .compactMap { state.job(JobKey(key.namespace, $0.key.text)) }
+      .sorted { ($0.spec.value.createIndex ?? 0) < ($1.spec.value.createIndex ?? 0) }
+
+    for launch in launches.suffix(2).reversed() {
+      if launch.spec.value.launchesChildren { return }
       let health = JobHealth(of: launch, in: state)
       if health.status == .running || health.status == .starting { continue }
       guard [.failed, .failing, .degraded, .blocked].contains(health.status) else { return }
       status = health.status == .failed ? .failing : health.status
-      reason = "launch \"\(name.text)\": " + health.reason.replacing(name.text + ".", with: "")
+      reason = "launch \"\(launch.key.id)\": " + health.reason.replacing(launch.key.id + ".", with: "")
       allocID = health.allocID
       return
     }

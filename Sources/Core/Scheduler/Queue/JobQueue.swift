@@ -161,7 +161,9 @@ public struct JobQueue: Sendable {
     }
     remove(key)
     if lineNumbers[shape] == nil { counter += 1 }
-    let (line, turn): (Int, QueueLine.Turn) = (lineNumbers[shape] ?? counter, turn(of: stored, columns))
+    let (line, turn): (Int, QueueLine.Turn) = (
+      lineNumbers[shape] ?? counter, turn(of: stored, columns, now: state.time)
+    )
     lineNumbers[shape] = line
     lines[line, default: QueueLine(shape: shape, need: RoomNeed(evaluation, state))].turns.set(turn, evaluation.id)
     places.set(key, (line, turn))
@@ -181,12 +183,12 @@ public struct JobQueue: Sendable {
     (lineNumbers[shape], outlook.fits[line]) = (nil, nil)
   }
 
-  private mutating func turn(of job: StoredJob, _ columns: NodeColumns) -> QueueLine.Turn {
+  private mutating func turn(of job: StoredJob, _ columns: NodeColumns, now: Timestamp) -> QueueLine.Turn {
     var handicap: Double = 0
     if shares.configuration.sizeWeight > 0 {
       let size: Double = min((FairShare.size(of: job.spec.value) / capacity(columns)).max(), 1)
       let submitted: Double = shares.halfLives(
-        from: Timestamp(nanoseconds: 0), to: Timestamp(nanoseconds: job.spec.value.submitTime ?? 0))
+        from: Timestamp(nanoseconds: 0), to: min(Timestamp(nanoseconds: job.spec.value.submitTime ?? 0), now))
       handicap = Double(shares.configuration.sizeWeight) * size + Double(shares.configuration.ageWeight) * submitted
     }
     return QueueLine.Turn(handicap: handicap, index: job.spec.value.jobModifyIndex ?? 0, job: job.key)

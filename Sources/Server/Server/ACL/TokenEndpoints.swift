@@ -6,8 +6,6 @@ internal import State
 
 /// Requests that change tokens.
 extension ACLEndpoints {
-  /// How long a one-time token can be exchanged.
-  private static let oneTimeTokenLifetime: Nanoseconds = .minutes(10)
   /// The policies and roles that one token may have together.
   private static let maximumTokenLinks: Int = 1024
 
@@ -95,7 +93,7 @@ extension ACLEndpoints {
   public func createOneTimeToken(for accessor: Identifier) async throws(ServerError) -> OneTimeToken {
     var oneTime = OneTimeToken()
     (oneTime.secretID, oneTime.accessorID) = (Identifier.random(), accessor)
-    oneTime.expiresAt = now + Self.oneTimeTokenLifetime
+    oneTime.expiresAt = now + OneTimeToken.lifetime
     var change = ACLChange()
     change.oneTimeToken = oneTime
     let index: UInt64 = try await core.propose(.aclChange(change)).index
