@@ -25,7 +25,18 @@ extension IdentityEndpoints {
     expected.audiences = [audience]
     // The leader's clock may be ahead of this one. That must not extend a token's life.
     (expected.clockSkewLeeway, expected.expiryLeeway) = (300, -300)
-    return try token.verify(keys: [try JWTPublicKey(jwk: stored.value.publicKey)], expecting: expected)
+    let keys: [JWTPublicKey] = [try JWTPublicKey(jwk: stored.value.publicKey)]
+
+    do throws(JWTError) {
+      return try token.verify(keys: keys, expecting: expected)
+    } catch {
+      // It was signed while the clock was ahead. One without an end is never renewed, and gains nothing by an early start.
+      guard case .notYetValid(let start) = error else { throw error }
+      expected.now = start
+      let claims: JSONObject = try token.verify(keys: keys, expecting: expected)
+      guard claims["exp"] == nil else { throw error }
+      return claims
+    }
   }
 
   /// The JWKS. On the leader it includes the active key, because some verifiers refuse to be set up with an empty set.

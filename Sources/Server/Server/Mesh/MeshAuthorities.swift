@@ -13,6 +13,8 @@ extension MeshEndpoints {
   private static let authorityDays: Int = 3650
   /// An authority is replaced at this age, well before it expires.
   private static let longestService: Nanoseconds = .hours(8 * 8760)
+  /// A certificate is valid from so long before it was made. An authority from further in the future is replaced.
+  private static let backdating: Nanoseconds = .minutes(1)
 
   /// The authority that signs, with its private key. The leader creates it when it is first needed.
   func activeMeshAuthority() async throws(ServerError) -> (stored: MeshAuthority, signer: CertificateAndKey) {
@@ -36,7 +38,7 @@ extension MeshEndpoints {
 
   private func usableMeshAuthority(_ cipher: VariableCipher) -> (stored: MeshAuthority, signer: CertificateAndKey)? {
     guard let newest = reader.meshAuthoritiesByAge.first, newest.rootKeyID == cipher.keyID,
-      now < newest.createTime + Self.longestService
+      now < newest.createTime + Self.longestService, newest.createTime <= now + Self.backdating
     else { return nil }
     return newest.signer(cipher).map { (newest, $0) }
   }

@@ -59,8 +59,15 @@ public struct KeyRotation: Subsystem {
   /// - Parameter time: nanoseconds since 1970. With one that has passed, this is an ordinary rotation.
   public func prepublishRootKey(for time: Int64) async throws -> RootKey {
     let variableKeys: VariableKeys = try ownVariableKeys()
-    guard time > max(now.nanoseconds, variableKeys.ring.activeSince) else {
-      return try await rotateRootKey(isFull: false)
+    guard time > now.nanoseconds else { return try await rotateRootKey(isFull: false) }
+
+    // Servers merge their rings by this time, so it cannot be set back, and an earlier order would be dropped.
+    let activeSince: Timestamp = .init(nanoseconds: variableKeys.ring.activeSince)
+    guard time > activeSince.nanoseconds else {
+      throw ServerError(
+        .conflict,
+        "the active key dates from \(activeSince), by a clock that was ahead: prepublish for later, or rotate with -now"
+      )
     }
     // An older server would forget the time.
     if let old = links.pool.first(where: { member in
