@@ -6,7 +6,7 @@ package import Lifecycle
 internal import Model
 package import Workload
 
-/// What the wall clock decides: a task's `schedule` and a group's `max_run_duration`.
+/// What the clock decides: a task's `schedule` and a group's `max_run_duration`.
 extension AllocationRunner {
   /// The wall clock may be set, and the host suspended, while a timer runs.
   private static let longestClockWait: Nanoseconds = .seconds(30)
@@ -31,7 +31,7 @@ extension AllocationRunner {
     let now = Moment.now.wall
     var waits: [Nanoseconds] = []
     if let limit = plan.group.maxRunDuration, !machine.ranOutOfTime {
-      let elapsed = max(now - begunAt, .zero)
+      let elapsed: Nanoseconds = measureRunTime()
       if elapsed >= limit { return handle(.outOfTime(limit: limit)) }
       waits.append(limit - elapsed)
     }
@@ -48,6 +48,20 @@ extension AllocationRunner {
       guard await sleep(for: .nanoseconds(min(wait, Self.longestClockWait).count)) else { return }
       await self?.followClock()
     }
+  }
+
+  /// How long the allocation has run. The wall clock only carries that over a restart of the agent, so setting it changes nothing.
+  private func measureRunTime() -> Nanoseconds {
+    let now: Moment = .now
+    let begin: Timestamp = steadyBegin ?? now.steady + min(begunAt - now.wall, .zero)
+    steadyBegin = begin
+
+    let onWallClock: Timestamp = now.wall + (begin - now.steady)
+    if max(onWallClock - begunAt, begunAt - onWallClock) > .seconds(1) {
+      begunAt = onWallClock
+      store()
+    }
+    return now.steady - begin
   }
 
   /// Overrides a task's schedule, or ends the override.
