@@ -1,5 +1,6 @@
 import Codec
 import Model
+import Raft
 import State
 import Testing
 
@@ -19,6 +20,29 @@ import Testing
     #expect(replica.state.reader.nodes.map { $0.value.value.status } == [.ready])
     while replica.work(at: group.instant()) {}
     #expect(replica.state.reader.nodes.map { $0.value.value.status } == [.down])
+  }
+
+  /// A second election may come before or after the first leader has marked the node.
+  @Test(arguments: [nil, 2, 16] as [Int64?]) func nodesGetTimeAfterALostQuorum(secondElection: Int64?) {
+    var group: Group = .init(voters: 3) { $0.duties.failoverHeartbeatTTL = .seconds(40) }
+    let first: ServerID = group.electSomebody()
+    group.propose(first, node(1), token: 1)
+    group.deliver()
+
+    group.cut = Set(group.replicas.keys)
+    group.run(milliseconds: 8_000)
+    group.cut = []
+    var leader: ServerID = group.electSomebody()
+    if let secondElection {
+      group.run(milliseconds: secondElection * 1_000)
+      group.cut = [leader]
+      leader = group.electSomebody()
+    }
+
+    group.run(milliseconds: 18_000)
+    #expect(group[leader].committed.nodes.map { $0.value.value.status } == [.initializing])
+    group.run(milliseconds: 25_000)
+    #expect(group[leader].committed.nodes.map { $0.value.value.status } == [.down])
   }
 
   @Test func theTimeToLiveGrowsWithTheNumberOfNodes() {

@@ -40,7 +40,7 @@ import Testing
     let before = placements(cluster)
     #expect(before == row.nodes)
     for node in cluster.clients.keys.sorted().prefix(row.silent) { cluster.disconnect(node) }
-    cluster.run(for: .minutes(5))
+    cluster.run(for: .minutes(4))
     #expect(status(cluster)[row.isHeld ? .initializing : .down] == row.silent, "\(status(cluster))")
     #expect((placements(cluster) == before) == row.isHeld)
     #expect(cluster.story.lines.contains { $0.contains("nodes missed their heartbeats at once") } == row.isHeld)
@@ -57,13 +57,45 @@ import Testing
   @Test func whatStaysSilentAfterTheOthersAreBackIsReplaced() {
     var cluster = cluster(nodes: 10)
     for node in cluster.clients.keys.sorted().prefix(7) { cluster.disconnect(node) }
-    cluster.run(for: .minutes(5))
-    cluster.changeLeader()
-    cluster.run(for: .minutes(5))
-    #expect(status(cluster) == [.ready: 3, .initializing: 7], "another leader holds them, too")
+    cluster.run(for: .minutes(1))
     for node in cluster.clients.keys.sorted().prefix(5) { cluster.reconnect(node) }
-    cluster.run(for: .minutes(5))
+    cluster.run(for: .minutes(1))
     #expect(status(cluster) == [.ready: 8, .down: 2])
     #expect(placements(cluster) == 12)
+  }
+
+  @Test(arguments: [7, 10]) func workOnSilentNodesIsNotHealthy(silent: Int) {
+    var cluster = cluster(nodes: 10)
+    for node in cluster.clients.keys.sorted().prefix(silent) { cluster.disconnect(node) }
+    cluster.run(for: .seconds(20))
+    #expect(cluster.health("web").status == (silent == 10 ? .failing : .degraded))
+    #expect(cluster.health("web").passing == 10 - silent)
+
+    for node in cluster.clients.keys.sorted() { cluster.reconnect(node) }
+    #expect(cluster.health("web").status == .healthy)
+  }
+
+  @Test(arguments: [false, true]) func theHoldEndsInTimeWhoeverLeads(changesLeader: Bool) {
+    var cluster = cluster(nodes: 10)
+    for node in cluster.clients.keys.sorted().prefix(7) { cluster.disconnect(node) }
+    cluster.run(for: .minutes(3))
+    if changesLeader { cluster.changeLeader() }
+    cluster.run(for: .minutes(2))
+    #expect(status(cluster) == [.ready: 3, .initializing: 7])
+
+    cluster.run(for: .seconds(20))
+    #expect(status(cluster) == [.ready: 3, .down: 7])
+    #expect(placements(cluster) == 17)
+  }
+
+  @Test func anOperatorEndsTheHold() {
+    var cluster = cluster(nodes: 10)
+    for node in cluster.clients.keys.sorted().prefix(7) { cluster.disconnect(node) }
+    cluster.run(for: .seconds(20))
+
+    var random: RandomBits = .init(seed: 99)
+    cluster.propose(.nodeStatusUpdate(.endingHold(in: cluster.reader, random: &random)))
+    #expect(status(cluster) == [.ready: 3, .down: 7])
+    #expect(placements(cluster) == 17)
   }
 }

@@ -62,6 +62,29 @@ import Testing
     cluster.running("web").filter { !$0.isStandby }.map { $0.job.value.version ?? 0 }.sorted()
   }
 
+  @Test mutating func anAllocationThatWaitsForItsStandbyKeepsItsRack() throws {
+    let job: Job = Self.job("a", count: 2) {
+      $0.constraints = [makeConstraint("${node.datacenter}", "distinct_property", "")]
+    }
+    try begin(job)
+    try cluster.transition(on: identifier(1)) {
+      $0.migrate = true
+      $0.prepare = true
+    }
+
+    // The second instance has been waiting for a datacenter. The move prefers the new one, whose node it fills.
+    var node: Node = makeNode(2, cpu: 500, memory: 256)
+    node.datacenter = "dc2"
+    node.attributes[Node.standbyAttribute] = "1"
+    try cluster.add(node)
+    try evaluate()
+    #expect(standbys.map(\.nodeID) == [node.id])
+    #expect(cluster.running("web").map(\.nameIndex) == [0, 0])
+
+    try prepare()
+    #expect(cluster.running("web").map(\.nodeID) == [node.id, identifier(1)])
+  }
+
   private static func fillNode(_ job: inout Job) {
     var network = NetworkResource()
     network.reservedPorts = [makePort("http", 80)]

@@ -37,6 +37,25 @@ import Transport
     return try await node.call(ClientRPC.signIdentity, request, SignedIdentity.self).token
   }
 
+  @Test func anIdentityFromTheFutureIsValidOnlyIfItNeverExpires() async throws {
+    let server = try await server()
+    let node = try await FakeNode(server, "one") { $0.attributes["vault.configured"] = "true" }
+    try await server.run(try job("vault {}"))
+    let allocation = try #require(server.allocations("web").first)
+
+    server.clock.jump(.hours(24))
+    let lasting: String = try await sign(node, allocation.id, "default")
+    let expiring: String = try await sign(node, allocation.id, "vault_default")
+    server.clock.jump(.hours(-24))
+
+    let identities: IdentityEndpoints = server.server.identities
+    #expect(try identities.verifySigned(lasting, audience: "nomadproject.io")["nomad_job_id"] == "web")
+    #expect(throws: JWTError.self) { try identities.verifySigned(lasting, audience: "vault.io") }
+    #expect(throws: JWTError.self) { try identities.verifySigned(expiring, audience: "vault.io") }
+    await node.close()
+    try await server.remove()
+  }
+
   @Test func onlyDeclaredIdentitiesOfANodesOwnLiveAllocationsAreSigned() async throws {
     let server = try await server()
     let plain = try await FakeNode(server, "plain")

@@ -65,6 +65,10 @@ import Transport
     try await second.pass(.seconds(13))
     #expect(second.reader.node(node.id)?.value.status == .ready)
     try await second.pass(.seconds(2))
+    #expect(second.reader.contact(withNode: node.id) == .silent)
+    try await second.pass(.seconds(284))
+    #expect(second.reader.contact(withNode: node.id) == .silent)
+    try await second.pass(.seconds(2))
     #expect(second.reader.node(node.id)?.value.status == .down)
     try await second.remove()
   }

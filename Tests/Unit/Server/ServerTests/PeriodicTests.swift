@@ -38,6 +38,37 @@ import Testing
     server.reader.jobs(inNamespace: "default", prefix: "report/").map(\.key.id).sorted()
   }
 
+  @Test(arguments: [false, true], [false, true])
+  func launchesGoOnWhenAClockThatWasAheadIsCorrected(isSubmittedAhead: Bool, restarts: Bool) async throws {
+    var server: TestServer = try await serverAtFriday()
+    if !isSubmittedAhead { _ = try await register(server, periodic(["*/5 * * * *"])) }
+    server.clock.jump(.hours(24))
+    _ = try await register(server, periodic(["*/5 * * * *"]))
+    let early: [String] = children(server)
+
+    if restarts { await server.stop() }
+    server.clock.jump(.hours(-24))
+    if restarts { server = try await TestServer(at: server.path, clock: server.clock) }
+    try await server.settle()
+
+    for _ in 0..<2 { try await server.pass(.minutes(5)) }
+    #expect(children(server) == ["report/periodic-1800000300", "report/periodic-1800000600"] + early)
+    try await server.remove()
+  }
+
+  @Test func aLaunchThatCameALittleEarlyIsNotRepeated() async throws {
+    let server: TestServer = try await serverAtFriday()
+    _ = try await register(server, periodic(["0 * * * *"]))
+    try await server.pass(.minutes(61))
+
+    server.clock.jump(.minutes(-10))
+    try await server.settle()
+    try await server.pass(.minutes(10))
+    try await server.pass(.minutes(60))
+    #expect(children(server) == ["report/periodic-1800003600", "report/periodic-1800007200"])
+    try await server.remove()
+  }
+
   @Test func aPeriodicJobHasNoEvaluationAndRunsUntilItIsStopped() async throws {
     let server = try await serverAtFriday()
     let response = try await register(server, periodic(["*/5 * * * *"]))
