@@ -19,8 +19,7 @@ extension Replica {
     }
     last = instant
     guard abs(jump) > 1_000_000_000 else { return }
-    output.notices.append(Notice(.warning, "the wall clock jumped by \(Nanoseconds(jump))"))
-    duties.heartbeats.shift(by: Nanoseconds(jump))
+    noteClockStep(Nanoseconds(jump))
   }
 
   // MARK: into the log
@@ -29,6 +28,10 @@ extension Replica {
   mutating func enqueue(_ entry: LogEntry, token: UInt64?, at instant: Instant) -> ProposalFailure? {
     if let failure = proposalFailure { return failure }
     var entry = entry
+    if case .allocationClientUpdates(var reports) = entry {
+      reports.limitTimes(to: instant.wall)
+      entry = .allocationClientUpdates(reports)
+    }
     if case .unreadable(_, let common, _)? = formatFailure(entry) {
       entry = entry.withoutOptionalFields(newerThan: common)
       if let failure = formatFailure(entry) { return failure }
@@ -47,7 +50,8 @@ extension Replica {
       unproposedBytes += bytes.count
       pending.append(Pending(position: Position(index: index, term: core.term), changes: changes, token: token))
       if changes.isRestoration {
-        duties.begin(state, now: instant.wall)
+        outages.noteRecovery(index: changes.index, now: instant.monotonic)
+        beginDuties()
       } else {
         duties.note(changes, state.reader, columns: state.columns, now: instant.wall)
       }
@@ -77,6 +81,7 @@ extension Replica {
 
   /// Takes in what the core has put out.
   mutating func absorb() {
+    outages.note(core, indexOffset: state.reader.indexOffset, now: last.monotonic)
     let taken = core.takeOutput()
     output.messages += taken.messages
     output.writes += taken.writes
@@ -179,7 +184,12 @@ extension Replica {
     let began: Int64 = measuredTime
     defer { measure(.applied(decoded), since: began) }
     switch state.apply(decoded, index: entry.index + state.reader.indexOffset, time: time) {
-    case .success(let changes): publish(entry.position, changes, token)
+    case .success(let changes):
+      // A server that starts also replays restores that are long past.
+      if changes.isRestoration, last.wall - time < duties.heartbeats.detectionTime {
+        outages.noteRecovery(index: changes.index, now: last.monotonic)
+      }
+      publish(entry.position, changes, token)
     case .failure(let error):
       // Nobody logs what is refused, but if somebody did, every server would refuse it by the same rule.
       applied = entry.position
@@ -239,8 +249,18 @@ extension Replica {
 
   private mutating func beginLeading() {
     leadingTerm = core.term
-    duties.begin(state, now: last.wall)
+    beginDuties()
     output.notices.append(Notice(.info, "became the leader in term \(core.term)"))
+  }
+
+  private mutating func beginDuties() {
+    duties.begin(state, now: last.wall)
+    uncorrectedStep = .zero
+
+    let detectionTime: UInt64 = .init(clamping: duties.heartbeats.detectionTime.count)
+    if let index = outages.indexBeforeOutage(now: last.monotonic, detectionTime: detectionTime) {
+      duties.heartbeats.awaitNodes(registeredBy: index, state.reader, now: last.wall)
+    }
   }
 
   private mutating func endLeading() {

@@ -126,6 +126,7 @@ public struct State: Sendable {
     case .meshAuthorityChange(let payload): apply(payload, &changes)
     case .intentionChange(let payload): try apply(payload, &changes)
     case .autopilotConfiguration(let payload): try apply(payload)
+    case .clockCorrection(let payload): apply(payload, &changes)
     case .restorePiece(let payload): try apply(payload)
     case .restoreEnd(let payload): try apply(payload, &changes)
     }
@@ -212,6 +213,7 @@ public struct State: Sendable {
     let old: Shared<Node>? = reader.nodes.set(id, record)
     indexName(of: id, from: old?.value.name, to: record.value.name)
     indexCSIPlugins(of: id, from: old, to: record)
+    noteContact(from: old, to: record, &changes)
     let slot = columns.set(record, at: known)
     if known == nil {
       // A node that was removed may come back before its allocations have ended.

@@ -49,10 +49,25 @@ struct Duties {
     evaluations.begin(state)
     deployments.begin(state)
     drains.begin(state)
-    launches.begin(state)
+    launches.begin(state, now: now)
     garbage.begin(now: now)
     purged.begin(state)
     templates.begin(state)
+  }
+
+  /// The wall clock was set: moves the timers that exist only here.
+  mutating func shift(by step: Nanoseconds) {
+    heartbeats.shift(by: step)
+    deployments.shift(by: step)
+    drains.shift(by: step)
+    garbage.shift(by: step)
+  }
+
+  /// Stored times were corrected: rebuilds what has accumulated from them.
+  mutating func rereadTimes(_ state: State, now: Timestamp) {
+    queue = JobQueue(state)
+    evaluations.begin(state.reader)
+    launches.begin(state.reader, now: now)
   }
 
   /// Learns what an entry changed.
@@ -61,7 +76,7 @@ struct Duties {
       purged.note(record, state)
       switch record {
       case .node(let node):
-        heartbeats.note(node, now: now)
+        heartbeats.note(node, state, now: now)
         drains.note(node)
         templates.note(node: node.value, state)
         if node.value.hasCSIPlugins { evaluations.csiVolumesChanged() }
@@ -77,7 +92,7 @@ struct Duties {
         templates.note(JobKey(deployment.value.namespace, deployment.value.jobID))
       case .deploymentRemoved(let id): deployments.forget(id)
       case .job(let key, let job):
-        launches.note(key, job)
+        launches.note(key, job, now: now)
         templates.note(key)
         drains.markDirty()
       case .jobRemoved(let key): launches.forget(key)
@@ -109,7 +124,7 @@ struct Duties {
       for node in silence.update.updates {
         actions.append(.notice(Notice(.warning, "node \(node.node) is \(node.status.rawValue): \(node.message)")))
       }
-      return .propose(.nodeStatusUpdate(withEvaluations(silence.update, state.reader)))
+      return .propose(.nodeStatusUpdate(silence.update.withEvaluations(state.reader, random: &random)))
     }
     if let entry = deployments.next(state, now: now, random: &random) { return .propose(entry) }
     if let entry = drains.next(state.reader, now: now, usesStandbys: usesStandbys, random: &random) {
@@ -186,15 +201,6 @@ struct Duties {
     consider(launches.nextDeadline)
     consider(garbage.nextDeadline)
     return earliest
-  }
-
-  /// Every job with something on a node that went down is evaluated, in the same entry.
-  private mutating func withEvaluations(_ update: NodeStatusUpdate, _ state: StateReader) -> NodeStatusUpdate {
-    var update = update
-    for change in update.updates where change.status != .initializing {
-      update.evaluations += nodeEvaluations(change.node, state, random: &random)
-    }
-    return update
   }
 }
 

@@ -23,6 +23,8 @@ struct GroupReconciler {
 
   /// The allocations that an update replaces before the others.
   var updatedFirst: Set<Identifier> = []
+  /// The allocations that `distinct_hosts` or `distinct_property` keeps from being updated in place.
+  var crowded: Set<Identifier> = []
 
   enum NodeCondition: Sendable {
     case available
@@ -72,6 +74,7 @@ struct GroupReconciler {
     let disconnected = kept.filter { if case .disconnected = $0.kind { true } else { false } }
     kept.removeAll { if case .disconnected = $0.kind { true } else { false } }
     yieldNames(&kept, into: &decision)
+    keepOneCopyOfEachInstance(&kept, into: &decision)
     reduce(&kept, into: &decision)
     let needsCanaries = update(kept, into: &decision)
     place(

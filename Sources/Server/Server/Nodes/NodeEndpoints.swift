@@ -78,6 +78,18 @@ public struct NodeEndpoints: Subsystem {
     return (applied.newEvaluations, applied.index)
   }
 
+  /// Gives up the silent nodes whose replacement is on hold.
+  public func endHold() async throws(ServerError) -> (nodes: [Identifier], index: UInt64) {
+    let applied = try await core.propose { state throws(ServerError) in
+      var random: RandomSource = .init()
+      return .nodeStatusUpdate(.endingHold(in: state, random: &random.bits))
+    }
+
+    var nodes: [Identifier] = []
+    for case .node(let node) in applied.changes.records { nodes.append(node.value.id) }
+    return (nodes, applied.index)
+  }
+
   /// Forgets a node; what it ran is replaced elsewhere.
   public func purgeNode(_ id: Identifier) async throws(ServerError) -> (evaluations: [Identifier], index: UInt64) {
     let applied = try await core.propose { state throws(ServerError) in
@@ -108,6 +120,11 @@ func systemEvaluations(_ state: StateReader) -> [Evaluation] {
   return state.jobs.compactMap { _, job in
     let type = job.spec.value.type
     guard !job.isStopped, type == .system || type == .sysbatch, !job.spec.value.launchesChildren else { return nil }
+
+    // A finished launch has nothing to do on any node, unless it lost work there.
+    let isFinishedLaunch: Bool = job.status == .dead && job.spec.value.parentKey != nil
+    if isFinishedLaunch, !state.allocations(ofJob: job.key).contains(where: \.value.isServerTerminal) { return nil }
+
     return Evaluation(of: job.spec.value, because: .nodeUpdate, random: &random)
   }
 }
