@@ -59,6 +59,7 @@ let shims: [Target] = [
   .target(name: "CYAML", path: "CShims/CYAML"),
   .target(name: "CNghttp2", path: "CShims/CNghttp2"),
   .systemLibrary(name: "CTimex", path: "CShims/CTimex"),
+  .target(name: "CHostFiles", path: "CShims/CHostFiles"),
   .target(name: "CSocketRights", path: "CShims/CSocketRights"),
   .target(name: "CCommit", path: "CShims/CCommit"),
   .target(name: "CWebUI", path: "CShims/CWebUI"),
@@ -124,7 +125,7 @@ let modules: [Target] = [
       "State", "Telemetry", "Transport",
     ]),
 
-  module("Node/Isolation", ["CCap", "CSeccomp", "CSocketRights", "Codec", "Linux"]),
+  module("Node/Isolation", ["CCap", "CHostFiles", "CSeccomp", "CSocketRights", "Codec", "Linux"]),
   module("Node/Netlink", ["CNetlink", "Linux", "Net"]),
   module("Node/CNI", ["CNIPlugins", "Codec", "Linux", "Net", "Netlink"]),
   module("Node/ProxyConfig", ["Codec", "Linux"]),
