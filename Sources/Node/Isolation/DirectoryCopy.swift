@@ -8,16 +8,20 @@ public struct DirectoryCopy {
   private static let hole: [UInt8] = Array(repeating: 0, count: 1 << 17)
 
   private let top: OpenFile
+  private let linksFiles: Bool
   /// The first copy of each file that has several names, relative to `top`, by device and inode.
   private var copies: [[UInt64]: [UInt8]] = [:]
 
-  /// - Parameter includingTop: whether `target` itself gets the owner, mode and time of `source`.
+  /// - Parameters:
+  ///   - includingTop: whether `target` itself gets the owner, mode and time of `source`.
+  ///   - linkingFiles: whether files become hard links to the originals where that is possible.
   public static func copy(
-    _ source: borrowing FileDescriptor, to target: borrowing FileDescriptor, includingTop: Bool = true
+    _ source: borrowing FileDescriptor, to target: borrowing FileDescriptor, includingTop: Bool = true,
+    linkingFiles: Bool = false
   ) throws(SystemError) {
     let from: FileDescriptor = try source.open(beneath: ".", [.readOnly, .directory])
     let top: OpenFile = OpenFile(try target.open(beneath: ".", [.readOnly, .directory]))
-    var copy: DirectoryCopy = DirectoryCopy(top: top)
+    var copy: DirectoryCopy = .init(top: top, linksFiles: linkingFiles)
     try copy.copyEntries(of: from, to: top.descriptor, path: [], level: 0)
     guard includingTop else { return }
     try copyMetadata(of: from, to: top.descriptor)
@@ -42,6 +46,7 @@ public struct DirectoryCopy {
         try copyEntries(of: from, to: to, path: path + name.utf8 + [UInt8(ascii: "/")], level: level + 1)
         try Self.copyMetadata(of: from, to: to)
       case .regular:
+        if linksFiles, Self.link(name, from: source.number, to: target.number) { continue }
         if status.links > 1, link(name, in: target, path: path, status) { continue }
         try Self.copy(
           file: try source.open(beneath: name, [.readOnly, .nonBlocking, .noControllingTerminal]),
@@ -60,6 +65,10 @@ public struct DirectoryCopy {
       }
       try Self.setTime(of: name, in: target, like: status)
     }
+  }
+
+  private static func link(_ name: ExactPath, from source: Int32, to target: Int32) -> Bool {
+    name.withPath { linkat(source, $0, target, $0, 0) } == 0
   }
 
   /// Gives an earlier copy of the file one more name. False for the first, and where the file system has no hard links.

@@ -195,7 +195,7 @@ public struct Plan: Sendable, Equatable {
     steps += root.entries.map { entry in
       // A mount of the job's below it may need a place that the host's directory does not have.
       let isReadOnly =
-        (sandbox.isRootReadOnly || (isNobody && ChrootEntry.defaults.contains(entry)))
+        (sandbox.isRootReadOnly || (isNobody && entry.isSystemDirectory))
         && !sandbox.mounts.contains { $0.target.hasPrefix(entry.target + "/") }
       return .chrootEntry(
         entry, layers: root.layersDirectory, readOnly: isReadOnly, reader: sandbox.user ?? "root")

@@ -221,6 +221,13 @@ public struct ChrootEntry: Sendable, Equatable, Hashable {
   public var source: String
   /// Path inside.
   public var target: String
+  /// Whether `source` is a copy, which never changes, of what the host has at `target`.
+  public var isSnapshot: Bool = false
+
+  /// Whether it shows one of `defaults`, or a snapshot of a part of one.
+  var isSystemDirectory: Bool {
+    isSnapshot ? Self.defaults.contains { Child.isPath(target, within: $0.target) } : Self.defaults.contains(self)
+  }
 
   /// An entry; without `target` at the same path.
   public init(_ source: String, _ target: String? = nil) {

@@ -108,10 +108,7 @@ public struct Child {
   ///
   /// - Parameter templates: see `Templates`.
   public static func enterRoot(of plan: Plan, cgroups: any CgroupDriver, templates: String) throws(SystemError) {
-    let nothing = ChildResources(
-      streams: [], report: -1, status: -1, initProgram: -1, cgroup: "", isInCgroup: false, templates: templates,
-      filter: nil)
-    var child = Child(plan: plan.rootAlone, resources: nothing, cgroups: cgroups)
+    var child = Child(building: plan.rootAlone, cgroups: cgroups, templates: templates)
     for step in child.plan.steps { try child.take(step) }
   }
 
@@ -302,5 +299,15 @@ public struct Child {
     let message = try socket.receive(capacity: 8, blocking: true)
     // No bytes: the supervisor died before it wrote down that we exist, and nobody would know of the task.
     if message?.bytes.isEmpty ?? true { exitNow(126) }
+  }
+}
+
+extension Child {
+  /// One that only makes mounts, in the calling process, and reports to nobody.
+  init(building plan: Plan, cgroups: any CgroupDriver, templates: String) {
+    let nothing = ChildResources(
+      streams: [], report: -1, status: -1, initProgram: -1, cgroup: "", isInCgroup: false, templates: templates,
+      filter: nil)
+    self.init(plan: plan, resources: nothing, cgroups: cgroups)
   }
 }

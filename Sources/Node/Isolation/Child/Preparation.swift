@@ -123,10 +123,10 @@ extension Child {
     }
     let object = try FileDescriptor.open(source, [.path, .directory])
     let status = try object.status()
-    let mount: DetachedMount
+    let mount: HostOverlay
     var layer: String?
     if entry.isReadOnly {
-      mount = try readOnlyOverlay(entry.entry, object, reader: entry.reader)
+      mount = HostOverlay(try readOnlyOverlay(entry.entry, object, reader: entry.reader))
     } else {
       guard let layersPrefix else { return nil }
       let path = layersPrefix + Self.layerName(of: entry.entry.target)
@@ -138,7 +138,7 @@ extension Child {
     // No name is looked up in it yet: the overlay would keep showing that file after the host has replaced it.
     try mount.attach(to: try FileDescriptor.open("\(resources.templates)/\(Templates.ready)/\(number)", [.path]))
     return Prepared.Entry(
-      mount: OpenFile(mount.intoDescriptor()), isReadOnly: entry.isReadOnly, reader: entry.reader, layer: layer,
+      mount: mount.bottom, isReadOnly: entry.isReadOnly, reader: entry.reader, layer: layer,
       device: status.device, inode: status.inode)
   }
 

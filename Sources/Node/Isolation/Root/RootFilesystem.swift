@@ -192,7 +192,7 @@ extension Child {
   /// The host's directory below, the task's own layer above: the task may write, and the host never sees it.
   private func overlay(
     _ entry: ChrootEntry, _ status: FileStatus, layers: String, reader: String, below own: OpenFile?
-  ) throws(SystemError) -> DetachedMount {
+  ) throws(SystemError) -> HostOverlay {
     let layerName = Self.layerName(of: entry.target)
     do {
       let lower = try FileDescriptor.open(entry.source, [.path, .directory])
@@ -209,9 +209,21 @@ extension Child {
   func ownFiles(_ entry: ChrootEntry, at target: borrowing FileDescriptor) throws(SystemError) -> OpenFile? {
     if newPlaces.contains(entry.target) { return nil }
     // Below another directory of the host's the place is that one's.
-    guard try target.status().mountID == rootFile().descriptor.status().mountID else { return nil }
+    guard try target.status().mountID == rootFile().descriptor.status().mountID else {
+      // A snapshot must not hide what the job has put into the original.
+      guard entry.isSnapshot, let own = unmappedOwnFiles(entry) else { return nil }
+      return try layer(ofOwnFiles: own)
+    }
     let place = try target.open(beneath: ".", [.readOnly, .directory])
     return try place.entries(limit: 1).isEmpty ? nil : OpenFile(place)
+  }
+
+  /// A directory of `unmappedOwnFiles` with the task's ids.
+  func layer(ofOwnFiles own: OpenFile) throws(SystemError) -> OpenFile {
+    let mount = try DetachedMount.clone(own.descriptor, recursive: false)
+    try mapIDs(of: mount)
+    try stage(mount)
+    return OpenFile(mount.intoDescriptor())
   }
 
   /// The directory of an overlay's upper layer, which the merged directory takes its mode and owner from.
@@ -256,12 +268,13 @@ extension Child {
   func overlay(
     _ entry: ChrootEntry, lower object: borrowing FileDescriptor, layer place: borrowing FileDescriptor, reader: String,
     below own: OpenFile? = nil, orBind: Bool = true
-  ) throws(SystemError) -> DetachedMount {
+  ) throws(SystemError) -> HostOverlay {
     do throws(SystemError) {
       if userNamespace == nil {
-        return try Self.overlay(
+        let mount = try Self.overlay(
           lower: object, own, upper: try place.open(beneath: "upper", [.path, .directory]),
-          work: try place.open(beneath: "work", [.path, .directory]))
+          work: try place.open(beneath: "work", [.path, .directory]), label: try HostOverlay.label(of: object))
+        return HostOverlay(mount)
       }
       do throws(SystemError) {
         return try mappedOverlay(entry, object, layer: place, reader: reader, below: own)
@@ -271,14 +284,15 @@ extension Child {
       return try unmappedOverlay(entry, object, layer: place, reader: reader, hasOwnFiles: own != nil)
     } catch {
       guard orBind else { throw error }
-      return try readOnlyInstead(entry, object, error)
+      return HostOverlay(try readOnlyInstead(entry, object, error))
     }
   }
 
   private func mappedOverlay(
     _ entry: ChrootEntry, _ object: borrowing FileDescriptor, layer: borrowing FileDescriptor, reader: String,
     below own: OpenFile?
-  ) throws(SystemError) -> DetachedMount {
+  ) throws(SystemError) -> HostOverlay {
+    let label: String = try HostOverlay.label(of: object)
     let bottom = try lower(entry, object, recursive: false)
     let top = try DetachedMount.clone(layer, recursive: false)
     try mapIDs(of: top)
@@ -286,21 +300,21 @@ extension Child {
     try stage(top)
     // Where the file system cannot map ids its files are not the task's root's.
     guard try bottom.descriptor.status().uid >= firstID else {
-      return try overlay(bottom: bottom.descriptor, own, top: top)
+      return HostOverlay(try overlay(bottom: bottom.descriptor, own, top: top, label: label))
     }
     let readable = try readOnlyOverlay(base: try base(nil), lower: bottom.descriptor, reader: reader)
     try stage(readable)
-    return try overlay(bottom: readable.descriptor, own, top: top)
+    return try HostOverlay(try overlay(bottom: readable.descriptor, own, top: top, label: label), over: readable)
   }
 
   func overlay(
-    bottom: borrowing FileDescriptor, _ own: OpenFile?, top: borrowing DetachedMount
+    bottom: borrowing FileDescriptor, _ own: OpenFile?, top: borrowing DetachedMount, label: String = "overlay"
   ) throws(SystemError) -> DetachedMount {
     let upper = try top.descriptor.open(beneath: "upper", [.path, .directory])
     let work = try top.descriptor.open(beneath: "work", [.path, .directory])
     // As the task's root: whoever mounts an overlay is whom it writes its upper layer as.
     return try asTaskRoot { () throws(SystemError) in
-      try Self.overlay(lower: bottom, own, upper: upper, work: work)
+      try Self.overlay(lower: bottom, own, upper: upper, work: work, label: label)
     }
   }
 
@@ -347,23 +361,25 @@ extension Child {
     base: OpenFile, lower: borrowing FileDescriptor, reader: String?
   ) throws(SystemError) -> DetachedMount {
     let layers = "/proc/self/fd/\(base.descriptor.number):/proc/self/fd/\(lower.number)"
+    let label: String = try HostOverlay.label(of: lower)
     let mount = { () throws(SystemError) in
       try DetachedMount.create(
-        type: "overlay", options: [("source", "overlay"), ("lowerdir", layers)],
+        type: "overlay", options: [("source", label), ("lowerdir", layers)],
         attributes: [.readOnly, .noSetuid, .noDevices])
     }
     return try asReader(reader, mount)
   }
 
   static func overlay(
-    lower: borrowing FileDescriptor, _ own: OpenFile?, upper: borrowing FileDescriptor, work: borrowing FileDescriptor
+    lower: borrowing FileDescriptor, _ own: OpenFile?, upper: borrowing FileDescriptor, work: borrowing FileDescriptor,
+    label: String
   ) throws(SystemError) -> DetachedMount {
     // Descriptor paths: no separator to escape, nothing to swap, and no host path in the task's mountinfo.
     let layers = (own.map { "/proc/self/fd/\($0.descriptor.number):" } ?? "") + "/proc/self/fd/\(lower.number)"
     return try DetachedMount.create(
       type: "overlay",
       options: [
-        ("source", "overlay"), ("lowerdir", layers),
+        ("source", label), ("lowerdir", layers),
         ("upperdir", "/proc/self/fd/\(upper.number)"), ("workdir", "/proc/self/fd/\(work.number)"),
       ], attributes: [.noSetuid, .noDevices])
   }

@@ -67,19 +67,14 @@ extension Child {
     if status.kind == .regular { return try snapshot(of: source, entry, reader: reader).attach(to: target) }
     guard status.kind == .directory else { return }
     var ownLayer: OpenFile?
-    if let own {
-      let mount = try DetachedMount.clone(own.descriptor, recursive: false)
-      try mapIDs(of: mount)
-      try stage(mount)
-      ownLayer = OpenFile(mount.intoDescriptor())
-    }
+    if let own { ownLayer = try self.layer(ofOwnFiles: own) }
     if readOnly && !needsUpperLayer(for: ownLayer) {
       return try readOnlyOverlay(entry, source, reader: reader, below: ownLayer, orBind: false).attach(to: target)
     }
     let layer = try Self.ensureLayer("\(layers)/\(Self.layerName(of: entry.target))", like: status)
     let mount = try overlay(entry, lower: source, layer: layer, reader: reader, below: ownLayer, orBind: false)
     try mount.attach(to: target)
-    writableSubmounts.append(OpenFile(mount.intoDescriptor()))
+    writableSubmounts.append(mount.top)
   }
 }
 

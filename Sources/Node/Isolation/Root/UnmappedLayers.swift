@@ -28,19 +28,20 @@ extension Child {
   func unmappedOverlay(
     _ entry: ChrootEntry, _ object: borrowing FileDescriptor, layer: borrowing FileDescriptor, reader: String,
     hasOwnFiles: Bool
-  ) throws(SystemError) -> DetachedMount {
+  ) throws(SystemError) -> HostOverlay {
+    let label: String = try HostOverlay.label(of: object)
     let readable = try unmappedOverlay(entry, object, reader: reader, hasOwnFiles: hasOwnFiles)
     try stage(readable)
     let upper = try layer.open(beneath: "upper", [.path, .directory])
     let work = try layer.open(beneath: "work", [.path, .directory])
     let mount = try asTaskRoot { () throws(SystemError) in
-      try Self.overlay(lower: readable.descriptor, nil, upper: upper, work: work)
+      try Self.overlay(lower: readable.descriptor, nil, upper: upper, work: work, label: label)
     }
     let status = try upper.status()
     if hasID(status.uid) && hasID(status.gid) {
       try mount.descriptor.setOwner(uid: hostID(status.uid), gid: hostID(status.gid))
     }
-    return mount
+    return try HostOverlay(mount, over: readable)
   }
 
   private func emptyLayer() throws(SystemError) -> OpenFile {
