@@ -245,8 +245,12 @@ extension ChrootEntry: WireValue {
   func encode(to w: inout WireWriter) {
     w.field(1, source)
     w.field(2, target)
+    if isSnapshot { w.field(3, true) }
   }
-  init(from r: WireReader) throws(WireError) { self.init(try r.string(1), try r.string(2)) }
+  init(from r: WireReader) throws(WireError) {
+    self.init(try r.string(1), try r.string(2))
+    isSnapshot = try r.bool(3)
+  }
 }
 
 extension Mount: WireValue {
