@@ -1,4 +1,5 @@
 internal import Async
+internal import Isolation
 public import Supervisor
 
 /// This agent's connection to the node's supervisor, made anew whenever it breaks; tasks run on meanwhile.
@@ -6,6 +7,7 @@ public actor SupervisorLink {
   private let launcher: SupervisorLauncher
   /// The supervisor's directory, which lies in the client's.
   nonisolated var directory: String { launcher.runtimeDirectory }
+  private let roots: RootFollower
   private var client: SupervisorClient?
   private var connecting: Task<Result<Made, SupervisorError>, Never>?
   /// Tasks that have ended and are not acknowledged yet.
@@ -17,7 +19,10 @@ public actor SupervisorLink {
   private var lostProcess: (@Sendable (String, UInt64) async -> Void)?
 
   /// A link that connects when it is first needed.
-  public init(launcher: SupervisorLauncher) { self.launcher = launcher }
+  public init(launcher: SupervisorLauncher) {
+    self.launcher = launcher
+    roots = RootFollower(launcher: launcher)
+  }
 
   /// Sets who is told of `SupervisorEvent.lostProcess`. The end of that task is delivered only after `handler` has returned.
   public func onLostProcess(_ handler: @escaping @Sendable (_ id: String, _ count: UInt64) async -> Void) {
@@ -61,6 +66,7 @@ public actor SupervisorLink {
     client = made
     known = Set(tasks.map(\.id))
     for task in tasks { if case .exited(let exit) = task.state { finished(task.id, exit) } }
+    roots.adopt(known.filter { ended[$0] == nil })
     for id in waiters.keys where !known.contains(id) {
       for waiter in waiters.removeValue(forKey: id) ?? [] { waiter.resume(returning: .success(nil)) }
     }
@@ -94,6 +100,7 @@ public actor SupervisorLink {
 
   private func finished(_ id: String, _ exit: Supervisor.TaskExit) {
     ended[id] = exit
+    roots.forget(id)
     for waiter in waiters.removeValue(forKey: id) ?? [] { waiter.resume(returning: .success(exit)) }
   }
 
@@ -108,10 +115,12 @@ public actor SupervisorLink {
       do throws(SupervisorError) {
         let client = try await connection()
         known.insert(spec.id)
+        roots.follow(spec.id, paths: spec.sandbox.hostPaths)
         return try await start(spec, mounts, at: client)
       } catch {
         if await mayAskAgain(after: error, until: deadline) { continue }
         known.remove(spec.id)
+        roots.forget(spec.id)
         throw error
       }
     }
@@ -183,11 +192,13 @@ public actor SupervisorLink {
     try await ask { client throws(SupervisorError) in try await client.acknowledge(id) }
     ended[id] = nil
     known.remove(id)
+    roots.forget(id)
   }
 
   /// Ends the connection; tasks and supervisor stay.
   public func close() {
     isClosed = true
+    roots.forgetAll()
     client?.close()
     client = nil
     let error = SupervisorError(.disconnected, "this agent is shutting down")
