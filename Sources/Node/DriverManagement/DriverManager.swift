@@ -25,6 +25,7 @@ package actor DriverManager {
   package private(set) var all: Table = [:]
   private let configuration: ClientConfiguration
   private let link: SupervisorLink
+  private let javaSnapshots: RuntimeSnapshots
   private let plugins: PluginManager
   private let log: Logger
   /// What the built-in drivers were made with.
@@ -39,6 +40,8 @@ package actor DriverManager {
       launcher: SupervisorLauncher(
         executable: configuration.supervisorPath, runtimeDirectory: configuration.runtimeDirectory,
         cgroup: configuration.supervisorCgroup, logFile: configuration.stateDirectory + "/supervisor.log"))
+    javaSnapshots = RuntimeSnapshots(
+      directory: configuration.stateDirectory + "/java", runtimeDirectory: configuration.runtimeDirectory)
     plugins = Self.makePluginManager(configuration, link: link, devices: devices, log: log)
     tasks = SupervisorTasks(link: link, log: self.log) { [plugins] in await plugins.endOrphan($0) }
   }
@@ -141,7 +144,7 @@ package actor DriverManager {
     let exec = ExecDriver(link: link, settings: DriverSettings.exec(configuration, host))
     let java = DriverSettings.java(configuration, host)
     let all: [any TaskDriver] = [
-      exec, JavaDriver(link: link, settings: java.settings, homes: java.homes),
+      exec, JavaDriver(link: link, settings: java.settings, homes: java.homes, snapshots: javaSnapshots),
       QemuDriver(
         link: link, settings: DriverSettings.qemu(configuration, host),
         allocationDirectory: configuration.allocationDirectory),

@@ -1,7 +1,7 @@
 public import Codec
 internal import Isolation
 
-/// `java`: a class or a jar on one of the host's Java runtimes, isolated as `exec` does it. The runtime's directory is
+/// `java`: a class or a jar on one of the host's Java runtimes, isolated as `exec` does it. A snapshot of the runtime is
 /// laid into the task's root, and the heap is sized from the task's memory unless the job says otherwise.
 public struct JavaDriver: SupervisedDriver {
   /// See `TaskDriver`.
@@ -12,10 +12,17 @@ public struct JavaDriver: SupervisedDriver {
   public let tasks: SupervisedTasks
   private let isolation: IsolatedTasks
   private let runtimes: JavaRuntimes
+  private let snapshots: RuntimeSnapshots?
 
   /// A driver that starts its tasks through `link`.
-  /// - Parameter homes: directories of Java runtimes beside those in PATH and /usr/lib/jvm; the first is the default.
-  public init(link: SupervisorLink, settings: IsolationSettings = IsolationSettings(), homes: [String] = []) {
+  /// - Parameters:
+  ///   - homes: directories of Java runtimes beside those in PATH and /usr/lib/jvm; the first is the default.
+  ///   - snapshots: nil: tasks use the installed runtimes themselves.
+  public init(
+    link: SupervisorLink, settings: IsolationSettings = IsolationSettings(), homes: [String] = [],
+    snapshots: RuntimeSnapshots? = nil
+  ) {
+    self.snapshots = snapshots
     tasks = SupervisedTasks(driver: "java", link: link, refuses32BitPrograms: settings.allows32BitPrograms != true)
     isolation = IsolatedTasks(settings: settings)
     runtimes = JavaRuntimes(homes: homes)
@@ -45,7 +52,19 @@ public struct JavaDriver: SupervisedDriver {
     let config = try Config(task.config, isolation.settings)
     let task: TaskStart = await task.surveyed(config.isolation, allowsHostIDs: isolation.settings.allowsHostIDs)
     let sandbox = try sandbox(for: task, among: await runtimes.all())
-    return try await tasks.start(task, sandbox: sandbox, notes: isolation.notes(of: task, config.isolation))
+    let notes: [String] = try isolation.notes(of: task, config.isolation)
+    guard let snapshots else { return try await tasks.start(task, sandbox: sandbox, notes: notes) }
+
+    let home: String = JavaRuntime.home(ofProgram: sandbox.command.name)
+    return try await snapshots.withSnapshot(of: home, in: sandbox) { sandbox, more async throws(DriverError) in
+      try await tasks.start(task, sandbox: sandbox, notes: notes + more)
+    }
+  }
+
+  /// See `TaskDriver`.
+  public func destroy(_ handle: TaskHandle) async throws(DriverError) {
+    try await tasks.destroy(handle)
+    snapshots?.removeUnused()
   }
 
   /// The sandbox of a task: everything that isolates it, as a value.

@@ -15,6 +15,8 @@ public struct JavaRuntime: Sendable, Hashable {
   /// The program.
   public var program: String { home + "/bin/java" }
 
+  static func home(ofProgram path: String) -> String { Files.parent(of: Files.parent(of: path)) }
+
   /// Reads what `java -version` prints; nil for something else.
   public init?(home: String, versionText: String) {
     // JAVA_TOOL_OPTIONS makes it print a line before the three.
@@ -116,7 +118,7 @@ actor JavaRuntimes {
       _ = try poll(child.descriptor, .readable, timeoutMilliseconds: 2000)
       _ = try child.reap()
       return JavaRuntime(
-        home: Files.parent(of: Files.parent(of: program)), versionText: String(decoding: text, as: UTF8.self))
+        home: JavaRuntime.home(ofProgram: program), versionText: String(decoding: text, as: UTF8.self))
     } catch {
       return nil
     }
