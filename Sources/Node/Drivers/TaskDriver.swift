@@ -191,6 +191,10 @@ public struct TaskStart: Sendable {
   public var poolIDs: [Range<UInt64>] = []
   /// A socket in its volumes that a program of the host serves.
   var hostSocket: String?
+  /// See `Sandbox.directoryAccount`.
+  var directoryAccount: Account?
+  /// The ids that the name service gives the users of `user.denylist`.
+  var deniedUserIDs: [UInt32] = []
   /// What it may bind of the host's network with ids of its own; nil on a host that cannot grant that.
   public var lowPorts: LowPorts?
   /// Whether the task has no network but a loopback interface that it shares with the other tasks of its allocation

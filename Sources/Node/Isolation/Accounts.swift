@@ -54,6 +54,12 @@ public struct Accounts: Sendable {
     return nil
   }
 
+  /// Whether a name or a decimal id has a line of its own.
+  func defines(_ user: String) -> Bool {
+    guard let uid = account(user)?.uid else { return false }
+    return find(where: { $0 == uid }) != nil
+  }
+
   /// The account of a container's `user[:group]`, each a name or a decimal id; nil when a name is unknown. An id without
   /// a line is in group 0. Naming a group replaces all groups that the files give the user.
   public func account(inImage text: String) -> Account? {

@@ -32,6 +32,8 @@ public struct Plan: Sendable, Equatable {
   public let filtersForeignABI: Bool
   /// Of the terminal that a caller attaches to.
   private(set) var terminalSize: TerminalSize?
+  /// See `Sandbox.directoryAccount`.
+  private(set) var directoryAccount: Account?
 
   /// Checks a sandbox and lists its steps.
   ///
@@ -91,6 +93,7 @@ public struct Plan: Sendable, Equatable {
     limits = sandbox.limits
     self.usesInit = usesInit
     terminalSize = terminal
+    directoryAccount = sandbox.directoryAccount
     // The filters that every child has, and the device rules that its cgroup was made with.
     let hasCommonFilter = sandbox.seccomp == .unconfined || sandbox.seccomp == .standard
     let hasCommonDevices = sandbox.limits.devices == DeviceRule.standard
@@ -332,6 +335,7 @@ public struct Plan: Sendable, Equatable {
     hasOwnIDs = sandbox.userNamespace != nil
     filtering = nil
     filtersForeignABI = false
+    directoryAccount = inner.user == sandbox.user ? sandbox.directoryAccount : nil
   }
 
   private static func workingDirectory(of sandbox: Sandbox) -> String {

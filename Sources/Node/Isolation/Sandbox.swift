@@ -43,6 +43,8 @@ public struct Sandbox: Sendable, Equatable {
   public var searchPaths: [String] = []
   /// Who runs it, resolved in the task's own /etc/passwd and /etc/group; nil: as whom the supervisor runs (root).
   public var user: String? = "nobody"
+  /// What the host's name service (LDAP, SSSD) says about `user`; nil if that is no more than the host's files say.
+  public var directoryAccount: Account?
   /// Host user ids that are refused, whatever name led to them.
   public var deniedUserIDs: [ClosedRange<UInt32>] = []
   /// Host group ids that are refused as primary or supplementary group.

@@ -70,6 +70,7 @@ public struct ConnectDriver: SupervisedDriver {
     var decoder = ConfigDecoder(driver: name, config: ["cap_add": added])
     let config = IsolationConfig(&decoder, isolation.settings)
     try decoder.finish()
+    let task: TaskStart = try await task.withAccounts(deniedUsers: isolation.settings.deniedUsers)
     var sandbox: Sandbox = try isolation.sandbox(
       for: task, command: Command(Self.programInTask, arguments: [configurationPath]), config: config)
     sandbox.mounts.append(.bind(program, at: Self.programInTask, readOnly: true))

@@ -32,7 +32,7 @@ public struct ExecDriver: SupervisedDriver {
   /// See `TaskDriver`.
   public func start(_ task: TaskStart) async throws(DriverError) -> TaskHandle {
     let config = try Config(task.config, isolation.settings)
-    let task: TaskStart = await task.surveyed(config.isolation, allowsHostIDs: isolation.settings.allowsHostIDs)
+    let task: TaskStart = try await isolation.surveyed(task, config.isolation)
     return try await tasks.start(
       task, sandbox: sandbox(for: task), notes: isolation.notes(of: task, config.isolation))
   }

@@ -8,6 +8,12 @@ internal import Supervisor
 struct IsolatedTasks: Sendable {
   let settings: IsolationSettings
 
+  /// The request with all that must be looked up on the host before its sandbox can be made.
+  func surveyed(_ task: TaskStart, _ config: IsolationConfig) async throws(DriverError) -> TaskStart {
+    try await task.withAccounts(deniedUsers: settings.deniedUsers)
+      .surveyed(config, allowsHostIDs: settings.allowsHostIDs)
+  }
+
   /// The sandbox of a task: everything that isolates it, as a value.
   func sandbox(for task: TaskStart, command: Command, config: IsolationConfig) throws(DriverError) -> Sandbox {
     var command = command
@@ -19,6 +25,7 @@ struct IsolatedTasks: Sendable {
       stagingDirectory: task.directories.staging)
     sandbox.isRootReadOnly = config.isRootReadOnly
     sandbox.user = try user(of: task)
+    sandbox.directoryAccount = task.directoryAccount
     sandbox.userNamespace = try userIDs(of: task, config).range
     let writesLogs = sandbox.userNamespace != nil || !mayActAsRoot(task, config)
     // A mount of its own, so that it cannot be renamed. Its sticky bit and the owner of the supervisor's files protect
@@ -57,7 +64,7 @@ struct IsolatedTasks: Sendable {
       try refuseRightsOfRoot(to: task, config)
       gate(of: task, config).enforce(on: &sandbox)
     }
-    sandbox.deniedUserIDs += try idsOfDeniedUsers()
+    sandbox.deniedUserIDs += try idsOfDeniedUsers() + task.deniedUserIDs.map { $0...$0 }
     if writesLogs && sandbox.userNamespace == nil {
       // The job's own /etc/passwd may give its user any id.
       if !sandbox.deniedUserIDs.contains(0...0) { sandbox.deniedUserIDs.append(0...0) }
@@ -92,7 +99,7 @@ struct IsolatedTasks: Sendable {
       choice.need =
         task.hostIDsReason ?? writable.map { "\($0.target) is a directory of the host that it may write to" }
     }
-    choice.accountIDs = Self.ids(of: task.user)
+    choice.accountIDs = Self.ids(of: task)
     choice.possibleIDs = (task.config["args"]?.arrayValue ?? []).flatMap { NamedIDs.all(in: $0.stringValue ?? "") }
     choice.wish = Self.hostCapability(in: config).map(Capability.reasonForHostIDs) ?? wishForOwnersInRoot(of: task)
     let accountIDs: [UInt32] = choice.accountIDs
@@ -111,10 +118,10 @@ struct IsolatedTasks: Sendable {
     return HostNamespaceGate(config, settings, isNobody: isNobody)
   }
 
-  /// The user and group ids of a task's user, as far as the host's files tell.
-  private static func ids(of user: String) -> [UInt32] {
-    if user.isEmpty || user == "nobody" { return [65534] }
-    return NamedIDs.all(in: user) + (Accounts.ofHost.account(user).map { [$0.uid, $0.gid] + $0.groups } ?? [])
+  /// The user and group ids of a task's user, as far as the host knows them.
+  private static func ids(of task: TaskStart) -> [UInt32] {
+    if task.user.isEmpty || task.user == "nobody" { return [65534] }
+    return NamedIDs.all(in: task.user) + (task.hostAccount.map { [$0.uid, $0.gid] + $0.groups } ?? [])
   }
 
   private static func hostCapability(in config: IsolationConfig) -> String? {
@@ -136,7 +143,7 @@ struct IsolatedTasks: Sendable {
     guard !sandbox.hasOwnNetwork, config.capabilities.contains("net_bind_service") else { return }
     // Not for all others, because a task with the program cannot take a spare child.
     let declaresOne: Bool = task.lowPorts?.own.isEmpty == false
-    if declaresOne || Self.ids(of: task.user).first == 0 || config.addedCapabilities.contains("net_bind_service") {
+    if declaresOne || Self.ids(of: task).first == 0 || config.addedCapabilities.contains("net_bind_service") {
       sandbox.lowPorts = task.lowPorts
       sandbox.lowPorts?.isForAllUsers = true
     }
@@ -163,8 +170,7 @@ struct IsolatedTasks: Sendable {
     if !config.noNewPrivileges || !Self.rightsOfRoot(in: config).isEmpty { return true }
     if task.user.isEmpty || settings.deniedUsers.contains("root") { return false }
     // A user that the host does not know is defined by the job.
-    let accounts = Accounts(passwd: (try? Files.read("/etc/passwd")) ?? [], group: [])
-    return (accounts.account(task.user)?.uid ?? 0) == 0
+    return (task.hostAccount?.uid ?? 0) == 0
   }
 
   /// The default of `allow_caps` has most of them, which is harmless among ids of an allocation's own. With the host's a
@@ -182,7 +188,7 @@ struct IsolatedTasks: Sendable {
   /// The ids of the users on the denylist: a job may name a user by its id, too.
   private func idsOfDeniedUsers() throws(DriverError) -> [ClosedRange<UInt32>] {
     var ids: [ClosedRange<UInt32>] = settings.deniedUsers.contains("root") ? [0...0] : []
-    let others = settings.deniedUsers.filter { $0 != "root" && $0 != "Administrator" }
+    let others = settings.deniedUsers.filter { !IsolationSettings.defaultDeniedUsers.contains($0) }
     if others.isEmpty { return ids }
     let accounts: Accounts
     do throws(SystemError) { accounts = Accounts(passwd: try Files.read("/etc/passwd"), group: []) } catch {
@@ -203,7 +209,8 @@ struct IsolatedTasks: Sendable {
 
   private func user(of task: TaskStart) throws(DriverError) -> String {
     let user = task.user.isEmpty ? "nobody" : task.user
-    if settings.deniedUsers.contains(String(user.prefix { $0 != ":" })) {
+    let names: [String?] = [String(user.prefix { $0 != ":" }), task.directoryAccount?.name]
+    if settings.deniedUsers.contains(where: { names.contains($0) }) {
       throw DriverError(
         .configuration,
         "user \"\(user)\" of task \"\(task.taskName)\" is on this node's user.denylist: choose another user, or change "
@@ -216,9 +223,10 @@ struct IsolatedTasks: Sendable {
 extension TaskStart {
   func requireUserOnHost() async throws(DriverError) {
     let name: String = String(user.prefix { $0 != ":" })
-    guard !name.isEmpty, await BlockingPool.mounts.run({ Accounts.ofHost.account(name) == nil }) else { return }
+    guard !name.isEmpty, await BlockingPool.mounts.run({ NameService.account(name) == nil }) else { return }
     throw DriverError(
-      .configuration, "this node's /etc/passwd has no user \"\(name)\": add it there, or use a decimal id")
+      .configuration,
+      "this node's /etc/passwd has no user \"\(name)\", and neither has its name service: add it, or use a decimal id")
   }
 
   /// The quota of `cpu_hard_limit`.

@@ -40,7 +40,8 @@ public struct IsolationSettings: Sendable {
   /// Seccomp profiles that a job may name, their JSON by file name (`seccomp_profile_dir`).
   public var seccompProfiles: [String: String] = [:]
   /// Users as whom no task may run (`user.denylist`).
-  public var deniedUsers: [String] = ["root", "Administrator"]
+  public var deniedUsers: [String] = defaultDeniedUsers
+  static let defaultDeniedUsers: [String] = ["root", "Administrator"]
   /// Host user ids that no task may have (`denied_host_uids`).
   public var deniedUserIDs: [ClosedRange<UInt32>] = []
   /// Host group ids that no task may have (`denied_host_gids`).

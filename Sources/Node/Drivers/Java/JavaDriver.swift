@@ -50,7 +50,7 @@ public struct JavaDriver: SupervisedDriver {
   /// See `TaskDriver`.
   public func start(_ task: TaskStart) async throws(DriverError) -> TaskHandle {
     let config = try Config(task.config, isolation.settings)
-    let task: TaskStart = await task.surveyed(config.isolation, allowsHostIDs: isolation.settings.allowsHostIDs)
+    let task: TaskStart = try await isolation.surveyed(task, config.isolation)
     let sandbox = try sandbox(for: task, among: await runtimes.all())
     let notes: [String] = try isolation.notes(of: task, config.isolation)
     guard let snapshots else { return try await tasks.start(task, sandbox: sandbox, notes: notes) }

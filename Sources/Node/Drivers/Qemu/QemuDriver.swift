@@ -61,7 +61,7 @@ public struct QemuDriver: SupervisedDriver {
     if config.kvm == .required && !hasKVM {
       throw DriverError(.unsupported, "task \"\(task.taskName)\" needs KVM, and this node cannot open /dev/kvm")
     }
-    let task: TaskStart = await task.surveyed(config.isolation, allowsHostIDs: isolation.settings.allowsHostIDs)
+    let task: TaskStart = try await isolation.surveyed(task, config.isolation)
     let (sandbox, notes): (Sandbox, [String]) = try await BlockingPool.shared.run { () throws(DriverError) in
       var sandbox: Sandbox = try self.sandbox(for: task, config, program: program)
       if config.kvm != .unused && hasKVM { sandbox.devices.append(try KVMDevice.node(in: task.directories.layers)) }

@@ -71,6 +71,7 @@ public struct RawExecDriver: SupervisedDriver {
       throw DriverError(
         .unsupported, "driver \"raw_exec\" is disabled on this node: enable it in the agent's plugin block")
     }
+    let task: TaskStart = try await task.withAccounts()
     return try await tasks.start(task, sandbox: sandbox(for: task))
   }
 
@@ -89,6 +90,7 @@ public struct RawExecDriver: SupervisedDriver {
         config.command, arguments: config.arguments, environment: environment,
         workingDirectory: config.workingDirectory, taskDirectory: task.directories.task))
     sandbox.user = task.user.isEmpty ? nil : task.user
+    sandbox.directoryAccount = task.directoryAccount
     sandbox.deniedUserIDs = settings.deniedUserIDs
     sandbox.deniedGroupIDs = settings.deniedGroupIDs
     // Without a user of the job's own the task is the agent's user, which the same rules are for.

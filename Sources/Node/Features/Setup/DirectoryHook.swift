@@ -12,6 +12,12 @@ final class DirectoryHook: EarlyTaskHook {
   static let name: String = "task_dir"
 
   private var owner: ArtifactOwner = ArtifactOwner(uid: 0, gid: 0)
+  /// The user that a task without isolation names.
+  private var hostUser: Account?
+
+  func apply(to input: inout TaskEnvironmentInput) {
+    if let hostUser { input.base.merge(HostVariables.variables(of: hostUser)) { _, own in own } }
+  }
 
   func apply(to results: inout TaskResults) { results.owner = (owner.uid, owner.gid) }
 
@@ -30,8 +36,8 @@ final class DirectoryHook: EarlyTaskHook {
       ? []
       : task.spec.volumeMounts.compactMap { $0.destination.map { interpolation($0) } }.filter { !$0.isAbsolutePath }
     let runsImage: Bool = task.driver.capabilities.runsImages
-    owner = try await context.blocking("build the task's directory") {
-      let account = ownAccount ?? HostVariables.account(wanted.isEmpty ? "root" : String(wanted.prefix { $0 != ":" }))
+    let built: (owner: ArtifactOwner, account: Account?) = try await context.blocking("build the task's directory") {
+      let account = ownAccount ?? NameService.account(wanted.isEmpty ? "root" : String(wanted.prefix { $0 != ":" }))
       let owner = ArtifactOwner(uid: account?.uid ?? 0, gid: account?.gid ?? 0)
       try directory.ensure()
       try directory.admit(
@@ -41,8 +47,10 @@ final class DirectoryHook: EarlyTaskHook {
       for place in places { try directory.ensurePlace(place, inTask: name) }
       // An agent that is not root keeps the directory.
       let given = try FileStatus.of(directory.task(name).task)
-      return ArtifactOwner(uid: given.uid, gid: given.gid)
+      return (ArtifactOwner(uid: given.uid, gid: given.gid), account)
     }
+    owner = built.owner
+    hostUser = isIsolated || user.isEmpty ? nil : built.account
   }
 
   /// The names of a container's users are its image's, which is not there yet: only ids count, and anything else is root.

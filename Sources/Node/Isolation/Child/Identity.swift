@@ -6,15 +6,28 @@ extension Child {
     _ name: String, deniedUsers: [ClosedRange<UInt32>], deniedGroups: [ClosedRange<UInt32>]
   ) throws(SystemError) {
     let accounts = Accounts(passwd: try accountFile("/etc/passwd"), group: try accountFile("/etc/group"))
-    guard var account = accounts.account(name) else {
+    guard let account = try resolve(name, in: accounts) else {
       throw SystemError(
-        "look up user", name, .invalidArgument, advice: "it is not in the task's /etc/passwd, and is no decimal user id"
+        "look up user", name, .invalidArgument,
+        advice: "it is not in the task's /etc/passwd or the host's name service, and is no decimal user id"
       )
     }
-    account = try confirm(account)
     try refuse(account, as: name, deniedUsers: deniedUsers, deniedGroups: deniedGroups)
     try requireInNamespace(account)
     self.account = account
+  }
+
+  /// The task's own files come first, as with `files` at the head of nsswitch.conf(5).
+  private func resolve(_ name: String, in files: Accounts) throws(SystemError) -> Account? {
+    if let directory = plan.directoryAccount, !files.defines(name) { return directory }
+    guard let listed = files.account(name) else { return nil }
+
+    var account: Account = try confirm(listed)
+    // A local user can be a member of the directory's groups.
+    if let directory = plan.directoryAccount, directory.uid == account.uid {
+      account.groups = Set(account.groups + directory.groups).subtracting([account.gid]).sorted()
+    }
+    return account
   }
 
   /// Refuses an account with an id that the node denies.

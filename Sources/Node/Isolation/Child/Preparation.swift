@@ -147,6 +147,8 @@ extension Child {
     _ entry: ChrootEntry, layers: String, readOnly: Bool, reader: String
   ) throws(SystemError) -> Bool {
     guard let ready = prepared?.entries[entry], ready.isReadOnly == readOnly, ready.reader == reader,
+      // It was made with what the host's files say about the reader.
+      plan.directoryAccount == nil,
       reader == "nobody" || prepared?.accountsVersion == Self.hostAccountsVersion,
       // The host may have another directory there by now.
       let status = try? FileStatus.of(entry.source, followLink: false), status.device == ready.device,

@@ -14,7 +14,8 @@ extension Child {
     _ user: String?, _ body: () throws(SystemError) -> Result
   ) throws(SystemError) -> Result {
     guard let user else { return try body() }
-    var account = Self.hostAccount(user, isRootNobody: firstID != 0)
+    var account = plan.directoryAccount ?? Self.hostAccount(user)
+    if account.uid == 0 && firstID != 0 { account = Self.nobody }
     // Such a task is refused when its user is looked up.
     if idOutsideOfNamespace(account) != nil { account = Self.nobody }
     if account.uid == 0 { return try body() }
@@ -48,11 +49,10 @@ extension Child {
   private static let nobody = Account(name: "nobody", uid: 65534, gid: 65534, groups: [], home: "/")
 
   /// Who a task's user is on the host, by the host's own files: those of the task may be the job's.
-  private static func hostAccount(_ user: String, isRootNobody: Bool) -> Account {
+  private static func hostAccount(_ user: String) -> Account {
     if user == "nobody" || user == "65534" { return nobody }
     let accounts = Accounts(
       passwd: (try? Files.read("/etc/passwd")) ?? [], group: (try? Files.read("/etc/group")) ?? [])
-    guard let account = accounts.account(user), account.uid != 0 || !isRootNobody else { return nobody }
-    return account
+    return accounts.account(user) ?? nobody
   }
 }

@@ -1,4 +1,5 @@
 internal import Codec
+internal import Drivers
 internal import Glibc
 package import Isolation
 internal import Linux
@@ -68,14 +69,14 @@ package enum HostVariables {
     return result
   }
 
-  /// The host's users, as the tasks' default root file system has them too.
+  /// A user of the host's files, for callers that cannot wait for `NameService`.
   package static func account(_ user: String) -> Account? { accounts.account(user) }
 
-  /// The id of one of the host's users.
-  package static func userID(_ name: String) -> UInt32? { account(name)?.uid }
+  /// The id of one of the host's users. Blocks.
+  package static func userID(_ name: String) -> UInt32? { NameService.account(name)?.uid }
 
-  /// The id of one of the host's groups.
-  package static func groupID(_ name: String) -> UInt32? { accounts.groupID(name) }
+  /// The id of one of the host's groups. Blocks.
+  package static func groupID(_ name: String) -> UInt32? { NameService.groupID(name) }
 
   private static var accounts: Accounts { Accounts(passwd: text(of: "/etc/passwd"), group: text(of: "/etc/group")) }
 
