@@ -15,6 +15,7 @@ extension Sandbox: WireValue {
     if let root { w.field(4, root) }
     for mount in mounts { w.field(5, mount) }
     if let user { w.field(6, user) }
+    if let directoryAccount { w.field(80, directoryAccount) }
     for range in deniedUserIDs { w.field(7, IDRange(range: range)) }
     for range in deniedGroupIDs { w.field(8, IDRange(range: range)) }
     w.field(9, capabilities != nil)
@@ -71,6 +72,7 @@ extension Sandbox: WireValue {
     root = try r.optionalValue(4)
     mounts = try r.values(5)
     user = try r.optionalString(6)
+    directoryAccount = try r.optionalValue(80)
     deniedUserIDs = try r.values(7, IDRange.self).map(\.range)
     deniedGroupIDs = try r.values(8, IDRange.self).map(\.range)
     capabilities = try r.bool(9) ? try r.strings(10) : nil
@@ -136,6 +138,20 @@ extension UserNamespace: WireValue {
   init(from r: WireReader) throws(WireError) {
     self.init(firstID: try r.uint32(1), count: try r.uint32(2), firstHighID: try r.uint32(3))
     include(r.numbers.filter { $0.tag == 4 }.compactMap { UInt32(exactly: $0.value) })
+  }
+}
+
+extension Account: WireValue {
+  func encode(to w: inout WireWriter) {
+    w.field(1, name)
+    w.field(2, UInt64(uid))
+    w.field(3, UInt64(gid))
+    for group in groups { w.field(4, UInt64(group)) }
+    w.field(5, home)
+  }
+  init(from r: WireReader) throws(WireError) {
+    let groups: [UInt32] = r.numbers.filter { $0.tag == 4 }.compactMap { UInt32(exactly: $0.value) }
+    self.init(name: try r.string(1), uid: try r.uint32(2), gid: try r.uint32(3), groups: groups, home: try r.string(5))
   }
 }
 
