@@ -136,7 +136,13 @@ final class LayerWriter {
       try parent.descriptor.makeSymbolicLink(ExactPath(bytes: name), to: ExactPath(bytes: target))
       try parent.apply(entry.metadata, to: name, isLink: true)
     case .node(let type, let device):
-      try parent.call("mknod", name) { mknodat($0, $1, type, dev_t(device)) }
+      do throws(SystemError) {
+        try parent.call("mknod", name) { mknodat($0, $1, type, dev_t(device)) }
+      } catch {
+        // A system container cannot create devices. Images have them in /dev, which a task's own /dev covers.
+        guard error.errno == .notPermitted else { throw error }
+        return try parent.makeWhiteout(name)
+      }
       try parent.apply(entry.metadata, to: name, isLink: false)
     case .hardLink(let target):
       try link(name, in: parent, to: try EntryPath(inArchive: target))

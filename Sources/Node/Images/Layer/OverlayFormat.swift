@@ -16,17 +16,33 @@ extension FileStatus {
 }
 
 extension OpenFile {
-  private static let opaqueAttribute: String = "trusted.overlay.opaque"
+  private static let markPrefix: String = "trusted.overlay."
+  /// The root of a system container may not set the former, and mounts its overlays with `userxattr`.
+  private static let unprivilegedMarkPrefix: String = "user.overlay."
 
   /// Whether this directory hides what lower layers have under its name.
-  var isOpaque: Bool { get throws { try descriptor.extendedAttribute(Self.opaqueAttribute) != nil } }
+  var isOpaque: Bool {
+    get throws {
+      let names: [String] = try descriptor.extendedAttributeNames()
+      return names.contains(Self.markPrefix + "opaque") || names.contains(Self.unprivilegedMarkPrefix + "opaque")
+    }
+  }
 
-  func makeOpaque() throws { try descriptor.setExtendedAttribute(Self.opaqueAttribute, to: Array("y".utf8)) }
+  func makeOpaque() throws { try setMark("opaque", to: Array("y".utf8)) }
 
   func makeWhiteout(_ name: [UInt8]) throws {
     try call("mknod", name) { mknodat($0, $1, S_IFCHR, 0) }
     // Without this mark overlayfs lists the whiteouts of a directory that only one layer has.
-    try descriptor.setExtendedAttribute("trusted.overlay.origin", to: [])
+    try setMark("origin", to: [])
+  }
+
+  private func setMark(_ name: String, to value: [UInt8]) throws(SystemError) {
+    do throws(SystemError) {
+      try descriptor.setExtendedAttribute(Self.markPrefix + name, to: value)
+    } catch {
+      guard error.errno == .notPermitted else { throw error }
+      try descriptor.setExtendedAttribute(Self.unprivilegedMarkPrefix + name, to: value)
+    }
   }
 
   /// Nil if this directory has no such name. Does not follow a link.
