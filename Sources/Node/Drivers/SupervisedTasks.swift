@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 public import Isolation
 internal import Linux
@@ -35,12 +36,19 @@ extension SupervisedDriver {
 
   /// The finding of a driver that is switched on and depends on the supervisor alone.
   func supervisedFingerprint(_ attributes: [String: String]) async -> DriverFingerprint {
+    let isNested: Bool = capabilities.isolation != .none && SystemContainer.isHost
+    if isNested, let problem = await BlockingPool.shared.run({ SystemContainer.sandboxProblem() }) {
+      return .absent(problem)
+    }
+
     do {
       _ = try await tasks.link.connection()
     } catch {
       return DriverFingerprint(detected: true, healthy: false, description: "the supervisor does not run: \(error)")
     }
-    return DriverFingerprint(detected: true, healthy: true, description: "Healthy", attributes: attributes)
+    let description: String =
+      isNested ? "Healthy, without device rules: this node is an unprivileged container" : "Healthy"
+    return DriverFingerprint(detected: true, healthy: true, description: description, attributes: attributes)
   }
 }
 

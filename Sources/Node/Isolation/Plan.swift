@@ -242,6 +242,11 @@ public struct Plan: Sendable, Equatable {
   /// - Throws: when a path is no device node.
   public mutating func addRules(for devices: [DeviceNode]) throws(SystemError) {
     for device in devices {
+      if device.isReadOnly && SystemContainer.isHost {
+        throw SystemError(
+          "grant read-only access to", device.source, .notPermitted,
+          advice: "an unprivileged container cannot enforce that: allow writing, or use another node")
+      }
       let number: DeviceNumber = try device.confirm(try FileDescriptor.open(device.source, [.path]).status())
       limits.devices?.append(
         DeviceRule(isBlock: number.isBlock, major: number.major, minor: number.minor, isReadOnly: device.isReadOnly))

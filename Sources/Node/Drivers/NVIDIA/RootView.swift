@@ -131,7 +131,8 @@ final class RootView {
       if entry.status == nil, !isWhiteout { (entry.status, entry.layer) = (status, layer) }
       guard status.kind == .directory else { break }
       entry.below.append(layer)
-      if (try? Self.reopen(file)?.descriptor.extendedAttribute("trusted.overlay.opaque")) == Array("y".utf8) { break }
+      let mark: String = SystemContainer.isHost ? "user.overlay.opaque" : "trusted.overlay.opaque"
+      if (try? Self.reopen(file)?.descriptor.extendedAttribute(mark)) == Array("y".utf8) { break }
     }
     known[entry.path] = entry
     return entry

@@ -64,6 +64,9 @@ enum KVMDevice {
   /// A node for one task. The host's belongs to a group that the task's users are not in.
   /// - Parameter directory: one that only root can enter.
   static func node(in directory: String) throws(DriverError) -> DeviceNode {
+    // No node can be created there, so the mode of the container's own decides.
+    if SystemContainer.isHost { return DeviceNode(path) }
+
     let name: String = ".kvm"
     do throws(SystemError) {
       let host: FileStatus = try FileStatus.of(path)

@@ -144,7 +144,7 @@ extension CgroupDriver {
       ("cpuQuotaMicroseconds", limits.cpuQuotaMicroseconds.map { "\($0)" }), ("cpus", limits.cpus),
       ("memoryBytes", limits.memoryBytes.map { "\($0)" }), ("pids", limits.pids.map { "\($0)" }),
       ("ioWeight", limits.ioWeight.map { "\($0)" }), ("hugePages", limits.hugePages.first?.size),
-      ("devices", limits.devices.map { "\($0.count) rules" }),
+      ("devices", limits.enforcedDevices.map { "\($0.count) rules" }),
     ]
     for (name, value) in asked {
       if let value, let reason = missing[name] { throw SandboxError("limits.\(name)", value, reason) }

@@ -44,7 +44,7 @@ public struct CgroupV1: CgroupDriver, Equatable {
       if point == mounts["cpuset"] { try Self.inheritCPUSet(from: Files.parent(of: group), to: group) }
     }
     try apply(limits, to: path)
-    if let devices = limits.devices, let deny = file("devices", path, "devices.deny"),
+    if let devices = limits.enforcedDevices, let deny = file("devices", path, "devices.deny"),
       let allow = file("devices", path, "devices.allow")
     {
       try CgroupFile.write(deny, "a")

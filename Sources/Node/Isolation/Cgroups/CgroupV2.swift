@@ -37,7 +37,7 @@ public struct CgroupV2: CgroupDriver, Equatable {
   public func ensure(_ path: String, limits: CgroupLimits) throws(SystemError) {
     try CgroupFile.makeDirectory("\(mount)/\(path)")
     try apply(limits, to: path)
-    if let devices = limits.devices {
+    if let devices = limits.enforcedDevices {
       try DeviceProgram(devices).attach(to: try FileDescriptor.open("\(mount)/\(path)", [.readOnly, .directory]))
     }
   }

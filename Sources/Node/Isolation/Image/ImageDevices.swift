@@ -24,9 +24,12 @@ extension Child {
 
   /// A node of the container's own, unlike a bind, can be opened with its own ids and given to its users.
   private func copy(_ device: DeviceNode, to dev: borrowing FileDescriptor) throws(SystemError) {
-    let status: FileStatus = try FileDescriptor.open(device.source, [.path]).status()
+    let node = try FileDescriptor.open(device.source, [.path])
+    let status: FileStatus = try node.status()
     _ = try device.confirm(status)
     let path: [String] = device.target.pathSegments.dropFirst().map(String.init)
+    if SystemContainer.isHost { return try bind(device: node, at: path, in: dev, readOnly: true) }
+
     var parent = try dev.open(beneath: ".", [.readOnly, .directory])
     for name in path.dropLast() {
       parent = try parent.ensureDirectory(name)
@@ -48,6 +51,10 @@ extension Child {
           of: try host.open(beneath: entry.name, [.readOnly, .directory]), to: try own.ensureDirectory(entry.name))
       }
       guard DeviceNumber(status) != nil, !own.has(entry.name) else { continue }
+      if SystemContainer.isHost {
+        try bind(device: try host.open(beneath: entry.name, [.path]), at: [entry.name], in: own, readOnly: true)
+        continue
+      }
       do throws(SystemError) { try makeNode(entry.name, like: status, in: own) } catch {
         // The host's own cgroup may forbid this device.
         if error.errno != .notPermitted { throw error }

@@ -52,11 +52,12 @@ extension Child {
     // mount(2), because fsconfig(2) takes only 256 bytes of layers before Linux 6.8. Layers are named by descriptor
     // number, relative to /proc/self/fd. Volatile: the layer is discarded when the task ends, and unmounting would
     // otherwise sync the whole file system.
-    let options: [String] = [
+    var options: [String] = [
       "lowerdir=" + lower.reversed().map { "\($0.descriptor.number)" }.joined(separator: ":"),
       "upperdir=\(upper.descriptor.number)", "workdir=\(work.descriptor.number)", "index=off", "metacopy=off",
       "volatile",
     ]
+    options += SystemContainer.overlayFlags
     let flags: UInt = plan.opensNodes ? 0 : UInt(MS_NODEV)
     try CurrentProcess.changeDirectory("/proc/self/fd")
     // As the task's root: an overlay writes its upper layer as whoever mounted it.

@@ -12,19 +12,22 @@ public enum OverlaySupport {
   private static func idmappedLayerProblem(in directory: String) -> String? {
     do throws(SystemError) {
       let layer: DetachedMount = try UserNamespace.trialMount(of: directory, recursive: false)
-      try ScratchMounts.run { () throws(SystemError) in
-        // An overlay that is only read needs two.
-        let empty: DetachedMount = try DetachedMount.create(type: "tmpfs", attributes: [])
-        try ScratchMounts.attach(layer.descriptor)
-        try ScratchMounts.attach(empty.descriptor)
-        let layers: String = "/proc/self/fd/\(empty.descriptor.number):/proc/self/fd/\(layer.descriptor.number)"
-        _ = try DetachedMount.create(type: "overlay", options: [("lowerdir", layers)], attributes: .readOnly)
-      }
+      try ScratchMounts.run { () throws(SystemError) in try tryOverlay(of: layer) }
       return nil
     } catch {
       guard error.operation.hasPrefix("fsconfig") else { return "\(error)" }
       return "overlays refuse idmapped layers in \(directory) (\(error.errno)); Linux 5.19 has them"
     }
+  }
+
+  /// Mounts an overlay of a layer. Only for the body of `ScratchMounts.run`.
+  static func tryOverlay(of layer: borrowing DetachedMount) throws(SystemError) {
+    // An overlay that is only read needs two.
+    let empty: DetachedMount = try DetachedMount.create(type: "tmpfs", attributes: [])
+    try ScratchMounts.attach(layer.descriptor)
+    try ScratchMounts.attach(empty.descriptor)
+    let layers: String = "/proc/self/fd/\(empty.descriptor.number):/proc/self/fd/\(layer.descriptor.number)"
+    _ = try DetachedMount.create(type: "overlay", options: [("lowerdir", layers)], attributes: .readOnly)
   }
 
   /// Whether a directory can hold what tasks write to their overlays.

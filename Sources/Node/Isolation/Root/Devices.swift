@@ -56,7 +56,10 @@ extension Child {
   func newDevices(
     at target: borrowing FileDescriptor, sharedMemoryBytes: UInt64, ipc: Bool, isShared: Bool
   ) throws(SystemError) -> OpenFile {
-    let mount: OpenFile = isShared ? try sharedDevices(at: target) : try makeDevices(at: target)
+    // In a system container the shared directory has no nodes.
+    let usesTemplate: Bool = isShared && !SystemContainer.isHost
+    let mount: OpenFile = usesTemplate ? try sharedDevices(at: target) : try makeDevices(at: target)
+    if isShared && !usesTemplate { try DetachedMount.set([.readOnly], mountOf: mount.descriptor) }
     try mountParts(of: mount, sharedMemoryBytes: sharedMemoryBytes, ipc: ipc)
     return mount
   }
@@ -118,6 +121,12 @@ extension Child {
   func addStandardNodes(to dev: borrowing FileDescriptor, except replaced: [DeviceNode] = []) throws(SystemError) {
     let template = try FileDescriptor.open("\(resources.templates)/\(Templates.devices)", [.readOnly, .directory])
     let taken: [String] = replaced.map { $0.target.pathSegments.dropFirst().joined(separator: "/") }
+    if SystemContainer.isHost {
+      for name in Templates.nodeNames.subtracting(taken).sorted() {
+        // A read-only mount protects the node's mode and owner. The device can still be written to.
+        try bind(device: try FileDescriptor.open("/dev/\(name)", [.path]), at: [name], in: dev, readOnly: true)
+      }
+    }
     for entry in try template.entries() where !taken.contains(entry.name) {
       switch entry.kind {
       case .characterDevice where plan.hasImage:
@@ -144,7 +153,7 @@ extension Child {
   }
 
   /// Only the runtime has written to `dev`, so the mount point needs none of `openTarget`'s costly precautions.
-  private func bind(
+  func bind(
     device: borrowing FileDescriptor, at path: [String], in dev: borrowing FileDescriptor, readOnly: Bool
   ) throws(SystemError) {
     if path.count > 1 {
@@ -230,7 +239,7 @@ public enum Templates {
     }
     let dev = try root.ensureDirectory(devices)
     let there = Set(try dev.entries().map(\.name))
-    for (name, major, minor) in nodes where !there.contains(name) {
+    for (name, major, minor) in nodes where !SystemContainer.isHost && !there.contains(name) {
       try dev.makeCharacterDevice(name, permissions: 0o666, major: major, minor: minor)
     }
     for (name, target) in links where !there.contains(name) { try dev.makeSymbolicLink(name, to: target) }

@@ -376,9 +376,10 @@ extension Child {
   ) throws(SystemError) -> DetachedMount {
     // Descriptor paths: no separator to escape, nothing to swap, and no host path in the task's mountinfo.
     let layers = (own.map { "/proc/self/fd/\($0.descriptor.number):" } ?? "") + "/proc/self/fd/\(lower.number)"
+    let flags: [(String, String?)] = SystemContainer.overlayFlags.map { ($0, nil) }
     return try DetachedMount.create(
       type: "overlay",
-      options: [
+      options: flags + [
         ("source", label), ("lowerdir", layers),
         ("upperdir", "/proc/self/fd/\(upper.number)"), ("workdir", "/proc/self/fd/\(work.number)"),
       ], attributes: [.noSetuid, .noDevices])
