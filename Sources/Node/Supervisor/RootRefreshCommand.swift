@@ -24,7 +24,7 @@ enum RootRefreshCommand {
   }
 
   private static func refresh(_ id: String, _ runtime: RuntimeDirectory, _ cgroups: any CgroupDriver) {
-    guard let record = runtime.task(id).readRecord(), record.isRunning else { return }
+    guard let record = runtime.task(id).readRecord() else { return }
 
     do throws(SystemError) {
       let refresh: RootRefresh? = try RootRefresh(
