@@ -141,7 +141,7 @@ package actor DriverManager {
   private func addExternalDrivers() async { for driver in await plugins.drivers { all[driver.name] = driver } }
 
   private func makeDrivers(_ host: HostIsolation, node: Identifier) -> Table {
-    let exec = ExecDriver(link: link, settings: DriverSettings.exec(configuration, host))
+    let exec = ExecDriver(link: link, settings: DriverSettings.exec(configuration, host), javaSnapshots: javaSnapshots)
     let java = DriverSettings.java(configuration, host)
     let all: [any TaskDriver] = [
       exec, JavaDriver(link: link, settings: java.settings, homes: java.homes, snapshots: javaSnapshots),

@@ -10,9 +10,14 @@ public struct ExecDriver: SupervisedDriver {
   /// See `SupervisedDriver`.
   public let tasks: SupervisedTasks
   private let isolation: IsolatedTasks
+  private let javaSnapshots: RuntimeSnapshots?
 
   /// A driver that starts its tasks through `link`.
-  public init(link: SupervisorLink, settings: IsolationSettings = IsolationSettings()) {
+  /// - Parameter javaSnapshots: for tasks whose command is the host's `java`.
+  public init(
+    link: SupervisorLink, settings: IsolationSettings = IsolationSettings(), javaSnapshots: RuntimeSnapshots? = nil
+  ) {
+    self.javaSnapshots = javaSnapshots
     tasks = SupervisedTasks(driver: "exec", link: link, refuses32BitPrograms: settings.allows32BitPrograms != true)
     isolation = IsolatedTasks(settings: settings)
   }
@@ -33,8 +38,21 @@ public struct ExecDriver: SupervisedDriver {
   public func start(_ task: TaskStart) async throws(DriverError) -> TaskHandle {
     let config = try Config(task.config, isolation.settings)
     let task: TaskStart = try await isolation.surveyed(task, config.isolation)
-    return try await tasks.start(
-      task, sandbox: sandbox(for: task), notes: isolation.notes(of: task, config.isolation))
+    let sandbox: Sandbox = try sandbox(for: task)
+    let notes: [String] = try isolation.notes(of: task, config.isolation)
+    guard let javaSnapshots, let home = await JavaRuntime.home(ofCommand: sandbox.command) else {
+      return try await tasks.start(task, sandbox: sandbox, notes: notes)
+    }
+
+    return try await javaSnapshots.withSnapshot(of: home, in: sandbox) { sandbox, more async throws(DriverError) in
+      try await tasks.start(task, sandbox: sandbox, notes: notes + more)
+    }
+  }
+
+  /// See `TaskDriver`.
+  public func destroy(_ handle: TaskHandle) async throws(DriverError) {
+    try await tasks.destroy(handle)
+    javaSnapshots?.removeUnused()
   }
 
   /// The sandbox of a task: everything that isolates it, as a value.

@@ -1,4 +1,5 @@
 internal import Async
+internal import Isolation
 internal import Linux
 
 /// A Java runtime of this host.
@@ -16,6 +17,25 @@ public struct JavaRuntime: Sendable, Hashable {
   public var program: String { home + "/bin/java" }
 
   static func home(ofProgram path: String) -> String { Files.parent(of: Files.parent(of: path)) }
+
+  /// The directory of the host's runtime that a command names; nil for any other command.
+  static func home(ofCommand command: Command) async -> String? {
+    let places: [String]
+    if command.name == "java" {
+      let variable: String = command.environment.last { $0.hasPrefix("PATH=") } ?? ""
+      places = variable.dropFirst("PATH=".count).split(separator: ":").map { "\($0)/java" }
+    } else if command.name.hasSuffix("/java") {
+      places = [command.name]
+    } else {
+      return nil
+    }
+
+    let program: String? = await BlockingPool.mounts.run {
+      places.first { $0.isAbsolutePath && Files.exists($0) }?.realPath
+    }
+    guard let program, program.hasSuffix("/bin/java") else { return nil }
+    return home(ofProgram: program)
+  }
 
   /// Reads what `java -version` prints; nil for something else.
   public init?(home: String, versionText: String) {
