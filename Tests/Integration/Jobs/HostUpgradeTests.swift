@@ -1,0 +1,138 @@
+import Linux
+import TestKit
+import Testing
+
+/// dpkg upgrades packages under running tasks, in a root of the test's own.
+@Suite(.enabled(if: isRoot && Files.exists("/usr/bin/dpkg"), "needs root and dpkg")) struct HostUpgradeTests {
+  /// Uses parts of its runtime that it has not opened before /alloc/go exists.
+  private static let lateJava: String = """
+    public class Late {
+      public static void main(String[] arguments) throws Exception {
+        System.out.println(new java.io.File(System.getProperty("java.home")).getName());
+        while (!new java.io.File("/alloc/go").exists()) Thread.sleep(50);
+
+        System.out.println(java.time.ZoneId.of("Asia/Tokyo"));
+        new ProcessBuilder("/bin/cat", arguments[0]).inheritIO().start().waitFor();
+      }
+    }
+    """
+
+  private func install(_ packages: String..., version: Int, _ scratch: Scratch, launcher: [String] = []) async throws {
+    let command: [String] = launcher + ["sh", Programs.packageFolder + "/Tests/Support/Packages/install.sh"]
+    for name in packages {
+      try await scratch.shell("\(command.joined(separator: " ")) \(name) \(version)")
+    }
+  }
+
+  /// A `chroot_env` with the packages at `target`.
+  private func chroot(_ scratch: Scratch, at target: String) -> String {
+    let system: [String] = ["/bin", "/etc", "/lib", "/lib64", "/usr"].map { "\"\($0)\" = \"\($0)\"\n" }
+    return "chroot_env {\n\(system.joined())\"\(scratch.folder)/root/opt\" = \"\(target)\"\n}"
+  }
+
+  /// - Parameter isWatchable: false puts the packages on a file system that fanotify refuses.
+  @Test(arguments: [true, false]) func aRunningTaskFollowsALibraryAndPython(isWatchable: Bool) async throws {
+    try await Scratch.with { scratch in
+      // The agent and dpkg share a mount namespace that outlasts the agent.
+      let mount: String = isWatchable ? "true" : "mount -t ramfs -o mode=755 packages root"
+      let host = try scratch.launch(
+        "/usr/bin/unshare", ["-m", "sh", "-ec", "cd \(scratch.folder); mkdir root; \(mount); touch up; exec sleep 900"])
+      try await until("the host is up") { Files.exists(scratch.folder + "/up") }
+      let enter: [String] = ["/usr/bin/nsenter", "-m", "-w", "-t", "\(host.pid)"]
+
+      try await install("library", "python", version: 1, scratch, launcher: enter)
+      let agent = try Agent(scratch, .both, clientSettings: chroot(scratch, at: "/opt"), launcher: enter)
+      try await agent.start()
+
+      let script: String = """
+        export PYTHONPATH=/opt/lib
+        /opt/bin/demo stay &
+        /opt/bin/python3 -c 'import demo, time; time.sleep(900)'
+        """
+      try await agent.submit("app", shellJob("app", script: script))
+      let app: Allocation = try await agent.allocation(of: "app", being: "running")
+      try await until("both programs run") { try await agent.log(app, "app").split(separator: "\n").count == 2 }
+
+      func waitForVersion(_ version: Int) async throws {
+        let both: String = "/opt/bin/demo; PYTHONPATH=/opt/lib /opt/bin/python3 -c 'import demo'"
+        try await until("the task sees version \(version)") {
+          let outcome = try await agent.serai("alloc", "exec", "-i=false", app.id, "/bin/sh", "-c", both)
+          return outcome.output == "library \(version)\npython \(version)\n"
+        }
+      }
+
+      for version in [2, 3] {
+        try await install("library", "python", version: version, scratch, launcher: enter)
+        try await waitForVersion(version)
+      }
+
+      try await agent.kill()
+      try await install("library", "python", version: 4, scratch, launcher: enter)
+      try await agent.start()
+      try await waitForVersion(4)
+      #expect(try await agent.allocations(of: "app").map(\.task.restarts) == [0])
+    }
+  }
+
+  /// A job that runs `Late`, and puts a template into the runtime's directory.
+  private func javaJob(_ name: String, driver: String, packages: String, version: Int) -> String {
+    let own: String = "\(packages)/jdk-\(version)/lib/own"
+    let config: String =
+      driver == "java"
+      ? "class = \"Late\"\nargs = [\"\(own)\"]"
+      : "command = \"\(packages)/jdk/bin/java\"\nargs = [\"Late\", \"\(own)\"]"
+    return """
+      job "\(name)" {
+        type = "batch"
+        task "app" {
+          driver = "\(driver)"
+          config {
+            \(config)
+          }
+          env {
+            CLASSPATH = "\(packages)"
+          }
+          template {
+            data        = "child"
+            destination = "\(own.dropFirst())"
+          }
+        }
+      }
+      """
+  }
+
+  @Test(arguments: [("java", false), ("exec", true)])
+  func aJVMKeepsItsRuntime(driver: String, hasOwnDataDisk: Bool) async throws {
+    try await Scratch.with { scratch in
+      let packages: String = scratch.folder + "/root/opt"
+      try await install("jdk", version: 1, scratch)
+      try await scratch.shell("mkdir agent; javac -d \(packages) \(try scratch.write("Late.java", Self.lateJava))")
+
+      let mount: String = "mount -t tmpfs -o mode=755 data \(scratch.folder)/agent; exec \"$@\""
+      let agent = try Agent(
+        scratch, .both, settings: "plugin \"java\" {\n config {\n java_homes = [\"\(packages)/jdk\"]\n}\n}",
+        clientSettings: chroot(scratch, at: packages),
+        launcher: hasOwnDataDisk ? ["/usr/bin/unshare", "-m", "sh", "-ec", mount, "sh"] : [])
+      try await agent.start()
+      let data: String = "/proc/\(try agent.pid)/root\(agent.dataFolder)"
+
+      for version in [1, 2] {
+        if version == 2 { try await install("jdk", version: 2, scratch) }
+        try await agent.submit(
+          "v\(version)", javaJob("v\(version)", driver: driver, packages: packages, version: version))
+        let running: Allocation = try await agent.allocation(of: "v\(version)", being: "running")
+        try await until("the JVM is up") { try await !agent.log(running, "app").isEmpty }
+      }
+      try #require(!Files.exists(packages + "/jdk-1"))
+      #expect(try fileNames(in: data + "/client/java").count == 2)
+
+      for version in [1, 2] {
+        let running: Allocation = try await agent.allocation(of: "v\(version)", being: "running")
+        try Files.replace("\(data)/alloc/\(running.id)/alloc/go", with: [])
+        _ = try await agent.allocation(of: "v\(version)", being: "complete")
+        #expect(try await agent.log(running, "app") == "jdk-\(version)\nAsia/Tokyo\nchild")
+      }
+      try await until("the old snapshot is removed") { try fileNames(in: data + "/client/java").count == 1 }
+    }
+  }
+}

@@ -1,0 +1,79 @@
+import Linux
+import TestKit
+import Testing
+
+/// Users that the host knows only through NSS.
+@Suite(.enabled(if: isRoot, needsRoot)) struct NameServiceTests {
+  /// An NSS module that ignores case, as Active Directory does. All users are in its group 41003.
+  private static let module: String = """
+    #include <nss.h>
+    #include <pwd.h>
+    #include <strings.h>
+
+    static struct passwd users[] = {
+      {"carol", "x", 1500041001, 41002, "", "/home/carol", "/bin/sh"},
+      {"dave", "x", 41005, 41002, "", "/home/dave", "/bin/sh"},
+    };
+
+    static enum nss_status find(const char *name, uid_t id, struct passwd *entry) {
+      for (int i = 0; i < 2; i++) {
+        if (strcasecmp(name, users[i].pw_name) != 0 && id != users[i].pw_uid) continue;
+        *entry = users[i];
+        return NSS_STATUS_SUCCESS;
+      }
+      return NSS_STATUS_NOTFOUND;
+    }
+
+    enum nss_status _nss_lab_getpwnam_r(const char *name, struct passwd *entry) { return find(name, -1, entry); }
+    enum nss_status _nss_lab_getpwuid_r(uid_t id, struct passwd *entry) { return find("", id, entry); }
+
+    enum nss_status _nss_lab_initgroups_dyn(const char *name, gid_t own, long *count, long *size, gid_t **groups) {
+      if (*count < *size) (*groups)[(*count)++] = 41003;
+      return NSS_STATUS_SUCCESS;
+    }
+    """
+
+  private func startAgent(_ scratch: Scratch) async throws -> Agent {
+    try Files.rename(try await scratch.library("lab", Self.module), to: scratch.folder + "/libnss_lab.so.2")
+    try scratch.write("nsswitch.conf", "passwd: files lab\ngroup: files lab\nhosts: files\n")
+
+    let setUp: String = """
+      mount --bind \(scratch.folder)/nsswitch.conf /etc/nsswitch.conf
+      mount -t tmpfs -o mode=755 lab /usr/src
+      echo shared > /usr/src/file; chgrp 41003 /usr/src/file; chmod 640 /usr/src/file
+      LD_LIBRARY_PATH=\(scratch.folder)${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH} exec "$@"
+      """
+    let agent = try Agent(
+      scratch, .development, clientSettings: "options = { \"user.denylist\" = \"root,DAVE\" }",
+      launcher: ["/usr/bin/unshare", "-m", "sh", "-ec", setUp, "sh"])
+    try await agent.start()
+    return agent
+  }
+
+  @Test func tasksRunAsThemWithTheirGroups() async throws {
+    try await Scratch.with { scratch in
+      let agent: Agent = try await startAgent(scratch)
+      let script: String = "echo $USER $(id -u; id -G; stat -c %u local; cat /usr/src/file)"
+      let carol: String = "carol 1500041001 41002 41003 1500041001 shared\n"
+
+      func submit(_ driver: String, as user: String) async throws -> String {
+        let name: String = "\(driver)-\(user)"
+        try await agent.submit(
+          name, shellJob(name, type: "batch", script: script, driver: driver, task: "user = \"\(user)\""))
+        return name
+      }
+
+      for driver in ["raw_exec", "exec"] {
+        for (user, expected) in [("carol", carol), ("1500041001", carol), ("daemon", "daemon 1 1 41003 1 shared\n")] {
+          let name: String = try await submit(driver, as: user)
+          #expect(try await agent.log(try await agent.allocation(of: name, being: "complete"), name) == expected)
+        }
+      }
+
+      for (user, reason) in [("dave", "denies to tasks"), ("41005", "denies to tasks"), ("erin", "name service")] {
+        let failed: Allocation = try await agent.allocation(of: try await submit("exec", as: user), being: "failed")
+        #expect(failed.task.messages.contains { $0.contains(reason) }, "\(failed.task.messages)")
+      }
+    }
+  }
+}
