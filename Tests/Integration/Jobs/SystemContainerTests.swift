@@ -58,11 +58,11 @@ import Testing
       let output: String = try await run(
         [
           "raw": shellJob("raw", type: "batch", script: "echo raw $(id -u)", driver: "raw_exec"),
-          "exec": shellJob("exec", type: "batch", script: "echo exec $(id -u) \(zeros) $(find /dev -type c | wc -l)"),
+          "exec": shellJob("exec", type: "batch", script: "echo exec $(id -u) \(zeros) $(ls -l /dev | grep -c ^c)"),
           "box": image.job("box", inImage),
         ], scratch)
 
-      #expect(output.hasPrefix("raw 0\nexec 65534 3 7\nbox 3\n"), "\(output)")
+      #expect(output.hasPrefix("raw 0\nexec 65534 3 6\nbox 3\n"), "\(output)")
       #expect(output.contains("without device rules"))
     }
   }
