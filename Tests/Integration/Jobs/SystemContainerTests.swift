@@ -16,6 +16,11 @@ import Testing
       "guest/agent.hcl",
       """
       data_dir = "\(scratch.folder)/guest/data"
+      plugin "docker" {
+        config {
+          volumes { enabled = true }
+        }
+      }
       client {
         cgroup_parent = "\(scratch.name)"
       }
