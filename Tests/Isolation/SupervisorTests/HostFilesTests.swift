@@ -117,6 +117,26 @@ import Testing
     }
   }
 
+  @Test func aDirectoryThatIsRemovedWhileASpareWaitsDoesNotHarmTheNextTask() async throws {
+    try await withSupervisor { fixture, client in
+      let host: String = fixture.base + "/host"
+      for name in ["first", "second"] {
+        try Files.removeTree(host)
+        try Files.makeDirectories("\(host)/\(name)")
+        let spec = try fixture.task(name, "ls /host; stat -f -c %T /host") {
+          $0.userNamespace = UserNamespaceChecks.range
+          $0.root?.entries.append(ChrootEntry(host, "/host"))
+        }
+        #expect(try await output(fixture, client, spec) == "\(name)\noverlayfs\n")
+
+        try await until("a spare child has its overlays") {
+          guard let pid = try SpareTests().sparePID(fixture) else { return false }
+          return (try? Files.readText("/proc/\(pid)/mountinfo"))?.contains("/ready/dev") == true
+        }
+      }
+    }
+  }
+
   @Test func overlaysStayWhereIdmappedLayersAreRefused() async throws {
     func imitate(_ fixture: Fixture) throws -> String {
       let launcher: [String] = try OlderKernel.launcher("5.15", in: fixture.base)

@@ -225,7 +225,7 @@ public enum Templates {
     _ = try root.ensureDirectory(base, permissions: 0o755)
     for name in [stage, proc, sys] { _ = try root.ensureDirectory(name, permissions: 0o700) }
     let waiting = try root.ensureDirectory(ready, permissions: 0o700)
-    for name in (0..<readyPlaces).map(String.init) + ["dev"] { _ = try waiting.ensureDirectory(name) }
+    for name in (0..<readyPlaces).map(String.init) + ["dev", stage] { _ = try waiting.ensureDirectory(name) }
     _ = try root.ensureDirectory(kernel).ensureDirectory("mm")
     let groups = try root.ensureDirectory(fileSystems).ensureDirectory("cgroup")
     let names = Set(try groups.entries().map(\.name))

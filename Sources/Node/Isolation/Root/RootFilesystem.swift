@@ -141,7 +141,11 @@ extension Child {
   /// Attaches a mount where it goes away with the old root. Before Linux 6.15 only an attached mount can be cloned or be a
   /// layer, and dropping each by itself would cost a grace period of the kernel's.
   func stage(_ mount: borrowing DetachedMount) throws(SystemError) {
-    try mount.attach(to: try FileDescriptor.open("\(resources.templates)/\(Templates.stage)", [.path, .directory]))
+    // The mounts lie on top of each other, and nothing can be mounted on a directory that the host has removed. That may
+    // happen while a spare child waits, so what it makes ahead has a stack of its own.
+    let isAhead: Bool = notes.areKeptBack
+    let stack: String = isAhead ? "\(Templates.ready)/\(Templates.stage)" : Templates.stage
+    try mount.attach(to: try FileDescriptor.open("\(resources.templates)/\(stack)", [.path, .directory]))
   }
 
   private func addLink(_ entry: ChrootEntry, _ text: String) throws(SystemError) {
