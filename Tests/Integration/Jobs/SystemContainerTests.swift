@@ -64,7 +64,7 @@ import Testing
         [
           "raw": shellJob("raw", type: "batch", script: "echo raw $(id -u)", driver: "raw_exec"),
           "exec": shellJob("exec", type: "batch", script: "echo exec $(id -u) \(zeros) $(ls -l /dev | grep -c ^c)"),
-          "box": image.job("box", inImage),
+          "box": image.job("box", inImage, network: "none"),
         ], scratch)
 
       #expect(output.hasPrefix("raw 0\nexec 65534 3 6\nbox 3\n"), "\(output)")

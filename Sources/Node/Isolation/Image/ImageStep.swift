@@ -67,8 +67,10 @@ extension Plan {
     if let owner = sandbox.keptOwner { steps.append(.keptOwner(owner)) }
     steps.append(.image(.root(layers: image.layers, directory: root.layersDirectory)))
     if sandbox.hasOwnNetwork {
+      // The kernel refuses a group that a system container does not have.
+      let lastGroup: Int32 = SystemContainer.isHost ? 65535 : .max
       // Before the job's settings, which may change them. Ping works without CAP_NET_RAW.
-      steps += [.unprivilegedPorts, .sysctl(Sysctl("net.ipv4.ping_group_range", "0 2147483647"))]
+      steps += [.unprivilegedPorts, .sysctl(Sysctl("net.ipv4.ping_group_range", "0 \(lastGroup)"))]
     }
     steps += sandbox.sysctls.map { .sysctl($0) }
     // After the settings, which are written through it.
