@@ -32,6 +32,8 @@ public struct Plan: Sendable, Equatable {
   public let filtersForeignABI: Bool
   /// Of the terminal that a caller attaches to.
   private(set) var terminalSize: TerminalSize?
+  /// See `Sandbox.directoryAccount`.
+  private(set) var directoryAccount: Account?
 
   /// Checks a sandbox and lists its steps.
   ///
@@ -91,6 +93,7 @@ public struct Plan: Sendable, Equatable {
     limits = sandbox.limits
     self.usesInit = usesInit
     terminalSize = terminal
+    directoryAccount = sandbox.directoryAccount
     // The filters that every child has, and the device rules that its cgroup was made with.
     let hasCommonFilter = sandbox.seccomp == .unconfined || sandbox.seccomp == .standard
     let hasCommonDevices = sandbox.limits.devices == DeviceRule.standard
@@ -195,7 +198,7 @@ public struct Plan: Sendable, Equatable {
     steps += root.entries.map { entry in
       // A mount of the job's below it may need a place that the host's directory does not have.
       let isReadOnly =
-        (sandbox.isRootReadOnly || (isNobody && ChrootEntry.defaults.contains(entry)))
+        (sandbox.isRootReadOnly || (isNobody && entry.isSystemDirectory))
         && !sandbox.mounts.contains { $0.target.hasPrefix(entry.target + "/") }
       return .chrootEntry(
         entry, layers: root.layersDirectory, readOnly: isReadOnly, reader: sandbox.user ?? "root")
@@ -239,6 +242,11 @@ public struct Plan: Sendable, Equatable {
   /// - Throws: when a path is no device node.
   public mutating func addRules(for devices: [DeviceNode]) throws(SystemError) {
     for device in devices {
+      if device.isReadOnly && SystemContainer.isHost {
+        throw SystemError(
+          "grant read-only access to", device.source, .notPermitted,
+          advice: "an unprivileged container cannot enforce that: allow writing, or use another node")
+      }
       let number: DeviceNumber = try device.confirm(try FileDescriptor.open(device.source, [.path]).status())
       limits.devices?.append(
         DeviceRule(isBlock: number.isBlock, major: number.major, minor: number.minor, isReadOnly: device.isReadOnly))
@@ -332,6 +340,7 @@ public struct Plan: Sendable, Equatable {
     hasOwnIDs = sandbox.userNamespace != nil
     filtering = nil
     filtersForeignABI = false
+    directoryAccount = inner.user == sandbox.user ? sandbox.directoryAccount : nil
   }
 
   private static func workingDirectory(of sandbox: Sandbox) -> String {

@@ -43,6 +43,8 @@ public struct Sandbox: Sendable, Equatable {
   public var searchPaths: [String] = []
   /// Who runs it, resolved in the task's own /etc/passwd and /etc/group; nil: as whom the supervisor runs (root).
   public var user: String? = "nobody"
+  /// What the host's name service (LDAP, SSSD) says about `user`; nil if that is no more than the host's files say.
+  public var directoryAccount: Account?
   /// Host user ids that are refused, whatever name led to them.
   public var deniedUserIDs: [ClosedRange<UInt32>] = []
   /// Host group ids that are refused as primary or supplementary group.
@@ -221,6 +223,13 @@ public struct ChrootEntry: Sendable, Equatable, Hashable {
   public var source: String
   /// Path inside.
   public var target: String
+  /// Whether `source` is a copy, which never changes, of what the host has at `target`.
+  public var isSnapshot: Bool = false
+
+  /// Whether it shows one of `defaults`, or a snapshot of a part of one.
+  var isSystemDirectory: Bool {
+    isSnapshot ? Self.defaults.contains { Child.isPath(target, within: $0.target) } : Self.defaults.contains(self)
+  }
 
   /// An entry; without `target` at the same path.
   public init(_ source: String, _ target: String? = nil) {

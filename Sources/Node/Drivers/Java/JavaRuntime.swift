@@ -1,4 +1,5 @@
 internal import Async
+internal import Isolation
 internal import Linux
 
 /// A Java runtime of this host.
@@ -14,6 +15,27 @@ public struct JavaRuntime: Sendable, Hashable {
 
   /// The program.
   public var program: String { home + "/bin/java" }
+
+  static func home(ofProgram path: String) -> String { Files.parent(of: Files.parent(of: path)) }
+
+  /// The directory of the host's runtime that a command names; nil for any other command.
+  static func home(ofCommand command: Command) async -> String? {
+    let places: [String]
+    if command.name == "java" {
+      let variable: String = command.environment.last { $0.hasPrefix("PATH=") } ?? ""
+      places = variable.dropFirst("PATH=".count).split(separator: ":").map { "\($0)/java" }
+    } else if command.name.hasSuffix("/java") {
+      places = [command.name]
+    } else {
+      return nil
+    }
+
+    let program: String? = await BlockingPool.mounts.run {
+      places.first { $0.isAbsolutePath && Files.exists($0) }?.realPath
+    }
+    guard let program, program.hasSuffix("/bin/java") else { return nil }
+    return home(ofProgram: program)
+  }
 
   /// Reads what `java -version` prints; nil for something else.
   public init?(home: String, versionText: String) {
@@ -116,7 +138,7 @@ actor JavaRuntimes {
       _ = try poll(child.descriptor, .readable, timeoutMilliseconds: 2000)
       _ = try child.reap()
       return JavaRuntime(
-        home: Files.parent(of: Files.parent(of: program)), versionText: String(decoding: text, as: UTF8.self))
+        home: JavaRuntime.home(ofProgram: program), versionText: String(decoding: text, as: UTF8.self))
     } catch {
       return nil
     }

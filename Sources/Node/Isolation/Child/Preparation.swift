@@ -123,10 +123,10 @@ extension Child {
     }
     let object = try FileDescriptor.open(source, [.path, .directory])
     let status = try object.status()
-    let mount: DetachedMount
+    let mount: HostOverlay
     var layer: String?
     if entry.isReadOnly {
-      mount = try readOnlyOverlay(entry.entry, object, reader: entry.reader)
+      mount = HostOverlay(try readOnlyOverlay(entry.entry, object, reader: entry.reader))
     } else {
       guard let layersPrefix else { return nil }
       let path = layersPrefix + Self.layerName(of: entry.entry.target)
@@ -138,7 +138,7 @@ extension Child {
     // No name is looked up in it yet: the overlay would keep showing that file after the host has replaced it.
     try mount.attach(to: try FileDescriptor.open("\(resources.templates)/\(Templates.ready)/\(number)", [.path]))
     return Prepared.Entry(
-      mount: OpenFile(mount.intoDescriptor()), isReadOnly: entry.isReadOnly, reader: entry.reader, layer: layer,
+      mount: mount.bottom, isReadOnly: entry.isReadOnly, reader: entry.reader, layer: layer,
       device: status.device, inode: status.inode)
   }
 
@@ -147,6 +147,8 @@ extension Child {
     _ entry: ChrootEntry, layers: String, readOnly: Bool, reader: String
   ) throws(SystemError) -> Bool {
     guard let ready = prepared?.entries[entry], ready.isReadOnly == readOnly, ready.reader == reader,
+      // It was made with what the host's files say about the reader.
+      plan.directoryAccount == nil,
       reader == "nobody" || prepared?.accountsVersion == Self.hostAccountsVersion,
       // The host may have another directory there by now.
       let status = try? FileStatus.of(entry.source, followLink: false), status.device == ready.device,
