@@ -106,6 +106,9 @@ struct CatalogZone {
     return response
   }
 
+  /// Whether a name has a healthy instance, a node or an address.
+  func resolves(_ name: CatalogName) -> Bool { !targets(of: name).isEmpty }
+
   private func targets(of name: CatalogName) -> [Target] {
     switch name {
     case .service(let service, let tag, let datacenter):

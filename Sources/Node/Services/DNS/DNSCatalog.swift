@@ -100,7 +100,9 @@ final class DNSCatalog: Sendable {
       }
       // The agents and Vault are services without a job, and a dot mostly ends a tag.
       let isRare: Bool = AgentService(rawValue: topic.name) != nil || topic != topics.first
-      let found: CatalogRecords = try read(topic) { isRare ? CatalogRecords() : nil }
+      let found: CatalogRecords = try read(topic) {
+        ownInstances(of: topic, for: name) ?? (isRare ? CatalogRecords() : nil)
+      }
       if !found.instances.isEmpty { contents.services[topic.name] = found.instances }
     }
     var zone: CatalogZone = CatalogZone(region: region, contents: contents)
@@ -111,6 +113,19 @@ final class DNSCatalog: Sendable {
     }
     zone.agents = localServices.instances(of: service, agents: agents, isOnHost: isOnHost)
     return zone
+  }
+
+  /// A service's instances on this node, as the servers last listed them. Nil unless they answer `name`: other nodes may have
+  /// what this one lacks.
+  private func ownInstances(of service: CatalogTopic, for name: CatalogName) -> CatalogRecords? {
+    let offers: CatalogTopic = .init(.offers, (live?.node ?? localServices.node.id).description)
+    let current: CatalogRecords? = live?.feed.lastReading(of: [offers])?.topics.first
+    guard var records = current ?? earlier.withLock({ $0.parts[offers] }) else { return nil }
+    records.instances.removeAll { $0.service.name.lowercased() != service.name }
+
+    var contents: CatalogContents = .init()
+    contents.services[service.name] = records.instances
+    return CatalogZone(region: region, contents: contents).resolves(name) ? records : nil
   }
 
   /// The clients of a name, or else the server.
@@ -144,7 +159,7 @@ final class DNSCatalog: Sendable {
 
   /// All that is known. It follows nothing new.
   var parts: Parts {
-    let current: Parts = live?.feed.copies(of: [.service, .node, .clients, .servers]) ?? [:]
+    let current: Parts = live?.feed.copies(of: [.service, .node, .clients, .servers, .offers]) ?? [:]
     return earlier.withLock { earlier in
       earlier.parts = earlier.parts.filter { current[$0.key] == nil }
       return current.merging(earlier.parts) { new, _ in new }

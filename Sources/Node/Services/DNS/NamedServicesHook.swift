@@ -5,8 +5,8 @@ internal import Model
 internal import ServerConnection
 internal import Workload
 
-/// Has the node follow the names in the domain `consul` that a group spells out, so that they resolve in an outage even if no task
-/// has asked for them yet.
+/// Has the node follow its own instances and the names in the domain `consul` that a group spells out, so that they resolve in an
+/// outage even if no task has asked for them yet.
 package final class NamedServicesHook: AllocationHook {
   package static let name: String = "named_services"
 
@@ -32,7 +32,13 @@ package final class NamedServicesHook: AllocationHook {
     }
     texts.removeAll { $0.lowercased().utf8.firstRange(of: ".consul".utf8) == nil }
     if !texts.isEmpty { texts = context.groupEnvironment.interpolation(texts) }
-    hold(Array(Set(texts.flatMap(Self.topics)).prefix(1000)))
+    var topics: [CatalogTopic] = Array(Set(texts.flatMap(Self.topics)).prefix(1000))
+
+    // Following each of these services whole would send every change of a large job to all of its nodes.
+    if context.plan.group.allServices.contains(where: \.isConsul) {
+      topics.append(CatalogTopic(.offers, context.plan.allocation.nodeID.description))
+    }
+    hold(topics)
   }
 
   package func postrun(in context: isolated any HookContext) async throws(HookFailure) {
