@@ -186,15 +186,11 @@ package final class ClientNetworks: Sendable {
   /// Relays the queries of a task that an earlier agent started.
   func resumeRelay(for files: ResolverFiles) async {
     guard files.network != nil else { return }
-    await pool.run { [self] in _ = startRelay(for: files, host: Self.hostResolver) }
-  }
-
-  private static var hostResolver: ResolverConfiguration {
-    ResolverConfiguration(parsing: (try? Files.readText("/etc/resolv.conf")) ?? "")
+    await pool.run { [self] in _ = startRelay(for: files, host: .ofHost) }
   }
 
   private func resolver(_ files: ResolverFiles) throws(ClientError) -> String? {
-    let host = Self.hostResolver
+    let host: ResolverConfiguration = .ofHost
     guard files.needsRelay(to: host) else {
       return try files.resolver(host: host, relay: nil, upstream: [])
     }
@@ -210,7 +206,8 @@ package final class ClientNetworks: Sendable {
   private func startRelay(for files: ResolverFiles, host: ResolverConfiguration) -> Bool {
     guard let network = files.network, files.needsRelay(to: host) else { return false }
     do throws(ClientError) {
-      try dns.serve(network, forwardingTo: host.effectiveServers, mayHoldPort: !files.servesDNS)
+      let timeout: Int = files.timeoutSeconds(host: host)
+      try dns.serve(network, hostServers: host.effectiveServers, timeoutSeconds: timeout, mayHoldPort: !files.servesDNS)
       return true
     } catch {
       log.warn("failed to relay DNS", ["id": network.id, "error": error.message])

@@ -1,6 +1,7 @@
 internal import Drivers
 package import Model
 internal import Net
+internal import Services
 internal import Workload
 
 /// Decides a task's host name and what its `/etc/hosts` and `/etc/resolv.conf` hold. Pure.
@@ -73,6 +74,11 @@ package struct ResolverFiles {
     var own = DNSConfig()
     (own.servers, own.searches, own.options) = (request.dnsServers, request.dnsSearches, request.dnsOptions)
     return [network?.status.dns, group.dns, own].compactMap { $0 }.filter { $0 != DNSConfig() }
+  }
+
+  /// How long the task waits for a name server.
+  func timeoutSeconds(host: ResolverConfiguration) -> Int {
+    overrides.reduce(host) { $0.overridden(by: $1) }.timeoutSeconds
   }
 
   /// Whether the task could need a `resolv.conf` of its own, so that the host's has to be read.

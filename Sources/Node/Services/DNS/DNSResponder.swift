@@ -1,5 +1,5 @@
+internal import Async
 internal import DNS
-internal import Linux
 internal import Synchronization
 
 /// Decides what a DNS query is answered with: from the catalog, by another name server, or with a refusal.
@@ -8,31 +8,36 @@ final class DNSResponder: Sendable {
   enum Reply: Sendable {
     case none
     case ready([UInt8])
-    /// It blocks, and must run in the host's network namespace.
-    case later(@Sendable () -> [UInt8])
-    /// The servers are being asked for the name. The work does not block, and its reply is of another kind.
-    case pending(@Sendable () async -> Reply)
+    /// Another name server or Serai's servers have to be asked. Nil is no response.
+    case later(@Sendable () async -> [UInt8]?)
+
+    var response: [UInt8]? {
+      get async {
+        switch self {
+        case .none: nil
+        case .ready(let response): response
+        case .later(let work): await work()
+        }
+      }
+    }
   }
 
   private let catalog: DNSCatalog?
   let isOnHost: Bool
-  /// The one that answered last comes first.
-  private let servers: Mutex<[String]>
+  /// How long the askers wait; nil if that is not known.
+  let timeoutSeconds: Mutex<Int?> = .init(nil)
   /// Nil without a network policy.
   let gate: Mutex<EgressGate?> = Mutex(nil)
 
   /// - Parameters:
   ///   - catalog: nil passes the domain `consul` on like any other.
-  ///   - servers: where other names are asked for; without any they are refused.
-  ///   - isOnHost: whether the askers have the host's network.
-  init(catalog: DNSCatalog?, forwardingTo servers: [String], isOnHost: Bool) {
-    (self.catalog, self.isOnHost) = (catalog, isOnHost)
-    self.servers = Mutex(servers)
+  ///   - isOnHost: whether the askers have the host's network. Their other names are refused.
+  init(catalog: DNSCatalog?, isOnHost: Bool) {
+    self.catalog = catalog
+    self.isOnHost = isOnHost
   }
 
-  func forward(to servers: [String]) { self.servers.withLock { $0 = servers } }
-
-  private var forwards: Bool { servers.withLock { !$0.isEmpty } }
+  private var forwards: Bool { !isOnHost }
 
   /// Never blocks.
   func reply(to bytes: [UInt8], isStream: Bool) -> Reply {
@@ -45,9 +50,7 @@ final class DNSResponder: Sendable {
     guard let catalog, let name = CatalogName(query.questions[0].name) else {
       guard forwards else { return .ready(query.response(.refused).encoded()) }
       guard permits(query.questions[0].name) else { return .ready(query.response(.nameError).encoded()) }
-      return .later { [self] in
-        forward(bytes, about: query.questions[0].name, isStream: isStream) ?? query.response(.serverFailure).encoded()
-      }
+      return .later { [self] in await forward(query, as: bytes, isStream: isStream) }
     }
     guard query.questions[0].recordClass == DNSQuestion.internet else {
       return .ready(query.response(.refused).encoded())
@@ -58,39 +61,14 @@ final class DNSResponder: Sendable {
       guard let alias = alias(in: found) else { return .ready(found.encoded(limit: limit)) }
       return .later { [self] in
         var response: DNSMessage = found
-        response.answers += resolve(alias)
+        response.answers += await resolve(alias)
         return response.encoded(limit: limit)
       }
     }
     do throws(DNSCatalog.Unknown) { return reply(try response(to: query, for: name, in: catalog)) } catch {
       return error.wait == nil
-        ? reply(nil) : .pending { [self] in reply(await awaitedResponse(to: query, for: name, in: catalog)) }
+        ? reply(nil) : .later { [self] in await reply(awaitedResponse(to: query, for: name, in: catalog)).response }
     }
-  }
-
-  /// The response of a reply, if it has one. Blocks.
-  static func response(of reply: Reply) -> [UInt8]? {
-    switch reply {
-    case .none: nil
-    case .ready(let response): response
-    case .later(let respond): respond()
-    case .pending(let work): block(on: work).flatMap(response)
-    }
-  }
-
-  private static func block<Value: Sendable>(on work: @escaping @Sendable () async -> Value?) -> Value? {
-    let (done, result): (Semaphore, Outcome<Value>) = (Semaphore(), Outcome())
-    Task {
-      let value: Value? = await work()
-      result.value.withLock { $0 = value }
-      done.signal()
-    }
-    done.wait()
-    return result.value.withLock { $0 }
-  }
-
-  private final class Outcome<Value: Sendable>: Sendable {
-    let value: Mutex<Value?> = Mutex(nil)
   }
 
   /// Nil if the servers do not answer in time.
@@ -125,44 +103,40 @@ final class DNSResponder: Sendable {
     return DNSQuestion(name, type)
   }
 
-  /// The addresses of a host name, with the aliases that lead to them. Blocks.
-  private func resolve(_ question: DNSQuestion) -> [DNSRecord] {
-    var query = DNSMessage()
-    (query.id, query.flags, query.questions) = (.random(in: 0...UInt16.max), .recursionDesired, [question])
+  /// The addresses of a host name, with the aliases that lead to them.
+  private func resolve(_ question: DNSQuestion) async -> [DNSRecord] {
     if let catalog, let name = CatalogName(question.name) {
       // Only one step, because services may name each other.
-      let answers = Self.block { [self, query] in await awaitedResponse(to: query, for: name, in: catalog) }?.answers
-      return answers?.filter { $0.type == question.type } ?? []
+      let response: DNSMessage? = await awaitedResponse(to: DNSMessage(asking: question), for: name, in: catalog)
+      return response?.answers.filter { $0.type == question.type } ?? []
     }
-    guard permits(question.name), let bytes = forward(query.encoded(), about: question.name, isStream: false),
-      let response = try? DNSMessage(parsing: bytes),
-      response.id == query.id
+
+    guard forwards, permits(question.name), let records = await HostResolver.lookUp(question),
+      await open(records, of: question.name)
     else { return [] }
-    return response.answers.filter { $0.type == question.type || $0.type == .cname }
+    return records.filter { $0.type == question.type || $0.type == .cname }
   }
 
   private func permits(_ name: DNSName) -> Bool { gate.withLock { $0 }?.permits(name) ?? true }
 
-  /// The servers' answer, once its addresses are open. Blocks.
-  private func forward(_ query: [UInt8], about name: DNSName, isStream: Bool) -> [UInt8]? {
-    guard let bytes = exchange(query, isStream: isStream) else { return nil }
-    return gate.withLock { $0 }?.learn((try? DNSMessage(parsing: bytes))?.answers ?? [], of: name) == false
-      ? nil : bytes
+  /// Opens an answer's addresses in the network policy. False if the answer must not be sent.
+  private func open(_ records: [DNSRecord], of name: DNSName) async -> Bool {
+    guard !records.isEmpty, let gate = gate.withLock({ $0 }) else { return true }
+    return await BlockingPool.dns.run { gate.learn(records, of: name) }
   }
 
-  /// Asks the servers in turn until one answers. Blocks.
-  private func exchange(_ query: [UInt8], isStream: Bool) -> [UInt8]? {
-    let all = servers.withLock { $0 }
-    for server in all {
-      // The asker waits five seconds in all.
-      let seconds = server == all.last ? DNSSocket.timeoutSeconds : 2
-      guard let socket = try? DNSSocket(connectedTo: server, isStream: isStream, timeoutSeconds: seconds),
-        isStream ? socket.writeMessage(query) : socket.send(query),
-        let answer = isStream ? socket.readMessage() : socket.receive()?.bytes
-      else { continue }
-      if server != all.first { forward(to: [server] + all.filter { $0 != server }) }
-      return answer
+  /// The answer of the host's name servers, once its addresses are open.
+  private func forward(_ query: DNSMessage, as bytes: [UInt8], isStream: Bool) async -> [UInt8]? {
+    let timeout: Int? = timeoutSeconds.withLock { $0 }
+    switch await HostResolver.exchange(query, as: bytes, isStream: isStream, timeoutSeconds: timeout) {
+    case .answer(let answer):
+      let records: [DNSRecord] = (try? DNSMessage(parsing: answer))?.answers ?? []
+      if await open(records, of: query.questions[0].name) { return answer }
+    case .silence:
+      // The asker has repeated its datagram by now, and would take a failure for the answer to that.
+      if !isStream { return nil }
+    case .failure: break
     }
-    return nil
+    return query.response(.serverFailure).encoded()
   }
 }

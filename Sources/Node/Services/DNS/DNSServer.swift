@@ -1,6 +1,7 @@
 package import Async
 internal import DNS
 internal import Glibc
+internal import Isolation
 package import Linux
 internal import Net
 internal import Netlink
@@ -24,16 +25,21 @@ package final class DNSServer: Sendable {
 
   /// The id of the listener on the host, which no attachment has.
   package static let host: String = ""
-  /// More blocking queries of one listener at a time are refused, so that a task cannot use up the agent's threads.
-  private static let maximumExchanges: Int = 64
-  /// The same for queries that wait for the servers, which take no thread.
+  /// More queries and connections of one listener at a time are refused, so that a task cannot use up the agent's memory.
   private static let maximumPending: Int = 4096
+  /// The same for all listeners. A query has up to four sockets, and half of the descriptors are left to the agent.
+  private static let maximumPendingInAll: Int = {
+    let descriptors: UInt64? = try? CurrentProcess.limit(ResourceLimit.Resource.openFiles.rawValue).soft
+    return Int(min((descriptors ?? 1024) / 8, 16_384))
+  }()
+  private static let pendingInAll: Atomic<Int> = .init(0)
+  /// How long a TCP client may be idle, and how long `finish` waits.
+  private static let timeoutSeconds: Int = 5
 
   private final class Listener: Sendable {
     let datagrams: DNSSocket
     let connections: DNSSocket
     let responder: DNSResponder
-    let exchanges: Atomic<Int> = Atomic(0)
     let pending: Atomic<Int> = Atomic(0)
 
     init(_ sockets: DNSListening, responder: DNSResponder) {
@@ -106,8 +112,8 @@ package final class DNSServer: Sendable {
   func finish() {
     var busy: [Listener] = state.withLock { Array($0.listeners.values) }
     stopServing { _ in true }
-    for _ in 0..<DNSSocket.timeoutSeconds * 100 {
-      busy.removeAll { $0.exchanges.load(ordering: .relaxed) == 0 }
+    for _ in 0..<Self.timeoutSeconds * 100 {
+      busy.removeAll { $0.pending.load(ordering: .relaxed) == 0 }
       if busy.isEmpty { return }
       Clock.sleep(nanoseconds: 10_000_000)
     }
@@ -115,11 +121,15 @@ package final class DNSServer: Sendable {
 
   /// Answers the queries of a namespace from now on. Blocks.
   /// - Parameters:
-  ///   - servers: are asked for what is not in the catalog.
+  ///   - servers: see `DNSListening.servers`.
+  ///   - timeoutSeconds: how long the task waits for an answer.
   ///   - mayHoldPort: whether it may take port 53 itself on a kernel without nftables.
-  package func serve(_ network: OwnNetwork, forwardingTo servers: [String], mayHoldPort: Bool) throws(ClientError) {
+  package func serve(_ network: OwnNetwork, hostServers servers: [String], timeoutSeconds: Int, mayHoldPort: Bool)
+    throws(ClientError)
+  {
     let place: String = String((try? FileStatus.of(network.namespacePath).inode) ?? 0)
-    if keep(network.id, at: place, forwardingTo: servers) { return }
+    defer { limitTimeout(of: network.id, to: timeoutSeconds) }
+    if keep(network.id, at: place) { return }
     do {
       let sockets: DNSListening = try NetworkNamespace(path: network.namespacePath).run { () throws(SystemError) in
         let port: Int = try Self.portInNamespace(mayHoldPort: mayHoldPort)
@@ -145,18 +155,23 @@ package final class DNSServer: Sendable {
   }
 
   /// Whether the listener of this id is at `place`. One that is elsewhere is closed.
-  private func keep(_ id: String, at place: String, forwardingTo servers: [String]) -> Bool {
+  private func keep(_ id: String, at place: String) -> Bool {
     guard let known = state.withLock({ $0.listening[id] }) else { return false }
     guard known.place == place else {
       stopServing(id)
       return false
     }
-    state.withLock { state in
-      state.listening[id]?.servers = servers
-      state.listeners[id]?.responder.forward(to: servers)
-    }
-    if known.servers != servers { changes.notify() }
     return true
+  }
+
+  /// The tasks of a group share a listener, which must answer in time for each of them.
+  private func limitTimeout(of id: String, to seconds: Int) {
+    state.withLock { state in
+      let shortest: Int = min(seconds, state.listening[id]?.timeoutSeconds ?? seconds)
+      state.listening[id]?.timeoutSeconds = shortest
+      state.listeners[id]?.responder.timeoutSeconds.withLock { $0 = shortest }
+    }
+    changes.notify()
   }
 
   /// The port to listen on in the calling thread's namespace.
@@ -174,7 +189,7 @@ package final class DNSServer: Sendable {
   /// Answers for the catalog on an address of the host, and refuses every other name.
   package func serveHost(address: String, port: Int) throws(SystemError) {
     let place: String = hostPort(address, port)
-    if keep(Self.host, at: place, forwardingTo: []) { return }
+    if keep(Self.host, at: place) { return }
     try add(DNSListening(address: address, port: port, place: place, servers: []), as: Self.host)
   }
 
@@ -182,10 +197,11 @@ package final class DNSServer: Sendable {
     defer { changes.notify() }
     try state.withLock { state throws(SystemError) in
       guard state.listeners[id] == nil else { return }
-      let responder = DNSResponder(catalog: state.catalog, forwardingTo: sockets.servers, isOnHost: id == Self.host)
+      let responder = DNSResponder(catalog: state.catalog, isOnHost: id == Self.host)
       var sockets: DNSListening = sockets
       sockets.gating = state.gatings[id] ?? sockets.gating
       responder.gate.withLock { [gate = sockets.gating?.gate] in $0 = gate }
+      responder.timeoutSeconds.withLock { [seconds = sockets.timeoutSeconds] in $0 = seconds }
       let listener: Listener = Listener(sockets, responder: responder)
       let poller = if let running = state.poller { running } else { try startPolling() }
       state.poller = poller
@@ -240,53 +256,59 @@ package final class DNSServer: Sendable {
 
   private static func takeQuery(_ listener: Listener) {
     guard let (query, sender) = listener.datagrams.receive() else { return }
-    deliver(listener.responder.reply(to: query, isStream: false), to: query, on: listener) {
-      listener.datagrams.send($0, to: sender)
-    }
-  }
-
-  private static func deliver(
-    _ reply: DNSResponder.Reply, to query: [UInt8], on listener: Listener, _ send: @escaping @Sendable ([UInt8]) -> Void
-  ) {
-    switch reply {
+    switch listener.responder.reply(to: query, isStream: false) {
     case .none: return
-    case .ready(let response): return send(response)
-    case .later(let respond): if exchange(for: listener, { send(respond()) }) { return }
-    case .pending(let work):
-      guard listener.pending.load(ordering: .relaxed) < maximumPending else { break }
-      listener.pending.add(1, ordering: .relaxed)
-      Task {
-        deliver(await work(), to: query, on: listener, send)
-        listener.pending.subtract(1, ordering: .relaxed)
+    case .ready(let response): listener.datagrams.send(response, to: sender)
+    case .later(let work):
+      let isAdmitted: Bool = admit(on: listener) {
+        if let response = await work() { listener.datagrams.send(response, to: sender) }
       }
-      return
+      // On SERVFAIL a resolver asks its next server at once.
+      if !isAdmitted, let failure = try? DNSMessage(parsing: query).response(.serverFailure) {
+        listener.datagrams.send(failure.encoded(), to: sender)
+      }
     }
-    // On SERVFAIL a resolver asks its next server at once.
-    if let failure = try? DNSMessage(parsing: query).response(.serverFailure) { send(failure.encoded()) }
   }
 
   private static func takeConnection(_ listener: Listener) {
     guard let client = listener.connections.accept() else { return }
-    _ = exchange(for: listener) {
-      while let query = client.readMessage() {
-        guard let response = DNSResponder.response(of: listener.responder.reply(to: query, isStream: true)),
-          client.writeMessage(response)
-        else { return }
+    _ = admit(on: listener) { await answerQueries(of: client, with: listener.responder) }
+  }
+
+  private static func answerQueries(of client: DNSSocket, with responder: DNSResponder) async {
+    let activity: Signal = .init()
+    guard let channel = try? DNSChannel(client, isStream: true, activity: activity) else { return }
+
+    while true {
+      var received: [UInt8]?
+      await activity.wait(for: .seconds(timeoutSeconds)) {
+        received = channel.receive()
+        return received != nil || channel.isClosed
       }
+      guard let query = received else { return }
+      guard let response = await responder.reply(to: query, isStream: true).response else { return }
+
+      channel.send(response)
+      guard await activity.wait(for: .seconds(timeoutSeconds), until: { channel.flush() }) else { return }
+      // A client that always has the next query ready must not keep the thread.
+      await Task.yield()
     }
   }
 
-  /// Runs `body` on a thread of its own, in the host's network namespace.
-  /// - Returns: false when there is no room for it.
-  private static func exchange(for listener: Listener, _ body: @escaping @Sendable () -> Void) -> Bool {
-    if listener.exchanges.add(1, ordering: .relaxed).newValue <= maximumExchanges {
-      let started: Void? = try? DetachedThread.start(named: "dns-query") {
-        body()
-        listener.exchanges.subtract(1, ordering: .relaxed)
-      }
-      if started != nil { return true }
+  /// Runs `work` in a task of its own. Only the polling thread calls it.
+  /// - Returns: false if too much is pending already.
+  private static func admit(on listener: Listener, _ work: @escaping @Sendable () async -> Void) -> Bool {
+    // No listener gets more than it leaves free, so a flood from one allocation does not lock the others out.
+    let free: Int = maximumPendingInAll - pendingInAll.load(ordering: .relaxed)
+    guard listener.pending.load(ordering: .relaxed) < min(maximumPending, free) else { return false }
+
+    listener.pending.add(1, ordering: .relaxed)
+    pendingInAll.add(1, ordering: .relaxed)
+    Task {
+      await work()
+      listener.pending.subtract(1, ordering: .relaxed)
+      pendingInAll.subtract(1, ordering: .relaxed)
     }
-    listener.exchanges.subtract(1, ordering: .relaxed)
-    return false
+    return true
   }
 }

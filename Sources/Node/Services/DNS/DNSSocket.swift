@@ -2,38 +2,24 @@ internal import Glibc
 internal import Linux
 internal import Net
 
-/// A UDP or TCP socket for DNS. One that listens never blocks; the others give up after a timeout.
+/// A UDP or TCP socket for DNS. One that listens never blocks; a connected one is used through `DNSChannel`.
 final class DNSSocket: Sendable {
   private let descriptor: FileDescriptor
-  static let timeoutSeconds: Int = 5
 
   var number: Int32 { descriptor.number }
 
-  init(adopting number: Int32, timeoutSeconds: Int = DNSSocket.timeoutSeconds) {
-    descriptor = FileDescriptor(adopting: number)
-    var limit = timeval(tv_sec: timeoutSeconds, tv_usec: 0)
-    for option in [SO_RCVTIMEO, SO_SNDTIMEO] {
-      setsockopt(number, SOL_SOCKET, option, &limit, socklen_t(MemoryLayout<timeval>.size))
-    }
-  }
+  init(adopting number: Int32) { descriptor = FileDescriptor(adopting: number) }
 
-  private static func address(_ host: String, port: Int) throws(SystemError) -> SocketAddress {
+  static func address(_ host: String, port: Int) throws(SystemError) -> SocketAddress {
     guard let address = try? SocketAddress.resolve(host, port: UInt16(clamping: port), numericOnly: true).first else {
       throw SystemError("use", host, .invalidArgument, advice: "it is no IP address")
     }
     return address
   }
 
-  convenience init(connectedTo host: String, isStream: Bool, timeoutSeconds: Int) throws(SystemError) {
-    let socket: FileDescriptor = try Self.address(host, port: 53).dial(
-      isStream ? .stream : .datagram, timeout: .seconds(timeoutSeconds))
-    try socket.setNonBlocking(false)
-    self.init(adopting: socket.release(), timeoutSeconds: timeoutSeconds)
-  }
-
   convenience init(listeningOn host: String, port: Int, isStream: Bool) throws(SystemError) {
     let address: SocketAddress = try Self.address(host, port: port)
-    self.init(adopting: isStream ? try address.listen(backlog: 64).release() : try address.bind(.datagram).release())
+    self.init(adopting: isStream ? try address.listen().release() : try address.bind(.datagram).release())
     // The default holds some 250 queries of a burst.
     var bytes: Int32 = 2 << 20
     if !isStream { setsockopt(number, SOL_SOCKET, SO_RCVBUFFORCE, &bytes, socklen_t(MemoryLayout<Int32>.size)) }
@@ -63,22 +49,5 @@ final class DNSSocket: Sendable {
     _ = receiver.withUnsafeBytes {
       sendto(number, bytes, bytes.count, 0, $0.baseAddress?.assumingMemoryBound(to: sockaddr.self), socklen_t($0.count))
     }
-  }
-
-  /// Whether all of the bytes were sent to the peer.
-  func send(_ bytes: [UInt8]) -> Bool { Glibc.send(number, bytes, bytes.count, Int32(MSG_NOSIGNAL)) == bytes.count }
-
-  /// The next message of a TCP stream; nil at the end or on any failure.
-  func readMessage() -> [UInt8]? { read(2).flatMap { read(Int($0[0]) << 8 | Int($0[1])) } }
-
-  /// Whether a message was sent over a TCP stream, after the two bytes of its length.
-  func writeMessage(_ message: [UInt8]) -> Bool {
-    guard let length = UInt16(exactly: message.count) else { return false }
-    return send([UInt8(length >> 8), UInt8(length & 0xFF)] + message)
-  }
-
-  private func read(_ count: Int) -> [UInt8]? {
-    var bytes = [UInt8](repeating: 0, count: count)
-    return count > 0 && recv(number, &bytes, count, Int32(MSG_WAITALL)) == count ? bytes : nil
   }
 }

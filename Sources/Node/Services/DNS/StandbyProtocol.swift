@@ -17,10 +17,12 @@ struct StandbyMessage: Record {
   var id: String = ""
   /// Tells the listener from an earlier one of that id: its namespace's inode, or its address on the host.
   var place: String = ""
-  /// Where it forwards to.
+  /// Where an agent of an earlier release forwards to.
   var servers: [String] = []
   /// Its network namespace, under a network policy.
   var path: String = ""
+  /// How long its tasks wait for an answer.
+  var timeoutSeconds: Int?
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Kind", &kind)
@@ -28,16 +30,20 @@ struct StandbyMessage: Record {
     v.field(3, "Place", &place)
     v.field(4, "Servers", &servers)
     v.field(5, "Path", &path)
+    v.field(6, "TimeoutSeconds", &timeoutSeconds)
   }
 }
 
 /// A listener as it goes from one process to another.
 struct DNSListening: Sendable {
   var place: String
+  /// The host's when the listener began. Only an earlier release that takes the listener over uses them.
   var servers: [String]
   let datagrams: DNSSocket
   let connections: DNSSocket
   var gating: DNSGating?
+  /// The shortest time that one of its tasks waits for an answer.
+  var timeoutSeconds: Int?
 }
 
 /// The network policy of a listener.
@@ -90,7 +96,7 @@ struct DNSHandover: Sendable {
     case (.listener, 2), (.listener, 3):
       listeners[message.id] = DNSListening(
         place: message.place, servers: message.servers, datagrams: DNSSocket(adopting: numbers[0]),
-        connections: DNSSocket(adopting: numbers[1]))
+        connections: DNSSocket(adopting: numbers[1]), timeoutSeconds: message.timeoutSeconds)
       guard numbers.count == 3 else { break }
       // Settings that cannot be read allow nothing.
       let settings: EgressSettings? = OpenFile(FileDescriptor(adopting: numbers[2])).record(EgressSettings.self)
@@ -116,7 +122,8 @@ struct DNSHandover: Sendable {
       known.listeners[id] = nil
     }
     for (id, listener) in listeners
-    where known.listeners[id]?.datagrams !== listener.datagrams || known.listeners[id]?.servers != listener.servers
+    where known.listeners[id]?.datagrams !== listener.datagrams
+      || known.listeners[id]?.timeoutSeconds != listener.timeoutSeconds
       || known.listeners[id]?.gating?.version != listener.gating?.version
     {
       var files: [OpenFile] = []
@@ -124,7 +131,9 @@ struct DNSHandover: Sendable {
       defer { withExtendedLifetime(files) {} }
       try Self.send(
         .listener,
-        StandbyMessage(id: id, place: listener.place, servers: listener.servers, path: listener.gating?.path ?? ""),
+        StandbyMessage(
+          id: id, place: listener.place, servers: listener.servers, path: listener.gating?.path ?? "",
+          timeoutSeconds: listener.timeoutSeconds),
         [listener.datagrams.number, listener.connections.number] + files.map { $0.descriptor.number }, over: socket)
       known.listeners[id] = listener
     }

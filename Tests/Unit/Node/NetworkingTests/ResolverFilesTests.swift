@@ -1,5 +1,6 @@
 import Drivers
 import Model
+import Services
 import Testing
 
 @testable import Networking

@@ -1,19 +1,20 @@
-internal import Model
+internal import Linux
+package import Model
 internal import Net
 
-/// The contents of a `resolv.conf` (resolv.conf(5)). Pure.
-struct ResolverConfiguration: Sendable, Equatable {
-  var servers: [String] = []
-  var searches: [String] = []
-  var options: [String] = []
+/// The contents of a `resolv.conf` (resolv.conf(5)).
+package struct ResolverConfiguration: Sendable, Equatable {
+  package var servers: [String] = []
+  package var searches: [String] = []
+  package var options: [String] = []
 
   /// Resolvers use no more name servers than this.
   private static let maximumServers: Int = 3
 
-  init() {}
+  package init() {}
 
   /// Unknown lines are skipped, as resolvers skip them.
-  init(parsing text: String) {
+  package init(parsing text: String) {
     for line in text.split(whereSeparator: \.isNewline) {
       let words = line.split(whereSeparator: \.isWhitespace).prefix { !$0.hasPrefix("#") && !$0.hasPrefix(";") }
       let values = words.dropFirst().map(String.init)
@@ -26,7 +27,19 @@ struct ResolverConfiguration: Sendable, Equatable {
     }
   }
 
-  var text: String {
+  /// The host's, as it is now. Blocks.
+  package static var ofHost: ResolverConfiguration {
+    ResolverConfiguration(parsing: (try? Files.readText("/etc/resolv.conf")) ?? "")
+  }
+
+  /// How long resolvers wait for one server, with glibc's default and bounds.
+  package var timeoutSeconds: Int {
+    let prefix: String = "timeout:"
+    let seconds: Int? = options.last { $0.hasPrefix(prefix) }.flatMap { Int($0.dropFirst(prefix.count)) }
+    return min(max(seconds ?? 5, 1), 30)
+  }
+
+  package var text: String {
     var lines = servers.map { "nameserver \($0)" }
     if !searches.isEmpty { lines.append("search " + searches.joined(separator: " ")) }
     if !options.isEmpty { lines.append("options " + options.joined(separator: " ")) }
@@ -34,13 +47,15 @@ struct ResolverConfiguration: Sendable, Equatable {
   }
 
   /// The name servers that resolvers ask. Without any they ask 127.0.0.1.
-  var effectiveServers: [String] { servers.isEmpty ? ["127.0.0.1"] : Array(servers.prefix(Self.maximumServers)) }
+  package var effectiveServers: [String] {
+    servers.isEmpty ? ["127.0.0.1"] : Array(servers.prefix(Self.maximumServers))
+  }
 
   /// Whether it has a name server that only the host's network namespace reaches.
-  var hasLoopbackServer: Bool { effectiveServers.contains { Self.isLoopback($0) } }
+  package var hasLoopbackServer: Bool { effectiveServers.contains { Self.isLoopback($0) } }
 
   /// Each list that `dns` has replaces this one's.
-  func overridden(by dns: DNSConfig?) -> ResolverConfiguration {
+  package func overridden(by dns: DNSConfig?) -> ResolverConfiguration {
     guard let dns else { return self }
     var result = self
     let (servers, searches, options) = (
@@ -57,7 +72,7 @@ struct ResolverConfiguration: Sendable, Equatable {
   /// - Parameters:
   ///   - relay: the address there that stands in for all servers, and comes first; nil for none.
   ///   - upstream: the servers behind the host's local resolver, which answer while the relay does not.
-  func outsideOfHost(relay: String?, upstream: [String]) -> ResolverConfiguration {
+  package func outsideOfHost(relay: String?, upstream: [String]) -> ResolverConfiguration {
     var seen: Set<String> = []
     // A zone names an interface of the host.
     let usable = ([relay].compactMap { $0 } + (servers + upstream).filter { !Self.isLoopback($0) }).filter {
