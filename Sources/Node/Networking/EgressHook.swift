@@ -19,12 +19,15 @@ package final class EgressHook: AllocationHook {
     var observed: [String: Int] = [:]
     /// Whether its namespaces may have rules.
     var hasRules: Bool = false
+    /// See `EgressGate.pinnedAddresses`.
+    var pinned: [String: [String]] = [:]
 
     package init() {}
 
     package mutating func visit<V: FieldVisitor>(_ v: inout V) {
       v.field(1, "Observed", &observed)
       v.field(2, "HasRules", &hasRules)
+      v.field(3, "Pinned", &pinned)
     }
   }
 
@@ -80,6 +83,7 @@ package final class EgressHook: AllocationHook {
     if settings == gate?.settings { return }
     gate?.settings = settings
     let gate: EgressGate = gate ?? EgressGate(settings, feed: feed, catalog: catalog)
+    if self.gate == nil { gate.restore(pinned: state.pinned) }
     (self.gate, state.hasRules, announced) = (gate, true, [])
     for network in attached.values { cover(network) }
     watch?.cancel()
@@ -175,7 +179,19 @@ package final class EgressHook: AllocationHook {
       context.failTasks(with: .setupFailure(problem, at: Moment.now.wall))
     }
     await collect(isDue: .now - lastReport >= Self.reportInterval, in: context)
+    refreshNames(in: context)
     return activeGate != nil
+  }
+
+  private func refreshNames(in context: isolated any HookContext) {
+    guard let gate = activeGate, !hasEnded else { return }
+    gate.refreshNames()
+
+    // The kernel never closes these addresses by itself, so the next agent must know them.
+    let pinned: [String: [String]] = gate.pinnedAddresses
+    if pinned == state.pinned { return }
+    state.pinned = pinned
+    context.hookStateChanged()
   }
 
   private func collect(isDue: Bool, in context: isolated any HookContext) async {

@@ -1,3 +1,4 @@
+internal import Async
 internal import DNS
 internal import Linux
 package import Model
@@ -12,9 +13,8 @@ package final class EgressGate: Sendable {
   package static let mostObserved: Int = 128
   /// Stands for the rest.
   package static let others: String = "(others)"
-  /// Programs keep an answer for up to a minute, whatever its time to live.
-  private static let lifetimes: ClosedRange<Int> = 65...86_400
-  private static let mostAnswers: Int = 16_384
+  /// The kernel's timeout for a pinned address, which must stay open while no agent runs.
+  private static let pinnedTimeout: Duration = .seconds(10 * 365 * 86_400)
 
   private struct Network {
     let path: String
@@ -24,18 +24,14 @@ package final class EgressGate: Sendable {
     var instances: EgressFilter.Entries?
   }
 
-  private struct Answer: Hashable {
-    let name: String
-    let address: IPAddress
-  }
+  private typealias Answer = ResolvedNames.Answer
 
   private struct State {
     var policy: EgressPolicy
     var version: Int = 1
     /// That of the reading which the policy has followed.
     var index: UInt64?
-    /// With the ends of their lifetimes.
-    var answers: [Answer: ContinuousClock.Instant] = [:]
+    var resolved: ResolvedNames = .init()
     var observed: [String: Int] = [:]
     var lastRefusedName: String = ""
 
@@ -99,13 +95,14 @@ package final class EgressGate: Sendable {
         if network.version != version { try filter.remove() }
         return (network.version, network.instances) = (version, nil)
       }
-      let answers: [Answer: ContinuousClock.Instant] = network.version == version ? [:] : state.withLock { $0.answers }
+      let answers: [Answer: ContinuousClock.Instant] =
+        network.version == version ? [:] : state.withLock { $0.resolved.answers }
       var changes: EgressFilter.Changes = EgressFilter.Changes()
       if network.version != version {
         changes.ruleset = policy.ruleset
         changes.ruleset?.nodeAddresses = try Self.nodeAddresses()
         // Before the rules, so that a connection which the new policy names is not cut.
-        if network.version > 0 { try? Self.open(answers, by: policy, in: filter) }
+        if network.version > 0 { try? open(answers, by: policy, in: filter) }
       }
       if let instances = policy.instances, instances != network.instances {
         changes.services = (network.instances.take(), instances)
@@ -122,7 +119,8 @@ package final class EgressGate: Sendable {
     let known: [CatalogInstance] =
       refused.isEmpty ? [] : feed?.copies(of: [.service, .mesh, .servers, .clients]).values.flatMap(\.instances) ?? []
     return state.withLock { state in
-      let names: [IPAddress: [Answer]] = refused.isEmpty ? [:] : Dictionary(grouping: state.answers.keys, by: \.address)
+      let names: [IPAddress: [Answer]] =
+        refused.isEmpty ? [:] : Dictionary(grouping: state.resolved.answers.keys, by: \.address)
       for (destination, count) in refused {
         let (address, port): (String, Int?) = ("\(destination.network.address)", destination.port.map(Int.init))
         let service: OfferedService? = known.first {
@@ -157,12 +155,18 @@ package final class EgressGate: Sendable {
     }
   }
 
-  private static func open(
-    _ answers: [Answer: ContinuousClock.Instant], by policy: EgressPolicy, in filter: EgressFilter
+  /// Sets the kernel's timeouts for the destinations of some answers. Where answers share one, the longest holds.
+  private func open(
+    _ answers: [Answer: ContinuousClock.Instant], by policy: EgressPolicy, in filter: EgressFilter,
+    atLeast shortest: Duration = .seconds(ResolvedNames.lifetimes.lowerBound)
   ) throws {
+    let pinned: [Answer: ContinuousClock.Instant] = state.withLock { $0.resolved.pinned }
     for (answer, end) in answers.sorted(by: { $0.value < $1.value }) {
       for (destination, mark) in policy.openings(for: answer.name, at: answer.address) {
-        try filter.allow(destination, mark: mark, for: max(end - .now, .seconds(lifetimes.lowerBound)))
+        let isPinned: Bool = pinned.keys.contains {
+          $0.address == answer.address && policy.openings(for: $0.name, at: $0.address)[destination] != nil
+        }
+        try filter.allow(destination, mark: mark, for: isPinned ? Self.pinnedTimeout : max(end - .now, shortest))
       }
     }
   }
@@ -180,8 +184,7 @@ package final class EgressGate: Sendable {
   /// Whether a name may be looked up. A refusal is counted.
   func permits(_ name: DNSName) -> Bool {
     let (text, policy): (String, EgressPolicy) = (name.words.joined(separator: "."), current.policy)
-    // A label may hold a dot, and the name would then only look like one of an allowed domain.
-    if policy.ruleset.isAudit || DNSName(text) == name && !policy.entries(for: text).isEmpty { return true }
+    if policy.ruleset.isAudit || !allowedNames(for: name, by: policy).isEmpty { return true }
     if let rule = EgressRule(text), rule.matches(name: text), name.words.last != "arpa",
       !name.words.dropLast().contains("consul")
     {
@@ -195,23 +198,74 @@ package final class EgressGate: Sendable {
     return false
   }
 
-  /// Opens the addresses of an answer for their lifetime. Blocks.
+  /// Those that the policy allows, of `name` and of the aliases that lead to it.
+  private func allowedNames(for name: DNSName, by policy: EgressPolicy) -> [String] {
+    var names: [String] = state.withLock { $0.resolved.aliases(of: name, now: .now) }
+    let text: String = name.words.joined(separator: ".")
+    // A label may hold a dot, and the name would then only look like one of an allowed domain.
+    if DNSName(text) == name { names.append(text) }
+    return names.filter { !policy.entries(for: $0).isEmpty }
+  }
+
+  /// Opens the addresses of an answer. Blocks.
   /// - Returns: false if the answer must not be sent.
   func learn(_ records: [DNSRecord], of name: DNSName) -> Bool {
-    let (text, now): (String, ContinuousClock.Instant) = (name.words.joined(separator: "."), .now)
+    let text: String = name.words.joined(separator: ".")
     guard EgressRule(text)?.matches(name: text) == true else { return true }
-    var new: [Answer: ContinuousClock.Instant] = [:]
-    for record in records {
-      guard case .address(let bytes) = record.content, let address = IPAddress(bytes: bytes) else { continue }
-      let seconds: Int = min(max(Int(record.timeToLive) + 5, Self.lifetimes.lowerBound), Self.lifetimes.upperBound)
-      new[Answer(name: text, address: address)] = now + .seconds(seconds)
+
+    let allowed: [String] = allowedNames(for: name, by: state.withLock { $0.policy })
+    let learned: [Answer: ContinuousClock.Instant]? = state.withLock {
+      // An audit reports by name what the policy does not allow.
+      $0.resolved.learn(records, about: name, for: allowed.isEmpty ? [text] : allowed, now: .now)
     }
-    let (policy, hasRoom): (EgressPolicy, Bool) = state.withLock { state in
-      if state.answers.count >= Self.mostAnswers { state.answers = state.answers.filter { $0.value > now } }
-      if state.answers.count < Self.mostAnswers { state.answers.merge(new, uniquingKeysWith: max) }
-      return (state.policy, state.answers.count < Self.mostAnswers)
+
+    let policy: EgressPolicy = state.withLock { $0.policy }
+    guard let learned else { return policy.ruleset.isAudit }
+    return (try? withFilters { try open(learned, by: policy, in: $1) }) != nil || policy.ruleset.isAudit
+  }
+
+  /// The addresses that stay open until `refreshNames` closes them, by name.
+  package var pinnedAddresses: [String: [String]] {
+    let answers: [Answer] = state.withLock { Array($0.resolved.pinned.keys) }
+    return Dictionary(grouping: answers, by: \.name).mapValues { $0.map(\.address.description).sorted() }
+  }
+
+  /// Takes over the `pinnedAddresses` of an earlier agent.
+  package func restore(pinned: [String: [String]]) {
+    for (name, addresses) in pinned {
+      for address in addresses.compactMap({ IPAddress($0) }) {
+        state.withLock { $0.resolved.restore(Answer(name: name, address: address), now: .now) }
+      }
     }
-    return hasRoom && (try? withFilters { try Self.open(new, by: policy, in: $1) }) != nil || policy.ruleset.isAudit
+  }
+
+  /// Repeats the lookups that are due, in the background, and closes the addresses that their names have lost.
+  package func refreshNames() {
+    let policy: EgressPolicy = current.policy
+    for lookup in state.withLock({ $0.resolved.takeDueLookups(now: .now) }) {
+      let isAllowed: Bool = policy.ruleset.isAudit || !policy.entries(for: lookup.name).isEmpty
+      guard isAllowed, let name = DNSName(lookup.name) else { continue }
+      Task {
+        guard let records = await HostResolver.lookUp(DNSQuestion(name, lookup.type)) else { return }
+        let ended: [Answer] = state.withLock { $0.resolved.refresh(lookup, with: records, now: .now) }
+        for answer in ended { await BlockingPool.dns.run { self.close(answer) } }
+      }
+    }
+  }
+
+  /// Lets the kernel expire an answer's destinations, except those that other names still need. Blocks.
+  private func close(_ ended: Answer) {
+    do {
+      try withFilters { _, filter in
+        var answers: [Answer: ContinuousClock.Instant] = state.withLock { $0.resolved.answers }
+        answers = answers.filter { $0.key.address == ended.address }
+        answers[ended] = answers[ended] ?? .now
+        try open(answers, by: current.policy, in: filter, atLeast: .seconds(1))
+      }
+    } catch {
+      // The address is still open, so a later refresh has to close it.
+      state.withLock { $0.resolved.restore(ended, now: .now) }
+    }
   }
 
   /// What the allocation may see of a name in the domain `consul`: all of a service that is named, or else its namespace's part.
