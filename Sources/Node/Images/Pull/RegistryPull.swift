@@ -34,6 +34,8 @@ struct CachedName: Sendable {
 struct RegistryPull: Sendable {
   /// How long a registry may take to say what a tag stands for, while the cached image could be used.
   private static let refreshTimeout: Duration = .seconds(4)
+  /// A download that has begun can be resumed, so it is not waited for as long as the first byte.
+  private static let stallTimeout: Duration = .seconds(30)
 
   let request: PullRequest
   let assembly: ImageAssembly
@@ -46,7 +48,8 @@ struct RegistryPull: Sendable {
     self.request = request
     self.assembly = assembly
     var configuration = HTTPClientConfiguration()
-    configuration.idleTimeout = .seconds(30)
+    configuration.firstByteTimeout = assembly.settings.registries.activityTimeout
+    configuration.idleTimeout = min(Self.stallTimeout, assembly.settings.registries.activityTimeout)
     configuration.bufferBytes = 1 << 20
     configuration.dialGuard = request.dialGuard
     client = HTTPClient(configuration: configuration)

@@ -47,8 +47,10 @@ struct RegistryBlobs: BlobSource {
     var failures: Int = 0
     while offset < blob.size {
       let start = offset
-      let response = try await session.open(
-        "blobs/\(blob.digest)", headers: start == 0 ? [:] : ["Range": "bytes=\(start)-"])
+      // Digests and ranges refer to the stored bytes, also where storage labels a layer `Content-Encoding: gzip`.
+      var headers: HTTPHeaders = ["Accept-Encoding": "identity"]
+      if start > 0 { headers["Range"] = "bytes=\(start)-" }
+      let response = try await session.open("blobs/\(blob.digest)", headers: headers)
       let failure = try await copy(response, of: blob, &offset, into: queue)
       if offset > start {
         failures = 0

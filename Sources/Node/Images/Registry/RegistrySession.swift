@@ -158,6 +158,8 @@ actor RegistrySession {
     if let token = credentials?.registryToken, !token.isEmpty { return "Bearer \(token)" }
     // A scope that is named there is not this repository's.
     if isAtRoot { bearer.parameters["scope"] = nil }
+    // A registry behind a reverse proxy may name only the path of its token service.
+    bearer.parameters["realm"] = bearer.parameters["realm"].map(HTTPClientRequest(url: answer.url).resolved)
     let request: HTTPClientRequest = try tokenRequest(bearer, for: repository(in: answer.url), as: credentials)
     let response: HTTPClientResponse = try await transport.send(request).response
     try await check(response, from: "the token service of \(endpoint.host)")

@@ -10,6 +10,8 @@ public struct RegistrySettings: Sendable, Equatable {
   public var caFile: String?
   /// Holds a directory for each registry with `*.crt` authorities and a `*.cert` and `*.key` pair, as Docker's does.
   public var certificateDirectory: String = "/etc/docker/certs.d"
+  /// How long a registry may take to begin a response. A pull-through cache may fetch the whole layer first.
+  public var activityTimeout: Duration = .seconds(120)
 
   /// The pauses after `RegistrySession.retryDelays` while a registry has an outage. Docker's own add up to 50 s.
   var outageDelays: [Duration] = Array(repeating: .seconds(5), count: 10)

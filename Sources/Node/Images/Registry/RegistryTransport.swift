@@ -22,6 +22,8 @@ struct RegistryTransport: Sendable {
   ///   first server alone.
   func send(_ first: HTTPClientRequest, authorization: (@Sendable (Origin) -> String?)? = nil) async throws -> Answer {
     var request = first
+    // A front end may compress any response unless the request rules that out.
+    request.acceptsCompression = first.headers["Accept-Encoding"] == nil
     let origin = try Origin(of: first.url)
     for _ in 0...Self.redirects {
       let target = try Origin(of: request.url)

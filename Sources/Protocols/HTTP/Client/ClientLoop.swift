@@ -112,6 +112,8 @@ private struct Running: ~Copyable {
   let multi: UnsafeMutableRawPointer
   private var entries: [UnsafeMutableRawPointer: Entry] = [:]
   private var handles: [ObjectIdentifier: UnsafeMutableRawPointer] = [:]
+  /// Those under their `firstByteTimeout`.
+  private var awaitingBody: Set<UnsafeMutableRawPointer> = []
 
   init(multi: UnsafeMutableRawPointer) { self.multi = multi }
 
@@ -131,6 +133,7 @@ private struct Running: ~Copyable {
       }
       entries[pointer] = Entry(handle, transfer)
       handles[ObjectIdentifier(transfer)] = pointer
+      if transfer.configuration.firstByteTimeout != nil { awaitingBody.insert(pointer) }
     } catch {
       transfer.finished(error)
     }
@@ -147,7 +150,17 @@ private struct Running: ~Copyable {
     transfer.finished(HTTPClientError(.cancelled, "\(transfer.what) was cancelled"))
   }
 
+  private mutating func endFirstByteTimeouts() {
+    for pointer in awaitingBody {
+      // libcurl measures the speed once a second. Until then, the wait for the first byte would count as idle time.
+      guard let entry = entries[pointer], entry.transfer.bodyAge > .seconds(2) else { continue }
+      entry.handle.setIdleTimeout(entry.transfer.configuration.idleTimeout)
+      awaitingBody.remove(pointer)
+    }
+  }
+
   mutating func perform() {
+    endFirstByteTimeouts()
     var count: Int32 = 0
     serai_curl_multi_perform(multi, &count)
     var code = CURLE_OK
@@ -170,6 +183,7 @@ private struct Running: ~Copyable {
 
   private mutating func remove(_ pointer: UnsafeMutableRawPointer) {
     serai_curl_multi_remove_handle(multi, pointer)
+    awaitingBody.remove(pointer)
     guard let entry = entries.removeValue(forKey: pointer) else { return }
     handles[ObjectIdentifier(entry.transfer)] = nil
   }

@@ -47,6 +47,12 @@ struct CurlHandle: ~Copyable {
     }
   }
 
+  /// Nil for no limit.
+  func setIdleTimeout(_ timeout: Duration?) {
+    set(CURLOPT_LOW_SPEED_LIMIT, timeout == nil ? 0 : 1)
+    set(CURLOPT_LOW_SPEED_TIME, timeout.map { max(1, milliseconds($0) / 1000) } ?? 0)
+  }
+
   /// The error for a finished transfer, nil if it succeeded.
   func failure(_ code: CURLcode, _ request: HTTPClientRequest, _ configuration: HTTPClientConfiguration)
     -> HTTPClientError?
@@ -91,10 +97,7 @@ struct CurlHandle: ~Copyable {
     set(CURLOPT_HTTP_VERSION, Int(CURL_HTTP_VERSION_1_1))
     set(CURLOPT_CONNECTTIMEOUT_MS, milliseconds(configuration.connectTimeout))
     if let timeout = request.timeout { set(CURLOPT_TIMEOUT_MS, milliseconds(timeout)) }
-    if let idle = configuration.idleTimeout {
-      set(CURLOPT_LOW_SPEED_LIMIT, 1)
-      set(CURLOPT_LOW_SPEED_TIME, max(1, milliseconds(idle) / 1000))
-    }
+    setIdleTimeout(configuration.firstByteTimeout ?? configuration.idleTimeout)
     if request.acceptsCompression { try set(CURLOPT_ACCEPT_ENCODING, "gzip") }
     if let path = configuration.unixSocketPath { try set(CURLOPT_UNIX_SOCKET_PATH, path) }
     // Empty texts keep libcurl from reading the environment itself.

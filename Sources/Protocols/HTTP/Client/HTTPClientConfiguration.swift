@@ -29,6 +29,8 @@ public struct HTTPClientConfiguration: Sendable {
   public var connectTimeout: Duration = .seconds(10)
   /// An exchange in which no byte of the body moves for so long fails; nil for no limit. Counted in whole seconds.
   public var idleTimeout: Duration?
+  /// Replaces `idleTimeout` until the body has begun.
+  public var firstByteTimeout: Duration?
   /// Whether requests go through the proxy that the environment names; never for this host itself.
   public var usesProxy = true
   /// The proxies that the environment names.

@@ -41,7 +41,7 @@ extension HTTPClientRequest {
   }
 
   /// A reference as an absolute URL. libcurl removes the dot segments.
-  private func resolved(_ reference: String) -> String {
+  public func resolved(_ reference: String) -> String {
     if reference.prefix(while: { !"/?#".contains($0) }).contains(":") { return reference }
     let base: URLParts = URLParts(url, anySlashes: true)
     if reference.hasPrefix("//") { return "\(base.scheme ?? "http"):\(reference)" }

@@ -8,6 +8,7 @@ final class Transfer: Sendable {
     var head: HTTPClientResponseHead?
     var chunks: [[UInt8]] = []
     var buffered = 0
+    var bodyBegan: ContinuousClock.Instant?
     /// libcurl was told to wait because too much is buffered.
     var paused = false
     /// The exchange is over: with an error, or well (the inner nil).
@@ -96,6 +97,9 @@ final class Transfer: Sendable {
 
   // MARK: For the client's thread
 
+  /// The time since the body's first byte; zero before that.
+  var bodyAge: Duration { state.withLock { $0.bodyBegan }?.duration(to: .now) ?? .zero }
+
   /// False if there are too many of them: the exchange is to end.
   func receiveHeader(_ line: String) -> Bool {
     let (isComplete, isTaken) = state.withLock { state in
@@ -115,6 +119,7 @@ final class Transfer: Sendable {
       }
       state.chunks.append([UInt8](bytes))
       state.buffered += bytes.count
+      state.bodyBegan = state.bodyBegan ?? .now
       return true
     }
     if taken { wake() }

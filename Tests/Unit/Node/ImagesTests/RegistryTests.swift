@@ -1,10 +1,10 @@
 import Glibc
-import HTTP
 import Linux
 import Synchronization
 import TestKit
 import Testing
 
+@testable import HTTP
 @testable import Images
 
 @Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(2))) struct RegistryProtocolTests {
@@ -54,6 +54,52 @@ import Testing
     let image = try await setup.pull(request)
     #expect(try FileStatus.of(image.layers[0] + "/large").size >= 1 << 20)
     #expect(setup.registry.downloads(of: layer).last?.headers["Range"] != nil)
+  }
+
+  @Test func onlyLayersAreNotDecoded() async throws {
+    let setup = try Setup()
+    let packed: [UInt8] = try #require(Gzip.compress(tar()))
+    let request = try setup.registry.add("app", layers: [packed], diffIDs: [digest(tar())])
+    setup.registry.intercept { _, content in
+      // Storage that labels a stored layer, behind a front end that compresses the rest.
+      guard let content, let body = content == packed ? packed : Gzip.compress(content) else { return nil }
+      return HTTPResponse(headers: ["Content-Encoding": "gzip"], bytes: body)
+    }
+    try await setup.pull(request)
+    #expect(setup.registry.downloads(of: packed).map { $0.headers["Accept-Encoding"] } == ["identity"])
+  }
+
+  @Test(arguments: ["/token", "../../../token", "//HOST/token"]) func aRealmMayBeRelative(realm: String) async throws {
+    let setup = try Setup()
+    let request = try setup.registry.add("app", layers: [tar()])
+    let challenge: String = "Bearer realm=\"\(realm.replacing("HOST", with: setup.registry.address))\""
+    setup.registry.intercept { request, _ in
+      if request.target.path == "/token" { return .text(#"{"token":"t"}"#) }
+      if request.headers["Authorization"] == "Bearer t" { return nil }
+      return .text("", status: .unauthorized, headers: ["WWW-Authenticate": challenge])
+    }
+    try await setup.pull(request)
+  }
+
+  @Test func theFirstByteMayTakeLongerThanAStall() async throws {
+    let registry = try FakeRegistry()
+    registry.intercept { _, _ in
+      HTTPResponse(
+        status: .ok, headers: [:],
+        body: .stream { writer in
+          try await Task.sleep(for: .seconds(3))
+          try await writer.write([UInt8](repeating: 7, count: 1)[...])
+          try await Task.sleep(for: .seconds(60))
+        })
+    }
+    var configuration: HTTPClientConfiguration = .init()
+    configuration.firstByteTimeout = RegistrySettings().activityTimeout
+    configuration.idleTimeout = .seconds(1)
+
+    let client: HTTPClient = .init(configuration: configuration)
+    var body = try await client.request(HTTPClientRequest(url: "http://\(registry.address)/")).makeAsyncIterator()
+    #expect(try await body.next() == [7])
+    await #expect(throws: HTTPClientError.self) { try await body.next() }
   }
 
   @Test func aRateLimitIsWaitedOutOrReported() async throws {
