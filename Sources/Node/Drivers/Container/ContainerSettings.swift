@@ -40,6 +40,7 @@ public struct ContainerSettings: Sendable {
   private var authHelper: String?
   private var removesImages: Bool?
   private var imageDelay: Nanoseconds?
+  private var pullActivityTimeout: Nanoseconds?
 
   /// The names of the `plugin` blocks that configure a driver.
   public static func pluginNames(of driver: String) -> [String] {
@@ -86,12 +87,15 @@ public struct ContainerSettings: Sendable {
     if let authHelper { store.authHelper = authHelper }
     if let removesImages { store.removesUnusedImages = removesImages }
     if let imageDelay { store.unusedImageAge = .nanoseconds(imageDelay.count) }
+    if let timeout = pullActivityTimeout, timeout > .zero {
+      store.registries.activityTimeout = .nanoseconds(timeout.count)
+    }
   }
 
   private static let daemonOptions: [String] = [
     "client_http_timeout", "container_exists_attempts", "endpoint", "infra_image", "infra_image_pull_timeout",
     "logging",
-    "networking", "nvidia_runtime", "pull_activity_timeout", "recover_stopped", "socket", "socket_path", "tls",
+    "networking", "nvidia_runtime", "recover_stopped", "socket", "socket_path", "tls",
     "windows_allow_insecure_container_admin",
   ]
 
@@ -124,6 +128,7 @@ public struct ContainerSettings: Sendable {
 
   private mutating func readImages(_ decoder: inout ConfigDecoder) {
     pullTimeout = decoder.duration("image_pull_timeout") ?? pullTimeout
+    pullActivityTimeout = decoder.duration("pull_activity_timeout")
     decoder.eachBlock("auth") { block in
       authFile = block.string("config").flatMap { $0.isEmpty ? nil : $0 }
       authHelper = block.string("helper").flatMap { $0.isEmpty ? nil : $0 }
