@@ -15,6 +15,8 @@ public struct TaskSpec: Sendable, Equatable {
   public var isAttached: Bool = false
   /// With `isAttached`: the task gets a terminal. The second descriptor is a socket, over which its master is sent.
   public var terminal: TerminalSize?
+  /// Nil from an agent of an earlier release.
+  public var stop: StopPolicy?
 
   /// A task.
   public init(id: String, sandbox: Sandbox, logs: LogSpec?) {
@@ -90,7 +92,7 @@ public struct TaskExit: Sendable, Equatable {
   public var dumpedCore: Bool
   /// Whether the kernel killed any of its processes for want of memory.
   public var oomKilled: Bool
-  /// False when it ended while no supervisor was there and left no status.
+  /// False when it ended while no supervisor was there and left no status, or was interrupted by the supervisor's shutdown.
   public var isKnown: Bool
   /// When it was noticed, nanoseconds since the epoch.
   public var endedNanoseconds: Int64

@@ -3,6 +3,17 @@ internal import Linux
 
 /// A transient systemd scope whose control group is delegated to a supervisor (systemd's CGROUP_DELEGATION document).
 public enum SystemdScope {
+  /// SIGURG. systemd sends a scope's stop signal to all of its processes at once, so it has to be one that programs ignore.
+  static let stopSignal: Int32 = 23
+
+  /// Whether systemd is stopping all units, as for a reboot. Blocks.
+  public static var isHostShuttingDown: Bool {
+    guard let program else { return false }
+    let request: SpawnRequest = .init(
+      path: Files.parent(of: program) + "/systemctl", arguments: ["systemctl", "is-system-running"], environment: [])
+    return (try? request.run(timeout: .seconds(10)))?.output == Array("stopping\n".utf8)
+  }
+
   /// The path of `systemd-run`; nil unless systemd is this host's init.
   static var program: String? {
     guard Files.exists("/run/systemd/system"), (try? Files.readText("/proc/1/comm")) == "systemd\n" else { return nil }
@@ -36,9 +47,10 @@ public enum SystemdScope {
   static func arguments(for cgroup: String, groupOfAgent: String) -> [String] {
     let names = cgroup.pathSegments
     let slice: Substring = names.dropLast().last.flatMap { $0.hasSuffix(".slice") ? $0 : nil } ?? "-.slice"
-    // At shutdown the agent stops first, so that it can drain the node and takes no task's end for a failure.
+    // At shutdown the agent stops first, so that it can drain the node and stop the tasks.
     let agent: [String] = groupOfAgent.pathSegments.suffix(1).filter { $0.hasSuffix(".service") }.map { "Before=\($0)" }
-    let properties: [String] = ["Delegate=yes", "TasksMax=infinity", "After=network.target"] + agent
+    let properties: [String] =
+      ["Delegate=yes", "TasksMax=infinity", "After=network.target", "KillSignal=\(stopSignal)"] + agent
     return ["--scope", "--quiet", "--collect", "--unit=\(names.last ?? "")", "--slice=\(slice)"]
       + ["--description=Serai supervisor and tasks"] + properties.map { "--property=" + $0 } + ["--"]
   }

@@ -85,7 +85,8 @@ extension SupervisorServer {
       wake(inMilliseconds: waited < 50_000_000 ? 1 : 50)
       return
     }
-    finish(task, status)
+    // The status of an interrupted task says nothing about its work, and 0 would count as success.
+    finish(task, task.interruptedAt == nil ? status : nil)
   }
 
   private func finish(_ task: SupervisedTask, _ status: WaitStatus?) {

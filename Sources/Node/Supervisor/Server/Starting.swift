@@ -6,6 +6,7 @@ extension SupervisorServer {
   /// - Parameter files: detached mounts, for those of the sandbox that are handed over; then an attached task's streams.
   func start(_ spec: TaskSpec, files: [OpenFile], for client: ClientConnection, request: UInt64) {
     do throws(SupervisorError) {
+      if isShuttingDown { throw SupervisorError(.system, "no task can start while systemd stops \(cgroupName)") }
       guard !spec.isAttached || (files.count >= 3 && spec.logs == nil) else {
         throw SupervisorError(.invalidRequest, "an attached task needs three descriptors for its streams, and no logs")
       }

@@ -46,6 +46,8 @@ final class SupervisedTask {
   var usageFiles: UsageFiles?
   /// Somebody asked to kill it: repeated until the cgroup is empty.
   var isKillAsked = false
+  /// When the supervisor's shutdown signalled it (CLOCK_MONOTONIC).
+  var interruptedAt: Int64?
 
   init(record: TaskRecord, directory: TaskDirectory, phase: Phase) {
     self.record = record

@@ -45,6 +45,8 @@ final class SupervisorServer {
   var tasks: [String: SupervisedTask] = [:]
   var clients: [UInt64: ClientConnection] = [:]
   var isStopping = false
+  /// systemd is stopping the scope; see ScopeShutdown.swift.
+  var isShuttingDown: Bool = false
   var upgradeTo: String?
   /// Children that wait for a task, what kinds of them are wanted, most recent first, and when they are made.
   var spares: [Spare] = []
@@ -83,7 +85,7 @@ final class SupervisorServer {
     self.lock = OpenFile(lock)
     let queue = try EventQueue()
     // SIGHUP too: the session that started us may end.
-    let signals = try SignalQueue([1, 2, 15])
+    let signals = try SignalQueue([1, 2, 15, SystemdScope.stopSignal])
     initProgram = OpenFile(try FileDescriptor.inTaskInit())
     null = OpenFile(try FileDescriptor.open("/dev/null", [.readWrite]))
     mountTable = OpenFile(try FileDescriptor.open("/proc/self/mountinfo"))
@@ -133,6 +135,7 @@ final class SupervisorServer {
         for task in tasks.values { progress(task) }
         makeSpares()
         removeStrayGroups()
+        if isShuttingDown { continueShutdown() }
       }
       if let releaseAt, Clock.monotonicNanoseconds >= releaseAt { releaseEndedTasks() }
       if let idleUntil, Clock.monotonicNanoseconds >= idleUntil { endUnlessNeeded() }
@@ -171,6 +174,10 @@ final class SupervisorServer {
     // A signalfd read fails only when it is closed.
     while let signal = try? signals.next() {
       if signal == 15 || signal == 2 { isStopping = true }
+      if signal == SystemdScope.stopSignal, CgroupPath.isScope(cgroupName) {
+        isShuttingDown = true
+        wake(inMilliseconds: 0)
+      }
     }
   }
 

@@ -16,12 +16,14 @@ extension TaskSpec: WireValue {
     for name in secretVariables { w.field(4, name) }
     if isAttached { w.field(5, true) }
     if let terminal { w.field(6, terminal) }
+    if let stop { w.field(7, stop) }
   }
   init(from r: WireReader) throws(WireError) {
     self.init(id: try r.string(1), sandbox: try r.value(2), logs: try r.optionalValue(3))
     secretVariables = try r.strings(4)
     isAttached = try r.bool(5)
     terminal = try r.optionalValue(6)
+    stop = try r.optionalValue(7)
   }
 }
 
