@@ -71,6 +71,9 @@ public struct SupervisedTasks: Sendable {
         maxFileBytes: UInt64(clamping: task.logs.maxFileBytes))
     var spec = TaskSpec(id: task.attemptID.description, sandbox: sandbox, logs: logs)
     spec.secretVariables = task.secretVariables
+    spec.stop = StopPolicy(
+      signal: task.killSignal, timeoutNanoseconds: task.killTimeout.count, group: task.allocationID.description,
+      rank: UInt32(clamping: task.stopRank))
     (spec.isAttached, spec.terminal) = (task.streams != nil, task.streams?.terminal)
     let secrets = task.directories.secretsMount.flatMap { $0.hostPath == nil ? $0 : nil }
     do throws(SystemError) {

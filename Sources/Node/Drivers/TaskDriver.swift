@@ -208,6 +208,12 @@ public struct TaskStart: Sendable {
   public var gpuDriver: NVIDIADriver?
   /// The names of variables that may hold secrets, which the driver must not write to a disk.
   public var secretVariables: [String] = []
+  /// What stops it if the host shuts down while no agent runs; nil for the driver's default.
+  public var killSignal: Int32?
+  /// How long it then has to exit.
+  public var killTimeout: Nanoseconds = .seconds(5)
+  /// It is then stopped after its allocation's tasks of a lower rank.
+  public var stopRank: Int = 0
   /// Set for an external driver.
   public var details: TaskDetails?
   /// Set for an attached task, which only a `SupervisedDriver` gets.

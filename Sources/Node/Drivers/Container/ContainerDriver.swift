@@ -151,11 +151,13 @@ public struct ContainerDriver: SupervisedDriver {
       [settings] () throws(DriverError) in
       try Self.makeSandbox(task, config, settings, image)
     }
+    let stopSignal: Int32 = ContainerSandbox.signal(image.configuration.stopSignal, named: SignalNames.number) ?? 15
     var request: TaskStart = task
+    request.killSignal = task.killSignal ?? stopSignal
     if !settings.collectsLogs { request.logs.disabled = true }
     var handle: TaskHandle = try await tasks.start(
       request, sandbox: made.sandbox, notes: made.notes, volumes: made.volumes)
-    handle.stopSignal = Int(ContainerSandbox.signal(image.configuration.stopSignal, named: SignalNames.number) ?? 15)
+    handle.stopSignal = Int(stopSignal)
     handle.state = ["image": image.id.description]
     return handle
   }
