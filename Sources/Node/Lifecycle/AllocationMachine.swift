@@ -27,6 +27,8 @@ package struct AllocationMachine: Sendable {
     case task(String, TaskMachine.Input)
     /// The servers, or this node, want the allocation ended.
     case stop
+    /// Stop the tasks until the next boot.
+    case hostShutdown
     /// Restart running tasks; all that ended as well with `all`.
     case restart(tasks: [String], all: Bool, reason: String)
     case signal(tasks: [String], String, reason: String)
@@ -66,6 +68,10 @@ package struct AllocationMachine: Sendable {
   package var ranOutOfTime: Bool = false
   /// It is only being prepared. If it ends like that, none of its tasks runs, not even a poststop task.
   package var isStandby: Bool = false
+  /// The host shuts down. It is not stored: the next agent runs after the boot.
+  private(set) var isHostStopping: Bool = false
+  /// Whether the shutdown has interrupted a task, which has waited for the group's `shutdown_delay`.
+  private var hasInterrupted: Bool = false
 
   package init() {}
 
@@ -81,6 +87,11 @@ package struct AllocationMachine: Sendable {
     case .begin: isReady = true
     case .task(let name, let input): tell(name, input, now, random, &effects)
     case .stop: stopAsked = true
+    case .hostShutdown:
+      isHostStopping = true
+      for name in order {
+        for effect in members[name]?.machine.beginHostShutdown(now) ?? [] { effects.append(.task(name, effect)) }
+      }
     case .restart(let tasks, let all, let reason):
       for name in tasks {
         guard let machine = members[name]?.machine, all || !machine.isDead, !stopAsked, !ranOutOfTime else { continue }
@@ -126,8 +137,19 @@ package struct AllocationMachine: Sendable {
     while effects.count != before || endingMoved {
       before = effects.count
       endingMoved = false
-      endWhatMustEnd(now, random, &effects)
+      // An interrupted task that fails must not end its siblings out of order.
+      let isInterrupting: Bool = isHostStopping && mayHaveProcesses
+      if stopAsked || !isInterrupting { endWhatMustEnd(now, random, &effects) }
+      if isInterrupting { interruptTasks(now, random, &effects) }
       beginWhatMayBegin(now, random, &effects)
+    }
+  }
+
+  private mutating func interruptTasks(_ now: Moment, _ random: UInt64, _ effects: inout [Effect]) {
+    let waitsForGroup: Bool = !hasInterrupted
+    for name in tasksToInterrupt {
+      tell(name, .interrupt(waitsForGroup: waitsForGroup), now, random, &effects)
+      hasInterrupted = true
     }
   }
 
@@ -185,7 +207,7 @@ package struct AllocationMachine: Sendable {
   private var isReady = false
 
   private mutating func beginWhatMayBegin(_ now: Moment, _ random: UInt64, _ effects: inout [Effect]) {
-    guard isReady || stopAsked, !isStandby else { return }
+    guard isReady || stopAsked, !isStandby, !isHostStopping else { return }
     for name in order {
       guard let member = members[name], member.machine.phase == .waiting, mayBegin(member.stage) else { continue }
       tell(name, .mayStart, now, random, &effects)
@@ -213,14 +235,14 @@ package struct AllocationMachine: Sendable {
   /// is empty, while that holds for any of its main tasks.
   package func serves(_ task: String) -> Bool {
     if !task.isEmpty { return members[task]?.machine.phase == .running }
-    return !stopAsked && members.values.contains { $0.stage == .main && $0.machine.phase == .running }
+    return !isLeaving && members.values.contains { $0.stage == .main && $0.machine.phase == .running }
   }
 
   /// Whether a service of the group is to be found: from when what serves it first runs until that has ended or is to
   /// end. It stays while tasks start again: templates that name it would change, and start tasks again in their turn.
   /// - Parameter task: the one that serves it; empty for any main task.
   package func offers(_ task: String) -> Bool {
-    !stopAsked
+    !isLeaving
       && members.contains { name, member in
         (task.isEmpty ? member.stage == .main : name == task) && !member.machine.state.startedAt.isZero
           && !member.machine.isDead && !member.machine.killAsked && !member.machine.schedule.isPaused
@@ -262,7 +284,7 @@ package struct AllocationMachine: Sendable {
   }
 
   private mutating func watchHealth(_ now: Moment, _ effects: inout [Effect]) {
-    guard var watch = health, watch.verdict == nil, !stopAsked else { return }
+    guard var watch = health, watch.verdict == nil, !isLeaving else { return }
     let finding = watch.look(at: watchedTasks, checksPass: checksPass, now: now)
     switch finding {
     case .wait(let again): if let again { effects.append(.setTimer(.minimumHealthyTime, after: again)) }

@@ -47,7 +47,7 @@ extension TaskMachine {
         exit.usage.wasHostShortOfMemory ? .hostMemory : .memoryLimit
       } else if isAtFault {
         .failed
-      } else if wasAsked {
+      } else if wasAsked || isHostStopping {
         .stopped
       } else if !exit.isKnown {
         .unknown
@@ -55,12 +55,13 @@ extension TaskMachine {
         exit.isSuccess ? .succeeded : .failed
       }
     run.outcome = outcome.rawValue
-    if run.message.isEmpty, isAtFault || wasAsked { run.message = reasonForKill }
+    if run.message.isEmpty, isAtFault || wasAsked || isHostStopping { run.message = reasonForKill }
     return run
   }
 
   /// The event of this run that says why it was ended; failing that, its last one.
   private var reasonForKill: String {
+    if isHostStopping, !killAsked { return TaskEvent.hostShutdownReason }
     let causes: [TaskEventType] = [.restartSignaled, .diskExceeded, .siblingFailed, .leaderDead, .mainTasksDead]
     let sinceStart = state.events.filter {
       $0.time >= state.startedAt.nanoseconds && ($0.type != .diskExceeded || $0.details["fails_task"] != nil)

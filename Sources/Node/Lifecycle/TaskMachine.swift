@@ -57,6 +57,8 @@ package struct TaskMachine: Sendable {
     case schedule(ScheduleState)
     /// A check of its service says that it is ill: it starts again as if it had failed, so the restart policy decides.
     case unhealthy(reason: String, checkOutput: String = "")
+    /// The host shuts down, and it is this task's turn to stop.
+    case interrupt(waitsForGroup: Bool)
     /// The agent came back and the driver says what became of the task's latest attempt; 0 when it knows of none.
     case recovered(RecoveredTask, attempt: Int)
   }
@@ -95,6 +97,8 @@ package struct TaskMachine: Sendable {
   var awaitsGroupDelay: Bool = false
   /// It is being stopped because it was paused; its exit does not count against the restart policy.
   var isPausing: Bool = false
+  /// The host shuts down: the task does not start again, and its exit is no result.
+  var isHostStopping: Bool = false
   /// It tries changed templates that can be reverted: after a failure it starts again at once, outside of the restart policy.
   package var isOnTrial: Bool = false
   /// Counts the runs and starts that have failed under this agent.
@@ -174,6 +178,9 @@ package struct TaskMachine: Sendable {
       }
       emit(event)
       return beginKilling(now)
+    case .interrupt(let waitsForGroup):
+      guard phase == .running else { return [] }
+      return waitsForGroup ? beginKilling(now) : beginOwnDelay(now)
     case .recovered(let found, let attempt):
       return recovered(found, attempt: attempt, now, random)
     }
@@ -204,6 +211,7 @@ package struct TaskMachine: Sendable {
     isPausing = false
     if killAsked { return die(failed: killFails, now) }
     if schedule.isPaused { return pause() }
+    if isHostStopping { return waitForBoot() }
     phase = .settingUp
     if attempt == 0 { emit(.settingUp(at: now.wall)) }
     return [.setUp]
@@ -263,7 +271,11 @@ package struct TaskMachine: Sendable {
       state.state = .pending
       return effects + beginSetUp(now)
     }
-    let exitedWell = exit.isSuccess && !isUnhealthy
+    if isHostStopping, !tracker.successEnds {
+      return effects + goAgain(after: .zero, reason: TaskEvent.hostShutdownReason, now)
+    }
+    // Many programs exit with 0 on their kill signal, with their work half done.
+    let exitedWell = exit.isSuccess && !isUnhealthy && !isHostStopping
     if !(exitedWell && tracker.successEnds), let again = failed(now) { return effects + again }
     return effects + decide(tracker.taskEnded(exitedWell: exitedWell, now: now.steady, jitter: random), now)
   }

@@ -86,6 +86,86 @@ private struct Rig {
   }
 }
 
+@Suite struct HostShutdownTests {
+  /// The same allocation under the agent of the next boot.
+  private func rebooted(_ rig: Rig, as fresh: Rig) throws -> Rig {
+    var next: Rig = fresh
+    for (name, member) in rig.machine.members {
+      var task: TaskMachine = try #require(next.machine.members[name]?.machine)
+      TaskLocalState(member.machine).restore(&task, state: member.machine.state)
+      next.machine.members[name]?.machine = task
+    }
+    for name in next.machine.order { next.handle(.task(name, .recovered(.unknown, attempt: 0))) }
+    next.handle(.begin)
+    return next
+  }
+
+  @Test func aServiceStopsInOrderAndReturnsWithoutRestartAttempts() throws {
+    var rig = Rig()
+    rig.add("logs", .prestartSidecar, attempts: 0)
+    rig.add("worker", attempts: 0)
+    rig.add("web", leader: true, attempts: 0)
+    rig.add("clean", .poststop)
+    for name in rig.machine.order { rig.machine.members[name]?.machine.settings.groupShutdownDelay = .seconds(9) }
+    let fresh: Rig = rig
+    rig.handle(.begin)
+    for name in ["logs", "worker", "web"] { rig.run(name) }
+    #expect(rig.machine.offers(""))
+
+    rig.handle(.hostShutdown)
+    #expect(!rig.machine.offers("") && rig.phase("web") == .shutdownDelay)
+    rig.handle(.timer(.task("web", .shutdownDelay)))
+    for name in ["web", "worker", "logs"] {
+      #expect(rig.machine.order.filter { rig.effects.contains(.task($0, .signal("SIGINT"))) } == [name])
+      rig.exit(name, 0)
+      #expect(!rig.effects.contains(.task(name, .setUp)))
+    }
+    #expect(!rig.machine.mayHaveProcesses && rig.machine.status.status == .running)
+
+    rig = try rebooted(rig, as: fresh)
+    #expect(rig.machine.order.map(rig.phase) == [.settingUp, .settingUp, .settingUp, .waiting])
+  }
+
+  @Test(arguments: [0, 1]) func interruptedWorkIsNotComplete(attempts: Int) {
+    var rig = Rig()
+    rig.add("work", batch: true, attempts: attempts)
+    rig.handle(.begin)
+    rig.run("work")
+    rig.handle(.hostShutdown)
+
+    let exit: AllocationMachine.Input = .task("work", .exited(TaskOutcome(code: 0, time: rig.now.wall)))
+    #expect(rig.machine.runs(endedBy: exit, now: rig.now.wall).map(\.outcome) == ["stopped"])
+    rig.handle(exit)
+    rig.handle(.timer(.task("work", .restart)))
+    #expect(rig.phase("work") == (attempts == 0 ? .dead : .backingOff))
+    #expect(rig.machine.status.status == (attempts == 0 ? .failed : .running))
+  }
+
+  @Test(arguments: [false, true]) func aTaskThatIsStartingDoesNotStayRunning(isSetUp: Bool) {
+    var rig = Rig()
+    rig.add("web")
+    rig.handle(.begin)
+    if isSetUp { rig.handle(.task("web", .setUp)) }
+    rig.handle(.hostShutdown)
+    rig.run("web")
+    #expect(rig.phase("web") == (isSetUp ? .killing : .backingOff))
+  }
+
+  @Test func aStoppedAllocationRunsItsPoststopTaskAfterTheBoot() throws {
+    var rig = Rig()
+    rig.add("web")
+    rig.add("clean", .poststop)
+    let fresh: Rig = rig
+    rig.handle(.begin)
+    rig.run("web")
+    rig.handle(.stop)
+    rig.handle(.hostShutdown)
+    rig.exit("web", 0)
+    #expect(rig.machine.order.map(rig.phase) == [.dead, .waiting])
+    #expect(try rebooted(rig, as: fresh).phase("clean") == .settingUp)
+  }
+}
+
 @Suite struct PauseTests {
   @Test func aPausedTaskStopsAndResumesWithoutUsingARestart() {
     var rig = Rig()
