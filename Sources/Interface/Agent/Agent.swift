@@ -361,12 +361,14 @@ final class Agent: Sendable {
   /// server, whose acknowledged writes are on disk.
   /// - Parameter leaving: has the client's node drained where the configuration says so, and says goodbye to the other
   ///   servers, to whom this one else has failed.
-  func stop(leaving: Bool = false) async {
+  /// - Parameter withHost: the host shuts down, so the tasks are stopped too.
+  func stop(leaving: Bool = false, withHost: Bool = false) async {
     let running = parts.withLock { $0 }
     for task in running.joining { task.cancel() }
     await running.autoscaler?.stop()
     // All parts are needed for that, and users may look on.
     if leaving { await running.client?.leave() }
+    if withHost { await running.client?.stopTasksForHostShutdown() }
     await running.consul?.stop()
     await running.server?.operations.handOver()
     if leaving { await running.membership?.leave() }
@@ -381,6 +383,11 @@ final class Agent: Sendable {
     await running.clientStore?.close()
     parts.withLock { $0 = Parts() }
     directory.withLock { $0 = nil }
+  }
+
+  /// Whether this agent has a client whose host shuts down.
+  var isHostShuttingDown: Bool {
+    get async { await parts.withLock { $0.client }?.isHostShuttingDown ?? false }
   }
 
   /// Whether the configuration asks for a goodbye on this signal.

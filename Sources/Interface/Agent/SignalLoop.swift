@@ -124,9 +124,11 @@ final class SignalLoop: Sendable {
       state.watchdog?.cancel()
     }
     manager.stopping()
-    // A drain has a deadline of its own, which may be far beyond systemd's.
-    let timeoutExtender: Task<Void, Never>? = leaving ? Task { [manager] in await manager.extendStopTimeout() } : nil
-    await agent.stop(leaving: leaving)
+    let withHost: Bool = await agent.isHostShuttingDown
+    // A drain and the tasks have deadlines of their own, which may be far beyond systemd's.
+    let timeoutExtender: Task<Void, Never>? =
+      leaving || withHost ? Task { [manager] in await manager.extendStopTimeout() } : nil
+    await agent.stop(leaving: leaving, withHost: withHost)
     timeoutExtender?.cancel()
     exit(with: status)
   }

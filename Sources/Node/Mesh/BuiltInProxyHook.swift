@@ -99,8 +99,8 @@ package final class BuiltInProxyHook: TaskHook {
   }
 
   package func tasksChanged(in context: isolated any HookContext) {
-    guard fed != nil, isLeaving != context.machine.stopAsked else { return }
-    isLeaving = context.machine.stopAsked
+    guard fed != nil, isLeaving != context.machine.isLeaving else { return }
+    isLeaving = context.machine.isLeaving
     flush(context)
   }
 
@@ -115,7 +115,7 @@ package final class BuiltInProxyHook: TaskHook {
     else {
       throw ClientError(.invalid, "this node does not have the Consul cluster of service \"\(service.name)\"")
     }
-    (fed, isLeaving) = ((task.name, plan, source), context.machine.stopAsked)
+    (fed, isLeaving) = ((task.name, plan, source), context.machine.isLeaving)
     let (questions, name): (Set<Question>, String) = (ProxyKnowledge.questions(of: plan), task.name)
     for question in queries.keys where !questions.contains(question) {
       queries.removeValue(forKey: question)?.cancel()

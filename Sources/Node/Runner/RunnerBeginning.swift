@@ -136,7 +136,7 @@ extension AllocationRunner {
     lastReport = nil
     if machine.isStandby { return standBy() }
     adopt(found)
-    let hasBegun = !found.isEmpty || stored.states.values.contains { $0.state != .pending }
+    let hasBegun = !found.isEmpty || stored.states.values.contains { $0.state != .pending || !$0.startedAt.isZero }
     let waitsForOthers = !hasBegun && (previous != nil || !awaited.isEmpty || bringsData)
     let isGone = found.values.allSatisfy(\.hasEnded) && !machine.finished && !machine.stopAsked && mayRunElsewhere
     guard isGone || waitsForOthers else { return goOn(stored.local, besides: found) }

@@ -69,6 +69,7 @@ extension AllocationRunner {
     if let problem = environment.interpolation.budget.problem {
       return handle(.task(name, .setUpFailed(.setupFailure(problem, at: Moment.now.wall))))
     }
+    addStopSettings(to: &request)
     addIDs(to: &request, task, isIsolated: driver.capabilities.isolation == .image)
     if driver.capabilities.isExternal { request.details = details(of: task) }
     if !task.secrets.isEmpty

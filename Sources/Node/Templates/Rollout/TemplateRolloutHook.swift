@@ -127,7 +127,7 @@ package final class TemplateRolloutHook: AllocationHook {
 
   /// It is called in the middle of the runner's steps, so whatever touches a task is left to `act`.
   private func advance(restart: TemplateTurn.Restart? = nil, in context: isolated any HookContext) {
-    guard !kept.values.isEmpty, !context.machine.stopAsked, !context.isDestroyed else { return tasksOnTrial = [] }
+    guard !kept.values.isEmpty, !context.machine.isLeaving, !context.isDestroyed else { return tasksOnTrial = [] }
     let (now, reported): (Moment, TemplateStatus) = (.now, kept.turn.status)
     var wait: Nanoseconds = min(judgeHealth(now, in: context) ?? .seconds(1), .seconds(1))
     if context.machine.finished { return }
