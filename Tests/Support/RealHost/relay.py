@@ -1,0 +1,127 @@
+"""relay.py SERAI [--all]: tasks on the bridge resolve names as the host's glibc does, also under a network policy.
+
+--all adds musl, Go, Java and nginx as clients, and waits for addresses to expire. It takes four minutes.
+"""
+import http.server
+import itertools
+import socketserver
+import sys
+import time
+
+from host import HERE, booted_host, shell, task, until
+from name_server import BEHAVIOURS, NameServer, background
+
+ALL = "--all" in sys.argv
+ANSWERS = ("10.88.0.51", "10.88.0.52", "10.88.0.53")
+CLIENT = """
+    network { mode = "bridge" }
+    service { name = "own" }
+    volume "shared" {
+      type = "host"
+      source = "shared"
+    }
+""" + task("t", "sleep 900", 'resources { memory = 1000 }\nvolume_mount {\nvolume = "shared"\ndestination = "/shared"\n}')
+
+
+class OwnAddress(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n" + self.connection.getsockname()[0].encode())
+
+
+def use_servers(*addresses):
+    # They are on loopback, so a task has no server but the relay.
+    (host.folder / "resolv.conf").write_text("".join(f"nameserver {a}\n" for a in addresses) + "options timeout:3\n")
+
+
+def in_task(script):
+    return host.serai("alloc", "exec", "-i=false", client, "/bin/sh", "-c", script).strip()
+
+
+def table(output):
+    return dict(line.split() for line in output.splitlines())
+
+
+def resolve(names, program="/shared/glibc"):
+    return table(in_task(f"{program} {' '.join(names)}"))
+
+
+def fetch(name):
+    return in_task(f"curl --silent --max-time 20 http://{name}:8000 || true")
+
+
+def compare_with_host():
+    pairs = [pair for pair in itertools.product(BEHAVIOURS, repeat=2) if ALL or pair[1] != "silent"]
+    names = [f"{first}.{second}.test." for first, second in pairs]
+    expected = table(host.inside(f"{shared}/glibc {' '.join(names)}"))
+    assert set(expected.values()) == {*ANSWERS[:2], "none"}, expected
+
+    programs = ["/shared/glibc"]
+    if ALL:
+        shell(f"cd {HERE}/clients; musl-gcc -static -o {shared}/musl resolve.c; javac -d {shared} Resolve.java")
+        shell(f"cd {HERE}/clients; CGO_ENABLED=0 go build -o {shared}/go resolve.go; cp nginx.sh {shared}")
+        programs += ["/shared/musl", "/shared/go", "java -cp /shared Resolve", "sh /shared/nginx.sh"]
+
+    for program in programs:
+        # musl before 1.2.4 has no TCP.
+        asked = [name for name in names if "musl" not in program or "truncated" not in name]
+        found = resolve(asked, program)
+        differences = {name: (expected[name], found[name]) for name in asked if found[name] != expected[name]}
+        assert not differences, f"on the host, and for {program}: {differences}"
+
+
+def check_burst():
+    names = [f"{behaviour}.unknown.n{number}.test." for behaviour in ("slow", "truncated") for number in range(150)]
+    assert resolve(names) == dict.fromkeys(names, ANSWERS[0])
+
+
+def check_policy(server):
+    policy = 'name = "default"\nnetwork_policy {\ndefault = "deny"\negress = ["alias.shop.test:8000"]\n}'
+    host.serai("namespace", "apply", "-", text=policy)
+    until("the policy holds", lambda: not fetch(server.answer))
+    assert not fetch("edge.cdn.test")
+    assert fetch("alias.shop.test") == server.answer
+
+    server.answer = ANSWERS[1]
+    assert fetch("edge.cdn.test") == server.answer
+    assert not fetch("other.cdn.test")
+    if not ALL:
+        return
+
+    # Longer than any answer lives.
+    time.sleep(5)
+    host.inside("systemctl stop serai")
+    time.sleep(65)
+    host.inside("systemctl start serai")
+    time.sleep(5)
+    until("the address that the name has lost is closed", lambda: not fetch(ANSWERS[2]))
+    assert fetch(server.answer) == server.answer
+
+
+def check_own_service_without_servers():
+    until("the node knows its instances", lambda: b"own" in (host.folder / "serai/client/dns-catalog").read_bytes())
+    host.inside("systemctl stop server")
+    assert shell("dig +short @127.0.0.1 -p 8600 own.service.consul").startswith("10.88.0.")
+
+
+with booted_host() as host:
+    shared = host.folder / "shared"
+    shell(f"cc -pthread -o {shared}/glibc {HERE}/clients/resolve.c")
+    for address in ANSWERS:
+        shell(f"ip address add {address}/32 dev lo")
+    background(socketserver.ThreadingTCPServer(("", 8000), OwnAddress).serve_forever)
+
+    NameServer("127.0.0.51", 0, ANSWERS[0])
+    NameServer("127.0.0.52", 1, ANSWERS[1])
+    use_servers("127.0.0.51", "127.0.0.52")
+    client = host.run("client", CLIENT)
+    until("the client runs", lambda: host.status(client) == "running")
+    compare_with_host()
+    check_burst()
+
+    # Nothing listens on the first address.
+    successor = NameServer("127.0.0.53", 0, ANSWERS[2])
+    use_servers("127.0.0.59", "127.0.0.53")
+    until("the task uses the host's new server", lambda: fetch("good.good.test") == successor.answer)
+
+    check_policy(successor)
+    check_own_service_without_servers()
