@@ -12,6 +12,8 @@ License: Apache-2.0
 AutoReqProv: no
 Requires: ca-certificates, iptables, tzdata, %{serai_libraries}
 Recommends: git-core
+# RHEL 10 has the kernel modules behind iptables in this package, and its cloud images lack it.
+Recommends: (kernel-modules-extra if kernel-core >= 6.12)
 
 %description
 Serai schedules services, batch jobs and containers on a cluster of Linux
@@ -40,6 +42,7 @@ if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then systemctl daemon-reload || t
 %defattr(-, root, root)
 /usr/bin/serai
 /usr/lib/serai
+/usr/libexec/serai
 /usr/lib/systemd/system/serai.service
 /usr/share/bash-completion/completions/serai
 /usr/share/zsh/site-functions/_serai

@@ -23,6 +23,8 @@ esac
 root=${DESTDIR:-}
 programs="serai serai-supervisor serai-cni serai-device-nvidia serai-proxy"
 plugins="bridge firewall host-local loopback portmap"
+# SELinux gives programs in libexec the type bin_t, which systemd starts unconfined. In lib they would be lib_t.
+libexec=$root$PREFIX/libexec/serai
 lib=$root$PREFIX/lib/serai
 link=$root$PREFIX/bin/serai
 unit=$root$UNITDIR/serai.service
@@ -34,7 +36,7 @@ zsh_completion=$root${ZSHDIR:-$PREFIX/share/zsh/site-functions}/_serai
 
 if [ "${1:-}" = --uninstall ]; then
   rm -f "$link" "$unit" "$manual" "$bash_completion" "$zsh_completion"
-  rm -rf "$lib"
+  rm -rf "$lib" "$libexec"
   echo "Removed Serai from $root$PREFIX. $CONFDIR and $DATADIR are kept."
   exit
 fi
@@ -53,14 +55,20 @@ write() {
   sed "s|@BINDIR@|$PREFIX/bin|; s|@CONFDIR@|$CONFDIR|; s|@DATADIR@|$DATADIR|" >"$1"
 }
 
-mkdir -p "$lib/cni" "$(dirname "$link")"
+mkdir -p "$libexec" "$lib/cni" "$(dirname "$link")"
 for program in $programs; do
   # Renamed into place: a running agent may start any of them at any time.
-  install -m 755 "$from/$program" "$lib/.$program.new"
-  mv -f "$lib/.$program.new" "$lib/$program"
+  install -m 755 "$from/$program" "$libexec/.$program.new"
+  mv -f "$libexec/.$program.new" "$libexec/$program"
+  # Earlier releases had the programs here. Their running agents, and users' units, still use these paths.
+  ln -sfn "../../libexec/serai/$program" "$lib/$program"
 done
-ln -sfn ../lib/serai/serai "$link"
+ln -sfn ../libexec/serai/serai "$link"
 for plugin in $plugins; do ln -sfn ../serai-cni "$lib/cni/$plugin"; done
+# A new file inherits its directory's type, whatever the policy says about its path.
+if [ -z "$root" ] && [ -e /sys/fs/selinux/enforce ]; then
+  chcon -R -t bin_t "$libexec" || echo "Could not label $libexec as bin_t: systemd may refuse to start Serai." >&2
+fi
 
 write "$unit" <"$here/serai.service"
 # Any file in the directory is part of the configuration, so nothing is added to one that has some.

@@ -105,7 +105,8 @@ extension NetworkManager {
         where error.code == CNIError.Code.inputOutput.rawValue
       {
         let modules = "xt_nat xt_MASQUERADE xt_addrtype xt_comment xt_conntrack xt_mark xt_multiport"
-        throw CNIError(.unavailable, "\(error): run `modprobe -a \(modules)`")
+        throw CNIError(
+          .unavailable, "\(error): run `modprobe -a \(modules)` (on RHEL 10, install kernel-modules-extra)")
       }
     }
   }

@@ -29,7 +29,9 @@ enum SecurityModuleChecks {
       return Finding(
         .warning, "selinux",
         "SELinux is enforcing, and serai has the type \(type): systemd will not start it unconfined",
-        fix: "install it in /usr/bin or /usr/local/bin, and run `restorecon` on it")
+        fix:
+          "install it from a package or with install.sh, or put the programs in /usr/local/bin and run `restorecon` on them"
+      )
     }
     return Finding(
       .warning, "selinux",
