@@ -78,7 +78,7 @@ before_reboot() {
   dpkg --install second.deb
   [ "$(property serai MainPID)" != "$agent" ]
   unchanged
-  [ "$(stat --dereference --format %i "/proc/$(supervisor)/exe")" = "$(stat --format %i /usr/lib/serai/serai-supervisor)" ]
+  [ "$(stat --dereference --format %i "/proc/$(supervisor)/exe")" = "$(stat --format %i /usr/libexec/serai/serai-supervisor)" ]
 
   step "kill the supervisor"
   local old
