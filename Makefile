@@ -217,10 +217,10 @@ include Tests/Isolation/V2/v2.mk
 include debian/build/release.mk
 include debian/build/arm64.mk
 include debian/packaging.mk
-include Tests/Install/install.mk
+include Tests/Hosts/Install/install.mk
 include Tests/Hosts/hosts.mk
-include Tests/Packages/packages.mk
-include Tests/Cloud/cloud.mk
+include Tests/Hosts/Packages/packages.mk
+include Tests/Hosts/Cloud/cloud.mk
 include Tests/Support/consul.mk
 include Tests/Support/discovery.mk
 include Tests/Support/mesh.mk

@@ -11,8 +11,8 @@ $(BUILD)/terraform/bin/terraform:
 
 test-terraform: deb $(TERRAFORM) $(MOTO) ## apply docs/examples/terraform-aws on moto, and boot a server and a client from its user data; as root
 	@$(MAKE) --no-print-directory setup PACKAGES='qemu-system-x86 mmdebstrap e2fsprogs openssh-client'
-	Tests/Cloud/make-root.sh $(DEB) $(BUILD)/guest/cloud-root
-	unshare --net Tests/Cloud/deploy.py --terraform $(TERRAFORM) --plugins $(TERRAFORM_PLUGINS) --package $(DEB) \
+	Tests/Hosts/Cloud/make-root.sh $(DEB) $(BUILD)/guest/cloud-root
+	unshare --net Tests/Hosts/Cloud/deploy.py --terraform $(TERRAFORM) --plugins $(TERRAFORM_PLUGINS) --package $(DEB) \
 	  --root $(BUILD)/guest/cloud-root --accel $(GUEST_ACCEL) --logs $(BUILD)/guest
 
 test-far: setup ## a client behind 150 ms of delay each way and 1 % loss, for FAR_SECONDS; as root

@@ -97,7 +97,7 @@ class Deployment:
 
     def __init__(self, options, work):
         self.program, self.folder = options.terraform, work / "example"
-        shutil.copytree(HERE.parent.parent / "docs/examples/terraform-aws", self.folder)
+        shutil.copytree(HERE.parents[2] / "docs/examples/terraform-aws", self.folder)
         run("dpkg-deb", "--extract", options.package, work / "package")
         self.serai = work / "package/usr/lib/serai/serai"
         certificates = self.folder / "certificates"

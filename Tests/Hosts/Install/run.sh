@@ -5,7 +5,7 @@ set -eu
 package=$1 root=$2 folder=$3
 shift 3
 here=$(dirname "$0")
-guests=$here/../Support/QemuGuest
+guests=$here/../../Support/QemuGuest
 mkdir -p "$folder"
 work=$(mktemp -d "$folder/work.XXXXXX")
 trap 'rm -rf "$work"' EXIT

@@ -6,7 +6,7 @@ set -euo pipefail
 packages=$1 folder=$2
 shift 2
 here=$(dirname "$0")
-guests=$here/../Support/QemuGuest
+guests=$here/../../Support/QemuGuest
 
 # visit HOST, in a subshell.
 visit() {
@@ -38,7 +38,7 @@ visit() {
   cp "$here"/guest/*.py "$files/"
   "$guests/libraries.sh" "$package" "$files"
   javac --release 17 -d "$files/root/usr/share/tour" "$here/guest/Hello.java"
-  [ "$1" != 5.15 ] || cc -O2 -o "$files/root/usr/share/tour/older-kernel" "$here/../Support/OlderKernel/older-kernel.c"
+  [ "$1" != 5.15 ] || cc -O2 -o "$files/root/usr/share/tour/older-kernel" "$here/../../Support/OlderKernel/older-kernel.c"
   printf '#!/bin/sh\npython3 -u main.py %s\n' "$cgroups $parts${GUEST_SHELL:+ & exec bash}" >"$files/guest.sh"
   chmod +x "$files/guest.sh"
   [ -n "${GUEST_SHELL:-}" ] || exec </dev/null

@@ -13,7 +13,7 @@ root=$work/root machine=$(uname -m)
 begin() {
   echo "== $1"
   rm -rf "$root" && cp -a "$old_host" "$root"
-  cp "$here/../Support/run-example.sh" "$root/"
+  cp "$here/../../Support/run-example.sh" "$root/"
 }
 
 # Runs a command on the old host. Its mounts, its network and all its processes end with it.
