@@ -13,10 +13,9 @@ VERSION ?= $(RELEASE_VERSION)$(shell TZ=UTC $(GIT) log -1 --date=format-local:%Y
 DEB = $(PACKAGE_FOLDER)/serai_$(VERSION)_$(ARCH).deb
 TARBALL = serai-$(VERSION)-linux-$(MACHINE)
 
-.PHONY: commit-header install uninstall package-files tarball deb deb-setup rpm dist check-floor
+.PHONY: commit-header package-files deb-setup check-floor
 
 # For `serai version`. The compiler does not notice a header that appears, so its one includer is touched too.
-setup: commit-header
 commit-header:
 	@line='#define SERAI_COMMIT "$(or $(COMMIT),unknown)"'; grep -sqxF "$$line" CShims/CCommit/commit.h || \
 	  { echo "$$line" >CShims/CCommit/commit.h && touch CShims/CCommit/serai_commit.c; }
@@ -41,8 +40,9 @@ tarball: package-files ## the programs with an install script, as .build/serai-*
 	rm -f $(PACKAGE_FOLDER)/serai-*-$(MACHINE).tar.gz
 	tar -C $(WORK) --owner=0 --group=0 --sort=name -czf $(PACKAGE_FOLDER)/$(TARBALL).tar.gz $(TARBALL)
 
-deb-setup:
-	@$(MAKE) --no-print-directory setup PACKAGES='debhelper dpkg-dev build-essential lintian'
+# debian/control asks for this flavour of libcurl.
+PACKAGES.deb := libcurl4-gnutls-dev pkg-config $(PACKAGES.build) debhelper dpkg-dev build-essential lintian
+deb-setup: packages-deb
 
 # dpkg-buildpackage works on a copy of debian/, so that the checkout stays clean and the changelog can name the commit.
 deb: deb-setup package-files ## the Debian package, as .build/serai_*.deb, checked by lintian; LINTIAN=true skips that
@@ -53,8 +53,8 @@ deb: deb-setup package-files ## the Debian package, as .build/serai_*.deb, check
 	mv $(WORK)/*.deb $(PACKAGE_FOLDER)/
 	$(or $(LINTIAN),lintian --allow-root --fail-on error --fail-on warning) $(DEB)
 
-rpm: package-files ## the package for RHEL and its relatives, as .build/serai-*.rpm
-	@$(MAKE) --no-print-directory setup PACKAGES=rpm
+PACKAGES.rpm := rpm
+rpm: packages-rpm package-files ## the package for RHEL and its relatives, as .build/serai-*.rpm
 	rm -f $(PACKAGE_FOLDER)/serai-*.$(MACHINE).rpm
 	needs=$$(debian/build/dependencies.sh rpm $(FILES)) && $(PACKAGE_ENVIRONMENT) rpmbuild --quiet -bb --target $(MACHINE)-linux \
 	  --define '_topdir $(WORK)/rpm' --define '_dbpath $(WORK)/rpm/database' --define 'serai_version $(VERSION)' \
