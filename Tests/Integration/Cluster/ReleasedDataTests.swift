@@ -5,19 +5,22 @@ import Linux
 import Testing
 
 /// Folders with what a release stored: `data.tar.gz`, the `agent.hcl` that it was made with, `check.py`, which verifies the
-/// contents through the API, and perhaps `state.snap` with its `variables.key`. `SERAI_RELEASED_DATA` names one of them, or
-/// their parent.
+/// contents through the API, and perhaps `state.snap` with its `variables.key`. `SERAI_RELEASED_DATA` adds more to those of
+/// the repository.
 private let releases: [String] = {
-  guard let path = getenv("SERAI_RELEASED_DATA").map({ String(cString: $0) }) else { return [] }
-  let folders = ((try? FileDescriptor.open(path, [.directory]).entries()) ?? []).filter { $0.kind == .directory }
-  return Files.exists("\(path)/check.py") || folders.isEmpty ? [path] : folders.map { "\(path)/\($0.name)" }.sorted()
+  let more: String? = getenv("SERAI_RELEASED_DATA").map { String(cString: $0) }
+  return samples(in: Programs.packageFolder + "/Tests/Support/Released") + (more.map(samples(in:)) ?? [])
 }()
 private let releasesWithSnapshot: [String] = releases.filter { Files.exists("\($0)/state.snap") }
 
-@Suite(
-  .enabled(if: isRoot, needsRoot),
-  .enabled(if: !releases.isEmpty, "set SERAI_RELEASED_DATA to a folder with the stored data of releases"),
-  .timeLimit(.minutes(10)))
+/// - Parameter path: a sample, or a folder of samples.
+private func samples(in path: String) -> [String] {
+  let folders = ((try? FileDescriptor.open(path, [.directory]).entries()) ?? []).filter { $0.kind == .directory }
+  if Files.exists("\(path)/data.tar.gz") || folders.isEmpty { return [path] }
+  return folders.map { "\(path)/\($0.name)" }.sorted()
+}
+
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(10)))
 struct ReleasedDataTests {
   private func check(_ agent: Agent, against release: String, _ flags: String...) async throws {
     let outcome = try await agent.scratch.run("/usr/bin/python3", ["\(release)/check.py", agent.address] + flags)
@@ -42,10 +45,8 @@ struct ReleasedDataTests {
         launcher = ["/usr/bin/unshare", "--mount"] + launcher
         script = "mkdir -p '\(place)'; mount --bind '\(scratch.folder)' '\(place)'; " + script
       }
-      // A retired mesh authority is dropped after one certificate lifetime. The longest keeps a sample whole for a year.
       let agent = try Agent(
-        scratch, .both, label: "fixture", serverSettings: #"mesh { certificate_ttl = "8760h" }"#,
-        dataFolder: dataFolder ?? "\(scratch.folder)/data",
+        scratch, .both, label: "fixture", dataFolder: dataFolder ?? "\(scratch.folder)/data",
         launcher: launcher + [script])
       try await agent.start()
       try await check(agent, against: release)
@@ -80,7 +81,7 @@ struct ReleasedDataTests {
     #expect(steadyTasks() == tasks)
   }
 
-  @Test(.enabled(if: !releasesWithSnapshot.isEmpty, "no release has a state.snap"), arguments: releasesWithSnapshot)
+  @Test(arguments: releasesWithSnapshot)
   func theSnapshotIsRestoredWhole(release: String) async throws {
     try await Scratch.with { scratch in
       let key = "\(scratch.folder)/variables.key"

@@ -1,0 +1,96 @@
+#!/usr/bin/env python3
+"""Checks that an agent has all that a release stored. Each sample's folder has a link to this script; see README.md."""
+
+import argparse
+import json
+import sys
+import time
+import urllib.request
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+MANAGEMENT_TOKEN: str = "00000000-0000-4000-8000-000000000001"
+JOB_TIME_LIMIT: int = 90
+
+
+class Agent:
+    """The HTTP API of the agent that has opened the sample."""
+
+    def __init__(self, address: str) -> None:
+        self.address: str = address
+        self.opener: urllib.request.OpenerDirector = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+    def call(self, path: str, body: Any = None) -> Any:
+        data = None if body is None else json.dumps(body).encode()
+        request = urllib.request.Request(self.address + path, data, {"X-Nomad-Token": MANAGEMENT_TOKEN})
+        with self.opener.open(request, timeout=60) as response:
+            return response.read().decode() if path.startswith("/v1/client/fs/") else json.load(response)
+
+
+def losses(expected: Any, actual: Any, place: str) -> Iterator[str]:
+    """What `actual` lacks. It may have more fields and more elements, in any order."""
+    match expected, actual:
+        case dict(), dict():
+            for name, value in expected.items():
+                yield from losses(value, actual.get(name), f"{place} {name}")
+        case list(), [_, *_]:
+            for index, element in enumerate(expected):
+                candidates = [list(losses(element, other, f"{place} {index}")) for other in actual]
+                yield from min(candidates, key=len)
+        case _ if expected != actual:
+            yield f"{place}: expected {expected!r:.200}, got {actual!r:.200}"
+
+
+def check_answers(agent: Agent, answers: dict[str, Any]) -> Iterator[str]:
+    for path, expected in answers.items():
+        try:
+            yield from losses(expected, agent.call(path), path)
+        except OSError as error:
+            yield f"{path}: {error}"
+
+
+def check_files(agent: Agent, script: str, completed: dict[str, int]) -> Iterator[str]:
+    """Runs a script in a copy of the job `writer`, which has the stored image and volumes. Queued jobs get their node too."""
+    (node,) = agent.call("/v1/nodes")
+    agent.call(f"/v1/node/{node['ID']}/eligibility", {"Eligibility": "eligible"})
+
+    reader = agent.call("/v1/job/writer") | {"ID": "reader", "Name": "reader"}
+    reader["TaskGroups"][0]["Tasks"][0]["Config"]["args"] = [script]
+    agent.call("/v1/jobs", {"Job": reader})
+
+    deadline = time.monotonic() + JOB_TIME_LIMIT
+    while True:
+        allocations = agent.call("/v1/allocations?task_states=false")
+        jobs = [each["JobID"].partition("/")[0] for each in allocations if each["ClientStatus"] == "complete"]
+        counts = {job: jobs.count(job) for job in completed}
+        if counts == completed or time.monotonic() > deadline:
+            break
+        time.sleep(0.1)
+    yield from losses(completed, counts, "complete allocations of")
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("address")
+    parser.add_argument("--restored", action="store_true", help="the state came from state.snap, without the client's files")
+    options = parser.parse_args()
+
+    # Not resolved: the link says which sample this is.
+    sample = Path(__file__).parent
+    answers = json.loads((sample / "answers.json").read_text())
+    if options.restored:
+        print("restored state: the client's files are not checked")
+        answers = {path: answer for path, answer in answers.items() if not path.startswith("/v1/client/")}
+
+    agent = Agent(options.address)
+    problems = list(check_answers(agent, answers))
+    if (sample / "reader.json").exists() and not options.restored:
+        problems += check_files(agent, **json.loads((sample / "reader.json").read_text()))
+
+    print(*problems, f"{len(answers)} answers checked, {len(problems)} problems", sep="\n")
+    return 1 if problems else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
