@@ -3,11 +3,25 @@
 
 import argparse
 import os
+import subprocess
 import sys
 import unittest
 from pathlib import Path
 
 from harness import BrowserTest, agents, chromium
+
+
+def settle_addresses() -> None:
+    """Chromium drops its requests whenever the host gains or loses an address, so none may change while it runs."""
+    # A link gets its link-local address some time after it has come up.
+    for link in ["default", "eth0", "peer0"]:
+        setting = Path(f"/proc/sys/net/ipv6/conf/{link}/disable_ipv6")
+        if setting.exists():
+            setting.write_text("1")
+
+    # The agent would make this for its first job with a bridge network.
+    subprocess.run(["ip", "link", "add", "nomad", "up", "type", "bridge"], check=True)
+    subprocess.run(["ip", "address", "add", "172.26.64.1/20", "dev", "nomad"], check=True)
 
 
 def main() -> None:
@@ -20,6 +34,7 @@ def main() -> None:
         print("the browser tests need root: skipped")
         sys.exit(1 if os.environ.get("CI") else 0)
     agents.enter_namespaces()
+    settle_addresses()
     BrowserTest.programs, BrowserTest.nginx = arguments.programs.resolve(), arguments.nginx.resolve()
     BrowserTest.oidc_provider = arguments.oidc_provider.resolve()
     with chromium() as BrowserTest.browser:

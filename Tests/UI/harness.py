@@ -111,14 +111,7 @@ class BrowserTest(unittest.TestCase):
         self.agent.require("all allocations are gone", lambda: not self.agent.call("GET", "/v1/allocations?namespace=*"))
 
     def visit(self, path: str, origin: str = ORIGIN) -> None:
-        # Chromium drops its requests when the host gets a new link, as it does for a job with a bridge network.
-        for tries_left in reversed(range(5)):
-            known = len(self.errors)
-            self.page.goto(f"{origin}/ui/{path}")
-            others = [error for error in self.errors[known:] if "ERR_NETWORK_CHANGED" not in error]
-            if not tries_left or others == self.errors[known:]:
-                return
-            self.errors[known:] = others
+        self.page.goto(f"{origin}/ui/{path}")
 
     def button(self, name: str) -> Locator:
         return self.page.get_by_role("button", name=name, exact=True)
