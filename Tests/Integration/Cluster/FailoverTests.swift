@@ -47,7 +47,9 @@ import Testing
   private static let etcd = Programs.packageFolder + "/.build/peers/usr/bin/etcd"
 
   /// The same done to etcd with its defaults, in the same run.
-  @Test(.enabled(if: Files.exists(etcd), "compares with etcd: `make peers` unpacks it"))
+  @Test(
+    .enabled(if: getenv("SERAI_FAILOVER_ROUNDS") != nil, "measures only etcd: make failover"),
+    .enabled(if: Files.exists(etcd), "compares with etcd: `make peers` unpacks it"))
   func anotherImplementation() async throws {
     try await Scratch.with { scratch in
       let ports = try (0..<6).map { _ in try FreePorts.next() }
