@@ -4,7 +4,7 @@
 Tests that start agents and tasks often wait, so each of their suites gets a process, and a few run at a time. Every other
 test target gets one too. As root each process has a network namespace of its own: ports cannot collide, and no traffic can
 leave the host. The report names the slowest suites and tests, and what was skipped; with CI set, only what
-expected-skips.txt lists may be.
+expected-skips.txt lists may be, and without SERAI_ORACLES what needs that. The log ends with the times of all suites and tests.
 """
 
 import argparse
@@ -108,10 +108,11 @@ def spare_share(seconds: float) -> float:
     return (nice + idle) / (sum(used) or 1)
 
 
-def print_slowest(title: str, costs: dict[str, Cost], count: int) -> None:
-    print(f"\n  wall    CPU  {title}")
-    for name, cost in sorted(costs.items(), key=lambda item: -item[1].wall)[:count]:
-        print(f"{cost.wall:6.1f} {cost.cpu:6.1f}  {name}")
+def cost_table(title: str, costs: dict[str, Cost], order: str, count: int | None = None) -> str:
+    """The `count` highest costs, by the field that `order` names."""
+    highest: list[str] = sorted(costs, key=lambda name: -getattr(costs[name], order))[:count]
+    rows: list[str] = [f"{costs[name].wall:6.1f} {costs[name].cpu:6.1f}  {name}" for name in highest]
+    return "\n".join(["", f"  wall    CPU  {title}", *rows])
 
 
 class Runner:
@@ -176,7 +177,7 @@ class Runner:
     def report(self, batch: Batch, status: int, output: str) -> None:
         cost: Cost = self.batches[batch.name]
         with self.log.open("a") as log:
-            log.write(output)
+            log.write(f"== {batch.name}: {cost.wall:.1f} s, {cost.cpu:.1f} s of CPU, status {status}\n{output}")
         summary: re.Match[str] | None = re.search(r"^(?:. Test run with|Ran) (\d+) test", output, re.MULTILINE)
         self.count += int(summary[1]) if summary else 0
         if status == 0 and summary:
@@ -203,6 +204,21 @@ class Runner:
         for future in futures:
             future.result()
 
+    def report_costs(self) -> None:
+        print(cost_table("the slowest suites", self.batches, "wall", 15))
+        print(cost_table("the slowest tests", self.tests, "wall", 15))
+        print(cost_table("the tests that use most CPU", self.tests, "cpu", 15))
+
+        suites: dict[str, Cost] = {}
+        for name, cost in self.tests.items():
+            suite: Cost = suites.setdefault(name.split("/")[0], Cost())
+            suite.wall += cost.wall
+            suite.cpu += cost.cpu
+
+        with self.log.open("a") as log:
+            for title, costs in {"every process": self.batches, "every suite": suites, "every test": self.tests}.items():
+                print(cost_table(title, costs, "cpu"), file=log)
+
     def report_skips(self) -> None:
         expected: set[str] = set(EXPECTED_SKIPS.read_text().splitlines())
         if self.skipped:
@@ -211,7 +227,8 @@ class Runner:
             # The tests of a skipped suite are reported as skipped too.
             if not any(name.startswith(other + "/") for other in self.skipped):
                 print(f"  {name}: {reason}")
-                if os.environ.get("CI") and name not in expected:
+                lacks_oracles: bool = "SERAI_ORACLES" in reason and "SERAI_ORACLES" not in os.environ
+                if os.environ.get("CI") and name not in expected and not lacks_oracles:
                     self.failures.append(f"{name} was skipped ({reason}), and {EXPECTED_SKIPS.name} does not list it")
 
     def stop(self, _signal: int, _frame: object) -> None:
@@ -247,20 +264,24 @@ def main() -> int:
             batches.setdefault(name, Batch(name)).suites.append(suite)
     known: set[str] = {*suites, *batches}
     if unknown := [name for name in options.computing + options.alone + options.first if name not in known]:
-        print(f"no such suite: {', '.join(unknown)}; correct the lists in the Makefile", file=sys.stderr)
-        return 2
+        print(f"no such suite: {', '.join(unknown)}; correct the lists in Tests/tests.mk", file=sys.stderr)
+        # The other lists only save time.
+        if set(unknown) & set(options.alone):
+            return 2
+    computing: list[Batch] = [Batch(suite, [suite], is_background=True) for suite in options.computing if suite in known]
     order: list[str] = [name for name in dict.fromkeys(["browser tests", *options.first, *batches]) if name in batches]
 
     print("  wall    CPU  in seconds; CPU time includes agents and commands, but not supervisors and tasks")
     with ThreadPoolExecutor(2) as background:
-        computing = background.map(runner.run, [Batch(suite, [suite], is_background=True) for suite in options.computing])
+        computed = background.map(runner.run, computing)
         for suite in options.alone:
             runner.run(Batch(suite, [suite], uses_host_network=True))
+        print(f"the exclusive suites have ended after {time.monotonic() - started:.0f} s", flush=True)
         runner.run_all([batches[name] for name in order], options.processes)
-        list(computing)
+        print(f"all but the computing suites have ended after {time.monotonic() - started:.0f} s", flush=True)
+        list(computed)
 
-    print_slowest("the slowest suites", runner.batches, 15)
-    print_slowest("the slowest tests", runner.tests, 15)
+    runner.report_costs()
     runner.report_skips()
     if runner.failures or runner.is_stopping:
         print(f"what failed (the whole output is in {options.log}):", *runner.failures, sep="\n")
