@@ -121,10 +121,11 @@ sim-bugs: packages-build ## proof that the simulator can fail: every deliberate 
 
 TOUR_SECONDS ?= 120
 TOUR := Tests/Simulation/Tour/tour.py $(BUILD)/debug --seconds $(TOUR_SECONDS)
-tour: packages-node build ## a generated workload on real agents for TOUR_SECONDS; as root
+PACKAGES.tour := $(PACKAGES.node) libfaketime
+tour: packages-tour build ## a generated workload on real agents for TOUR_SECONDS; as root
 	$(TOUR)
 
-tour-nomad: packages-node build $(BENCH_NOMAD) ## the same tour with a real Nomad; as root
+tour-nomad: packages-tour build $(BENCH_NOMAD) ## the same tour with a real Nomad; as root
 	$(TOUR) --nomad $(abspath $(BENCH_NOMAD))
 
 # --- Faults and endurance
