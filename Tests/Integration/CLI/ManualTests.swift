@@ -3,47 +3,15 @@ import HTTP
 import Linux
 import Testing
 
-/// The commands that the manual shows do what it says. Each of its commands is run by one of these tests: the last ones fail
-/// when it shows one that none of them knows.
+/// The commands that the manual shows do what it says. Each of its commands is run by one of these tests or by
+/// `TutorialTests`. The last ones fail when it shows one that none of them knows.
 @Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40))) struct ManualTests {
   private let manual: Manual
 
   init() throws { manual = try Manual() }
 
   /// Sections whose commands after a prompt are run below, in order.
-  private static let sectionsWithCommands: Set = [
-    "A first job", "From start to stop", "Three servers", "TLS and gossip",
-  ]
-
-  @Test(arguments: ["A first job", "From start to stop"]) func everyCommandOfTheFirstJobWorks(title: String)
-    async throws
-  {
-    let section = try manual.section(title)
-    try #require(section.shown.count >= 5)
-    try #require(section.commands(beginning: "# serai") == ["# serai agent -dev"])
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
-      for shown in section.shown {
-        let words = shown.command.split(separator: " ").map(String.init)
-        let outcome = try await scratch.run(
-          try Programs.path("serai"), words, environment: ["NOMAD_ADDR": agent.address])
-        // `plan` says with 1 that running the job would change something.
-        let expected: Set<Int32> = words.prefix(2) == ["job", "plan"] ? [0, 1] : [0]
-        try #require(expected.contains(outcome.code), "serai \(shown.command): \(outcome)")
-        let missing = Manual.missing(
-          shown.output, in: outcome.output, replacing: ["vm": "agent", "vm.global": "agent.global"])
-        try #require(
-          missing == nil, "serai \(shown.command) does not print a line like \(missing ?? ""): \(outcome.output)")
-        guard words.prefix(2) == ["job", "run"], !words.contains("-detach") else { continue }
-        // The text also shows `alloc status` with a prefix of the id.
-        let id = try await agent.allocation(of: "example", being: "running").short
-        let status = try await agent.succeeds("alloc", "status", id)
-        for part in ["Task \"server\" is \"running\"", "Task Resources", "Recent Events"] {
-          try #require(status.contains(part), "\(status)")
-        }
-      }
-    }
-  }
+  private static let sectionsWithCommands: Set = ["Three servers", "TLS and gossip"]
 
   /// The two files of the section "A server and its clients", with directories and ports of this test's own.
   @Test func serverAndClientRunFromTheFilesShown() async throws {
@@ -189,9 +157,10 @@ import Testing
   }
 
   /// A new section with commands needs a test that runs them.
-  @Test func everySectionWithCommandsHasATestThatRunsThem() {
+  @Test func everySectionWithCommandsHasATestThatRunsThem() throws {
     let titles = Set(manual.sections.filter { !$0.shown.isEmpty }.map(\.title))
-    #expect(titles == Self.sectionsWithCommands)
+    let tutorials = try Manual(pages: TutorialTests.pages).sections.map(\.title)
+    #expect(titles.subtracting(tutorials) == Self.sectionsWithCommands)
     let others = manual.sections.flatMap { $0.commands(beginning: "# serai") }
     #expect(Set(others) == ["# serai agent -dev"])
   }
@@ -200,7 +169,7 @@ import Testing
   /// and its flags exist.
   @Test func everyCommandInTheTextExistsAndIsRunByATest() async throws {
     let runBy = [
-      "serai alloc status": "everyCommandOfTheFirstJobWorks",
+      "serai alloc status": "HelloJobTests", "serai agent -dev": "TutorialTests",
       "serai agent -config": "serverAndClientRunFromTheFilesShown, everyCommandOfTheThreeServersWorks",
       "source <(serai completion bash)": "serverAndClientRunFromTheFilesShown",
       "serai setup cluster": "SetupClusterTests", "serai doctor": "DoctorTests", "serai version": "ToolTests",

@@ -30,14 +30,17 @@ struct Manual {
     }
 
     /// Commands of `serai` that code blocks show after a prompt, with their output.
-    var shown: [Shown] {
+    var shown: [Shown] { transcript(after: "$ serai ") }
+
+    /// The commands that follow this prompt in code blocks, with their output.
+    func transcript(after prompt: String) -> [Shown] {
       var all: [Shown] = []
       for block in blocks {
         var current: Shown?
         for line in block {
-          if line.hasPrefix("$ serai ") {
+          if line.hasPrefix(prompt) {
             if let current { all.append(current) }
-            current = Shown(command: String(line.dropFirst("$ serai ".count)), output: [])
+            current = Shown(command: String(line.dropFirst(prompt.count)), output: [])
           } else if !line.isEmpty {
             current?.output.append(line)
           }
@@ -103,10 +106,10 @@ struct Manual {
   }
 
   /// The first shown line that is not in the real output, in order and but for what differs from run to run.
-  static func missing(_ shown: [String], in output: String, replacing names: [String: String] = [:]) -> String? {
+  static func missing(_ shown: [String], in output: String) -> String? {
     var rest = output.split(separator: "\n").map { shape(String($0)) }[...]
     for line in shown {
-      let wanted = shape(line.split(separator: " ").map { names[String($0)] ?? String($0) }.joined(separator: " "))
+      let wanted = shape(line)
       guard let place = rest.firstIndex(of: wanted) else { return line }
       rest = rest[(place + 1)...]
     }
@@ -116,7 +119,7 @@ struct Manual {
   /// Words; numbers, ids, times and names of days and months are all one.
   private static func shape(_ line: String) -> [String] {
     line.split(separator: " ").map { word in
-      let bare = word.filter { $0 != "\"" && $0 != "," }
+      let bare = word.filter { $0 != "\"" && $0 != "," && $0 != ")" }
       let isID = bare.count == 8 && bare.allSatisfy(\.isHexDigit)
       let isDate = [
         "Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun", "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep",

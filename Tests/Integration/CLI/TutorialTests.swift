@@ -1,0 +1,68 @@
+import Linux
+import Testing
+
+/// Follows a page of the manual as its reader would, on a development agent with a network of its own.
+///
+/// - A block that begins with a file's name in a comment is saved as that file.
+/// - A line that begins with `$ ` is a shell command. It must succeed, unless it ends with `# exits with N`.
+/// - The lines below a command must be in its output, in order. `...` marks where the page leaves lines out.
+@Suite(.enabled(if: NetworkHost.isAvailable, NetworkHost.requirement), .timeLimit(.minutes(40)))
+struct TutorialTests {
+  static let pages: [String] = [
+    "README.md", "docs/start/first-job.md", "docs/tutorials/canary.md", "docs/tutorials/nightly.md",
+    "docs/tutorials/java.md",
+  ]
+
+  /// Commands that only read. The test types faster than a reader, so it repeats them until the cluster has caught up.
+  private static let queries: [String] = [
+    "curl ", "sh ask.sh ", "serai alloc logs ", "serai job status", "serai job history ",
+  ]
+
+  @Test(arguments: pages) func everyCommandPrintsWhatThePageShows(page: String) async throws {
+    let sections = try Manual(pages: [page]).sections
+    let steps = sections.flatMap { $0.transcript(after: "$ ") }
+    try #require(steps.contains { !$0.output.isEmpty })
+
+    try await Scratch.with { scratch in
+      let host = try await NetworkHost(scratch)
+      let agent = try host.agent(.development)
+      try await agent.start()
+
+      for block in sections.flatMap(\.blocks) {
+        guard let name = block.first?.wholeMatch(of: #/(?:#|//) (\S+)/#)?.1 else { continue }
+        try scratch.write(String(name), block.joined(separator: "\n") + "\n")
+      }
+
+      let programs = Files.parent(of: try Programs.path("serai"))
+      let prelude =
+        "exec 2>&1 </dev/null; cd \(scratch.folder); export PATH=\(programs):$PATH NOMAD_ADDR=\(agent.address)\n"
+      for step in steps { try await perform(step, after: prelude, on: host) }
+    }
+  }
+
+  private func perform(_ step: Manual.Shown, after prelude: String, on host: NetworkHost) async throws {
+    let script = prelude + step.command
+    if step.command.hasSuffix("&") {
+      try host.launch(["/bin/sh", "-c", script + " wait"])
+      return
+    }
+
+    var problem = mismatch(between: step, and: try await host.shell(script))
+    if problem != nil, Self.queries.contains(where: { step.command.hasPrefix($0) }) {
+      try await until(step.command, every: .milliseconds(200), orSay: { problem ?? "" }) {
+        problem = mismatch(between: step, and: try await host.shell(script))
+        return problem == nil
+      }
+    }
+    if let problem { throw Failure("\(step.command): \(problem)") }
+  }
+
+  /// How a command's result differs from the page; nil if it does not.
+  private func mismatch(between step: Manual.Shown, and outcome: Outcome) -> String? {
+    let status = step.command.firstMatch(of: /# exits with (\d+)/).flatMap { Int32($0.1) } ?? 0
+    guard outcome.code == status else { return "expected exit status \(status): \(outcome)" }
+
+    let lines = step.output.filter { $0 != "..." }
+    return Manual.missing(lines, in: outcome.output).map { "no line like \"\($0)\" in:\n\(outcome.output)" }
+  }
+}
