@@ -74,12 +74,7 @@ extension AllocationRunner {
     addPreparation(to: &update)
     update.condition.unsettledTasks = unsettledTasks.keys.sorted()
     for hook in hooks.all(with: machine.order) { hook.apply(to: &update) }
-    if let watch = machine.health, let verdict = watch.verdict {
-      var status = allocation.deploymentStatus ?? AllocDeploymentStatus()
-      status.healthy = verdict
-      status.timestamp = watch.decidedAt
-      update.deploymentStatus = status
-    }
+    update.deploymentStatus = machine.deploymentStatus(for: allocation)
     return update
   }
 

@@ -41,7 +41,7 @@ extension AllocationRunner {
       report()
     }
     followClock()
-    if isRolledBack && !machine.finished || disagrees(with: newer) { report(evenIfSame: true) }
+    if isRolledBack && !machine.finished || currentUpdate.disagrees(with: newer) { report(evenIfSame: true) }
   }
 
   /// Whether it may still use room that the servers count as free.
@@ -52,21 +52,6 @@ extension AllocationRunner {
   func watchHealth(_ now: Moment) {
     watchedDeployment = allocation.deploymentID
     handle(.watchHealth(plan.healthWatch(now: now)))
-  }
-
-  /// Whether the servers think otherwise about what only this client knows: an update got lost with an earlier agent.
-  func disagrees(with servers: Allocation) -> Bool {
-    let ours = currentUpdate
-    // Their record does not show how far a standby or a template rollout is.
-    if !machine.finished,
-      servers.isStandby || ours.condition.templates != nil || servers.imageDigests != ours.condition.images
-    {
-      return true
-    }
-    return servers.clientStatus != ours.clientStatus
-      || servers.taskStates.mapValues { [$0.state.rawValue, String($0.restarts)] }
-        != ours.taskStates.mapValues { [$0.state.rawValue, String($0.restarts)] }
-      || (ours.deploymentStatus?.healthy != nil && servers.deploymentStatus?.healthy == nil)
   }
 
   package func stop() { handle(.stop) }

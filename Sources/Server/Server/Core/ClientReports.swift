@@ -130,33 +130,6 @@ extension NodeUpdateAllocationsRequest {
 
   fileprivate func changes(in state: StateReader) throws(ServerError) -> [AllocationStatusChange] {
     _ = try NodeAuthentication.node(nodeID, secretID, in: state)
-    return updates.compactMap { update in
-      // A client that could not store a failure has forgotten it. The failure stands.
-      if update.clientStatus == .complete, state.allocation(update.id)?.value.clientStatus == .failed { return nil }
-      var change = AllocationStatusChange()
-      change.id = update.id
-      change.clientStatus = update.clientStatus
-      change.clientDescription = update.clientDescription
-      change.endCause = update.endCause
-      change.sequence = update.sequence
-      change.taskStates = update.taskStates
-      change.networkStatus = update.networkStatus
-      // Every report has all of them, and few change any: the log gets what is new.
-      let known = state.allocation(update.id)?.value.reportedServices ?? []
-      if known.map(\.asReported) != update.services { change.services = OfferedServices(update.services) }
-      let stored: AllocationCondition? = state.allocation(update.id)?.value.condition
-      if update.clientStatus.isTerminal {
-        if update.condition.afterEnd != AllocationCondition(), update.condition.afterEnd != stored {
-          change.condition = update.condition.afterEnd
-        }
-      } else if update.condition != stored {
-        change.condition = update.condition
-      }
-      // What it says of the health of another deployment's time is late.
-      if update.deploymentID == state.allocation(update.id)?.value.deploymentID {
-        change.deploymentStatus = update.deploymentStatus
-      }
-      return change
-    }
+    return updates.compactMap { AllocationStatusChange($0, in: state) }
   }
 }

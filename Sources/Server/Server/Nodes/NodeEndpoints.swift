@@ -117,14 +117,5 @@ extension ServerCore.Applied {
 /// One evaluation for every job that wants an instance on each node.
 func systemEvaluations(_ state: StateReader) -> [Evaluation] {
   var random = SystemRandomNumberGenerator()
-  return state.jobs.compactMap { _, job in
-    let type = job.spec.value.type
-    guard !job.isStopped, type == .system || type == .sysbatch, !job.spec.value.launchesChildren else { return nil }
-
-    // A finished launch has nothing to do on any node, unless it lost work there.
-    let isFinishedLaunch: Bool = job.status == .dead && job.spec.value.parentKey != nil
-    if isFinishedLaunch, !state.allocations(ofJob: job.key).contains(where: \.value.isServerTerminal) { return nil }
-
-    return Evaluation(of: job.spec.value, because: .nodeUpdate, random: &random)
-  }
+  return systemEvaluations(state, random: &random)
 }

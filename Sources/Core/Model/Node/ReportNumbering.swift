@@ -1,21 +1,20 @@
 internal import Codec
-internal import Model
 
 /// Numbers a node's reports, so that the servers recognize one that arrives late. Pure.
 ///
 /// The upper half of a number is the epoch, which counts the starts of the agent and is on disk before it is used. The lower
 /// half counts reports. So the order depends neither on a clock nor on anything that a power cut can lose.
-struct ReportNumbering: Sendable {
+package struct ReportNumbering: Sendable {
   private static let counterBits: UInt64 = 32
 
   private var latest: UInt64
   /// The last report of each allocation that has not ended.
   private var sent: [Identifier: AllocationClientUpdate] = [:]
 
-  init(epoch: UInt32) { latest = UInt64(epoch) << Self.counterBits }
+  package init(epoch: UInt32) { latest = UInt64(epoch) << Self.counterBits }
 
   /// A repetition keeps its number, so that it costs the servers no log entry.
-  mutating func numbered(_ update: AllocationClientUpdate) -> AllocationClientUpdate {
+  package mutating func numbered(_ update: AllocationClientUpdate) -> AllocationClientUpdate {
     var report: AllocationClientUpdate = update
     if var last = sent[update.id] {
       last.modifyTime = update.modifyTime
@@ -32,7 +31,7 @@ struct ReportNumbering: Sendable {
 
   /// Goes on in the epoch after that of a number which the servers have. They are ahead if the epoch could not be stored, or
   /// the node's disk was restored from a backup.
-  mutating func advance(past sequence: UInt64) {
+  package mutating func advance(past sequence: UInt64) {
     let nextEpoch: UInt64 = (sequence >> Self.counterBits) + 1
     latest = max(latest, sequence, nextEpoch << Self.counterBits)
     sent = [:]

@@ -1,0 +1,27 @@
+internal import Codec
+package import Model
+
+extension AllocationMachine {
+  /// The health verdict to report; nil while there is none.
+  package func deploymentStatus(for record: Allocation) -> AllocDeploymentStatus? {
+    guard let health, let verdict = health.verdict else { return nil }
+    var status: AllocDeploymentStatus = record.deploymentStatus ?? .init()
+    status.healthy = verdict
+    status.timestamp = health.decidedAt
+    return status
+  }
+}
+
+extension AllocationClientUpdate {
+  /// Whether the servers' record may lack what only the client knows, because a report got lost with an earlier agent.
+  package func disagrees(with record: Allocation) -> Bool {
+    // The record does not show how far a standby or a template rollout is.
+    let isUnverifiable: Bool = record.isStandby || condition.templates != nil || record.imageDigests != condition.images
+    if isUnverifiable, !clientStatus.isTerminal { return true }
+
+    func progress(_ task: TaskState) -> [String] { [task.state.rawValue, String(task.restarts)] }
+    let lacksVerdict: Bool = deploymentStatus?.healthy != nil && record.deploymentStatus?.healthy == nil
+    return record.clientStatus != clientStatus || lacksVerdict
+      || record.taskStates.mapValues(progress) != taskStates.mapValues(progress)
+  }
+}
