@@ -147,7 +147,7 @@ package struct TaskMachine: Sendable {
 
   /// Whether an exit completes the work of a task that is being killed. Status 0 after the signal only means a clean shutdown.
   func finishesBeforeKill(_ exit: TaskOutcome) -> Bool {
-    guard killAsked, !killFails, !isUnhealthy else { return false }
+    guard killAsked, !killFails, !isUnhealthy, !isHostStopping else { return false }
     return tracker.successEnds && exit.isSuccess && !wasSignalled
   }
 
