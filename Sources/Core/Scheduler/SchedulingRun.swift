@@ -49,6 +49,8 @@ struct SchedulingRun {
   var csiClaims: [CSIClaim] = []
   /// The jobs of preempted allocations.
   private var preemptedJobs: [JobKey: Shared<Job>] = [:]
+  /// The delayed evaluations of earlier plans that an allocation still waits for.
+  private var neededFollowUps: Set<Identifier> = []
   private var nodePlaces: [Identifier: Int] = [:]
 
   var columns: NodeColumns { use.columns }
@@ -110,6 +112,23 @@ struct SchedulingRun {
     change.clientStatus = .unknown
     plan.changes.append(change)
     noteDisconnected(allocation)
+  }
+
+  /// Nobody will report the end of what is stopping on a node that is down. Drains, dependencies and `max_running` would wait
+  /// for it without end.
+  private mutating func loseStoppingAllocations() {
+    let alreadyLost: Set<Identifier> = Set(plan.changes.lazy.filter { $0.clientStatus == .lost }.map(\.id))
+
+    for record in state.allocations(ofJob: key) where !record.value.isClientTerminal {
+      let id: Identifier = record.value.id
+      guard record.value.isServerTerminal || stopped.contains(id), !alreadyLost.contains(id) else { continue }
+      guard state.contact(withNode: record.value.nodeID) == .down else { continue }
+
+      var change: AllocationChange = .init()
+      change.id = id
+      change.clientStatus = .lost
+      plan.changes.append(change)
+    }
   }
 
   private mutating func noteDisconnected(_ allocation: Shared<StoredAllocation>) {
@@ -225,7 +244,9 @@ struct SchedulingRun {
       let known = item.allocation.value.followupEvalID
       guard !known.isNone, known != evaluation.id, let waiting = state.evaluation(known) else { return true }
       // One that comes much later waits for something else, such as a node that was not heard of and is back.
-      return waiting.value.status != .pending || (waiting.value.waitUntil ?? .zeroValue) > item.due + window
+      if waiting.value.status != .pending || (waiting.value.waitUntil ?? .zeroValue) > item.due + window { return true }
+      neededFollowUps.insert(known)
+      return false
     }
     for item in open.sorted(by: { ($0.due, $0.allocation.value.id) < ($1.due, $1.allocation.value.id) }) {
       if let last = evaluations.last, let wait = last.waitUntil, item.due - wait <= window {
@@ -242,6 +263,23 @@ struct SchedulingRun {
       evaluations.append(next)
     }
     return evaluations
+  }
+
+  /// Cancels the delayed evaluations of batch work that nothing waits for any more. While one is open its job does not end,
+  /// which would hold up `-wait`, dependent jobs and the next periodic launch.
+  private var obsoleteFollowUps: [Evaluation] {
+    guard job?.value.isLongRunning == false else { return [] }
+
+    return state.evaluations(ofJob: key).compactMap { record in
+      var delayed: Evaluation = record.value
+      guard delayed.status == .pending, delayed.waitUntil != nil else { return nil }
+      guard delayed.triggeredBy == .allocReschedule || delayed.triggeredBy == .maxDisconnectTimeout else { return nil }
+      guard delayed.id != evaluation.id, !neededFollowUps.contains(delayed.id) else { return nil }
+
+      delayed.status = .canceled
+      delayed.statusDescription = "no allocation waits for it any more"
+      return delayed
+    }
   }
 
   private mutating func annotate(_ allocation: Shared<StoredAllocation>, followUp: Identifier) {
@@ -270,6 +308,7 @@ struct SchedulingRun {
   /// Ends the evaluation: complete, or, where something found no place, with one that waits for room. An evaluation that
   /// waited already goes on waiting itself.
   mutating func finish(followUps: [Evaluation], random: inout RandomBits) -> SchedulingResult {
+    loseStoppingAllocations()
     let followUps: [Evaluation] = followUps + followUpOnStandbys(random: &random)
     // The job's specification, which is what the reconcilers see, does not have it.
     plan.deployment?.jobModifyIndex = state.job(key)?.modifyIndex ?? 0
@@ -304,6 +343,7 @@ struct SchedulingRun {
       }
     }
     plan.evaluations = [done] + (blocked.map { [$0] } ?? []) + followUps
+    if !evaluation.annotatePlan { plan.evaluations += obsoleteFollowUps }
     plan.evaluations += evaluationsOfPreemptedJobs(random: &random)
     return SchedulingResult(plan: plan, annotations: annotations, placementMetrics: placementMetrics)
   }

@@ -67,6 +67,14 @@ final class GroupCensus {
       note(Trouble(.rollout, "a canary: \(Self.end(of: canary))", of: canary.id))
     }
     if !isBatch { judgeRollout(outdated: outdated, queued: queued) }
+    if job.spec.value.type == .system, outdated > 0, deployment?.isActive != true {
+      // A rollout passes ineligible nodes over, and can succeed without them.
+      for old in regular.lazy.map(\.value) where old.job.value.version != version {
+        guard state.node(old.nodeID)?.value.schedulingEligibility == .ineligible else { continue }
+        note(
+          Trouble(.impaired, "node \"\(old.nodeName)\" runs an earlier version until it is made eligible", of: old.id))
+      }
+    }
     judgeStandbys(withStandbys)
     if all.contains(where: { $0.value.condition.templates != nil }) {
       judge(TemplateTurns(group, of: job.spec.value, withStandbys.map(\.value), state))

@@ -124,7 +124,8 @@ import Testing
   @Test mutating func anOlderClientIsUpdatedAtOnce() throws {
     try begin(Self.job("a"), areOld: true)
     let plan = try run(Self.job("b")).plan
-    #expect(standbys.isEmpty && versions == [1] && LogEntry.planResult(plan).format == 1)
+    #expect(standbys.isEmpty && versions == [1])
+    #expect(LogEntry.planResult(plan).withoutOptionalFields(newerThan: 4).format == 1)
   }
 
   @Test mutating func aLowerCountWaitsForTheNewVersionButScalingDoesNot() throws {
