@@ -28,7 +28,9 @@ public struct AllocationUpdateBatch {
       let ended = [.failed, .complete, .lost].contains(change.clientStatus) && !allocation.isClientTerminal
       let unhealthy = change.deploymentStatus?.healthy == false && allocation.deploymentStatus?.healthy != false
       // Heard of again: somebody may run in its place.
-      let isBack = allocation.clientStatus == .unknown && change.clientStatus != .unknown
+      let isBack: Bool =
+        allocation.clientStatus == .unknown && change.clientStatus != .unknown
+        || ended && state.evaluation(allocation.followupEvalID)?.value.status == .pending
       // A gang starts again when the last of its members has stopped, and stops when one is out of time.
       let movesGang: Bool =
         ended && (allocation.isServerTerminal || cause == .timedOut)
@@ -97,10 +99,10 @@ public struct AllocationUpdateBatch {
     }
   }
 
-  /// Whether a stopped allocation's replacement may still be queued, which its success makes needless.
+  /// Whether a stopped allocation's replacement may still be queued or running, which its success makes needless.
   private static func awaitsReplacement(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
     allocation.isServerTerminal && !allocation.hasSucceeded
-      && state.evaluations(ofJob: allocation.jobKey).contains { $0.value.status == .blocked }
+      && state.job(allocation.jobKey).map { !$0.isStopped && $0.status != .dead } == true
   }
 
   /// Whether a job has more to place than it found room for. A batch job waits for its turn in the queue instead.

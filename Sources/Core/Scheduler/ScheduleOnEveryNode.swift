@@ -50,15 +50,20 @@ extension SchedulingRun {
     return finish(followUps: followUps, random: &random)
   }
 
-  /// The nodes that a periodic or dispatched launch has run on, if it is over and is only evaluated because a node has changed.
-  /// It may make up for what was lost there, but goes to no other node.
+  /// The nodes that a periodic or dispatched launch has run on, if it is over and is only evaluated because of what
+  /// happens on nodes. It may make up for what was lost there, but goes to no other node.
   private func nodesOfFinishedLaunch(_ job: Job, _ allocations: [Shared<StoredAllocation>]) -> Set<Identifier>? {
-    let nodeTriggers: [EvaluationTrigger] = [.nodeUpdate, .nodeDrain, .reconnect, .maxDisconnectTimeout]
+    let nodeTriggers: [EvaluationTrigger] = [
+      .nodeUpdate, .nodeDrain, .reconnect, .maxDisconnectTimeout, .allocFailure, .allocStop, .preemption,
+    ]
     guard job.type == .sysbatch, job.parentKey != nil, nodeTriggers.contains(evaluation.triggeredBy) else { return nil }
 
     let isWaiting: Bool = state.evaluations(ofJob: key).contains { $0.value.status == .blocked }
-    guard !isWaiting, allocations.allSatisfy(\.value.isTerminal) else { return nil }
-    return Set(allocations.map(\.value.nodeID))
+
+    // A second run on one node does not open the launch to others again.
+    let visited: Set<Identifier> = Set(allocations.filter(\.value.isTerminal).map(\.value.nodeID))
+    guard !isWaiting, allocations.allSatisfy({ visited.contains($0.value.nodeID) }) else { return nil }
+    return visited
   }
 
   private mutating func stopAll(_ allocations: [Shared<StoredAllocation>], of group: String, _ reason: StopReason) {

@@ -36,7 +36,6 @@ extension GroupReconciler {
   ) -> (kept: [Kept], canaries: [Kept]) {
     var kept: [Kept] = []
     var canaries: [Kept] = []
-    var doneBeforeStop: [Kept] = []
     kept.reserveCapacity(allocations.count)
     for shared in allocations {
       let allocation = shared.value
@@ -44,7 +43,9 @@ extension GroupReconciler {
         if isEndedByDrain(allocation) {
           kept.append(Kept(allocation: shared, kind: .done, index: Int(allocation.nameIndex)))
         } else if isBatch, allocation.hasSucceeded, allocation.runs(job) {
-          doneBeforeStop.append(Kept(allocation: shared, kind: .done, index: Int(allocation.nameIndex)))
+          // The next attempt of a gang does the work of all members again.
+          if job.gang == true, !allocation.nextAllocation.isNone { continue }
+          kept.append(Kept(allocation: shared, kind: .done, index: Int(allocation.nameIndex)))
         } else if awaitsRescheduling(allocation), let kind = kindOfFailed(shared, replacements, into: &decision) {
           kept.append(Kept(allocation: shared, kind: kind, index: Int(allocation.nameIndex)))
         }
@@ -72,11 +73,6 @@ extension GroupReconciler {
       case .migrating: decision.stops.append((shared, .migrating))
       default: canaries.append(item)
       }
-    }
-    if !doneBeforeStop.isEmpty {
-      // A replacement that was placed before the success was known keeps the name. Counting both would stop another instance.
-      var taken: Set<Int> = Set(kept.map(\.index))
-      kept += doneBeforeStop.filter { taken.insert($0.index).inserted }
     }
     return (kept, canaries)
   }

@@ -71,7 +71,7 @@ extension GroupReconciler {
     let allocation: StoredAllocation = item.allocation.value
     let progress: Progress =
       switch item.kind {
-      case .done: allocation.hasSucceeded && !allocation.isServerTerminal ? .succeeded : .cutShort
+      case .done: allocation.hasSucceeded ? .succeeded : .cutShort
       case .live: .running
       case .migrating: .migrating
       case .settled, .disconnected: allocation.isTerminal ? .failed : .unreachable

@@ -46,12 +46,41 @@ import Testing
     #expect(cluster.running("a").map(\.nameIndex) == (isDone ? [1] : [0, 1]))
   }
 
+  @Test mutating func aFinishedJobDoesNotWaitOutLostAfter() throws {
+    let (away, other) = try disconnectShard(attempts: 0)
+    try cluster.report(other.id, .complete)
+    try cluster.evaluate("a", .nodeUpdate)
+    #expect(cluster.reader.evaluations(ofJob: away.jobKey).count { $0.value.isOpen } == 1)
+
+    try cluster.setStatus(away.nodeID, .ready)
+    try cluster.report(away.id, .complete)
+    try cluster.evaluate("a", .reconnect)
+    #expect(cluster.reader.job(away.jobKey)?.status == .dead)
+  }
+
   @Test(arguments: [0, 1]) mutating func aSecondCopyNeedsARescheduleAttempt(attempts: Int) throws {
     _ = try disconnectShard(attempts: attempts)
     #expect(cluster.allocations("a").count == 2 + attempts)
   }
 
-  @Test(arguments: outcomes) mutating func aNewNodeRunsOnlyUnfinishedLaunches(status: AllocationClientStatus) throws {
+  @Test(arguments: [AllocationClientStatus.running, .failed], [EndCause.succeeded, .stopped])
+  mutating func aLateResultEndsTheReplacement(copy: AllocationClientStatus, cause: EndCause) throws {
+    try cluster.addNodes(2)
+    try cluster.run(Jobfile(type: "batch"))
+    let lost = try #require(cluster.running("a").first)
+    try cluster.setStatus(lost.nodeID, .down)
+    try cluster.evaluate("a", .nodeUpdate)
+    try cluster.report(try #require(cluster.running("a").first).id, copy)
+
+    try cluster.setStatus(lost.nodeID, .ready)
+    try cluster.report(lost.id, .complete, cause: cause)
+    cluster.now = cluster.now + .minutes(1)
+    try cluster.evaluate("a", .queuedAllocs)
+    #expect(cluster.running("a").count == (cause == .succeeded ? 0 : 1))
+  }
+
+  /// Starts the launch "a/1" of a sysbatch job on a single node.
+  private mutating func dispatchOnOneNode() throws {
     try cluster.addNodes(1)
     var parent: JobRegistration = .init()
     parent.job = try Jobfile(type: "sysbatch", job: "parameterized {}").parsed()
@@ -63,6 +92,23 @@ import Testing
     launch.childID = "a/1"
     try cluster.apply(.childJobLaunch(launch))
     try cluster.evaluate("a/1")
+  }
+
+  @Test mutating func makingUpForLostWorkOpensALaunchToNoOtherNode() throws {
+    try dispatchOnOneNode()
+    let node = try #require(cluster.running("a/1").first).nodeID
+    for status in [NodeStatus.down, .ready] {
+      try cluster.setStatus(node, status)
+      try cluster.evaluate("a/1", .nodeUpdate)
+    }
+
+    try cluster.add(makeNode(2))
+    try cluster.evaluate("a/1", .nodeUpdate)
+    #expect(cluster.places("a/1") == [1])
+  }
+
+  @Test(arguments: outcomes) mutating func aNewNodeRunsOnlyUnfinishedLaunches(status: AllocationClientStatus) throws {
+    try dispatchOnOneNode()
     try cluster.report(try #require(cluster.running("a/1").first).id, status)
 
     try cluster.add(makeNode(2))
