@@ -103,7 +103,8 @@ struct GroupRequirement: Sendable {
         NodeConstraint(left: "${attr.\(NetworkAttribute.problemPrefix)bridge}", operand: "is_not_set", right: ""))
     }
     constraints = plain
-    distinctHosts = hosts
+    // As in Nomad, every group of a system or sysbatch job runs on each node. Otherwise all but one would run nowhere.
+    distinctHosts = hosts != nil && job.runsOnEveryNode ? .group : hosts
     distinctProperties = properties
     affinities = (job.affinities + group.affinities + group.tasks.flatMap(\.affinities)).map {
       NodeAffinity($0, region: region)

@@ -107,6 +107,12 @@ import Testing
     #expect(racksInUse == ["a": 1, "b": 1], "another node of the rack takes over")
   }
 
+  @Test mutating func allGroupsOfASystemJobShareEachNode() throws {
+    try join("ab")
+    try cluster.run(Jobfile(type: "system", job: "constraint { distinct_hosts = true }", more: Jobfile.group("logs")))
+    #expect(cluster.running("a").count == 4)
+  }
+
   @Test mutating func finishedSysbatchWorkKeepsItsRack() throws {
     try join("aa")
     try roll(Jobfile(type: "sysbatch", group: Self.racks))
