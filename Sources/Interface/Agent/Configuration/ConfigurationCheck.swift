@@ -179,7 +179,6 @@ enum ConfigurationCheck {
       ("server.server_join.retry_interval", configuration.server.serverJoin.retryInterval),
       ("server.heartbeat_grace", configuration.server.heartbeatGrace),
       ("server.min_heartbeat_ttl", configuration.server.minHeartbeatTTL),
-      ("server.failover_heartbeat_ttl", configuration.server.failoverHeartbeatTTL),
       ("server.raft_snapshot_interval", configuration.server.raftSnapshotInterval),
       ("client.gc_interval", configuration.client.gcInterval),
       ("client.drain_on_shutdown.deadline", configuration.client.drain?.deadline ?? .zero),
