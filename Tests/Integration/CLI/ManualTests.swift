@@ -176,7 +176,7 @@ import Testing
       "serai tls cert create": "everyCommandOfTLSAndGossipWorks",
       "serai server force-leave": "MembershipTests, ClusterTests", "serai operator raft remove-peer": "ClusterTests",
       "serai tls status": "RunbookTests", "serai ui": "Tests/UI", "serai -autocomplete-install": "ToolTests",
-      "url=$(serai ui -show-url)": "Tests/UI",
+      "url=$(serai ui -show-url)": "Tests/UI", "serai node end-hold": "NodeLossTests",
     ]
     let inline = manual.sections.flatMap(\.inline)
     for text in inline where text.contains("serai ") {

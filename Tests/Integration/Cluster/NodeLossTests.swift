@@ -42,6 +42,26 @@ import Testing
     }
   }
 
+  @Test func afterAnOutageASilentNodeIsHeldUntilAnOperatorEndsThat() async throws {
+    try await Scratch.with { scratch in
+      let server = try Agent(
+        scratch, .server, label: "server", serverSettings: "heartbeat_grace = \"5s\"\nmin_heartbeat_ttl = \"1s\"")
+      let client = try Agent(scratch, .client(server: server.rpcPort), label: "late", ownCgroup: true)
+      try await server.start()
+      try await client.start()
+      try await until("the node is ready") { try await nodes(server, "ready") == ["late"] }
+      #expect(try await server.succeeds("node", "end-hold").contains("No node is on hold"))
+
+      try await server.kill()
+      try await client.kill()
+      try await server.start()
+      try await until("the node is held") { try await nodes(server, "initializing") == ["late"] }
+
+      #expect(try await server.succeeds("node", "end-hold").contains("is no longer waited for"))
+      #expect(try await nodes(server, "down") == ["late"])
+    }
+  }
+
   private func nodes(_ server: Agent, _ status: String) async throws -> [String] {
     (try await server.get("/v1/nodes").arrayValue ?? []).filter { $0["Status"]?.stringValue == status }
       .compactMap { $0["Name"]?.stringValue }
