@@ -285,9 +285,12 @@ let testPrograms: [Target] = [
   .target(
     name: "Simulation",
     dependencies: [
-      "Autoscaler", "Codec", "Gossip", "Lifecycle", "Model", "Raft", "Replica", "Scheduler", "SeededRandom", "State",
+      "Autoscaler", "Codec", "Drivers", "Gossip", "HCL", "Jobspec", "Lifecycle", "Linux", "Model", "Promises", "Raft",
+      "Replica", "Scheduler", "SeededRandom", "State", "Workload",
     ],
     path: "Tests/Simulation/Simulator", swiftSettings: strict),
+  .target(
+    name: "Promises", dependencies: ["Codec", "SeededRandom"], path: "Tests/Simulation/Promises", swiftSettings: strict),
   .target(name: "SeededRandom", path: "Tests/Support/SeededRandom", swiftSettings: strict),
   .target(name: "TestOracles", path: "Tests/Support/TestOracles", swiftSettings: strict),
   .target(name: "CTunnel", path: "Tests/Support/CTunnel"),
@@ -373,7 +376,7 @@ let testTargets: [Target] = [
   tests(
     "Languages/TemplateEngineTests", ["Codec", "TemplateEngine", "TemplateOracleProtocol", "TestKit", "TestOracles"]),
 
-  tests("Core/RaftTests", ["Linux", "Raft", "Simulation", "TestKit"]),
+  tests("Core/RaftTests", ["Linux", "Promises", "Raft", "Simulation", "TestKit"]),
   tests("Core/ReplicaTests", ["Codec", "Model", "Raft", "Replica", "Scheduler", "State", "TestJobfiles"]),
   tests("Core/GossipTests", ["Gossip"]),
   tests("Core/ACLTests", ["ACL", "Model"]),
@@ -468,7 +471,7 @@ let testTargets: [Target] = [
     [
       "Async", "BaseEncoding", "CTunnel", "Codec", "HTTP", "Images", "Isolation", "IsolationAttempts", "Linux", "Model",
       "Simulation", "TestKit", "Transport", "serai", "serai-cni", "serai-device-nvidia", "serai-device-test",
-      "serai-proxy", "serai-supervisor",
+      "serai-proxy", "serai-sim", "serai-supervisor",
     ], path: "Tests/Integration"),
   tests(
     "SupervisorTests",

@@ -1,4 +1,5 @@
 import Glibc
+import Promises
 import Raft
 
 /// `serai-sim`: runs simulations and says what failed. Exit status 0: nothing; 1: something; 2: wrong arguments.
@@ -9,12 +10,22 @@ public func runSimulations(_ arguments: [String]) -> Int32 {
   var shellBug: ShellBug?
   var isBugHunt = false
   var isAutoscaler: Bool = false
+  var isCombined: Bool = false
+  var rule: Rule?
+  var isVerbose: Bool = false
   var isUntilFirst = false
   var family = Family.cluster
   var duration = UInt64.max
   var rest = arguments.dropFirst()
   while let argument = rest.popFirst() {
     switch argument {
+    case "scenario": return TourCommands.printScenario(rest) ?? usage()
+    case "check": return TourCommands.check(rest) ?? usage()
+    case "--combined": isCombined = true
+    case "--verbose": isVerbose = true
+    case "--rule":
+      rule = rest.popFirst().flatMap(Rule.init)
+      if rule == nil { return usage() }
     case "--seed":
       guard let seed = rest.popFirst().flatMap({ UInt64($0) }) else { return usage() }
       seeds = seed...seed
@@ -52,6 +63,11 @@ public func runSimulations(_ arguments: [String]) -> Int32 {
     default: return usage()
     }
   }
+  if isCombined {
+    guard !isBugHunt, shellBug == nil, duration == .max else { return usage() }
+    return runCombinedSimulations(seeds, explaining: rule, isTraced: isTraced, isVerbose: isVerbose)
+  }
+  if rule != nil || isVerbose { return usage() }
   if isAutoscaler {
     guard !isBugHunt, shellBug == nil, duration == .max else { return usage() }
     return runAutoscalerSimulations(seeds, isTraced: isTraced)
@@ -66,6 +82,14 @@ private func usage() -> Int32 {
     """
     Usage: serai-sim [--cluster | --rollouts | --quotas | --registers | --elections | --minority | --autoscaler] [--seed N | --seeds A..B]
                      [--seconds S] [--trace] [--messages] [--bug NAME | --bugs]
+           serai-sim --combined [--seed N | --seeds A..B] [--rule NAME] [--trace] [--verbose]
+           serai-sim scenario [--seed N] [--seconds S] [--nodes N] [--program PATH] [--without FEATURE,...]
+           serai-sim check HISTORY [--unsettled]
+      --combined    all features together, checked against the promises
+      --rule NAME   shrink every scenario that breaks this rule, also if that is a known failure
+      --verbose     print each rule that a seed breaks, known failures too
+      scenario      print a scenario of --combined and its jobs as JSON, for the tour
+      check         judge a tour's history; exits with 3 if it only has not settled, which --unsettled allows
       --cluster     whole servers, worker nodes and jobs; this unless another is named
       --registers   consensus alone, with a few registers: more faults in less time
       --elections   registers, and one disturbed election after the other

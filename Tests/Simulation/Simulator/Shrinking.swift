@@ -1,3 +1,5 @@
+import Promises
+
 extension Simulator {
   /// The smallest plan found that still fails: fewer faults, clients and kinds of bad luck.
   public static func shrink(_ plan: Plan, bug: ShellBug? = nil) -> Plan {
@@ -13,17 +15,10 @@ extension Simulator {
       change(&candidate)
       if fails(candidate) { best = candidate }
     }
-    // Halves, quarters, … of the faults, down to single ones.
-    var size = max(1, best.faults.count / 2)
-    while !best.faults.isEmpty {
-      var start = 0
-      while start < best.faults.count {
-        var candidate = best
-        candidate.faults.removeSubrange(start..<min(start + size, candidate.faults.count))
-        if fails(candidate) { best = candidate } else { start += size }
-      }
-      if size == 1 { break }
-      size = max(1, size / 2)
+    best.faults = plan.faults.shrunk { faults in
+      var candidate: Plan = plan
+      candidate.faults = faults
+      return fails(candidate)
     }
     attempt { $0.lost = 0 }
     attempt { $0.doubled = 0 }

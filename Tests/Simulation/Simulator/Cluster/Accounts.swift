@@ -45,7 +45,8 @@ func account(of changes: Changes) -> String? {
 
 func account(of allocation: StoredAllocation) -> String {
   "\(allocation.name) \(allocation.id.description.prefix(8)) on \(allocation.nodeName) "
-    + "(\(allocation.desiredStatus), \(allocation.clientStatus))"
+    + "(v\(allocation.job.value.version ?? 0), \(allocation.desiredStatus), \(allocation.clientStatus)"
+    + "\(allocation.isStandby ? ", standby" : "")\(allocation.deploymentStatus?.canary == true ? ", canary" : ""))"
 }
 
 /// In one line: a whole job would fill a page.

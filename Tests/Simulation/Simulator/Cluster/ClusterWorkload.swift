@@ -60,33 +60,18 @@ final class ClusterWorkload: Workload {
     on host: Host, incarnation: Incarnation, limits: Limits, recovered: RaftCore.Recovered, snapshot: [UInt8]?,
     at moment: Moment
   ) -> any SimulatedServer {
-    var configuration = ReplicaConfiguration()
-    configuration.limits = limits
-    configuration.snapshotEntries = simulator.plan.snapshotEvery
-    configuration.duties.minHeartbeatTTL = .seconds(1)
-    configuration.duties.heartbeatGrace = .seconds(1)
-    configuration.duties.gcInterval = .seconds(7)
-    configuration.duties.evalGCThreshold = .seconds(5)
-    configuration.duties.batchEvalGCThreshold = .seconds(5)
-    configuration.duties.deploymentGCThreshold = .seconds(5)
-    configuration.duties.jobGCThreshold = .seconds(9)
-    var state = State()
-    if let snapshot {
-      if let read = State(encoded: snapshot) {
-        state = read
-      } else {
-        simulator.checker.fail("server \(host.id) can't read its own snapshot")
-      }
-    }
-    let instant = Instant(moment)
+    var duties: DutyConfiguration = .init()
+    duties.minHeartbeatTTL = .seconds(1)
+    duties.heartbeatGrace = .seconds(1)
+    duties.gcInterval = .seconds(7)
+    duties.evalGCThreshold = .seconds(5)
+    duties.batchEvalGCThreshold = .seconds(5)
+    duties.deploymentGCThreshold = .seconds(5)
+    duties.jobGCThreshold = .seconds(9)
     compared[host.place] = recovered.snapshot?.position.index ?? recovered.base.index
-    var replica = Replica(
-      id: host.id, incarnation: incarnation, configuration: configuration, recovered: recovered, state: state,
-      random: RandomBits(seed: moment.jitter ^ 0x5EED), at: instant)
-    // Entries about ACLs and volumes need servers that are known to read the newest log format.
-    replica.setLogFormats(
-      of: simulator.hosts.map { AutopilotServer(id: $0.id, name: "", address: "", state: .alive, mayJoin: true) })
-    return ReplicaServer(replica, at: instant)
+    return ReplicaServer(
+      on: host, of: simulator, duties: duties, incarnation: incarnation, recovered: recovered, snapshot: snapshot,
+      at: moment)
   }
 
   func started(_ host: Host) {
@@ -252,7 +237,7 @@ final class ClusterWorkload: Workload {
     case .operate(let number): operate(number)
     case .volume(let event): happen(event)
     case .gossip(let place, let event): happen(event, on: place)
-    case .request, .response, .think, .giveUp: break
+    case .request, .response, .think, .giveUp, .action: break
     }
   }
 

@@ -8,7 +8,7 @@ enum SimulatedQuota {
   private static let limits: [Int] = [4000, 2400, 3]
 
   /// What has to be written before the first job; nil when the quota holds.
-  static func missingEntry(in state: StateReader) -> LogEntry? {
+  static func missingEntry(in state: StateReader, limits: [Int] = limits) -> LogEntry? {
     if state.quota("q") == nil {
       var (change, limit, device) = (QuotaChange(), QuotaLimit(), RequestedDevice())
       (device.name, device.count) = ("gpu", .init(clamping: limits[2]))

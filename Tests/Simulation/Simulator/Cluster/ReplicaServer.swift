@@ -1,6 +1,7 @@
 import Codec
 import Raft
 import Replica
+import Scheduler
 import State
 
 /// One real server: consensus, replicated state, scheduler and a leader's duties.
@@ -13,9 +14,27 @@ final class ReplicaServer: SimulatedServer {
   /// Things that a leader does in one turn before it looks after something else.
   private static let turn = 200
 
-  init(_ replica: Replica, at instant: Instant) {
-    self.replica = replica
-    last = instant
+  /// A process begins with what is on its disk.
+  init(
+    on host: Host, of simulator: Simulator, duties: DutyConfiguration, incarnation: Incarnation,
+    recovered: RaftCore.Recovered, snapshot: [UInt8]?, at moment: Moment
+  ) {
+    var configuration: ReplicaConfiguration = .init()
+    configuration.limits = simulator.limits
+    configuration.snapshotEntries = simulator.plan.snapshotEvery
+    configuration.duties = duties
+
+    let state: State? = snapshot.flatMap { State(encoded: $0) }
+    if snapshot != nil, state == nil { simulator.checker.fail("server \(host.id) can't read its own snapshot") }
+
+    last = Instant(moment)
+    replica = Replica(
+      id: host.id, incarnation: incarnation, configuration: configuration, recovered: recovered,
+      state: state ?? State(),
+      random: RandomBits(seed: moment.jitter ^ 0x5EED), at: last)
+    // Entries about ACLs and volumes need servers that are known to read the newest log format.
+    replica.setLogFormats(
+      of: simulator.hosts.map { AutopilotServer(id: $0.id, name: "", address: "", state: .alive, mayJoin: true) })
   }
 
   var core: RaftCore { replica.core }

@@ -13,6 +13,21 @@ struct SavedState {
     var encoder = StateEncoder(reader)
     while let piece = encoder.next(bytes: 12_000) { pieces.append(piece) }
   }
+
+  /// One of the pieces, or after the last of them the end.
+  func entry(_ number: Int, ofRestore id: Identifier) -> LogEntry {
+    guard number < pieces.count else {
+      var end: RestoreEnd = .init()
+      end.id = id
+      end.pieces = pieces.count
+      return .restoreEnd(end)
+    }
+    var piece: RestorePiece = .init()
+    piece.id = id
+    piece.number = number
+    piece.bytes = Blob(pieces[number])
+    return .restorePiece(piece)
+  }
 }
 
 /// One entry of a restoration: a piece, or after the last of them its end.
@@ -48,18 +63,6 @@ extension ClusterWorkload {
     let index = reader.index + nextValue * 100_000
     _ = state.apply(.variableChange(variable(0, nextValue)), index: index, time: reader.time)
     return state.reader
-  }
-
-  func entry(for step: RestoreStep) -> LogEntry {
-    let pieces = savedStates[step.state].pieces
-    guard step.piece < pieces.count else {
-      var end = RestoreEnd()
-      (end.id, end.pieces) = (step.id, pieces.count)
-      return .restoreEnd(end)
-    }
-    var piece = RestorePiece()
-    (piece.id, piece.number, piece.bytes) = (step.id, step.piece, Blob(pieces[step.piece]))
-    return .restorePiece(piece)
   }
 
   func saved(_ state: Int, by number: Int) {

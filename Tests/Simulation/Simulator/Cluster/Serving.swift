@@ -23,14 +23,9 @@ extension ClusterWorkload {
       }
     case .heartbeat(let place): heartbeat(number, place, server, host)
     case .registerNode(let place):
-      var payload = NodeRegistration()
-      payload.node = nodes[place].registration
-      propose(number, server, host) { state in
-        payload.evaluations = self.systemEvaluations(state)
-        return .nodeRegistration(payload)
-      }
+      propose(number, server, host) { state in commands(state, host).register(nodes[place].registration) }
     case .report(let place, let updates):
-      propose(number, server, host) { state in self.reports(updates, from: self.nodes[place].id, state) }
+      propose(number, server, host) { state in commands(state, host).report(updates, from: nodes[place].id) }
     case .volume(let request): propose(number, server, host) { state in self.entry(for: request, state) }
     case .change(.collectGarbage):
       guard server.isLeading else { return reply(number, .redirect(nil)) }
@@ -98,98 +93,36 @@ extension ClusterWorkload {
         reply(number, .heartbeat(ttl, isKnown: true))
         return
       }
-      var payload = NodeStatusUpdate()
-      var change = NodeStatusChange()
-      change.node = id
-      change.status = .ready
-      change.message = "Node reregistered by heartbeat"
-      payload.updates = [change]
-      payload.evaluations = systemEvaluations(server.replica.state.reader)
-      server.propose(.nodeStatusUpdate(payload), token: UInt64(number), at: moment)
+      server.propose(commands(server.replica.state.reader, host).markReady(id), token: UInt64(number), at: moment)
     }
   }
 
-  /// One evaluation for every job that wants an instance on each node.
-  private func systemEvaluations(_ state: StateReader) -> [Evaluation] {
-    state.jobs.compactMap { _, job in
-      guard !job.isStopped, job.spec.value.runsOnEveryNode else { return nil }
-      return evaluation(of: job.spec.value, .nodeUpdate)
-    }
-  }
-
-  private func evaluation(of job: Job, _ trigger: EvaluationTrigger) -> Evaluation {
-    Evaluation(of: job, because: trigger, random: &simulator.random)
-  }
-
-  private func reports(_ updates: [AllocationStatusChange], from node: Identifier, _ state: StateReader) -> LogEntry {
-    var words = AllocationUpdateBatch()
-    words.add(updates, from: node, state)
-    return .allocationClientUpdates(words.entry(state, random: &simulator.random))
+  private func commands(_ state: StateReader, _ host: Host) -> Commands {
+    Commands(simulator: simulator, state: state, now: Timestamp(nanoseconds: host.clock.wall(now)))
   }
 
   private func entry(for change: CallRequest.Change, _ state: StateReader, _ host: Host) -> LogEntry? {
-    func key(_ id: String) -> JobKey { JobKey("default", id) }
+    let commands: Commands = commands(state, host)
     switch change {
     case .register(let job):
       if simulator.plan.hasQuota, let entry = SimulatedQuota.missingEntry(in: state) { return entry }
-      var payload = JobRegistration()
-      payload.job = job
-      payload.job.submitTime = host.clock.wall(now)
-      payload.evaluations = [evaluation(of: job, .jobRegister)]
-      return .jobRegistration(payload)
-    case .scale(let id, let count):
-      guard let job = state.job(key(id)), !job.isStopped else { return nil }
-      var payload = JobScaling()
-      payload.namespace = "default"
-      payload.jobID = id
-      payload.group = job.spec.value.taskGroups[0].name
-      payload.event.count = Int64(count)
-      payload.evaluations = [evaluation(of: job.spec.value, .jobScaling)]
-      return .jobScaling(payload)
-    case .stop(let id, let purge):
-      guard let job = state.job(key(id)) else { return nil }
-      var payload = JobDeregistration()
-      payload.namespace = "default"
-      payload.jobID = id
-      payload.purge = purge
-      payload.evaluations = [evaluation(of: job.spec.value, .jobDeregister)]
-      return .jobDeregistration(payload)
+      return commands.register(job)
+    case .scale(let id, let count): return commands.scale(id, to: count)
+    case .stop(let id, let purge): return commands.stop(id, purge: purge)
     case .drain(let place, let deadline):
-      guard let node = state.node(nodes[place].id) else { return nil }
-      var payload = NodeDrainUpdate()
-      payload.node = node.value.id
-      var strategy = DrainStrategy()
-      strategy.deadline = deadline
-      if deadline > .zero {
-        strategy.forceDeadline = Timestamp(nanoseconds: host.clock.wall(now)) + deadline
-      }
-      payload.strategy = strategy
-      payload.evaluations = nodeEvaluations(node.value.id, state, random: &serverBits)
-      return .nodeDrainUpdate(payload)
-    case .endDrain(let place):
-      guard let node = state.node(nodes[place].id), node.value.drainStrategy != nil else { return nil }
-      var payload = NodeDrainUpdate()
-      payload.node = node.value.id
-      payload.markEligible = true
-      payload.evaluations = systemEvaluations(state)
-      return .nodeDrainUpdate(payload)
-    case .setEligible(let place, let isEligible):
-      guard let node = state.node(nodes[place].id), node.value.drainStrategy == nil else { return nil }
-      var payload = NodeEligibilityUpdate()
-      payload.node = node.value.id
-      payload.eligibility = isEligible ? .eligible : .ineligible
-      if isEligible { payload.evaluations = systemEvaluations(state) }
-      return .nodeEligibilityUpdate(payload)
-    case .stopAllocation(let id):
-      guard let allocation = state.allocations(ofJob: key(id)).first(where: { !$0.value.isTerminal }) else {
+      guard case .nodeDrainUpdate(var payload)? = commands.drain(nodes[place].id, deadline: deadline) else {
         return nil
       }
-      var payload = AllocationTransitions()
-      payload.allocations = [allocation.value.id]
-      payload.transition.migrate = true
-      if simulator.plan.hasRollouts, simulator.random.chance(700) { payload.transition.prepare = true }
-      payload.evaluations = [evaluation(of: allocation.value.job.value, .allocStop)]
-      return .allocationTransitions(payload)
+      payload.evaluations = nodeEvaluations(payload.node, state, random: &serverBits)
+      return .nodeDrainUpdate(payload)
+    case .endDrain(let place): return commands.endDrain(nodes[place].id)
+    case .setEligible(let place, let isEligible): return commands.setEligible(nodes[place].id, isEligible)
+    case .stopAllocation(let id):
+      guard let allocation = state.allocations(ofJob: JobKey("default", id)).first(where: { !$0.value.isTerminal })
+      else {
+        return nil
+      }
+      return commands.stop(allocation.value, prepare: simulator.plan.hasRollouts && simulator.random.chance(700))
     case .writeVariable(let place, let value): return .variableChange(variable(place, value))
     case .swapVariable(let place, let value, let index):
       var payload = variable(place, value)
@@ -199,15 +132,9 @@ extension ClusterWorkload {
       simulator.result.coverage.note(.autopilotConfigured)
       return autopilot(stabilization, cleanup, expecting: nil)
     case .configureScheduler(let spreads, let preempts):
-      var payload = SchedulerConfigurationUpdate()
-      payload.configuration = state.schedulerConfiguration
-      payload.configuration.schedulerAlgorithm = spreads ? "spread" : "binpack"
-      payload.configuration.preemptionConfig.serviceSchedulerEnabled = preempts
-      payload.configuration.preemptionConfig.batchSchedulerEnabled = preempts
-      payload.configuration.preemptionConfig.sysBatchSchedulerEnabled = preempts
-      return .schedulerConfiguration(payload)
+      return Commands.configureScheduler(spreads: spreads, preempts: preempts, in: state)
     case .accessControl(let change): return .aclChange(change)
-    case .restore(let step): return entry(for: step)
+    case .restore(let step): return savedStates[step.state].entry(step.piece, ofRestore: step.id)
     case .collectGarbage, .removeServer: return nil
     }
   }

@@ -133,7 +133,7 @@ final class RegisterWorkload: Workload {
       } else {
         finish(client, nil)
       }
-    case .call, .answer, .expired, .node, .operate, .volume, .gossip: break
+    case .call, .answer, .expired, .node, .operate, .volume, .gossip, .action: break
     }
   }
 

@@ -42,6 +42,8 @@ enum WorkloadEvent {
   indirect case volume(VolumeEvent)
   /// Cluster: something reaches a server's gossip.
   case gossip(Int, GossipEvent)
+  /// Combined: whatever is due.
+  case action(() -> Void)
 }
 
 /// What a server tells a client.

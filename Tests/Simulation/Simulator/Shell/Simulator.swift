@@ -40,7 +40,7 @@ public final class Simulator {
   var now: UInt64 = 0
   var hosts: [Host] = []
   var checker = Checker()
-  private(set) lazy var workload: any Workload =
+  lazy var workload: any Workload =
     plan.nodes > 0
     ? ClusterWorkload(self, nodes: plan.nodes, operators: plan.clients) : RegisterWorkload(self, clients: plan.clients)
   var result = Result()

@@ -1,0 +1,97 @@
+/// What was done to a cluster, what its tasks really did, and what its API said.
+package final class ClusterHistory {
+  let cluster: ClusterShape
+  private(set) var steps: [Step] = []
+  private(set) var views: [ClusterView] = []
+  /// In the order of their starts.
+  private(set) var runs: [Run] = []
+  /// In the order in which the API first showed them.
+  private(set) var allocations: [AllocationLife] = []
+
+  private var shapes: [Int: JobShape] = [:]
+  private var allocationsByID: [String: AllocationLife] = [:]
+  private var runsByAllocation: [String: [Run]] = [:]
+
+  package init(cluster: ClusterShape) { self.cluster = cluster }
+
+  /// Nil if no observation describes the cluster.
+  package convenience init?(_ observations: [Observation]) {
+    guard let cluster = observations.compactMap(\.cluster).first else { return nil }
+    self.init(cluster: cluster)
+
+    for observation in observations.sorted(by: { $0.time < $1.time }) where observation.view == nil {
+      if let step = observation.step { add(step) }
+      if let task = observation.task { add(task) }
+    }
+    // A view takes a while, and may show a job that was submitted after it began.
+    for view in observations.compactMap(\.view).sorted(by: { $0.time < $1.time }) { add(view) }
+  }
+
+  package func add(_ step: Step) {
+    steps.append(step)
+    if let shape = step.shape { shapes[shape.revision] = shape }
+  }
+
+  package func add(_ task: TaskObservation) {
+    if task.event == .started {
+      let run: Run = .init(task)
+      runs.append(run)
+      runsByAllocation[task.allocation, default: []].append(run)
+    } else {
+      runsByAllocation[task.allocation]?.last?.note(task)
+    }
+  }
+
+  package func add(_ view: ClusterView) {
+    for job in view.jobs {
+      for allocation in job.allocations {
+        if allocationsByID[allocation.id] == nil {
+          let life: AllocationLife = .init(allocation, of: job, after: views.last?.time ?? 0, by: view.time)
+          allocations.append(life)
+          allocationsByID[allocation.id] = life
+        }
+        allocationsByID[allocation.id]?.note(allocation, at: view.time)
+      }
+    }
+    views.append(view)
+  }
+
+  package func shape(revision: Int) -> JobShape { shapes[revision] ?? JobShape() }
+  func shape(of job: JobView) -> JobShape { shape(revision: job.revision) }
+
+  /// For what never changes in place.
+  func shape(of run: Run) -> JobShape { shape(revision: run.start.release) }
+
+  /// Nil if it came and went between two views.
+  func allocation(of run: Run) -> AllocationLife? { allocationsByID[run.start.allocation] }
+  func allocation(_ id: String) -> AllocationLife? { allocationsByID[id] }
+  func runs(of allocation: String) -> [Run] { runsByAllocation[allocation] ?? [] }
+
+  /// The runs of each instance, in the order of their starts. On every node, an instance is a node's; else an index's.
+  var runsByInstance: [[Run]] {
+    var instances: [String: [Run]] = [:]
+    for run in runs {
+      guard let job = allocation(of: run)?.job else { continue }
+      instances["\(job.id) \(job.createIndex) \(instance(of: run))", default: []].append(run)
+    }
+    return instances.sorted { $0.key < $1.key }.map(\.value)
+  }
+
+  func instance(of run: Run) -> Int { shape(of: run).isOnEveryNode ? run.start.node : run.start.index }
+
+  /// The views of a time, with the last one before it and the first one after it.
+  func views(from start: Milliseconds, to end: Milliseconds) -> ArraySlice<ClusterView> {
+    guard !views.isEmpty else { return [] }
+    let first: Int = views.lastIndex { $0.time <= start } ?? 0
+    let last: Int = views[first...].firstIndex { $0.time > end } ?? views.count - 1
+    return views[first...last]
+  }
+
+  /// Whether a task can serve with a value of its template.
+  package func isValid(_ value: Int, at time: Milliseconds) -> Bool {
+    func bound(_ action: Action) -> Int {
+      steps.filter { $0.action == action && $0.time <= time }.map(\.amount).max() ?? 0
+    }
+    return bound(.revokeOlderValues) <= value && value <= bound(.acceptValue)
+  }
+}

@@ -1,0 +1,138 @@
+package import Codec
+
+/// What the leader's API said at one time.
+package struct ClusterView: Record {
+  /// When the first question was asked.
+  package var time: Milliseconds = 0
+  package var nodes: [NodeView] = []
+  /// Launches included.
+  package var jobs: [JobView] = []
+  /// The variable that templates read.
+  package var value: Int = 0
+
+  package init() {}
+
+  package mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Time", &time)
+    v.field(2, "Nodes", &nodes)
+    v.field(3, "Jobs", &jobs)
+    v.field(4, "Value", &value)
+  }
+
+  func job(_ id: String) -> JobView? { jobs.first { $0.id == id } }
+  func node(_ number: Int) -> NodeView? { nodes.first { $0.number == number } }
+  func launches(of parent: String) -> [JobView] { jobs.filter { $0.parent == parent } }
+}
+
+package struct NodeView: Record {
+  package var number: Int = 0
+  package var status: String = ""
+  package var isEligible: Bool = false
+  package var isDraining: Bool = false
+
+  package init() {}
+
+  package mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Number", &number)
+    v.field(2, "Status", &status)
+    v.field(3, "IsEligible", &isEligible)
+    v.field(4, "IsDraining", &isDraining)
+  }
+
+  var isReady: Bool { status == "ready" }
+  var takesWork: Bool { isReady && isEligible && !isDraining }
+}
+
+package struct JobView: Record {
+  package var id: String = ""
+  package var parent: String = ""
+  package var createIndex: Int = 0
+  package var version: Int = 0
+  package var revision: Int = 0
+  package var count: Int = 0
+  package var isStopped: Bool = false
+  package var isDead: Bool = false
+  /// `Status`, `Reason` and `Passing` of the job's health. Nomad has none, which leaves them empty.
+  package var health: String = ""
+  package var reason: String = ""
+  package var passing: Int = 0
+  /// Without those of an earlier job that had the same name.
+  package var allocations: [AllocationView] = []
+  /// Likewise, and the newest last.
+  package var deployments: [DeploymentView] = []
+
+  package init() {}
+
+  package mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "ID", &id)
+    v.field(2, "Parent", &parent)
+    v.field(3, "CreateIndex", &createIndex)
+    v.field(4, "Version", &version)
+    v.field(5, "Revision", &revision)
+    v.field(6, "Count", &count)
+    v.field(7, "IsStopped", &isStopped)
+    v.field(8, "IsDead", &isDead)
+    v.field(9, "Health", &health)
+    v.field(10, "Reason", &reason)
+    v.field(11, "Passing", &passing)
+    v.field(12, "Allocations", &allocations)
+    v.field(13, "Deployments", &deployments)
+  }
+
+  var live: [AllocationView] { allocations.filter(\.isLive) }
+  var deployment: DeploymentView? { deployments.last { $0.version == version } }
+
+  /// A purge and a restore both let the numbers of versions repeat.
+  func isSameVersion(as other: JobView) -> Bool {
+    createIndex == other.createIndex && version == other.version && revision == other.revision
+  }
+}
+
+package struct AllocationView: Record {
+  package var id: String = ""
+  package var index: Int = 0
+  package var node: Int = 0
+  package var version: Int = 0
+  package var revision: Int = 0
+  package var desiredStatus: String = ""
+  package var clientStatus: String = ""
+  /// Whether the API calls its work successful.
+  package var hasSucceeded: Bool = false
+  package var isCanary: Bool = false
+  package var isStandby: Bool = false
+
+  package init() {}
+
+  package mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "ID", &id)
+    v.field(2, "Index", &index)
+    v.field(3, "Node", &node)
+    v.field(4, "Version", &version)
+    v.field(5, "Revision", &revision)
+    v.field(6, "DesiredStatus", &desiredStatus)
+    v.field(7, "ClientStatus", &clientStatus)
+    v.field(8, "HasSucceeded", &hasSucceeded)
+    v.field(9, "IsCanary", &isCanary)
+    v.field(10, "IsStandby", &isStandby)
+  }
+
+  var hasEnded: Bool { clientStatus == "complete" || clientStatus == "failed" || clientStatus == "lost" }
+
+  /// It is wanted, and known to be running or about to.
+  var isLive: Bool { desiredStatus == "run" && !isStandby && (clientStatus == "running" || clientStatus == "pending") }
+}
+
+package struct DeploymentView: Record {
+  package var version: Int = 0
+  package var status: String = ""
+  /// It wants canaries, and has not been promoted.
+  package var lacksPromotion: Bool = false
+
+  package init() {}
+
+  package mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Version", &version)
+    v.field(2, "Status", &status)
+    v.field(3, "LacksPromotion", &lacksPromotion)
+  }
+}

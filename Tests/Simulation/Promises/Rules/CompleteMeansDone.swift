@@ -1,0 +1,85 @@
+/// Promise 1.
+extension ClusterHistory {
+  var completion: [Violation] { falseSuccesses + falseCompletions + unmetDependencies + killedWork }
+
+  private func hasFinished(_ allocation: AllocationLife, by time: Milliseconds) -> Bool {
+    runs(of: allocation.first.id).contains { $0.outcome == .finished && $0.endedAt <= time + cluster.latency }
+  }
+
+  /// Whether all the work of a job's revision was really done.
+  private func isDone(_ job: JobView, by time: Milliseconds) -> Bool {
+    let own: [AllocationLife] = allocations.filter {
+      $0.job.id == job.id && $0.job.createIndex == job.createIndex && $0.wasEver { $0.revision == job.revision }
+    }
+    let finished: [AllocationView] = own.filter { hasFinished($0, by: time) }.map(\.first)
+    guard shape(of: job).isOnEveryNode else { return Set(finished.map(\.index)).count >= job.count }
+
+    // A sysbatch job's work is that of the nodes on which it has begun.
+    let begun: [AllocationView] = job.allocations.filter { $0.revision == job.revision && !runs(of: $0.id).isEmpty }
+    return Set(finished.map(\.node)).isSuperset(of: begun.map(\.node))
+  }
+
+  private var falseSuccesses: [Violation] {
+    allocations.compactMap { allocation in
+      guard shape(of: allocation.job).isBatch, let time = allocation.firstTime(\.hasSucceeded),
+        !hasFinished(allocation, by: time)
+      else { return nil }
+      return Violation(.falseSuccess, at: time, "\(allocation) is called successful, but did not finish its work")
+    }
+  }
+
+  private var falseCompletions: [Violation] {
+    lasting(.falseCompletion) { job, view in
+      job.health == "complete" && !isDone(job, by: view.time) ? "\(job.id) is complete, but its work is not done" : nil
+    }
+  }
+
+  private var unmetDependencies: [Violation] {
+    allocations.compactMap { allocation in
+      let job: JobView = allocation.job
+      let name: String = shape(of: job).prerequisite
+      guard !name.isEmpty, allocation.first.version == job.version,
+        let submitted = views.firstIndex(where: { $0.job(job.id)?.isSameVersion(as: job) == true }), submitted > 0
+      else { return nil }
+
+      let time: Milliseconds = allocation.placedBy
+      let wait: ArraySlice<ClusterView> = views(from: views[submitted - 1].time, to: time)
+      let candidates: [JobView] = wait.flatMap(\.jobs).filter {
+        $0.parent == name || $0.id == name && shape(of: $0).launch == .once
+      }
+      if !candidates.reversed().contains(where: { isDone($0, by: time) }) {
+        return Violation(.unmetDependency, at: time, "\(allocation) was placed before \(name) had done its work")
+      }
+
+      // These were unfinished both before and after the job's submission, so it has certainly waited for them.
+      let awaited: [JobView] = views[submitted - 1].launches(of: name).filter {
+        views[submitted].job($0.id)?.isDead == false
+      }
+      guard let failed = awaited.first(where: { !isDone($0, by: time) }) else { return nil }
+      return Violation(.unmetDependency, at: time, "\(allocation) was placed, but \(failed.id) did not do its work")
+    }
+  }
+
+  /// Batch work is cut short only for a reason that concerns it.
+  private var killedWork: [Violation] {
+    runs.compactMap { run in
+      let shape: JobShape = shape(of: run)
+      guard shape.isBatch, let time = run.signalledAt, let allocation = allocation(of: run) else { return nil }
+
+      let siblings: [AllocationLife] = allocations.filter { $0.job.id == allocation.job.id && $0 !== allocation }
+      let hasTwin: Bool = siblings.contains { sibling in
+        let isRival: Bool =
+          sibling.first.index == run.start.index || shape.distinct.separates(sibling.first.node, run.start.node)
+        return isRival
+          && sibling.wasEver { $0.clientStatus == "unknown" || $0.hasSucceeded && $0.index == run.start.index }
+      }
+      let isGangBroken: Bool = shape.isGang && !siblings.isEmpty
+      let isOutOfTime: Bool = shape.timeLimit > 0 && time - allocation.placedAfter >= shape.timeLimit
+      let isOutdated: Bool =
+        allocation.first.version != allocation.job.version || wasCommanded([.submit], allocation, by: time)
+
+      if hasTwin || isGangBroken || isOutOfTime || isOutdated || wasForcedToStop(allocation, at: time) { return nil }
+      return Violation(.workKilled, at: time, "\(run) was stopped without a reason")
+    }
+  }
+}

@@ -1,0 +1,48 @@
+/// Promise 2.
+extension ClusterHistory {
+  var repetition: [Violation] { runsByInstance.flatMap(repeatedWork) + replayedLaunches }
+
+  private func repeatedWork(_ runs: [Run]) -> [Violation] {
+    runs.filter { $0.outcome == .finished }.compactMap { done in
+      guard let again = runs.first(where: { $0.start.time > done.endedAt && !mayRepeat(done, as: $0) }) else {
+        return nil
+      }
+      return Violation(.workRedone, at: again.start.time, "\(again) repeats the work of \(done)")
+    }
+  }
+
+  private func mayRepeat(_ done: Run, as again: Run) -> Bool {
+    guard let old = allocation(of: done), let new = allocation(of: again) else { return true }
+    let time: Milliseconds = again.start.time
+    if wasRestored(from: old.placedAfter, to: time) { return true }
+
+    if old === new {
+      let lostExitStatus: Bool = steps([.cutPower, .retire, .shutDown], from: done.endedAt, to: time).contains {
+        $0.node == done.start.node
+      }
+      return lostExitStatus && shape(of: done).restarts > 0 || wasTarget(old, of: [.restartAllocation], by: time)
+    }
+
+    // A new version is new work, and a gang starts again as a whole.
+    if old.last.version != new.first.version || shape(of: done).isGang { return true }
+    if let known = old.firstTime(\.hasSucceeded), known <= new.placedAfter { return false }
+
+    // The servers did not have the result when they placed the second one.
+    return new.placedAfter <= done.endedAt + cluster.latency || wasCutOff(done.start.node, from: done.endedAt, to: time)
+  }
+
+  /// A launch that has ended does not come to life on another node.
+  private var replayedLaunches: [Violation] {
+    allocations.compactMap { allocation in
+      guard !allocation.job.parent.isEmpty, shape(of: allocation.job).isOnEveryNode else { return nil }
+
+      let start: Milliseconds = allocation.placedAfter - cluster.latency
+      let hadEnded: Bool = views(from: start, to: allocation.placedAfter - 1).allSatisfy { view in
+        guard let launch = view.job(allocation.job.id), launch.isDead, !launch.allocations.isEmpty else { return false }
+        return launch.allocations.allSatisfy { $0.node != allocation.first.node }
+      }
+      guard hadEnded, !wasRestored(from: start, to: allocation.placedBy) else { return nil }
+      return Violation(.launchReplayed, at: allocation.placedBy, "\(allocation) was placed after its launch had ended")
+    }
+  }
+}

@@ -1,0 +1,42 @@
+/// Promise 3.
+extension ClusterHistory {
+  var health: [Violation] { falseHealth + prematureLosses }
+
+  private var falseHealth: [Violation] {
+    lasting(.falseHealth) { job, view in
+      let kind: JobShape.Kind = shape(of: job).kind
+      let claimed: Int = job.health == "healthy" && kind == .service ? max(job.count, job.passing) : job.passing
+      guard kind == .service || kind == .system, claimed > 0 else { return nil }
+
+      // A snapshot says what was true when it was saved, until the nodes have reported.
+      let start: Milliseconds = horizon(at: view.time)
+      if wasRestored(from: start, to: view.time) { return nil }
+
+      let silences: [Step] = steps(Self.nodeFaults, from: view.time + cluster.latency, to: start)
+      let serving: Int = job.allocations.count { allocation in
+        !silences.contains { $0.node == allocation.node }
+          && runs(of: allocation.id).contains { $0.served(from: start, to: view.time) }
+      }
+      return claimed > serving ? "\(job.id) has more passing instances than serve on nodes that are heard" : nil
+    }
+  }
+
+  /// After an outage of the servers, nodes have `failover_heartbeat_ttl` to return.
+  private var prematureLosses: [Violation] {
+    steps.filter { $0.action == .killServers && $0.until - $0.time > cluster.heartbeat }.compactMap { outage in
+      let end: Milliseconds = outage.until + cluster.failover - 2 * cluster.latency
+      let grace: ArraySlice<ClusterView> = views(from: outage.time, to: end).dropLast()
+
+      // These fell silent during the outage, and have not been heard since.
+      for fault in steps(Self.nodeFaults, from: outage.until, to: outage.until) where fault.time >= outage.time {
+        guard let node = fault.node, !wasCutOff(node, from: outage.time - cluster.heartbeat, to: outage.time - 1),
+          let view = grace.first(where: { $0.time < fault.until && $0.node(node)?.status == "down" }),
+          !wasRestored(from: outage.time - cluster.heartbeat, to: view.time)
+        else { continue }
+        return Violation(
+          .lostTooEarly, at: view.time, "node \(node) is down \(view.time - outage.until) ms after an outage")
+      }
+      return nil
+    }
+  }
+}

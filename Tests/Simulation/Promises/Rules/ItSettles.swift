@@ -1,0 +1,213 @@
+/// Promise 9, and what the others say of a cluster whose faults are over.
+extension ClusterHistory {
+  /// What has neither reached its goal in the last view, nor has a cause that only an operator can remove.
+  package var unsettled: [Violation] {
+    guard let view = views.last else { return [Violation(.unsettled, at: 0, "the API never answered")] }
+
+    let nodes: [Violation] = view.nodes.filter { !isSettled($0, in: view) }.map {
+      Violation(.unsettled, at: view.time, "node \($0.number) is \($0.isDraining ? "still draining" : $0.status)")
+    }
+    let jobs: [Violation] = view.jobs.compactMap { JobGoal(history: self, view: view, job: $0).violation }
+    return nodes + unknownRuns(in: view) + jobs
+  }
+
+  private func isSettled(_ node: NodeView, in view: ClusterView) -> Bool {
+    let isOff: Bool = steps([.cutPower], from: view.time, to: view.time).contains { $0.node == node.number }
+
+    // Its jobs have asked to wait for it, for longer than any history.
+    if isOff, node.status == "disconnected" { return true }
+    return node.status == (isOff ? "down" : "ready") && !node.isDraining
+  }
+
+  private func unknownRuns(in view: ClusterView) -> [Violation] {
+    runs.filter { $0.endedAt > view.time && $0.start.time < view.time - cluster.latency }.compactMap { run in
+      let known: AllocationView? = view.job(run.start.job)?.live.first { $0.id == run.start.allocation }
+      return known?.clientStatus == "running"
+        ? nil : Violation(.falseStatus, at: view.time, "\(run) runs, but not for the API")
+    }
+  }
+}
+
+/// Compares one job with its goal.
+private struct JobGoal {
+  let history: ClusterHistory
+  let view: ClusterView
+  let job: JobView
+
+  /// Longer than any start, restart delay or stop of a generated job.
+  private static let transition: Milliseconds = 10_000
+
+  private var shape: JobShape { history.shape(of: job) }
+  private var current: [AllocationView] { job.allocations.filter { $0.version == job.version } }
+
+  var violation: Violation? {
+    // `lost_after` is longer than any history.
+    if job.allocations.contains(where: { !$0.hasEnded && view.node($0.node)?.status == "disconnected" }) { return nil }
+    if let stuck = job.allocations.first(where: isStuck) {
+      return broken(.unsettled, "has \(stuck.id.prefix(8)) \(stuck.clientStatus) without a process")
+    }
+    if job.isStopped { return job.live.isEmpty ? nil : broken(.unsettled, "is stopped, but has allocations") }
+    if history.launchesJobs(job) { return launches }
+    if shape.isBatch { return batchWork }
+    return deployment ?? values ?? (shape.isOnEveryNode ? systemInstances : serviceInstances) ?? status
+  }
+
+  private func broken(_ rule: Rule, _ text: String) -> Violation {
+    Violation(rule, at: view.time, "\(job.id) \(text) (\(job.health): \(job.reason))")
+  }
+
+  /// For a job that cannot reach its goal: it must say so. Nomad has no such status.
+  private var unexplained: Violation? {
+    job.reason.isEmpty && !job.health.isEmpty ? broken(.unsettled, "misses its goal and gives no reason") : nil
+  }
+
+  private func isStuck(_ allocation: AllocationView) -> Bool {
+    let lastSign: Milliseconds? =
+      history.runs(of: allocation.id).last?.endedAt ?? history.allocation(allocation.id)?.placedBy
+    return !allocation.hasEnded && !allocation.isStandby && (lastSign ?? 0) + Self.transition < view.time
+  }
+
+  private func serves(_ allocation: AllocationView) -> Bool {
+    history.runs(of: allocation.id).last?.served(from: view.time, to: view.time) == true
+  }
+
+  // MARK: Batch work
+
+  private var launches: Violation? {
+    guard shape.launch == .periodic else { return nil }
+    let recent: ArraySlice<ClusterView> = history.views(
+      from: view.time - JobShape.period - history.cluster.latency, to: view.time)
+    let isActive: Bool = recent.flatMap { $0.launches(of: job.id) }.contains {
+      !$0.isDead || recent.first?.job($0.id) == nil
+    }
+    return isActive ? nil : broken(.periodicStopped, "launches nothing any more")
+  }
+
+  private var batchWork: Violation? {
+    if job.isDead { return job.health == "complete" ? nil : abandonedWork ?? unexplained }
+
+    // There is always a launch of a periodic job, and a broken program is rescheduled without end.
+    if !job.live.isEmpty {
+      return shape.launch == .periodic || shape.flaw != .sound || isWorkingOffBacklog
+        ? nil : broken(.unsettled, "still runs")
+    }
+
+    if current.count(where: \.hasSucceeded) >= job.count, shape.kind == .batch, !shape.isGang, job.reason.isEmpty {
+      return broken(.unsettled, "has done its work, but does not end")
+    }
+
+    let prerequisite: JobView? = view.job(shape.prerequisite)
+    let awaitsDependency: Bool = !shape.prerequisite.isEmpty && prerequisite?.health != "complete"
+    let isAtLimit: Bool =
+      shape.maxRunning > 0 && view.launches(of: job.parent).contains { $0.id != job.id && !$0.isDead }
+    if awaitsDependency || isAtLimit || awaitsReschedule || shape.isOnEveryNode { return unexplained }
+    return placement(of: shape.isGang ? job.count : 1)
+  }
+
+  /// On few nodes the work can take longer than a history lasts. Then it must at least make progress.
+  private var isWorkingOffBacklog: Bool {
+    let longestWork: Milliseconds = 60_000
+    let hasWaited: Bool = view.time > (history.steps.last?.time ?? 0) + 2 * longestWork
+    return hasWaited && history.runs.contains { $0.outcome == .finished && $0.endedAt > view.time - longestWork }
+  }
+
+  /// A batch job gives an instance up only for a reason that it has accepted.
+  private var abandonedWork: Violation? {
+    guard shape.kind == .batch, shape.reschedule != .never, shape.timeLimit == 0, shape.prerequisite.isEmpty else {
+      return nil
+    }
+    let isDrained: Bool = current.compactMap { history.allocation($0.id) }.contains {
+      !history.drains(of: $0, by: view.time).isEmpty
+    }
+    let done: Int = Set(current.filter(\.hasSucceeded).map(\.index)).count
+    return isDrained || done >= job.count ? nil : broken(.unsettled, "has ended with \(done) of \(job.count) done")
+  }
+
+  private var awaitsReschedule: Bool {
+    let hasFailed: Bool = job.allocations.contains { $0.clientStatus == "failed" }
+    return hasFailed && (shape.reschedule != .soon || shape.flaw != .sound)
+  }
+
+  private func placement(of needed: Int, replacing replaced: AllocationView? = nil) -> Violation? {
+    let nodes: [Int] = history.nodes(fitting: job, in: view, replacing: replaced)
+    let places: Int = shape.distinct == .racks ? Set(nodes.map(ClusterShape.rack)).count : nodes.count
+    let fits: Bool = places >= needed && history.freeQuota(in: view) >= needed * shape.demand
+    guard fits, history.rivals(of: job, in: view).isEmpty else { return unexplained }
+    return broken(.fitsButWaits, "waits, but fits on nodes \(nodes)")
+  }
+
+  // MARK: Services and system jobs
+
+  /// The deployment goes no further without an operator.
+  private var isHeld: Bool { job.deployment.map { $0.status == "failed" || $0.lacksPromotion } ?? false }
+
+  private var deployment: Violation? {
+    guard let deployment = job.deployment, deployment.status == "running" else { return nil }
+    if deployment.lacksPromotion, !shape.autoPromotes, current.contains(where: serves) { return unexplained }
+
+    if job.reason.contains("cannot be placed"), history.nodes(fitting: job, in: view).isEmpty { return nil }
+
+    // Its progress deadline begins with its first allocation.
+    guard current.allSatisfy({ !$0.isLive }) else { return broken(.unsettled, "is still being deployed") }
+    return shape.isOnEveryNode ? unexplained : placement(of: 1)
+  }
+
+  private var values: Violation? {
+    guard shape.hasTemplate, history.isValid(view.value, at: view.time) else { return nil }
+    let running: [Run] = job.live.compactMap { history.runs(of: $0.id).last }.filter { $0.outcome == nil }
+    guard let stale = running.first(where: { $0.start.value != view.value }) else { return nil }
+
+    let hasFailedOnce: Bool = history.runs.contains { $0.start.job == job.id && $0.start.value == view.value }
+    let isDown: Bool = !history.isValid(stale.start.value ?? 0, at: view.time)
+    if isDown, history.shape(of: stale).flaw == .sound {
+      return broken(.haltNeverEnds, "keeps a value that has stopped working")
+    }
+    if hasFailedOnce || !job.live.allSatisfy(serves) { return unexplained }
+
+    let wasHalted: Bool = history.runs.contains {
+      $0.start.job == job.id && !history.isValid($0.start.value ?? 0, at: $0.start.time)
+    }
+    return broken(wasHalted ? .haltNeverEnds : .unsettled, "does not get the new value")
+  }
+
+  private var serviceInstances: Violation? {
+    let regular: [AllocationView] = job.live.filter { !$0.isCanary }
+    let outdated: [AllocationView] = regular.filter { $0.version != job.version }
+    if Set(regular.map(\.index)).count < regular.count { return broken(.unsettled, "has two allocations of one index") }
+    if regular.count == job.count, outdated.isEmpty { return nil }
+    if isHeld || awaitsReschedule { return unexplained }
+
+    if regular.count > job.count, outdated.isEmpty { return broken(.unsettled, "has \(regular.count) of \(job.count)") }
+    if regular.count < job.count { return placement(of: 1) }
+
+    // The scheduler may begin with any of them.
+    let replacements: [Violation] = outdated.compactMap { placement(of: 1, replacing: $0) }
+    return replacements.count == outdated.count ? replacements.first : nil
+  }
+
+  private var systemInstances: Violation? {
+    let badNode: Int? = history.steps.first { $0.action == .breakNode }?.node
+    let hasFailedOnBadNode: Bool = current.contains { $0.node == badNode && $0.clientStatus == "failed" }
+    let isOutdated: Bool = job.live.contains { $0.version != job.version && $0.node != badNode }
+    let hadFailedBefore: Bool = job.allocations.contains {
+      $0.node == badNode && $0.clientStatus == "failed" && $0.version < job.version
+    }
+    if isOutdated, hasFailedOnBadNode, hadFailedBefore, shape.flaw == .sound, !shape.hasCanary {
+      return broken(.systemUpdateFrozen, "is not updated because of a node that had failed before")
+    }
+
+    let missing: [Int] = history.nodes(fitting: job, in: view).filter { node in
+      !job.allocations.contains { $0.node == node && ($0.isLive || $0.clientStatus == "failed") }
+    }
+    if missing.isEmpty { return isOutdated ? unexplained : nil }
+    if isHeld { return job.health == "healthy" ? broken(.systemJobSkipsNode, "is missing on nodes \(missing)") : nil }
+    return broken(.fitsButWaits, "is missing on nodes \(missing)")
+  }
+
+  /// What serves is known to.
+  private var status: Violation? {
+    let serving: Int = job.live.count { !$0.isCanary && serves($0) }
+    return job.health.isEmpty || job.passing == serving || job.live.contains(where: \.isCanary)
+      ? nil : broken(.falseStatus, "has \(job.passing) passing, and \(serving) serve")
+  }
+}

@@ -1,0 +1,95 @@
+/// Promise 7: constraints and limits.
+extension ClusterHistory {
+  var jobRules: [Violation] {
+    [
+      brokenConstraints, brokenDistinctions, exceededLimits, exceededTimeLimits,
+      runsByInstance.flatMap(earlyReschedules),
+    ]
+    .flatMap(\.self)
+  }
+
+  private var brokenConstraints: [Violation] {
+    allocations.compactMap { allocation in
+      let rack: String = ClusterShape.rack(of: allocation.first.node)
+      let time: Milliseconds? = allocation.firstTime { $0.isLive && shape(revision: $0.revision).avoidedRack == rack }
+      return time.map { Violation(.constraintBroken, at: $0, "\(allocation) is in a rack that its version excludes") }
+    }
+  }
+
+  private var brokenDistinctions: [Violation] {
+    lasting(.distinctBroken) { job, _ in
+      let live: [AllocationView] = job.live
+      for (position, one) in live.enumerated() {
+        let rival: AllocationView? = live[..<position].first { other in
+          [one, other].allSatisfy { shape(revision: $0.revision).distinct.separates(one.node, other.node) }
+        }
+        if let rival { return "\(job.id) has allocations on nodes \(rival.node) and \(one.node)" }
+      }
+      return nil
+    }
+  }
+
+  private var exceededLimits: [Violation] {
+    let quota: [Violation] = lasting(.quotaExceeded) { job, view in
+      guard cluster.quota > 0, job.id == view.jobs.first?.id else { return nil }
+      return demand(in: view, where: \.isLive) > cluster.quota ? "the jobs use more than their quota" : nil
+    }
+    let launches: [Violation] = lasting(.tooManyRunning) { job, view in
+      let limit: Int = shape(of: job).maxRunning
+      guard limit > 0, view.launches(of: job.id).count(where: { !$0.live.isEmpty }) > limit else { return nil }
+      return "\(job.id) runs more than \(limit) launches"
+    }
+    return quota + launches
+  }
+
+  private var exceededTimeLimits: [Violation] {
+    runs.compactMap { run in
+      let limit: Milliseconds = shape(of: run).timeLimit
+      let deadline: Milliseconds = run.start.time + limit + cluster.latency
+      guard limit > 0, min(run.signalledAt ?? run.endedAt, views.last?.time ?? 0) > deadline else { return nil }
+
+      // The tour records a stall of its whole machine as a pause of the leader.
+      let lackedAgent: Bool = steps([.killAgent, .pauseLeader], from: deadline - cluster.latency, to: deadline).contains
+      { $0.node == nil || $0.node == run.start.node }
+      return lackedAgent ? nil : Violation(.timeLimitExceeded, at: deadline, "\(run) runs beyond its max_run_duration")
+    }
+  }
+
+  /// The scheduler replaces at once what is due within this time, as Nomad's does.
+  private static let rescheduleWindow: Milliseconds = 1_000
+
+  private func earlyReschedules(_ runs: [Run]) -> [Violation] {
+    runs.enumerated().compactMap { position, failed in
+      // A canary bears the name of another instance, and has a release of its own.
+      guard let next = runs[(position + 1)...].first(where: { $0.start.release == failed.start.release }) else {
+        return nil
+      }
+      let shape: JobShape = shape(of: failed)
+      let time: Milliseconds = next.start.time
+      guard failed.outcome == .crashed, !shape.isOnEveryNode, let old = allocation(of: failed),
+        let new = allocation(of: next),
+        old !== new, old.last.clientStatus == "failed", old.last.version == new.first.version,
+        old.last.isCanary == new.first.isCanary, new.placedBy > failed.endedAt,
+        time < failed.endedAt + (shape.rescheduleDelay ?? Run.never) - Self.rescheduleWindow
+      else { return nil }
+
+      // It was being replaced anyway, or a new value or version has given it a new chance.
+      let wasMoving: Bool = wasForcedToStop(old, at: time) || !drains(of: old, by: time).isEmpty || new.first.isStandby
+      let hasNewValue: Bool = failed.start.value != next.start.value
+      let isChanged: Bool = views(from: failed.endedAt, to: time).contains {
+        $0.job(old.job.id)?.version != new.job.version
+      }
+      let hasLostMember: Bool =
+        shape.isGang
+        && new.job.allocations.contains { member in
+          allocation(member.id).map { wasForcedToStop($0, at: time) } ?? false
+        }
+      let isDelayUnknown: Bool =
+        shape.reschedule != .never && wasClockWrong(on: failed.start.node, from: failed.endedAt, to: time)
+      if wasMoving || hasNewValue || isChanged || hasLostMember || isDelayUnknown { return nil }
+
+      let rule: Rule = new.first.version == new.job.version ? .rescheduleIgnored : .oldVersionRescheduleIgnored
+      return Violation(rule, at: time, "\(next) starts \(time - failed.endedAt) ms after \(failed) has failed")
+    }
+  }
+}

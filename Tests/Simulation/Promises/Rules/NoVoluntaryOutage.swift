@@ -1,0 +1,69 @@
+/// Promise 6.
+extension ClusterHistory {
+  var outages: [Violation] { runs.compactMap(outage) + runs.compactMap(haltedValue) }
+
+  private func outage(_ run: Run) -> Violation? {
+    let shape: JobShape = shape(of: run)
+    guard let time = run.signalledAt, run.served(from: time, to: time), let allocation = allocation(of: run),
+      !allocation.last.isCanary, !wasForcedToStop(allocation, at: time)
+    else { return nil }
+
+    // The decision may be much older than the signal.
+    let decided: Milliseconds = min(allocation.firstTime { $0.desiredStatus != "run" } ?? time, time)
+    let start: Milliseconds = horizon(at: decided)
+    let recent: [JobView] = views(from: start, to: time).compactMap { $0.job(run.start.job) }
+    let isDrained: Bool = !drains(of: allocation, by: time).isEmpty
+    guard recent.allSatisfy({ $0.count > run.start.index }), !(shape.isOnEveryNode && isDrained) else { return nil }
+
+    if let violation = stoppedInVain(run, allocation, at: decided) { return violation }
+
+    // What failed too recently for the servers to know counts as available. What they stopped does not.
+    let others: [Run] = runs.filter { other in
+      other !== run && other.start.job == run.start.job && other.served(from: start, to: time)
+        && other.signalledAt ?? Run.never > time
+    }
+    let available: Int = Set(others.map(\.start.allocation)).count
+    let placed: Int = recent.map { shape.isOnEveryNode ? $0.live.count : min($0.count, $0.live.count) }.min() ?? 0
+
+    if available < placed - shape.maxParallel {
+      return Violation(
+        .outage, at: time,
+        "\(run) is stopped while only \(available) others of \(placed) serve" + circumstances(of: run, at: time))
+    }
+    if isDrained, shape.hasCanary, shape.disk == .ephemeral, available == 0, placed == 1 {
+      return Violation(.gapDespiteCanary, at: time, "\(run) is stopped before its replacement serves")
+    }
+    return nil
+  }
+
+  /// An update stops nothing for a standby that cannot start.
+  private func stoppedInVain(_ run: Run, _ old: AllocationLife, at time: Milliseconds) -> Violation? {
+    let isOnEveryNode: Bool = shape(of: run).isOnEveryNode
+    let replacement: AllocationLife? = allocations.first { new in
+      let isSameInstance: Bool = isOnEveryNode ? new.first.node == run.start.node : new.first.index == run.start.index
+      guard new.job.id == old.job.id, isSameInstance, new.first.isStandby else { return false }
+      return new.firstTime { !$0.isStandby }.map { abs($0 - time) <= cluster.latency } ?? false
+    }
+
+    switch replacement.map({ shape(revision: $0.first.revision).flaw }) {
+    case .missingProgram: return Violation(.stoppedForMissingProgram, at: time, "\(run) is stopped in vain")
+    case .missingArtifact: return Violation(.stoppedForMissingArtifact, at: time, "\(run) is stopped in vain")
+    default: return nil
+    }
+  }
+
+  /// Once an instance has returned from a bad value to a good one, no other gets the bad one.
+  private func haltedValue(_ run: Run) -> Violation? {
+    let time: Milliseconds = run.start.time
+    guard let value = run.start.value, !isValid(value, at: time), shape(of: run).autoReverts else { return nil }
+
+    let isHalted: Bool = runs.contains { tried in
+      guard tried.start.job == run.start.job, tried.start.value == value else { return false }
+      return runs(of: tried.start.allocation).contains {
+        $0.start.time >= tried.endedAt && $0.served(from: tried.endedAt, to: time - cluster.latency)
+          && isValid($0.start.value ?? value, at: time)
+      }
+    }
+    return isHalted ? Violation(.haltedValueUsed, at: time, "\(run) gets the value that halted the rollout") : nil
+  }
+}

@@ -1,0 +1,92 @@
+/// The ways in which a promise of docs/jobs/promises.md can be broken.
+package enum Rule: String, CaseIterable, Sendable {
+  case falseSuccess, falseCompletion, unmetDependency, workKilled
+  case workRedone, launchReplayed
+  case falseHealth, falseStatus, lostTooEarly
+  case overlap, forbiddenCopy
+  case dataLost, staleData
+  case outage, gapDespiteCanary, stoppedForMissingProgram, stoppedForMissingArtifact, haltedValueUsed, haltNeverEnds
+  case constraintBroken, distinctBroken, quotaExceeded, tooManyRunning, timeLimitExceeded, rescheduleIgnored
+  case oldVersionRescheduleIgnored, rejectedVersion, stableVersionForgotten, systemUpdateFrozen
+  case fitsButWaits, waitsBehindReservation, systemJobSkipsNode, falseReason, planDiffers
+  case unsettled, periodicStopped
+
+  package var promise: Int {
+    switch self {
+    case .falseSuccess, .falseCompletion, .unmetDependency, .workKilled: 1
+    case .workRedone, .launchReplayed: 2
+    case .falseHealth, .falseStatus, .lostTooEarly: 3
+    case .overlap, .forbiddenCopy: 4
+    case .dataLost, .staleData: 5
+    case .outage, .gapDespiteCanary, .stoppedForMissingProgram, .stoppedForMissingArtifact, .haltedValueUsed,
+      .haltNeverEnds:
+      6
+    case .constraintBroken, .distinctBroken, .quotaExceeded, .tooManyRunning, .timeLimitExceeded, .rescheduleIgnored,
+      .oldVersionRescheduleIgnored, .rejectedVersion, .stableVersionForgotten, .systemUpdateFrozen:
+      7
+    case .fitsButWaits, .waitsBehindReservation, .systemJobSkipsNode, .falseReason, .planDiffers: 8
+    case .unsettled, .periodicStopped: 9
+    }
+  }
+
+  /// Serai is known to break these, and the page on promises says so. They are counted, but fail no run.
+  package static let knownFailures: Set<Rule> = [
+    .overlap,
+    .dataLost, .staleData,
+    .outage, .gapDespiteCanary, .stoppedForMissingProgram, .haltedValueUsed, .haltNeverEnds,
+    .oldVersionRescheduleIgnored, .rejectedVersion, .stableVersionForgotten, .systemUpdateFrozen,
+    .waitsBehindReservation, .systemJobSkipsNode, .falseReason, .planDiffers,
+  ]
+}
+
+package struct Violation: Sendable, CustomStringConvertible {
+  package let rule: Rule
+  package let time: Milliseconds
+  let text: String
+
+  init(_ rule: Rule, at time: Milliseconds, _ text: String) {
+    self.rule = rule
+    self.time = time
+    self.text = text
+  }
+
+  package var isKnownFailure: Bool { Rule.knownFailures.contains(rule) }
+  package var description: String { "promise \(rule.promise) (\(rule)) at \(time) ms: \(text)" }
+}
+
+extension ClusterHistory {
+  /// What must never have happened. `unsettled` has what must not stay.
+  package var violations: [Violation] {
+    // The cause of what happened just now may not be in any view yet.
+    let end: Milliseconds = (views.last?.time ?? 0) - cluster.latency
+    return [completion, repetition, health, overlaps, data, outages, jobRules, versions, waiting]
+      .flatMap(\.self).filter { $0.time <= end }.sorted { $0.time < $1.time }
+  }
+
+  /// For a message: what was done to a run's job and node in the ten seconds before.
+  func circumstances(of run: Run, at time: Milliseconds) -> String {
+    let recent: [Step] = steps(Action.allCases, from: time - 10_000, to: time).filter {
+      $0.job.isEmpty ? $0.node == nil || $0.node == run.start.node : $0.job == run.start.job
+    }
+    return recent.isEmpty ? "" : ", after " + recent.map(\.action.rawValue).joined(separator: ", ")
+  }
+
+  /// Reports, once, what `find` says of a job in every view for longer than the cluster needs to react.
+  func lasting(_ rule: Rule, _ find: (JobView, ClusterView) -> String?) -> [Violation] {
+    var since: [String: Milliseconds] = [:]
+    var found: [Violation] = []
+
+    for view in views {
+      let texts: [String] = view.jobs.compactMap { find($0, view) }
+      since = since.filter { texts.contains($0.key) }
+
+      for text in texts where !found.contains(where: { $0.text == text }) {
+        let start: Milliseconds = since[text] ?? view.time
+        let hadLeader: Bool = steps(Self.serverFaults, from: start, to: view.time).isEmpty
+        since[text] = hadLeader ? start : view.time
+        if hadLeader, view.time - start > cluster.latency { found.append(Violation(rule, at: start, text)) }
+      }
+    }
+    return found
+  }
+}

@@ -1,0 +1,33 @@
+/// Promise 7: which version runs.
+extension ClusterHistory {
+  var versions: [Violation] { rejectedVersions + forgottenStableVersions }
+
+  /// A version whose canaries were never promoted replaces nothing.
+  private var rejectedVersions: [Violation] {
+    allocations.compactMap { allocation in
+      let job: JobView = allocation.job
+      let version: Int = allocation.first.version
+      guard !allocation.first.isCanary, version != job.version, shape(of: job).kind == .service else { return nil }
+
+      let before: [JobView] = views(from: 0, to: allocation.placedAfter - 1).compactMap { $0.job(job.id) }
+      let deployment: DeploymentView? = before.filter { $0.createIndex == job.createIndex }
+        .flatMap(\.deployments).last { $0.version == version }
+      guard let deployment, deployment.lacksPromotion, deployment.status != "running" else { return nil }
+      return Violation(.rejectedVersion, at: allocation.placedBy, "\(allocation) has the unpromoted version \(version)")
+    }
+  }
+
+  /// `auto_revert` returns to the last version whose deployment was successful.
+  private var forgottenStableVersions: [Violation] {
+    var stable: [String: (job: JobView, seen: Milliseconds)] = [:]
+    return lasting(.stableVersionForgotten) { job, view in
+      if job.deployment?.status == "successful" { stable[job.id] = (job, view.time) }
+
+      guard shape(of: job).autoReverts, job.deployment?.status == "failed", let last = stable[job.id],
+        last.job.createIndex == job.createIndex, last.job.revision != job.revision,
+        !wasRestored(from: last.seen, to: view.time)
+      else { return nil }
+      return "version \(job.version) of \(job.id) has failed, and the job does not return to \(last.job.version)"
+    }
+  }
+}

@@ -1,0 +1,24 @@
+import Codec
+
+/// What a scenario can contain. Each seed draws a subset, so that common features do not always hide rare ones.
+package enum Feature: String, ClosedText {
+  // Job types.
+  case service, system, batch, sysbatch, periodic, dispatch
+
+  // Parts of a job.
+  case canary, autoRevert, constraint, distinct, limitedReschedule, restart, disconnect, stickyDisk, migratingDisk
+  case template, gang, dependency, maxRunning, timeLimit, lifecycle, staticPort, slowStop, brokenRelease
+
+  // Properties of the cluster.
+  case scarcity, preemption, quota, shortHistory
+
+  // What operators do.
+  case update, inPlaceUpdate, scale, stop, allocationStop, allocationRestart, drain, retirement, ineligibility, join
+  case serverGarbage, clientGarbage, restore
+
+  // What goes wrong.
+  case crash, crashLoop, failingCheck, badNode, agentRestart, reboot, partition, massLoss, election, outage
+  case lateReport, clockStep, shutdown, nodeLoss
+
+  static let jobTypes: [Feature] = [.service, .system, .batch, .sysbatch]
+}

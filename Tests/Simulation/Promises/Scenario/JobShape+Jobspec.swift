@@ -1,0 +1,112 @@
+extension JobShape {
+  /// A job carries its revision in a constraint that every node meets, because that is updated in place.
+  package static let revisionAttribute: String = "${node.unique.name}"
+
+  /// The job as a user would write it.
+  /// - Parameter program: behaves as its environment says. Its one argument is the task's name.
+  package func jobspec(program: String) -> String {
+    let group: String = block("group \"app\"", placement + recovery + rollout + network + tasks(program))
+    return block("job \"\(id)\"", jobSettings + [group]) + "\n"
+  }
+
+  private var jobSettings: [String] {
+    var lines: [String] = ["type = \"\(kind)\"", "priority = \(priority)"]
+    lines.append(constraint(Self.revisionAttribute, "!=", String(revision)))
+    if isGang { lines.append("gang = true") }
+    if !prerequisite.isEmpty { lines.append(block("dependency", [block("job", ["name = \"\(prerequisite)\""])])) }
+
+    switch launch {
+    case .once: break
+    case .periodic:
+      lines.append(
+        block("periodic", ["crons = [\"*/\(Self.period / 1_000) * * * * * *\"]", "prohibit_overlap = true"]))
+    case .dispatch: lines.append(block("parameterized", maxRunning > 0 ? ["max_running = \(maxRunning)"] : []))
+    }
+    return lines
+  }
+
+  private var placement: [String] {
+    var lines: [String] = ["count = \(count)"]
+    if !avoidedRack.isEmpty { lines.append(constraint("${meta.rack}", "!=", avoidedRack)) }
+    if distinct == .hosts { lines.append(block("constraint", ["distinct_hosts = true"])) }
+    if distinct == .racks { lines.append(constraint("${meta.rack}", "distinct_property", "1")) }
+    if timeLimit > 0 { lines.append("max_run_duration = \"\(timeLimit)ms\"") }
+    if disk != .ephemeral {
+      lines.append(block("ephemeral_disk", ["sticky = true", "migrate = \(disk == .migrating)"]))
+    }
+    return lines
+  }
+
+  private var recovery: [String] {
+    let restart: [String] = ["attempts = \(restarts)", "delay = \"2s\"", "interval = \"10m\"", "mode = \"fail\""]
+    var lines: [String] = [block("restart", restart)]
+
+    if !isOnEveryNode {
+      let delay: [String] = rescheduleDelay.map { ["delay = \"\($0)ms\"", "delay_function = \"constant\""] } ?? []
+      lines.append(block("reschedule", ["attempts = 0", "unlimited = \(reschedule != .never)"] + delay))
+    }
+
+    let patience: [String] = ["lost_after = \"1h\"", "reconcile = \"\(reconcile)\""]
+    switch disconnect {
+    case .lose: break
+    case .replace: lines.append(block("disconnect", patience))
+    case .wait: lines.append(block("disconnect", patience + ["replace = false"]))
+    case .stopOnClient: lines.append(block("disconnect", ["stop_on_client_after = \"\(Self.stopOnClientAfter)ms\""]))
+    }
+    return lines
+  }
+
+  package static let stopOnClientAfter: Milliseconds = 5_000
+
+  private var rollout: [String] {
+    if isBatch { return [] }
+    let pace: [String] = ["max_parallel = \(maxParallel)", "min_healthy_time = \"1s\"", "healthy_deadline = \"6s\""]
+
+    var update: [String] = pace + ["progress_deadline = \"14s\"", "stagger = \"1s\"", "auto_revert = \(autoReverts)"]
+    if hasCanary { update += ["canary = 1", "auto_promote = \(autoPromotes)"] }
+    return [block("update", update)] + (kind == .service ? [block("migrate", pace)] : [])
+  }
+
+  private var network: [String] {
+    if isBatch { return [] }
+    let port: String = block("port \"http\"", staticPort > 0 ? ["static = \(staticPort)"] : [])
+    let check: String = block("check", ["type = \"http\"", "path = \"/\"", "interval = \"1s\"", "timeout = \"1s\""])
+    return [block("network", [port]), block("service", ["provider = \"nomad\"", "port = \"http\"", check])]
+  }
+
+  private func tasks(_ program: String) -> [String] {
+    let behaviour: [String] = [
+      "KIND = \"\(kind)\"", "RELEASE = \"\(release)\"", "FLAW = \"\(flaw)\"",
+      "WORK_TIME = \"\(workTime)\"", "STOP_TIME = \"\(stopTime)\"",
+    ]
+    var main: [String] = [block("env", behaviour)]
+    if flaw == .missingArtifact { main.append(block("artifact", ["source = \"http://127.0.0.1:1/missing\""])) }
+    if hasTemplate {
+      let data: String = "data = \"VALUE={{ with nomadVar `nomad/jobs` }}{{ .value }}{{ end }}\""
+      main.append(block("template", [data, "destination = \"local/env\"", "env = true", "splay = \"100ms\""]))
+    }
+
+    var all: [String] = [task("main", flaw == .missingProgram ? "/missing" : program, cpu: cpu, main)]
+    for (name, hook) in [("prestart", "prestart"), ("sidecar", "prestart"), ("poststop", "poststop")] where hasLifecycle
+    {
+      let lifecycle: String = block("lifecycle", ["hook = \"\(hook)\"", "sidecar = \(name == "sidecar")"])
+      all.append(task(name, program, cpu: Self.sidecarCPU, [lifecycle]))
+    }
+    return all
+  }
+
+  private func task(_ name: String, _ program: String, cpu: Int, _ more: [String]) -> String {
+    let config: String = block("config", ["command = \"\(program)\"", "args = [\"\(name)\"]"])
+    let resources: String = block("resources", ["cpu = \(cpu)", "memory = 64"])
+    let logs: String = block("logs", ["max_files = 1", "max_file_size = 1"])
+    return block("task \"\(name)\"", ["driver = \"raw_exec\"", config, resources, logs] + more)
+  }
+
+  private func constraint(_ attribute: String, _ comparison: String, _ value: String) -> String {
+    block("constraint", ["attribute = \"\(attribute)\"", "operator = \"\(comparison)\"", "value = \"\(value)\""])
+  }
+
+  private func block(_ header: String, _ lines: [String]) -> String {
+    ([header + " {"] + lines + ["}"]).joined(separator: "\n")
+  }
+}

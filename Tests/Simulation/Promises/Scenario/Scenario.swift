@@ -1,0 +1,150 @@
+package import Codec
+
+/// All times of scenarios and histories count from the scenario's start.
+package typealias Milliseconds = Int
+
+/// What is done to a cluster. The simulator and the tour play the same scenarios.
+package struct Scenario: Record {
+  package var cluster: ClusterShape = .init()
+  package var features: [Feature] = []
+  /// In order of time.
+  package var steps: [Step] = []
+
+  package init() {}
+
+  package mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Cluster", &cluster)
+    v.field(2, "Features", &features)
+    v.field(3, "Steps", &steps)
+  }
+
+  /// When the last fault is over.
+  package var end: Milliseconds { steps.map(\.until).max() ?? 0 }
+}
+
+/// The configuration of three servers and their nodes.
+package struct ClusterShape: Record {
+  /// Nodes are numbered from 0. One that has a `join` step starts only then.
+  package var nodes: Int = 3
+  /// MHz of each node. Nothing else is ever scarce.
+  package var cpu: Int = 4_000
+  /// MHz that all jobs may use together; 0 for no quota.
+  package var quota: Int = 0
+  /// Whether service, batch and sysbatch jobs may preempt. System jobs always may.
+  package var preempts: Bool = false
+  /// `job_tracked_versions`.
+  package var trackedVersions: Int = 6
+  /// `min_heartbeat_ttl` and `heartbeat_grace` together.
+  package var heartbeat: Milliseconds = 4_000
+  /// `failover_heartbeat_ttl`.
+  package var failover: Milliseconds = 20_000
+  /// How long news may take from a task to the API, or an order the other way, while nothing is wrong.
+  package var latency: Milliseconds = 1_500
+
+  package init() {}
+
+  package mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Nodes", &nodes)
+    v.field(2, "CPU", &cpu)
+    v.field(3, "Quota", &quota)
+    v.field(4, "Preempts", &preempts)
+    v.field(5, "TrackedVersions", &trackedVersions)
+    v.field(6, "Heartbeat", &heartbeat)
+    v.field(7, "Failover", &failover)
+    v.field(8, "Latency", &latency)
+  }
+
+  /// The node's `meta.rack`.
+  package static func rack(of node: Int) -> String { "r\(node / 2)" }
+}
+
+/// One command or fault.
+package struct Step: Record {
+  package var time: Milliseconds = 0
+  /// When a fault ends. In a history: when it really ended, or when a command was answered.
+  package var until: Milliseconds = 0
+  package var action: Action = .submit
+  /// What it was drawn for.
+  package var feature: Feature = .service
+  package var job: String = ""
+  package var node: Int?
+  /// Its meaning depends on the action.
+  package var amount: Int = 0
+  package var shape: JobShape?
+  /// Only in a history: the allocation that was hit.
+  package var allocation: String = ""
+  /// Only in a history: whether `job plan` placed all of a job just before it was submitted; nil if it was not asked.
+  package var planFits: Bool?
+
+  package init() {}
+
+  package mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Time", &time)
+    v.field(2, "Until", &until)
+    v.field(3, "Action", &action)
+    v.field(4, "Feature", &feature)
+    v.field(5, "Job", &job)
+    v.field(6, "Node", &node)
+    v.field(7, "Amount", &amount)
+    v.field(8, "Shape", &shape)
+    v.field(9, "Allocation", &allocation)
+    v.field(10, "PlanFits", &planFits)
+  }
+}
+
+package enum Action: String, ClosedText {
+  /// Registers `shape`.
+  case submit
+  /// Sets the count of `job` to `amount`.
+  case scale
+  case stop, purge, dispatch, promote, failDeployment
+
+  /// These hit one running task of `job` or of its launches: the one at `amount`, modulo their number.
+  case stopAllocation, restartAllocation, crashTask, failCheck
+  /// Until its end, all tasks of the release `amount` crash.
+  case breakRelease
+  /// From now on, the tasks of system jobs crash on `node`.
+  case breakNode
+
+  /// Sets the variable that templates read to `amount`. It begins as 0.
+  case setValue
+  /// A task with a template serves only while its value is valid, as with a password. At first that is 0 alone.
+  /// These two raise the highest and the lowest valid value to `amount`.
+  case acceptValue, revokeOlderValues
+
+  /// With a deadline of `amount` milliseconds; -1 stands for `-force`.
+  case drain
+  /// Cuts the power of `node` as soon as its drain is complete, if that is before the step's end.
+  case retire
+  case makeIneligible
+  /// Also cancels a drain.
+  case makeEligible
+  case join, collectOnServers, collectOnNode, saveSnapshot, restoreSnapshot
+
+  /// The agent of `node` is killed, and its tasks run on.
+  case killAgent
+  /// The agent and the tasks of `node` are killed.
+  case cutPower
+  /// The same, once the agent has stopped its tasks gracefully.
+  case shutDown
+  /// `node` never returns. A history has it as a `cutPower` without an end.
+  case destroyNode
+  /// `node` reaches no server.
+  case cutNetwork
+  /// A stalled server delivers reports of `node` only at the step's end, after newer ones.
+  case delayReports
+  case killLeader, pauseLeader, killServers
+  /// The wall clock of `node`, or else of all servers, is ahead by `amount` milliseconds.
+  case stepClock
+}
+
+extension Step: CustomStringConvertible {
+  package var description: String {
+    var words: [String] = [until > time ? "\(time)-\(until) ms" : "\(time) ms", action.rawValue]
+    if !job.isEmpty { words.append(job) }
+    if let node { words.append("node \(node)") }
+    if amount != 0 { words.append(String(amount)) }
+    if let shape { words.append(shape.summary) }
+    return words.joined(separator: " ")
+  }
+}

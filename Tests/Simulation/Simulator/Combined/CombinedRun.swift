@@ -1,0 +1,41 @@
+package import Promises
+
+/// One scenario, simulated and checked.
+package struct CombinedRun {
+  package let history: ClusterHistory
+  package let violations: [Violation]
+  /// What went wrong outside of the promises, as in the consensus.
+  package let failure: String?
+
+  /// - Parameter seed: decides the timing, and what the scenario leaves open.
+  package init(_ scenario: Scenario, seed: UInt64, trace: ((String) -> Void)? = nil) {
+    let simulator: Simulator = .init(Plan(scenario, seed: seed), trace: trace)
+    let workload: CombinedWorkload = .init(simulator, scenario: scenario)
+    simulator.workload = workload
+
+    failure = simulator.run().failure
+    history = workload.history
+    violations = failure == nil ? history.violations + history.unsettled : []
+  }
+
+  package var unexpectedViolations: [Violation] { violations.filter { !$0.isKnownFailure } }
+}
+
+extension Plan {
+  /// Servers with no faults but the scenario's.
+  fileprivate init(_ scenario: Scenario, seed: UInt64) {
+    self.init(seed: seed)
+    // Followers cost a third of a run, and matter only when one of them takes over.
+    voters = scenario.steps.contains { $0.feature == .election } ? 3 : 1
+    hosts = voters
+    nodes = scenario.cluster.nodes
+    duration = (scenario.end + 1).nanoseconds
+    snapshotEvery = 300
+    faults = []
+    lost = 0
+    late = 0
+    doubled = 0
+    fullAtInstallation = 0
+    wakesInVain = false
+  }
+}

@@ -1,0 +1,102 @@
+import Codec
+import HCL
+import Jobspec
+import Model
+import Promises
+import Replica
+import Scheduler
+import State
+
+/// Operators' commands, as the log entries that the servers' endpoints make of them.
+extension CombinedWorkload {
+  func configureCluster() {
+    guard leader != nil else { return after(1) { self.configureCluster() } }
+    let cluster: ClusterShape = scenario.cluster
+    propose { state, _ in Commands.configureScheduler(spreads: false, preempts: cluster.preempts, in: state) }
+
+    // The quota, and then the namespace that has it.
+    for _ in 0..<2 where cluster.quota > 0 {
+      propose { state, _ in SimulatedQuota.missingEntry(in: state, limits: [cluster.quota, 0, 0]) }
+    }
+  }
+
+  /// Waits for a leader, as an operator would.
+  func command(_ planned: Step) {
+    guard let (host, server) = leader else { return after(Self.pollInterval) { self.command(planned) } }
+    recordView()
+
+    var step: Step = planned
+    step.time = now
+    step.until = now + Self.pollInterval
+    let job: Job? = step.shape.flatMap(parse)
+    step.planFits = job.flatMap {
+      planFits($0, server.replica, at: Timestamp(nanoseconds: host.clock.wall(simulator.now)))
+    }
+    record(step)
+
+    switch step.action {
+    case .collectOnServers:
+      server.collectGarbage()
+      simulator.give([], to: host)
+    case .saveSnapshot: savedState = SavedState(committed)
+    case .restoreSnapshot:
+      guard let savedState else { return }
+      let id: Identifier = .init(using: &simulator.random)
+      for piece in 0...savedState.pieces.count { propose { _, _ in savedState.entry(piece, ofRestore: id) } }
+    default:
+      propose { state, time in entry(for: step, job: job, Commands(simulator: simulator, state: state, now: time)) }
+    }
+  }
+
+  private func entry(for step: Step, job: Job?, _ commands: Commands) -> LogEntry? {
+    let node: Identifier = step.node.map { workers[$0].id } ?? .none
+    switch step.action {
+    case .submit: return job.map { commands.register($0, keptVersions: scenario.cluster.trackedVersions) }
+    case .scale:
+      let isDeploying: Bool =
+        commands.state.latestDeployment(ofJob: JobKey("default", step.job))?.value.isActive == true
+      return isDeploying ? nil : commands.scale(step.job, to: step.amount)
+    case .stop, .purge: return commands.stop(step.job, purge: step.action == .purge)
+    case .dispatch: return commands.dispatch(step.job)
+    case .promote: return commands.promote(step.job)
+    case .failDeployment: return commands.failDeployment(of: step.job)
+    case .drain: return commands.drain(node, deadline: .milliseconds(Int64(step.amount)))
+    case .makeIneligible: return commands.setEligible(node, false)
+    case .makeEligible: return commands.endDrain(node) ?? commands.setEligible(node, true)
+    case .stopAllocation:
+      let allocation: StoredAllocation? = commands.state.allocations(onNode: node).map(\.value).first {
+        $0.id.description == step.allocation
+      }
+      return allocation.map { commands.stop($0, prepare: false) }
+    default: return nil
+    }
+  }
+
+  private func parse(_ shape: JobShape) -> Job? {
+    do {
+      let file: SourceFile = .init(name: "\(shape.id).hcl", bytes: Array(shape.jobspec(program: "/task").utf8))
+      var job: Job = try JobspecParser(host: FunctionHost()).parse(file)
+      job.canonicalize()
+      job.fillRegistrationDefaults()
+      guard let mistake = job.validate().first else { return job }
+      simulator.checker.fail("the generated job \(shape.id) is invalid: \(mistake)")
+    } catch {
+      simulator.checker.fail("the generated job \(shape.id) cannot be parsed: \(error)")
+    }
+    return nil
+  }
+
+  /// What `job plan` says of a new job.
+  private func planFits(_ job: Job, _ replica: Replica, at time: Timestamp) -> Bool? {
+    let state: State = replica.state
+    guard var queue = replica.queue, !job.launchesChildren, state.reader.job(JobKey("default", job.id)) == nil else {
+      return nil
+    }
+
+    var random: RandomBits = .init(seed: 0)
+    let reservations: [Reservation] = queue.reservations(before: job, in: state, now: time)
+    let result: SchedulingResult? = try? Scheduler.plan(
+      job, on: state, now: time, random: &random, reservations: reservations)
+    return result?.evaluation.failedTGAllocs.isEmpty
+  }
+}

@@ -1,0 +1,190 @@
+import Codec
+import Drivers
+import Lifecycle
+import Model
+import Promises
+import State
+import Workload
+
+/// How an allocation begins, gets its predecessor's data, and goes on under the next agent. These decisions are still
+/// made in the runner's shell, so this file follows `RunnerBeginning.swift` and `RunnerStandby.swift`, faults included.
+extension SimulatedRunner {
+  struct Stored {
+    let allocation: Allocation
+    var local: AllocationLocalState
+    var tasks: [String: (local: TaskLocalState, state: TaskState)]
+    /// Kept in memory, so it does not outlive a reboot.
+    var template: SimulatedTemplate
+  }
+
+  var stored: Stored {
+    var local: AllocationLocalState = local
+    local.stopAsked = machine.stopAsked
+    local.finished = machine.finished
+    local.ranOutOfTime = machine.ranOutOfTime
+    local.healthy = machine.health?.verdict
+    local.healthDecidedAt = machine.health?.decidedAt ?? .zeroValue
+    return Stored(
+      allocation: allocation, local: local,
+      tasks: machine.members.mapValues { (TaskLocalState($0.machine), $0.machine.state) },
+      template: template.forNextAgent)
+  }
+
+  func start() {
+    if allocation.taskStates.values.contains(where: { !$0.startedAt.isZero }) {
+      // It was deleted here, and a restored state wants it again.
+      var reported: Stored = stored
+      reported.tasks = allocation.taskStates.mapValues { (TaskLocalState(reported: $0), $0) }
+      return restore(reported)
+    }
+    report()
+    if machine.isStandby { prepare() } else { beginAfterPredecessors() }
+  }
+
+  private func beginAfterPredecessors() {
+    takeOver {
+      $0.watchHealth()
+      $0.begin()
+    }
+  }
+
+  private func begin() {
+    if local.begunAt.isZero { local.begunAt = worker.now.wall }
+    followTimeLimit()
+    handle(.begin)
+  }
+
+  private func followTimeLimit() {
+    guard let limit = plan.group.maxRunDuration, !machine.finished, !machine.ranOutOfTime else { return }
+    let elapsed: Nanoseconds = max(worker.now.wall - local.begunAt, .zero)
+    if elapsed >= limit { return handle(.outOfTime(limit: limit)) }
+    after(Milliseconds(limit - elapsed)) { if !$0.machine.finished { $0.handle(.outOfTime(limit: limit)) } }
+  }
+
+  // MARK: Standbys
+
+  private func prepare() {
+    if machine.isStopping { return handle(.stop) }
+    after(world.draw(5...900)) { runner in
+      if let failure = runner.artifactFailure {
+        return runner.handle(.task(SimulatedProcess.mainTask, .kill(event: failure, fails: true)))
+      }
+      runner.isPrepared = true
+      runner.report()
+    }
+  }
+
+  func release() {
+    guard !isBeingReleased, !machine.isStopping else { return }
+    isBeingReleased = true
+    machine.isStandby = false
+    beginAfterPredecessors()
+  }
+
+  // MARK: Predecessors and their data
+
+  private func mustWait(for other: SimulatedRunner) -> Bool {
+    let isEndingNamesake: Bool =
+      !allocation.previousAllocation.isNone && other.allocation.name == allocation.name
+      && other.allocation.desiredStatus != .run
+    return other !== self && (other.isGivenUp || isEndingNamesake || allocation.startsAfter.contains(other.id))
+  }
+
+  private func takeOver(then proceed: @escaping (SimulatedRunner) -> Void) {
+    let previous: Identifier = allocation.previousAllocation
+    let isLocal: Bool = agent.runners[previous] != nil
+    let awaited: [Identifier] = machine.stopAsked ? [] : agent.orderedRunners.filter(mustWait).map(\.id)
+
+    when { runner in
+      awaited.allSatisfy { runner.agent.runners[$0]?.machine.finished ?? true }
+    } then: { runner in
+      if !isLocal, runner.shape.disk == .migrating, runner.allocation.desiredStatus == .run {
+        return runner.fetchData(of: previous, remaining: runner.world.draw(100...2_000), then: proceed)
+      }
+      if runner.agent.runners[previous]?.machine.finished == true,
+        let token = runner.worker.disks.removeValue(forKey: previous)
+      {
+        runner.worker.disks[runner.id] = token
+      }
+      proceed(runner)
+    }
+  }
+
+  /// Without a connection to the other node's agent, the allocation begins with an empty disk.
+  private func fetchData(
+    of previous: Identifier, remaining: Milliseconds, then proceed: @escaping (SimulatedRunner) -> Void
+  ) {
+    guard !previous.isNone else { return proceed(self) }
+    var remaining: Milliseconds = remaining
+
+    if worker.reachesServers {
+      let node: Identifier? = world.committed.allocation(previous)?.value.nodeID
+      guard let source = world.workers.first(where: { $0.id == node }), source.reachesServers,
+        let sender = source.agent?.runners[previous]
+      else {
+        worker.disks[id] = nil
+        return proceed(self)
+      }
+      if remaining <= 0 {
+        worker.disks[id] = source.disks[previous]
+        return proceed(self)
+      }
+      if sender.machine.finished { remaining -= CombinedWorkload.pollInterval }
+    }
+    after(CombinedWorkload.pollInterval) { [remaining] in
+      $0.fetchData(of: previous, remaining: remaining, then: proceed)
+    }
+  }
+
+  // MARK: The next agent
+
+  func restore(_ stored: Stored) {
+    for (name, task) in stored.tasks {
+      guard var member = machine.members[name] else { continue }
+      task.local.restore(&member.machine, state: task.state)
+      machine.members[name] = member
+    }
+    local = stored.local
+    template = stored.template
+    machine.stopAsked = local.stopAsked || allocation.desiredStatus != .run
+    machine.finished = local.finished
+    machine.ranOutOfTime = local.ranOutOfTime
+    if !local.begunAt.isZero { machine.isStandby = false }
+    if machine.isStandby { return prepare() }
+
+    let found: [String: SimulatedProcess] = worker.processes[id] ?? [:]
+    let lostTasks: [String] = machine.order.filter { found[$0] == nil }
+    for (name, process) in found where !process.isRunning { machine.members[name]?.machine.noteExit() }
+    for name in machine.order {
+      guard let process = found[name] else { continue }
+      handle(.task(name, .recovered(process.outcome.map { .exited($0) } ?? .running, attempt: process.attempt)))
+    }
+    scheduleCheck()
+
+    // What has no process left may have been replaced meanwhile.
+    let mayBeReplaced: Bool =
+      !found.values.contains(where: \.isRunning) && !machine.isStopping && !plan.job.runsOnEveryNode
+    let hasBegun: Bool =
+      !found.isEmpty || stored.tasks.values.contains { $0.state.state != .pending || !$0.state.startedAt.isZero }
+    when {
+      !mayBeReplaced || $0.agent.hasSynced
+    } then: { runner in
+      if hasBegun { runner.resume(lostTasks) } else { runner.takeOver { $0.resume(lostTasks) } }
+    }
+  }
+
+  private func resume(_ lostTasks: [String]) {
+    if let healthy = local.healthy, machine.health == nil {
+      machine.health = HealthWatch(minimumHealthyTime: .zero, deadline: worker.now.steady)
+      machine.health?.verdict = healthy
+      machine.health?.decidedAt = local.healthDecidedAt
+    } else if machine.health == nil {
+      watchHealth()
+    }
+
+    for name in lostTasks where worker.processes[id]?[name] == nil {
+      handle(.task(name, .recovered(.unknown, attempt: 0)))
+    }
+    begin()
+  }
+}

@@ -1,0 +1,112 @@
+import Codec
+import Lifecycle
+import Model
+import Promises
+import Workload
+
+/// Stands in for `TemplateRolloutHook`, around the real `TemplateTurn`.
+struct SimulatedTemplate {
+  fileprivate(set) var turn: TemplateTurn = .init()
+  /// What the main task was last set up with.
+  fileprivate(set) var rendered: Int?
+  fileprivate(set) var isOnTrial: Bool = false
+
+  /// What the allocation is to run with, and what it had before the present turn.
+  fileprivate var current: Int?
+  fileprivate var before: Int?
+  fileprivate var workedBefore: Bool = false
+  fileprivate var hasWorked: Bool = false
+  fileprivate var failures: Int = 0
+  fileprivate var health: HealthWatch?
+  fileprivate var isTimerSet: Bool = false
+
+  var forNextAgent: SimulatedTemplate {
+    var kept: SimulatedTemplate = self
+    kept.failures = 0
+    kept.health = nil
+    kept.isTimerSet = false
+    return kept
+  }
+}
+
+extension SimulatedRunner {
+  /// False while the variable is not known.
+  func renderTemplate() -> Bool {
+    guard shape.hasTemplate else { return true }
+    template.current = template.current ?? agent.value
+
+    let hasFailed: Bool = mainTask?.state.events.last { $0.type == .restarting }?.isRestartAfterFailure == true
+    followTemplate(restart: hasFailed ? .afterFailure : nil)
+    template.rendered = template.current
+    return template.rendered != nil
+  }
+
+  func followTemplate(restart: TemplateTurn.Restart? = nil) {
+    guard template.current != nil, !machine.stopAsked else { return template.isOnTrial = false }
+    judgeTurn()
+    if machine.finished { return }
+    if let newest = agent.value { take(newest, restart: restart) }
+
+    guard template.turn.status.phase != .idle || !template.turn.status.waiting.isEmpty, !template.isTimerSet else {
+      return
+    }
+    template.isTimerSet = true
+    after(CombinedWorkload.pollInterval) { runner in
+      runner.template.isTimerSet = false
+      if runner.template.rendered != runner.template.current { runner.restart(reason: "Template changed") }
+      runner.followTemplate()
+      runner.report()
+    }
+  }
+
+  private var works: Bool { machine.watchedTasks.allSatisfy(\.isRunning) && machine.checksPass }
+
+  private var canRevert: Bool {
+    template.workedBefore && shape.autoReverts && !machine.watchedTasks.contains(where: \.isDead)
+  }
+
+  private func take(_ newest: Int, restart: TemplateTurn.Restart?) {
+    let change: SourceChange = .init(template: "local/env", source: "variable", mark: newest)
+    template.turn.hold(newest == template.current ? [] : [change], splay: .milliseconds(100), now: worker.now)
+
+    var situation: TemplateTurn.Situation = .init()
+    situation.order = allocation.templateOrder
+    situation.restart = restart
+    situation.isSingle = shape.kind == .service && plan.group.count == 1
+    situation.works = works
+    guard template.turn.takes(in: situation, now: worker.now) else { return }
+
+    if template.before == nil {
+      template.before = template.current
+      template.workedBefore = template.hasWorked
+    }
+    template.current = newest
+    template.health = nil
+    template.isOnTrial = canRevert
+  }
+
+  private func judgeTurn() {
+    let hasFailed: Bool = mainTask?.failures != template.failures
+    template.failures = mainTask?.failures ?? 0
+    template.hasWorked = works || template.hasWorked && !hasFailed
+    if hasFailed { template.isOnTrial = false }
+    guard template.turn.status.phase != .idle, let update = plan.group.update else { return }
+
+    let deadline: Timestamp = worker.now.steady + (update.healthyDeadline ?? .zero)
+    var watch: HealthWatch =
+      template.health.take() ?? .init(minimumHealthyTime: update.minHealthyTime ?? .zero, deadline: deadline)
+    let passes: Bool = template.rendered == template.current && machine.checksPass
+
+    switch hasFailed
+      ? .unhealthy("it exited") : watch.look(at: machine.watchedTasks, checksPass: passes, now: worker.now)
+    {
+    case .wait: template.health = watch
+    case .healthy:
+      template.turn.becameHealthy()
+      template.before = nil
+      template.isOnTrial = false
+    case .unhealthy(let reason):
+      if template.turn.becameUnhealthy(reason, canRevert: canRevert) { template.current = template.before }
+    }
+  }
+}

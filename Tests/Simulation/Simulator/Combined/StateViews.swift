@@ -1,0 +1,78 @@
+import Codec
+import Model
+import Promises
+import Scheduler
+import State
+
+extension ClusterView {
+  /// What the API would say of a state.
+  init(_ state: StateReader) {
+    self.init()
+    nodes = state.nodes.map { NodeView($0.value.value) }.sorted { $0.number < $1.number }
+    jobs = state.jobs.map { JobView($0.value, state) }
+  }
+}
+
+extension NodeView {
+  fileprivate init(_ node: Node) {
+    self.init()
+    number = Worker.number(ofNodeNamed: node.name)
+    status = node.status.rawValue
+    isEligible = node.schedulingEligibility == .eligible
+    isDraining = node.drainStrategy != nil
+  }
+}
+
+extension JobView {
+  fileprivate init(_ stored: StoredJob, _ state: StateReader) {
+    self.init()
+    let job: Job = stored.spec.value
+    id = job.id
+    parent = job.parentID ?? ""
+    createIndex = Int(job.createIndex ?? 0)
+    version = Int(job.version ?? 0)
+    revision = job.revision
+    count = job.taskGroups[0].count ?? 1
+    isStopped = stored.isStopped
+    isDead = stored.status == .dead
+
+    let judgement: JobHealth = .init(of: stored, in: state)
+    health = judgement.status.rawValue
+    reason = judgement.reason
+    passing = judgement.passing
+
+    allocations = state.allocations(ofJob: stored.key).filter { $0.value.job.value.createIndex == job.createIndex }
+      .map { AllocationView($0.value) }
+    deployments = state.deployments(ofJob: stored.key).filter { $0.value.jobCreateIndex == job.createIndex }
+      .sorted { $0.value.createIndex < $1.value.createIndex }.map { DeploymentView($0.value) }
+  }
+}
+
+extension AllocationView {
+  fileprivate init(_ allocation: StoredAllocation) {
+    self.init()
+    id = allocation.id.description
+    index = Int(allocation.nameIndex)
+    node = Worker.number(ofNodeNamed: allocation.nodeName)
+    version = Int(allocation.job.value.version ?? 0)
+    revision = allocation.job.value.revision
+    desiredStatus = allocation.desiredStatus.rawValue
+    clientStatus = allocation.clientStatus.rawValue
+    hasSucceeded = allocation.hasSucceeded
+    isCanary = allocation.deploymentStatus?.canary == true
+    isStandby = allocation.isStandby
+  }
+}
+
+extension DeploymentView {
+  fileprivate init(_ deployment: Deployment) {
+    self.init()
+    version = Int(deployment.jobVersion)
+    status = deployment.status.rawValue
+    lacksPromotion = deployment.taskGroups.values.contains { $0.desiredCanaries > 0 && !$0.promoted }
+  }
+}
+
+extension Job {
+  var revision: Int { constraints.first { $0.lTarget == JobShape.revisionAttribute }.flatMap { Int($0.rTarget) } ?? 0 }
+}

@@ -1,0 +1,81 @@
+import Codec
+import Lifecycle
+import Model
+import Promises
+
+/// A worker's machine: its clocks, its disk and its processes, all of which outlive an agent.
+final class Worker {
+  unowned let world: CombinedWorkload
+  let number: Int
+  let registration: Node
+  private(set) var agent: SimulatedAgent?
+
+  /// The supervisor's, by allocation and task. One that has ended stays until an agent destroys it.
+  var processes: [Identifier: [String: SimulatedProcess]] = [:]
+  /// The data in each allocation's directory is one token.
+  var disks: [Identifier: String] = [:]
+  /// What the last agent had stored when it was killed.
+  private var stored: [SimulatedRunner.Stored] = []
+
+  var cutUntil: Milliseconds = 0
+  var reportsDelayedUntil: Milliseconds = 0
+  var isBroken: Bool = false
+  /// Nanoseconds.
+  var clockError: Int64 = 0
+  private var agentStarts: UInt32 = 0
+  private var bootTime: UInt64 = 0
+
+  init(_ number: Int, in world: CombinedWorkload) {
+    self.world = world
+    self.number = number
+
+    var node: Node = SimulatedNode(place: number, plan: world.simulator.plan, random: &world.simulator.random)
+      .registration
+    node.meta["rack"] = ClusterShape.rack(of: number)
+    node.nodeResources?.cpu.cpuShares = Int64(world.scenario.cluster.cpu)
+    node.nodeResources?.memory.memoryMB = 64_000
+    node.nodeResources?.devices = []
+    node.drivers["raw_exec"] = node.drivers["exec"]
+    node.attributes["driver.raw_exec"] = "1"
+    node.attributes["nomad.service_discovery"] = "true"
+    node.attributes[Node.standbyAttribute] = "1"
+    registration = node
+  }
+
+  static func number(ofNodeNamed name: String) -> Int { Int(name.dropFirst("node-".count)) ?? -1 }
+
+  var id: Identifier { registration.id }
+  var reachesServers: Bool { agent != nil && cutUntil <= world.now && world.leader != nil }
+
+  var now: Lifecycle.Moment {
+    let real: UInt64 = world.simulator.now
+    return .init(
+      wall: Timestamp(nanoseconds: SimulatedClock.wall(real, error: clockError)),
+      steady: Timestamp(nanoseconds: Int64(real - bootTime) + 1))
+  }
+
+  var mainProcesses: [SimulatedProcess] {
+    processes.keys.sorted().compactMap { processes[$0]?[SimulatedProcess.mainTask] }.filter(\.isRunning)
+  }
+
+  func startAgent() {
+    agentStarts += 1
+    let agent: SimulatedAgent = .init(on: self, epoch: agentStarts)
+    self.agent = agent
+    agent.start(restoring: stored)
+  }
+
+  func killAgent() {
+    stored = agent?.orderedRunners.map(\.stored) ?? []
+    agent = nil
+  }
+
+  func cutPower() {
+    for id in processes.keys.sorted() {
+      for process in (processes[id] ?? [:]).values { process.kill() }
+    }
+    processes = [:]
+    bootTime = world.simulator.now
+    for position in stored.indices { stored[position].template = .init() }
+  }
+}

@@ -1,0 +1,31 @@
+import Promises
+import Simulation
+import Testing
+
+/// All features together, checked against the promises. `make sim` runs many more seeds.
+@Suite struct PromiseSimulationTests {
+  @Test func onlyKnownFailuresOccur() {
+    var pairs = FeaturePairs()
+    for seed in 1...16 as ClosedRange<UInt64> {
+      let run = CombinedRun(Scenario(seed: seed), seed: seed)
+      #expect(run.failure == nil, "seed \(seed)")
+      #expect(run.unexpectedViolations.isEmpty, "seed \(seed)")
+      pairs.add(run.history)
+    }
+
+    for feature in [Feature.drain, .reboot, .partition, .restore, .lateReport, .clockStep] {
+      #expect(pairs.haveMet(feature, .update), "\(feature)")
+    }
+  }
+
+  @Test func aSeedGivesTheSameRunEveryTime() {
+    func trace(_ seed: UInt64) -> [String] {
+      var lines: [String] = []
+      _ = CombinedRun(Scenario(seed: seed, duration: 10_000), seed: seed) { lines.append($0) }
+      return lines
+    }
+    let first = trace(1)
+    #expect(trace(1) == first)
+    #expect(trace(2) != first)
+  }
+}
