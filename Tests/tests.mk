@@ -92,7 +92,7 @@ test-make: ## the makefiles, their scripts and .ci/run, with stand-ins for the c
 
 FUZZ_SOURCES := $(wildcard Tests/Fuzz/*/*.swift)
 FUZZ_TARGETS := $(shell echo $(patsubst Tests/Fuzz/%/,fuzz-%,$(dir $(FUZZ_SOURCES))) | tr A-Z a-z)
-LONG_TESTS ?= sim tour tour-nomad \
+LONG_TESTS ?= sim tour tour-nomad test-resolvers \
   failover chaos soak race test-mesh test-ingress test-regions test-numbers test-oracles csi-crashes network-leaks test-far \
   test-jobs-nomad test-cni-nomad test-acl-nomad test-metrics-nomad test-regions-nomad test-plugins test-docker \
   test-gpu-programs test-pytorch test-upgrade test-old-libraries test-packages test-v2 test-install test-hosts test-terraform $(FUZZ_TARGETS)
@@ -127,6 +127,11 @@ tour: packages-tour build ## a generated workload on real agents for TOUR_SECOND
 
 tour-nomad: packages-tour build $(BENCH_NOMAD) ## the same tour with a real Nomad; as root
 	$(TOUR) --nomad $(abspath $(BENCH_NOMAD))
+
+.PHONY: test-resolvers
+PACKAGES.resolvers := $(PACKAGES.integration) golang-go musl-tools nginx
+test-resolvers: packages-resolvers build ## the bridge's DNS relay with glibc, musl, Go, Java and nginx as clients; as root
+	python3 -B Tests/Support/RealHost/relay.py $(abspath $(BUILD))/debug/serai --all
 
 # --- Faults and endurance
 
