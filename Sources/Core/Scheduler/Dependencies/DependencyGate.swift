@@ -156,6 +156,13 @@ public struct DependencyGate {
       let awaited: [StoredJob] = state.children(of: parent, unfinishedAfter: start)
       kept.formUnion(awaited.filter { Outcome.ofRun($0, .successful, state) != .met }.map(\.key))
     }
+
+    // If a failed last launch went first, an earlier one would pass for the last.
+    for (parent, job) in state.jobs where job.spec.value.launchesChildren {
+      guard let last = state.lastChild(of: parent), Outcome.ofRun(last, .successful, state) != .met else { continue }
+      let outlasting: [StoredJob] = state.children(of: parent, unfinishedAfter: last.modifyIndex)
+      if outlasting.contains(where: { $0.key != last.key }) { kept.insert(last.key) }
+    }
     return kept
   }
 

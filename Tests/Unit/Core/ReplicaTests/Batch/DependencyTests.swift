@@ -55,6 +55,21 @@ import Testing
     #expect(cluster.started.contains("b") == isMet && cluster.health("b").reason.contains("scaled to 0") != isMet)
   }
 
+  @Test(arguments: [false, true]) func garbageCollectionDoesNotHideTheLastLaunch(fails: Bool) throws {
+    var cluster: PlayedCluster = .batch()
+    try cluster.submit(work("p", seconds: 600, job: "parameterized {}"))
+    cluster.dispatch("p", as: "p/long")
+    try cluster.submit(work("p", fails: fails, job: "parameterized {}"))
+    cluster.dispatch("p", as: "p/last")
+    cluster.run(for: .minutes(5))
+    cluster.duties.garbage.force()
+    cluster.work()
+
+    try cluster.submit(work("merge", job: after("job", "p")))
+    cluster.run(for: .minutes(10))
+    #expect(cluster.started.contains("merge") != fails)
+  }
+
   @Test(arguments: [false, true]) func aFailedLaunchCountsIfItWasWaitedFor(wasWaitedFor: Bool) throws {
     var cluster: PlayedCluster = .batch()
     let merge: Jobfile = work("merge", job: after("job", "p"))
