@@ -41,6 +41,13 @@ extension JobHealth {
       status = .scaledToZero
     } else if job.type == .batch || job.type == .sysbatch {
       status = statusOfBatch(kind, censuses, hasEnded: stored.status == .dead)
+
+      // A group without instances lacks nothing, but may have been scaled away from its work.
+      let hasEmptyGroup: Bool = job.taskGroups.contains { $0.count == 0 }
+      if status == .complete, hasEmptyGroup, case .impossible(let clause) = Outcome.ofRun(stored, .successful, state) {
+        status = .failed
+        reason = "it " + clause
+      }
     } else {
       status = statusOfService(
         kind, censuses, isDeploying: deployment?.isActive == true || censuses.contains(where: \.isChanging))

@@ -7,6 +7,25 @@ import Testing
 
 /// A job reaches its goal, or says what keeps it from that.
 @Suite struct SettlingTests {
+  @Test(arguments: [false, true]) func aGroupThatIsScaledAwayIsCompleteOnlyIfItWasDone(wasDone: Bool) throws {
+    var cluster = Cluster()
+    try cluster.addNodes(1)
+    try cluster.run(Jobfile(type: "batch", more: Jobfile.group("other")))
+    for allocation in cluster.running("a") where wasDone { try cluster.report(allocation.id, .complete) }
+
+    var scaling = JobScaling()
+    scaling.namespace = "default"
+    scaling.jobID = "a"
+    scaling.group = "other"
+    scaling.event.count = 0
+    try cluster.apply(.jobScaling(scaling))
+    try cluster.evaluate("a", .jobScaling)
+    for allocation in cluster.allocations("a") { try cluster.report(allocation.id, .complete) }
+
+    let health = JobHealth(of: try #require(cluster.reader.job(JobKey("default", "a"))), in: cluster.reader)
+    #expect(health.status == (wasDone ? .complete : .failed))
+  }
+
   @Test(arguments: ["service", "system", "batch", "sysbatch"], [NodeStatus.ready, .down])
   func whatIsStoppingIsLostWithItsNode(type: String, status: NodeStatus) throws {
     var cluster = Cluster()
