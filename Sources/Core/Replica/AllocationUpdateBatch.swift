@@ -40,7 +40,7 @@ public struct AllocationUpdateBatch {
       } else if ended, jobs[allocation.jobKey] == nil, Self.waits(allocation, state) {
         jobs[allocation.jobKey] = .queuedAllocs
       } else if cause == .succeeded, jobs[allocation.jobKey] == nil, Self.awaitsReplacement(allocation, state) {
-        jobs[allocation.jobKey] = .queuedAllocs
+        jobs[allocation.jobKey] = .reconnect
       } else if isBack, jobs[allocation.jobKey] == nil {
         jobs[allocation.jobKey] = .reconnect
       } else if jobs[allocation.jobKey] == nil, Self.letsStandbyGoOn(change, allocation, state) {

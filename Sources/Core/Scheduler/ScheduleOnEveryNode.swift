@@ -138,7 +138,11 @@ private struct NodePass {
   ) {
     var occupied: Set<Int> = []
     var outdated: [(slot: Int, allocation: Shared<StoredAllocation>)] = []
-    for allocation in allocations.sorted(by: Self.newestFirst) {
+    // A result that arrives after its replacement was placed takes the node, so that the replacement is stopped.
+    let ordered: [Shared<StoredAllocation>] = allocations.sorted(by: Self.newestFirst)
+    let isBatch: Bool = job.type == .sysbatch
+    func isDone(_ allocation: Shared<StoredAllocation>) -> Bool { isBatch && allocation.value.hasSucceeded }
+    for allocation in ordered.filter(isDone) + ordered.filter({ !isDone($0) }) {
       sort(allocation, &occupied, &outdated, &plan)
     }
     let known = rollout?.deployment?.id
@@ -307,7 +311,7 @@ private struct NodePass {
       {
         return restarted.append((slot, allocation))
       }
-      plan.stop(allocation, .migrating)
+      plan.stop(allocation, value.desiredTransition.migrateDisablePlacement == true ? .drainDeadline : .migrating)
       // On a node that still takes allocations the stop was meant as a restart.
       if !plan.columns.isCandidate(slot), occupied.insert(slot).inserted { closed += 1 }
       return

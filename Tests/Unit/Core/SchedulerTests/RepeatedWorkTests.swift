@@ -79,6 +79,21 @@ import Testing
     #expect(cluster.running("a").count == (cause == .succeeded ? 0 : 1))
   }
 
+  @Test(arguments: ["batch", "sysbatch"], [EndCause.succeeded, .stopped])
+  mutating func aLateResultEndsTheReplacementOnTheSameNode(type: String, cause: EndCause) throws {
+    try cluster.addNodes(1)
+    try cluster.run(Jobfile(type: type))
+    let lost = try #require(cluster.running("a").first)
+    for status in [NodeStatus.down, .ready] {
+      try cluster.setStatus(lost.nodeID, status)
+      try cluster.evaluate("a", .nodeUpdate)
+    }
+
+    try cluster.report(lost.id, .complete, cause: cause)
+    try cluster.evaluate("a", .reconnect)
+    #expect(cluster.running("a").count == (cause == .succeeded ? 0 : 1))
+  }
+
   /// Starts the launch "a/1" of a sysbatch job on a single node.
   private mutating func dispatchOnOneNode() throws {
     try cluster.addNodes(1)
