@@ -124,10 +124,11 @@ private final class Story {
     #expect(story.broken == (silence == 2_000 ? [] : [.falseHealth]))
   }
 
-  @Test(arguments: [
-    (JobShape.Disconnect.replace, 60_000, Set<Rule>()), (.replace, 5_000, [.overlap]),
-    (.wait, 60_000, [.forbiddenCopy]),
-  ])
+  static let silences: [(JobShape.Disconnect, Int, Set<Rule>)] = [
+    (.replace, 60_000, []), (.replace, 5_000, [.overlap]), (.wait, 60_000, [.forbiddenCopy]),
+  ]
+
+  @Test(arguments: silences)
   func aSecondCopyIsExcusedOnlyWhileTheNodeIsLost(disconnect: JobShape.Disconnect, silence: Int, expected: Set<Rule>) {
     let story = Story { $0.disconnect = disconnect }
     story.start(node: 0)
@@ -137,7 +138,9 @@ private final class Story {
     #expect(story.broken == expected)
   }
 
-  @Test(arguments: [("new", Set<Rule>()), ("old", [.staleData]), ("", [.dataLost])])
+  static let findings: [(String, Set<Rule>)] = [("new", []), ("old", [.staleData]), ("", [.dataLost])]
+
+  @Test(arguments: findings)
   func aReplacementFindsTheLastWrite(found: String, expected: Set<Rule>) {
     let story = Story { $0.disk = .migrating }
     story.start(node: 0)
