@@ -18,6 +18,7 @@ import Testing
     "works on a service instance", "holds an uncompressed tar file", "The default identity may have a `ttl`",
     // Nothing in a job tells whether it is touched.
     "One supervisor per node", "`DesiredDescription` texts", "A rendering may hold 256 MiB", "Errors of HCL, templates",
+    "follows upgrades of the host's packages", "the extra API field `EndCause`",
     // These are about agents and commands.
     "`circonus_*`", "A dynamic volume cannot be renamed", "`/v1/volumes` and `/v1/plugins`", "`setup vault` makes",
   ]
