@@ -142,7 +142,7 @@ import Testing
         unnamed.filter { !aboutTheCluster.contains($0.pattern[1]) }.map {
           $0.pattern.dropFirst().joined(separator: "/")
         })
-        == ["acl/bootstrap", "acl/token/onetime", "acl/token/onetime/exchange", "jobs/parse"])
+        == ["acl/bootstrap", "acl/token/onetime", "acl/token/onetime/exchange", "jobs/parse", "nodes/end-hold"])
   }
 
   @Test func theHostsReportHasNoPasswords() {
