@@ -18,6 +18,7 @@ struct OrphanTests {
         return ("\(agent.dataFolder)/alloc/\(try await agent.allocation(of: job, being: "running").id)", token)
       }
       let orphan = try await run("orphan")
+      let oldNode = try #require(try await agent.get("/v1/nodes").arrayValue?.first?["ID"]?.stringValue)
       try await agent.kill()
       for ending in ["", "-wal", "-shm"] { try Files.remove("\(agent.dataFolder)/client/state.db\(ending)") }
       let foreign = "\(agent.dataFolder)/alloc/00000000-0000-4000-8000-000000000001/alloc/data"
@@ -27,6 +28,9 @@ struct OrphanTests {
       #expect(try await !vault.isValid(orphan.token))
 
       try await agent.succeeds("job", "stop", "-detach", "-purge", "orphan")
+
+      // The server has restarted too, so it would wait for the old node, and for anything that it places there.
+      #expect(try await agent.request(.put, "/v1/node/\(oldNode)/purge").status == .ok)
       let kept = try await run("kept")
       _ = try await agent.request(.get, "/v1/client/gc")
       #expect(try await vault.isValid(kept.token))
