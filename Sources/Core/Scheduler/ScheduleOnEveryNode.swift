@@ -172,8 +172,11 @@ private struct NodePass {
       // Where the new version finds no room the next node gets its turn, and room is waited for.
       if place(on: item.slot, replacing: item.allocation, isCanary: step.areCanaries, &plan, &random) { replaced += 1 }
     }
-    for (slot, allocation) in restarted where !place(on: slot, replacing: allocation, &plan, &random) {
-      plan.stop(allocation, .migrating)
+    for (slot, allocation) in restarted {
+      let isCanary: Bool = step.needsCanary(after: allocation.value)
+      if !place(on: slot, replacing: allocation, isCanary: isCanary, &plan, &random) {
+        plan.stop(allocation, .migrating)
+      }
     }
     outcome.nodes = occupied.count - closed
     plan.cancelUnclaimedStandbys { [name = group.name] in $0.groupName == name }
@@ -207,7 +210,7 @@ private struct NodePass {
         others[last.version ?? 0, default: []].append(slot)
         continue
       }
-      if place(on: slot, replacing: nil, &plan, &random) {
+      if place(on: slot, replacing: nil, isCanary: step.needsCanary(after: before[slot]?.value), &plan, &random) {
         updates.place += 1
         outcome.nodes += 1
       }

@@ -56,6 +56,11 @@ struct SystemRollout {
     var canaries = 0
     /// When the next step may be taken where that is only a matter of time.
     var due: Timestamp?
+
+    /// A canary's replacement is a canary too: there may be no other node left on which to earn the promotion.
+    func needsCanary(after predecessor: StoredAllocation?) -> Bool {
+      canaries > 0 && predecessor?.deploymentStatus?.canary == true
+    }
   }
 
   /// Within a deployment the watcher of its health asks for the next step; without one (it has ended, or has been

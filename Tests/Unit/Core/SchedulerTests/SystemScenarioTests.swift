@@ -206,6 +206,30 @@ import Testing
     #expect(cluster.deployment("s")?.status == .successful && version(cluster, 1) == 6)
   }
 
+  @Test(arguments: [true, false]) func theReplacementOfACanaryCanBePromoted(hasFailed: Bool) throws {
+    var cluster = Cluster()
+    try cluster.addNodes(1)
+    let job = deployed { $0.canary = 50 }
+    try cluster.run(job)
+    try cluster.settle("s", healthy: true)
+    let canary = try #require(try cluster.run(job.destructivelyChanged()).plan.placements.first)
+
+    if hasFailed {
+      try cluster.report(canary.id, .failed)
+    } else {
+      try cluster.transition([canary.id]) { $0.migrate = true }
+    }
+    #expect(try cluster.evaluate("s", hasFailed ? .allocFailure : .allocStop).plan.placements.map(\.canary) == [true])
+    try cluster.settle("s", healthy: true)
+
+    var promotion = DeploymentPromotion()
+    promotion.deployment = try #require(cluster.deployment("s")).id
+    cluster.index += 1
+    _ = try cluster.state.apply(.deploymentPromotion(promotion), index: cluster.index, time: cluster.now).get()
+    try cluster.evaluate("s", .deploymentWatcher)
+    #expect(cluster.deployment("s")?.status == .successful)
+  }
+
   @Test func anUnhealthyNodeHoldsTheRolloutAndAPauseTooAndNewNodesWait() throws {
     var cluster = Cluster()
     try cluster.addNodes(3)
