@@ -133,7 +133,9 @@ private struct JobGoal {
     let places: Int = shape.distinct == .racks ? Set(nodes.map(ClusterShape.rack)).count : nodes.count
     let fits: Bool = places >= needed && history.freeQuota(in: view) >= needed * shape.demand
     guard fits, history.rivals(of: job, in: view).isEmpty else { return unexplained }
-    return broken(.fitsButWaits, "waits, but fits on nodes \(nodes)")
+
+    let rule: Rule = job.reason.contains("held for a job") ? .waitsBehindReservation : .fitsButWaits
+    return broken(rule, "waits, but fits on nodes \(nodes)")
   }
 
   // MARK: Services and system jobs
