@@ -163,6 +163,7 @@ final class RootFollower: Sendable {
   }
 
   private func wait(on inbox: Inbox, until deadline: Duration?) {
+    // Without this pause, a package upgrade would wake the follower once for every file.
     Clock.sleep(nanoseconds: Int64(Self.batchTime.nanoseconds))
 
     let timeout: Int32? = deadline.map { Int32(clamping: max($0 - now, .zero).nanoseconds / 1_000_000 + 1) }

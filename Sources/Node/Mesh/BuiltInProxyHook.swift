@@ -115,7 +115,8 @@ package final class BuiltInProxyHook: TaskHook {
     else {
       throw ClientError(.invalid, "this node does not have the Consul cluster of service \"\(service.name)\"")
     }
-    (fed, isLeaving) = ((task.name, plan, source), context.machine.isLeaving)
+    fed = (task.name, plan, source)
+    isLeaving = context.machine.isLeaving
     let (questions, name): (Set<Question>, String) = (ProxyKnowledge.questions(of: plan), task.name)
     for question in queries.keys where !questions.contains(question) {
       queries.removeValue(forKey: question)?.cancel()

@@ -161,9 +161,8 @@ public struct JobQueue: Sendable {
     }
     remove(key)
     if lineNumbers[shape] == nil { counter += 1 }
-    let (line, turn): (Int, QueueLine.Turn) = (
-      lineNumbers[shape] ?? counter, turn(of: stored, columns, now: state.time)
-    )
+    let line: Int = lineNumbers[shape] ?? counter
+    let turn: QueueLine.Turn = turn(of: stored, columns, now: state.time)
     lineNumbers[shape] = line
     lines[line, default: QueueLine(shape: shape, need: RoomNeed(evaluation, state))].turns.set(turn, evaluation.id)
     places.set(key, (line, turn))
