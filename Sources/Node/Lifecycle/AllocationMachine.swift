@@ -174,6 +174,7 @@ package struct AllocationMachine: Sendable {
       }
     }
     if let leader = order.first(where: { members[$0]?.isLeader == true }), members[leader]?.machine.isDead == true {
+      failUnstartedWork(after: leader, now, random, &effects)
       for name in working where name != leader { end(name, .leaderDead(at: now.wall), now, random, &effects) }
     }
     if stopAsked {
@@ -186,6 +187,18 @@ package struct AllocationMachine: Sendable {
       for name in working where members[name]?.stage.isSidecar == true {
         end(name, .mainDead(at: now.wall), now, random, &effects)
       }
+    }
+  }
+
+  /// A leader's result is the allocation's. A prestart task's success must not pass for that of work which it kept from starting.
+  private mutating func failUnstartedWork(
+    after leader: String, _ now: Moment, _ random: UInt64, _ effects: inout [Effect]
+  ) {
+    guard members[leader]?.stage == .prestart, members[leader]?.machine.hasSucceeded == true else { return }
+
+    let problem: String = "its leader, prestart task \"\(leader)\", ended first; set `leader` on a main task"
+    for name in order where members[name]?.stage == .main {
+      tell(name, .kill(event: .setupFailure(problem, at: now.wall), fails: true), now, random, &effects)
     }
   }
 

@@ -455,6 +455,16 @@ private struct Rig {
     #expect(rig.phase("log") == .killing && rig.types("log").contains("Leader Task Dead"))
   }
 
+  @Test func aPrestartLeaderDoesNotSucceedForWorkThatNeverStarted() {
+    var rig = Rig()
+    rig.add("init", .prestart, leader: true, batch: true)
+    rig.add("work", batch: true)
+    rig.handle(.begin)
+    rig.run("init")
+    rig.exit("init", 0)
+    #expect(rig.machine.endCause == .failed && rig.types("work") == ["Setup Failure"])
+  }
+
   @Test func onStopTheLeaderGoesFirst() {
     var rig = Rig()
     rig.add("log")
