@@ -43,6 +43,11 @@ extension TaskEvent {
     make(.failedArtifactDownload, time, problem, ["download_error": problem, "message": problem])
   }
 
+  package static func waiting(forLost allocation: Identifier, at time: Timestamp) -> TaskEvent {
+    let subject: String = "lost allocation \(allocation.description.prefix(8)) to stop on this node"
+    return make(.setup, time, "Waiting for \(subject)", ["wait_reason": "it waits for \(subject)"])
+  }
+
   package static func templateFailure(_ problem: String, at time: Timestamp) -> TaskEvent {
     make(.template, time, problem, ["message": problem])
   }

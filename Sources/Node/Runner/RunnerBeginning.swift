@@ -54,6 +54,12 @@ extension AllocationRunner {
     metrics.wait = .blocked
     defer { metrics.wait = nil }
     for predecessor in awaited {
+      // The servers count a lost allocation as ended, so only this node can say what the tasks wait for.
+      if case .allocation(let other) = predecessor, await other.allocation.isGivenUp, await !other.isFinished {
+        let event: TaskEvent = .waiting(forLost: other.id, at: Moment.now.wall)
+        for name in machine.order { machine.members[name]?.machine.emit(event) }
+        report()
+      }
       guard await predecessor.hasEnded() else { return false }
     }
     if let previous {
