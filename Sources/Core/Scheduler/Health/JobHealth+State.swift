@@ -69,7 +69,7 @@ extension JobHealth {
 
   private func statusOfBatch(_ kind: Trouble.Kind?, _ censuses: [GroupCensus], hasEnded: Bool) -> Status {
     switch kind {
-    case .fault where hasEnded: .failed
+    case .fault where hasEnded, .unplaced where hasEnded: .failed
     case .fault: passing > 0 ? .degraded : .failing
     case .impaired: .degraded
     // Work that waits its turn behind the job's own is in order.

@@ -37,8 +37,12 @@ func waitForEnd(of id: String, in namespace: String?, since index: UInt64, _ inv
   let emptied: TaskGroup? = job.taskGroups.first { group in
     ended.group(named: group.name)?.count == 0 && !outcome.hasSucceeded(group)
   }
+  let unplaced: TaskGroup? = ended.taskGroups.first { group in
+    ended.type == .sysbatch && group.count != 0 && !outcome.last.contains { $0.taskGroup == group.name }
+  }
   let refusal: String? =
     try run.refusal(since: index) ?? emptied.map { "Group \"\($0.name)\" was scaled to 0 before it had completed" }
+    ?? unplaced.map { "Group \"\($0.name)\" has run on no node; see `serai job why \(id)`" }
   for reason in [outcome.failure?.reason, refusal].compactMap({ $0 }) { terminal.printError(reason) }
   let wasStoppedEarly: Bool = ended.stop == true && !ended.taskGroups.allSatisfy(outcome.hasSucceeded)
   let status: Int32 = outcome.failure?.status ?? (refusal != nil || wasStoppedEarly ? 1 : 0)
