@@ -109,6 +109,8 @@ extension GroupReconciler {
     let allocation = shared.value
     if allocation.isClientTerminal {
       switch allocation.clientStatus {
+      // A restored snapshot has forgotten the order to stop it. That is no failure of the job.
+      case .complete where allocation.wasInterrupted: return nil
       case .complete where isBatch:
         return isCurrent(allocation) && allocation.endCause?.concludesBatchWork == true ? .done : nil
       case .failed, .complete: return kindOfFailed(shared, replacements, into: &decision)

@@ -56,4 +56,15 @@ import Testing
     let health = JobHealth(of: try #require(cluster.reader.job(JobKey("default", "a"))), in: cluster.reader)
     #expect(health.reason.contains("until it is made eligible") == (eligibility == .ineligible))
   }
+
+  @Test(arguments: [EndCause.stopped, .succeeded])
+  func onlyAServiceThatEndedByItselfWaitsForItsRescheduleDelay(cause: EndCause) throws {
+    var cluster = Cluster()
+    try cluster.addNodes(1)
+    try cluster.run(Jobfile())
+
+    try cluster.report(try #require(cluster.running("a").first).id, .complete, cause: cause)
+    try cluster.evaluate("a", .allocFailure)
+    #expect(cluster.running("a").count == (cause == .stopped ? 1 : 0))
+  }
 }
