@@ -45,7 +45,7 @@ extension TaskEvent {
 
   package static func waiting(forLost allocation: Identifier, at time: Timestamp) -> TaskEvent {
     let subject: String = "lost allocation \(allocation.description.prefix(8)) to stop on this node"
-    return make(.setup, time, "Waiting for \(subject)", ["wait_reason": "it waits for \(subject)"])
+    return make(.taskSetup, time, "Waiting for \(subject)", ["wait_reason": "it waits for \(subject)"])
   }
 
   package static func templateFailure(_ problem: String, at time: Timestamp) -> TaskEvent {
