@@ -106,13 +106,15 @@ let modules: [Target] = [
   module("Core/ACL", ["Codec", "HCL", "HCLSchema", "Model"]),
   module("Core/State", ["BaseEncoding", "Codec", "Model"]),
   module("Core/Scheduler", ["Codec", "Model", "RegularExpression", "State"]),
+  module("Core/Explain", ["Codec", "Model", "Scheduler", "State"]),
   module("Core/Autoscaler", ["Codec", "HCL", "HCLSchema", "Model", "Scheduler", "State"]),
-  module("Core/Replica", ["Codec", "Cron", "Model", "Raft", "Scheduler", "State"]),
+  module("Core/Replica", ["Codec", "Cron", "Explain", "Model", "Raft", "Scheduler", "State"]),
 
   module(
     "Server/Server",
     [
-      "ACL", "Async", "Codec", "Cron", "Digests", "JWT", "Linux", "Log", "Model", "Net", "Raft", "Replica", "Scheduler",
+      "ACL", "Async", "Codec", "Cron", "Digests", "Explain", "JWT", "Linux", "Log", "Model", "Net", "Raft", "Replica",
+      "Scheduler",
       "State", "Storage", "TLS", "Telemetry", "Transport",
     ]),
   module(
@@ -245,7 +247,8 @@ let modules: [Target] = [
   module(
     "Interface/API",
     [
-      "ACL", "Async", "Client", "Codec", "ConsulAPI", "Digests", "FilterExpression", "Gossip", "HCL", "HTTP", "Images",
+      "ACL", "Async", "Client", "Codec", "ConsulAPI", "Digests", "Explain", "FilterExpression", "Gossip", "HCL", "HTTP",
+      "Images",
       "Jobspec", "Lifecycle", "Linux", "Log", "Login", "Membership", "Model", "Net", "Scheduler", "Server", "Services",
       "State", "TLS", "TaskAccess", "Telemetry", "Transport", "Workload",
     ]),
@@ -260,8 +263,9 @@ let modules: [Target] = [
   module(
     "Interface/CommandLine",
     [
-      "ACL", "Artifact", "Async", "CCommit", "Codec", "ConsulAPI", "Drivers", "FilterExpression", "HCL", "HCLSchema",
-      "HTTP", "Images", "Jobspec", "Linux", "Log", "Model", "Net", "Scheduler", "Server", "TLS", "TemplateEngine",
+      "ACL", "Artifact", "Async", "CCommit", "Codec", "ConsulAPI", "Drivers", "Explain", "FilterExpression", "HCL",
+      "HCLSchema",
+      "HTTP", "Images", "Jobspec", "Linux", "Log", "Model", "Net", "Server", "TLS", "TemplateEngine",
       "VaultAPI",
     ]),
 
@@ -285,7 +289,8 @@ let testPrograms: [Target] = [
   .target(
     name: "Simulation",
     dependencies: [
-      "Autoscaler", "Codec", "Drivers", "Gossip", "HCL", "Jobspec", "Lifecycle", "Linux", "Model", "Promises", "Raft",
+      "Autoscaler", "Codec", "Drivers", "Explain", "Gossip", "HCL", "Jobspec", "Lifecycle", "Linux", "Model",
+      "Promises", "Raft",
       "Replica", "Scheduler", "SeededRandom", "State", "Workload",
     ],
     path: "Tests/Simulation/Simulator", swiftSettings: strict),
@@ -377,13 +382,13 @@ let testTargets: [Target] = [
     "Languages/TemplateEngineTests", ["Codec", "TemplateEngine", "TemplateOracleProtocol", "TestKit", "TestOracles"]),
 
   tests("Core/RaftTests", ["Linux", "Promises", "Raft", "Simulation", "TestKit"]),
-  tests("Core/ReplicaTests", ["Codec", "Model", "Raft", "Replica", "Scheduler", "State", "TestJobfiles"]),
+  tests("Core/ReplicaTests", ["Codec", "Explain", "Model", "Raft", "Replica", "Scheduler", "State", "TestJobfiles"]),
   tests("Core/GossipTests", ["Gossip"]),
   tests("Core/ACLTests", ["ACL", "Model"]),
   tests("Core/AutoscalerTests", ["Autoscaler", "Codec", "Model", "Scheduler", "Simulation", "State", "TestJobfiles"]),
   tests("Core/StateTests", ["Codec", "Model", "State", "TestKit"]),
   tests("Core/ModelTests", ["Codec", "Model", "TestKit"]),
-  tests("Core/SchedulerTests", ["Codec", "Model", "Scheduler", "State", "TestJobfiles", "TestOracles"]),
+  tests("Core/SchedulerTests", ["Codec", "Explain", "Model", "Scheduler", "State", "TestJobfiles", "TestOracles"]),
 
   tests("Server/MembershipTests", ["Codec", "Gossip", "Linux", "Log", "Membership", "Model", "TestKit", "Transport"]),
   tests(

@@ -1,5 +1,6 @@
 public import Codec
 internal import Model
+internal import Scheduler
 public import State
 
 /// What clients say about their allocations, as an entry of the log: one for all who report at the same time.
@@ -16,8 +17,8 @@ public struct AllocationUpdateBatch {
   /// The number of changes.
   public var count: Int { payload.updates.count }
 
-  /// Takes in the changes that concern allocations of the node. Their job needs an evaluation when something failed, or ended
-  /// whose place others of the job wait for. (Room that becomes free wakes whoever fits in, without this.)
+  /// Takes in the changes that concern allocations of the node. Their job needs an evaluation when something failed. The queue
+  /// itself wakes whoever waits for the capacity.
   /// - Parameter node: who reports; a client reports only on allocations that are on its node.
   public mutating func add(_ changes: [AllocationStatusChange], from node: Identifier, _ state: StateReader) {
     for change in changes {
@@ -37,8 +38,6 @@ public struct AllocationUpdateBatch {
         && state.job(allocation.jobKey).map { $0.spec.value.gang == true && !$0.isStopped } == true
       if unhealthy || movesGang || ended && Self.needsAnother(allocation, cause) {
         jobs[allocation.jobKey] = .allocFailure
-      } else if ended, jobs[allocation.jobKey] == nil, Self.waits(allocation, state) {
-        jobs[allocation.jobKey] = .queuedAllocs
       } else if cause == .succeeded, jobs[allocation.jobKey] == nil, Self.awaitsReplacement(allocation, state) {
         jobs[allocation.jobKey] = .reconnect
       } else if isBack, jobs[allocation.jobKey] == nil {
@@ -103,11 +102,5 @@ public struct AllocationUpdateBatch {
   private static func awaitsReplacement(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
     allocation.isServerTerminal && !allocation.hasSucceeded
       && state.job(allocation.jobKey).map { !$0.isStopped && $0.status != .dead } == true
-  }
-
-  /// Whether a job has more to place than it found room for. A batch job waits for its turn in the queue instead.
-  private static func waits(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
-    allocation.job.value.type != .batch
-      && state.evaluations(ofJob: allocation.jobKey).contains { $0.value.status == .blocked }
   }
 }

@@ -1,5 +1,6 @@
-internal import Codec
+public import Codec
 public import Model
+internal import Scheduler
 public import State
 
 // What the leader makes of a node's requests. The server and the simulator share it.
@@ -38,14 +39,19 @@ extension AllocationStatusChange {
 }
 
 /// One evaluation for every job that wants an instance on each node.
-public func systemEvaluations(_ state: StateReader, random: inout some RandomNumberGenerator) -> [Evaluation] {
-  state.jobs.compactMap { _, job in
-    guard !job.isStopped, job.spec.value.runsOnEveryNode, !job.spec.value.launchesChildren else { return nil }
+/// - Parameter node: the only one that has changed; `none` to have all looked at.
+public func systemEvaluations(for node: Identifier, _ state: StateReader, random: inout some RandomNumberGenerator)
+  -> [Evaluation]
+{
+  state.jobsOnEveryNode.compactMap { key, _ in
+    guard let job = state.job(key), !job.isStopped, !job.spec.value.launchesChildren else { return nil }
 
     // A finished launch has nothing to do on any node, unless it lost work there.
     let isFinishedLaunch: Bool = job.status == .dead && job.spec.value.parentKey != nil
     if isFinishedLaunch, !state.allocations(ofJob: job.key).contains(where: \.value.isServerTerminal) { return nil }
 
-    return Evaluation(of: job.spec.value, because: .nodeUpdate, random: &random)
+    var evaluation: Evaluation = .init(of: job.spec.value, because: .nodeUpdate, random: &random)
+    evaluation.nodeID = node
+    return evaluation
   }
 }

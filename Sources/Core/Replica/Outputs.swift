@@ -94,6 +94,13 @@ public struct Notice: Sendable {
   public let level: Level
   /// What happened.
   public let message: String
+  /// Whether it reports a mistake in Serai itself, on which a simulation fails.
+  public private(set) var isBrokenInvariant: Bool = false
+
+  init(brokenInvariant problem: String) {
+    self.init(.error, "internal error, please report it: \(problem)")
+    isBrokenInvariant = true
+  }
 
   init(_ level: Level, _ message: String) {
     self.level = level

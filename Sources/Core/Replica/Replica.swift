@@ -1,4 +1,5 @@
 public import Codec
+public import Explain
 public import Raft
 public import Scheduler
 public import State
@@ -216,7 +217,7 @@ public struct Replica: Sendable {
     guard proposalFailure == nil,
       let action = duties.next(
         state, now: instant.wall, heardUntil: heardUntil,
-        usesStandbys: configuration.duties.preparesUpdates && allRead(LogFormat.rollouts),
+        features: features,
         stopwatch: configuration.stopwatch)
     else { return false }
     switch action {
@@ -228,6 +229,7 @@ public struct Replica: Sendable {
         measureDuty(entry, began: began, decided: decided)
       }
     case .notice(let notice): output.notices.append(notice)
+    case .brokenInvariant(let problem): output.notices.append(Notice(brokenInvariant: problem))
     case .proceed: break
     }
     return true
@@ -275,8 +277,17 @@ public struct Replica: Sendable {
     return duties.heartbeats.beat(node, nodes: state.reader.nodes.count, now: instant.wall)
   }
 
-  /// The jobs that wait for room; nil unless this server leads.
-  public var queue: JobQueue? { isLeading ? duties.queue : nil }
+  private var features: ClusterFeatures {
+    ClusterFeatures(usesStandbys: configuration.duties.preparesUpdates && allRead(LogFormat.rollouts))
+  }
+
+  /// A copy of all that the scheduler decides by.
+  public func dryRun(at now: Timestamp) -> DryRun {
+    DryRun(ClusterSnapshot(state, now: now, features: features), queue: isLeading ? duties.queue : nil)
+  }
+
+  /// Whether the queue that this leader has kept is the one that its successor would build. It looks at every job.
+  public var isQueueCurrent: Bool { !isLeading || duties.queue.hasSameEntries(as: WaitQueue(state)) }
 
   /// The jobs that wait for a dependency, while this server leads.
   public var dependents: QueueReport.Dependents { isLeading ? duties.dependencies.waiting : OrderedTable() }

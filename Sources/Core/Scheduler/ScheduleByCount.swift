@@ -28,6 +28,7 @@ extension SchedulingRun {
       for stop in group.stops { self.stop(stop.allocation, stop.reason) }
       for allocation in group.inPlace { updateInPlace(allocation) }
       for allocation in group.unknown { markUnknown(allocation) }
+      for reason in group.waits { waits.add(reason, to: group.name) }
     }
     claimStandbys(for: &decision)
     if let job = job?.value, job.isAllAtOnce {
@@ -42,23 +43,31 @@ extension SchedulingRun {
     return finish(followUps: followUps, random: &random)
   }
 
-  /// Applies the rules of the queue: a gang that may not start yet, `max_running`, and room that is held for others.
+  /// Applies the rules of the queue: a gang that may not start yet, `max_running`, and reservations.
   private mutating func admit(_ decision: inout JobReconciler.Decision) {
-    wait = decision.wait ?? wait
     guard let job = job?.value else { return }
     let placing: [Int] = decision.groups.indices.filter { !decision.groups[$0].placements.isEmpty }
-    if !placing.isEmpty, let hold = (isProbe ? nil : decision.wait) ?? PlacementHold.limit(of: job, state) {
-      wait = hold
+
+    // A probe looks for the nodes on which the gang will restart.
+    var isHeldBack: Bool = decision.gangKeepsPosition && !isProbe
+    if decision.gangKeepsPosition { blockedDescription = "waits for the gang to restart" }
+
+    if !placing.isEmpty, let limit = state.reachedLimit(of: job), let parent = job.parentKey {
+      isHeldBack = true
+      blockedDescription = "waits for another job of \"\(parent.id)\" to end (max_running = \(limit))"
+      for index in placing { decision.groups[index].waits.append(.concurrencyLimit(parent: parent, limit: limit)) }
+    }
+
+    if isHeldBack {
       for index in placing {
         queued[decision.groups[index].name] = decision.groups[index].placements.count
         decision.groups[index].placements = []
       }
     } else if isProbe, !job.isAllAtOnce {
       for index in placing { decision.groups[index].placements.removeSubrange(1...) }
-    } else if !reservations.isEmpty {
-      let groups: [TaskGroup] = placing.compactMap { decision.groups[$0].groupIndex }.map { job.taskGroups[$0] }
-      let end: Timestamp? = groups.map { now + ($0.maxRunDuration ?? Nanoseconds(.max)) }.max()
-      for reservation in reservations where !reservation.admits(job, until: end ?? now) { use.withhold(reservation) }
+    } else {
+      withholdReservations(
+        whilePlacing: placing.compactMap { decision.groups[$0].groupIndex }.map { job.taskGroups[$0] })
     }
   }
 
@@ -80,8 +89,11 @@ extension SchedulingRun {
   /// found no room.
   private mutating func giveUp(_ decision: JobReconciler.Decision, restoring unplaced: SchedulingRun) {
     let (failed, eligibility, escapes) = (failed, classEligibility, escapesClasses)
+    let found: Waits = waits
+    let obstacle: WaitReason? = failed.keys.sorted().flatMap { found[$0] }.first(where: \.isOfPlacement)
     self = unplaced
     self.failed = failed
+    waits = found
     classEligibility = eligibility
     escapesClasses = escapes
     for group in decision.groups where group.groupIndex != nil {
@@ -90,6 +102,7 @@ extension SchedulingRun {
       if failed[group.name] == nil {
         // It would have room; the counts of the group that has none say why it waits.
         self.failed[group.name] = AllocMetric()
+        if let obstacle { waits.add(obstacle, to: group.name) }
       }
       self.failed[group.name]?.coalescedFailures = group.placements.count - 1
     }
@@ -135,8 +148,10 @@ extension SchedulingRun {
     _ requests: [PlacementRequest], of spec: Shared<Job>, groupIndex: Int, isOtherVersion: Bool, isDeployed: Bool,
     random: inout RandomBits
   ) {
-    if requests.isEmpty || shouldStop() { return }
     let group = spec.value.taskGroups[groupIndex]
+    // What exceeds the quota anyway needs no look at the nodes.
+    let requests: [PlacementRequest] = Array(requests.drop { waitsForQuota($0, of: group) })
+    if requests.isEmpty || shouldStop() { return }
     var requirement = GroupRequirement(job: spec.value, group: group, state)
     requirement.stickyClaims = state.hostVolumeClaims(of: key).filter { $0.taskGroupName == group.name }
     let selection = NodeSelection(spec.value, columns)
@@ -150,6 +165,7 @@ extension SchedulingRun {
     var preemption: PreemptionRanking?
     var metric: Int?
     var hasFailed = false
+    var hasShortage: Bool = false
     var identifiers = PlacementIdentifiers(count: requests.count)
     for request in requests {
       if shouldStop() { return }
@@ -187,7 +203,9 @@ extension SchedulingRun {
       ranking.countForProperties(1, on: vacated, columns)
       guard let choice = chosen else {
         hasFailed = true
-        if failed[group.name] == nil {
+        fail(group.name)
+        if !hasShortage {
+          hasShortage = true
           // Counted anew: earlier placements of this plan may be what exhausts a node now.
           var fresh = GroupRanking(
             requirement, candidates: candidates, occupants: present.occupants(group: group.name), use: use,
@@ -197,12 +215,9 @@ extension SchedulingRun {
             random: &random)
           var metric = fresh.counts.adding(excluded, columns).metric(columns, group)
           availability(selection, into: &metric)
-          failed[group.name] = metric
-          queued[group.name, default: 0] += 1
+          note(Shortage(job: spec.value, group: group, metric: metric), lacksVolume: !excluded.isEmpty)
           classEligibility.merge(fresh.feasibility.eligibility(columns)) { $0 || $1 }
           escapesClasses = escapesClasses || fresh.feasibility.escapesClasses
-        } else {
-          fail(group.name)
         }
         continue
       }
@@ -261,11 +276,29 @@ extension SchedulingRun {
     _ request: PlacementRequest, of group: TaskGroup, grants: [String: TaskGrant] = [:]
   ) -> Bool {
     let replaces: Bool = request.cause == .update || request.cause == .rescheduled || request.wantsStandby
-    let excess: [String] = quotaExcess(of: group, grants: grants, replacing: replaces ? request.previous : nil)
-    if excess.isEmpty { return false }
+    guard let shortage = quotaShortage(of: group, grants: grants, replacing: replaces ? request.previous : nil) else {
+      return false
+    }
+
     fail(group.name)
-    failed[group.name, default: AllocMetric()].quotaExhausted = excess
+    let reason: WaitReason = shortage.reason
+    if !waits[group.name].contains(where: { $0.code == reason.code }) {
+      waits.add(reason, to: group.name)
+      failed[group.name, default: AllocMetric()].quotaExhausted += shortage.excess.map(\.metricText)
+    }
     return true
+  }
+
+  /// The evaluation keeps the figures of a group's first failed search.
+  private mutating func note(_ shortage: Shortage, lacksVolume: Bool) {
+    let name: String = shortage.group.name
+    waits.add(shortage.reason(lacksVolume: lacksVolume), to: name)
+    guard failed[name]?.lacksOnlyQuota != false else { return }
+
+    var metric: AllocMetric = shortage.metric
+    metric.coalescedFailures = failed[name]?.coalescedFailures ?? 0
+    metric.quotaExhausted = failed[name]?.quotaExhausted ?? []
+    failed[name] = metric
   }
 
   private mutating func fail(_ group: String) {

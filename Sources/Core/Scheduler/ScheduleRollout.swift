@@ -7,6 +7,7 @@ extension SchedulingRun {
   /// Until it is the region's turn, the version before is kept running: lost and failed allocations are replaced, and nothing
   /// is updated.
   mutating func maintainPrecedingVersion(while held: Deployment, random: inout RandomBits) -> SchedulingResult {
+    for group in job?.value.taskGroups ?? [] { waits.add(.region(held), to: group.name) }
     goBack(to: held.precedingVersion)
     var result: SchedulingResult = schedule(random: &random)
     if !result.plan.evaluations.isEmpty, held.isActive { result.plan.evaluations[0].deploymentID = held.id }

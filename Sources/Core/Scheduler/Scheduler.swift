@@ -1,11 +1,11 @@
-public import Codec
+import Codec
 public import Model
-public import State
+import State
 
 /// Decides where work runs: a function of the state, the time and some random bits.
 ///
 /// It runs on the thread that owns the state, against the live state, one evaluation after the other, so its plans don't
-/// conflict. What is proposed and not yet applied has to be in what it is given: `columns` with every placement under
+/// conflict. What is proposed and not yet applied has to be in what it is given: the state with every placement under
 /// way, and no second evaluation of a job while a plan of the same job is under way.
 ///
 /// Where it leaves what Nomad's scheduler is documented to do:
@@ -29,66 +29,25 @@ public enum Scheduler {
   /// Works on one evaluation.
   /// - Parameters:
   ///   - evaluation: names the job; its `id` is how what follows refers to it.
-  ///   - state: the state to decide on.
-  ///   - columns: the nodes and what is used of them, plans under way included.
-  ///   - now: the leader's clock.
+  ///   - context: from the queue.
   ///   - random: names new things, chooses dynamic ports and decides between equal nodes.
-  ///   - usesStandbys: whether replacements are prepared before what they replace is stopped.
-  ///   - reservations: room that is held for other jobs.
-  ///   - heldQuota: the part of its quota that is.
   ///   - shouldStop: asked before each placement. Once it is true the result is incomplete, and must not be used.
   public static func schedule(
-    _ evaluation: Evaluation, state: StateReader, columns: NodeColumns, now: Timestamp, random: inout RandomBits,
-    usesStandbys: Bool = false, reservations: [Reservation] = [], heldQuota: QuotaAmounts = QuotaAmounts(),
+    _ evaluation: Evaluation, in context: SchedulingContext, random: inout RandomBits,
     shouldStop: @escaping () -> Bool = { false }
   ) -> SchedulingResult {
-    var run = SchedulingRun(evaluation: evaluation, state: state, columns: columns, now: now)
-    (run.shouldStop, run.standbys.areUsed, run.reservations) = (shouldStop, usesStandbys, reservations)
-    run.quota?.held = heldQuota
-    return run.decide(random: &random)
-  }
+    var sameBits: RandomBits = random
+    var run: SchedulingRun = .init(evaluation, in: context, shouldStop: shouldStop)
+    var result: SchedulingResult = run.decide(random: &random)
 
-  /// What registering a job would do, without doing it: the same decision on a copy of the state in which the job is
-  /// registered. Copies of the state cost nothing.
-  /// - Parameters:
-  ///   - job: canonical, as it would be registered.
-  ///   - reservations: as for `schedule`.
-  ///   - shouldStop: as for `schedule`.
-  /// - Throws: why the job would be refused.
-  public static func plan(
-    _ job: Job, on state: State, now: Timestamp, random: inout RandomBits, reservations: [Reservation] = [],
-    shouldStop: @escaping () -> Bool = { false }
-  ) throws(StateError) -> SchedulingResult {
-    var copy = state
-    var registration = JobRegistration()
-    registration.job = job
-    registration.forcesVersion =
-      state.reader.currentDeployment(ofJob: JobKey(job.namespace ?? "default", job.id))?.hasFailedToPrepare == true
-    switch copy.apply(.jobRegistration(registration), index: state.reader.index + 1, time: now) {
-    case .failure(let error): throw error
-    case .success: break
-    }
-    let key = JobKey(job.namespace ?? "default", job.id)
-    if let deployment = copy.reader.currentDeployment(ofJob: key), deployment.isHeld {
-      // The plan shows what happens when it is this region's turn.
-      var (turn, change) = (DeploymentStatusUpdates(), DeploymentStatusChange())
-      (change.deployment, change.status) = (deployment.id, .initializing)
-      turn.updates = [change]
-      _ = try copy.apply(.deploymentStatusUpdates(turn), index: copy.reader.index + 1, time: now).get()
-    }
-    var evaluation = Evaluation()
-    evaluation.id = Identifier(using: &random)
-    evaluation.namespace = job.namespace ?? "default"
-    evaluation.jobID = job.id
-    evaluation.type = (job.type ?? .service).rawValue
-    evaluation.priority = job.priority ?? 50
-    evaluation.triggeredBy = .jobRegister
-    evaluation.annotatePlan = true
-    evaluation.jobModifyIndex = copy.reader.index
-    var result = schedule(
-      evaluation, state: copy.reader, columns: copy.columns, now: now, random: &random, reservations: reservations,
-      shouldStop: shouldStop)
-    if !result.plan.evaluations.isEmpty { result.plan.evaluations[0].planAnnotations = result.annotations }
+    let lacksCapacity: Bool = result.waits.byGroup.values.joined().contains { $0.code == .resources }
+    guard lacksCapacity, !context.reservations.isEmpty else { return result }
+
+    // Reserved capacity looks used. Only a run without the reservations tells whether they are the cause.
+    var unreserved: SchedulingContext = context
+    unreserved.reservations = []
+    run = .init(evaluation, in: unreserved, shouldStop: shouldStop)
+    result.attribute(to: context.reservations, without: run.decide(random: &sameBits))
     return result
   }
 }
@@ -112,7 +71,8 @@ extension SchedulingRun {
   mutating func schedule(random: inout RandomBits) -> SchedulingResult {
     let type: JobType = job?.value.type ?? JobType(rawValue: evaluation.type)
     if let job, job.value.stop != true, type == .system || type == .sysbatch {
-      return scheduleOnEveryNode(job, random: &random)
+      withholdReservations(whilePlacing: job.value.taskGroups)
+      return scheduleOnJoiningNode(job, random: &random) ?? scheduleOnEveryNode(job, random: &random)
     }
     return scheduleByCount(random: &random)
   }

@@ -1,3 +1,4 @@
+import Codec
 public import Model
 public import State
 
@@ -11,7 +12,36 @@ public struct SchedulingResult: Sendable {
   /// What was looked at for the groups of which something was placed: the counts, and the best nodes for the first of
   /// the placements.
   public var placementMetrics: [String: AllocMetric]
+  /// Why allocations are still missing once the plan is applied.
+  package var waits: Waits
+  let placedGroups: Set<String>
+  /// False if only one node was looked at.
+  var coversWholeJob: Bool = true
 
   /// The evaluation that was worked on, as it is now.
   public var evaluation: Evaluation { plan.evaluations.first ?? Evaluation() }
+
+  /// What is wrong with the plan; nil if it keeps the scheduler's invariants. Such a plan must not be proposed.
+  public var brokenInvariant: String? {
+    for (group, count) in evaluation.queuedAllocations where coversWholeJob && count > 0 && waits[group].isEmpty {
+      return "group \"\(group)\" lacks allocations without a wait reason"
+    }
+
+    var replaced: Set<Identifier> = []
+    for placement in plan.placements where !placement.previous.isNone && !replaced.insert(placement.previous).inserted {
+      return "allocation \(placement.previous) has two replacements"
+    }
+    return nil
+  }
+
+  /// Whether the plan does no more than leave this evaluation blocked.
+  func onlyRepeats(_ blocked: Evaluation) -> Bool {
+    guard plan.placements.isEmpty, plan.changes.isEmpty, plan.dependencies == nil else { return false }
+    guard plan.deployment == nil, plan.deploymentUpdates.isEmpty, plan.desiredTotals.isEmpty else { return false }
+    guard plan.evaluations.count == 1, evaluation.status == .blocked else { return false }
+
+    return evaluation.queuedAllocations == blocked.queuedAllocations
+      && evaluation.classEligibility == blocked.classEligibility
+      && evaluation.quotaLimitReached == blocked.quotaLimitReached
+  }
 }

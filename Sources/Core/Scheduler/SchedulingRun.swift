@@ -13,7 +13,7 @@ struct SchedulingRun {
   let state: StateReader
   let now: Timestamp
   /// Whether nobody waits for the result any more.
-  var shouldStop: () -> Bool = { false }
+  let shouldStop: () -> Bool
   var use: NodeUse
   var plan = PlanResult()
   var annotations = PlanAnnotations()
@@ -32,19 +32,18 @@ struct SchedulingRun {
   var standbys: Standbys = Standbys()
   /// The groups that a dependency keeps from starting.
   var heldGroups: Set<String> = []
-  /// What the job waits for, other than room.
-  var wait: String?
+  var waits: Waits = .init()
+  var placedGroups: Set<String> = []
+  /// The description of the blocked evaluation, where the job needs one although no search for a node has failed.
+  var blockedDescription: String?
   /// Why the evaluation fails.
   var failure: String?
-  /// Room that is held for jobs before this one.
-  var reservations: [Reservation] = []
+  private let reservations: [Reservation]
   /// Nil unless a quota limits the job.
   var quota: QuotaLedger?
   /// It only finds out where the job's next allocation, or its gang, would go.
   /// It takes the quota to be free of batch work.
-  var isProbe: Bool = false {
-    didSet { quota = job.flatMap { QuotaLedger($0.value, state, withoutBatch: isProbe) } }
-  }
+  private(set) var isProbe: Bool = false
   /// The claims on CSI volumes that the plan's placements make.
   var csiClaims: [CSIClaim] = []
   /// The jobs of preempted allocations.
@@ -55,19 +54,41 @@ struct SchedulingRun {
 
   var columns: NodeColumns { use.columns }
 
-  init(evaluation: Evaluation, state: StateReader, columns: NodeColumns, now: Timestamp) {
+  init(_ evaluation: Evaluation, in context: SchedulingContext, shouldStop: @escaping () -> Bool) {
     self.evaluation = evaluation
-    key = JobKey(evaluation.namespace, evaluation.jobID)
+    self.shouldStop = shouldStop
+    key = evaluation.jobKey
+    state = context.cluster.state.reader
+    now = context.cluster.now
+    use = NodeUse(context.cluster.state.columns)
+    reservations = context.reservations
+    standbys.areUsed = context.cluster.features.usesStandbys
+
     job = state.job(key)?.spec
     latestDeployment = state.latestDeployment(ofJob: key)?.value
-    self.state = state
-    self.now = now
-    use = NodeUse(columns)
-    quota = job.flatMap { QuotaLedger($0.value, state) }
+    quota = job.flatMap { QuotaLedger($0.value, state, reserved: context.reservedQuota) }
+
     plan.evaluationID = evaluation.id
     plan.namespace = key.namespace
     plan.jobID = key.id
     plan.jobVersion = job?.value.version ?? 0
+  }
+
+  /// - Parameter columns: the nodes as they may be later, without what is reserved for other jobs.
+  init(probing evaluation: Evaluation, in cluster: ClusterSnapshot, on columns: NodeColumns) {
+    self.init(evaluation, in: SchedulingContext(cluster: cluster, reservations: [], reservedQuota: [])) { false }
+    isProbe = true
+    use = NodeUse(columns)
+    quota = job.flatMap { QuotaLedger($0.value, state, reserved: [], withoutBatch: true) }
+  }
+
+  /// Takes the reserved capacity out of the nodes, but for what these groups can use as backfill.
+  mutating func withholdReservations(whilePlacing groups: [TaskGroup]) {
+    guard let job, !reservations.isEmpty, !groups.isEmpty else { return }
+
+    let limits: [Nanoseconds] = groups.compactMap(\.maxRunDuration)
+    let end: Timestamp? = limits.count == groups.count ? limits.max().map { now + $0 } : nil
+    for reservation in reservations { use.withhold(reservation, against: job.value, until: end) }
   }
 
   // MARK: What can be asked of nodes
@@ -158,6 +179,7 @@ struct SchedulingRun {
     placement.preempted = choice.victims.map(\.value.id)
     for victim in choice.victims { preempt(victim, for: placement.id) }
     plan.placements.append(placement)
+    placedGroups.insert(group.name)
     if !choice.victims.isEmpty { use.evict(placement.preempted, slot: choice.slot) }
     use.take(choice.demand, holdings: choice.holdings, slot: choice.slot, incumbent: choice.takenOver)
     present.insert(placement.id, slot: choice.slot, group: group.name)
@@ -208,14 +230,16 @@ struct SchedulingRun {
 
   // MARK: Metrics
 
-  func availability(_ selection: NodeSelection, into metric: inout AllocMetric) {
+  /// - Parameter slots: the nodes to count; nil for all.
+  func availability(_ selection: NodeSelection, among slots: Range<Int>? = nil, into metric: inout AllocMetric) {
     let columns = columns
     // Local references: reading a column through the struct costs a call each time.
     let (flags, places) = (columns.flags, columns.datacenter)
     var byDatacenter = [Int](repeating: 0, count: columns.datacenters.names.count)
     var inPool = 0
     let pool = selection.pools(columns)
-    for slot in flags.indices where flags[slot].isSuperset(of: .candidate) && !flags[slot].contains(.draining) {
+    for slot in slots ?? flags.indices where flags[slot].isSuperset(of: .candidate) && !flags[slot].contains(.draining)
+    {
       guard pool.contains(slot) else { continue }
       inPool += 1
       byDatacenter[Int(places[slot])] += 1
@@ -312,21 +336,13 @@ struct SchedulingRun {
     let followUps: [Evaluation] = followUps + followUpOnStandbys(random: &random)
     // The job's specification, which is what the reconcilers see, does not have it.
     plan.deployment?.jobModifyIndex = state.job(key)?.modifyIndex ?? 0
-    var done = evaluation
-    done.snapshotIndex = state.index
-    done.failedTGAllocs = failed
-    done.queuedAllocations = queued
-    done.quotaLimitReached = failed.values.contains { !$0.quotaExhausted.isEmpty } ? quota?.name ?? "" : ""
-    done.deploymentID = plan.deploymentID
-    done.modifyTime = now.nanoseconds
-    done.status = failure == nil ? .complete : .failed
-    done.statusDescription = failure ?? ""
+    var done: Evaluation = finishedEvaluation
     var blocked: Evaluation?
-    if !failed.isEmpty || wait != nil {
-      let other: String? = failed.isEmpty ? wait : nil
+    if !failed.isEmpty || blockedDescription != nil {
+      let other: String? = failed.isEmpty ? blockedDescription : nil
       if evaluation.triggeredBy == .queuedAllocs, failure == nil {
         done.status = .blocked
-        done.statusDescription = other ?? "waits for room for the remaining placements"
+        done.statusDescription = other ?? "waits for capacity for the remaining placements"
         done.classEligibility = classEligibility
         done.escapedComputedClass = escapesClasses
       } else {
@@ -344,8 +360,28 @@ struct SchedulingRun {
     }
     plan.evaluations = [done] + (blocked.map { [$0] } ?? []) + followUps
     if !evaluation.annotatePlan { plan.evaluations += obsoleteFollowUps }
+    return result(random: &random)
+  }
+
+  var finishedEvaluation: Evaluation {
+    var done: Evaluation = evaluation
+    done.snapshotIndex = state.index
+    done.failedTGAllocs = failed
+    done.queuedAllocations = queued
+    done.quotaLimitReached = failed.values.contains { !$0.quotaExhausted.isEmpty } ? quota?.name ?? "" : ""
+    done.deploymentID = plan.deploymentID
+    done.modifyTime = now.nanoseconds
+    done.status = failure == nil ? .complete : .failed
+    done.statusDescription = failure ?? ""
+    return done
+  }
+
+  /// The plan has the job's own evaluations by now.
+  mutating func result(random: inout RandomBits) -> SchedulingResult {
     plan.evaluations += evaluationsOfPreemptedJobs(random: &random)
-    return SchedulingResult(plan: plan, annotations: annotations, placementMetrics: placementMetrics)
+    return SchedulingResult(
+      plan: plan, annotations: annotations, placementMetrics: placementMetrics, waits: waits, placedGroups: placedGroups
+    )
   }
 }
 

@@ -1,4 +1,4 @@
-import Codec
+package import Codec
 public import Model
 public import State
 
@@ -15,7 +15,7 @@ public struct TemplateTurns {
   /// The changes that have broken an allocation, as orders to halt.
   private var halts: [TemplateOrder] = []
 
-  init(_ group: TaskGroup, of job: Job, _ all: [StoredAllocation], _ state: StateReader) {
+  package init(_ group: TaskGroup, of job: Job, _ all: [StoredAllocation], _ state: StateReader) {
     (self.state, self.all, count) = (state, all, group.count ?? 1)
     limit = job.rollingUpdate(of: group).map { $0.maxParallel ?? 1 } ?? .max
     let key: JobKey = JobKey(job.namespace ?? "default", job.id)
@@ -150,18 +150,18 @@ public struct TemplateTurns {
   }
 
   private func isHeardOf(_ allocation: StoredAllocation) -> Bool {
-    allocation.silence(in: state) == nil
+    allocation.contact(in: state) == .heard
   }
 
   private func serves(_ allocation: StoredAllocation) -> Bool {
     if allocation.templates.phase == .broken { return false }
     let health: AllocationHealth = AllocationHealth(allocation, state)
     let ignoresChecks: Bool = allocation.group?.update?.healthCheck == "task_states"
-    return health.isRunning && (health.trouble?.kind != .fault || health.isOfCheck && ignoresChecks)
+    return health.isRunning && (health.problem?.severity != .fault || health.isOfCheck && ignoresChecks)
   }
 
   /// What a job's health says of the rollout; nil without one.
-  var progress: (text: String, haltedBy: Identifier?)? {
+  package var progress: (text: String, haltedBy: Identifier?)? {
     let remedy: String =
       asking.first.map {
         "; set a new value, or restart all with this one by `serai job promote -templates \($0.jobKey.id)`"

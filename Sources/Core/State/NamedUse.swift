@@ -71,6 +71,12 @@ public struct NamedUse: Sendable, Hashable {
     cores.elements.isEmpty && devices.elements.isEmpty && writtenVolumes.elements.isEmpty
   }
 
+  /// Accounts for one core.
+  public mutating func take(core: UInt16) { cores.insert(core) }
+
+  /// Accounts for one slot of a device.
+  public mutating func take(_ device: DeviceInstance) { devices.insert(device) }
+
   /// Accounts for what tasks were granted.
   public mutating func take(_ grants: [String: TaskGrant]) {
     for grant in grants.values {

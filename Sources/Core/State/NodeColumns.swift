@@ -157,18 +157,21 @@ public struct NodeColumns: Sendable {
   }
 
   /// Takes room out of a node in the scheduler's copy. The capacity shrinks, so that preemption cannot win it back.
-  public mutating func withhold(_ room: Demand, allocations: Int32, _ slot: Int) {
+  public mutating func withhold(_ room: Demand, _ slot: Int) {
     cpuTotal[slot] = max(cpuTotal[slot] - room.cpu, 0)
     memoryTotal[slot] = max(memoryTotal[slot] - room.memory, 0)
     diskTotal[slot] = max(diskTotal[slot] - room.disk, 0)
-    allocationCount[slot] += allocations
   }
 
-  /// The same for the ports, cores, devices and volumes of a placement.
-  public mutating func withhold(_ placement: Placement, claims: [VolumeClaim], _ slot: Int) {
-    for port in placement.ports { ports[slot].take(UInt16(clamping: port.value), on: Self.address(port.hostIP)) }
-    named[slot].take(placement.grants)
-    for claim in claims { named[slot].take(claim) }
+  /// The same for places within `node_max_allocs`.
+  public mutating func withhold(allocations: Int32, _ slot: Int) { allocationCount[slot] += allocations }
+
+  /// The same for a port on every address.
+  public mutating func withhold(port: UInt16, _ slot: Int) { ports[slot].take(port, on: "") }
+
+  /// The same for cores, devices and volumes.
+  public mutating func withholdNamed(_ slot: Int, _ take: (inout NamedUse) -> Void) {
+    take(&named[slot])
     holdsNamed[slot] = !named[slot].isEmpty
   }
 

@@ -73,6 +73,9 @@ public struct OrderedTable<Key: Comparable & Sendable, Value: Sendable>: Sendabl
   /// Whether there are no entries.
   public var isEmpty: Bool { count == 0 }
 
+  /// The entry with the lowest key.
+  @inlinable public var lowest: (key: Key, value: Value)? { isEmpty ? nil : first { _ in true } }
+
   /// The value of a key.
   @inlinable public subscript(key: Key) -> Value? {
     root.value(of: key)

@@ -83,11 +83,6 @@ extension StoredAllocation {
     return group.tasks.contains { $0.lifecycle?.hook == "poststop" } || group.longestShutdownDelay > .seconds(60)
   }
 
-  /// Whether it is a failed instance of a service that nothing has replaced.
-  var isVacancy: Bool {
-    clientStatus == .failed && !isServerTerminal && nextAllocation == .none && job.value.type == .service
-  }
-
   /// What it takes while it counts.
   public var quotaAmounts: QuotaAmounts {
     group.map { QuotaAmounts(of: $0, grants: grants, oversubscribes: oversubscribesMemory) } ?? QuotaAmounts()

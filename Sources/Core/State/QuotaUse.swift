@@ -11,7 +11,6 @@ struct QuotaUse: Sendable {
   var quota: String = ""
   var allocations: [Kind: QuotaAmounts] = [:]
   var variableBytes: Int = 0
-  var vacancies: Set<Identifier> = []
 }
 
 extension State {
@@ -29,10 +28,7 @@ extension State {
   }
 
   mutating func meter(from old: StoredAllocation?, to new: StoredAllocation?, _ changes: inout Changes) {
-    guard !reader.quotaUse.isEmpty,
-      old?.countsForQuota != new?.countsForQuota || old?.job !== new?.job || old?.isVacancy != new?.isVacancy
-    else { return }
-    if let old, old.isVacancy { meter(old, -1) }
+    guard !reader.quotaUse.isEmpty, old?.countsForQuota != new?.countsForQuota || old?.job !== new?.job else { return }
     if let new { meter(new, 1) }
     guard let old, old.countsForQuota, let quota = reader.quotaName(of: old.jobKey.namespace) else { return }
     meter(old, -1)
@@ -40,11 +36,6 @@ extension State {
   }
 
   mutating func meter(_ allocation: StoredAllocation, _ times: Int) {
-    if allocation.isVacancy {
-      changeUse(of: allocation.jobKey.namespace) {
-        if times > 0 { $0.vacancies.insert(allocation.id) } else { $0.vacancies.remove(allocation.id) }
-      }
-    }
     guard !reader.quotaUse.isEmpty, allocation.countsForQuota else { return }
     let kind: QuotaUse.Kind = QuotaUse.Kind(
       pool: allocation.job.value.nodePool ?? "default", isLongRunning: allocation.job.value.isLongRunning)
@@ -84,19 +75,6 @@ extension StateReader {
       for (kind, amounts) in use.allocations where kind.isLongRunning || !withoutBatch {
         if pool.isEmpty || kind.pool == pool || kind.pool == "all" { sum.add(amounts) }
       }
-    }
-    return sum
-  }
-
-  /// What the failed instances of services with at least a priority need while they wait to be rescheduled.
-  public func vacated(ofQuota name: String, fromPriority priority: Int) -> QuotaAmounts {
-    var sum: QuotaAmounts = QuotaAmounts()
-    for id in quotaUse.flatMap({ $0.value.quota == name ? $0.value.vacancies : [] }) {
-      guard let failed = allocations[id]?.value, failed.job.value.priority ?? 50 >= priority,
-        job(failed.jobKey)?.isStopped == false,
-        evaluations(ofJob: failed.jobKey).contains(where: { $0.value.status == .pending })
-      else { continue }
-      sum.add(failed.quotaAmounts)
     }
     return sum
   }

@@ -24,6 +24,7 @@ public struct State: Sendable {
   /// The groups whose counts the current entry has changed, by deployment. Storing them once for the entry keeps many
   /// allocations from each copying a deployment of many groups.
   var recountedGroups: [Identifier: [String: DeploymentState]] = [:]
+  var recentFigures: RecentFigures = .init()
 
   /// The state before the first entry: namespace `default`, node pools `all` and `default`.
   public init() {
@@ -185,6 +186,8 @@ public struct State: Sendable {
     indexChild(from: old, to: new)
     indexChange(from: old, to: new)
     if old?.spec === new?.spec { return }
+    if old?.spec.value.runsOnEveryNode == true { reader.jobsOnEveryNode.remove(key) }
+    if new?.spec.value.runsOnEveryNode == true { reader.jobsOnEveryNode.set(key, StateReader.Nothing()) }
     indexMeshNames(from: old, to: new)
     indexScalingPolicies(from: old, to: new)
     indexCSIPlugins(of: key, from: old, to: new)
@@ -241,6 +244,7 @@ public struct State: Sendable {
     if evaluation.jobModifyIndex == 0, let job = reader.jobs[key] {
       evaluation.jobModifyIndex = job.spec.value.jobModifyIndex ?? 0
     }
+    recentFigures.share(with: &evaluation)
     put(evaluation, in: EvaluationTable.self, &changes)
     if evaluation.status == .complete || evaluation.status == .failed || !evaluation.queuedAllocations.isEmpty,
       var job = reader.jobs[key],

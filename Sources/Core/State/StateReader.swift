@@ -131,6 +131,8 @@ public struct StateReader: Sendable {
   public internal(set) var deploymentsByJob = OrderedTable<JobKey, IdentifierSet>()
   /// The jobs that were launched from a periodic or parameterized one.
   public internal(set) var jobsByParent = OrderedTable<JobKey, OrderedTable<Name, Nothing>>()
+  /// The system and sysbatch jobs.
+  public internal(set) var jobsOnEveryNode: OrderedTable<JobKey, Nothing> = .init()
   /// Counts and idempotency tokens of those jobs, by parent.
   var childIndexes: OrderedTable<JobKey, ChildIndex> = OrderedTable()
   /// By parent, the dispatched jobs with the number of their allocations that have not ended.
@@ -220,6 +222,10 @@ public struct StateReader: Sendable {
   /// The evaluations of a job, by id.
   public func evaluations(ofJob key: JobKey) -> [Shared<Evaluation>] {
     gather(evaluationsByJob[key], from: evaluations)
+  }
+  /// Its blocked evaluations. This costs the same however many others it has.
+  public func blockedEvaluations(ofJob key: JobKey) -> [Shared<Evaluation>] {
+    activity[key]?.blockedEvaluations.compactMap(evaluation) ?? []
   }
   /// The deployments of a job, by id.
   public func deployments(ofJob key: JobKey) -> [Shared<Deployment>] {

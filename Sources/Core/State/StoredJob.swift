@@ -144,6 +144,8 @@ public struct JobActivity: Equatable, Sendable {
   public internal(set) var evaluations = 0
   /// Evaluations that are pending or blocked.
   public internal(set) var openEvaluations = 0
+  /// The blocked ones, ascending. There is rarely more than one.
+  var blockedEvaluations: [Identifier] = []
 
   var isEmpty: Bool { allocations == 0 && evaluations == 0 }
 
@@ -166,6 +168,10 @@ public struct JobActivity: Equatable, Sendable {
   mutating func count(_ evaluation: Evaluation, _ amount: Int) {
     evaluations += amount
     if evaluation.isOpen { openEvaluations += amount }
+    guard evaluation.status == .blocked else { return }
+
+    blockedEvaluations.removeAll { $0 == evaluation.id }
+    if amount > 0 { blockedEvaluations.insert(evaluation.id, at: blockedEvaluations.position(of: evaluation.id)) }
   }
 }
 

@@ -208,7 +208,10 @@ public struct API: Sendable {
         try await server.confirmRead(isConsistent: try request.flag("consistent"))
       }
       return withRaftStatus(of: server, try await perform(request, route, &outcome))
-    case .server, .leader: return withRaftStatus(of: server, try await answerOnLeader(route, request, server, &outcome))
+    case .scheduler where try request.flag("stale"):
+      return withRaftStatus(of: server, try await perform(request, route, &outcome))
+    case .server, .leader, .scheduler:
+      return withRaftStatus(of: server, try await answerOnLeader(route, request, server, &outcome))
     case .agent, .anyServer, .allocation, .queriedAllocation, .node: return try await perform(request, route, &outcome)
     }
   }
@@ -293,7 +296,7 @@ public struct API: Sendable {
   /// may do more than read state.
   private func nextServer(for route: Route, _ request: APIRequest) async throws -> RPCConnection? {
     switch route.place {
-    case .server, .leader, .anyServer: try await serverConnection(for: route, request)
+    case .server, .leader, .scheduler, .anyServer: try await serverConnection(for: route, request)
     case .agent, .allocation, .queriedAllocation, .node: nil
     }
   }
@@ -321,6 +324,7 @@ public struct API: Sendable {
         seen.wasHandedOn = false
         // A leader that was just elected may not have applied the deletion of a token yet.
         if context.enforcesACLs, server.raftStatus.isTakingOver { try await server.confirmRead(isConsistent: false) }
+        if case .scheduler = route.place { try await server.confirmRead(isConsistent: try request.flag("consistent")) }
         return try await perform(request, route, &seen)
       },
       remote: { leader in
@@ -376,7 +380,7 @@ public struct API: Sendable {
   private func hop(for route: Route, _ request: APIRequest) async throws -> RPCConnection? {
     switch route.place {
     case .agent: return nil
-    case .server, .leader, .anyServer:
+    case .server, .leader, .scheduler, .anyServer:
       if context.server != nil { return nil }
       return try await serverConnection(for: route, request)
     case .allocation(let parameter):

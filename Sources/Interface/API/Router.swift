@@ -12,6 +12,8 @@ struct Route: Sendable {
     case server
     /// By the leader, also what only reads.
     case leader
+    /// By the leader, whose queue knows why jobs wait; with `?stale` by the server that is asked.
+    case scheduler
     /// By any server itself; other agents hand the request on to one.
     case anyServer
     /// By the agent that runs the allocation named by this path parameter.
@@ -25,7 +27,7 @@ struct Route: Sendable {
     var isNode: Bool {
       switch self {
       case .allocation, .queriedAllocation, .node: true
-      case .agent, .server, .leader, .anyServer: false
+      case .agent, .server, .leader, .scheduler, .anyServer: false
       }
     }
   }

@@ -68,7 +68,7 @@ extension AllocationRunner {
   var currentUpdate: AllocationClientUpdate {
     var update: AllocationClientUpdate = machine.report(for: allocation)
     if update.clientStatus == .running, exceedsDisk {
-      update.clientDescription += "; the allocation exceeds its ephemeral_disk of \(diskLimitMB) MiB"
+      update.clientDescription += "; \(LegacyText.exceedsDisk) of \(diskLimitMB) MiB"
     }
     update.deploymentID = watchedDeployment
     addPreparation(to: &update)

@@ -57,7 +57,7 @@ extension HookContext {
   /// Acts on a check's `check_restart`.
   func restart(for check: PlannedCheck, output: String) {
     log.info("restarting because a check is failing", ["check": check.name, "output": output])
-    let reason = "healthcheck: check \"\(check.name)\" unhealthy"
+    let reason: String = LegacyText.restartReason(forCheck: check.name)
     for name in check.restarts.isEmpty ? machine.order : [check.restarts] {
       handle(.task(name, .unhealthy(reason: reason, checkOutput: output)))
     }

@@ -64,8 +64,8 @@ struct Performer: Sendable {
     case .usage(let query): return await usage(query)
     case .scheduler(let query):
       do {
-        return try await server.dryRuns.run { state, _ in
-          query.reading(in: state, policy: policy, count: count, at: server.now)
+        return try await server.dryRuns.run { dryRun, _ in
+          query.reading(in: dryRun, policy: policy, count: count)
         }
       } catch {
         return .failed("failed to run the scheduler: \(error)")

@@ -92,7 +92,7 @@ public final class Server: Subsystem {
       ServerBase(configuration: configuration, core: core, links: links, logger: logger, clock: clock))
     await core.start()
     try await server.waitWhileAlone()
-    server.work.withLock { $0.append(Task { await core.jobHealth.run(from: core.committed, to: core.events) }) }
+    server.work.withLock { $0.append(Task { await core.jobHealth.run(beside: core) }) }
     server.work.withLock { $0.append(Task { [catalog = server.catalog] in await catalog.run() }) }
     return server
   }

@@ -54,8 +54,12 @@ struct Evaluations {
       registration.evaluations = [evaluation]
       try apply(.jobRegistration(registration))
       let began = Self.threadTime
+      var waiting = WaitQueue()
       let result = Scheduler.schedule(
-        evaluation, state: state.reader, columns: state.columns, now: time, random: &random)
+        evaluation,
+        in: waiting.context(
+          for: JobKey(evaluation.namespace, evaluation.jobID),
+          in: ClusterSnapshot(state, now: time, features: .init(usesStandbys: false))), random: &random)
       times.add(Self.threadTime - began)
       guard result.plan.placements.count == count else {
         throw Failure("\(result.plan.placements.count) of \(count) were placed on \(nodes) nodes")

@@ -182,18 +182,25 @@ func blockedEvaluations(_ count: Int, nodes: Int) throws {
   var cluster = try SimulatedCluster()
   try cluster.add(makeNodes(nodes, random: &cluster.random, cpu: 4_000, memory: 8_192))
   try cluster.run(makeJob("filler", count: nodes, cpu: 4_000, memory: 8_000))
-  var blocked = BlockedEvaluations()
   for number in 0..<count {
     // One in a hundred is small enough for what will be free.
     let cpu = number % 100 == 0 ? 500 : 3_000 + number % 1_000
     let evaluation = try cluster.register(makeJob("job-\(number)", count: 1, cpu: cpu, memory: 100))
     let result = cluster.schedule(evaluation)
     try cluster.apply(.planResult(result.plan))
-    for waiting in result.plan.evaluations where waiting.status == .blocked {
-      blocked.insert(waiting, state: cluster.reader)
-    }
   }
-  guard blocked.count == count else { throw BenchError(text: "\(blocked.count) of \(count) wait") }
+  var queue: WaitQueue = .init(cluster.state)
+  /// Tries all that the queue has woken, without applying a plan.
+  func attempts() -> Int {
+    let snapshot: ClusterSnapshot = .init(cluster.state, now: cluster.time, features: .init(usesStandbys: false))
+    var count: Int = 0
+    while let attempt = queue.next(in: snapshot) {
+      _ = queue.record(cluster.schedule(attempt.evaluation), of: attempt, cluster.reader)
+      count += 1
+    }
+    return count
+  }
+  let classes: Int = attempts()
   // One node gets 1,000 MHz.
   let node = cluster.state.columns.ids[0]
   guard var larger = cluster.reader.node(node)?.value else { throw BenchError(text: "no node") }
@@ -202,11 +209,12 @@ func blockedEvaluations(_ count: Int, nodes: Int) throws {
   payload.node = larger
   let changes = try cluster.apply(.nodeRegistration(payload))
   let start = threadNanoseconds()
-  let woken = blocked.thatMayFit(on: changes.freedNodes, columns: cluster.state.columns)
+  queue.note(changes, cluster.reader, cluster.state.columns)
+  let woken: Int = attempts()
   let end = threadNanoseconds()
   print(
-    "(f) \(grouped(count)) blocked evaluations, 1,000 MHz free on one node: \(grouped(woken.count)) woken "
-      + "(\(grouped(count / 100)) fit) in \(milliseconds(end - start)) ms")
+    "(f) \(grouped(count)) blocked evaluations, 1,000 MHz free on one node: \(grouped(woken)) of "
+      + "\(grouped(classes)) classes tried in \(milliseconds(end - start)) ms")
 }
 
 /// How many nodes random jobs take, against best fit decreasing and the lower bound.

@@ -72,7 +72,11 @@ struct SimulatedCluster {
   }
 
   mutating func schedule(_ evaluation: Evaluation) -> SchedulingResult {
-    Scheduler.schedule(evaluation, state: state.reader, columns: state.columns, now: time, random: &random)
+    var waiting = WaitQueue()
+    let context = waiting.context(
+      for: JobKey(evaluation.namespace, evaluation.jobID),
+      in: ClusterSnapshot(state, now: time, features: .init(usesStandbys: false)))
+    return Scheduler.schedule(evaluation, in: context, random: &random)
   }
 
   /// Registers, schedules and applies; returns how long the scheduler and the apply took.

@@ -1,7 +1,7 @@
-public import Codec
+internal import Codec
 internal import Model
-internal import Scheduler
-public import State
+public import Scheduler
+internal import State
 
 /// Asks the scheduler how many more nodes of a pool would place what is blocked. It runs on a copy of the state to which
 /// copies of one of the pool's nodes are added, so constraints, ports, devices and system jobs all count.
@@ -25,17 +25,17 @@ extension SchedulerQuery {
 
   /// The query's value. It may take long in a large cluster.
   /// - Parameter count: the pool's size. Machines that have not joined yet are taken to be on their way.
-  public func reading(in state: State, policy: String, count: Int, at now: Timestamp) -> Reading {
-    let reader: StateReader = state.reader
+  public func reading(in dryRun: DryRun, policy: String, count: Int) -> Reading {
+    let reader: StateReader = dryRun.cluster.state.reader
     let nodes: [Node] = filter.nodes(in: reader)
-    let blocked: [Evaluation] = reader.evaluations.lazy.map(\.value.value).filter { $0.status == .blocked }
-      .sorted { BlockedEvaluations.Turn(of: $0) < BlockedEvaluations.Turn(of: $1) }
+    // More nodes do not help a job that is to run on each.
+    let blocked: [StoredJob] = dryRun.queuedJobs.compactMap(reader.job)
     let example: Node? =
       Self.example(among: nodes) ?? reader.clusterScaling(policy)?.exampleNode.flatMap { filter.admits($0) ? $0 : nil }
     // Nothing is known of a pool that never had a node; its first one tells.
     let needed: Int =
-      example.map { Trial(state: state, example: $0, blocked: blocked, now: now).neededNodes() }
-      ?? (blocked.contains { reader.mayFitQuota($0) && mayUsePool($0, reader) } ? 1 : 0)
+      example.map { Trial(dryRun: dryRun, example: $0, blocked: blocked).neededNodes() }
+      ?? (lacksNode(anyOf: blocked, dryRun) ? 1 : 0)
     let starting: Int = max(0, count - nodes.count { $0.status == .ready })
     return .values([Double(max(0, needed - starting) + (includesPool ? count : 0))])
   }
@@ -45,18 +45,20 @@ extension SchedulerQuery {
     nodes.filter { $0.status != .initializing }.max { $0.createIndex < $1.createIndex }
   }
 
-  private func mayUsePool(_ evaluation: Evaluation, _ state: StateReader) -> Bool {
-    guard let job = state.job(JobKey(evaluation.namespace, evaluation.jobID))?.spec.value else { return false }
-    let pool: String = job.nodePool ?? "default"
-    return pool == "all" || filter.nodePool ?? pool == pool
+  private func lacksNode(anyOf jobs: [StoredJob], _ dryRun: consuming DryRun) -> Bool {
+    for job in jobs {
+      let pool: String = job.spec.value.nodePool ?? "default"
+      guard pool == "all" || filter.nodePool ?? pool == pool else { continue }
+      if dryRun.waits(of: job).byGroup.values.joined().contains(where: { $0.shortage != nil }) { return true }
+    }
+    return false
   }
 }
 
 private struct Trial {
-  let state: State
+  let dryRun: DryRun
   let example: Node
-  let blocked: [Evaluation]
-  let now: Timestamp
+  let blocked: [StoredJob]
 
   /// The fewest nodes that place as much as any number does.
   func neededNodes() -> Int {
@@ -75,32 +77,25 @@ private struct Trial {
 
   private func unplaced(adding count: Int) -> Int {
     if blocked.isEmpty { return 0 }
-    var state: State = state
-    var random: RandomBits = RandomBits(seed: state.reader.index)
+    var copy: DryRun = dryRun
+    let state: StateReader = dryRun.cluster.state.reader
+
+    var random: RandomBits = .init(seed: ~state.index)
     for _ in 0..<count {
-      var registration: NodeRegistration = NodeRegistration()
+      var registration: NodeRegistration = .init()
       registration.node = newNode(Identifier(using: &random))
-      _ = state.apply(.nodeRegistration(registration), index: state.reader.index + 1, time: now)
+      try? copy.apply(.nodeRegistration(registration))
     }
-    /// Returns how many allocations found no place.
-    func schedule(_ evaluation: Evaluation) -> Int {
-      let result = Scheduler.schedule(
-        evaluation, state: state.reader, columns: state.columns, now: now, random: &random)
-      _ = state.apply(.planResult(result.plan), index: state.reader.index + 1, time: now)
-      return result.evaluation.failedTGAllocs.values.reduce(0) { $0 + 1 + $1.coalescedFailures }
+
+    for job in state.jobsOnEveryNode.compactMap({ state.job($0.key) }) where count > 0 {
+      if job.spec.value.type == .system, !job.isStopped { _ = try? copy.run(job.spec.value, because: .nodeUpdate) }
     }
-    let systemJobs: [Job] = self.state.reader.jobs.lazy.map(\.value).filter { !$0.isStopped }.map(\.spec.value).filter {
-      $0.type == .system
+
+    return blocked.reduce(0) { sum, job in
+      let failures: [String: AllocMetric] =
+        (try? copy.run(job.spec.value, because: .nodeUpdate))?.evaluation.failedTGAllocs ?? [:]
+      return failures.values.reduce(sum) { $0 + 1 + $1.coalescedFailures }
     }
-    for job in systemJobs where count > 0 {
-      var evaluation: Evaluation = Evaluation()
-      (evaluation.id, evaluation.namespace) = (Identifier(using: &random), job.namespace ?? "default")
-      (evaluation.jobID, evaluation.priority, evaluation.triggeredBy) = (job.id, job.priority ?? 50, .nodeUpdate)
-      _ = schedule(evaluation)
-    }
-    // More nodes do not help a job that is to run on each.
-    return blocked.filter { $0.type != JobType.system.rawValue && $0.type != JobType.sysbatch.rawValue }
-      .reduce(0) { $0 + schedule($1) }
   }
 
   private func newNode(_ id: Identifier) -> Node {

@@ -14,6 +14,12 @@ public enum LegacyText {
   /// The client description of an allocation that its node has interrupted.
   public static let interrupted: String = "Stopped before its work was done"
 
+  /// What a client adds to the description of a running allocation that is over its disk size.
+  public static let exceedsDisk: String = "the allocation exceeds its ephemeral_disk"
+
+  /// Whether a client description says that.
+  public static func reportsExcessDisk(_ description: String) -> Bool { description.contains(exceedsDisk) }
+
   /// What a report without a code means; nil if the allocation has not ended.
   public static func endCause(
     _ status: AllocationClientStatus, _ description: String, desired: AllocationDesiredStatus
@@ -68,6 +74,12 @@ public enum LegacyText {
   /// In the description of a failed deployment, this precedes the version that its job is rolled back to.
   public static let rollback: String = "rolling back to job version"
 
+  /// The command that the description of a blocked deployment names when only an operator can end the wait.
+  public static let unblockCommand: String = "serai deployment unblock"
+
+  /// Whether the description of a deployment names it.
+  public static func asksToUnblock(_ description: String) -> Bool { description.contains(unblockCommand) }
+
   static func failureCause(ofDeployment description: String) -> EndCause {
     if description.hasPrefix(preparationFailure) { return .preparationFailed }
     return description.hasPrefix(progressDeadline) ? .timedOut : .failed
@@ -87,6 +99,12 @@ public enum LegacyText {
   /// The reason of a restart by `alloc restart`.
   public static let userRestart: String = "User requested task to restart"
 
+  /// How the reason of a restart begins when a CSI plugin is unhealthy.
+  public static let pluginPrefix: String = "CSI plugin "
+
+  /// The reason of a restart by `check_restart`.
+  public static func restartReason(forCheck name: String) -> String { "\(checkPrefix)check \"\(name)\"\(checkSuffix)" }
+
   private static let checkPrefix: String = "healthcheck: "
   private static let checkSuffix: String = " unhealthy"
 
@@ -96,7 +114,7 @@ public enum LegacyText {
 
   static func restartCause(ofSignal message: String) -> RestartCause? {
     if message.hasPrefix(userRestart) { return .user }
-    if message.hasPrefix("CSI plugin ") { return .unhealthyPlugin }
+    if message.hasPrefix(pluginPrefix) { return .unhealthyPlugin }
     guard message.hasPrefix(checkPrefix) else { return nil }
     return .failedCheck(String(message.dropFirst(checkPrefix.count).dropLast(checkSuffix.count)))
   }

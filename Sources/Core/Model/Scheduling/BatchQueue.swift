@@ -82,7 +82,7 @@ public struct BatchQueueWeights: Record {
 
 /// One row of `GET /v1/queue/jobs`.
 public struct QueuedJob: Record {
-  /// The place in line, from 1; 0 while it waits for a dependency.
+  /// The queue position, from 1; 0 while it waits for a dependency.
   public var position: Int = 0
   /// The job's namespace.
   public var namespace: String = ""
@@ -98,9 +98,11 @@ public struct QueuedJob: Record {
   public var submitTime: Int64 = 0
   /// What it waits for.
   public var reason: String = ""
-  /// On how many nodes room is held for it.
+  /// The code of that.
+  public var waitReason: WaitCode = ""
+  /// On how many nodes capacity is reserved for it.
   public var heldNodes: Int = 0
-  /// When the time limits of running work free that room, in nanoseconds since 1970; 0 if unknown.
+  /// When the time limits of running work free that capacity, in nanoseconds since 1970; 0 if unknown.
   public var expectedStart: Int64 = 0
 
   /// Every field at its default.
@@ -118,6 +120,7 @@ public struct QueuedJob: Record {
     v.field(8, "Reason", &reason)
     v.field(9, "HeldNodes", &heldNodes)
     v.field(10, "ExpectedStart", &expectedStart)
+    v.field(11, "WaitReason", &waitReason)
   }
 }
 

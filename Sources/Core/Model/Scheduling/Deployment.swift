@@ -50,8 +50,6 @@ public struct Deployment: Record {
 
   /// The description of a multiregion deployment that has just become complete in its own region.
   public static let blockedDescription: String = "Deployment is complete, waiting for other regions"
-  /// The description of a blocked deployment names this command once waiting can't end it any more.
-  public static let unblockCommand: String = "serai deployment unblock"
 
   /// Every field at its default: zero, empty or absent.
   public init() {}

@@ -1,4 +1,5 @@
 internal import Codec
+internal import Explain
 internal import Model
 internal import Scheduler
 internal import State

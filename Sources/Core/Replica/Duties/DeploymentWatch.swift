@@ -1,4 +1,5 @@
 internal import Codec
+public import Explain
 public import Model
 internal import Scheduler
 public import State
@@ -31,6 +32,8 @@ public struct DeploymentWatch: Sendable {
   /// Whether `next` has nothing but deadlines to look after.
   var isQuiet: Bool { changed.isEmpty }
 
+  func isDue(now: Timestamp) -> Bool { !isQuiet || nextDeadline.map { $0 <= now } == true }
+
   mutating func shift(by step: Nanoseconds) { resumed = resumed.mapValues { $0 + step } }
 
   mutating func forget(_ id: Identifier) {
@@ -40,14 +43,14 @@ public struct DeploymentWatch: Sendable {
   }
 
   /// The next entry that a deployment needs; nil when none does.
-  mutating func next(_ state: State, now: Timestamp, random: inout RandomBits) -> LogEntry? {
+  mutating func next(_ state: StateReader, _ waits: WaitReport, now: Timestamp, random: inout RandomBits) -> LogEntry? {
     while let id = changed.first {
       changed.removeFirst()
       guard let deployment = active[id], deployment.status == .running else { continue }
-      if let entry = step(deployment, state, random: &random) { return entry }
+      if let entry = step(deployment, state, waits, random: &random) { return entry }
     }
     guard let nextDeadline, nextDeadline <= now else { return nil }
-    let deadlines: [Identifier: Timestamp] = active.compactMapValues { deadline(of: $0, state.reader, now: now) }
+    let deadlines: [Identifier: Timestamp] = active.compactMapValues { deadline(of: $0, state, now: now) }
     guard let id = deadlines.filter({ $0.value <= now }).keys.min(), let deployment = active[id] else {
       self.nextDeadline = deadlines.values.min()
       return nil
@@ -57,7 +60,8 @@ public struct DeploymentWatch: Sendable {
     }
     let reason: String =
       isPreparing ? LegacyText.preparationFailure + " by the progress deadline" : LegacyText.progressDeadline
-    return failed(deployment, state, reason, cause: isPreparing ? .preparationFailed : .timedOut, random: &random)
+    return failed(
+      deployment, state, waits, reason, cause: isPreparing ? .preparationFailed : .timedOut, random: &random)
   }
 
   /// Time spent waiting for an operator is no lack of progress. So a group gets its whole `progress_deadline` again when the
@@ -75,8 +79,9 @@ public struct DeploymentWatch: Sendable {
     }.min()
   }
 
-  private func step(_ deployment: Deployment, _ whole: State, random: inout RandomBits) -> LogEntry? {
-    let state: StateReader = whole.reader
+  private func step(_ deployment: Deployment, _ state: StateReader, _ waits: WaitReport, random: inout RandomBits)
+    -> LogEntry?
+  {
     let groups = deployment.taskGroups.values
     // Where progress has a deadline, what is unhealthy is tried again until then, as often as its job allows.
     let unhealthy = groups.filter { $0.unhealthyAllocs > 0 }
@@ -89,13 +94,13 @@ public struct DeploymentWatch: Sendable {
       let cause: String =
         TaskFailure(of: standby.value).map { ": " + $0.reason.prefix(512).prefix { !$0.isNewline } } ?? ""
       return failed(
-        deployment, whole, LegacyText.preparationFailure + ", so the old one keeps running" + cause,
+        deployment, state, waits, LegacyText.preparationFailure + ", so the old one keeps running" + cause,
         cause: .preparationFailed, random: &random)
     }
     if unhealthy.contains(where: { $0.progressDeadline == .zero })
       || !unhealthy.isEmpty && Self.isGivenUp(deployment, state)
     {
-      return failed(deployment, whole, "Failed due to unhealthy allocations", cause: .failed, random: &random)
+      return failed(deployment, state, waits, "Failed due to unhealthy allocations", cause: .failed, random: &random)
     }
     let needsPromotion = groups.contains { $0.desiredCanaries > 0 && !$0.promoted }
     let isDone = groups.allSatisfy { $0.healthyAllocs >= $0.desiredTotal } && !needsPromotion
@@ -134,18 +139,19 @@ public struct DeploymentWatch: Sendable {
   }
 
   private func failed(
-    _ deployment: Deployment, _ state: State, _ reason: String, cause: EndCause, random: inout RandomBits
+    _ deployment: Deployment, _ state: StateReader, _ waits: WaitReport, _ reason: String, cause: EndCause,
+    random: inout RandomBits
   ) -> LogEntry {
     .deploymentStatusUpdates(
-      Self.failure(of: deployment, state.reader, reason, cause: cause, columns: state.columns, random: &random).update)
+      Self.failure(of: deployment, state, reason, cause: cause, waits: waits, random: &random).update)
   }
 
   /// Ends a deployment as failed. Where a group asks for it, the job goes back to its last stable version.
-  /// - Parameter columns: to record why a group has found no node.
+  /// - Parameter waits: to record why a group has found no node.
   /// - Returns: the entry's payload, and the version that the job goes back to.
   public static func failure<G: RandomNumberGenerator>(
     of deployment: Deployment, _ state: StateReader, _ reason: String, cause: EndCause = .failed,
-    columns: NodeColumns? = nil, random: inout G
+    waits: WaitReport? = nil, random: inout G
   ) -> (update: DeploymentStatusUpdates, revertsTo: UInt64?) {
     var update = DeploymentStatusUpdates()
     var description = reason
@@ -181,7 +187,7 @@ public struct DeploymentWatch: Sendable {
     update.updates = [DeploymentStatusChange(deployment.id, .failed, description)]
     update.updates[0].failureCause = cause
     update.updates[0].rollbackVersion = version
-    update.updates[0].failures = DeploymentFailures.atFailure(of: deployment, state: state, columns: columns)
+    update.updates[0].failures = DeploymentFailures.atFailure(of: deployment, state: state, waits: waits)
     update.evaluations = evaluations(deployment, state, &random)
     return (update, version)
   }

@@ -1,4 +1,5 @@
 public import Codec
+internal import Explain
 public import Model
 public import Scheduler
 public import State
@@ -13,13 +14,14 @@ struct Duties {
   enum Action {
     case propose(LogEntry)
     case notice(Notice)
+    /// A mistake in Serai itself. Tests and simulations fail on it; a server logs it and goes on.
+    case brokenInvariant(String)
     /// A step that came to nothing. There may be more.
     case proceed
   }
 
   var heartbeats: Heartbeats
-  var evaluations = EvaluationQueue()
-  private(set) var queue: JobQueue = JobQueue()
+  private(set) var queue: WaitQueue = .init()
   private(set) var dependencies: DependencyWatch = DependencyWatch()
   var deployments = DeploymentWatch()
   var drains = NodeDrains()
@@ -43,10 +45,9 @@ struct Duties {
   mutating func begin(_ whole: State, now: Timestamp) {
     let state: StateReader = whole.reader
     actions = []
-    queue = JobQueue(whole)
+    queue = WaitQueue(whole)
     dependencies.begin(state)
     heartbeats.begin(state, now: now)
-    evaluations.begin(state)
     deployments.begin(state)
     drains.begin(state)
     launches.begin(state, now: now)
@@ -58,6 +59,7 @@ struct Duties {
   /// The wall clock was set: moves the timers that exist only here.
   mutating func shift(by step: Nanoseconds) {
     heartbeats.shift(by: step)
+    queue.shift(by: step)
     deployments.shift(by: step)
     drains.shift(by: step)
     garbage.shift(by: step)
@@ -65,8 +67,7 @@ struct Duties {
 
   /// Stored times were corrected: rebuilds what has accumulated from them.
   mutating func rereadTimes(_ state: State, now: Timestamp) {
-    queue = JobQueue(state)
-    evaluations.begin(state.reader)
+    queue = WaitQueue(state)
     launches.begin(state.reader, now: now)
   }
 
@@ -79,14 +80,11 @@ struct Duties {
         heartbeats.note(node, state, now: now)
         drains.note(node)
         templates.note(node: node.value, state)
-        if node.value.hasCSIPlugins { evaluations.csiVolumesChanged() }
       case .nodeRemoved(let node):
         heartbeats.forget(node.value.id)
         drains.forget(node.value.id)
       case .evaluation(let evaluation):
-        evaluations.note(evaluation.value, state)
         templates.note(JobKey(evaluation.value.namespace, evaluation.value.jobID))
-      case .evaluationRemoved(let id): evaluations.forget(id)
       case .deployment(let deployment):
         deployments.note(deployment.value)
         templates.note(JobKey(deployment.value.namespace, deployment.value.jobID))
@@ -99,24 +97,19 @@ struct Duties {
       case .allocation(let allocation), .allocationRemoved(let allocation):
         drains.markDirty()
         templates.note(allocation.value)
-      case .schedulerConfiguration: evaluations.rulesChanged(state)
       case .row(let row) where row.table == .csiVolumes || (row.table == .csiClaims && row.isRemoval):
-        evaluations.csiVolumesChanged()
         drains.markDirty()
-      case .row(let row) where [.nodePools, .namespaces, .quotas].contains(row.table) && !row.isRemoval:
-        evaluations.rulesChanged(state)
-      case .row, .service, .serviceRemoved: break
+      case .row, .service, .serviceRemoved, .evaluationRemoved, .schedulerConfiguration: break
       }
     }
     queue.note(changes, state, columns)
     dependencies.note(changes, state)
-    if !changes.freedQuotas.isEmpty { evaluations.quotasFreed(changes.freedQuotas, state) }
-    if !changes.freedNodes.isEmpty { evaluations.roomAppeared(on: changes.freedNodes, columns: columns) }
+
   }
 
   /// The next thing to do; nil when there is nothing until `nextDeadline` or the next change.
   mutating func next(
-    _ state: State, now: Timestamp, heardUntil: Timestamp? = nil, usesStandbys: Bool = false, stopwatch: () -> Int64
+    _ state: State, now: Timestamp, heardUntil: Timestamp? = nil, features: ClusterFeatures, stopwatch: () -> Int64
   ) -> Action? {
     if !actions.isEmpty { return actions.removeFirst() }
     if let silence = heartbeats.expired(now: min(heardUntil ?? now, now), state.reader) {
@@ -126,8 +119,11 @@ struct Duties {
       }
       return .propose(.nodeStatusUpdate(silence.update.withEvaluations(state.reader, random: &random)))
     }
-    if let entry = deployments.next(state, now: now, random: &random) { return .propose(entry) }
-    if let entry = drains.next(state.reader, now: now, usesStandbys: usesStandbys, random: &random) {
+    if deployments.isDue(now: now) {
+      let waits: WaitReport = .init(DryRun(ClusterSnapshot(state, now: now, features: features), queue: queue))
+      if let entry = deployments.next(state.reader, waits, now: now, random: &random) { return .propose(entry) }
+    }
+    if let entry = drains.next(state.reader, now: now, usesStandbys: features.usesStandbys, random: &random) {
       return .propose(entry)
     }
     if let entry = templates.next(state.reader, random: &random) { return .propose(entry) }
@@ -139,42 +135,52 @@ struct Duties {
     case nil: break
     }
     if let action = dependencies.next(state.reader, now: now, random: &random) { return action }
-    evaluations.wake(now: now)
+    queue.advance(to: now)
     // An operator may have all evaluations wait.
-    if state.reader.schedulerConfiguration.pauseEvalBroker { return reap(state.reader, now: now) }
-    return schedule(state, now: now, usesStandbys: usesStandbys, stopwatch: stopwatch) ?? reap(state.reader, now: now)
+    if queue.isQuiet || state.reader.schedulerConfiguration.pauseEvalBroker { return reap(state.reader, now: now) }
+    return schedule(ClusterSnapshot(state, now: now, features: features), stopwatch: stopwatch)
+      ?? reap(state.reader, now: now)
   }
 
-  /// The scheduler's answer to the evaluation whose turn it is.
-  private mutating func schedule(_ state: State, now: Timestamp, usesStandbys: Bool, stopwatch: () -> Int64) -> Action?
-  {
-    let waiting: Evaluation? = queue.next(in: state, now: now)
-    if !queue.releasedNodes.isEmpty {
-      evaluations.roomAppeared(on: queue.releasedNodes.sorted(), columns: state.columns)
-      queue.releasedNodes = []
-    }
-    if let update = evaluations.unblocked(columns: state.columns) { return .propose(.evaluationUpdate(update)) }
-    let pending: Evaluation? = evaluations.next(before: waiting, state.reader)
-    guard let evaluation = pending ?? waiting else { return nil }
-    lastScheduled = ScheduledEvaluation(evaluation, now: now)
+  /// The scheduler's answer to the next entry of the queue.
+  private mutating func schedule(_ cluster: ClusterSnapshot, stopwatch: () -> Int64) -> Action? {
+    guard let attempt = queue.next(in: cluster) else { return nil }
+    let job: JobKey = .init(attempt.evaluation.namespace, attempt.evaluation.jobID)
+    lastScheduled = ScheduledEvaluation(attempt.evaluation, now: cluster.now)
+
     let began: Int64 = stopwatch()
-    let job: Shared<Job>? = state.reader.job(JobKey(evaluation.namespace, evaluation.jobID))?.spec
-    let reservations: [Reservation] = job.map { queue.reservations(before: $0.value, in: state, now: now) } ?? []
-    let heldQuota: QuotaAmounts = job.map { queue.heldQuota(before: $0.value, in: state, now: now) } ?? QuotaAmounts()
-    var plan: PlanResult = Scheduler.schedule(
-      evaluation, state: state.reader, columns: state.columns, now: now, random: &random, usesStandbys: usesStandbys,
-      reservations: reservations, heldQuota: heldQuota
-    ).plan
-    if pending == nil, !queue.tried(evaluation, plan, state.reader) { return .proceed }
+    let result: SchedulingResult = Scheduler.schedule(
+      attempt.evaluation, in: queue.context(for: job, in: cluster), random: &random)
+    switch queue.record(result, of: attempt, cluster.state.reader) {
+    case .fruitless: return .proceed
+    case .missedWakeUp: actions.append(.brokenInvariant("job \(job) was placed only by the periodic retry"))
+    case .changed: break
+    }
+    if let problem = result.brokenInvariant {
+      return reject(attempt.evaluation, "the plan for job \(job) is invalid: \(problem)")
+    }
+
     // The scheduler knows no clock: how long it took is written into what it has decided.
+    var plan: PlanResult = result.plan
     let spent = Nanoseconds((stopwatch() - began) / Int64(max(plan.placements.count, 1)))
     for index in plan.metrics.indices { plan.metrics[index].allocationTime = spent }
     return .propose(.planResult(plan))
   }
 
+  /// A trap would stop every server that takes over, so only the evaluation fails.
+  private mutating func reject(_ evaluation: Evaluation, _ problem: String) -> Action {
+    actions.append(.brokenInvariant(problem))
+
+    var update: EvaluationUpdate = .init()
+    update.evaluations = [evaluation]
+    update.evaluations[0].status = .failed
+    update.evaluations[0].statusDescription = problem
+    return .propose(.evaluationUpdate(update))
+  }
+
   /// Whether `next` may have something.
   func areDue(now: Timestamp) -> Bool {
-    !actions.isEmpty || !deployments.isQuiet || !drains.isQuiet || !evaluations.isQuiet
+    !actions.isEmpty || !deployments.isQuiet || !drains.isQuiet
       || !queue.isQuiet || !dependencies.isQuiet || !templates.isQuiet || !purged.isQuiet || garbage.isForced
       || nextDeadline.map { $0 <= now } ?? false
   }
@@ -194,7 +200,7 @@ struct Duties {
     func consider(_ deadline: Timestamp?) {
       if let deadline, earliest.map({ deadline < $0 }) ?? true { earliest = deadline }
     }
-    consider(evaluations.nextDeadline)
+    consider(queue.nextDeadline)
     consider(deployments.nextDeadline)
     consider(dependencies.nextDeadline)
     consider(drains.nextDeadline)
@@ -215,19 +221,5 @@ public func nodeEvaluations(_ node: Identifier, _ state: StateReader, random: in
     evaluation.nodeID = node
     evaluation.nodeModifyIndex = state.node(node)?.value.modifyIndex ?? 0
     return evaluation
-  }
-}
-
-extension Evaluation {
-  /// A pending evaluation of a job.
-  public init<G: RandomNumberGenerator>(of job: Job, because trigger: EvaluationTrigger, random: inout G) {
-    self.init()
-    id = Identifier(using: &random)
-    namespace = job.namespace ?? "default"
-    priority = job.priority ?? 50
-    type = (job.type ?? .service).rawValue
-    triggeredBy = trigger
-    jobID = job.id
-    status = .pending
   }
 }

@@ -1,9 +1,9 @@
-import Codec
-import Model
-import State
+package import Codec
+package import Model
+package import State
 
 /// How much of a group's batch work is done. It counts instances, because several allocations may have run the same one.
-struct BatchProgress {
+package struct BatchProgress {
   private struct Instance: Hashable {
     let index: UInt32
     /// None unless the job runs on every node.
@@ -16,12 +16,12 @@ struct BatchProgress {
   }
 
   /// The number of instances that have succeeded.
-  let succeeded: Int
+  package let succeeded: Int
   /// The newest allocation of each other instance that was ever placed, the oldest first.
-  let unfinished: [StoredAllocation]
+  package let unfinished: [StoredAllocation]
 
   /// - Parameter allocations: of one group. Those of another version than `job` are passed over.
-  init(of job: Job, _ allocations: [Shared<StoredAllocation>]) {
+  package init(of job: Job, _ allocations: [Shared<StoredAllocation>]) {
     var done: Set<Instance> = []
     var newest: [Instance: Shared<StoredAllocation>] = [:]
     for allocation in allocations where allocation.value.runs(job) {

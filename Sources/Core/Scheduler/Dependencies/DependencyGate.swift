@@ -64,6 +64,13 @@ public struct DependencyGate {
       + "waits for \(link.kind) \"\(link.name)\" to be \(link.status)"
   }
 
+  /// Nil if no block keeps the group from starting.
+  func waitReason(of group: TaskGroup) -> WaitReason? {
+    guard let block = progress.block(holding: group, of: stored.spec.value) else { return nil }
+    if let cause = progress.failed[block] { return .dependencyFailed(cause) }
+    return .dependency(links.filter { $0.taskGroup == block && $0.state == "waiting" })
+  }
+
   /// The reason of the first block that has failed.
   var failure: String? { links.lazy.compactMap { [progress] in progress.failed[$0.taskGroup] }.first }
 
@@ -185,21 +192,21 @@ public struct DependencyGate {
 
 extension StoredJob {
   fileprivate var hasUndecidedDependency: Bool {
-    spec.value.taskGroups.contains { dependencyHold(of: $0)?.hasFailed == false }
+    guard let progress = dependencies?.value else { return false }
+    return spec.value.taskGroups.lazy.compactMap { progress.block(holding: $0, of: spec.value) }
+      .contains { progress.failed[$0] == nil }
   }
 
-  /// Why a dependency keeps a group from starting. It changes only with this job.
-  func dependencyHold(of group: TaskGroup) -> (text: String, hasFailed: Bool)? {
-    guard let progress = dependencies?.value else { return nil }
-    for (block, dependency) in [(DependencyProgress.wholeJob, spec.value.dependency), (group.name, group.dependency)] {
-      guard let dependency, progress.released[block] == nil else { continue }
-      if let reason = progress.failed[block] { return ("\(reason); `serai job eval \(key.id)` tries again", true) }
-      let parts: [String] =
-        dependency.jobs.map { "job \"\($0.name)\" to be \($0.goal)" }
-        + dependency.groups.map { "group \"\($0.name)\" to be \($0.goal)" }
-      let shown: [String] = parts.count > 4 ? parts.prefix(3) + ["\(parts.count - 3) more"] : parts
-      return ("waits for " + listed(shown, last: "and"), false)
-    }
-    return nil
+  /// Whether a `dependency` block keeps a group from starting, as last decided.
+  package func isHeldByDependency(_ group: TaskGroup) -> Bool {
+    dependencies?.value.block(holding: group, of: spec.value) != nil
+  }
+}
+
+extension DependencyProgress {
+  /// The first block that is in a group's way: the job's, or its own.
+  fileprivate func block(holding group: TaskGroup, of job: Job) -> String? {
+    if job.dependency != nil, released[Self.wholeJob] == nil { return Self.wholeJob }
+    return group.dependency != nil && released[group.name] == nil ? group.name : nil
   }
 }

@@ -1,9 +1,9 @@
 import Codec
-import Model
-import State
+package import Model
+package import State
 
 /// Whether a job or a group has the status that another waits for. The texts are clauses about it, such as "has failed".
-enum Outcome: Equatable {
+package enum Outcome: Equatable {
   case met
   case waiting(String)
   case impossible(String)
@@ -49,7 +49,7 @@ enum Outcome: Equatable {
     return .met
   }
 
-  static func ofRun(_ stored: StoredJob, _ goal: Prerequisite.Goal, _ state: StateReader) -> Outcome {
+  package static func ofRun(_ stored: StoredJob, _ goal: Prerequisite.Goal, _ state: StateReader) -> Outcome {
     // Stopping makes a version, but does not undo the work of the one before.
     let job: Job = (stored.versions.first { $0.spec.value.stop != true } ?? stored.versions[0]).spec.value
     if goal == .successful, job.isLongRunning {
@@ -139,7 +139,7 @@ enum Outcome: Equatable {
       return false
     }
     let health: AllocationHealth = AllocationHealth(allocation, state)
-    return health.isRunning && (health.trouble?.kind ?? .unreported) == .unreported
+    return health.isRunning && (health.problem?.severity ?? .unreported) == .unreported
   }
 
   private static func failure(of job: Job, _ allocations: [Shared<StoredAllocation>]) -> Outcome {

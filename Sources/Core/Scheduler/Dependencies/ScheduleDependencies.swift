@@ -7,6 +7,9 @@ extension SchedulingRun {
   mutating func schedule(behind gate: DependencyGate, random: inout RandomBits) -> SchedulingResult {
     let known: DependencyProgress? = state.job(key)?.dependencies?.value
     let active: Deployment? = latestDeployment.flatMap { $0.isActive ? $0 : nil }
+    for group in job?.value.taskGroups ?? [] {
+      if let reason = gate.waitReason(of: group) { waits.add(reason, to: group.name) }
+    }
     if gate.holdsJob {
       goBack(to: gate.progress.precedingVersion)
       let begun: Set<String> = Set(
@@ -16,7 +19,7 @@ extension SchedulingRun {
     } else {
       heldGroups = gate.heldGroups
     }
-    wait = gate.wait
+    blockedDescription = gate.wait
     if gate.progress.failed != known?.failed || evaluation.triggeredBy == .jobRegister { failure = gate.failure }
     var result: SchedulingResult = schedule(random: &random)
     if gate.progress != known { result.plan.dependencies = gate.progress }

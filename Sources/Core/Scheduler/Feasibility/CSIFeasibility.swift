@@ -8,24 +8,12 @@ import State
 /// the node waits for it before it gets the volume (`StateReader.csiClaim(inTheWayOf:)`). A lost writer's
 /// claim counts too, because nobody knows when it ends.
 struct CSIFeasibility {
-  /// Why a volume cannot be had.
-  struct Obstacle {
-    /// As metrics name it.
-    let reason: String
-    /// What would have to hold.
-    let requirement: String
-    /// As `job why` says it.
-    let shortfall: Shortfall
-    /// The node has no such plugin or is in the wrong place, so it is not worth waiting for.
-    var rulesNodeOut: Bool = false
-  }
-
   private let state: StateReader
   private let planned: [CSIClaim]
   private let leaving: Set<Identifier>
   private var volumes: [CSIVolume] = []
   /// What keeps the allocation from every node.
-  private(set) var obstacles: [Obstacle] = []
+  private(set) var obstacles: [CSIObstacle] = []
 
   /// - Parameters:
   ///   - wanted: the allocation's claims.
@@ -35,12 +23,7 @@ struct CSIFeasibility {
     (self.state, self.planned, self.leaving) = (state, planned, leaving)
     for claim in wanted {
       guard let stored = state.csiVolumes[claim.key.volume]?.value, !stored.isDeleting else {
-        obstacles.append(
-          Obstacle(
-            reason: "missing CSI Volume \(claim.volumeID)",
-            requirement: "CSI volume \"\(claim.volumeID)\" is registered in namespace \"\(claim.namespace)\"",
-            shortfall: Shortfall(
-              clause: "CSI volume \"\(claim.volumeID)\" is not registered in namespace \"\(claim.namespace)\"")))
+        obstacles.append(.unregistered(volume: claim.volumeID, namespace: claim.namespace))
         continue
       }
       volumes.append(stored.volume)
@@ -52,70 +35,48 @@ struct CSIFeasibility {
     !leaving.contains(claim.allocationID) && state.allocation(claim.allocationID)?.value.isTerminal == false
   }
 
-  private func obstacle(to claim: CSIClaim, _ volume: CSIVolume) -> Obstacle? {
+  private func obstacle(to claim: CSIClaim, _ volume: CSIVolume) -> CSIObstacle? {
     guard volume.requestedCapabilities.contains(claim.capability) else {
       let modes: String = "\(claim.capability.accessMode), \(claim.capability.attachmentMode)"
-      return Obstacle(
-        reason: "CSI volume \(volume.id) lacks the capability \(modes)",
-        requirement: "CSI volume \"\(volume.id)\" has the capability \(modes)",
-        shortfall: Shortfall(clause: "CSI volume \"\(volume.id)\" lacks the capability \(modes)"))
+      return .capability(volume: volume.id, modes: modes)
     }
     let existing: [CSIClaim] = state.csiClaims(on: claim.key.volume)
     if let lost = existing.first(where: { claim.conflicts(with: $0) && state.isLostWriter($0) }) {
       let remedy: String = state.remedy(forLostWriter: lost, isGivenUp: leaving.contains(lost.allocationID))
-      return Obstacle(
-        reason: "CSI volume \(volume.id) may still be written by lost node \(lost.shortNodeID): \(remedy)",
-        requirement: "CSI volume \"\(volume.id)\" is released by lost node \(lost.shortNodeID) (\(remedy))",
-        shortfall: Shortfall(
-          clause: "lost node \(lost.shortNodeID) may still write to CSI volume \"\(volume.id)\": \(remedy)"))
+      return .lostWriter(volume: volume.id, node: String(lost.shortNodeID), remedy: remedy)
     }
     let others: [CSIClaim] = existing.filter(stays) + planned.filter { $0.volumeID == claim.volumeID }
     if let other = others.first(where: claim.conflicts) {
-      let holder: String = state.allocation(other.allocationID).map { " (\($0.value.name) has it)" } ?? ""
-      return Obstacle(
-        reason: "CSI volume \(volume.id) has exhausted its available \(claim.readOnly ? "reader" : "writer") claims",
-        requirement: "CSI volume \"\(volume.id)\" is free for a \(claim.capability.accessMode) claim\(holder)",
-        shortfall: Shortfall(
-          clause: "CSI volume \"\(volume.id)\" takes no further \(claim.capability.accessMode) claim\(holder)"))
+      let holder: String? = state.allocation(other.allocationID)?.value.name
+      return .claimed(
+        volume: volume.id, accessMode: claim.capability.accessMode, isReadOnly: claim.readOnly, by: holder)
     }
     if state.csiPlugins[Name(volume.pluginID)]?.value.needsAttach == true,
       state.csiControllers(of: volume.pluginID).isEmpty
     {
-      return Obstacle(
-        reason: "CSI plugin \(volume.pluginID) has no healthy controller",
-        requirement: "CSI plugin \"\(volume.pluginID)\" has a healthy controller",
-        shortfall: Shortfall(clause: "CSI plugin \"\(volume.pluginID)\" has no healthy controller"))
+      return .noController(plugin: volume.pluginID)
     }
     return nil
   }
 
   /// What keeps the allocation from this node, besides `obstacles`.
-  func obstacles(on node: Node) -> [Obstacle] { volumes.compactMap { obstacle(to: $0, on: node) } }
+  func obstacles(on node: Node) -> [CSIObstacle] { volumes.compactMap { obstacle(to: $0, on: node) } }
 
-  private func obstacle(to volume: CSIVolume, on node: Node) -> Obstacle? {
+  private func obstacle(to volume: CSIVolume, on node: Node) -> CSIObstacle? {
     let plugin: String = volume.pluginID
     guard let info = node.csiNodePlugins[plugin], info.healthy else {
-      return Obstacle(
-        reason: "CSI plugin \(plugin) is \(node.csiNodePlugins[plugin] == nil ? "missing" : "unhealthy")",
-        requirement: "CSI plugin \"\(plugin)\" is healthy on the node",
-        shortfall: Shortfall(needs: "CSI plugin \"\(plugin)\"", .have, "no healthy instance of it"), rulesNodeOut: true)
+      return .noNodePlugin(plugin: plugin, isMissing: node.csiNodePlugins[plugin] == nil)
     }
     let place: CSITopology? = info.nodeInfo?.accessibleTopology
     guard volume.topologies.isEmpty || volume.topologies.contains(where: { $0.contains(place) }) else {
-      return Obstacle(
-        reason: "did not meet topology requirement",
-        requirement: "the node is in the topology of CSI volume \"\(volume.id)\"",
-        shortfall: Shortfall(needs: "CSI volume \"\(volume.id)\"", .be, "outside its topology"), rulesNodeOut: true)
+      return .topology(volume: volume.id)
     }
     guard let limit = info.nodeInfo?.maxVolumes, limit > 0, limit < .max else { return nil }
     let claims: [CSIClaim] = state.csiClaims(onNode: node.id).filter(stays) + planned.filter { $0.nodeID == node.id }
     let wanted: [CSIVolumeKey] = volumes.map { CSIVolumeKey($0.namespace, $0.id) }
     let all: Set<CSIVolumeKey> = Set(claims.map(\.key.volume) + wanted)
     guard all.count(where: { state.csiVolumes[$0]?.value.volume.pluginID == plugin }) > limit else { return nil }
-    return Obstacle(
-      reason: "CSI plugin \(plugin) has the maximum number of volumes",
-      requirement: "the node is within the limit of \(limit) volumes of CSI plugin \"\(plugin)\"",
-      shortfall: Shortfall(.be, "at the limit of \(limit) volumes of CSI plugin \"\(plugin)\""))
+    return .volumeLimit(plugin: plugin, limit: Int(limit))
   }
 }
 

@@ -28,16 +28,16 @@ extension GroupRequirement {
     return isTaken ? "sticky host volume is claimed" : nil
   }
 
-  /// What a node lacks where `finds` is false, as `job why` says it.
-  func missing(_ volume: VolumeRequest, on node: Node) -> String {
-    let start: String = "host volume \"\(volume.source)\""
+  /// What a node lacks where `finds` is false.
+  func missing(_ volume: VolumeRequest, on node: Node) -> UnmetRequirement.HostVolumeNeed {
     guard let offered = node.hostVolumes[volume.source], !offered.id.isEmpty else {
-      return start + (volume.readOnly ? "" : " that may be written to")
+      return volume.readOnly ? .present : .writable
     }
-    guard offered.access?.namespace == namespace else { return start + " that is ready in namespace \"\(namespace)\"" }
-    let access: String = volume.accessMode.isEmpty ? "single-node-writer" : volume.accessMode
-    return start
-      + " with the capability \(access), \(volume.attachmentMode.isEmpty ? "file-system" : volume.attachmentMode)"
+    guard offered.access?.namespace == namespace else { return .ready(inNamespace: namespace) }
+
+    return .capability(
+      access: volume.accessMode.isEmpty ? "single-node-writer" : volume.accessMode,
+      attachment: volume.attachmentMode.isEmpty ? "file-system" : volume.attachmentMode)
   }
 
   /// A claim whose allocation waits for its volume, if the node has the volume of no such claim.

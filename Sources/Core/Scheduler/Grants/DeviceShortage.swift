@@ -1,64 +1,53 @@
 import Model
 import State
 
-/// What `job why` says about a node that has suitable devices, of which too few are free.
-struct DeviceShortage {
-  /// The requirement that is not met.
-  let text: String
-  /// How many suitable devices have a free slot; nil when several requests compete.
-  var available: Int?
-  let shortfall: Shortfall
-}
+/// Why a node cannot serve a group's requests for devices.
+package enum DeviceShortage: Hashable {
+  package struct Request: Hashable {
+    package let name: String
+    package let count: Int
+  }
 
-extension DeviceShortage {
-  init(
-    _ requirement: GrantRequirement, on node: Node, beside use: NamedUse,
-    comparing comparison: inout OperandComparison
-  ) {
+  /// The node has enough suitable devices, but too few are free.
+  case inUse([Request], areShared: Bool)
+  case unhealthy(Request)
+  case unmetConstraints(Request, [String])
+  case tooFew(Request, areShared: Bool)
+
+  /// - Returns: also the most devices with a free slot that any request could use.
+  static func inUse(
+    _ requirement: GrantRequirement, on node: Node, beside use: NamedUse, comparing comparison: inout OperandComparison
+  ) -> (shortage: DeviceShortage, free: Int) {
     let requests: [DeviceRequirement] = requirement.tasks.flatMap(\.devices)
-    var (isShared, most): (Bool, Int) = (false, 0)
+    var areShared: Bool = false
+    var free: Int = 0
+
     for request in requests {
       for group in node.nodeResources?.devices ?? [] {
         let usable: [NodeDevice] = request.usable(in: group, comparing: &comparison)
-        isShared = isShared || usable.contains { $0.slots > 1 }
-        most = max(most, usable.count { use.devices.freeSlots(of: $0, in: group.groupName) > 0 })
+        areShared = areShared || usable.contains { $0.slots > 1 }
+        free = max(free, usable.count { use.devices.freeSlots(of: $0, in: group.groupName) > 0 })
       }
     }
-    text = requests.map(Self.name).joined(separator: ", ") + (isShared ? ", each with a free slot" : ", free")
-    available = requests.count == 1 ? most : nil
-    let need: String = listed(requests.map(Self.need)) + (isShared ? " with a free slot" : "")
-    shortfall =
-      requests.count == 1
-      ? Shortfall(requests[0].count, .devices, name: need) : Shortfall(needs: need, .have, "too few free")
+    return (.inUse(requests.map { Request(name: $0.name, count: $0.count) }, areShared: areShared), free)
   }
 
-  /// What of a request a node could not serve even if it were empty: the number of devices, the constraints or their
-  /// health. Nil when it could.
+  /// What of a request a node could not serve even if it were empty; nil if it could.
   static func missing(
-    _ request: DeviceRequirement, on node: Node, comparing comparison: inout OperandComparison
+    _ requirement: DeviceRequirement, on node: Node, comparing comparison: inout OperandComparison
   ) -> DeviceShortage? {
-    if request.isOffered(by: node, comparing: &comparison) { return nil }
-    func shortage(_ suffix: String, _ fact: String) -> DeviceShortage {
-      DeviceShortage(text: name(request) + suffix, shortfall: Shortfall(needs: need(request), .have, fact))
-    }
-    let groups: [NodeDeviceResource] = (node.nodeResources?.devices ?? []).filter(request.isNamed)
-    let few: String = request.count == 1 ? "no such device" : "too few such devices"
-    if groups.contains(where: { request.matching(in: $0, comparing: &comparison).count >= request.count }) {
-      return shortage(", healthy", "\(few) in good health")
+    if requirement.isOffered(by: node, comparing: &comparison) { return nil }
+
+    let request: Request = .init(name: requirement.name, count: requirement.count)
+    let groups: [NodeDeviceResource] = (node.nodeResources?.devices ?? []).filter(requirement.isNamed)
+    if groups.contains(where: { requirement.matching(in: $0, comparing: &comparison).count >= request.count }) {
+      return .unhealthy(request)
     }
     if groups.contains(where: { $0.instances.count >= request.count }) {
-      let constraints: String = " with " + request.constraints.map(\.text).joined(separator: ", ")
-      return shortage(constraints, few + constraints)
+      return .unmetConstraints(request, requirement.constraints.map(\.text))
     }
+
     // Slots may make it look as if there were enough.
-    let isShared: Bool = groups.contains { $0.instances.contains { $0.slots > 1 } }
-    return isShared
-      ? shortage(", as slots of distinct devices", "too few (slots of one device count once)") : shortage("", few)
-  }
-
-  private static func name(_ request: DeviceRequirement) -> String { "\(request.count) of device \"\(request.name)\"" }
-
-  private static func need(_ request: DeviceRequirement) -> String {
-    counted(request.count, "\"\(request.name)\" device")
+    return .tooFew(request, areShared: groups.contains { $0.instances.contains { $0.slots > 1 } })
   }
 }

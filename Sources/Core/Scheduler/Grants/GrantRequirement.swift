@@ -73,7 +73,8 @@ struct GrantAssignment {
   /// The weights of the affinities that the chosen devices meet.
   private(set) var weight = 0
   /// What could not be had, as metrics name it.
-  private var lacking = "devices"
+  private var lacking: String = deviceDimension
+  static let deviceDimension: String = "devices"
 
   struct Outcome {
     let grants: [String: TaskGrant]
@@ -184,7 +185,7 @@ struct GrantAssignment {
       let meanWeight: Int = chosen.reduce(0) { $0 + $1.weight } / max(chosen.count, 1)
       options.append((device, meanWeight, free.count, chosen.map(\.id).sorted()))
     }
-    if options.isEmpty { lacking = "devices" }
+    if options.isEmpty { lacking = Self.deviceDimension }
     options.sort { ($1.weight, $0.freeCount, $0.device.groupName) < ($0.weight, $1.freeCount, $1.device.groupName) }
     for option in options {
       steps -= 1

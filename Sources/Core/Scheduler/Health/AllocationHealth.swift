@@ -1,97 +1,140 @@
 import Codec
-import Model
+package import Model
 public import State
 
-/// How an allocation that is to run is doing.
-struct AllocationHealth {
-  /// Its main tasks run, on a node that is heard of.
-  private(set) var isRunning: Bool = false
-  /// Nil if it passes.
-  private(set) var trouble: Trouble?
-  /// The trouble is a check's.
-  private(set) var isOfCheck: Bool = false
-  /// A readiness check that fails, which by itself is no trouble.
-  private(set) var unready: ReportedCheck?
+/// How grave a health condition is, from the mildest.
+package enum Severity: Comparable {
+  /// A schedule or a user has paused its tasks.
+  case paused
+  /// Its checks are not known.
+  case unreported
+  /// On its way to passing.
+  case waiting
+  /// Something that the deployment waits for or has yet to judge.
+  case rollout
+  /// Not as it should be, but not known to be out of service.
+  case impaired
+  case unplaced
+  case fault
+}
 
-  init(_ allocation: StoredAllocation, _ state: StateReader) {
-    if let silence = allocation.silence(in: state) {
-      trouble = Trouble(.fault, silence, of: allocation.id)
+/// How an allocation that is to run is doing.
+package struct AllocationHealth {
+  package enum Problem {
+    case unreachable(NodeContact)
+    case crashed(task: String)
+    case paused(task: String)
+    case notStarted(task: String, isStuck: Bool)
+    case mainTasksEnded
+    /// It has not outlived the crash loop of its predecessors yet.
+    case replacesFailing(TaskFailure)
+    case check(ReportedCheck)
+    case checksUnreported
+    case serviceNameClosed(String)
+
+    package var severity: Severity {
+      switch self {
+      case .unreachable, .crashed, .replacesFailing: .fault
+      case .paused: .paused
+      case .notStarted(_, let isStuck): isStuck ? .fault : .waiting
+      case .mainTasksEnded: .waiting
+      case .check(let check) where check.status == .critical: .fault
+      case .check(let check): check.status == .pending ? .waiting : .impaired
+      case .checksUnreported: .unreported
+      case .serviceNameClosed: .impaired
+      }
+    }
+  }
+
+  /// Its main tasks run, on a node that is reachable.
+  package private(set) var isRunning: Bool = false
+  /// Nil if it passes.
+  package private(set) var problem: Problem?
+  /// A readiness check that fails, which by itself is no problem.
+  package private(set) var unready: ReportedCheck?
+
+  package var isOfCheck: Bool {
+    switch problem {
+    case .check, .checksUnreported: true
+    default: false
+    }
+  }
+
+  package init(_ allocation: StoredAllocation, _ state: StateReader) {
+    let contact: NodeContact = allocation.contact(in: state)
+    guard contact == .heard else {
+      problem = .unreachable(contact)
       return
     }
-    let (tasks, states) = (allocation.group?.tasks ?? [], allocation.taskStates)
-    isRunning =
-      allocation.clientStatus == .running
-      && tasks.contains { $0.lifecycle == nil && states[$0.name]?.state == .running }
-    trouble = Self.trouble(of: tasks, states, in: allocation)
-    if trouble == nil, !isRunning {
+
+    let states: [String: TaskState] = allocation.taskStates
+    let hasMainTask: Bool =
+      allocation.group?.tasks.contains { $0.lifecycle == nil && states[$0.name]?.state == .running } == true
+    isRunning = allocation.clientStatus == .running && hasMainTask
+
+    if let found = Self.taskProblem(of: allocation, states) {
+      problem = found
+    } else if !isRunning {
       // Its other tasks are being stopped, or clean up. For batch work that is the last step.
       isRunning = allocation.job.value.type == .batch || allocation.job.value.type == .sysbatch
-      if !isRunning { trouble = Trouble(.waiting, "its main tasks have ended") }
-    } else if trouble == nil, !allocation.condition.unsettledTasks.isEmpty,
+      if !isRunning { problem = .mainTasksEnded }
+    } else if !allocation.condition.unsettledTasks.isEmpty,
       let previous = state.allocation(allocation.previousAllocation)?.value, previous.clientStatus == .failed,
       let failure = TaskFailure(of: previous)
     {
-      trouble = Trouble(.fault, "it replaces allocations that keep failing: \(failure.sentence)")
-    } else if trouble == nil {
+      problem = .replacesFailing(failure)
+    } else {
       judgeChecks(of: allocation)
-      isOfCheck = trouble != nil
     }
-    if (trouble?.kind).isBelow(.impaired), state.hasListedNames,
+
+    if state.hasListedNames,
       let hidden = allocation.reportedServices.first(where: { state.isClosed($0, to: allocation.jobKey.namespace) })
     {
-      trouble = Trouble(.impaired, "service \"\(hidden.name)\" is not registered: the name is closed to this namespace")
-      isOfCheck = false
+      note(.serviceNameClosed(hidden.name))
     }
-    trouble?.allocation = allocation.id
+  }
+
+  private mutating func note(_ found: Problem) {
+    if problem.map({ $0.severity < found.severity }) ?? true { problem = found }
   }
 
   /// What is wrong with the tasks, if anything.
-  static func trouble(of tasks: [JobTask], _ states: [String: TaskState], in allocation: StoredAllocation)
-    -> Trouble?
-  {
+  /// - Parameter states: the allocation's, which are costly to decode.
+  package static func taskProblem(of allocation: StoredAllocation, _ states: [String: TaskState]) -> Problem? {
     let unsettled: [String] = allocation.condition.unsettledTasks
-    var found: Trouble?
-    for task in tasks {
-      let (name, state) = (task.name, states[task.name] ?? TaskState())
-      if state.failed || state.awaitsRestart || state.restarts > 0 && unsettled.contains(name) {
-        return Trouble(.fault, crashText(of: name, state, in: allocation))
-      }
+    var found: Problem?
+
+    for task in allocation.group?.tasks ?? [] {
+      let state: TaskState = states[task.name] ?? TaskState()
+      let isInCrashLoop: Bool = state.restarts > 0 && unsettled.contains(task.name)
+      if state.failed || state.awaitsRestart || isInCrashLoop { return .crashed(task: task.name) }
+      guard state.state == .pending else { continue }
+
       let isMain: Bool = task.lifecycle == nil
-      if state.isPaused, state.state == .pending {
-        if isMain { found = Trouble(.paused, "task \"\(name)\" is paused") }
-      } else if state.state == .pending, found == nil,
-        isMain || task.lifecycle?.sidecar == true || task.lifecycle?.hook == "prestart"
-      {
+      if state.isPaused {
+        if isMain { found = .paused(task: task.name) }
+      } else if found == nil, isMain || task.lifecycle?.sidecar == true || task.lifecycle?.hook == "prestart" {
         // Waiting is in order until a source refuses to answer, or the time that the job allows is over.
-        let isStuck: Bool =
-          allocation.deploymentStatus?.healthy == false && state.startedAt.isZero
-          || states.values.contains { $0.state == .pending && $0.events.last?.details["source_error"] != nil }
-        found = Trouble(
-          isStuck ? .fault : .waiting,
-          TaskFailure.delay(of: allocation)?.reason.firstLine ?? "task \"\(name)\" has not started")
+        let isLate: Bool = allocation.deploymentStatus?.healthy == false && state.startedAt.isZero
+        let isRefused: Bool = states.values.contains {
+          $0.state == .pending && $0.events.last?.details["source_error"] != nil
+        }
+        found = .notStarted(task: task.name, isStuck: isLate || isRefused)
       }
     }
     return found
   }
 
-  private static func crashText(of task: String, _ state: TaskState, in allocation: StoredAllocation) -> String {
-    let text: String = TaskFailure(of: allocation)?.sentence ?? "task \"\(task)\" has failed"
-    return state.failed ? text : "\(text) (\(counted(Int(clamping: state.restarts), "restart")))"
-  }
-
   private mutating func judgeChecks(of allocation: StoredAllocation) {
-    let (checks, areAll) = allocation.checks
-    for check in checks where check.status != .passing {
+    let checks: (known: [ReportedCheck], areAll: Bool) = allocation.checks
+    for check in checks.known where check.status != .passing {
       if check.isReadiness {
         if check.status == .critical { unready = unready ?? check }
-        continue
+      } else if check.status != .warning || !check.ignoresWarnings {
+        note(.check(check))
       }
-      if check.status == .warning, check.ignoresWarnings { continue }
-      let kind: Trouble.Kind = check.status == .critical ? .fault : check.status == .pending ? .waiting : .impaired
-      if (trouble?.kind).isBelow(kind) { trouble = Trouble(kind, check.sentence) }
     }
-    guard trouble == nil, !areAll else { return }
-    trouble = Trouble(.unreported, allocation.unreportedChecks)
+    if !checks.areAll { note(.checksUnreported) }
   }
 }
 
@@ -104,17 +147,11 @@ extension TaskState {
 }
 
 extension StoredAllocation {
-  /// Why its last report says nothing about how it is doing now; nil while its node is heard.
-  func silence(in state: StateReader) -> String? {
-    switch clientStatus == .unknown ? .disconnected : state.contact(withNode: nodeID) {
-    case .heard: nil
-    case .silent:
-      "node \"\(nodeName)\" has missed its heartbeats, and replacement is on hold; `serai node end-hold` ends that"
-    case .disconnected: "node \"\(nodeName)\" is disconnected"
-    case .down: "node \"\(nodeName)\" is down"
-    }
+  /// Its last report says how it is doing now only while its node is heard.
+  package func contact(in state: StateReader) -> NodeContact {
+    clientStatus == .unknown ? .disconnected : state.contact(withNode: nodeID)
   }
 
   /// Whether it runs and nothing is known to be wrong with it.
-  public func passes(in state: StateReader) -> Bool { AllocationHealth(self, state).trouble == nil }
+  public func passes(in state: StateReader) -> Bool { AllocationHealth(self, state).problem == nil }
 }

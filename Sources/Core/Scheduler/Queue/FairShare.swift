@@ -2,7 +2,7 @@ import Codec
 import Model
 import State
 
-/// What each tenant's batch work has used recently.
+/// The ordering policy for batch jobs of one priority: by what each tenant has used recently, and by how long it has waited.
 struct FairShare: Sendable {
   /// MHz, MB and devices.
   typealias Amounts = SIMD3<Double>
@@ -24,6 +24,7 @@ struct FairShare: Sendable {
   let configuration: BatchQueueConfiguration
   private(set) var accounts: [String: Account] = [:]
   private var nextPruning: Timestamp = Timestamp(nanoseconds: 0)
+  private var knownCapacity: Amounts?
 
   init(_ configuration: BatchQueueConfiguration) { self.configuration = configuration }
 
@@ -58,7 +59,7 @@ struct FairShare: Sendable {
   }
 
   /// Each tenant's part of all use, judged by the resource of which it takes the largest part of the cluster.
-  func usage(of capacity: Amounts, now: Timestamp) -> [String: (part: Double, resource: String)] {
+  private func usage(of capacity: Amounts, now: Timestamp) -> [String: (part: Double, resource: String)] {
     let largest: [String: (part: Double, resource: String)] = accounts.mapValues { account in
       let parts: Amounts =
         average(of: account, after: halfLives(from: account.updated, to: now) + Self.lookAhead) / capacity
@@ -69,18 +70,66 @@ struct FairShare: Sendable {
     return largest.mapValues { (total > 0 ? $0.part / total : 0, $0.resource) }
   }
 
+  /// A tenant's score falls with its use, and rises while none of its work starts, so that every wait ends.
+  mutating func tenants(waiting parked: ParkedJobs, in cluster: ClusterSnapshot) -> [String: QueueTenant] {
+    var tenants: [String: QueueTenant] = [:]
+    let capacity: Amounts = capacity(cluster.state.columns)
+    for (name, usage) in usage(of: capacity, now: cluster.now) {
+      var tenant: QueueTenant = .init()
+      tenant.usage = usage.part
+      tenant.resource = usage.resource
+      tenant.running = accounts[name]?.running ?? 0
+      tenants[name] = tenant
+    }
+
+    var oldest: [String: SortKey] = [:]
+    for entry in parked.classes.values where entry.key.hasPosition {
+      guard let head = entry.head else { continue }
+      tenants[entry.key.tenant, default: QueueTenant()].waiting += entry.jobs.count
+      oldest[entry.key.tenant] = min(oldest[entry.key.tenant] ?? head, head)
+    }
+
+    for (name, tenant) in tenants {
+      tenants[name]?.name = name
+      if configuration.isFIFO { continue }
+
+      let submitted: Int64? = oldest[name].flatMap { cluster.state.reader.job($0.job)?.spec.value.submitTime }
+      let since: Int64 = max(submitted ?? cluster.now.nanoseconds, accounts[name]?.lastStart.nanoseconds ?? 0)
+      let age: Double = halfLives(from: Timestamp(nanoseconds: since), to: cluster.now)
+      tenants[name]?.score = Double(configuration.ageWeight) * age - Double(configuration.usageWeight) * tenant.usage
+    }
+    return tenants
+  }
+
+  mutating func sortKey(of job: StoredJob, _ columns: NodeColumns, now: Timestamp) -> SortKey {
+    var penalty: Double = 0
+    if configuration.sizeWeight > 0 {
+      let size: Double = min((Self.size(of: job.spec.value) / capacity(columns)).max(), 1)
+      let submitted: Timestamp = min(Timestamp(nanoseconds: job.spec.value.submitTime ?? 0), now)
+      let lateness: Double = halfLives(from: Timestamp(nanoseconds: 0), to: submitted)
+      penalty = Double(configuration.sizeWeight) * size + Double(configuration.ageWeight) * lateness
+    }
+    return SortKey(sizePenalty: penalty, index: job.spec.value.jobModifyIndex ?? 0, job: job.key)
+  }
+
+  mutating func forgetCapacity() { knownCapacity = nil }
+
   /// What the nodes that are up have; at least 1 of each.
-  static func capacity(_ columns: NodeColumns) -> Amounts {
+  private mutating func capacity(_ columns: NodeColumns) -> Amounts {
+    if let knownCapacity { return knownCapacity }
+
     var total: Amounts = .zero
     for slot in 0..<columns.count where columns.flags[slot].contains(.ready) {
       let devices: Int = (columns.nodes[slot]?.value.nodeResources?.devices ?? []).reduce(0) { $0 + $1.instances.count }
       total += Amounts(Double(columns.cpuTotal[slot]), Double(columns.memoryTotal[slot]), Double(devices))
     }
-    return pointwiseMax(total, .one)
+    total = pointwiseMax(total, .one)
+    knownCapacity = total
+    return total
   }
 
   /// What all of a job asks for.
-  static func size(of job: Job) -> Amounts {
+  private static func size(of job: Job) -> Amounts {
     job.taskGroups.reduce(into: Amounts.zero) { total, group in
       let demand: Demand = Demand(of: group)
       let requests: [RequestedDevice] = group.tasks.flatMap { $0.resources?.devices ?? [] }

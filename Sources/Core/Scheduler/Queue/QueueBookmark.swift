@@ -1,18 +1,21 @@
 import Codec
-import State
+package import State
 
 /// Where a page of the queue begins. It carries the order of the first page, so that no job moves past it while others leave.
 public struct QueueBookmark: Sendable, CustomStringConvertible {
   /// More would not fit into a header.
   static let mostScores: Int = 100
 
-  let job: JobKey
+  package let job: JobKey
   /// Where the job stood; nil if it waited for a dependency.
   var rank: QueueRank?
-  /// The queue's counter at the first page. A job that has come to hold room since is listed where it was.
+  /// The latest seniority at the first page. A job that has got a reservation since is listed where it was.
   var epoch: Int = 0
   /// Those of the listed tenants at the first page, by `digest`.
   var scores: [UInt64: Double] = [:]
+
+  /// Whether the pages before it have listed every job that has a queue position.
+  package var isPastPositions: Bool { rank == nil }
 
   static func digest(ofTenant name: String) -> UInt64 { XXHash64.hash(Array(name.utf8)) >> 32 }
 
@@ -20,8 +23,8 @@ public struct QueueBookmark: Sendable, CustomStringConvertible {
   public var description: String {
     var numbers: [UInt64] = []
     if let rank {
-      numbers = [epoch, rank.priority, rank.heldSince].map { UInt64(clamping: $0) }
-      numbers += [rank.score.bitPattern, rank.turn.handicap.bitPattern, rank.turn.index]
+      numbers = [epoch, rank.level, rank.seniority].map { UInt64(clamping: $0) }
+      numbers += [rank.score.bitPattern, rank.sortKey.sizePenalty.bitPattern, rank.sortKey.index]
       numbers += scores.sorted { $0.key < $1.key }.flatMap { [$0.key, $0.value.bitPattern] }
     }
     return numbers.map { String($0, radix: 36) }.joined(separator: "_") + ".\(job.namespace).\(job.id)"
@@ -38,8 +41,8 @@ extension QueueBookmark {
     guard numbers.count >= 6, numbers.count % 2 == 0 else { return nil }
     epoch = Int(clamping: numbers[0])
     rank = QueueRank(
-      priority: Int(clamping: numbers[1]), heldSince: Int(clamping: numbers[2]), score: Double(bitPattern: numbers[3]),
-      turn: QueueLine.Turn(handicap: Double(bitPattern: numbers[4]), index: numbers[5], job: job), line: 0)
+      level: Int(clamping: numbers[1]), seniority: Int(clamping: numbers[2]), score: Double(bitPattern: numbers[3]),
+      sortKey: SortKey(sizePenalty: Double(bitPattern: numbers[4]), index: numbers[5], job: job))
     for at in stride(from: 6, to: numbers.count, by: 2) { scores[numbers[at]] = Double(bitPattern: numbers[at + 1]) }
   }
 }

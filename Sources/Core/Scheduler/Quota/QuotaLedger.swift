@@ -7,8 +7,8 @@ import State
 /// A plan never raises a use above its limit. Where a limit was lowered below the use, allocations can still be replaced.
 struct QuotaLedger {
   let name: String
-  /// What a job before this one waits for.
-  var held: QuotaAmounts = QuotaAmounts()
+  /// What other jobs wait for.
+  private let reserved: [QuotaReservation]
   /// The region's limits and those of the job's pool, with their use before the plan.
   private let scopes: [(limit: QuotaResources, used: QuotaAmounts)]
   private let oversubscribes: Bool
@@ -17,11 +17,12 @@ struct QuotaLedger {
 
   /// Nil unless a quota limits the job.
   /// - Parameter withoutBatch: as if all batch work had ended.
-  init?(_ job: Job, _ state: StateReader, withoutBatch: Bool = false) {
+  init?(_ job: Job, _ state: StateReader, reserved: [QuotaReservation], withoutBatch: Bool = false) {
     guard let name = state.quotaName(of: job.namespace ?? "default"),
       let limit = state.quota(name)?.limit(in: job.region ?? "global")?.regionLimit
     else { return nil }
     self.name = name
+    self.reserved = reserved
     scopes = ([limit] + limit.nodePools).filter { Self.applies($0, to: job) }.map {
       ($0, state.use(ofQuota: name, pool: $0.nodePool, withoutBatch: withoutBatch))
     }
@@ -47,54 +48,44 @@ struct QuotaLedger {
     }
   }
 
-  /// The limits that taking `amounts` would exceed, and by how much.
-  func excess(of amounts: QuotaAmounts, replacing previous: StoredAllocation? = nil) -> [String] {
+  /// What the plan has added to the region's use.
+  var added: QuotaAmounts { changes.first ?? QuotaAmounts() }
+
+  /// The limits that taking `amounts` would exceed, counting what is reserved.
+  func excess(of amounts: QuotaAmounts, replacing previous: StoredAllocation? = nil) -> [QuotaExcess] {
     var after: QuotaLedger = self
     after.take(amounts)
     if let previous { after.give(previous) }
-    return zip(scopes, after.changes).flatMap { scope, change -> [String] in
+
+    return zip(scopes, after.changes).flatMap { scope, change -> [QuotaExcess] in
       let used: [Int] = scope.used.bounded(by: scope.limit).map(\.amount)
-      let kept: [Int] = (scope.limit.nodePool.isEmpty ? held : QuotaAmounts()).bounded(by: scope.limit).map(\.amount)
+      let kept: [[Int]] =
+        scope.limit.nodePool.isEmpty ? reserved.map { $0.amounts.bounded(by: scope.limit).map(\.amount) } : []
+
       return change.bounded(by: scope.limit).enumerated().compactMap { place, bound in
         let needed: Int = used[place] &+ bound.amount
-        guard bound.amount > 0, needed &+ kept[place] > bound.most else { return nil }
-        let what: String = bound.name + (scope.limit.nodePool.isEmpty ? "" : " in node pool \(scope.limit.nodePool)")
-        return needed > bound.most
-          ? "\(what) exhausted (\(needed) needed > \(bound.most) limit), \(needed - bound.most)\(bound.unit) too much"
-          : "the free \(what) is held for a job before it in line"
+        let withReserved: Int = kept.reduce(needed) { $0 &+ max($1[place], 0) }
+        guard bound.amount > 0, withReserved > bound.most else { return nil }
+
+        let resource: String =
+          bound.name + (scope.limit.nodePool.isEmpty ? "" : " in node pool \(scope.limit.nodePool)")
+        let holder: JobKey? = needed > bound.most ? nil : kept.firstIndex { $0[place] > 0 }.map { reserved[$0].job }
+        return QuotaExcess(resource: resource, unit: bound.unit, needed: needed, limit: bound.most, reservedFor: holder)
       }
     }
-  }
-
-  /// What a waiting job needs to go on, any one of which will do: an allocation of a group, or all of a gang.
-  func asks(of job: Job, queued: [String: Int]) -> [QuotaAmounts] {
-    let groups: [TaskGroup] = job.taskGroups.filter { queued[$0.name] ?? 0 > 0 }
-    guard job.isAllAtOnce else { return groups.map { amounts(of: $0) } }
-    return [groups.reduce(into: QuotaAmounts()) { $0.add(amounts(of: $1), times: queued[$1.name] ?? 0) }]
-  }
-
-  /// Why none of those fits; nil if one does.
-  func shortage(of job: Job, queued: [String: Int]) -> String? {
-    let all: [[String]] = asks(of: job, queued: queued).map { excess(of: $0) }
-    return all.contains([]) ? nil : all.first.map { Self.sentence($0, of: name) }
-  }
-
-  static let sentenceStart: String = "it waits for its quota"
-
-  static func sentence(_ excess: [String], of name: String? = nil) -> String {
-    sentenceStart + (name.map { " \"\($0)\"" } ?? "") + ": " + excess.joined(separator: "; ")
   }
 }
 
 extension SchedulingRun {
-  /// The limits that one more allocation of a group would exceed.
+  /// Nil if one more allocation of a group is within the quota.
   /// - Parameter previous: stops when that one begins.
-  func quotaExcess(
+  func quotaShortage(
     of group: TaskGroup, grants: [String: TaskGrant] = [:], replacing previous: Shared<StoredAllocation>?
-  ) -> [String] {
-    guard let quota else { return [] }
-    return quota.excess(
-      of: quota.amounts(of: group, grants: grants),
-      replacing: previous.flatMap { stopped.contains($0.value.id) ? nil : $0.value })
+  ) -> QuotaShortage? {
+    guard let quota else { return nil }
+
+    let leaving: StoredAllocation? = previous.flatMap { stopped.contains($0.value.id) ? nil : $0.value }
+    let excess: [QuotaExcess] = quota.excess(of: quota.amounts(of: group, grants: grants), replacing: leaving)
+    return excess.isEmpty ? nil : QuotaShortage(quota: quota.name, group: group, excess)
   }
 }

@@ -41,13 +41,14 @@ struct NodeSelection: Sendable {
   func pools(_ columns: NodeColumns) -> Pool { Pool(number: pool, pools: columns.pool, isKnown: poolIsKnown) }
 
   /// The slots to choose from.
-  func slots(_ columns: NodeColumns) -> [Int32] {
+  /// - Parameter scope: the only ones to consider; nil for all.
+  func slots(_ columns: NodeColumns, among scope: Range<Int>? = nil) -> [Int32] {
     guard poolIsKnown else { return [] }
     // Local references: reading a column through the struct costs a call each time.
     let (flags, pools, places) = (columns.flags, columns.pool, columns.datacenter)
     var slots: [Int32] = []
-    slots.reserveCapacity(flags.count)
-    for slot in flags.indices {
+    slots.reserveCapacity(scope?.count ?? flags.count)
+    for slot in scope ?? flags.indices {
       guard flags[slot].isSuperset(of: .candidate), !flags[slot].contains(.draining) else { continue }
       if let pool, pools[slot] != pool { continue }
       if datacenters[Int(places[slot])] { slots.append(Int32(slot)) }

@@ -1,4 +1,5 @@
 import Codec
+import Model
 import State
 
 /// The columns, and beside them what the plan in the making takes from nodes. Nothing is given back: what the plan stops
@@ -46,7 +47,9 @@ struct NodeUse {
     taken[slot]?.holdings?.give(standby)
   }
 
-  mutating func withhold(_ reservation: Reservation) { reservation.withhold(from: &columns) }
+  mutating func withhold(_ reservation: Reservation, against job: Job, until end: Timestamp?) {
+    reservation.withhold(from: &columns, against: job, until: end)
+  }
 
   /// Notes that allocations of the node are to make room.
   mutating func evict(_ victims: [Identifier], slot: Int) { taken[slot, default: Taken()].victims += victims }

@@ -78,7 +78,7 @@ extension GroupReconciler {
   }
 
   /// A batch allocation that a drain's deadline stops keeps its name, so the same version of the job does not run it again.
-  private func isEndedByDrain(_ allocation: StoredAllocation) -> Bool {
+  func isEndedByDrain(_ allocation: StoredAllocation) -> Bool {
     allocation.desiredTransition.migrateDisablePlacement == true && allocation.nextAllocation.isNone
       && isCurrent(allocation) && allocation.job.value.createIndex == job.createIndex
   }
@@ -157,10 +157,10 @@ extension GroupReconciler {
       }
       if let end { decision.timeouts.append((shared, end)) }
       let getsSecondCopy: Bool = policy.replaces && hasRescheduleAttempt(shared.value)
-      return isReplaced || getsSecondCopy ? .disconnected : .settled
+      return isReplaced || getsSecondCopy ? .disconnected : .settled(.disconnected(shared, until: end))
     case .running(let end):
       decision.timeouts.append((shared, end))
-      return isReplaced ? .disconnected : .settled
+      return isReplaced ? .disconnected : .settled(.disconnected(shared, until: end))
     }
   }
 
@@ -181,9 +181,11 @@ extension GroupReconciler {
     guard isCurrent(allocation), !replacements.has(allocation) else { return nil }
     let force = allocation.desiredTransition.forceReschedule == true
     if !force, let deployment, deployment.id == allocation.deploymentID {
-      if deployment.status == .failed { return .settled }
+      if deployment.status == .failed { return .settled(.notRescheduled(shared, .failedDeployment)) }
       // Without a deadline for progress the first failure ends the deployment: nothing is tried again within it.
-      if deployment.isActive, deploymentState?.progressDeadline == .zero { return .settled }
+      if deployment.isActive, deploymentState?.progressDeadline == .zero {
+        return .settled(.notRescheduled(shared, .noProgressDeadline))
+      }
     }
     let history = RescheduleHistory(
       policy: group.reschedulePolicy ?? job.reschedule ?? ReschedulePolicy(),
@@ -192,8 +194,8 @@ extension GroupReconciler {
     case .now(let event): return .rescheduled(event, history.keptByReplacement)
     case .later(let due):
       decision.delayed.append((shared, due))
-      return .settled
-    case .never: return .settled
+      return .settled(.delay(shared, until: due))
+    case .never: return .settled(.notRescheduled(shared, .attempts))
     }
   }
 }

@@ -57,6 +57,8 @@ struct GroupDecision: Sendable {
   var timeouts: [(allocation: Shared<StoredAllocation>, due: Timestamp)] = []
   /// Failed allocations that are replaced later.
   var delayed: [(allocation: Shared<StoredAllocation>, due: Timestamp)] = []
+  /// Why allocations are missing that no placement is requested for.
+  var waits: [WaitReason] = []
   var updates = DesiredUpdates()
 
   /// Whether anything moves the group towards the job's current version.

@@ -1,5 +1,5 @@
 public import Codec
-import Model
+package import Model
 public import State
 
 /// How long a node that is not heard of is waited for.
@@ -19,13 +19,13 @@ public enum Disconnection {
 /// has superseded.
 ///
 /// Source: "disconnect Block" of Nomad's public jobspec documentation.
-struct DisconnectPolicy: Sendable {
+package struct DisconnectPolicy: Sendable {
   /// For so long the allocation is unknown and may come back; nil: it is lost at once.
-  let lostAfter: Nanoseconds?
+  package let lostAfter: Nanoseconds?
   /// The client stops the allocation after so long without servers: only then another one may run.
   let stopOnClientAfter: Nanoseconds?
   /// Whether another one runs meanwhile.
-  let replaces: Bool
+  package let replaces: Bool
   let reconcile: Reconcile
 
   /// Which one stays when both are back.
@@ -36,7 +36,7 @@ struct DisconnectPolicy: Sendable {
     case longestRunning = "longest_running"
   }
 
-  init(_ group: TaskGroup) {
+  package init(_ group: TaskGroup) {
     lostAfter = [group.disconnect?.lostAfter, group.maxClientDisconnect].compactMap { $0 }.first { $0 > .zero }
     stopOnClientAfter =
       [group.disconnect?.stopOnClientAfter, group.stopAfterClientDisconnect].compactMap { $0 }.first { $0 > .zero }

@@ -71,7 +71,7 @@ extension SchedulingRun {
 }
 
 extension Job {
-  fileprivate var hasDistinctRules: Bool {
+  var hasDistinctRules: Bool {
     func isDistinct(_ constraint: Constraint) -> Bool {
       constraint.operand == "distinct_hosts" || constraint.operand == "distinct_property"
     }

@@ -41,8 +41,12 @@ extension JobReconciler {
     }
     for index in decision.groups.indices { decision.groups[index].countStops() }
     // Even without an attempt left: a member that does not stop may turn out to be lost.
-    if isStopping { decision.wait = "waits for all members of the gang to stop" }
-    if isOutOfTime { return decision }
+    decision.gangKeepsPosition = isStopping
+    func waiting(_ phase: WaitReason.GangPhase) -> Decision {
+      for index in decision.groups.indices { decision.groups[index].waits.append(.gang(phase)) }
+      return decision
+    }
+    if isOutOfTime { return waiting(.ended) }
 
     var tracker: RescheduleTracker? = isCurrent ? members[0].value.rescheduleTracker : nil
     // Members fail when a peer is taken away, which is not the job's fault.
@@ -50,14 +54,18 @@ extension JobReconciler {
       let history: RescheduleHistory = RescheduleHistory(
         policy: failed.value.group?.reschedulePolicy ?? ReschedulePolicy(), events: tracker?.events ?? [],
         failedAt: failed.value.failureTime)
+      let position: Int = positions[failed.value.groupName] ?? 0
       switch history.decide(
         allocation: failed.value, now: now, force: failed.value.desiredTransition.forceReschedule == true)
       {
-      case .never: return decision
+      case .never:
+        decision.groups[position].waits.append(.notRescheduled(failed, .attempts))
+        return waiting(.ended)
       case .later(let due):
         decision.groups[0].delayed = [(failed, due)]
-        if due - now > Self.longestHeldDelay { return decision }
-        decision.wait = "the gang waits out its reschedule delay"
+        decision.groups[position].waits.append(.delay(failed, until: due))
+        if due - now > Self.longestHeldDelay { return waiting(.delayed) }
+        decision.gangKeepsPosition = true
       case .now(let event):
         tracker = RescheduleTracker()
         tracker?.events = history.keptByReplacement + [event]
@@ -65,7 +73,7 @@ extension JobReconciler {
       }
     }
     request(job, after: isCurrent ? members : [], tracker, into: &decision)
-    return decision
+    return decision.gangKeepsPosition ? waiting(isStopping ? .stopping : .delayed) : decision
   }
 
   /// Room does not stand empty through a longer reschedule delay.

@@ -65,7 +65,15 @@ extension GroupReconciler {
         decision.updates.place += 1
       }
     }
+
+    let isVersionHeld: Bool = isHalted || needsCanaries && earlier != nil
+    let lacksInstances: Bool = isVersionHeld && missing > decision.placements.count { $0.cause == .new }
+    let lacksCanaries: Bool = needsCanaries && canaries.count { !$0.kind.leaves } < strategy?.canary ?? 0
+    if lacksInstances || lacksCanaries && deployment?.status == .paused {
+      decision.waits.append(.deployment(.init(deployment)))
+    }
     if isHalted { return }
+
     for item in canaries {
       guard case .rescheduled(let event, let history) = item.kind else { continue }
       var request = reschedule(item, because: event, after: history, into: &decision)

@@ -38,7 +38,7 @@ struct GroupReconciler {
     /// A batch allocation that has done its work, or that a drain has stopped.
     case done
     /// Failed, and replaced later or never; its name stays taken.
-    case settled
+    case settled(WaitReason)
     case lost(StopReason)
     /// Not heard of, may come back, and is replaced meanwhile: not one of the count.
     case disconnected
@@ -76,12 +76,22 @@ struct GroupReconciler {
     yieldNames(&kept, into: &decision)
     keepOneCopyOfEachInstance(&kept, into: &decision)
     reduce(&kept, into: &decision)
+    decision.waits = kept.compactMap(waitReason) + canaries.compactMap(waitReason)
     let needsCanaries = update(kept, into: &decision)
     place(
       kept, disconnected, canaries: canaries, needsCanaries: needsCanaries, earlier: earlierVersion(allocations),
       into: &decision)
     if group.ephemeralDisk?.keepsData == true { linkData(allocations, into: &decision) }
     return decision
+  }
+
+  private func waitReason(of item: Kept) -> WaitReason? {
+    switch item.kind {
+    case .settled(let reason): reason
+    case .done where isEndedByDrain(item.allocation.value) && !item.allocation.value.hasSucceeded:
+      .notRescheduled(item.allocation, .drainDeadline)
+    case .live, .done, .lost, .disconnected, .migrating, .rescheduled: nil
+    }
   }
 
   /// What has failed on an earlier version, or was drained while there was no room, is placed anew and needs its data all the same.

@@ -30,8 +30,8 @@ struct JobReconciler {
     var beginsDeployment = false
     var deploymentChanges: [DeploymentStatusChange] = []
     var desiredTotals: [String: Int] = [:]
-    /// What has to happen before the placements are made. The job stands in line meanwhile.
-    var wait: String?
+    /// The gang may not restart yet, and waits in the queue meanwhile.
+    var gangKeepsPosition: Bool = false
   }
 
   func decide(random: inout RandomBits) -> Decision {

@@ -40,10 +40,8 @@ extension State {
   /// An evaluation that has ended has looked at the whole job: what waited for room before is out of date. Where
   /// something still has no place, the plan brings the one evaluation that waits from now on.
   private mutating func cancelBlocked(by plan: PlanResult, _ key: JobKey, _ changes: inout Changes) {
-    guard let done = plan.evaluations.first(where: { $0.id == plan.evaluationID }), !done.isOpen,
-      (reader.activity[key]?.openEvaluations ?? 0) > 0
-    else { return }
-    for record in reader.evaluations(ofJob: key) where record.value.status == .blocked {
+    guard let done = plan.evaluations.first(where: { $0.id == plan.evaluationID }), !done.isOpen else { return }
+    for record in reader.blockedEvaluations(ofJob: key) {
       var evaluation = record.value
       guard !plan.evaluations.contains(where: { $0.id == evaluation.id }) else { continue }
       evaluation.status = .canceled

@@ -25,6 +25,17 @@ enum EvaluationTable: RecordTable {
     }
   }
 
+  static func restore(_ bytes: [UInt8], _ range: Range<Int>, _ shared: SharedValues, into state: inout State)
+    throws(CodecError)
+  {
+    var evaluation: Evaluation = try Binary.decode(Item.self, from: bytes, range: range)
+    state.recentFigures.share(with: &evaluation)
+
+    let row: Row = .init(evaluation)
+    state.reader.evaluations.set(evaluation.id, row)
+    index(row, in: &state)
+  }
+
   static func unindex(_ row: Row, in state: inout State) {
     State.remove(row.value.id, &state.reader.evaluationsByJob, job(of: row))
     state.reader.evaluationsByCreation.remove(CreationKey(row.value.createIndex, row.value.id))

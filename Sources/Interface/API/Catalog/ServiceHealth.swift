@@ -1,7 +1,7 @@
 internal import Codec
+internal import Explain
 internal import HTTP
 internal import Model
-internal import Scheduler
 internal import State
 
 /// A service of either provider with the state of its instances, as `/v1/services/health` lists it.

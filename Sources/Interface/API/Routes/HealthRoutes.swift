@@ -1,27 +1,30 @@
+internal import Async
 internal import Codec
+internal import Explain
 internal import HTTP
 internal import Model
-internal import Scheduler
 internal import Server
 internal import State
 
 /// How jobs and services are doing. Nomad has none of these.
 let healthRoutes: [Route] = [
-  Route([.get], "/v1/job/:id*/health", .server, .namespace(.readJob)) { request, context in
+  Route([.get], "/v1/job/:id*/health", .scheduler, .namespace(.readJob)) { request, context in
     let key = request.jobKey
-    // A periodic job's health follows its launches, which are jobs of their own.
-    let isPeriodic: Bool = try context.theServer().reader.job(key)?.spec.value.periodic != nil
+    // A periodic job's health follows its launches, which are jobs of their own. Why a job is blocked depends on all others.
+    let followsOthers: Bool = try context.theServer().reader.dependsOnOtherJobs(key)
     let own: [WatchKey] = [
       .job(key), .jobAllocations(key), .jobEvaluations(key), .jobDeployments(key), .table(.schedulerConfiguration),
     ]
-    let (state, index) = try await request.read(context, watching: isPeriodic ? healthTables.map(WatchKey.table) : own)
-    {
-      isPeriodic ? $0.healthIndex : $0.healthIndex(of: key)
+    let (state, index) = try await request.read(
+      context, watching: followsOthers ? healthTables.map(WatchKey.table) : own
+    ) {
+      followsOthers || $0.dependsOnOtherJobs(key) ? $0.healthIndex : $0.healthIndex(of: key)
     }
     guard let job = state.job(key) else { return request.missing("job not found", index: index) }
-    return try request.json(JobHealth(of: job, in: state), headers: request.indexHeaders(index))
+    let waits: WaitReport = try await context.theServer().dryRuns.waits
+    return try request.json(JobHealth(of: job, in: state, waits: waits), headers: request.indexHeaders(index))
   },
-  Route([.get], "/v1/jobs/health", .server, .listing(.readJob)) { request, context in
+  Route([.get], "/v1/jobs/health", .scheduler, .listing(.readJob)) { request, context in
     let (state, index) = try await request.read(context, watching: healthTables.map(WatchKey.table)) { $0.healthIndex }
     let prefix: String = request.query["prefix"] ?? ""
     let jobs: [StoredJob] =
@@ -30,7 +33,11 @@ let healthRoutes: [Route] = [
         $0.value
       }
       : state.jobs(inNamespace: request.namespace, prefix: prefix).filter { request.sees($0.key.namespace) }
-    let all: [JobHealth] = try request.selected(jobs.map { JobHealth(of: $0, in: state) }) { $0 }
+    let judged: [JobHealth] = try await context.theServer().dryRuns.run { dryRun, cancellation in
+      let waits: WaitReport = .init(dryRun)
+      return jobs.compactMap { cancellation.isCancelled ? nil : JobHealth(of: $0, in: state, waits: waits) }
+    }
+    let all: [JobHealth] = try request.selected(judged) { $0 }
     return try request.json(all, headers: request.indexHeaders(index))
   }.filtered(),
   Route([.get], "/v1/services/health", .server, .listing(.readServices, mayBeEmpty: true)) { request, context in
@@ -43,12 +50,16 @@ let healthRoutes: [Route] = [
 
 /// What the health of jobs is derived from.
 let healthTables: [Table] = [
-  .jobs, .allocations, .deployments, .evaluations, .schedulerConfiguration, .namespaces, .nodes,
+  .jobs, .allocations, .deployments, .evaluations, .schedulerConfiguration, .namespaces, .nodes, .quotas,
 ]
 
 extension StateReader {
   /// The index of the last change that may have changed any job's health.
   var healthIndex: UInt64 { healthTables.reduce(1) { max($0, index(of: $1)) } }
+
+  fileprivate func dependsOnOtherJobs(_ key: JobKey) -> Bool {
+    job(key)?.spec.value.periodic != nil || !blockedEvaluations(ofJob: key).isEmpty
+  }
 
   fileprivate func healthIndex(of key: JobKey) -> UInt64 {
     guard let job = job(key) else { return index(of: .jobs) }

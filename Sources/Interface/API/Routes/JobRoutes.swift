@@ -58,7 +58,7 @@ let jobRoutes: [Route] = [
   }.measured("job_summary.get_job_summary", "job.read"),
   Route([.get], "/v1/job/:id*/versions", .server, .namespace(.readJob), jobVersions).measured(
     "job.get_job_versions", "job.read"),
-  Route([.get], "/v1/job/:id*/why", .server, .namespace(.readJob)) { request, context in
+  Route([.get], "/v1/job/:id*/why", .scheduler, .namespace(.readJob)) { request, context in
     let answer = try await context.theServer().dryRuns.explainPlacement(
       of: request.jobKey, showsNodes: request.allows(.nodeRead))
     return try request.json(answer, headers: request.indexHeaders(answer.index))
@@ -67,7 +67,9 @@ let jobRoutes: [Route] = [
     var body = try request.requiredBody(JobPlanRequest.self)
     try sameJob(request, body.job)
     if let job = body.job { body.job = request.placed(job, body.namespace) }
-    let plan: JobPlanResponse = try await context.theServer().dryRuns.plan(body, namespace: request.namespace)
+    let plan: JobPlanResponse = try await context.theServer().dryRuns.plan(body, namespace: request.namespace) {
+      request.allows(.readJob, on: $0)
+    }
     return try request.json(plan, headers: request.indexHeaders(plan.index))
   }.measured("job.plan", "job.write").inRegionOfJob(JobPlanRequest.self),
   Route(put, "/v1/job/:id*/evaluate", .server, .namespace(.submitJob, .evaluateJob)) { request, context in

@@ -1,23 +1,25 @@
 internal import Codec
+internal import Explain
 internal import HTTP
 internal import Model
-internal import Scheduler
+internal import Server
 internal import State
 
 /// `/v1/jobs/statuses`: jobs with their allocations and latest deployment in one answer, the last changed first.
 let jobStatusRoutes: [Route] = [
-  Route([.get, .post], "/v1/jobs/statuses", .server, .listing(.readJob)) { request, context in
+  Route([.get, .post], "/v1/jobs/statuses", .scheduler, .listing(.readJob)) { request, context in
     let body = try request.body(JobStatusesRequest.self)
     if !request.http.body.isEmpty, body.jobs.isEmpty { throw APIError.badRequest("no jobs in request") }
     let (state, index) = try await request.read(context, watching: healthTables.map(WatchKey.table)) { $0.healthIndex }
     let shared: Shared<StateReader> = Shared(state)
+    let waits: WaitReport = try await context.theServer().dryRuns.waits
     return try request.page(
       of: try body.order(in: state, request), index: index,
       select: { key, _ in
         (body.jobs.isEmpty ? request.includes(key.job.namespace) : request.sees(key.job.namespace))
           ? state.job(key.job) : nil
       },
-      record: \.job, show: { JobStatusEntry(source: ($0, shared)) })
+      record: \.job, show: { JobStatusEntry(source: ($0, shared, waits)) })
   }.measured("jobs.statuses", "job.list").filtered().reading().withBodyInGET()
 ]
 
@@ -53,12 +55,12 @@ private struct JobStatusesRequest: Record {
 
 /// One job of the answer. Its members are looked up when it is written.
 private struct JobStatusEntry: Record {
-  var source: (job: StoredJob, state: Shared<StateReader>)?
+  var source: (job: StoredJob, state: Shared<StateReader>, waits: WaitReport)?
 
   static func == (left: JobStatusEntry, right: JobStatusEntry) -> Bool { left.source?.job.key == right.source?.job.key }
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
-    guard let stored = source?.job, let state = source?.state.value else { return }
+    guard let stored = source?.job, let state = source?.state.value, let waits = source?.waits else { return }
     func show<T: FieldValue>(_ tag: Int, _ name: StaticString, _ value: T) {
       var value = value
       v.field(tag, name, &value)
@@ -84,7 +86,7 @@ private struct JobStatusEntry: Record {
     show(16, "Stop", stored.isStopped)
     show(17, "IsPack", job.meta["pack.name"] != nil)
     show(18, "Status", stored.status)
-    show(19, "Health", JobHealth(of: stored, in: state))
+    show(19, "Health", JobHealth(of: stored, in: state, waits: waits))
   }
 
   private static func childStatuses(of key: JobKey, _ state: StateReader) -> [JobStatus] {

@@ -91,7 +91,7 @@ struct Monitor {
       }
       let waitsForRegions: Bool =
         [.pending, .blocked].contains(deployment.status)
-        && !deployment.statusDescription.contains(Deployment.unblockCommand)
+        && !LegacyText.asksToUnblock(deployment.statusDescription)
       if waitsForRegions, deployment.statusDescription != waiting {
         waiting = deployment.statusDescription
         line(waiting)

@@ -94,7 +94,10 @@ extension HookContext {
     case .unhealthy(let problem): report("Plugin became unhealthy", "Error: \(problem)")
     case .timedOut(let problem):
       handle(
-        .task(task, .unhealthy(reason: "CSI plugin did not become healthy in \(config.healthTimeout): \(problem)")))
+        .task(
+          task,
+          .unhealthy(reason: LegacyText.pluginPrefix + "did not become healthy in \(config.healthTimeout): \(problem)"))
+      )
     }
   }
 }

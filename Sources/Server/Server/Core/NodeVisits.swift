@@ -1,4 +1,5 @@
 internal import Codec
+internal import Explain
 internal import Model
 internal import Raft
 internal import Replica
@@ -59,11 +60,8 @@ extension ServerCore {
     _ = try await propose(.noOperation)
   }
 
-  /// A copy of the state with all proposals applied, for work that takes too long for the core's thread.
-  var currentState: State { replica.state }
-
-  /// The same with the leader's queue.
-  var currentQueue: (state: State, queue: JobQueue?) { (replica.state, replica.queue) }
+  /// A copy of the state and the queue with all proposals applied, for work that takes too long for the core's thread.
+  var dryRun: DryRun { replica.dryRun(at: instant().wall) }
 
   var dependents: QueueReport.Dependents { replica.dependents }
 }

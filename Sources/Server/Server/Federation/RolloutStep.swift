@@ -58,7 +58,7 @@ enum RolloutStep: Equatable {
       {
         self = .wait(
           "Deployment is complete, but did not succeed in region \"\(ended.name)\": run the job again, or accept it here "
-            + "with `\(Deployment.unblockCommand)`")
+            + "with `\(LegacyText.unblockCommand)`")
       } else {
         self = incomplete.first.map { waiting("complete", for: $0) } ?? .succeed
       }

@@ -1,6 +1,8 @@
 public import Codec
+internal import Explain
 public import Model
 internal import Replica
+internal import Scheduler
 internal import State
 internal import Synchronization
 
@@ -14,13 +16,13 @@ public struct DeploymentEndpoints: Subsystem {
   public func failDeployment(_ id: Identifier) async throws(ServerError) -> DeploymentUpdateResponse {
     // Known in the turn that makes the entry; the version that the entry makes of it has another number.
     let revertsTo = Mutex<UInt64?>(nil)
-    let columns: NodeColumns = await core.currentState.columns
+    let waits: WaitReport = .init(await core.dryRun)
     let applied = try await core.propose { state throws(ServerError) in
       guard let deployment = state.deployment(id)?.value else { throw ServerError(.notFound, "deployment not found") }
       try requireActive(deployment, "fail")
       var random = RandomSource()
       let failure = DeploymentWatch.failure(
-        of: deployment, state, "Deployment marked as failed", columns: columns, random: &random.bits)
+        of: deployment, state, "Deployment marked as failed", waits: waits, random: &random.bits)
       revertsTo.withLock { $0 = failure.revertsTo }
       return .deploymentStatusUpdates(failure.update)
     }

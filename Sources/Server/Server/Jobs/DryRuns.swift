@@ -1,5 +1,6 @@
 public import Async
 public import Codec
+public import Explain
 public import Model
 internal import Replica
 public import Scheduler
@@ -19,25 +20,29 @@ public struct DryRuns: Subsystem {
   /// Runs `body` on a copy of the state with all proposals applied, off the core's thread and the cooperative pool.
   /// - Throws: `.invalid` if the task is cancelled. `body` is then not begun, or is told and its result dropped.
   public func run<Value: Sendable>(
-    _ body: @escaping @Sendable (State, Cancellation) throws(ServerError) -> Value
+    _ body: @escaping @Sendable (inout DryRun, Cancellation) throws(ServerError) -> Value
   ) async throws(ServerError) -> Value {
-    try await run(on: core.currentState, body)
-  }
-
-  private func run<Value: Sendable>(
-    on state: State, _ body: @escaping @Sendable (State, Cancellation) throws(ServerError) -> Value
-  ) async throws(ServerError) -> Value {
-    try await pool.runCancellable { cancellation throws(ServerError) in
+    let dryRun: DryRun = await core.dryRun
+    return try await pool.runCancellable { cancellation throws(ServerError) in
       if !cancellation.isCancelled {
-        let value: Value = try body(state, cancellation)
+        var copy: DryRun = dryRun
+        let value: Value = try body(&copy, cancellation)
         if !cancellation.isCancelled { return value }
       }
       throw ServerError(.invalid, "the request was cancelled")
     }
   }
 
+  /// Why jobs wait now, for a view that asks about few of them.
+  public var waits: WaitReport {
+    get async { WaitReport(await core.dryRun) }
+  }
+
   /// What registering the job would do.
-  public func plan(_ request: JobPlanRequest, namespace: String) async throws(ServerError) -> JobPlanResponse {
+  /// - Parameter mayRead: whether the caller may see the jobs of a namespace.
+  public func plan(_ request: JobPlanRequest, namespace: String, mayRead: (String) -> Bool = { _ in false })
+    async throws(ServerError) -> JobPlanResponse
+  {
     var (job, warnings) = try admission.admitted(request.job, namespace: namespace)
     try admission.rehearse(&job)
     let refresh: ImageRefresh =
@@ -45,14 +50,11 @@ public struct DryRuns: Subsystem {
     refresh.pin(in: &job, after: reader.job(job.key))
     // The state keeps a job that is not stopped without this field, and the diff must not see a change there.
     if job.stop == false { job.stop = nil }
-    let (state, queue): (State, JobQueue?) = await core.currentQueue
-    var response: JobPlanResponse = try await run(on: state) { [job, now] state, cancellation throws(ServerError) in
-      try dryRun(job, on: state, queue ?? JobQueue(), now: now, withDiff: request.diff) { cancellation.isCancelled }
+    let namesJobs: Bool = mayRead(job.key.namespace)
+    var response: JobPlanResponse = try await run { [job] dryRun, cancellation throws(ServerError) in
+      try planResponse(for: job, &dryRun, withDiff: request.diff, namesJobs: namesJobs) { cancellation.isCancelled }
     }
-    let waits: [String] = response.createdEvals.filter { $0.status == .blocked && $0.failedTGAllocs.isEmpty }.map {
-      "not all of the job starts at once: \($0.statusDescription)"
-    }
-    response.warnings = ([warnings, response.warnings] + waits + refresh.warnings).filter { !$0.isEmpty }.joined(
+    response.warnings = ([warnings, response.warnings] + refresh.warnings).filter { !$0.isEmpty }.joined(
       separator: "\n")
     for move in refresh.moves { response.diff?.addImage(move.image, from: move.old, to: move.new, inGroup: move.group) }
     if job.isPeriodic, !job.isParameterized, let periodic = job.periodic,
@@ -68,9 +70,9 @@ public struct DryRuns: Subsystem {
   public func previewDrain(of node: Identifier, _ spec: DrainSpec, mayRead: @escaping @Sendable (String) -> Bool)
     async throws(ServerError) -> DrainPreview
   {
-    try await run { [now] state, cancellation throws(ServerError) in
-      guard state.reader.node(node) != nil else { throw ServerError(.notFound, "node not found") }
-      var rehearsal = DrainRehearsal(of: node, spec, on: state, now: now) { cancellation.isCancelled }
+    try await run { dryRun, cancellation throws(ServerError) in
+      guard dryRun.cluster.state.reader.node(node) != nil else { throw ServerError(.notFound, "node not found") }
+      var rehearsal = DrainRehearsal(of: node, spec, in: dryRun) { cancellation.isCancelled }
       do throws(StateError) { return try rehearsal.preview(mayRead: mayRead) } catch { throw ServerError(error) }
     }
   }
@@ -81,10 +83,10 @@ public struct DryRuns: Subsystem {
     of deployment: Deployment, in state: StateReader, withLogs: Bool
   ) async throws(ServerError) -> [DeploymentFailure] {
     guard deployment.isActive else {
-      return DeploymentFailures.report(deployment, state: state, columns: nil, withLogs: withLogs)
+      return DeploymentFailures.report(deployment, state: state, waits: nil, withLogs: withLogs)
     }
-    return try await run { current, _ in
-      DeploymentFailures.report(deployment, state: state, columns: current.columns, withLogs: withLogs)
+    return try await run { dryRun, _ in
+      DeploymentFailures.report(deployment, state: state, waits: WaitReport(dryRun), withLogs: withLogs)
     }
   }
 
@@ -98,7 +100,7 @@ public struct DryRuns: Subsystem {
     let dependents: QueueReport.Dependents = await core.dependents
     return try await report(continuing: first) { report in
       let jobs: [QueuedJob] = report.jobs(
-        dependents: dependents, from: first, skipping: skipping, limit: limit + 1
+        dependents: dependents, skipping: skipping, limit: limit + 1
       ) { sees($0.namespace) && include($0) }
       return (
         Array(jobs.prefix(limit)),
@@ -117,51 +119,34 @@ public struct DryRuns: Subsystem {
   ) async throws(ServerError)
     -> Value
   {
-    let (state, queue): (State, JobQueue?) = await core.currentQueue
-    return try await run(on: state) { [now] state, _ in
-      read(QueueReport(queue ?? JobQueue(state), state, now: now, continuing: mark))
-    }
+    try await run { dryRun, _ in read(QueueReport(WaitReport(dryRun), continuing: mark)) }
   }
 
   /// What keeps a job's groups from being placed: for each that isn't fully placed what holds it back, and the smallest sets
   /// of requirements whose relaxation would place it.
   /// - Parameter showsNodes: whether the caller may read the attributes of nodes.
   public func explainPlacement(of key: JobKey, showsNodes: Bool = false) async throws(ServerError) -> JobWhyResponse {
-    let (state, queue): (State, JobQueue?) = await core.currentQueue
-    let response: JobWhyResponse? = try await run(on: state) { [now] state, cancellation in
-      let isQueued: Bool = state.reader.job(key)?.queued.values.contains { $0 > 0 } == true
-      let place: QueuedJob? =
-        isQueued ? QueueReport(queue ?? JobQueue(state), state, now: now).place(of: key) : nil
-      return PlacementExplanation.explain(
-        key, state: state.reader, columns: state.columns, now: now, showsNodes: showsNodes, place: place
-      ) {
-        cancellation.isCancelled
-      }
+    let response: JobWhyResponse? = try await run { dryRun, cancellation in
+      PlacementExplanation.explain(key, WaitReport(dryRun), showsNodes: showsNodes) { cancellation.isCancelled }
     }
     guard let response else { throw ServerError(.notFound, "job \"\(key.id)\" not found") }
     return response
   }
 }
 
-private func dryRun(
-  _ job: Job, on state: State, _ queue: JobQueue, now: Timestamp, withDiff: Bool, shouldStop: @escaping () -> Bool
+private func planResponse(
+  for job: Job, _ dryRun: inout DryRun, withDiff: Bool, namesJobs: Bool, shouldStop: @escaping () -> Bool
 ) throws(ServerError) -> JobPlanResponse {
-  let current: StoredJob? = state.reader.job(job.key)
-  var random = RandomBits(seed: UInt64(bitPattern: now.nanoseconds))
+  let current: StoredJob? = dryRun.cluster.state.reader.job(job.key)
   var response = JobPlanResponse()
   response.jobModifyIndex = current?.spec.value.jobModifyIndex ?? 0
-  response.index = state.reader.index
+  response.index = dryRun.cluster.state.reader.index
   if !job.launchesChildren {
     do throws(StateError) {
-      var queue: JobQueue = queue
-      let held: [Reservation] = queue.reservations(before: job, in: state, now: now)
-      let result = try Scheduler.plan(
-        job, on: state, now: now, random: &random, reservations: held, shouldStop: shouldStop)
-      if !held.isEmpty, !result.evaluation.failedTGAllocs.isEmpty {
-        response.warnings = "room that is held for jobs in line counts as used; see `serai queue jobs`"
-      }
+      let result: SchedulingResult = try dryRun.plan(job, shouldStop: shouldStop)
       response.annotations = result.annotations
-      if result.evaluation.status == .failed { response.warnings = result.evaluation.statusDescription }
+      response.waitReasons = result.waitCodes
+      response.warnings = result.warnings(in: dryRun.cluster.state.reader, namesJobs: namesJobs).joined(separator: "\n")
       response.failedTGAllocs = result.evaluation.failedTGAllocs
       response.createdEvals = Array(result.plan.evaluations.dropFirst())
     } catch {

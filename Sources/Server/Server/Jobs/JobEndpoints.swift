@@ -1,6 +1,7 @@
 public import Codec
 public import Model
 internal import Replica
+internal import Scheduler
 public import State
 
 /// Requests about jobs.

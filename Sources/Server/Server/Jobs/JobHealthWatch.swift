@@ -1,7 +1,7 @@
 internal import Async
 internal import Codec
+internal import Explain
 internal import Model
-internal import Scheduler
 internal import State
 internal import Synchronization
 
@@ -57,32 +57,45 @@ final class JobHealthWatch: Sendable {
     noted.notify()
   }
 
-  /// The last judgement of a job, if nothing has touched the job since.
+  /// The last judgement of a job, if nothing has touched the job since. Why a job waits changes with other jobs too.
   func current(_ key: JobKey) -> JobHealth? {
     contents.withLock {
-      $0.touched.contains(key) || $0.judging.contains(key) || $0.isAllTouched ? nil : $0.known[key]?.health
+      let isTouched: Bool = $0.touched.contains(key) || $0.judging.contains(key) || $0.isAllTouched
+      guard !isTouched, let health = $0.known[key]?.health else { return nil }
+      return health.waitReason.isZero || health.status == .failed ? health : nil
     }
   }
 
   /// Publishes each change of a job's health, until the task is cancelled.
-  func run(from committed: CommittedState, to events: EventBroker) async {
-    contents.withLock { $0.state = $0.state ?? Shared(committed.reader) }
+  func run(beside core: ServerCore) async {
+    contents.withLock { $0.state = $0.state ?? Shared(core.committed.reader) }
     while await noted.wait(until: { contents.withLock { $0.state != nil } }) {
-      let began: ContinuousClock.Instant = .now
-      await pool.run { self.judge(to: events) }
+      let took: Duration = await judgeTouchedJobs(beside: core)
       // However large and busy the jobs are, this takes a twentieth of a thread at most.
-      guard await sleep(for: max((.now - began) * 19, .milliseconds(100))) else { return }
+      guard await sleep(for: max(took * 19, .milliseconds(100))) else { return }
     }
   }
 
-  private func judge(to events: EventBroker) {
+  /// - Returns: how long the thread was busy.
+  private func judgeTouchedJobs(beside core: ServerCore) async -> Duration {
     let (taken, isAll, touched) = contents.withLock { contents in
       defer { (contents.state, contents.judging, contents.touched) = (nil, contents.touched, []) }
       if contents.isAllTouched { contents.known = [:] }
       defer { contents.isAllTouched = false }
       return (contents.state, contents.isAllTouched, contents.touched)
     }
-    guard let state = taken?.value else { return }
+    guard let taken else { return .zero }
+
+    // Only now, so that it is not older than the state.
+    let waits: WaitReport = .init(await core.dryRun)
+    return await pool.run {
+      ContinuousClock().measure { self.judge(touched, isAll: isAll, in: taken.value, waits, to: core.events) }
+    }
+  }
+
+  private func judge(
+    _ touched: Set<JobKey>, isAll: Bool, in state: StateReader, _ waits: WaitReport, to events: EventBroker
+  ) {
     var keys: [JobKey] = isAll ? state.jobs.map { $0.key } : touched.sorted()
     var (parents, changed): (Set<JobKey>, [JobHealth]) = ([], [])
     var next: Int = 0
@@ -90,7 +103,7 @@ final class JobHealthWatch: Sendable {
       let key: JobKey = keys[next]
       next += 1
       let new: Known? = state.job(key).map { job in
-        Known(health: JobHealth(of: job, in: state), parent: job.spec.value.parentKey)
+        Known(health: JobHealth(of: job, in: state, waits: waits), parent: job.spec.value.parentKey)
       }
       let old: Known? = contents.withLock { contents in
         defer { contents.known[key] = new }

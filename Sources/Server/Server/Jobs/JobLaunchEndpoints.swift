@@ -1,6 +1,7 @@
 internal import Codec
 public import Model
 internal import Replica
+internal import Scheduler
 public import State
 
 /// Requests that launch jobs from periodic and parameterized ones.

@@ -1,6 +1,6 @@
 internal import Codec
+internal import Explain
 internal import Model
-internal import Scheduler
 internal import State
 public import Telemetry
 
@@ -24,7 +24,9 @@ public struct ServerMetrics: Subsystem {
     let expected: Int = status.isLeading ? state.nodes.count { $0.1.value.status != .down } : 0
     readings.gauge("nomad.heartbeat.active", count: expected)
     guard status.isLeading else { return }
-    addJobs(of: state, to: &readings, includingDispatched: options.publishesDispatchedJobs)
+    let waits: WaitReport = .init(await core.dryRun)
+    for (code, count) in waits.jobCounts { readings.gauge("nomad.queue.jobs", count: count, ["reason": code.rawValue]) }
+    addJobs(of: state, waits, to: &readings, includingDispatched: options.publishesDispatchedJobs)
     addNodesAndLocks(of: state, to: &readings)
     // It fails on a server that has just lost the lead.
     guard let servers = try? await operations.health() else { return }
@@ -34,14 +36,16 @@ public struct ServerMetrics: Subsystem {
       "nomad.autopilot.failure_tolerance", count: max(0, voters.count { $0.healthy } - (voters.count / 2 + 1)))
   }
 
-  private func addJobs(of state: StateReader, to readings: inout MetricReadings, includingDispatched: Bool) {
+  private func addJobs(
+    of state: StateReader, _ waits: WaitReport, to readings: inout MetricReadings, includingDispatched: Bool
+  ) {
     var counts: [JobStatus: Int] = [.pending: 0, .running: 0, .dead: 0]
     for (key, job) in state.jobs {
       counts[job.status, default: 0] += 1
       var labels: MetricLabels = ["job": key.id, "namespace": key.namespace]
       labels.addParent(job.spec.value.parentID, ofJob: key.id)
       guard includingDispatched || labels["dispatch_id"] == nil else { continue }
-      addHealth(core.jobHealth.current(key) ?? JobHealth(of: job, in: state), to: &readings, labels)
+      addHealth(core.jobHealth.current(key) ?? JobHealth(of: job, in: state, waits: waits), to: &readings, labels)
       for (group, summary) in state.summary(ofJob: key)?.summary ?? [:] {
         labels["task_group"] = group
         readings.gauge("nomad.job_summary.queued", count: summary.queued, labels)
@@ -66,6 +70,11 @@ public struct ServerMetrics: Subsystem {
       readings.gauge("nomad.job_health.wanted", count: group.wanted, labels)
       readings.gauge("nomad.job_health.running", count: group.running, labels)
       readings.gauge("nomad.job_health.passing", count: group.passing, labels)
+      if group.waitReason.isZero { continue }
+
+      var withReason: MetricLabels = labels
+      withReason["reason"] = group.waitReason.rawValue
+      readings.gauge("nomad.job_health.waiting", 1, withReason)
     }
   }
 

@@ -1,6 +1,6 @@
 internal import Codec
+internal import Explain
 internal import Model
-internal import Replica
 internal import Scheduler
 internal import State
 
@@ -11,14 +11,16 @@ internal import State
 struct DrainRehearsal {
   private let node: Identifier
   private let spec: DrainSpec
-  private let now: Timestamp
   private let shouldStop: () -> Bool
-  private var state: State
-  private var random: RandomBits = RandomBits(seed: 1)
+  private var dryRun: DryRun
+  private var state: State { dryRun.cluster.state }
 
   /// - Parameter shouldStop: once it is true the result is incomplete, and must not be used.
-  init(of node: Identifier, _ spec: DrainSpec, on state: State, now: Timestamp, shouldStop: @escaping () -> Bool) {
-    (self.node, self.spec, self.state, self.now, self.shouldStop) = (node, spec, state, now, shouldStop)
+  init(of node: Identifier, _ spec: DrainSpec, in dryRun: DryRun, shouldStop: @escaping () -> Bool) {
+    self.node = node
+    self.spec = spec
+    self.dryRun = dryRun
+    self.shouldStop = shouldStop
   }
 
   mutating func preview(mayRead: (String) -> Bool) throws(StateError) -> DrainPreview {
@@ -27,7 +29,7 @@ struct DrainRehearsal {
       .map(\.id)
     var update = NodeDrainUpdate()
     (update.node, update.strategy) = (node, DrainStrategy())
-    try apply(.nodeDrainUpdate(update))
+    try dryRun.apply(.nodeDrainUpdate(update))
     _ = try move(others.flatMap(running))
     var stranded: [(allocation: StoredAllocation, reason: String)] = try move(own)
     if spec.deadline != .zero {
@@ -56,10 +58,6 @@ struct DrainRehearsal {
     state.reader.allocations(onNode: node).map(\.value).filter { !$0.isTerminal }
   }
 
-  private mutating func apply(_ entry: LogEntry) throws(StateError) {
-    _ = try state.apply(entry, index: state.reader.index + 1, time: now).get()
-  }
-
   /// Migrates the services among `allocations`.
   /// - Returns: those that found no place, and those that they preempted and that found none.
   private mutating func move(_ allocations: [StoredAllocation]) throws(StateError)
@@ -69,7 +67,7 @@ struct DrainRehearsal {
     if services.isEmpty { return [] }
     var transitions = AllocationTransitions()
     (transitions.allocations, transitions.transition.migrate) = (services.map(\.id), true)
-    try apply(.allocationTransitions(transitions))
+    try dryRun.apply(.allocationTransitions(transitions))
 
     var waiting: [JobKey: [StoredAllocation]] = Dictionary(grouping: services, by: \.jobKey)
     var preempted: Set<Identifier> = []
@@ -78,26 +76,21 @@ struct DrainRehearsal {
     while !shouldStop(), let key = waiting.keys.min(by: { (-priority($0), $0) < (-priority($1), $1) }) {
       let leaving: [StoredAllocation] = waiting.removeValue(forKey: key) ?? []
       guard let job = state.reader.job(key)?.spec.value else { continue }
-      let result: SchedulingResult = Scheduler.schedule(
-        Evaluation(of: job, because: .nodeDrain, random: &random), state: state.reader, columns: state.columns,
-        now: now,
-        random: &random, shouldStop: shouldStop)
+      let result: SchedulingResult = try dryRun.run(job, because: .nodeDrain, shouldStop: shouldStop)
       if shouldStop() { break }
       for id in result.plan.placements.flatMap(\.preempted) {
         guard let victim = state.reader.allocation(id)?.value, preempted.insert(id).inserted else { continue }
         waiting[victim.jobKey, default: []].append(victim)
       }
-      try apply(.planResult(result.plan))
       // By name, because a canary or a preempted allocation is made up for without being anybody's predecessor.
       let placed: Set<Slot> = Set(
         result.plan.placements.compactMap { state.reader.allocation($0.id).map { Slot($0.value) } })
       let replaced: Set<Identifier> = Set(result.plan.placements.map(\.previous))
       for allocation in leaving where !replaced.contains(allocation.id) && !placed.contains(Slot(allocation)) {
-        guard let metric = result.evaluation.failedTGAllocs[allocation.groupName] else { continue }
+        guard let obstacle = result.obstacleToMove(of: allocation.groupName, in: state.reader) else { continue }
         let isVictim: Bool = preempted.contains(allocation.id) && allocation.nodeID != node
         let cause: String = isVictim ? "it would be preempted on node \(allocation.nodeName), and " : ""
-        let failure: PlacementFailure = PlacementFailure(metric, job, group: allocation.groupName)
-        stranded.append((allocation, cause + failure.sentence(calling: "other node")))
+        stranded.append((allocation, cause + obstacle))
       }
     }
     return stranded

@@ -33,7 +33,7 @@ public struct NodeEndpoints: Subsystem {
           payload.meta = known.merging(request.meta) { $1 }
         }
         // What the node could run again, system jobs above all, is looked at now.
-        if request.markEligible { payload.evaluations = systemEvaluations(state) }
+        if request.markEligible { payload.evaluations = systemEvaluations(for: id, state) }
       }
       return .nodeDrainUpdate(payload)
     }
@@ -61,7 +61,7 @@ public struct NodeEndpoints: Subsystem {
       var payload = NodeEligibilityUpdate()
       payload.node = id
       payload.eligibility = eligibility
-      if eligibility == .eligible { payload.evaluations = systemEvaluations(state) }
+      if eligibility == .eligible { payload.evaluations = systemEvaluations(for: id, state) }
       return .nodeEligibilityUpdate(payload)
     }.index
   }
@@ -72,7 +72,7 @@ public struct NodeEndpoints: Subsystem {
     let applied = try await core.propose { state throws(ServerError) in
       var payload = EvaluationUpdate()
       var random = RandomSource()
-      payload.evaluations = nodeEvaluations(id, state, random: &random.bits) + systemEvaluations(state)
+      payload.evaluations = nodeEvaluations(id, state, random: &random.bits) + systemEvaluations(for: .none, state)
       return .evaluationUpdate(payload)
     }
     return (applied.newEvaluations, applied.index)
@@ -115,7 +115,7 @@ extension ServerCore.Applied {
 }
 
 /// One evaluation for every job that wants an instance on each node.
-func systemEvaluations(_ state: StateReader) -> [Evaluation] {
+func systemEvaluations(for node: Identifier, _ state: StateReader) -> [Evaluation] {
   var random = SystemRandomNumberGenerator()
-  return systemEvaluations(state, random: &random)
+  return systemEvaluations(for: node, state, random: &random)
 }

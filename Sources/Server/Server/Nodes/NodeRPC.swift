@@ -126,7 +126,7 @@ struct NodeRPC: Subsystem {
         throw ServerError(.notFound, "node \(request.node.id) is not registered")
       }
       if before == nil || before?.status != .ready || before?.computedClass != request.node.computeClass() {
-        payload.evaluations = systemEvaluations(state)
+        payload.evaluations = systemEvaluations(for: node.id, state)
       }
       return .nodeRegistration(payload)
     }
@@ -150,7 +150,8 @@ struct NodeRPC: Subsystem {
         payload.updates = [change]
         var random = RandomSource()
         payload.evaluations =
-          request.status == .ready ? systemEvaluations(state) : nodeEvaluations(node.id, state, random: &random.bits)
+          request.status == .ready
+          ? systemEvaluations(for: node.id, state) : nodeEvaluations(node.id, state, random: &random.bits)
         return .nodeStatusUpdate(payload)
       }
       index = applied.index

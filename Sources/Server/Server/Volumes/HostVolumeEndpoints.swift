@@ -114,7 +114,7 @@ public struct HostVolumeEndpoints: Subsystem {
       }
       var payload: HostVolumeChange = HostVolumeChange()
       payload.volume = volume
-      payload.evaluations = systemEvaluations(state)
+      payload.evaluations = systemEvaluations(for: .none, state)
       return .hostVolumeChange(payload)
     }
     return try Self.hostVolume(id, volume.namespace, in: reader)

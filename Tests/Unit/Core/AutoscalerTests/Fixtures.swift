@@ -72,8 +72,11 @@ struct Cluster {
     var evaluation = Evaluation()
     (evaluation.id, evaluation.namespace, evaluation.jobID) = (Identifier(using: &random), "default", file.id)
     (evaluation.type, evaluation.priority) = (file.type, 50)
-    let result = Scheduler.schedule(
-      evaluation, state: state.reader, columns: state.columns, now: situation.now, random: &random)
+    var waiting = WaitQueue()
+    let context = waiting.context(
+      for: JobKey(evaluation.namespace, evaluation.jobID),
+      in: ClusterSnapshot(state, now: situation.now, features: .init(usesStandbys: false)))
+    let result = Scheduler.schedule(evaluation, in: context, random: &random)
     try apply(.planResult(result.plan))
   }
 

@@ -1,5 +1,6 @@
 import Codec
 import Model
+import Scheduler
 import State
 import TestJobfiles
 import Testing
@@ -60,8 +61,9 @@ struct ScalingSourceTests {
   }
 
   private func missingNodes(_ cluster: Cluster, count: Int = 1) -> Reading {
-    SchedulerQuery(filter: NodeFilter(nodeClass: "a"), includesPool: false)
-      .reading(in: cluster.state, policy: "pool", count: count, at: cluster.situation.now)
+    let snapshot = ClusterSnapshot(cluster.state, now: cluster.situation.now, features: .init(usesStandbys: false))
+    return SchedulerQuery(filter: NodeFilter(nodeClass: "a"), includesPool: false)
+      .reading(in: DryRun(snapshot, queue: nil), policy: "pool", count: count)
   }
 
   @Test func theSchedulerSaysHowManyNodesAreMissing() throws {

@@ -1,4 +1,5 @@
 import Codec
+import Explain
 import Model
 import Scheduler
 import State
@@ -52,7 +53,9 @@ import Testing
     try cluster.report(ids[1], .complete, cause: cause)
 
     let job: StoredJob = try #require(cluster.reader.job(JobKey("default", "b")))
-    #expect(JobHealth(of: job, in: cluster.reader).status == (cause == .succeeded ? .complete : .failed))
+    #expect(
+      JobHealth(of: job, in: cluster.reader, waits: cluster.waits).status == (cause == .succeeded ? .complete : .failed)
+    )
   }
 
   @Test(arguments: [JobType.batch, .sysbatch], [EndCause.stopped, .succeeded])

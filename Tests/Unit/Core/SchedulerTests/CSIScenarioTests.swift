@@ -1,4 +1,5 @@
 import Codec
+import Explain
 import Model
 import State
 import Testing
@@ -85,7 +86,7 @@ import Testing
 
   private func why(_ job: String, _ cluster: Cluster) -> [String] {
     let response = PlacementExplanation.explain(
-      JobKey("default", job), state: cluster.reader, columns: cluster.state.columns)
+      JobKey("default", job), cluster.waits)
     return response?.groups.first?.relaxations.first?.requirements.map(\.text) ?? []
   }
 
@@ -266,7 +267,7 @@ import Testing
     let new = try #require(cluster.running("b").first).id
     try cluster.setStatus(nodes[0], .down)
     let answer = PlacementExplanation.explain(
-      JobKey("default", "b"), state: cluster.reader, columns: cluster.state.columns)
+      JobKey("default", "b"), cluster.waits)
     #expect(answer?.waiting.first?.contains("serai volume detach data") == true)
     for status in [NodeStatus.down, .ready] {
       try cluster.setStatus(nodes[0], status)

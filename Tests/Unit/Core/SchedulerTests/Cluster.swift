@@ -1,4 +1,5 @@
 import Codec
+import Explain
 import Model
 import Scheduler
 import State
@@ -20,6 +21,16 @@ struct Cluster {
   init(seed: UInt64 = 1) { random = RandomBits(seed: seed) }
 
   var reader: StateReader { state.reader }
+  /// Without reservations, as `work` runs the scheduler.
+  var dryRun: DryRun {
+    DryRun(ClusterSnapshot(state, now: now, features: .init(usesStandbys: false)), queue: WaitQueue())
+  }
+  var waits: WaitReport { WaitReport(dryRun) }
+
+  func plan(_ job: Job, shouldStop: @escaping () -> Bool = { false }) throws(StateError) -> SchedulingResult {
+    var copy = dryRun
+    return try copy.plan(job, shouldStop: shouldStop)
+  }
 
   @discardableResult
   mutating func apply(_ entry: LogEntry) throws(StateError) -> Changes {
@@ -126,12 +137,15 @@ struct Cluster {
   @discardableResult
   mutating func work(on evaluation: Evaluation) throws(StateError) -> SchedulingResult {
     let before = state
-    let result = Scheduler.schedule(
-      evaluation, state: state.reader, columns: state.columns, now: now, random: &random)
+    var waiting = WaitQueue()
+    let context = waiting.context(
+      for: JobKey(evaluation.namespace, evaluation.jobID),
+      in: ClusterSnapshot(state, now: now, features: .init(usesStandbys: false)))
+    let result = Scheduler.schedule(evaluation, in: context, random: &random)
     try apply(.planResult(result.plan))
     last = result
     var check = InvariantCheck(before: before, after: state, result: result)
-    let found = check.run()
+    let found = check.run() + [result.brokenInvariant].compactMap(\.self)
     if collectsViolations {
       violations += found
     } else {

@@ -1,4 +1,5 @@
 import Codec
+import Explain
 import Model
 import Scheduler
 import State
@@ -76,7 +77,7 @@ import Testing
     try cluster.evaluate("a", .nodeUpdate)
     #expect(places().keys.sorted() == ["a.web[1]", "a.web[2]"], "the fourth node has the name but not the data")
     let why = PlacementExplanation.explain(
-      JobKey("default", "a"), state: cluster.reader, columns: cluster.state.columns)
+      JobKey("default", "a"), cluster.waits)
     #expect(JSON.text(try #require(why)).contains("sticky host volume"))
 
     var change = HostVolumeChange()

@@ -175,10 +175,10 @@ import Testing
   }
 
   private static func register(_ job: Job, _ cluster: inout Cluster) throws -> String? {
-    let before = cluster.state
     // The same random bits: what `job plan` shows is what `job run` then does, to the last port.
-    var bits = cluster.random
-    let planned = try Scheduler.plan(job, on: before, now: cluster.now, random: &bits)
+    var dryRun = cluster.dryRun
+    dryRun.random = cluster.random
+    let planned = try dryRun.plan(job)
     let ran = try cluster.run(job)
     if let difference = difference(planned.plan, ran.plan) { return "job plan is not job run: \(difference)" }
     if let placeable = placeable(ran, job, cluster) { return placeable }

@@ -191,7 +191,8 @@ struct InvariantCheck {
   private mutating func failuresWait() {
     let failed = result.evaluation.failedTGAllocs
     let waits = result.blockedEvaluation != nil || result.evaluation.status == .blocked
-    check(failed.isEmpty == !waits, "failed.isEmpty == !waits")
+    // The evaluation of a joining node leaves alone what waits on the others.
+    check(failed.isEmpty == !waits || waits && !result.evaluation.nodeID.isNone, "failed.isEmpty == !waits")
     for (group, metric) in failed {
       check(
         result.evaluation.queuedAllocations[group] == metric.coalescedFailures + 1,

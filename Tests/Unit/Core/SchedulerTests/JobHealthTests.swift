@@ -1,4 +1,5 @@
 import Codec
+import Explain
 import Model
 import Scheduler
 import State
@@ -11,7 +12,8 @@ import Testing
   private let refusal: String = "check \"alive\" of service \"web\" fails: connection refused"
 
   private var health: JobHealth {
-    cluster.reader.job(JobKey("default", "a")).map { JobHealth(of: $0, in: cluster.reader) } ?? JobHealth()
+    cluster.reader.job(JobKey("default", "a")).map { JobHealth(of: $0, in: cluster.reader, waits: cluster.waits) }
+      ?? JobHealth()
   }
 
   /// Status, then passing, running and wanted.
@@ -231,7 +233,8 @@ import Testing
 
   @Test mutating func aSystemJobWantsTheNodesThatSuit() throws {
     try cluster.run(job(.system, count: 1))
-    #expect(brief == "blocked 0/0/0" && health.reason == "no ready and eligible node suits it")
+    #expect(
+      brief == "blocked 0/0/0" && health.reason.hasPrefix("it runs on no node: ") && health.waitReason == .constraints)
     let nodes: [Identifier] = try cluster.addNodes(3)
     try deploy(job(.system, count: 1))
     #expect(brief == "healthy 3/3/3")

@@ -1,4 +1,5 @@
 import Codec
+import Explain
 import Model
 import Scheduler
 import State
@@ -8,7 +9,7 @@ import Testing
 @Suite struct PlacementExplanationTests {
   private func explain(_ id: String, _ cluster: Cluster) throws -> JobWhyGroup {
     let response = PlacementExplanation.explain(
-      JobKey("default", id), state: cluster.reader, columns: cluster.state.columns)
+      JobKey("default", id), cluster.waits)
     return try #require(response?.groups.first)
   }
 
@@ -19,10 +20,10 @@ import Testing
     try cluster.addNodes(2)
     try cluster.run(makeJob("a"))
     let response = PlacementExplanation.explain(
-      JobKey("default", "a"), state: cluster.reader, columns: cluster.state.columns)
+      JobKey("default", "a"), cluster.waits)
     #expect(response?.groups == [])
     #expect(
-      PlacementExplanation.explain(JobKey("default", "b"), state: cluster.reader, columns: cluster.state.columns) == nil
+      PlacementExplanation.explain(JobKey("default", "b"), cluster.waits) == nil
     )
   }
 
@@ -143,7 +144,7 @@ import Testing
     }
     var asked = (cpu: draw(1...4) * 500, memory: draw(1...4) * 512)
     var demanding: Job { job(cpu: asked.cpu, memory: asked.memory, rack: true, datacenter: true) }
-    while try !Scheduler.plan(demanding, on: cluster.state, now: cluster.now, random: &random).plan.placements.isEmpty {
+    while try !cluster.plan(demanding).plan.placements.isEmpty {
       asked.cpu += 500
     }
     try #require(try cluster.run(demanding).plan.placements.isEmpty)
@@ -154,8 +155,7 @@ import Testing
         cpu: relaxed.contains("cpu \(asked.cpu) MHz") ? nil : asked.cpu,
         memory: relaxed.contains("memory \(asked.memory) MB") ? nil : asked.memory,
         rack: !relaxed.contains("${meta.rack} = r1"), datacenter: !relaxed.contains("datacenters dc1"))
-      var other = RandomBits(seed: 3)
-      return !(try Scheduler.plan(changed, on: cluster.state, now: cluster.now, random: &other)).plan.placements.isEmpty
+      return !(try cluster.plan(changed)).plan.placements.isEmpty
     }
     for relaxation in group.relaxations {
       let set = texts(relaxation)

@@ -305,17 +305,16 @@ import Testing
     var cluster = Cluster()
     try cluster.addNodes(3)
     let job = makeJob("a", type: .batch, count: 3)
-    var random = RandomBits(seed: 77)
     let before = cluster.state.reader.index
-    let planned = try Scheduler.plan(job, on: cluster.state, now: cluster.now, random: &random)
+    let planned = try cluster.plan(job)
     #expect(planned.annotations.desiredTGUpdates["web"]?.place == 3)
     #expect(cluster.state.reader.index == before && cluster.reader.job(JobKey("default", "a")) == nil)
     let ran = try cluster.run(job)
     #expect(ran.annotations.desiredTGUpdates == planned.annotations.desiredTGUpdates)
     try cluster.settle("a")
-    let unchanged = try Scheduler.plan(job, on: cluster.state, now: cluster.now, random: &random)
+    let unchanged = try cluster.plan(job)
     #expect(unchanged.changesNothing && unchanged.annotations.desiredTGUpdates["web"]?.ignore == 3)
-    let changed = try Scheduler.plan(job.destructivelyChanged(), on: cluster.state, now: cluster.now, random: &random)
+    let changed = try cluster.plan(job.destructivelyChanged())
     #expect(changed.annotations.desiredTGUpdates["web"]?.destructiveUpdate == 3)
   }
 

@@ -182,9 +182,7 @@ import Testing
     try cluster.addNodes(1)
     try cluster.allowPreemption()
     try cluster.run(makeJob("low", count: 1, cpu: 4_000) { $0.priority = 10 })
-    var random = RandomBits(seed: 1)
-    let planned = try Scheduler.plan(
-      makeJob("high", count: 1, cpu: 4_000) { $0.priority = 90 }, on: cluster.state, now: cluster.now, random: &random)
+    let planned = try cluster.plan(makeJob("high", count: 1, cpu: 4_000) { $0.priority = 90 })
     #expect(planned.annotations.preemptedAllocs.map(\.jobID) == ["low"])
     #expect(cluster.running("low").count == 1)
   }

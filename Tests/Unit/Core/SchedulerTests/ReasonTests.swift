@@ -1,4 +1,5 @@
 import Codec
+import Explain
 import Model
 import Scheduler
 import State
@@ -12,7 +13,7 @@ import Testing
   private func why(showsNodes: Bool = false) throws -> JobWhyResponse {
     try #require(
       PlacementExplanation.explain(
-        JobKey("default", "a"), state: cluster.reader, columns: cluster.state.columns, now: cluster.now,
+        JobKey("default", "a"), cluster.waits,
         showsNodes: showsNodes))
   }
 
@@ -108,7 +109,7 @@ import Testing
     network.dynamicPorts = [makePort("http")]
     try cluster.run(makeJob("a", count: 2) { $0.taskGroups[0].networks = [network] })
     #expect(
-      try reasons() == ["at the scheduler's last attempt, 1 node has no dynamic port free"]
+      try reasons() == ["1 node has no dynamic port free"]
     )
   }
 
@@ -122,12 +123,8 @@ import Testing
     cluster.now = cluster.now + .seconds(30)
     let delay: String = "a.web[0] waits out its reschedule delay until 2023-11-14T23:13:20Z"
     #expect(try reasons() == ["\(delay) (59m30s from now): \(crash)"])
-    #expect(
-      PlacementHold.reasons(group: "web", of: JobKey("default", "a"), state: cluster.reader, now: nil) == [
-        "\(delay): \(crash)"
-      ])
     cluster.now = cluster.now + .hours(1)
-    #expect(try reasons() == ["1 node would take one now; the job's evaluation is pending"])
+    #expect(try reasons() == ["it is about to be placed"])
   }
 
   @Test(arguments: [(0, "allows no attempt"), (1, "used up its 1 reschedule attempt in 1d")])
@@ -260,7 +257,7 @@ import Testing
     let restart = Self.event(.restartSignaled, "healthcheck: check \"up\" unhealthy", ["check_output": "a\nb\r\n\n"])
     try report([restart, Self.exit(130)], healthy: false)
     let deployment: Deployment = try #require(cluster.deployment("a"))
-    #expect(DeploymentFailures.find(in: deployment, state: cluster.reader, columns: nil).last?.output == "a\nb")
+    #expect(DeploymentFailures.find(in: deployment, state: cluster.reader, waits: nil).last?.output == "a\nb")
   }
 
   @Test(arguments: [false, true])
@@ -276,7 +273,7 @@ import Testing
     var deployment: Deployment = try #require(cluster.deployment("a"))
     var change = DeploymentStatusChange(deployment.id, .failed, "")
     change.failures = DeploymentFailures.atFailure(
-      of: deployment, state: cluster.reader, columns: cluster.state.columns)
+      of: deployment, state: cluster.reader, waits: cluster.waits)
     #expect(change.failures.count == 2 && change.failures.last?.reason == crash, "the same failure is told once")
     #expect(change.failures.first?.reason.hasPrefix("12 allocations could not be placed: ") == true)
     run.allocationID = try #require(change.failures.last).allocationID
@@ -288,7 +285,7 @@ import Testing
     for entry in [entry, .runRecording(recording), .reaping(reaping)] { try cluster.apply(entry) }
     deployment = try #require(cluster.deployment("a"))
     let shown: [[DeploymentFailure]] = [true, false].map {
-      DeploymentFailures.report(deployment, state: cluster.reader, columns: nil, withLogs: $0)
+      DeploymentFailures.report(deployment, state: cluster.reader, waits: nil, withLogs: $0)
     }
     #expect(shown.map { $0.last?.reason } == [crash, crash] && shown[1].last?.output == "")
     let end: String =

@@ -1,4 +1,5 @@
 import Codec
+import Explain
 import Model
 import State
 import Testing
@@ -79,7 +80,7 @@ import Testing
     try cluster.add(node)
     #expect(try cluster.run(coreJob("a", 8)).plan.placements.isEmpty)
     let why = PlacementExplanation.explain(
-      JobKey("default", "a"), state: cluster.reader, columns: cluster.state.columns)
+      JobKey("default", "a"), cluster.waits)
     let requirement = try #require(why?.groups.first?.relaxations.first?.requirements.first)
     #expect(requirement.text == "cores 8" && requirement.available == 7)
   }

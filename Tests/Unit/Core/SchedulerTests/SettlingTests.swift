@@ -1,4 +1,5 @@
 import Codec
+import Explain
 import Model
 import Scheduler
 import State
@@ -22,7 +23,8 @@ import Testing
     try cluster.evaluate("a", .jobScaling)
     for allocation in cluster.allocations("a") { try cluster.report(allocation.id, .complete) }
 
-    let health = JobHealth(of: try #require(cluster.reader.job(JobKey("default", "a"))), in: cluster.reader)
+    let health = JobHealth(
+      of: try #require(cluster.reader.job(JobKey("default", "a"))), in: cluster.reader, waits: cluster.waits)
     #expect(health.status == (wasDone ? .complete : .failed))
   }
 
@@ -53,7 +55,8 @@ import Testing
     try cluster.run(job.destructivelyChanged())
     try cluster.settle("a")
 
-    let health = JobHealth(of: try #require(cluster.reader.job(JobKey("default", "a"))), in: cluster.reader)
+    let health = JobHealth(
+      of: try #require(cluster.reader.job(JobKey("default", "a"))), in: cluster.reader, waits: cluster.waits)
     #expect(health.reason.contains("until it is made eligible") == (eligibility == .ineligible))
   }
 

@@ -1,4 +1,5 @@
 import Codec
+import Explain
 import Model
 import Scheduler
 import State
@@ -46,7 +47,7 @@ import Testing
 
   private func why(_ id: String, _ cluster: Cluster) -> [String] {
     let response = PlacementExplanation.explain(
-      JobKey("default", id), state: cluster.reader, columns: cluster.state.columns)
+      JobKey("default", id), cluster.waits)
     return response?.groups.first?.relaxations.first?.requirements.map { "\($0.text) | \($0.available)" } ?? []
   }
 

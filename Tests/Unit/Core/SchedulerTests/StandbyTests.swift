@@ -36,8 +36,11 @@ import Testing
     var evaluation = Evaluation()
     (evaluation.id, evaluation.namespace, evaluation.jobID) = (Identifier(using: &cluster.random), "default", "web")
     let (state, now) = (cluster.state, cluster.now)
-    let result = Scheduler.schedule(
-      evaluation, state: state.reader, columns: state.columns, now: now, random: &cluster.random, usesStandbys: true)
+    var waiting = WaitQueue()
+    let context = waiting.context(
+      for: JobKey(evaluation.namespace, evaluation.jobID),
+      in: ClusterSnapshot(state, now: now, features: .init(usesStandbys: true)))
+    let result = Scheduler.schedule(evaluation, in: context, random: &cluster.random)
     try cluster.apply(.planResult(result.plan))
     return result
   }

@@ -1,4 +1,5 @@
 import Codec
+import Explain
 import Model
 import Scheduler
 import State
@@ -20,9 +21,8 @@ import Testing
     var cluster = Cluster()
     try cluster.addNodes(20)
     let job = makeJob("a", count: type == .system ? 1 : 20) { $0.type = type }
-    var random = RandomBits(seed: 1)
-    let whole = try Scheduler.plan(job, on: cluster.state, now: cluster.now, random: &random)
-    let stopped = try Scheduler.plan(job, on: cluster.state, now: cluster.now, random: &random, shouldStop: afterFive())
+    let whole = try cluster.plan(job)
+    let stopped = try cluster.plan(job, shouldStop: afterFive())
     #expect(whole.plan.placements.count == 20)
     #expect((1...5).contains(stopped.plan.placements.count))
   }
@@ -33,7 +33,7 @@ import Testing
     try cluster.run(makeJob("a", cpu: 1_000_000))
     func groups(_ shouldStop: () -> Bool) -> Int? {
       PlacementExplanation.explain(
-        JobKey("default", "a"), state: cluster.reader, columns: cluster.state.columns, shouldStop: shouldStop
+        JobKey("default", "a"), cluster.waits, shouldStop: shouldStop
       )?.groups.count
     }
     #expect(groups { false } == 1)

@@ -67,6 +67,7 @@ enum Reference: String, CaseIterable {
         case .agent: "the agent asked"
         case .server: "a server; writes by the leader"
         case .leader: "the leader"
+        case .scheduler: "the leader; with `stale` a server"
         case .anyServer: "any server"
         case .allocation, .queriedAllocation: "the allocation's client"
         case .node: "the agent that `node_id` or `server_id` names"

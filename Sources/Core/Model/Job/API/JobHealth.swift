@@ -20,6 +20,8 @@ public struct JobHealth: Record {
     public var passing: Int = 0
     /// One sentence; empty when all is well.
     public var reason: String = ""
+    /// Why allocations are missing; empty if none is.
+    public var waitReason: WaitCode = ""
 
     /// Every field at its default: zero, empty or absent.
     public init() {}
@@ -31,6 +33,7 @@ public struct JobHealth: Record {
       v.field(3, "Running", &running)
       v.field(4, "Passing", &passing)
       v.field(5, "Reason", &reason)
+      v.field(6, "WaitReason", &waitReason)
     }
   }
 
@@ -50,6 +53,8 @@ public struct JobHealth: Record {
   public var reason: String = ""
   /// The allocation that `reason` is about, if any.
   public var allocID: Identifier = .none
+  /// That of the group that `reason` is about, or else of the first that waits.
+  public var waitReason: WaitCode = ""
   /// In the order of the job.
   public var groups: [Group] = []
 
@@ -67,5 +72,6 @@ public struct JobHealth: Record {
     v.field(7, "Reason", &reason)
     v.field(8, "AllocID", &allocID)
     v.field(9, "Groups", &groups, .emptyCollection)
+    v.field(10, "WaitReason", &waitReason)
   }
 }

@@ -63,6 +63,8 @@ public struct JobPlanResponse: Record {
   @Indirect public var annotations: PlanAnnotations?
   /// Groups that could not be placed whole, with the counts that say why.
   public var failedTGAllocs: [String: AllocMetric] = [:]
+  /// Why allocations would be missing, by group.
+  public var waitReasons: [String: WaitCode] = [:]
   /// Index to give to `-check-index`, so that what was planned is what is registered.
   public var jobModifyIndex: UInt64 = 0
   /// Evaluations that would be created, such as for a later replacement.
@@ -89,6 +91,7 @@ public struct JobPlanResponse: Record {
     v.field(6, "NextPeriodicLaunch", &nextPeriodicLaunch)
     v.field(7, "Warnings", &warnings)
     v.field(8, "Index", &index)
+    v.field(150, "WaitReasons", &waitReasons, .omitEmpty)
   }
 }
 

@@ -44,6 +44,10 @@ public struct JobWhyGroup: Record {
   public var relaxations: [JobWhyRelaxation] = []
   /// The answer in sentences without a full stop, the most important first. There is at least one.
   public var reasons: [String] = []
+  /// The code of the first of them.
+  public var waitReason: WaitCode = ""
+  /// The figures of an attempt to place it now; nil if it waits for something other than a node or its quota.
+  @Indirect public var metrics: AllocMetric?
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -56,6 +60,8 @@ public struct JobWhyGroup: Record {
     v.field(4, "Nodes", &nodes)
     v.field(5, "Relaxations", &relaxations, .emptyCollection)
     v.field(6, "Reasons", &reasons, .emptyCollection)
+    v.field(7, "WaitReason", &waitReason)
+    v.field(8, "Metrics", &_metrics)
   }
 }
 

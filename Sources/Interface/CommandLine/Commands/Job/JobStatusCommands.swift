@@ -79,7 +79,7 @@ private func showJob(_ prefix: String, _ invocation: Invocation) throws -> Int32
   try printDependencies(of: job, invocation)
   let evaluations: [Evaluation] = try client.get(path + "/evaluations", namespace: identity.namespace)
   if invocation.has("evals") { printEvaluations(evaluations, invocation) }
-  printPlacementFailures(evaluations, terminal)
+  printPlacementFailures(evaluations, terminal) { try? client.get(path + "/why", namespace: identity.namespace) }
   let deployment: Deployment? = try client.optional(path + "/deployment", namespace: identity.namespace)
   let query = invocation.has("all-allocs") ? ["all": "true"] : [:]
   let allocations: [AllocationListStub] = try client.get(path + "/allocations", query, namespace: identity.namespace)
@@ -170,12 +170,15 @@ private func printEvaluations(_ evaluations: [Evaluation], _ invocation: Invocat
   invocation.terminal.print(Table.columns(["ID", "Priority", "Triggered By", "Status", "Placement Failures"], rows))
 }
 
-private func printPlacementFailures(_ evaluations: [Evaluation], _ terminal: Terminal) {
+private func printPlacementFailures(_ evaluations: [Evaluation], _ terminal: Terminal, why: () -> JobWhyResponse?) {
   guard let blocked = evaluations.filter({ $0.status == .blocked }).max(by: { $0.createIndex < $1.createIndex }) else {
     return
   }
   let before = evaluations.first { $0.id == blocked.previousEval }
-  let failures = blocked.failedTGAllocs.isEmpty ? before?.failedTGAllocs ?? [:] : blocked.failedTGAllocs
+  var failures = blocked.failedTGAllocs.isEmpty ? before?.failedTGAllocs ?? [:] : blocked.failedTGAllocs
+
+  // An evaluation tells how it was. Servers of earlier releases send nothing newer.
+  for group in why()?.groups ?? [] where !group.waitReason.isZero { failures[group.name] = group.metrics }
   guard !failures.isEmpty else { return }
   terminal.print("\n" + terminal.bold("Placement Failure"))
   for (group, metric) in failures.sorted(by: { $0.key < $1.key }) {
@@ -238,7 +241,7 @@ func allocationTable(_ allocations: [AllocationListStub], _ invocation: Invocati
   }
   let places = verbose ? ["Eval ID", "Node ID", "Node Name"] : ["Node ID"]
   let marks: [Printed] = sorted.filter {
-    $0.clientStatus == .running && $0.clientDescription.contains("ephemeral_disk")
+    $0.clientStatus == .running && LegacyText.reportsExcessDisk($0.clientDescription)
   }
   .map { "\nAllocation \(invocation.shown($0.id)) exceeds its ephemeral_disk" }
   return Table.columns(

@@ -19,7 +19,8 @@ let jobWhy = Command(
   for group in response.groups {
     terminal.print(
       terminal.bold("Task Group \"\(group.name)\"")
-        + ": \(group.placed) of \(group.desired) placed, \(counted(group.nodes, "node"))")
+        + ": \(group.placed) of \(group.desired) placed, \(counted(group.nodes, "node"))"
+        + (group.waitReason.isZero ? "" : " (\(group.waitReason.rawValue))"))
     for text in group.reasons { terminal.print("  * " + text) }
     // A server of an older release sends no sentences.
     guard invocation.has("verbose") || group.reasons.isEmpty else { continue }

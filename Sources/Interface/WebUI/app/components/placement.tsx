@@ -10,7 +10,7 @@ import { prose } from "./health";
 
 interface Why {
   Reasons?: List<string>;
-  Groups: List<{ Name: string; Desired: number; Placed: number; Reasons?: List<string> }>;
+  Groups: List<{ Name: string; Desired: number; Placed: number; Metrics?: PlacementMetric | null; Reasons?: List<string> }>;
   Waiting?: List<string>;
 }
 
@@ -21,9 +21,9 @@ export function whyUnplaced(job: JobName, said: string): Content {
   const sentences = (all: List<string> | undefined): Content[] => (all ?? []).map((each) => each.replace(/ \(\w+ from now\)/, "")).filter((each) => !said.includes(each)).map((each) => [prose(each), " "]);
   return why && [
     <div>{sentences(why.Reasons)}</div>,
-    (why.Groups ?? []).map(({ Name, Placed, Desired, Reasons }) => {
-      // The count leaves out what was placed and has failed, so it is told only where room is what lacks.
-      if (said.includes("cannot be placed")) return <div>Group <strong>{Name}</strong> has {Placed} of {Desired} placed. {sentences(Reasons)}</div>;
+    (why.Groups ?? []).map(({ Name, Placed, Desired, Metrics, Reasons }) => {
+      // The count leaves out what was placed and has failed, so it is told only where capacity is what lacks.
+      if (Metrics) return <div>Group <strong>{Name}</strong> has {Placed} of {Desired} placed. {sentences(Reasons)}</div>;
       return sentences(Reasons).length > 0 && <div>Group <strong>{Name}</strong>: {sentences(Reasons)}</div>;
     }),
     <div>{sentences(why.Waiting)}</div>,

@@ -1,4 +1,5 @@
 import Codec
+import Explain
 import Model
 import Scheduler
 import State
@@ -24,8 +25,8 @@ func after(_ kind: String, _ name: String, _ status: String = "successful", time
 }
 
 extension PlayedCluster {
-  /// Nodes of one class with four slots and two GPUs each, and a namespace `other`.
-  static func batch(nodes: Int = 1, seed: UInt64 = 7) -> PlayedCluster {
+  /// Nodes of one class with four slots each, GPUs, and a namespace `other`.
+  static func batch(nodes: Int = 1, gpus: Int = 2, seed: UInt64 = 7) -> PlayedCluster {
     var cluster = PlayedCluster(seed: seed)
     cluster.hasFaults = false
     for number in 0..<nodes {
@@ -36,8 +37,8 @@ extension PlayedCluster {
       node.nodeResources?.memory.memoryMB = 8_192
       var device = NodeDeviceResource()
       (device.vendor, device.type, device.name) = ("v", "gpu", "m")
-      device.instances = [NodeDevice(), NodeDevice()]
-      for index in 0..<2 {
+      device.instances = Array(repeating: NodeDevice(), count: gpus)
+      for index in 0..<gpus {
         (device.instances[index].id, device.instances[index].healthy) = ("\(number)-\(index)", true)
       }
       node.nodeResources?.devices = [device]
@@ -89,10 +90,15 @@ extension PlayedCluster {
   }
   var started: [String] { placed.map(\.jobKey.id) }
 
-  func health(_ id: String) -> JobHealth { stored(id).map { JobHealth(of: $0, in: reader) } ?? JobHealth() }
+  var dryRun: DryRun { DryRun(ClusterSnapshot(state, now: now, features: features), queue: duties.queue) }
+  var waits: WaitReport { WaitReport(dryRun) }
+
+  func health(_ id: String) -> JobHealth {
+    stored(id).map { JobHealth(of: $0, in: reader, waits: waits) } ?? JobHealth()
+  }
 
   var line: [QueuedJob] {
-    QueueReport(duties.queue, state, now: now).jobs(dependents: duties.dependencies.waiting, limit: 100) {
+    QueueReport(waits).jobs(dependents: duties.dependencies.waiting, limit: 100) {
       _ in true
     }
   }

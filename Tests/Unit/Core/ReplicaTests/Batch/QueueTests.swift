@@ -1,4 +1,5 @@
 import Codec
+import Explain
 import Model
 import Scheduler
 import State
@@ -21,7 +22,7 @@ import Testing
     for number in 0..<10 { try cluster.submit(work("late\(number)", seconds: 7)) }
     cluster.run(for: .seconds(50))
     #expect(
-      cluster.line.prefix(3).map(\.heldNodes) == [1, 0, 0] && cluster.line[2].reason.contains("held for a job before"))
+      cluster.line.prefix(3).map(\.heldNodes) == [1, 0, 0] && cluster.line[2].waitReason == .reserved)
     cluster.changeLeader()
     cluster.run(for: .seconds(50))
     #expect(cluster.started.dropFirst(4).first == "wide")
@@ -56,18 +57,18 @@ import Testing
     cluster.run(for: .seconds(30))
     let (whole, dependents) = (cluster.line, cluster.duties.dependencies.waiting)
     #expect(whole.count == 90 && whole[0].heldNodes == 1 && whole[89].position == 0)
-    let report = QueueReport(cluster.duties.queue, cluster.state, now: cluster.now)
+    let waits = cluster.waits
+    let report = QueueReport(waits)
     for (offset, row) in whole.enumerated() {
       let (key, expected) = (JobKey(row.namespace, row.jobID), Array(whole[offset...].prefix(3)))
       var visited = 0
-      let page = report.jobs(
-        dependents: dependents, from: QueueBookmark(report.bookmark(at: key).description), limit: 3
+      let page = QueueReport(waits, continuing: QueueBookmark(report.bookmark(at: key).description)).jobs(
+        dependents: dependents, limit: 3
       ) { _ in
         visited += 1
         return true
       }
       #expect(page == expected && visited <= 4)
-      #expect(report.place(of: key) == (row.position > 0 ? row : nil))
       #expect(report.jobs(dependents: dependents, skipping: offset, limit: 3) { _ in true } == expected)
     }
   }
@@ -75,11 +76,11 @@ import Testing
   @Test func aPageKeepsTheJobThatHasComeToHoldRoom() throws {
     var cluster = PlayedCluster.batch()
     try cluster.submit(work("running", seconds: 600), work("a", slots: 4), work("b", slots: 4), work("c", slots: 4))
-    let mark = QueueReport(cluster.duties.queue, cluster.state, now: cluster.now).bookmark(at: JobKey("default", "b"))
+    let mark = QueueReport(cluster.waits).bookmark(at: JobKey("default", "b"))
     for name in ["a", "b"] { cluster.stop(name) }
     try cluster.submit(work("d"))
-    let report = QueueReport(cluster.duties.queue, cluster.state, now: cluster.now, continuing: mark)
-    let page = report.jobs(from: mark, limit: 9) { _ in true }
+    let report = QueueReport(cluster.waits, continuing: mark)
+    let page = report.jobs(limit: 9) { _ in true }
     #expect(page.map(\.jobID) == ["c", "d"] && page.map(\.heldNodes) == [1, 0] && page.map(\.position) == [1, 2])
   }
 
@@ -91,12 +92,12 @@ import Testing
     }
     let order = cluster.line.map(\.jobID)
     try #require(order == ["a1", "a2", "b1", "b2"])
-    let first = QueueReport(cluster.duties.queue, cluster.state, now: cluster.now)
+    let first = QueueReport(cluster.waits)
     let mark = QueueBookmark(first.bookmark(at: JobKey("default", "a2")) { _ in true }.description)
     for name in leaving { cluster.stop(name) }
     cluster.run(for: .minutes(10))
-    let report = QueueReport(cluster.duties.queue, cluster.state, now: cluster.now, continuing: mark)
-    #expect(report.jobs(from: mark, limit: 9) { _ in true }.map(\.jobID) == order.filter { !leaving.contains($0) })
+    let report = QueueReport(cluster.waits, continuing: mark)
+    #expect(report.jobs(limit: 9) { _ in true }.map(\.jobID) == order.filter { !leaving.contains($0) })
   }
 
   @Test func whatCanBePreemptedUsesHeldRoom() throws {
@@ -123,7 +124,7 @@ import Testing
 
   @Test(arguments: [true, false]) func aReservationEndsWhenItsJobIsStoppedOrCanNoLongerFit(isStopped: Bool) throws {
     var cluster = PlayedCluster.batch()
-    try cluster.submit(work("first"), work("wide", slots: 4), work("later"), Jobfile(id: "new"))
+    try cluster.submit(work("first"), work("wide", slots: 4), work("later"), Jobfile(id: "new", job: "priority = 49"))
     #expect(cluster.started == ["first"])
     if isStopped { cluster.stop("wide") } else { try cluster.submit(Jobfile(id: "service", job: "priority = 60")) }
     #expect(cluster.started.suffix(2).sorted() == ["later", "new"])
@@ -158,7 +159,7 @@ import Testing
   @Test func gpusCountAsUse() throws {
     var cluster = PlayedCluster.batch()
     try cluster.submit(work("cpu", slots: 3), work("gpu", job: "namespace = \"other\"", resources: gpus(2)))
-    let tenants = QueueReport(cluster.duties.queue, cluster.state, now: cluster.now).tenants { _ in true }
+    let tenants = QueueReport(cluster.waits).tenants { _ in true }
     #expect(
       tenants.map { "\($0.name) \($0.resource) \(Int($0.usage * 100))" } == ["default cpu 42", "other devices 57"])
   }

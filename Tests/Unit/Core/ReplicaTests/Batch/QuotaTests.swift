@@ -9,7 +9,7 @@ import Testing
 
 extension PlayedCluster {
   /// Puts both namespaces under one quota.
-  fileprivate mutating func limit(_ amounts: String) throws {
+  mutating func limit(_ amounts: String) throws {
     var (change, upsert) = (QuotaChange(), NamespaceUpsert())
     change.quota = try JSON.decode(
       QuotaSpec.self, from: #"{"Name": "q", "Limits": [{"Region": "global", "RegionLimit": {\#(amounts)}}]}"#)

@@ -64,16 +64,18 @@ extension PlayedCluster {
     guard let client = clients[id] else { return }
     var payload = NodeRegistration()
     payload.node = client.registration
-    payload.evaluations = systemEvaluations()
+    payload.evaluations = systemEvaluations(for: id)
     propose(.nodeRegistration(payload))
     _ = duties.heartbeats.beat(id, nodes: reader.nodes.count, now: now)
   }
 
-  mutating func systemEvaluations() -> [Evaluation] {
+  mutating func systemEvaluations(for node: Identifier = .none) -> [Evaluation] {
     reader.jobs.compactMap { _, job in
       let spec = job.spec.value
       guard !job.isStopped, spec.type == .system || spec.type == .sysbatch, !spec.launchesChildren else { return nil }
-      return Evaluation(of: spec, because: .nodeUpdate, random: &random)
+      var evaluation = Evaluation(of: spec, because: .nodeUpdate, random: &random)
+      evaluation.nodeID = node
+      return evaluation
     }
   }
 

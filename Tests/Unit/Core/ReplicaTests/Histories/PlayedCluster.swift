@@ -20,6 +20,7 @@ struct PlayedCluster {
   /// What happened, for whoever looks for the reason.
   let story = Story()
   var keepsStory = false
+  let features = ClusterFeatures(usesStandbys: false)
   /// While faults are on, tasks fail by chance.
   var hasFaults = true
   private var events: [Event] = []
@@ -75,7 +76,7 @@ struct PlayedCluster {
   /// What the leader does of its own accord until there is nothing more to do now.
   mutating func work() {
     var steps = 0
-    while let action = duties.next(state, now: now, stopwatch: { 0 }) {
+    while let action = duties.next(state, now: now, features: features, stopwatch: { 0 }) {
       steps += 1
       if steps > 3_000 {
         violations.append("the leader does not come to an end: \(action)")
@@ -86,6 +87,7 @@ struct PlayedCluster {
         if keepsStory { describe(entry) }
         if apply(entry) == nil { violations.append("the state refuses what the leader proposes: \(entry)") }
       case .notice(let notice): note(notice.message)
+      case .brokenInvariant(let problem): violations.append(problem)
       case .proceed: break
       }
     }
@@ -94,6 +96,7 @@ struct PlayedCluster {
   /// Another server takes over: all that duties know is what the state says.
   mutating func changeLeader() {
     note("another leader")
+    if !duties.queue.hasSameEntries(as: WaitQueue(state)) { violations.append("a rebuilt queue has other entries") }
     duties = Duties(configuration: configuration, random: RandomBits(seed: random.next()))
     duties.begin(state, now: now)
     work()

@@ -79,8 +79,7 @@ import Testing
       #expect(cluster.running(holder.id).count == 1)
     }
     let file = Jobfile(id: "urgent", job: "priority = \(row.priority)", group: row.blocks, resources: row.resources)
-    var random = RandomBits(seed: 3)
-    let planned = try Scheduler.plan(try file.parsed(), on: cluster.state, now: cluster.now, random: &random)
+    let planned = try cluster.plan(try file.parsed())
     try cluster.run(file)
     let gone = row.holders.map(\.id).filter { id in cluster.allocations(id).contains { $0.desiredStatus == .evict } }
     #expect(gone == row.victims)

@@ -1,7 +1,7 @@
 internal import Codec
+internal import Explain
 internal import HTTP
 internal import Model
-internal import Scheduler
 
 /// Asks the servers about a job as if a dry run had written all that comes before it.
 extension Migration {

@@ -1,0 +1,332 @@
+import Codec
+import Model
+import Scheduler
+import State
+
+/// Counts a group's allocations and finds what is most wrong with it. As a value, each copy would retain every table of the state.
+final class GroupStatus {
+  private(set) var counts: JobHealth.Group = .init()
+  private(set) var condition: HealthCondition?
+  /// Allocations that are to run and have not ended.
+  private(set) var placed: Int = 0
+  /// Those that run and are not known to be out of service.
+  private(set) var serving: Int = 0
+
+  /// Whether changed templates are being rolled out, or a replacement is being prepared.
+  private(set) var isChanging: Bool = false
+  private let job: StoredJob
+  /// Of the job's current version.
+  private let deployment: Deployment?
+  private let state: StateReader
+  private let report: WaitReport
+  /// Asked for only where something is missing, because it runs the scheduler.
+  private lazy var waits: [WaitReason] = {
+    let reasons: [WaitReason] = report.waits(of: job.key)[counts.name]
+    // A job that has ended is not evaluated again, although it would run anew once its allocations are collected.
+    let isCollected: Bool = job.status == .dead && isBatch && state.activity[job.key]?.evaluations ?? 0 == 0
+    let current: [WaitReason] = isCollected ? [] : reasons.filter { $0.code != .evaluation || job.status != .dead }
+    counts.waitReason = current.first?.code ?? ""
+    return current
+  }()
+  private var version: UInt64? { job.spec.value.version }
+  private var isBatch: Bool { job.spec.value.type == .batch || job.spec.value.type == .sysbatch }
+
+  /// - Parameter withStandbys: the group's allocations of any version.
+  init(
+    _ group: TaskGroup, of job: StoredJob, _ withStandbys: [Shared<StoredAllocation>], deployment: Deployment?,
+    _ state: StateReader, _ report: WaitReport
+  ) {
+    self.report = report
+    self.job = job
+    self.deployment = deployment
+    self.state = state
+    counts.name = group.name
+    if job.isStopped {
+      counts.running = withStandbys.count { $0.value.clientStatus == .running }
+      return
+    }
+    guard group.count != 0 else { return }
+
+    let all: [Shared<StoredAllocation>] = withStandbys.filter { !$0.value.isStandby }
+    let isOnEveryNode: Bool = job.spec.value.runsOnEveryNode
+    let present: [Shared<StoredAllocation>] = isOnEveryNode ? lastOnEachNode(all) : all
+    let live: [Shared<StoredAllocation>] = present.filter { !$0.value.isTerminal }
+    // Canaries of a service run beside its count, those of a system job in the place of the old ones.
+    let regular = isOnEveryNode ? live : live.filter { !isCanary($0.value) }
+
+    let outdated: Int = regular.count { $0.value.job.value.version != version }
+    let queued: Int = job.queued[group.name] ?? 0
+    let done: Int = isBatch ? BatchProgress(of: job.spec.value, all).succeeded : 0
+    let total: Int = isOnEveryNode ? present.count + max(queued - outdated, 0) + withheldNodes : group.count ?? 1
+    counts.wanted = max(total - done, 0)
+    placed = regular.count
+
+    count(regular)
+    if job.isHeldByDependency(group),
+      let reason = waits.first(where: { [.dependency, .dependencyFailed].contains($0.code) })
+    {
+      explainDependency(reason)
+    } else if placed < counts.wanted {
+      explainMissing(counts.wanted - placed, among: present, queued: queued)
+    } else if isOnEveryNode, total == 0 {
+      explainNoNode()
+    }
+
+    judgeCanaries(all)
+    if !isBatch { judgeRollout(outdated: outdated, queued: queued) }
+    if job.spec.value.type == .system, outdated > 0, deployment?.isActive != true { judgeIneligibleNodes(regular) }
+    judgeStandbys(withStandbys)
+    if all.contains(where: { $0.value.condition.templates != nil }) {
+      judge(TemplateTurns(group, of: job.spec.value, withStandbys.map(\.value), state))
+    }
+
+    counts.reason = condition?.text() ?? ""
+    if let deployment, deployment.status == .paused, !counts.reason.isEmpty,
+      let pause = deployment.operatorStep(for: counts.name, state), counts.reason != pause
+    {
+      counts.reason += "; " + pause
+    }
+  }
+
+  private func note(_ found: HealthCondition) { if (condition?.severity).isBelow(found.severity) { condition = found } }
+
+  /// For each place on a node the newest allocation, if the job still wants that place. A node that is lost or closed is no lack,
+  /// unless it took unfinished batch work with it.
+  private func lastOnEachNode(_ all: [Shared<StoredAllocation>]) -> [Shared<StoredAllocation>] {
+    struct Place: Hashable {
+      let node: Identifier
+      let index: UInt32
+    }
+    var seen: Set<Place> = []
+    return all.sorted { ($0.value.createIndex, $0.value.id) > ($1.value.createIndex, $1.value.id) }.filter { shared in
+      let allocation: StoredAllocation = shared.value
+      guard seen.insert(Place(node: allocation.nodeID, index: allocation.nameIndex)).inserted else { return false }
+      if allocation.clientStatus == .lost || allocation.isServerTerminal {
+        return isBatch && allocation.job.value.version == version
+      }
+      guard allocation.isClientTerminal else { return true }
+      guard allocation.job.value.version == version else { return false }
+      let node: Node? = state.node(allocation.nodeID)?.value
+      return isBatch || node?.status == .ready && node?.schedulingEligibility == .eligible
+    }
+  }
+
+  private func isCanary(_ allocation: StoredAllocation) -> Bool {
+    allocation.deploymentStatus?.canary == true
+      && state.deployment(allocation.deploymentID)?.value.taskGroups[counts.name]?.promoted == false
+  }
+
+  private func count(_ allocations: [Shared<StoredAllocation>]) {
+    var unready: [HealthCondition] = []
+    for allocation in allocations {
+      let health = AllocationHealth(allocation.value, state)
+      if health.isRunning { counts.running += 1 }
+      if health.isRunning, health.problem?.severity != .fault { serving += 1 }
+      guard var found = HealthCondition(health, of: allocation) else {
+        if health.isRunning { counts.passing += 1 }
+        if let check = health.unready {
+          unready.append(HealthCondition(.impaired, check.sentence, of: allocation.value.id))
+        }
+        continue
+      }
+      if found.severity == .paused {
+        counts.wanted = max(counts.wanted - 1, 0)
+        placed = placed - 1
+      }
+      if case .unreachable = health.problem { found = explainUnreachable(found) }
+
+      // Checks may fail while a new version comes up: its deployment says for how long.
+      if health.isOfCheck, found.severity > .rollout, deployment?.isActive == true,
+        allocation.value.deploymentID == deployment?.id, allocation.value.deploymentStatus?.healthy == nil
+      {
+        found.severity = .rollout
+      }
+      if health.isOfCheck, allocation.value.hasTemplateTurn { found.severity = min(found.severity, .rollout) }
+      note(found)
+    }
+
+    guard counts.passing >= counts.wanted else { return }
+    // What is wrong with a surplus allocation, such as a disconnected one that was replaced, takes nothing away.
+    if condition?.severity != .paused { condition = nil }
+    // Some may stand by, but not all.
+    if let first = unready.first, unready.count == counts.passing {
+      let isNew: Bool = deployment?.isActive == true
+      note(
+        HealthCondition(isNew ? .rollout : .impaired, "no allocation is ready: \(first.text())", of: first.allocation))
+    }
+  }
+
+  // MARK: Allocations that are missing
+
+  /// The nodes that a system job's deployment keeps it from.
+  private var withheldNodes: Int {
+    guard let deployment, deployment.status != .successful else { return 0 }
+
+    let advances: Bool = deployment.status == .running && deployment.taskGroups[counts.name]?.awaitsPromotion != true
+    return advances ? 0 : waits.count { $0.code == .deployment }
+  }
+
+  private func sentence(for reasons: [WaitReason]) -> String? {
+    WaitWords(job: job, state: state).sentences(for: reasons, of: counts.name).first
+  }
+
+  private func explainDependency(_ reason: WaitReason) {
+    // An earlier version may run meanwhile, or the groups before this one.
+    let text: String = (placed > 0 ? "version \(version ?? 0): " : "") + (sentence(for: [reason]) ?? "")
+    guard reason.code == .dependency else { return note(HealthCondition(placed > 0 ? .impaired : .fault, text)) }
+
+    let isIdle: Bool = state.activity[job.key]?.liveAllocations ?? 0 == 0
+    note(HealthCondition(isIdle ? .unplaced : .waiting, text))
+    isChanging = placed > 0
+  }
+
+  /// Says why an unreachable allocation is not replaced, where its `disconnect` block is the cause.
+  private func explainUnreachable(_ found: HealthCondition) -> HealthCondition {
+    // Only the first of equal conditions is shown.
+    guard (condition?.severity).isBelow(found.severity),
+      let text = sentence(for: waits.filter { $0.code == .disconnected })
+    else {
+      return found
+    }
+    return HealthCondition(found.severity, text, of: found.allocation)
+  }
+
+  private func explainMissing(_ missing: Int, among all: [Shared<StoredAllocation>], queued: Int) {
+    // What was replaced, or stopped, is history.
+    let ended: StoredAllocation? = all.lazy.map(\.value).filter { [self] allocation in
+      // A drain's deadline ends batch work for good.
+      let isGivenUp: Bool =
+        allocation.clientStatus == .lost || allocation.desiredTransition.migrateDisablePlacement == true
+      return allocation.isClientTerminal && allocation.nextAllocation.isNone && !isCanary(allocation)
+        && (isGivenUp || !allocation.isServerTerminal) && !(isBatch && allocation.hasSucceeded)
+        && (allocation.job.value.version == version || deployment?.status == .failed)
+    }.max { ($0.modifyIndex, $0.id) < ($1.modifyIndex, $1.id) }
+    let hasFailed: Bool = ended.map { $0.clientStatus != .lost } ?? false
+
+    if waits.first?.isOfPlacement == true, job.status != .dead {
+      let cause: String = ended.map { Self.end(of: $0) + "; " } ?? ""
+      let text: String =
+        cause + "\(counted(queued > 0 ? min(missing, queued) : missing, "allocation")) cannot be placed" + obstacle
+      note(HealthCondition(hasFailed ? .fault : .unplaced, text, of: ended?.id ?? .none))
+      return
+    }
+
+    let hold: String? = sentence(for: waits.filter { $0.code != .evaluation && !$0.isOfPlacement })
+    if let ended, ended.endCause == .timedOut {
+      note(HealthCondition(.fault, LegacyText.outOfTime, of: ended.id))
+    } else if let ended, hasFailed || job.status == .dead {
+      note(HealthCondition(.fault, hold ?? Self.end(of: ended), of: ended.id))
+    } else if job.status == .dead, isBatch, let stopped = BatchProgress(of: job.spec.value, all).unfinished.last {
+      note(HealthCondition(.fault, hold ?? "its work was cut short: \(stopped.desiredDescription)", of: stopped.id))
+    } else if job.status == .dead, isBatch {
+      // Its allocations were collected.
+      counts.wanted = 0
+      counts.waitReason = ""
+    } else if let hold {
+      note(HealthCondition(deployment?.isActive == true ? .rollout : .unplaced, hold))
+    } else {
+      note(HealthCondition(.waiting, "\(counted(missing, "allocation")) to be placed"))
+    }
+  }
+
+  private static func end(of allocation: StoredAllocation) -> String {
+    TaskFailure(of: allocation)?.sentence ?? "its tasks have ended"
+  }
+
+  private func explainNoNode() {
+    let evaluations = state.evaluations(ofJob: job.key)
+    if evaluations.contains(where: { $0.value.status == .pending && $0.value.triggeredBy == .jobRegister }) {
+      note(HealthCondition(.waiting, "the scheduler has not looked at it yet"))
+    } else if !isBatch || !evaluations.isEmpty {
+      let text: String = "it runs on no node" + obstacle
+      note(HealthCondition(.unplaced, text))
+    }
+  }
+
+  /// Why the group waits, beginning with a colon; empty if it does not any more.
+  private var obstacle: String { sentence(for: waits).map { ": " + $0 } ?? "" }
+
+  // MARK: The deployment
+
+  private func judgeCanaries(_ all: [Shared<StoredAllocation>]) {
+    let canaries: [Shared<StoredAllocation>] = all.filter { isCanary($0.value) }
+
+    // Those of a system job are counted like any other allocation.
+    for canary in canaries where !canary.value.isTerminal && !job.spec.value.runsOnEveryNode {
+      guard let found = HealthCondition(AllocationHealth(canary.value, state), of: canary), found.severity > .unreported
+      else { continue }
+      note(
+        HealthCondition(
+          found.severity == .waiting ? .waiting : .rollout, "a canary: \(found.text())", of: found.allocation))
+    }
+
+    for canary in canaries.map(\.value) where deployment?.isActive == true && canary.deploymentID == deployment?.id {
+      guard canary.clientStatus == .failed, canary.nextAllocation.isNone else { continue }
+      note(HealthCondition(.rollout, "a canary: \(Self.end(of: canary))", of: canary.id))
+    }
+  }
+
+  /// A system job's rollout passes ineligible nodes over, and can succeed without them.
+  private func judgeIneligibleNodes(_ allocations: [Shared<StoredAllocation>]) {
+    for old in allocations.lazy.map(\.value) where old.job.value.version != version {
+      guard state.node(old.nodeID)?.value.schedulingEligibility == .ineligible else { continue }
+      note(
+        HealthCondition(
+          .impaired, "node \"\(old.nodeName)\" runs an earlier version until it is made eligible", of: old.id))
+    }
+  }
+
+  private func judgeStandbys(_ all: [Shared<StoredAllocation>]) {
+    for standby in all.lazy.map(\.value) where standby.isStandby {
+      guard let previous = state.allocation(standby.previousAllocation)?.value, !previous.isTerminal else { continue }
+      let isRetried: Bool =
+        previous.desiredTransition.migrate == true
+        || standby.deploymentID.isNone && standby.job.value.version == version && previous.job.value.version != version
+      if !standby.isTerminal {
+        isChanging = true
+        let step: String = standby.clientDescription.isEmpty ? "" : ": \(standby.clientDescription)"
+        note(HealthCondition(.rollout, "a replacement on node \"\(standby.nodeName)\"\(step)", of: standby.id))
+      } else if standby.clientStatus == .failed, isRetried {
+        note(
+          HealthCondition(.impaired, "a replacement could not be prepared: \(Self.end(of: standby))", of: standby.id))
+      } else if isRetried, job.queued[counts.name] ?? 0 > 0 {
+        let text: String = "a replacement cannot be placed" + obstacle
+        note(HealthCondition(.impaired, text, of: previous.id))
+      }
+    }
+  }
+
+  /// A rollout of templates is the cause of what else is wrong, so it has the last word.
+  private func judge(_ turns: TemplateTurns) {
+    guard let (text, haltedBy) = turns.progress else { return }
+    isChanging = true
+    let severity: Severity = haltedBy == nil ? .rollout : .impaired
+    let graver: HealthCondition? = haltedBy == nil && (condition?.severity ?? severity) > severity ? condition : nil
+    condition = HealthCondition(
+      max(condition?.severity ?? severity, severity), (graver.map { $0.text() + "; " } ?? "") + text,
+      of: haltedBy ?? graver?.allocation ?? .none)
+  }
+
+  private func judgeRollout(outdated: Int, queued: Int) {
+    let isActive: Bool = deployment?.isActive == true
+    if queued > 0, placed >= counts.wanted, isActive || outdated > 0 {
+      let text: String = "version \(version ?? 0) cannot be placed" + obstacle
+      note(HealthCondition(isActive ? .rollout : .impaired, text))
+    }
+
+    guard let deployment, let group = deployment.taskGroups[counts.name] else { return }
+    if deployment.status == .failed, outdated > 0 {
+      let cause: String = deployment.failures.first.map { ": \($0.reason)" } ?? ""
+      note(
+        HealthCondition(
+          .impaired,
+          "an earlier version still runs, because the deployment of version \(deployment.jobVersion) failed\(cause)"))
+    } else if deployment.status == .pending || deployment.status == .blocked {
+      note(HealthCondition(.rollout, "the deployment waits for other regions"))
+    } else if let pause = deployment.operatorStep(for: counts.name, state) {
+      // What a canary itself waits for says more.
+      let isWaitingForOperator: Bool = deployment.status == .paused || group.healthyAllocs >= group.desiredCanaries
+      note(HealthCondition(isWaitingForOperator ? .rollout : .waiting, pause))
+    }
+  }
+}

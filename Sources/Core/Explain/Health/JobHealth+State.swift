@@ -1,0 +1,115 @@
+import Codec
+public import Model
+import Scheduler
+public import State
+
+/// The one judgement of a job. It costs as much as the job has allocations, and a dry run if some are missing.
+extension JobHealth {
+  /// How a job of `state` is doing.
+  /// - Parameter waits: of that state, or of a later one.
+  public init(of stored: StoredJob, in state: StateReader, waits: WaitReport) {
+    self.init()
+    namespace = stored.key.namespace
+    jobID = stored.key.id
+    let job: Job = stored.spec.value
+    if job.launchesChildren {
+      status = stored.isStopped ? .stopped : .active
+      if !stored.isStopped, !job.isParameterized { judgeLaunches(of: stored.key, state, waits) }
+      return
+    }
+
+    // Those of a job that was purged are not this one's.
+    let allocations = state.allocations(ofJob: stored.key).filter { $0.value.job.value.createIndex == job.createIndex }
+    let byGroup: [String: [Shared<StoredAllocation>]] = Dictionary(grouping: allocations) { $0.value.groupName }
+    let deployment: Deployment? = state.latestDeployment(ofJob: stored.key).map(\.value).flatMap {
+      $0.jobVersion == job.version && $0.jobCreateIndex == job.createIndex ? $0 : nil
+    }
+    let statuses: [GroupStatus] = job.taskGroups.map {
+      GroupStatus($0, of: stored, byGroup[$0.name] ?? [], deployment: deployment, state, waits)
+    }
+
+    groups = statuses.map(\.counts)
+    for group in groups {
+      wanted &+= group.wanted
+      running += group.running
+      passing += group.passing
+    }
+    if stored.isStopped {
+      status = .stopped
+      return
+    }
+
+    let worst: GroupStatus? = statuses.filter { $0.condition != nil }.max {
+      ($0.condition?.severity).isBelow($1.condition?.severity)
+    }
+    if let worst, let condition = worst.condition {
+      reason = (groups.count > 1 ? "group \"\(worst.counts.name)\": " : "") + worst.counts.reason
+      allocID = condition.allocation
+    }
+    let codes: [WaitCode] = [worst?.counts.waitReason ?? ""] + groups.map(\.waitReason)
+    waitReason = codes.first { !$0.isZero } ?? ""
+
+    let severity: Severity? = worst?.condition?.severity
+    if deployment?.isActive != true, job.taskGroups.allSatisfy({ $0.count == 0 }) {
+      status = .scaledToZero
+    } else if job.type == .batch || job.type == .sysbatch {
+      status = statusOfBatch(severity, statuses, hasEnded: stored.status == .dead)
+
+      // A group without instances lacks nothing, but may have been scaled away from its work.
+      let hasEmptyGroup: Bool = job.taskGroups.contains { $0.count == 0 }
+      if status == .complete, hasEmptyGroup, case .impossible(let clause) = Outcome.ofRun(stored, .successful, state) {
+        status = .failed
+        reason = "it " + clause
+      }
+    } else {
+      status = statusOfService(
+        severity, statuses, isDeploying: deployment?.isActive == true || statuses.contains(where: \.isChanging))
+    }
+  }
+
+  private func statusOfService(_ severity: Severity?, _ statuses: [GroupStatus], isDeploying: Bool) -> Status {
+    switch severity {
+    case .fault: statuses.contains { $0.serving > 0 } ? .degraded : .failing
+    case .unplaced: statuses.contains { $0.placed > 0 } ? .degraded : .blocked
+    case .impaired: .degraded
+    case .paused where wanted == 0: .active
+    case _ where isDeploying: .deploying
+    case .waiting, .rollout: .starting
+    case .unreported: .running
+    case .paused, nil: .healthy
+    }
+  }
+
+  private func statusOfBatch(_ severity: Severity?, _ statuses: [GroupStatus], hasEnded: Bool) -> Status {
+    switch severity {
+    case .fault where hasEnded, .unplaced where hasEnded: .failed
+    case .fault: passing > 0 ? .degraded : .failing
+    case .impaired: .degraded
+    // Work that is queued behind the job's own is in order.
+    case .unplaced where !statuses.contains { $0.placed > 0 }: .blocked
+    case _ where hasEnded: .complete
+    case .paused where wanted == 0: .active
+    default: running > 0 ? .running : .starting
+    }
+  }
+
+  /// A periodic job does as its last launch does, or the one before while that has no outcome.
+  private mutating func judgeLaunches(of key: JobKey, _ state: StateReader, _ waits: WaitReport) {
+    // Not by their ids, which end in the time of a clock that may have been wrong.
+    let launches: [StoredJob] = (state.jobsByParent[key] ?? OrderedTable())
+      .compactMap { state.job(JobKey(key.namespace, $0.key.text)) }
+      .sorted { ($0.spec.value.createIndex ?? 0) < ($1.spec.value.createIndex ?? 0) }
+
+    for launch in launches.suffix(2).reversed() {
+      if launch.spec.value.launchesChildren { return }
+      let health = JobHealth(of: launch, in: state, waits: waits)
+      if health.status == .running || health.status == .starting { continue }
+      guard [.failed, .failing, .degraded, .blocked].contains(health.status) else { return }
+      status = health.status == .failed ? .failing : health.status
+      reason = "launch \"\(launch.key.id)\": " + health.reason.replacing(launch.key.id + ".", with: "")
+      allocID = health.allocID
+      waitReason = health.waitReason
+      return
+    }
+  }
+}

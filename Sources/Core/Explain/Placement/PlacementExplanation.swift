@@ -1,0 +1,174 @@
+import Codec
+public import Model
+import Scheduler
+public import State
+
+/// The answer of `job why`: the wait reasons of each group, with figures from the nodes where those are the cause.
+public struct PlacementExplanation {
+  private let stored: StoredJob
+  private let job: Job
+  private let state: StateReader
+  private let columns: NodeColumns
+  private let allocations: [StoredAllocation]
+  private let waits: Waits
+  private let words: WaitWords
+  private let showsNodes: Bool
+
+  /// What keeps a job's groups from being placed; nil if there is no such job. Groups that are fully placed are left out.
+  /// - Parameters:
+  ///   - showsNodes: whether sentences may quote the attributes of nodes.
+  ///   - shouldStop: asked before each node. Once it is true the result is incomplete, and must not be used.
+  public static func explain(
+    _ key: JobKey, _ report: WaitReport, showsNodes: Bool = false, shouldStop: () -> Bool = { false }
+  ) -> JobWhyResponse? {
+    let state: StateReader = report.cluster.state.reader
+    guard let stored = state.job(key) else { return nil }
+
+    var response: JobWhyResponse = .init()
+    response.jobID = key.id
+    response.namespace = key.namespace
+    response.index = state.index
+    if let reason = whyNothingRuns(stored) {
+      response.reasons = [reason]
+      return response
+    }
+
+    let explanation: PlacementExplanation = .init(stored, report, showsNodes: showsNodes)
+    response.groups = explanation.job.taskGroups.compactMap { shouldStop() ? nil : explanation.explain($0, shouldStop) }
+    if response.groups.isEmpty { response.reasons = explanation.whyOldVersionRuns }
+    if !response.groups.isEmpty, let position = QueueReport(report).position(of: stored) {
+      response.reasons.append(position)
+    }
+    response.waiting = explanation.allocations.filter { !$0.isTerminal }.flatMap { lostWriters(before: $0, state) }
+    return response
+  }
+
+  /// The first sentence about a group; nil if it is fully placed.
+  static func firstReason(of name: String, in key: JobKey, _ report: WaitReport) -> String? {
+    guard let job = report.cluster.state.reader.job(key), let group = job.spec.value.group(named: name) else {
+      return nil
+    }
+    return PlacementExplanation(job, report, showsNodes: false).explain(group) { false }?.reasons.first
+  }
+
+  private init(_ stored: StoredJob, _ report: WaitReport, showsNodes: Bool) {
+    self.stored = stored
+    self.showsNodes = showsNodes
+    job = stored.spec.value
+    state = report.cluster.state.reader
+    columns = report.cluster.state.columns
+    allocations = state.allocations(ofJob: stored.key).map(\.value).filter { !$0.isStandby }
+    waits = report.waits(of: stored.key)
+    words = WaitWords(job: stored, state: state, now: report.cluster.now)
+  }
+
+  private static func whyNothingRuns(_ stored: StoredJob) -> String? {
+    let job: Job = stored.spec.value
+    if stored.isStopped { return "the job is stopped; `serai job start \(job.id)` starts it" }
+    if job.isParameterized { return "the job is parameterized: only what `serai job dispatch` launches is placed" }
+    return job.launchesChildren ? "the job is periodic: only the jobs that it launches are placed" : nil
+  }
+
+  /// Every group has its count, but not of the job's version.
+  private var whyOldVersionRuns: [String] {
+    guard allocations.contains(where: { !$0.isTerminal && $0.job.value.version != job.version }) else { return [] }
+
+    if let group = job.taskGroups.first(where: { !waits[$0.name].isEmpty }) {
+      return words.sentences(for: waits[group.name], of: group.name).map { "version \(job.version ?? 0): \($0)" }
+    }
+    guard let deployment = state.currentDeployment(ofJob: stored.key) else { return [] }
+    if deployment.status == .failed {
+      return ["the deployment of version \(deployment.jobVersion) failed, so an earlier version keeps running"]
+    }
+    return deployment.operatorStep(for: nil, state).map { [$0] } ?? []
+  }
+
+  /// The writers that were lost after this allocation had been placed to succeed them.
+  private static func lostWriters(before allocation: StoredAllocation, _ state: StateReader) -> [String] {
+    allocation.csiClaims.compactMap { claim in
+      guard state.csiClaims[claim.key]?.value.isHeld == false, let other = state.csiClaim(inTheWayOf: claim),
+        state.isLostWriter(other)
+      else { return nil }
+      return "\(allocation.name) cannot start: \(state.describe(inTheWay: other))"
+    }
+  }
+
+  /// Nil for a group that is fully placed.
+  private func explain(_ spec: TaskGroup, _ shouldStop: () -> Bool) -> JobWhyGroup? {
+    let reasons: [WaitReason] = waits[spec.name]
+    guard let first = reasons.first else { return nil }
+
+    let live: [StoredAllocation] = allocations.filter { $0.groupName == spec.name && hasItsPlace($0) }
+    let queued: Int = stored.queued[spec.name] ?? 0
+    let canaries: Int = canariesInProof(of: spec.name)
+    let outdated: [StoredAllocation] = queued > 0 && canaries == 0 ? live.filter(isOutdated) : []
+    let ended: [StoredAllocation] = reasons.compactMap(\.endedAllocation)
+
+    var group: JobWhyGroup = .init()
+    group.name = spec.name
+    group.desired = (spec.count ?? 1) + canaries
+    if job.runsOnEveryNode {
+      // What runs and waits to be replaced has its place, and the new version has none.
+      let withheld: Int = reasons.count { $0.code == .deployment }
+      group.desired = live.count + ended.count + withheld + max(queued - outdated.count, 0)
+    }
+
+    let reachable: Int = live.count { $0.isTerminal || !isUnreachable($0) }
+    group.placed = queued > 0 ? max(min(reachable, group.desired - queued), 0) : reachable
+    let runsNowhere: Bool = job.runsOnEveryNode && group.desired == 0 && spec.count != 0
+    guard group.placed < group.desired || runsNowhere else { return nil }
+
+    // A sysbatch group may want several allocations on a node.
+    let occupants: [StoredAllocation] = job.runsOnEveryNode && spec.count ?? 1 == 1 ? live + ended : []
+    let taken: Set<Identifier> = Set(occupants.map(\.nodeID)).subtracting(outdated.map(\.nodeID))
+    let obstacles: NodeObstacles = .init(
+      job, spec, state, columns, live: live, outdated: outdated, all: allocations, isWaiting: queued > 0)
+    guard let survey = NodeSurvey(job, obstacles, columns, skipping: taken, shouldStop: shouldStop) else { return nil }
+
+    group.nodes = survey.nodeCount
+    group.relaxations = survey.relaxations
+    group.waitReason = first.code
+    group.metrics = metrics(of: reasons)
+
+    // A job for every node misses nothing on the nodes that it was never meant for.
+    let farthest: NodeSurvey.Distance = job.runsOnEveryNode && !runsNowhere ? .full : .infeasible
+    group.reasons = words.sentences(
+      for: reasons, of: spec.name, nodes: survey.sentences(upTo: farthest, showsNodes: showsNodes))
+    if !outdated.isEmpty {
+      group.reasons.append("an earlier version goes on with \(counted(outdated.count, "allocation"))")
+    }
+    return group
+  }
+
+  private func metrics(of reasons: [WaitReason]) -> AllocMetric? {
+    guard reasons.contains(where: \.isOfPlacement) else { return nil }
+
+    var metric: AllocMetric = reasons.compactMap(\.shortage).first?.metric ?? AllocMetric()
+    metric.quotaExhausted = reasons.compactMap(\.quotaShortage).flatMap(\.excess).map(\.metricText)
+    return metric
+  }
+
+  private func isUnreachable(_ allocation: StoredAllocation) -> Bool {
+    [.disconnected, .down].contains(allocation.contact(in: state))
+  }
+
+  /// It runs or is to, or is batch work of this version that is done.
+  private func hasItsPlace(_ allocation: StoredAllocation) -> Bool {
+    guard allocation.isTerminal else { return true }
+    return allocation.endCause?.concludesBatchWork == true && allocation.nextAllocation.isNone
+      && (job.type == .batch || job.type == .sysbatch) && allocation.job.value.version == job.version
+  }
+
+  /// How many canaries the group is to have beside its count.
+  private func canariesInProof(of name: String) -> Int {
+    guard job.type == .service, let deployment = state.currentDeployment(ofJob: stored.key), deployment.isActive,
+      let group = deployment.taskGroups[name], !group.promoted
+    else { return 0 }
+    return group.desiredCanaries
+  }
+
+  private func isOutdated(_ allocation: StoredAllocation) -> Bool {
+    !allocation.isTerminal && allocation.job.value.version != job.version
+      && UpdateEffect.needsReplacement(group: allocation.groupName, old: allocation.job.value, new: job)
+  }
+}

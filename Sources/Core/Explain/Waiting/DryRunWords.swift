@@ -1,0 +1,34 @@
+import Codec
+public import Model
+public import Scheduler
+public import State
+
+/// The wait reasons of a dry run, for `job plan` and the preview of a drain.
+extension SchedulingResult {
+  /// By group.
+  public var waitCodes: [String: WaitCode] { waits.byGroup.compactMapValues { $0.first?.code } }
+
+  /// What keeps groups waiting, as far as the figures of failed placements do not tell it.
+  /// - Parameter namesJobs: whether the reader may know the other jobs of the namespace.
+  public func warnings(in state: StateReader, namesJobs: Bool) -> [String] {
+    guard let job = state.job(JobKey(plan.namespace, plan.jobID)) else { return [] }
+    let words: WaitWords = .init(job: job, state: state, namesJobs: namesJobs)
+    let toldByFigures: Set<WaitCode> = [.resources, .volume, .constraints, .quota]
+
+    return waits.byGroup.sorted { $0.key < $1.key }.flatMap { group, reasons in
+      let hasFigures: Bool = evaluation.failedTGAllocs[group] != nil
+      let untold: [WaitReason] = reasons.filter { !hasFigures || !toldByFigures.contains($0.code) }
+      return words.sentences(for: untold, of: group).map { "not all of group \"\(group)\" starts at once: \($0)" }
+    }
+  }
+
+  /// Why a group has found no node to move to; nil if it has.
+  public func obstacleToMove(of group: String, in state: StateReader) -> String? {
+    guard let job = state.job(JobKey(plan.namespace, plan.jobID)), evaluation.failedTGAllocs[group] != nil else {
+      return nil
+    }
+
+    let words: WaitWords = .init(job: job, state: state, nodeNoun: "other node")
+    return waits[group].first(where: \.isOfPlacement).map { words.sentence(for: $0, of: group) }
+  }
+}

@@ -1,0 +1,71 @@
+import Codec
+public import Model
+public import Scheduler
+import State
+import Synchronization
+
+/// Why jobs wait at one moment. Every view asks here, and this asks the scheduler, so they cannot disagree with it or with each
+/// other. Answers are kept, because a backlog asks the same question many times.
+public final class WaitReport: Sendable {
+  private struct Contents {
+    var dryRun: DryRun
+    var answers: [JobKey: Waits] = [:]
+  }
+
+  let cluster: ClusterSnapshot
+  private let contents: Mutex<Contents>
+
+  /// It costs nothing until it is asked.
+  public init(_ dryRun: DryRun) {
+    cluster = dryRun.cluster
+    contents = .init(Contents(dryRun: dryRun))
+  }
+
+  /// The number of queued jobs for each reason.
+  public var jobCounts: [WaitCode: Int] {
+    cluster.state.reader.jobs.reduce(into: [:]) { counts, entry in
+      guard !cluster.state.reader.blockedEvaluations(ofJob: entry.key).isEmpty else { return }
+      if let first = firstReason(of: entry.value) { counts[first.reason.code, default: 0] += 1 }
+    }
+  }
+
+  /// The reason that stands for a whole job. A group that is queued goes before a later stage that waits for it.
+  func firstReason(of job: StoredJob) -> (group: String, reason: WaitReason)? {
+    let waits: Waits = waits(of: job.key)
+    let groups: [String] = Self.queuedGroups(of: job) + job.spec.value.taskGroups.map(\.name)
+    return groups.lazy.compactMap { group in waits[group].first.map { (group, $0) } }.first
+  }
+
+  func waits(of key: JobKey) -> Waits {
+    guard let job = cluster.state.reader.job(key) else { return Waits() }
+
+    // Jobs of one equivalence class wait for the same thing, as far as they have no history of their own.
+    guard isFresh(job),
+      let head = contents.withLock({ $0.dryRun.headOfClass(of: key) }).flatMap(cluster.state.reader.job),
+      isFresh(head), head.spec.value.taskGroups.map(\.name) == job.spec.value.taskGroups.map(\.name)
+    else { return answer(for: job) }
+    return answer(for: head)
+  }
+
+  func listing(continuing mark: QueueBookmark?) -> QueueListing {
+    contents.withLock { QueueListing(&$0.dryRun, continuing: mark) }
+  }
+
+  private func answer(for job: StoredJob) -> Waits {
+    contents.withLock { contents in
+      let waits: Waits = contents.answers[job.key] ?? contents.dryRun.waits(of: job)
+      contents.answers[job.key] = waits
+      return waits
+    }
+  }
+
+  /// Whether all of the job is queued, and nothing of it has run.
+  private func isFresh(_ job: StoredJob) -> Bool {
+    cluster.state.reader.activity[job.key]?.allocations == 0
+      && Self.queuedGroups(of: job).count == job.spec.value.taskGroups.count
+  }
+
+  private static func queuedGroups(of job: StoredJob) -> [String] {
+    job.spec.value.taskGroups.map(\.name).filter { job.queued[$0] ?? 0 > 0 }
+  }
+}

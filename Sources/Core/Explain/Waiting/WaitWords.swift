@@ -1,0 +1,227 @@
+import Codec
+import Model
+import Scheduler
+import State
+
+/// Turns a job's wait reasons into sentences, in lower case and without a full stop.
+struct WaitWords {
+  private static let mostDependencies: Int = 4
+
+  let job: StoredJob
+  let state: StateReader
+  /// Nil leaves out how long a delay still lasts, so that the sentences stay the same while it does.
+  var now: Timestamp?
+  /// Whether the reader may know the other jobs of the namespace. Those of other namespaces are never named.
+  var namesJobs: Bool = true
+  /// What a node is called, such as "other node".
+  var nodeNoun: String = "node"
+
+  private var version: UInt64 { job.spec.value.version ?? 0 }
+
+  /// One sentence for each kind of reason.
+  /// - Parameter nodes: what the nodes lack for the current version, in more detail than the scheduler's figures give.
+  func sentences(for reasons: [WaitReason], of group: String, nodes: [String] = []) -> [String] {
+    var codes: [WaitCode] = []
+    for reason in reasons where !codes.contains(reason.code) { codes.append(reason.code) }
+
+    var found: [String] = []
+    for code in codes {
+      let alike: [WaitReason] = reasons.filter { $0.code == code }
+      guard let first = alike.min(by: { $0.time < $1.time }) else { continue }
+
+      let isSurveyed: Bool = code != .reserved && first.shortage.map { isOwn($0, group) } == true && !nodes.isEmpty
+      let new: [String] = isSurveyed ? nodes : [sentence(for: first, of: group, times: alike.count)]
+      found += new.filter { !found.contains($0) }
+
+      if code == .delay, alike.count > 1, let last = alike.map(\.time).max() {
+        found.append(
+          "\(counted(alike.count - 1, "other allocation")) must wait too, until \(moment(last)) at the latest")
+      }
+    }
+    return found
+  }
+
+  /// - Parameter times: how many allocations or nodes have a reason of this kind.
+  func sentence(for reason: WaitReason, of group: String, times: Int = 1) -> String {
+    switch reason {
+    case .schedulerPaused:
+      "the scheduler is paused; `serai operator scheduler set-config -pause-eval-broker=false` resumes it"
+    case .dependencyFailed(let cause): "\(cause); `serai job eval \(job.key.id)` tries again"
+    case .dependency(let links): dependency(links)
+    case .region(let deployment) where deployment.isActive:
+      "version \(version) waits for this region's turn in the rollout"
+    case .region: "the rollout of version \(version) ended before this region's turn"
+    case .concurrencyLimit(let parent, let limit):
+      "waits for another job of \"\(parent.id)\" to end (max_running = \(limit))"
+
+    case .quota(let shortage):
+      "it waits for its quota \"\(shortage.quota)\": " + shortage.excess.map(\.metricText).joined(separator: "; ")
+    case .reservedQuota(let holder, let shortage):
+      "it waits for its quota \"\(shortage.quota)\": the free \(listed(shortage.excess.map(\.resource))) "
+        + "\(shortage.excess.count == 1 ? "is" : "are") reserved for \(name(of: holder))"
+    case .reserved(let reservation, let node, _): reserved(reservation, on: node)
+    case .resources(let shortage), .volume(let shortage), .constraints(let shortage): lack(shortage, of: group)
+
+    case .delay(let allocation, let due): delay(of: allocation.value, until: due)
+    case .notRescheduled(let allocation, let limit): notRescheduled(allocation.value, limit, times: times)
+    case .disconnected(let allocation, let due): disconnected(allocation.value, until: due, times: times)
+
+    case .gang(.stopping): "waits for all members of the gang to stop"
+    case .gang(.delayed): "the gang waits out its reschedule delay"
+    case .gang(.ended): "a member of the gang has failed, and the others only start again with it"
+
+    case .deployment(.failed): "nothing more is placed because \(failedDeployment)"
+    case .deployment:
+      state.currentDeployment(ofJob: job.key)?.operatorStep(for: group, state)
+        ?? "the rest of version \(version) waits for its canaries to be healthy and promoted"
+    case .evaluation(isDue: true): "it is about to be placed"
+    case .evaluation(isDue: false): "no evaluation of the job is due; `serai job eval \(job.key.id)` makes one"
+    }
+  }
+
+  // MARK: Capacity and dependencies
+
+  /// The shortage may be that of another job of the same equivalence class.
+  private func isOfEarlierVersion(_ shortage: Shortage) -> Bool {
+    shortage.job.id == job.key.id && shortage.job.version != version
+  }
+
+  private func isOwn(_ shortage: Shortage, _ group: String) -> Bool {
+    shortage.group.name == group && !isOfEarlierVersion(shortage)
+  }
+
+  private func lack(_ shortage: Shortage, of group: String) -> String {
+    let figures: String = PlacementFailure(shortage.metric, shortage.job, group: shortage.group.name).sentence(
+      calling: nodeNoun)
+
+    if shortage.group.name != group {
+      return "it starts together with group \"\(shortage.group.name)\", for which \(figures)"
+    }
+    return isOfEarlierVersion(shortage) ? "for version \(shortage.job.version ?? 0), \(figures)" : figures
+  }
+
+  private func mayName(_ other: JobKey) -> Bool { namesJobs && other.namespace == job.key.namespace }
+
+  private func name(of other: JobKey) -> String { mayName(other) ? "job \"\(other.id)\"" : "another job" }
+
+  private func reserved(_ reservation: Reservation, on node: Identifier) -> String {
+    let start: String =
+      "the free capacity on node \"\(state.node(node)?.value.name ?? "")\" is reserved for \(name(of: reservation.job))"
+    let isRescheduling: Bool = reservation.purpose == .rescheduling
+    let cause: String =
+      isRescheduling ? ", a service that waits out its reschedule delay" : ", which is ahead in the queue"
+    guard mayName(reservation.job) else { return start + cause }
+
+    let needsMore: Bool =
+      !isRescheduling && (job.spec.value.type == .batch || state.job(reservation.job)?.spec.value.type != .batch)
+    return start + cause
+      + "; to start sooner, raise this job's priority \(needsMore ? "above" : "to") \(reservation.priority)"
+  }
+
+  private func dependency(_ links: [DependencyLink]) -> String {
+    var parts: [String] = links.map { "\($0.kind) \"\($0.name)\" to be \($0.status)" }
+    if parts.count > Self.mostDependencies {
+      let shown: Int = Self.mostDependencies - 1
+      parts = parts.prefix(shown) + ["\(parts.count - shown) more"]
+    }
+    return "waits for " + listed(parts)
+  }
+
+  // MARK: Allocations that have ended or are unreachable
+
+  private var failedDeployment: String {
+    "the deployment of version \(version) failed; run a corrected job"
+      + (version == 0 ? "" : ", or `serai job revert` to an earlier version")
+  }
+
+  private func delay(of allocation: StoredAllocation, until due: Timestamp) -> String {
+    let waits: String = job.spec.value.runsOnEveryNode ? "waits for its next start" : "waits out its reschedule delay"
+    return "\(allocation.name) \(waits) until \(moment(due))" + cause(allocation)
+  }
+
+  private func notRescheduled(_ allocation: StoredAllocation, _ limit: WaitReason.RescheduleLimit, times: Int) -> String
+  {
+    let why: String
+    switch limit {
+    case .drainDeadline:
+      return "\(names(allocation, times)) stopped at a drain's deadline, after which batch work is not run again"
+    case .oncePerNode:
+      return "it failed on \(counted(times, "node")), and a sysbatch job runs once on each" + cause(allocation)
+    case .failedDeployment: why = failedDeployment
+    case .noProgressDeadline: why = "progress_deadline = 0 allows no second attempt"
+    case .attempts:
+      why = usedAttempts(of: allocation) + "; `serai job eval -force-reschedule \(job.key.id)` tries again"
+    }
+
+    let subject: String = "\(names(allocation, times)) \(allocation.isServerTerminal ? "stopped" : "failed")"
+    let failure: String = TaskFailure(of: allocation).map { " (\($0.sentence))" } ?? ""
+    return "\(subject)\(failure) and \(times == 1 ? "is" : "are") not replaced: \(why)"
+  }
+
+  private func usedAttempts(of allocation: StoredAllocation) -> String {
+    let policy: ReschedulePolicy? = allocation.group?.reschedulePolicy ?? job.spec.value.reschedule
+    guard let attempts = policy?.attempts, attempts > 0 else { return "its reschedule block allows no attempt" }
+    return "it has used up its \(counted(attempts, "reschedule attempt")) in \(span(policy?.interval ?? .zero))"
+  }
+
+  private func disconnected(_ allocation: StoredAllocation, until due: Timestamp?, times: Int) -> String {
+    let verb: String = times == 1 ? "is" : "are"
+    let node: String = "node \"\(allocation.nodeName)\""
+    guard !job.spec.value.runsOnEveryNode, let group = job.spec.value.group(named: allocation.groupName) else {
+      return "\(node)\(others(times)) \(verb) disconnected"
+    }
+
+    let start: String = "\(node) does not answer; \(names(allocation, times)) \(verb)"
+    let policy: DisconnectPolicy = .init(group)
+    guard policy.replaces, let due else {
+      return "\(start) not replaced while it is disconnected, because of `replace = false`; "
+        + "if the node is gone for good, run `serai operator api -X PUT /v1/node/\(allocation.nodeID)/purge`"
+    }
+
+    let why: String =
+      policy.lostAfter == nil
+      ? "stop_on_client_after has passed" : "lost_after has passed: the reschedule block allows no second copy"
+    return "\(start) replaced at \(moment(due)), when \(why)"
+  }
+
+  private func others(_ times: Int) -> String { times > 1 ? " and \(counted(times - 1, "other"))" : "" }
+
+  private func names(_ first: StoredAllocation, _ times: Int) -> String { first.name + others(times) }
+
+  private func cause(_ allocation: StoredAllocation) -> String {
+    TaskFailure(of: allocation).map { ": \($0.sentence)" } ?? ""
+  }
+
+  private func span(_ time: Nanoseconds) -> String { spanText(seconds: time.count / Nanoseconds.seconds(1).count) }
+
+  private func moment(_ time: Timestamp) -> String {
+    "\(time.wholeSecond)" + (now.map { " (\(span(max(time - $0, .zero))) from now)" } ?? "")
+  }
+}
+
+extension WaitReason {
+  /// When the wait ends, where that is known.
+  fileprivate var time: Timestamp {
+    switch self {
+    case .delay(_, let due), .disconnected(_, let due?): due
+    default: .zeroValue
+    }
+  }
+}
+
+extension Deployment {
+  /// What an operator has to do before it continues; nil if nothing.
+  /// - Parameter group: nil for any.
+  func operatorStep(for group: String?, _ state: StateReader) -> String? {
+    let shortID: Substring = id.description.prefix(8)
+    if status == .paused { return "the deployment is paused; `serai deployment resume \(shortID)` continues it" }
+
+    let groups: [DeploymentState] = taskGroups.filter { (group ?? $0.key) == $0.key }.map(\.value).filter(
+      \.awaitsPromotion)
+    guard status == .running, !groups.isEmpty else { return nil }
+
+    let start: String = "the rest of version \(jobVersion) waits for its canaries to be"
+    let areHealthy: Bool = groups.allSatisfy { state.healthyCanaries($0) >= $0.desiredCanaries }
+    return start + (areHealthy ? " promoted; `serai deployment promote \(shortID)` does that" : " healthy and promoted")
+  }
+}

@@ -1,0 +1,519 @@
+import Codec
+import Model
+import State
+
+/// One instance of a group of a system or sysbatch job, node by node.
+struct NodePass {
+  let job: Job
+  let group: TaskGroup
+  let groupIndex: Int
+  /// The number in the names of the allocations.
+  var nameIndex: Int = 0
+  /// The only nodes that may get a new allocation; nil for all.
+  var allowedNodes: Set<Identifier>?
+  /// The only node to look at; nil for all.
+  var onlySlot: Int?
+  /// The allocations that `distinct_hosts` or `distinct_property` does not let stay.
+  var crowded: Set<Identifier> = []
+  let requirement: GroupRequirement
+  let selection: NodeSelection
+  var feasibility: ClassFeasibility
+  var counts = FilterCounts()
+  var updates = DesiredUpdates()
+  /// nil where everything is replaced at once.
+  let rollout: SystemRollout?
+  /// Whether what is placed is part of a deployment.
+  var isDeployed = false
+  var outcome = SystemRollout.Outcome()
+  /// When the next step of the rollout may be taken, where that is only a matter of time.
+  var due: Timestamp?
+  /// Allocations on nodes that are not heard of, and when they are given up.
+  var timeouts: [(allocation: Shared<StoredAllocation>, due: Timestamp)] = []
+  /// Nodes that take nothing new and keep what they have, or had: no step of a rollout waits for them.
+  private var closed = 0
+  /// Allocations that are replaced on request, by a standby on their node.
+  private var restarted: [(slot: Int, allocation: Shared<StoredAllocation>)] = []
+  private var verdicts: [UInt64: Bool] = [:]
+  private let usesSpreadAlgorithm: Bool
+  private var quotaShortage: QuotaShortage?
+  /// The nodes that lack capacity or a CSI volume, with the version that was to run there.
+  private var waiting: [(slot: Int, version: UInt64?, lacksVolume: Bool)] = []
+  /// The earlier versions that were resumed.
+  private var resumed: [(job: Job, group: TaskGroup)] = []
+  private var powers = PowerCache()
+  /// The plan's placements that are of this group, to get their metric when all counts are known.
+  private var placed: [Int] = []
+  /// Allocations that ended by themselves and are begun anew later, and when.
+  var delayed: [(allocation: Shared<StoredAllocation>, due: Timestamp)] = []
+  /// By node, the group's last allocation there; empty where everything is replaced at once.
+  private var before: [Int: Shared<StoredAllocation>] = [:]
+  /// By node, what is begun anew now, with the attempts so far.
+  private var retried: [Int: (allocation: Shared<StoredAllocation>, events: [RescheduleEvent])] = [:]
+
+  init(job: Job, group: TaskGroup, groupIndex: Int, deployment: Deployment?, run: SchedulingRun) {
+    self.job = job
+    self.group = group
+    self.groupIndex = groupIndex
+    requirement = GroupRequirement(job: job, group: group, run.state)
+    selection = NodeSelection(job, run.columns)
+    feasibility = ClassFeasibility(requirement, classes: run.columns.classes.count)
+    rollout = SystemRollout(job, group, deployment, isReturn: run.isReturn)
+    usesSpreadAlgorithm = run.usesSpreadAlgorithm(job)
+  }
+
+  mutating func run(
+    _ allocations: [Shared<StoredAllocation>], plan: inout SchedulingRun, random: inout RandomBits
+  ) {
+    var occupied: Set<Int> = []
+    var outdated: [(slot: Int, allocation: Shared<StoredAllocation>)] = []
+    // A result that arrives after its replacement was placed takes the node, so that the replacement is stopped.
+    let ordered: [Shared<StoredAllocation>] = allocations.sorted(by: Self.newestFirst)
+    let isBatch: Bool = job.type == .sysbatch
+    func isDone(_ allocation: Shared<StoredAllocation>) -> Bool { isBatch && allocation.value.hasSucceeded }
+    for allocation in ordered.filter(isDone) + ordered.filter({ !isDone($0) }) {
+      sort(allocation, &occupied, &outdated, &plan)
+    }
+    let known = rollout?.deployment?.id
+    // What was told to leave its node, perhaps just now, proves nothing any more: nobody would ask again when it has ended.
+    let current = allocations.map(\.value).filter {
+      known != nil && $0.deploymentID == known && !$0.isServerTerminal && !plan.stopped.contains($0.id)
+    }
+    let step =
+      rollout?.step(
+        outdated: outdated.count, nodes: occupied.count - closed, current: current, isDeployed: isDeployed,
+        now: plan.now)
+      ?? SystemRollout.Step(replacements: outdated.count)
+    outcome.canaries = step.canaries
+    outcome.outdated = outdated.count
+    var replaced = 0
+    let updatedFirst: Set<Identifier> = plan.standbys.updatedFirst(among: outdated.map(\.allocation))
+    func rank(_ allocation: StoredAllocation) -> (Int, Identifier) {
+      (updatedFirst.contains(allocation.id) ? 0 : 1, allocation.nodeID)
+    }
+    for item in outdated.sorted(by: { rank($0.allocation.value) < rank($1.allocation.value) }) {
+      if replaced >= step.replacements {
+        updates.ignore += 1
+        due = step.due
+        continue
+      }
+      if step.areCanaries { updates.canary += 1 } else { updates.destructiveUpdate += 1 }
+      // Where the new version finds no room the next node gets its turn, and room is waited for.
+      if place(on: item.slot, replacing: item.allocation, isCanary: step.areCanaries, &plan, &random) { replaced += 1 }
+    }
+    for (slot, allocation) in restarted {
+      let isCanary: Bool = step.needsCanary(after: allocation.value)
+      if !place(on: slot, replacing: allocation, isCanary: isCanary, &plan, &random) {
+        plan.stop(allocation, .migrating)
+      }
+    }
+    outcome.nodes = occupied.count - closed
+    plan.cancelUnclaimedStandbys { [name = group.name] in $0.groupName == name }
+    // Not yet proven, failed or halted by hand, a version goes to no further nodes, and those that had another one keep to that.
+    let isForAll = step.canaries == 0 && rollout?.isHalted != true
+    var others: [UInt64: [Int]] = [:]
+    let columns = plan.columns
+    // In the order of the nodes' ids: slots depend on who registered first.
+    let ids = columns.ids
+    let order = selection.slots(columns, among: scope).sorted { ids[Int($0)] < ids[Int($1)] }
+    for slot32 in order where !occupied.contains(Int(slot32)) {
+      if plan.shouldStop() { break }
+      let slot = Int(slot32)
+      if allowedNodes?.contains(ids[slot]) == false { continue }
+      let last = isForAll ? nil : before[slot]?.value.job.value
+      if !isForAll, last == nil {
+        if suits(slot, columns), distinctObstacle(on: slot, &plan) == nil { waitForDeployment(&plan) }
+        continue
+      }
+      counts.evaluated += 1
+      guard let node = columns.nodes[slot] else { continue }
+      if case .filtered(let reason) = feasibility.verdict(
+        class: Int(columns.computedClass[slot]), node: node.value, columns)
+      {
+        counts.filter(reason, slot, columns)
+        continue
+      }
+      if let reason = distinctObstacle(on: slot, &plan) {
+        counts.filter(reason, slot, columns)
+        continue
+      }
+      // Only now: where the present version doesn't suit, an earlier one would be stopped again.
+      if let last, last.version != job.version {
+        others[last.version ?? 0, default: []].append(slot)
+        continue
+      }
+      if place(on: slot, replacing: nil, isCanary: step.needsCanary(after: before[slot]?.value), &plan, &random) {
+        updates.place += 1
+        outcome.nodes += 1
+      }
+    }
+    for version in others.keys.sorted() { resume(version, on: others[version] ?? [], &plan, &random) }
+
+    // Nothing waits for a full node once another with the same value has taken the instance.
+    let stillWanted: [Int32] = counts.exhaustedSlots.filter { distinctObstacle(on: Int($0), &plan) == nil }
+    counts.exhaustedSlots = stillWanted
+    finish(&plan, runsNowhere: occupied.isEmpty && placed.isEmpty)
+  }
+
+  private var scope: Range<Int>? { onlySlot.map { $0..<$0 + 1 } }
+
+  private func waitForDeployment(_ plan: inout SchedulingRun) {
+    plan.waits.add(.deployment(.init(rollout?.deployment)), to: group.name)
+  }
+
+  private func distinctPlace(on node: Node) -> DistinctPlaces.Place {
+    .init(group: group.name, index: nameIndex, node: node.id)
+  }
+
+  private func distinctObstacle(on slot: Int, _ plan: inout SchedulingRun) -> String? {
+    guard requirement.keepsApart, let node = plan.columns.nodes[slot]?.value else { return nil }
+    return plan.distinctPlaces?.obstacle(to: distinctPlace(on: node), on: node, under: requirement)
+  }
+
+  /// Begins an earlier version of the group anew on nodes that had it.
+  private mutating func resume(
+    _ version: UInt64, on slots: [Int], _ plan: inout SchedulingRun, _ random: inout RandomBits
+  ) {
+    // The allocations know their version, also when the job has forgotten it. What was stopped with the job stays so.
+    guard let spec = slots.first.flatMap({ before[$0] })?.value.job.value,
+      let index = spec.taskGroups.firstIndex(where: { $0.name == group.name }),
+      let versions = plan.state.job(plan.key)?.versions,
+      !versions.contains(where: { $0.spec.value.stop == true && ($0.spec.value.version ?? 0) > version })
+    else {
+      for _ in slots { waitForDeployment(&plan) }
+      return
+    }
+    var pass = NodePass(job: spec, group: spec.taskGroups[index], groupIndex: index, deployment: nil, run: plan)
+    pass.counts = counts
+    pass.updates = updates
+    var delayed: Set<Int> = []
+    for slot in slots where distinctObstacle(on: slot, &plan) == nil {
+      guard pass.suits(slot, plan.columns), pass.distinctObstacle(on: slot, &plan) == nil else {
+        waitForDeployment(&plan)
+        continue
+      }
+      if let last = before[slot], !last.value.isServerTerminal, last.value.isClientTerminal,
+        last.value.clientStatus != .lost
+      {
+        pass.retry(last, &delayed, plan)
+      }
+      if delayed.contains(slot) {
+        outcome.nodes += 1
+      } else if pass.place(on: slot, replacing: nil, &plan, &random) {
+        pass.updates.place += 1
+        outcome.nodes += 1
+      }
+    }
+    counts = pass.counts
+    updates = pass.updates
+    placed += pass.placed
+    quotaShortage = quotaShortage ?? pass.quotaShortage
+    waiting += pass.waiting
+    resumed.append((spec, pass.group))
+    self.delayed += pass.delayed
+  }
+
+  private static func newestFirst(_ left: Shared<StoredAllocation>, _ right: Shared<StoredAllocation>) -> Bool {
+    (right.value.createIndex, right.value.id) < (left.value.createIndex, left.value.id)
+  }
+
+  private mutating func sort(
+    _ allocation: Shared<StoredAllocation>, _ occupied: inout Set<Int>,
+    _ outdated: inout [(slot: Int, allocation: Shared<StoredAllocation>)], _ plan: inout SchedulingRun
+  ) {
+    let value = allocation.value
+    if rollout != nil, value.job.value.createIndex == job.createIndex, let slot = plan.columns.slot(of: value.nodeID),
+      before[slot] == nil
+    {
+      before[slot] = allocation
+    }
+    let isCurrent = value.job.value.version == job.version && value.job.value.createIndex == job.createIndex
+    if isCurrent, value.desiredTransition.migrateDisablePlacement == true,
+      let slot = plan.columns.slot(of: value.nodeID),
+      value.isServerTerminal || plan.columns.isCandidate(slot)
+    {
+      // A sysbatch allocation that a drain's deadline stops does not run on its node again.
+      if !value.isTerminal { plan.stop(allocation, .drainDeadline) }
+      if occupied.insert(slot).inserted, !value.hasSucceeded {
+        plan.waits.add(.notRescheduled(allocation, .drainDeadline), to: group.name)
+      }
+      return
+    }
+    if value.isServerTerminal, !value.hasSucceeded { return }
+    if value.isClientTerminal {
+      // A sysbatch allocation runs once on each node; of the other kind any that has ended is made up for.
+      if job.type == .sysbatch, isCurrent, !value.wasInterrupted, let slot = plan.columns.slot(of: value.nodeID) {
+        if occupied.insert(slot).inserted, value.clientStatus == .failed {
+          plan.waits.add(.notRescheduled(allocation, .oncePerNode), to: group.name)
+        }
+        updates.ignore += 1
+      } else if job.type == .system, isCurrent, value.clientStatus != .lost, !crowded.contains(value.id) {
+        retry(allocation, &occupied, plan)
+      }
+      return
+    }
+    switch plan.condition(of: value.nodeID) {
+    case .down(let since): return keepOrLose(allocation, silentSince: since, &plan)
+    case .gone: return end(allocation, .nodeGone, &plan)
+    case .available: break
+    }
+    guard let slot = plan.columns.slot(of: value.nodeID) else { return end(allocation, .nodeGone, &plan) }
+    if value.job.value.createIndex != job.createIndex { return end(allocation, .jobReplaced, &plan) }
+    if value.desiredTransition.migrate == true {
+      updates.migrate += 1
+      if isCurrent, plan.isKeptForStandby(value), plan.columns.isCandidate(slot), suits(slot, plan.columns),
+        occupied.insert(slot).inserted
+      {
+        return restarted.append((slot, allocation))
+      }
+      plan.stop(allocation, value.desiredTransition.migrateDisablePlacement == true ? .drainDeadline : .migrating)
+      // On a node that still takes allocations the stop was meant as a restart.
+      if !plan.columns.isCandidate(slot), occupied.insert(slot).inserted { closed += 1 }
+      return
+    }
+    guard occupied.insert(slot).inserted else { return end(allocation, .countReduced, &plan) }
+    if crowded.contains(value.id) {
+      closed += 1
+      return end(allocation, .nodeNoLongerEligible, &plan)
+    }
+    guard suits(slot, plan.columns) else { return end(allocation, .nodeNoLongerEligible, &plan) }
+    if isCurrent {
+      updates.ignore += 1
+    } else if needsReplacement(value) || UpdateEffect.runsOtherImage(value, than: group) {
+      if plan.columns.isCandidate(slot) {
+        outdated.append((slot, allocation))
+      } else {
+        closed += 1
+        updates.ignore += 1
+      }
+    } else {
+      plan.updateInPlace(allocation)
+      updates.inPlaceUpdate += 1
+    }
+  }
+
+  /// What ends by itself is begun anew on its node: at once, and later each time when it goes on ending. (The `reschedule`
+  /// block is not for system jobs; without any delay a task that can't run would fill the state with its attempts.)
+  private mutating func retry(_ allocation: Shared<StoredAllocation>, _ occupied: inout Set<Int>, _ plan: SchedulingRun)
+  {
+    guard let slot = plan.columns.slot(of: allocation.value.nodeID), !occupied.contains(slot), retried[slot] == nil
+    else {
+      return
+    }
+    var events = allocation.value.rescheduleTracker?.events ?? []
+    // One that has run for an hour since was well.
+    if let last = events.last, allocation.value.failureTime - Timestamp(nanoseconds: last.rescheduleTime) > .hours(1) {
+      events = []
+    }
+    var policy = ReschedulePolicy()
+    policy.delay = .seconds(15)
+    policy.delayFunction = "exponential"
+    policy.maxDelay = .hours(1)
+    policy.unlimited = true
+    let history = RescheduleHistory(policy: policy, events: events, failedAt: allocation.value.failureTime)
+    switch history.decide(allocation: allocation.value, now: plan.now, force: events.isEmpty) {
+    case .now(let event): retried[slot] = (allocation, history.keptByReplacement + [event])
+    case .later(let due):
+      occupied.insert(slot)
+      delayed.append((allocation, due))
+      updates.ignore += 1
+      updates.rescheduleLater += 1
+    case .never: break
+    }
+  }
+
+  /// Nobody stands in for it: its place is on that node.
+  private mutating func keepOrLose(
+    _ allocation: Shared<StoredAllocation>, silentSince since: Timestamp, _ plan: inout SchedulingRun
+  ) {
+    switch DisconnectPolicy(group).verdict(on: allocation.value, silentSince: since, now: plan.now) {
+    case .lost: end(allocation, .nodeLost, &plan)
+    case .unknown(let end):
+      plan.waits.add(.disconnected(allocation, until: end), to: group.name)
+      if allocation.value.clientStatus != .unknown {
+        plan.markUnknown(allocation)
+        updates.disconnect += 1
+      } else {
+        updates.ignore += 1
+      }
+      if let end { timeouts.append((allocation, end)) }
+    case .running(let end):
+      plan.waits.add(.disconnected(allocation, until: end), to: group.name)
+      updates.ignore += 1
+      timeouts.append((allocation, end))
+    }
+  }
+
+  private mutating func end(_ allocation: Shared<StoredAllocation>, _ reason: StopReason, _ plan: inout SchedulingRun) {
+    plan.stop(allocation, reason)
+    updates.stop += 1
+  }
+
+  private mutating func suits(_ slot: Int, _ columns: NodeColumns) -> Bool {
+    guard selection.isInPool(slot, columns), selection.isInDatacenter(slot, columns), let node = columns.nodes[slot],
+      case .feasible = feasibility.verdict(class: Int(columns.computedClass[slot]), node: node.value, columns)
+    else { return false }
+    return true
+  }
+
+  private mutating func needsReplacement(_ allocation: StoredAllocation) -> Bool {
+    let version = allocation.job.value.version ?? 0
+    if let known = verdicts[version] { return known }
+    let result = UpdateEffect.needsReplacement(allocation, toRun: group, of: job)
+    verdicts[version] = result
+    return result
+  }
+
+  /// Places the group's allocation on a node where it fits; otherwise counts why it doesn't.
+  @discardableResult
+  private mutating func place(
+    on slot: Int, replacing incumbent: Shared<StoredAllocation>?, isCanary: Bool = false, _ plan: inout SchedulingRun,
+    _ random: inout RandomBits
+  ) -> Bool {
+    let reason: StopReason = incumbent?.value.desiredTransition.migrate == true ? .migrating : .updated
+    if let incumbent,
+      plan.advanceStandby(of: incumbent, reason, version: job.version, isDeployed: isDeployed, isCanary: isCanary)
+    {
+      return true
+    }
+    let columns = plan.columns
+    guard columns.isCandidate(slot), let node = columns.nodes[slot] else { return false }
+    if let volumes = plan.csiFeasibility(of: group, index: nameIndex, replacing: incumbent?.value.id),
+      let obstacle = volumes.obstacles(on: node.value).first ?? volumes.obstacles.first
+    {
+      if obstacle.rulesNodeOut {
+        counts.filter(obstacle.reason, slot, columns)
+      } else {
+        counts.exhaust(obstacle.reason, slot)
+        waiting.append((slot, job.version, lacksVolume: true))
+      }
+      return false
+    }
+    let held = incumbent.flatMap { $0.value.holdsResources ? $0.value : nil }
+    let demand = requirement.demand(on: node.value)
+    var choice = GroupRanking.Choice(slot: slot, score: 0, demand: demand, takenOver: held?.demand)
+    choice.startsAfter = held.map { [$0.id] } ?? []
+    var obstacle: (dimension: Dimension?, text: String)?
+    var free = held.map { plan.use.free(slot, replacing: $0.demand) } ?? plan.use.free(slot)
+    if let dimension = free.lacking(demand) {
+      obstacle = (dimension, dimension.text)
+    } else if requirement.asksNamedThings {
+      var holdings = plan.use.holdings(slot)
+      if let held { holdings.give(held) }
+      do throws(PortAssignment.Obstacle) {
+        choice.granted = try requirement.grant(
+          on: node.value, cores: columns.cores[slot], index: 0, from: &holdings, random: &random)
+        if let held { holdings.take(held) }
+        choice.holdings = holdings
+      } catch {
+        obstacle = (nil, error.text)
+      }
+    }
+    if let obstacle {
+      guard let preempting = preempting(on: slot, replacing: held?.id, plan, &random) else {
+        if let dimension = obstacle.dimension {
+          counts.exhausted[dimension.rawValue] += 1
+          counts.exhaustedSlots.append(Int32(slot))
+        } else {
+          counts.exhaust(obstacle.text, slot)
+        }
+        waiting.append((slot, job.version, lacksVolume: false))
+        return false
+      }
+      choice = preempting
+      free = plan.use.free(slot, without: plan.stopped.union(choice.startsAfter))
+    }
+    if let shortage = plan.quotaShortage(of: group, grants: choice.granted.grants, replacing: incumbent) {
+      quotaShortage = shortage
+      counts.exhaust("quota", slot)
+      return false
+    }
+    var placement = Placement()
+    placement.id = Identifier(using: &random)
+    placement.group = groupIndex
+    placement.nameIndex = nameIndex
+    if job.version != plan.plan.jobVersion { placement.jobVersion = job.version }
+    placement.previous = incumbent?.value.id ?? .none
+    if incumbent == nil, let retried = retried[slot] {
+      placement.previous = retried.allocation.value.id
+      var tracker = RescheduleTracker()
+      tracker.events = retried.events
+      tracker.lastReschedule = "ok"
+      placement.rescheduleTracker = tracker
+    }
+    placement.canary = isCanary
+    placement.outsideDeployment = !isDeployed
+    placement.nodeScore = score(choice.demand, on: slot, free: free, columns)
+    placement.isStandby = incumbent.map { plan.isKeptForStandby($0.value) } ?? false
+    if let incumbent, !placement.isStandby { plan.stop(incumbent, reason) }
+    placed.append(plan.plan.placements.count)
+    plan.place(placement, group: group, choice: choice)
+    plan.distinctPlaces?.hold(distinctPlace(on: node.value), on: node)
+    plan.claimCSIVolumes(of: group, index: nameIndex, slot: slot)
+    return true
+  }
+
+  /// How full the placement makes its node, in millionths. Nothing is chosen by it: `alloc status -verbose` shows it.
+  private mutating func score(_ demand: Demand, on slot: Int, free: NodeUse.Free, _ columns: NodeColumns) -> Int {
+    let cpu = powers.tenTo(free: free.cpu - demand.cpu, of: columns.cpuTotal[slot])
+    let memory = powers.tenTo(free: free.memory - demand.memory, of: columns.memoryTotal[slot])
+    return Int((FitScore.share(cpu: cpu, memory: memory, usesSpread: usesSpreadAlgorithm) * 1e6).rounded())
+  }
+
+  /// The choice of a node on which allocations of lower priority make room; nil where that is switched off or not enough.
+  private func preempting(
+    on slot: Int, replacing incumbent: Identifier?, _ plan: SchedulingRun, _ random: inout RandomBits
+  ) -> GroupRanking.Choice? {
+    guard plan.mayPreempt(job) else { return nil }
+    // The predecessor ends, too.
+    let stopped = incumbent.map { plan.stopped.union([$0]) } ?? plan.stopped
+    var preemption = NodePreemption(
+      requirement: requirement, state: plan.state, priority: job.priority ?? 50, own: plan.present)
+    guard let solution = preemption.solve(slot, use: plan.use, stopped: stopped) else { return nil }
+    return preemption.choice(slot, solution, index: 0, use: plan.use, stopped: stopped, random: &random)
+  }
+
+  private func addWaits(_ metric: AllocMetric, to plan: inout SchedulingRun) {
+    for (allocation, due) in delayed
+    where plan.columns.slot(of: allocation.value.nodeID).map(plan.columns.isCandidate) == true {
+      plan.waits.add(.delay(allocation, until: due), to: group.name)
+    }
+
+    let exhausted: Set<Int> = Set(counts.exhaustedSlots.map(Int.init))
+    if let quotaShortage, !exhausted.isEmpty { plan.waits.add(quotaShortage.reason, to: group.name) }
+
+    for version in [(job: job, group: group)] + resumed {
+      let nodes = waiting.filter { $0.version == version.job.version && exhausted.contains($0.slot) }
+      if nodes.isEmpty { continue }
+
+      let ids: Set<Identifier> = Set(nodes.map { plan.columns.ids[$0.slot] })
+      let shortage: Shortage = .init(job: version.job, group: version.group, metric: metric, nodes: ids)
+      plan.waits.add(nodes.allSatisfy(\.lacksVolume) ? .volume(shortage) : .resources(shortage), to: group.name)
+    }
+  }
+
+  private func finish(_ plan: inout SchedulingRun, runsNowhere: Bool) {
+    plan.annotations.desiredTGUpdates[group.name] = updates
+    var metric = counts.metric(plan.columns, group)
+    plan.availability(selection, among: scope, into: &metric)
+
+    addWaits(metric, to: &plan)
+    if runsNowhere, nameIndex == 0, plan.waits[group.name].isEmpty {
+      plan.waits.add(.constraints(Shortage(job: job, group: group, metric: metric, nodes: [])), to: group.name)
+    }
+
+    if !placed.isEmpty {
+      for index in placed { plan.plan.placements[index].metric = plan.plan.metrics.count }
+      plan.plan.metrics.append(PlacementMetric(metric))
+    }
+    plan.queued[group.name, default: 0] += counts.exhaustedSlots.count
+    if counts.exhaustedSlots.isEmpty {
+      plan.placementMetrics[group.name] = metric
+    } else {
+      metric.coalescedFailures = counts.exhaustedSlots.count - 1
+      metric.quotaExhausted = quotaShortage?.excess.map(\.metricText) ?? []
+      plan.failed[group.name] = metric
+      plan.classEligibility.merge(feasibility.eligibility(plan.columns)) { $0 || $1 }
+      plan.escapesClasses = plan.escapesClasses || feasibility.escapesClasses
+    }
+  }
+}

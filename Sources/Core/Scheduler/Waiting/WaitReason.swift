@@ -1,0 +1,147 @@
+package import Codec
+package import Model
+package import State
+
+/// Why an allocation is missing. The code that withholds a placement returns it, the queue wakes the job by it
+/// (`WakeConditions`), and the module `Explain` puts it into words.
+package indirect enum WaitReason: Sendable {
+  case schedulerPaused
+  /// With the sentence that was stored when the block failed.
+  case dependencyFailed(String)
+  /// With the conditions that are not met.
+  case dependency([DependencyLink])
+  case region(Deployment)
+  case concurrencyLimit(parent: JobKey, limit: Int)
+  case quota(QuotaShortage)
+  case reservedQuota(for: JobKey, QuotaShortage)
+  /// It would fit on that node, but for a reservation.
+  case reserved(Reservation, node: Identifier, Shortage)
+  case resources(Shortage)
+  case volume(Shortage)
+  case constraints(Shortage)
+  case delay(Shared<StoredAllocation>, until: Timestamp)
+  case notRescheduled(Shared<StoredAllocation>, RescheduleLimit)
+  /// Without a time it is never replaced.
+  case disconnected(Shared<StoredAllocation>, until: Timestamp?)
+  case gang(GangPhase)
+  case deployment(DeploymentHold)
+  case evaluation(isDue: Bool)
+
+  package enum RescheduleLimit: Sendable {
+    case attempts, failedDeployment, noProgressDeadline, drainDeadline, oncePerNode
+  }
+
+  package enum GangPhase: Sendable {
+    case stopping, delayed, ended
+  }
+
+  package enum DeploymentHold: Sendable {
+    case paused, failed, promotion
+
+    init(_ deployment: Deployment?) {
+      switch deployment?.status {
+      case .paused: self = .paused
+      case .failed: self = .failed
+      default: self = .promotion
+      }
+    }
+  }
+
+  package var code: WaitCode {
+    switch self {
+    case .schedulerPaused: .schedulerPaused
+    case .dependencyFailed: .dependencyFailed
+    case .dependency: .dependency
+    case .region: .region
+    case .concurrencyLimit: .concurrencyLimit
+    case .quota: .quota
+    case .reservedQuota: .reservedQuota
+    case .reserved: .reserved
+    case .resources: .resources
+    case .volume: .volume
+    case .constraints: .constraints
+    case .delay: .delay
+    case .notRescheduled: .notRescheduled
+    case .disconnected: .disconnected
+    case .gang: .gang
+    case .deployment: .deployment
+    case .evaluation: .evaluation
+    }
+  }
+
+  /// Where a group's allocations wait for different things, the lowest stands for the group.
+  package var precedence: Int {
+    switch self {
+    case .schedulerPaused: 0
+    case .dependencyFailed, .dependency, .region, .concurrencyLimit: 1
+    case .quota, .reservedQuota, .reserved, .resources, .volume, .constraints: 2
+    case .delay: 3
+    case .notRescheduled: 4
+    case .disconnected: 5
+    case .gang, .deployment: 6
+    case .evaluation: 7
+    }
+  }
+
+  /// Whether the scheduler has tried to place the allocation.
+  package var isOfPlacement: Bool { shortage != nil || quotaShortage != nil }
+
+  package var quotaShortage: QuotaShortage? {
+    switch self {
+    case .quota(let shortage), .reservedQuota(_, let shortage): shortage
+    default: nil
+    }
+  }
+
+  /// The allocation that has ended, and is not replaced now.
+  package var endedAllocation: StoredAllocation? {
+    switch self {
+    case .delay(let allocation, _), .notRescheduled(let allocation, _): allocation.value
+    default: nil
+    }
+  }
+
+  /// Nil unless a search for a node has failed.
+  package var shortage: Shortage? {
+    switch self {
+    case .resources(let shortage), .volume(let shortage), .constraints(let shortage), .reserved(_, _, let shortage):
+      shortage
+    default: nil
+    }
+  }
+}
+
+/// A search for a node that has failed.
+package struct Shortage: Sendable {
+  /// The version that was to be placed.
+  package let job: Job
+  package let group: TaskGroup
+  /// How many nodes were ruled out, and by what.
+  package var metric: AllocMetric
+  /// For a job that runs on every node, those on which it is missing; nil if any node will do.
+  var nodes: Set<Identifier>?
+
+  /// - Parameter lacksVolume: whether CSI volumes have ruled nodes out.
+  func reason(lacksVolume: Bool) -> WaitReason {
+    if metric.nodesExhausted > 0 { return .resources(self) }
+    return lacksVolume ? .volume(self) : .constraints(self)
+  }
+}
+
+/// The wait reasons of a job's groups.
+package struct Waits: Sendable {
+  /// In the order of their precedence, and never empty. A reason that is about one allocation or node is there for each.
+  package private(set) var byGroup: [String: [WaitReason]] = [:]
+
+  package init() {}
+
+  package subscript(group: String) -> [WaitReason] {
+    get { byGroup[group] ?? [] }
+    set { byGroup[group] = newValue.isEmpty ? nil : newValue }
+  }
+
+  mutating func add(_ reason: WaitReason, to group: String) {
+    let position: Int = self[group].partitionPoint { $0.precedence <= reason.precedence }
+    byGroup[group, default: []].insert(reason, at: position)
+  }
+}
