@@ -20,14 +20,7 @@ final class GroupStatus {
   private let state: StateReader
   private let report: WaitReport
   /// Asked for only where something is missing, because it runs the scheduler.
-  private lazy var waits: [WaitReason] = {
-    let reasons: [WaitReason] = report.waits(of: job.key)[counts.name]
-    // A job that has ended is not evaluated again, although it would run anew once its allocations are collected.
-    let isCollected: Bool = job.status == .dead && isBatch && state.activity[job.key]?.evaluations ?? 0 == 0
-    let current: [WaitReason] = isCollected ? [] : reasons.filter { $0.code != .evaluation || job.status != .dead }
-    counts.waitReason = current.first?.code ?? ""
-    return current
-  }()
+  private lazy var waits: [WaitReason] = report.waits(of: job.key)[counts.name]
   private var version: UInt64? { job.spec.value.version }
   private var isBatch: Bool { job.spec.value.type == .batch || job.spec.value.type == .sysbatch }
 
@@ -78,6 +71,12 @@ final class GroupStatus {
     judgeStandbys(withStandbys)
     if all.contains(where: { $0.value.condition.templates != nil }) {
       judge(TemplateTurns(group, of: job.spec.value, withStandbys.map(\.value), state))
+    }
+
+    let lacksNodes: Bool = isOnEveryNode && total == 0 && condition != nil
+    if placed < counts.wanted || queued > 0 || lacksNodes || job.isHeldByDependency(group) || lacksOthers(than: live) {
+      // A job that has ended is not about to be placed.
+      counts.waitReason = waits.first { $0.code != .evaluation || job.status != .dead }?.code ?? ""
     }
 
     counts.reason = condition?.text() ?? ""
@@ -158,6 +157,17 @@ final class GroupStatus {
 
   // MARK: Allocations that are missing
 
+  /// Whether a canary is missing, or an allocation is unreachable.
+  private func lacksOthers(than live: [Shared<StoredAllocation>]) -> Bool {
+    guard condition != nil else { return false }
+    if live.contains(where: { $0.value.contact(in: state) != .heard }) { return true }
+
+    guard deployment?.isActive == true, let group = deployment?.taskGroups[counts.name], group.awaitsPromotion else {
+      return false
+    }
+    return live.count { isCanary($0.value) } < group.desiredCanaries
+  }
+
   /// The nodes that a system job's deployment keeps it from.
   private var withheldNodes: Int {
     guard let deployment, deployment.status != .successful else { return 0 }
@@ -221,7 +231,6 @@ final class GroupStatus {
     } else if job.status == .dead, isBatch {
       // Its allocations were collected.
       counts.wanted = 0
-      counts.waitReason = ""
     } else if let hold {
       note(HealthCondition(deployment?.isActive == true ? .rollout : .unplaced, hold))
     } else {

@@ -73,7 +73,7 @@ public struct PlacementExplanation {
   private var whyOldVersionRuns: [String] {
     guard allocations.contains(where: { !$0.isTerminal && $0.job.value.version != job.version }) else { return [] }
 
-    if let group = job.taskGroups.first(where: { !waits[$0.name].isEmpty }) {
+    if let group = job.taskGroups.first(where: { waits[$0.name].contains { $0.code != .evaluation } }) {
       return words.sentences(for: waits[group.name], of: group.name).map { "version \(job.version ?? 0): \($0)" }
     }
     guard let deployment = state.currentDeployment(ofJob: stored.key) else { return [] }

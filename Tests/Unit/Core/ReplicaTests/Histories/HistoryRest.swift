@@ -1,5 +1,6 @@
 import Codec
 import Model
+import Scheduler
 import State
 
 @testable import Replica
