@@ -10,39 +10,82 @@ extension ClusterHistory {
 
   func demand(in view: ClusterView, where counts: (AllocationView) -> Bool) -> Int {
     view.jobs.reduce(0) { sum, job in
-      job.allocations.reduce(sum) { $0 + (counts($1) ? shape(revision: $1.revision).demand : 0) }
+      job.allocations.reduce(sum) { $0 + (counts($1) ? shape(revision: $1.revision).demand(of: $1.group) : 0) }
     }
   }
 
-  func isFeasible(_ node: NodeView, for shape: JobShape) -> Bool {
-    node.takesWork && ClusterShape.rack(of: node.number) != shape.avoidedRack
+  /// Whether a group could run on a node that is empty.
+  func isFeasible(_ node: Int, for number: Int, of shape: JobShape) -> Bool {
+    let group: GroupShape = shape.group(number)
+    return !group.isInfeasible && ClusterShape.rack(of: node) != shape.avoidedRack
+      && group.gpus <= cluster.gpus(of: node)
+      && (group.volume == .unused || cluster.volumeNodes.contains(node))
+      && (!group.isContainer || cluster.containerNodes.contains(node))
   }
 
-  /// The nodes that could take one more allocation of a job's current version.
+  /// The nodes that could take one more allocation of a group of a job's current version.
   /// - Parameter replaced: does not count against `distinct_*`.
-  func nodes(fitting job: JobView, in view: ClusterView, replacing replaced: AllocationView? = nil) -> [Int] {
+  func nodes(fitting group: Int, of job: JobView, in view: ClusterView, replacing replaced: AllocationView? = nil)
+    -> [Int]
+  {
     let wanted: JobShape = shape(of: job)
-    guard freeQuota(in: view) >= wanted.demand else { return [] }
+    let demand: Int = wanted.demand(of: group)
+    guard freeQuota(in: view) >= demand else { return [] }
 
-    let present: [AllocationView] = view.jobs.flatMap(\.allocations).filter { !$0.hasEnded }
-    let portUsers: [AllocationView] = present.filter { shape(revision: $0.revision).staticPort == wanted.staticPort }
     let siblings: [AllocationView] = job.allocations.filter { !$0.hasEnded && $0.id != replaced?.id }
-
-    return view.nodes.filter { isFeasible($0, for: wanted) }.map(\.number).filter { node in
-      let isPortTaken: Bool = wanted.staticPort != 0 && portUsers.contains { $0.node == node }
-      let isTooClose: Bool = siblings.contains { wanted.distinct.separates($0.node, node) }
-      return freeCPU(on: node, in: view) >= wanted.demand && !isPortTaken && !isTooClose
+    return view.nodes.filter(\.takesWork).map(\.number).filter { node in
+      isFeasible(node, for: group, of: wanted) && freeCPU(on: node, in: view) >= demand
+        && areGrantsFree(for: wanted.group(group), on: node, in: view)
+        && !siblings.contains { wanted.separates($0, from: group, on: node) }
     }
+  }
+
+  /// Whether the port, the GPUs and the volume that a group needs are free.
+  private func areGrantsFree(for wanted: GroupShape, on node: Int, in view: ClusterView) -> Bool {
+    let present: [GroupShape] = view.jobs.flatMap(\.allocations).filter { $0.node == node && !$0.hasEnded }.map(
+      group(of:))
+    let isPortTaken: Bool = wanted.staticPort != 0 && present.contains { $0.staticPort == wanted.staticPort }
+    let isVolumeTaken: Bool = present.contains { $0.volume.excludes(wanted.volume) }
+    let freeGPUs: Int = present.reduce(cluster.gpus(of: node)) { $0 - $1.gpus }
+    return !isPortTaken && !isVolumeTaken && wanted.gpus <= max(freeGPUs, 0)
+  }
+
+  /// A node for each member of a gang, by trying all arrangements; nil if there is none.
+  func arrangement(ofGang job: JobView, in view: ClusterView) -> [Int]? {
+    guard let position = view.jobs.firstIndex(where: { $0.id == job.id }) else { return nil }
+    let members: [Int] = job.groups.flatMap { repeatElement($0.number, count: $0.count) }
+
+    func complete(_ placed: [AllocationView]) -> [Int]? {
+      if placed.count == members.count { return placed.map(\.node) }
+      var view: ClusterView = view
+      view.jobs[position].allocations += placed
+
+      var next: AllocationView = .init()
+      next.revision = job.revision
+      next.group = members[placed.count]
+
+      // The members of a group are alike, so one order of them is enough.
+      let lowest: Int = placed.last { $0.group == next.group }?.node ?? 0
+      for node in nodes(fitting: next.group, of: view.jobs[position], in: view) where node >= lowest {
+        next.node = node
+        if let found = complete(placed + [next]) { return found }
+      }
+      return nil
+    }
+    return complete([])
   }
 }
 
-extension JobShape.Distinct {
-  /// Whether allocations on these two nodes are forbidden.
-  func separates(_ one: Int, _ other: Int) -> Bool {
-    switch self {
+extension JobShape {
+  /// Whether `distinct_*` forbids an allocation of a group on a node beside this other one of the job.
+  func separates(_ other: AllocationView, from group: Int, on node: Int) -> Bool {
+    guard other.group == group || isDistinctAcrossGroups else { return false }
+
+    return switch distinct {
     case .anywhere: false
-    case .hosts: one == other
-    case .racks: ClusterShape.rack(of: one) == ClusterShape.rack(of: other)
+    // As in Nomad, all groups of a system or sysbatch job run on each node.
+    case .hosts: other.node == node && (other.group == group || !isOnEveryNode)
+    case .racks: ClusterShape.rack(of: other.node) == ClusterShape.rack(of: node)
     }
   }
 }

@@ -9,6 +9,8 @@ package final class ClusterHistory {
   private(set) var allocations: [AllocationLife] = []
 
   private var shapes: [Int: JobShape] = [:]
+  /// The first revision that has each release.
+  private var shapesByRelease: [Int: JobShape] = [:]
   private var allocationsByID: [String: AllocationLife] = [:]
   private var runsByAllocation: [String: [Run]] = [:]
 
@@ -29,7 +31,10 @@ package final class ClusterHistory {
 
   package func add(_ step: Step) {
     steps.append(step)
-    if let shape = step.shape { shapes[shape.revision] = shape }
+    guard let shape = step.shape else { return }
+
+    shapes[shape.revision] = shape
+    for group in shape.groups where shapesByRelease[group.release] == nil { shapesByRelease[group.release] = shape }
   }
 
   package func add(_ task: TaskObservation) {
@@ -58,21 +63,25 @@ package final class ClusterHistory {
 
   package func shape(revision: Int) -> JobShape { shapes[revision] ?? JobShape() }
   func shape(of job: JobView) -> JobShape { shape(revision: job.revision) }
+  func group(of allocation: AllocationView) -> GroupShape {
+    shape(revision: allocation.revision).group(allocation.group)
+  }
 
   /// For what never changes in place.
-  func shape(of run: Run) -> JobShape { shape(revision: run.start.release) }
+  func shape(of run: Run) -> JobShape { shapesByRelease[run.start.release] ?? JobShape() }
+  func group(of run: Run) -> GroupShape { shape(of: run).group(run.start.group) }
 
   /// Nil if it came and went between two views.
   func allocation(of run: Run) -> AllocationLife? { allocationsByID[run.start.allocation] }
   func allocation(_ id: String) -> AllocationLife? { allocationsByID[id] }
   func runs(of allocation: String) -> [Run] { runsByAllocation[allocation] ?? [] }
 
-  /// The runs of each instance, in the order of their starts. On every node, an instance is a node's; else an index's.
+  /// The runs of each instance, in the order of their starts. An instance is one index of a group, or its work on one node.
   var runsByInstance: [[Run]] {
     var instances: [String: [Run]] = [:]
     for run in runs {
       guard let job = allocation(of: run)?.job else { continue }
-      instances["\(job.id) \(job.createIndex) \(instance(of: run))", default: []].append(run)
+      instances["\(job.id) \(job.createIndex) \(run.start.group) \(instance(of: run))", default: []].append(run)
     }
     return instances.sorted { $0.key < $1.key }.map(\.value)
   }

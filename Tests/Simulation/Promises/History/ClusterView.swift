@@ -49,13 +49,12 @@ package struct JobView: Record {
   package var createIndex: Int = 0
   package var version: Int = 0
   package var revision: Int = 0
-  package var count: Int = 0
+  package var groups: [GroupView] = []
   package var isStopped: Bool = false
   package var isDead: Bool = false
-  /// `Status`, `Reason` and `Passing` of the job's health. Nomad has none, which leaves them empty.
+  /// `Status` and `Reason` of the job's health. Nomad has none, which leaves them empty.
   package var health: String = ""
   package var reason: String = ""
-  package var passing: Int = 0
   /// Without those of an earlier job that had the same name.
   package var allocations: [AllocationView] = []
   /// Likewise, and the newest last.
@@ -69,18 +68,21 @@ package struct JobView: Record {
     v.field(3, "CreateIndex", &createIndex)
     v.field(4, "Version", &version)
     v.field(5, "Revision", &revision)
-    v.field(6, "Count", &count)
+    v.field(6, "Groups", &groups)
     v.field(7, "IsStopped", &isStopped)
     v.field(8, "IsDead", &isDead)
     v.field(9, "Health", &health)
     v.field(10, "Reason", &reason)
-    v.field(11, "Passing", &passing)
-    v.field(12, "Allocations", &allocations)
-    v.field(13, "Deployments", &deployments)
+    v.field(11, "Allocations", &allocations)
+    v.field(12, "Deployments", &deployments)
   }
 
   var live: [AllocationView] { allocations.filter(\.isLive) }
   var deployment: DeploymentView? { deployments.last { $0.version == version } }
+
+  func count(of group: Int) -> Int { groups.first { $0.number == group }?.count ?? 0 }
+  func allocations(of group: Int) -> [AllocationView] { allocations.filter { $0.group == group } }
+  func live(of group: Int) -> [AllocationView] { allocations.filter { $0.group == group && $0.isLive } }
 
   /// A purge and a restore both let the numbers of versions repeat.
   func isSameVersion(as other: JobView) -> Bool {
@@ -88,8 +90,24 @@ package struct JobView: Record {
   }
 }
 
+package struct GroupView: Record {
+  package var number: Int = 0
+  package var count: Int = 0
+  /// From the job's health.
+  package var passing: Int = 0
+
+  package init() {}
+
+  package mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Number", &number)
+    v.field(2, "Count", &count)
+    v.field(3, "Passing", &passing)
+  }
+}
+
 package struct AllocationView: Record {
   package var id: String = ""
+  package var group: Int = 0
   package var index: Int = 0
   package var node: Int = 0
   package var version: Int = 0
@@ -114,6 +132,7 @@ package struct AllocationView: Record {
     v.field(8, "HasSucceeded", &hasSucceeded)
     v.field(9, "IsCanary", &isCanary)
     v.field(10, "IsStandby", &isStandby)
+    v.field(11, "Group", &group)
   }
 
   var hasEnded: Bool { clientStatus == "complete" || clientStatus == "failed" || clientStatus == "lost" }
@@ -125,14 +144,14 @@ package struct AllocationView: Record {
 package struct DeploymentView: Record {
   package var version: Int = 0
   package var status: String = ""
-  /// It wants canaries, and has not been promoted.
-  package var lacksPromotion: Bool = false
+  /// The groups that want canaries, and have not been promoted.
+  package var unpromotedGroups: [Int] = []
 
   package init() {}
 
   package mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Version", &version)
     v.field(2, "Status", &status)
-    v.field(3, "LacksPromotion", &lacksPromotion)
+    v.field(3, "UnpromotedGroups", &unpromotedGroups)
   }
 }

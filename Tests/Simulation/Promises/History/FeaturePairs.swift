@@ -47,7 +47,7 @@ package struct FeaturePairs: Sendable {
 extension ClusterHistory {
   /// The properties of the cluster that a job feels at the moment.
   fileprivate func pressures(on job: JobView, in view: ClusterView) -> [Feature] {
-    let demand: Int = shape(of: job).demand
+    let demand: Int = job.groups.map { shape(of: job).demand(of: $0.number) }.max() ?? 0
     var features: [Feature] = []
     if view.nodes.contains(where: { freeCPU(on: $0.number, in: view) < demand }) { features.append(.scarcity) }
     if job.allocations.contains(where: { $0.desiredStatus == "evict" }) { features.append(.preemption) }

@@ -42,11 +42,16 @@ package struct TaskObservation: Record {
 
   // The rest comes with `started` alone.
   package var job: String = ""
+  package var group: Int = 0
   package var index: Int = 0
   package var node: Int = 0
   package var release: Int = 0
   /// What its template has rendered.
   package var value: Int?
+  /// The IDs of its GPUs.
+  package var devices: [String] = []
+  /// The digest of a container's image.
+  package var image: String = ""
 
   package init() {}
 
@@ -60,5 +65,8 @@ package struct TaskObservation: Record {
     v.field(7, "Node", &node)
     v.field(8, "Release", &release)
     v.field(9, "Value", &value)
+    v.field(10, "Group", &group)
+    v.field(11, "Devices", &devices)
+    v.field(12, "Image", &image)
   }
 }

@@ -13,7 +13,9 @@ final class Run: CustomStringConvertible {
 
   init(_ start: TaskObservation) { self.start = start }
 
-  var description: String { "\(start.job)[\(start.index)] \(start.allocation.prefix(8)) on node \(start.node)" }
+  var description: String {
+    "\(start.job).\(start.group)[\(start.index)] \(start.allocation.prefix(8)) on node \(start.node)"
+  }
 
   func note(_ task: TaskObservation) {
     guard outcome == nil else { return }
@@ -60,7 +62,7 @@ final class AllocationLife: CustomStringConvertible {
   }
 
   var last: AllocationView { changes.last?.view ?? first }
-  var description: String { "\(job.id)[\(first.index)] \(first.id.prefix(8)) on node \(first.node)" }
+  var description: String { "\(job.id).\(first.group)[\(first.index)] \(first.id.prefix(8)) on node \(first.node)" }
 
   func note(_ view: AllocationView, at time: Milliseconds) {
     if changes.last?.view != view { changes.append((time, view)) }

@@ -1,6 +1,6 @@
 /// Promise 1.
 extension ClusterHistory {
-  var completion: [Violation] { falseSuccesses + falseCompletions + unmetDependencies + killedWork }
+  var completion: [Violation] { falseSuccesses + falseCompletions + unmetDependencies + disputedSuccesses + killedWork }
 
   private func hasFinished(_ allocation: AllocationLife, by time: Milliseconds) -> Bool {
     runs(of: allocation.first.id).contains { $0.outcome == .finished && $0.endedAt <= time + cluster.latency }
@@ -12,11 +12,15 @@ extension ClusterHistory {
       $0.job.id == job.id && $0.job.createIndex == job.createIndex && $0.wasEver { $0.revision == job.revision }
     }
     let finished: [AllocationView] = own.filter { hasFinished($0, by: time) }.map(\.first)
-    guard shape(of: job).isOnEveryNode else { return Set(finished.map(\.index)).count >= job.count }
+    guard shape(of: job).isOnEveryNode else {
+      return job.groups.allSatisfy { group in
+        Set(finished.filter { $0.group == group.number }.map(\.index)).count >= group.count
+      }
+    }
 
     // A sysbatch job's work is that of the nodes on which it has begun.
     let begun: [AllocationView] = job.allocations.filter { $0.revision == job.revision && !runs(of: $0.id).isEmpty }
-    return Set(finished.map(\.node)).isSuperset(of: begun.map(\.node))
+    return begun.allSatisfy { work in finished.contains { $0.group == work.group && $0.node == work.node } }
   }
 
   private var falseSuccesses: [Violation] {
@@ -60,6 +64,19 @@ extension ClusterHistory {
     }
   }
 
+  /// A job that is called complete does not fail those that depend on it.
+  private var disputedSuccesses: [Violation] {
+    zip(views, views.dropFirst()).flatMap { before, view in
+      view.jobs.compactMap { job -> Violation? in
+        guard job.health == "failed", job.allocations.isEmpty, before.job(job.id)?.health != "failed",
+          let prerequisite = view.job(shape(of: job).prerequisite), prerequisite.health == "complete",
+          before.job(prerequisite.id)?.health != "failed", !wasRestored(from: before.time, to: view.time)
+        else { return nil }
+        return Violation(.successDisputed, at: view.time, "\(prerequisite.id) is complete, but fails \(job.id)")
+      }
+    }
+  }
+
   /// Batch work is cut short only for a reason that concerns it.
   private var killedWork: [Violation] {
     runs.compactMap { run in
@@ -68,10 +85,9 @@ extension ClusterHistory {
 
       let siblings: [AllocationLife] = allocations.filter { $0.job.id == allocation.job.id && $0 !== allocation }
       let hasTwin: Bool = siblings.contains { sibling in
-        let isRival: Bool =
-          sibling.first.index == run.start.index || shape.distinct.separates(sibling.first.node, run.start.node)
-        return isRival
-          && sibling.wasEver { $0.clientStatus == "unknown" || $0.hasSucceeded && $0.index == run.start.index }
+        let isSameInstance: Bool = sibling.first.group == run.start.group && sibling.first.index == run.start.index
+        let isRival: Bool = isSameInstance || shape.separates(sibling.first, from: run.start.group, on: run.start.node)
+        return isRival && sibling.wasEver { $0.clientStatus == "unknown" || $0.hasSucceeded && isSameInstance }
       }
       let isGangBroken: Bool = shape.isGang && !siblings.isEmpty
       let isOutOfTime: Bool = shape.timeLimit > 0 && time - allocation.placedAfter >= shape.timeLimit

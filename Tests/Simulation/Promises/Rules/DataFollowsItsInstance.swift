@@ -27,7 +27,7 @@ extension ClusterHistory {
       other.start.allocation != old.first.id && other.start.time < time && other.endedAt > writer.start.time
     }
     let wasRemoved: Bool = views(from: writer.start.time, to: time).contains {
-      $0.job(old.job.id).map { $0.isStopped || $0.count <= run.start.index } ?? true
+      $0.job(old.job.id).map { $0.isStopped || $0.count(of: run.start.group) <= run.start.index } ?? true
     }
     if isForked || new.placedBy < old.placedBy || wasRemoved || wasRestored(from: old.placedAfter, to: time) {
       return false

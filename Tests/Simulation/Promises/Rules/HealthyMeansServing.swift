@@ -5,19 +5,22 @@ extension ClusterHistory {
   private var falseHealth: [Violation] {
     lasting(.falseHealth) { job, view in
       let kind: JobShape.Kind = shape(of: job).kind
-      let claimed: Int = job.health == "healthy" && kind == .service ? max(job.count, job.passing) : job.passing
-      guard kind == .service || kind == .system, claimed > 0 else { return nil }
+      guard kind == .service || kind == .system else { return nil }
 
       // A snapshot says what was true when it was saved, until the nodes have reported.
       let start: Milliseconds = horizon(at: view.time)
       if wasRestored(from: start, to: view.time) { return nil }
 
       let silences: [Step] = steps(Self.nodeFaults, from: view.time + cluster.latency, to: start)
-      let serving: Int = job.allocations.count { allocation in
-        !silences.contains { $0.node == allocation.node }
-          && runs(of: allocation.id).contains { $0.served(from: start, to: view.time) }
+      let overstated: GroupView? = job.groups.first { group in
+        let claimed: Int = job.health == "healthy" && kind == .service ? max(group.count, group.passing) : group.passing
+        let serving: Int = job.allocations(of: group.number).count { allocation in
+          !silences.contains { $0.node == allocation.node }
+            && runs(of: allocation.id).contains { $0.served(from: start, to: view.time) }
+        }
+        return claimed > serving
       }
-      return claimed > serving ? "\(job.id) has more passing instances than serve on nodes that are heard" : nil
+      return overstated.map { "\(job.id).\($0.number) has more passing instances than serve on nodes that are heard" }
     }
   }
 

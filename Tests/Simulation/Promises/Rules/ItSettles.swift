@@ -38,7 +38,11 @@ private struct JobGoal {
   private static let transition: Milliseconds = 10_000
 
   private var shape: JobShape { history.shape(of: job) }
-  private var current: [AllocationView] { job.allocations.filter { $0.version == job.version } }
+  private var groups: [Int] { job.groups.map(\.number) }
+
+  private func current(of group: Int) -> [AllocationView] {
+    job.allocations(of: group).filter { $0.version == job.version }
+  }
 
   var violation: Violation? {
     // `lost_after` is longer than any history.
@@ -48,8 +52,14 @@ private struct JobGoal {
     }
     if job.isStopped { return job.live.isEmpty ? nil : broken(.unsettled, "is stopped, but has allocations") }
     if history.launchesJobs(job) { return launches }
-    if shape.isBatch { return batchWork }
-    return deployment ?? values ?? (shape.isOnEveryNode ? systemInstances : serviceInstances) ?? status
+    if job.live.contains(where: { !groups.contains($0.group) }) { return broken(.unsettled, "runs a removed group") }
+    if shape.isBatch { return skippedGroup ?? batchWork }
+
+    let ofGroups: [Violation] = groups.compactMap { group in
+      values(of: group) ?? (shape.isOnEveryNode ? systemInstances(of: group) : serviceInstances(of: group))
+        ?? status(of: group)
+    }
+    return deployment ?? ofGroups.first { !$0.isKnownFailure } ?? ofGroups.first
   }
 
   private func broken(_ rule: Rule, _ text: String) -> Violation {
@@ -83,16 +93,26 @@ private struct JobGoal {
     return isActive ? nil : broken(.periodicStopped, "launches nothing any more")
   }
 
+  /// A group of a sysbatch job runs, whatever becomes of the others.
+  private var skippedGroup: Violation? {
+    guard shape.kind == .sysbatch, shape.launch == .once, shape.prerequisite.isEmpty else { return nil }
+
+    // Finished work keeps its rack.
+    if shape.isDistinctAcrossGroups, shape.distinct == .racks, !job.allocations.isEmpty { return nil }
+    return groups.filter { job.allocations(of: $0).isEmpty }.compactMap { placement(of: $0) }.first
+  }
+
   private var batchWork: Violation? {
-    if job.isDead { return job.health == "complete" ? nil : abandonedWork ?? unexplained }
+    if job.isDead { return job.health == "complete" ? nil : groups.compactMap(abandonedWork).first ?? unexplained }
 
     // There is always a launch of a periodic job, and a broken program is rescheduled without end.
     if !job.live.isEmpty {
-      return shape.launch == .periodic || shape.flaw != .sound || isWorkingOffBacklog
+      return shape.launch == .periodic || job.live.allSatisfy { isFlawed($0.group) } || isWorkingOffBacklog
         ? nil : broken(.unsettled, "still runs")
     }
 
-    if current.count(where: \.hasSucceeded) >= job.count, shape.kind == .batch, !shape.isGang, job.reason.isEmpty {
+    if groups.allSatisfy({ done(of: $0) >= job.count(of: $0) }), shape.kind == .batch, !shape.isGang, job.reason.isEmpty
+    {
       return broken(.unsettled, "has done its work, but does not end")
     }
 
@@ -100,8 +120,31 @@ private struct JobGoal {
     let awaitsDependency: Bool = !shape.prerequisite.isEmpty && prerequisite?.health != "complete"
     let isAtLimit: Bool =
       shape.maxRunning > 0 && view.launches(of: job.parent).contains { $0.id != job.id && !$0.isDead }
-    if awaitsDependency || isAtLimit || awaitsReschedule || shape.isOnEveryNode { return unexplained }
-    return placement(of: shape.isGang ? job.count : 1)
+    if awaitsDependency || isAtLimit || shape.isOnEveryNode { return unexplained }
+    if shape.isGang {
+      return groups.contains(where: awaitsReschedule)
+        ? unexplained : waiting(despite: history.arrangement(ofGang: job, in: view) ?? [])
+    }
+
+    let waiting: [Int] = groups.contains(where: hasWorkLeft) ? groups.filter(hasWorkLeft) : groups
+    return waiting.compactMap { awaitsReschedule($0) ? unexplained : placement(of: $0) }.first
+  }
+
+  private func done(of group: Int) -> Int { Set(current(of: group).filter(\.hasSucceeded).map(\.index)).count }
+
+  /// Success, its time limit and a drain's deadline each end an instance for good.
+  private func hasWorkLeft(_ group: Int) -> Bool {
+    let concluded: [AllocationView] = current(of: group).filter { allocation in
+      guard let life = history.allocation(allocation.id), let end = life.firstTime(\.hasEnded) else { return false }
+      let isOutOfTime: Bool = shape.timeLimit > 0 && end - life.placedAfter >= shape.timeLimit
+      return allocation.hasSucceeded || isOutOfTime || !history.drains(of: life, by: end).isEmpty
+    }
+    return Set(concluded.map(\.index)).count < job.count(of: group)
+  }
+
+  /// Whether a broken program makes a group fail again and again. A gang fails as a whole.
+  private func isFlawed(_ group: Int) -> Bool {
+    (shape.isGang ? groups : [group]).contains { shape.group($0).flaw != .sound }
   }
 
   /// On few nodes the work can take longer than a history lasts. Then it must at least make progress.
@@ -112,27 +155,29 @@ private struct JobGoal {
   }
 
   /// A batch job gives an instance up only for a reason that it has accepted.
-  private var abandonedWork: Violation? {
+  private func abandonedWork(of group: Int) -> Violation? {
     guard shape.kind == .batch, shape.reschedule != .never, shape.timeLimit == 0, shape.prerequisite.isEmpty else {
       return nil
     }
-    let isDrained: Bool = current.compactMap { history.allocation($0.id) }.contains {
+    let isDrained: Bool = current(of: group).compactMap { history.allocation($0.id) }.contains {
       !history.drains(of: $0, by: view.time).isEmpty
     }
-    let done: Int = Set(current.filter(\.hasSucceeded).map(\.index)).count
-    return isDrained || done >= job.count ? nil : broken(.unsettled, "has ended with \(done) of \(job.count) done")
+    let missing: Int = job.count(of: group) - done(of: group)
+    return isDrained || missing <= 0 ? nil : broken(.unsettled, "has ended with \(missing) of group \(group) not done")
   }
 
-  private var awaitsReschedule: Bool {
-    let hasFailed: Bool = job.allocations.contains { $0.clientStatus == "failed" }
-    return hasFailed && (shape.reschedule != .soon || shape.flaw != .sound)
+  private func awaitsReschedule(_ group: Int) -> Bool {
+    let hasFailed: Bool = job.allocations(of: group).contains { $0.clientStatus == "failed" }
+    return hasFailed && (shape.reschedule != .soon || isFlawed(group))
   }
 
-  private func placement(of needed: Int, replacing replaced: AllocationView? = nil) -> Violation? {
-    let nodes: [Int] = history.nodes(fitting: job, in: view, replacing: replaced)
-    let places: Int = shape.distinct == .racks ? Set(nodes.map(ClusterShape.rack)).count : nodes.count
-    let fits: Bool = places >= needed && history.freeQuota(in: view) >= needed * shape.demand
-    guard fits, history.rivals(of: job, in: view).isEmpty else { return unexplained }
+  private func placement(of group: Int, replacing replaced: AllocationView? = nil) -> Violation? {
+    waiting(despite: history.nodes(fitting: group, of: job, in: view, replacing: replaced))
+  }
+
+  /// - Parameter nodes: where the work that waits would fit.
+  private func waiting(despite nodes: [Int]) -> Violation? {
+    guard !nodes.isEmpty, history.rivals(of: job, in: view).isEmpty else { return unexplained }
 
     let rule: Rule = job.reason.contains("held for a job") ? .waitsBehindReservation : .fitsButWaits
     return broken(rule, "waits, but fits on nodes \(nodes)")
@@ -141,75 +186,100 @@ private struct JobGoal {
   // MARK: Services and system jobs
 
   /// The deployment goes no further without an operator.
-  private var isHeld: Bool { job.deployment.map { $0.status == "failed" || $0.lacksPromotion } ?? false }
+  private func isHeld(_ group: Int) -> Bool {
+    job.deployment.map { $0.status == "failed" || $0.unpromotedGroups.contains(group) } ?? false
+  }
 
   private var deployment: Violation? {
     guard let deployment = job.deployment, deployment.status == "running" else { return nil }
-    if deployment.lacksPromotion, !shape.autoPromotes, current.contains(where: serves) { return unexplained }
 
-    if job.reason.contains("cannot be placed"), history.nodes(fitting: job, in: view).isEmpty { return nil }
+    // One group that cannot go on is enough to keep the deployment running.
+    let unfinished: [Int] = groups.filter { deployment.unpromotedGroups.contains($0) || !isRolledOut($0) }
+    let delays: [Violation] = unfinished.compactMap { delay(of: $0, in: deployment) }
+    return delays.count < unfinished.count ? nil : delays.first ?? broken(.unsettled, "is still being deployed")
+  }
+
+  private func isRolledOut(_ group: Int) -> Bool {
+    !shape.isOnEveryNode && current(of: group).count(where: \.isLive) >= job.count(of: group)
+  }
+
+  private func delay(of group: Int, in deployment: DeploymentView) -> Violation? {
+    let current: [AllocationView] = current(of: group)
+    if deployment.unpromotedGroups.contains(group), !shape.autoPromotes, current.contains(where: serves) {
+      return unexplained
+    }
+
+    if job.reason.contains("cannot be placed"), history.nodes(fitting: group, of: job, in: view).isEmpty { return nil }
 
     // Its progress deadline begins with its first allocation.
     guard current.allSatisfy({ !$0.isLive }) else { return broken(.unsettled, "is still being deployed") }
-    return shape.isOnEveryNode ? unexplained : placement(of: 1)
+    return shape.isOnEveryNode ? unexplained : placement(of: group)
   }
 
-  private var values: Violation? {
+  private func values(of group: Int) -> Violation? {
     guard shape.hasTemplate, history.isValid(view.value, at: view.time) else { return nil }
-    let running: [Run] = job.live.compactMap { history.runs(of: $0.id).last }.filter { $0.outcome == nil }
+    let running: [Run] = job.live(of: group).compactMap { history.runs(of: $0.id).last }.filter { $0.outcome == nil }
     guard let stale = running.first(where: { $0.start.value != view.value }) else { return nil }
 
-    let hasFailedOnce: Bool = history.runs.contains { $0.start.job == job.id && $0.start.value == view.value }
+    let hasFailedOnce: Bool = history.runs.contains {
+      $0.start.job == job.id && $0.start.group == group && $0.start.value == view.value
+    }
     let isDown: Bool = !history.isValid(stale.start.value ?? 0, at: view.time)
-    if isDown, history.shape(of: stale).flaw == .sound {
+    if isDown, history.group(of: stale).flaw == .sound {
       return broken(.haltNeverEnds, "keeps a value that has stopped working")
     }
-    if hasFailedOnce || !job.live.allSatisfy(serves) { return unexplained }
+    if hasFailedOnce || !job.live(of: group).allSatisfy(serves) { return unexplained }
 
     let wasHalted: Bool = history.runs.contains {
-      $0.start.job == job.id && !history.isValid($0.start.value ?? 0, at: $0.start.time)
+      $0.start.job == job.id && $0.start.group == group && !history.isValid($0.start.value ?? 0, at: $0.start.time)
     }
     return broken(wasHalted ? .haltNeverEnds : .unsettled, "does not get the new value")
   }
 
-  private var serviceInstances: Violation? {
-    let regular: [AllocationView] = job.live.filter { !$0.isCanary }
+  private func serviceInstances(of group: Int) -> Violation? {
+    let regular: [AllocationView] = job.live(of: group).filter { !$0.isCanary }
     let outdated: [AllocationView] = regular.filter { $0.version != job.version }
     if Set(regular.map(\.index)).count < regular.count { return broken(.unsettled, "has two allocations of one index") }
-    if regular.count == job.count, outdated.isEmpty { return nil }
-    if isHeld || awaitsReschedule { return unexplained }
+    if regular.count == job.count(of: group), outdated.isEmpty { return nil }
+    if isHeld(group) || awaitsReschedule(group) { return unexplained }
 
-    if regular.count > job.count, outdated.isEmpty { return broken(.unsettled, "has \(regular.count) of \(job.count)") }
-    if regular.count < job.count { return placement(of: 1) }
+    if regular.count > job.count(of: group), outdated.isEmpty {
+      return broken(.unsettled, "has \(regular.count) of \(job.count(of: group))")
+    }
+    if regular.count < job.count(of: group) { return placement(of: group) }
 
     // The scheduler may begin with any of them.
-    let replacements: [Violation] = outdated.compactMap { placement(of: 1, replacing: $0) }
+    let replacements: [Violation] = outdated.compactMap { placement(of: group, replacing: $0) }
     return replacements.count == outdated.count ? replacements.first : nil
   }
 
-  private var systemInstances: Violation? {
+  private func systemInstances(of group: Int) -> Violation? {
     let badNode: Int? = history.steps.first { $0.action == .breakNode }?.node
-    let hasFailedOnBadNode: Bool = current.contains { $0.node == badNode && $0.clientStatus == "failed" }
-    let isOutdated: Bool = job.live.contains { $0.version != job.version && $0.node != badNode }
-    let hadFailedBefore: Bool = job.allocations.contains {
+    let hasFailedOnBadNode: Bool = current(of: group).contains { $0.node == badNode && $0.clientStatus == "failed" }
+    let isOutdated: Bool = job.live(of: group).contains { $0.version != job.version && $0.node != badNode }
+    let hadFailedBefore: Bool = job.allocations(of: group).contains {
       $0.node == badNode && $0.clientStatus == "failed" && $0.version < job.version
     }
-    if isOutdated, hasFailedOnBadNode, hadFailedBefore, shape.flaw == .sound, !shape.hasCanary {
+    if isOutdated, hasFailedOnBadNode, hadFailedBefore, shape.groups.allSatisfy({ $0.flaw == .sound }), !shape.hasCanary
+    {
       return broken(.systemUpdateFrozen, "is not updated because of a node that had failed before")
     }
 
-    let missing: [Int] = history.nodes(fitting: job, in: view).filter { node in
-      !job.allocations.contains { $0.node == node && ($0.isLive || $0.clientStatus == "failed") }
+    let missing: [Int] = history.nodes(fitting: group, of: job, in: view).filter { node in
+      !job.allocations(of: group).contains { $0.node == node && ($0.isLive || $0.clientStatus == "failed") }
     }
     if missing.isEmpty { return isOutdated ? unexplained : nil }
-    if isHeld { return job.health == "healthy" ? broken(.systemJobSkipsNode, "is missing on nodes \(missing)") : nil }
+    if isHeld(group) {
+      return job.health == "healthy" ? broken(.systemJobSkipsNode, "is missing on nodes \(missing)") : nil
+    }
     return broken(.fitsButWaits, "is missing on nodes \(missing)")
   }
 
   /// What serves is known to.
-  private var status: Violation? {
-    let serving: Int = job.live.count { !$0.isCanary && serves($0) }
-    return job.health.isEmpty || job.passing == serving || job.live.contains(where: \.isCanary)
-      ? nil : broken(.falseStatus, "has \(job.passing) passing, and \(serving) serve")
+  private func status(of group: Int) -> Violation? {
+    let passing: Int = job.groups.first { $0.number == group }?.passing ?? 0
+    let serving: Int = job.live(of: group).count { !$0.isCanary && serves($0) }
+    return job.health.isEmpty || passing == serving || job.live(of: group).contains(where: \.isCanary)
+      ? nil : broken(.falseStatus, "has \(passing) passing, and \(serving) serve")
   }
 }

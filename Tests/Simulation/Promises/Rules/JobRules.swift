@@ -10,9 +10,10 @@ extension ClusterHistory {
 
   private var brokenConstraints: [Violation] {
     allocations.compactMap { allocation in
-      let rack: String = ClusterShape.rack(of: allocation.first.node)
-      let time: Milliseconds? = allocation.firstTime { $0.isLive && shape(revision: $0.revision).avoidedRack == rack }
-      return time.map { Violation(.constraintBroken, at: $0, "\(allocation) is in a rack that its version excludes") }
+      let time: Milliseconds? = allocation.firstTime {
+        $0.isLive && !isFeasible($0.node, for: $0.group, of: shape(revision: $0.revision))
+      }
+      return time.map { Violation(.constraintBroken, at: $0, "\(allocation) is on a node that its version excludes") }
     }
   }
 
@@ -21,7 +22,7 @@ extension ClusterHistory {
       let live: [AllocationView] = job.live
       for (position, one) in live.enumerated() {
         let rival: AllocationView? = live[..<position].first { other in
-          [one, other].allSatisfy { shape(revision: $0.revision).distinct.separates(one.node, other.node) }
+          [one, other].allSatisfy { shape(revision: $0.revision).separates(other, from: one.group, on: one.node) }
         }
         if let rival { return "\(job.id) has allocations on nodes \(rival.node) and \(one.node)" }
       }

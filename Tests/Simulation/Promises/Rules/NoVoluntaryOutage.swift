@@ -11,19 +11,25 @@ extension ClusterHistory {
     // The decision may be much older than the signal.
     let decided: Milliseconds = min(allocation.firstTime { $0.desiredStatus != "run" } ?? time, time)
     let start: Milliseconds = horizon(at: decided)
+    let group: Int = run.start.group
     let recent: [JobView] = views(from: start, to: time).compactMap { $0.job(run.start.job) }
     let isDrained: Bool = !drains(of: allocation, by: time).isEmpty
-    guard recent.allSatisfy({ $0.count > run.start.index }), !(shape.isOnEveryNode && isDrained) else { return nil }
+    guard recent.allSatisfy({ $0.count(of: group) > run.start.index }), !(shape.isOnEveryNode && isDrained) else {
+      return nil
+    }
 
     if let violation = stoppedInVain(run, allocation, at: decided) { return violation }
 
     // What failed too recently for the servers to know counts as available. What they stopped does not.
     let others: [Run] = runs.filter { other in
-      other !== run && other.start.job == run.start.job && other.served(from: start, to: time)
+      other !== run && other.start.job == run.start.job && other.start.group == group
+        && other.served(from: start, to: time)
         && other.signalledAt ?? Run.never > time
     }
     let available: Int = Set(others.map(\.start.allocation)).count
-    let placed: Int = recent.map { shape.isOnEveryNode ? $0.live.count : min($0.count, $0.live.count) }.min() ?? 0
+    let placed: Int =
+      recent.map { shape.isOnEveryNode ? $0.live(of: group).count : min($0.count(of: group), $0.live(of: group).count) }
+      .min() ?? 0
 
     if available < placed - shape.maxParallel {
       return Violation(
@@ -41,24 +47,28 @@ extension ClusterHistory {
     let isOnEveryNode: Bool = shape(of: run).isOnEveryNode
     let replacement: AllocationLife? = allocations.first { new in
       let isSameInstance: Bool = isOnEveryNode ? new.first.node == run.start.node : new.first.index == run.start.index
-      guard new.job.id == old.job.id, isSameInstance, new.first.isStandby else { return false }
+      guard new.job.id == old.job.id, new.first.group == run.start.group, isSameInstance, new.first.isStandby else {
+        return false
+      }
       return new.firstTime { !$0.isStandby }.map { abs($0 - time) <= cluster.latency } ?? false
     }
 
-    switch replacement.map({ shape(revision: $0.first.revision).flaw }) {
+    switch replacement.map({ group(of: $0.first).flaw }) {
     case .missingProgram: return Violation(.stoppedForMissingProgram, at: time, "\(run) is stopped in vain")
     case .missingArtifact: return Violation(.stoppedForMissingArtifact, at: time, "\(run) is stopped in vain")
     default: return nil
     }
   }
 
-  /// Once an instance has returned from a bad value to a good one, no other gets the bad one.
+  /// Once an instance has returned from a bad value to a good one, no other of its group gets the bad one.
   private func haltedValue(_ run: Run) -> Violation? {
     let time: Milliseconds = run.start.time
     guard let value = run.start.value, !isValid(value, at: time), shape(of: run).autoReverts else { return nil }
 
     let isHalted: Bool = runs.contains { tried in
-      guard tried.start.job == run.start.job, tried.start.value == value else { return false }
+      guard tried.start.job == run.start.job, tried.start.group == run.start.group, tried.start.value == value else {
+        return false
+      }
       return runs(of: tried.start.allocation).contains {
         $0.start.time >= tried.endedAt && $0.served(from: tried.endedAt, to: time - cluster.latency)
           && isValid($0.start.value ?? value, at: time)

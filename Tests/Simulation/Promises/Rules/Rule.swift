@@ -1,6 +1,6 @@
 /// The ways in which a promise of docs/jobs/promises.md can be broken.
 package enum Rule: String, CaseIterable, Sendable {
-  case falseSuccess, falseCompletion, unmetDependency, workKilled
+  case falseSuccess, falseCompletion, unmetDependency, successDisputed, workKilled
   case workRedone, launchReplayed
   case falseHealth, falseStatus, lostTooEarly
   case overlap, forbiddenCopy
@@ -8,12 +8,13 @@ package enum Rule: String, CaseIterable, Sendable {
   case outage, gapDespiteCanary, stoppedForMissingProgram, stoppedForMissingArtifact, haltedValueUsed, haltNeverEnds
   case constraintBroken, distinctBroken, quotaExceeded, tooManyRunning, timeLimitExceeded, rescheduleIgnored
   case oldVersionRescheduleIgnored, rejectedVersion, stableVersionForgotten, systemUpdateFrozen
+  case deviceShared, secondWriter, mixedImages, imageNotReverted
   case fitsButWaits, waitsBehindReservation, systemJobSkipsNode, falseReason, planDiffers
   case unsettled, periodicStopped
 
   package var promise: Int {
     switch self {
-    case .falseSuccess, .falseCompletion, .unmetDependency, .workKilled: 1
+    case .falseSuccess, .falseCompletion, .unmetDependency, .successDisputed, .workKilled: 1
     case .workRedone, .launchReplayed: 2
     case .falseHealth, .falseStatus, .lostTooEarly: 3
     case .overlap, .forbiddenCopy: 4
@@ -22,7 +23,8 @@ package enum Rule: String, CaseIterable, Sendable {
       .haltNeverEnds:
       6
     case .constraintBroken, .distinctBroken, .quotaExceeded, .tooManyRunning, .timeLimitExceeded, .rescheduleIgnored,
-      .oldVersionRescheduleIgnored, .rejectedVersion, .stableVersionForgotten, .systemUpdateFrozen:
+      .oldVersionRescheduleIgnored, .rejectedVersion, .stableVersionForgotten, .systemUpdateFrozen, .deviceShared,
+      .secondWriter, .mixedImages, .imageNotReverted:
       7
     case .fitsButWaits, .waitsBehindReservation, .systemJobSkipsNode, .falseReason, .planDiffers: 8
     case .unsettled, .periodicStopped: 9
@@ -59,7 +61,7 @@ extension ClusterHistory {
   package var violations: [Violation] {
     // The cause of what happened just now may not be in any view yet.
     let end: Milliseconds = (views.last?.time ?? 0) - cluster.latency
-    return [completion, repetition, health, overlaps, data, outages, jobRules, versions, waiting]
+    return [completion, repetition, health, overlaps, data, outages, jobRules, exclusiveUse, versions, images, waiting]
       .flatMap(\.self).filter { $0.time <= end }.sorted { $0.time < $1.time }
   }
 

@@ -12,7 +12,8 @@ extension ClusterHistory {
       let before: [JobView] = views(from: 0, to: allocation.placedAfter - 1).compactMap { $0.job(job.id) }
       let deployment: DeploymentView? = before.filter { $0.createIndex == job.createIndex }
         .flatMap(\.deployments).last { $0.version == version }
-      guard let deployment, deployment.lacksPromotion, deployment.status != "running" else { return nil }
+      guard let deployment, deployment.unpromotedGroups.contains(allocation.first.group), deployment.status != "running"
+      else { return nil }
       return Violation(.rejectedVersion, at: allocation.placedBy, "\(allocation) has the unpromoted version \(version)")
     }
   }

@@ -6,10 +6,15 @@ extension ClusterHistory {
     lasting(.falseReason) { job, view in
       let needsOneNode: Bool = !shape(of: job).isGang && !shape(of: job).isOnEveryNode && !launchesJobs(job)
       guard job.health == "blocked", needsOneNode, job.reason.contains("CPU"),
-        let node = nodes(fitting: job, in: view).first
+        let node = nodes(fitting: blamedGroup(of: job), of: job, in: view).first
       else { return nil }
       return "\(job.id) fits on node \(node), but its status says: \(job.reason)"
     }
+  }
+
+  /// The reason of a job with several groups begins with the one that it is about.
+  private func blamedGroup(of job: JobView) -> Int {
+    GroupShape.names.firstIndex { job.reason.hasPrefix("group \"\($0)\"") } ?? 0
   }
 
   private var differingPlans: [Violation] {
@@ -26,7 +31,7 @@ extension ClusterHistory {
   private var servicesBehindBatchWork: [Violation] {
     lasting(.waitsBehindReservation) { job, view in
       guard job.health == "blocked", shape(of: job).kind == .service, job.allocations.isEmpty,
-        let node = nodes(fitting: job, in: view).first
+        let node = job.groups.filter({ $0.count > 0 }).flatMap({ nodes(fitting: $0.number, of: job, in: view) }).first
       else { return nil }
 
       let isOutranked: Bool = rivals(of: job, in: view).contains {
@@ -41,7 +46,9 @@ extension ClusterHistory {
     guard view.jobs.contains(where: { shape(of: $0).isBatch && !$0.live.isEmpty }) else { return [] }
     return view.jobs.filter { other in
       other.id != job.id && !other.isDead && !launchesJobs(other) && !shape(of: other).isOnEveryNode
-        && other.live.count { $0.version == other.version } < other.count
+        && other.groups.contains { group in
+          other.live(of: group.number).count { $0.version == other.version } < group.count
+        }
     }
   }
 

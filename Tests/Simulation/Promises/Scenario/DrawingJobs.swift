@@ -8,7 +8,8 @@ extension ScenarioGenerator {
     var shape: JobShape = .init()
     shape.kind = JobShape.Kind(rawValue: feature.rawValue) ?? .service
     shape.id = "\(shape.kind)\(jobs.count)"
-    if !shape.isOnEveryNode { shape.count = number(1...4) }
+    shape.groups = [GroupShape()]
+    if !shape.isOnEveryNode { shape.groups[0].count = number(1...4) }
     if uses(.preemption) || uses(.scarcity) { shape.priority = pick([30, 50, 70]) }
     shape.hasLifecycle = uses(.lifecycle)
 
@@ -32,12 +33,16 @@ extension ScenarioGenerator {
 
   /// A change that replaces the job's allocations.
   mutating func drawRelease(of shape: inout JobShape, flawPercent: Int) {
-    let flaws: [JobShape.Flaw] = [.crashes, .missingProgram, .missingArtifact] + (shape.isBatch ? [] : [.failsCheck])
-    shape.release = revisions + 1
-    shape.flaw = uses(.brokenRelease, percent: flawPercent) ? pick(flaws) : .sound
-    shape.cpu = uses(.scarcity) ? pick([900, 1_900, 3_900]) : pick([100, 200])
-    shape.workTime = shape.isBatch ? pick([300, 2_000, 5_000, 9_000]) : pick([0, 500, 2_000])
-    shape.stopTime = uses(.slowStop) ? number(1_000...4_000) : 0
+    shape.groups[0].release = revisions + 1
+    drawProgram(of: &shape.groups[0], isBatch: shape.isBatch, flawPercent: flawPercent)
+  }
+
+  mutating func drawProgram(of group: inout GroupShape, isBatch: Bool, flawPercent: Int) {
+    let flaws: [GroupShape.Flaw] = [.crashes, .missingProgram, .missingArtifact] + (isBatch ? [] : [.failsCheck])
+    group.flaw = uses(.brokenRelease, percent: flawPercent) ? pick(flaws) : .sound
+    group.cpu = uses(.scarcity) ? pick([900, 1_900, 3_900]) : pick([100, 200])
+    group.workTime = isBatch ? pick([300, 2_000, 5_000, 9_000]) : pick([0, 500, 2_000])
+    group.stopTime = uses(.slowStop) ? number(1_000...4_000) : 0
   }
 
   /// A change that keeps the allocations that comply with it.
@@ -57,12 +62,12 @@ extension ScenarioGenerator {
   }
 
   private mutating func drawServiceOptions(of shape: inout JobShape) {
-    if shape.count > 2 { shape.maxParallel = number(1...2) }
+    if shape.groups[0].count > 2 { shape.maxParallel = number(1...2) }
     shape.hasCanary = uses(.canary)
     shape.autoPromotes = shape.hasCanary && chance(percent: 40)
     shape.autoReverts = uses(.autoRevert)
     shape.hasTemplate = uses(.template)
-    if uses(.staticPort) { shape.staticPort = number(8_080...8_081) }
+    if uses(.staticPort) { shape.groups[0].staticPort = number(8_080...8_081) }
     if uses(.stickyDisk) { shape.disk = .sticky }
     if shape.kind == .service, uses(.migratingDisk) { shape.disk = .migrating }
   }

@@ -30,7 +30,7 @@ extension ScenarioGenerator {
     case .crash: add(.crashTask, job: job.id, amount: task)
     case .failingCheck: if !job.isBatch { add(.failCheck, job: job.id, amount: task, lasting: duration) }
     case .crashLoop:
-      let releases: [Int] = scenario.steps.filter { $0.job == job.id }.compactMap { $0.shape?.release }
+      let releases: [Int] = scenario.steps.filter { $0.job == job.id }.compactMap { $0.shape?.groups[0].release }
       add(.breakRelease, job: job.id, amount: pick(releases), lasting: duration)
     case .badNode: if !scenario.steps.contains(where: { $0.action == .breakNode }) { add(.breakNode, node: node) }
 
@@ -66,7 +66,8 @@ extension ScenarioGenerator {
       add(.stepClock, node: chance(percent: 30) ? node : nil, amount: error, lasting: duration)
 
     case .periodic, .autoRevert, .constraint, .distinct, .limitedReschedule, .restart, .disconnect, .stickyDisk,
-      .migratingDisk, .gang, .timeLimit, .lifecycle, .staticPort, .slowStop, .preemption, .shortHistory, .join:
+      .migratingDisk, .gang, .timeLimit, .lifecycle, .staticPort, .slowStop, .preemption, .shortHistory, .join,
+      .severalGroups, .infeasibleGroup, .hostVolume, .device, .container:
       break
     }
   }

@@ -20,5 +20,10 @@ package enum Feature: String, ClosedText {
   case crash, crashLoop, failingCheck, badNode, agentRestart, reboot, partition, massLoss, election, outage
   case lateReport, clockStep, shutdown, nodeLoss
 
+  // Groups, and what they need of a node.
+  case severalGroups, infeasibleGroup, hostVolume, device, container
+
   static let jobTypes: [Feature] = [.service, .system, .batch, .sysbatch]
+  /// These are added to a finished scenario, so that a seed has the same commands and faults with and without them.
+  static let ofSecondPass: [Feature] = [.severalGroups, .infeasibleGroup, .hostVolume, .device, .container]
 }

@@ -5,13 +5,19 @@ extension JobShape {
   /// The job as a user would write it.
   /// - Parameter program: behaves as its environment says. Its one argument is the task's name.
   package func jobspec(program: String) -> String {
-    let group: String = block("group \"app\"", placement + recovery + rollout + network + tasks(program))
-    return block("job \"\(id)\"", jobSettings + [group]) + "\n"
+    let blocks: [String] = zip(GroupShape.names, groups).map { name, group in
+      let parts: [[String]] = [
+        placement(of: group), volume(of: group), recovery, rollout, network(of: group), tasks(of: group, program),
+      ]
+      return block("group \"\(name)\"", parts.flatMap(\.self))
+    }
+    return block("job \"\(id)\"", jobSettings + blocks) + "\n"
   }
 
   private var jobSettings: [String] {
     var lines: [String] = ["type = \"\(kind)\"", "priority = \(priority)"]
     lines.append(constraint(Self.revisionAttribute, "!=", String(revision)))
+    if isDistinctAcrossGroups { lines += distinction }
     if isGang { lines.append("gang = true") }
     if !prerequisite.isEmpty { lines.append(block("dependency", [block("job", ["name = \"\(prerequisite)\""])])) }
 
@@ -25,11 +31,30 @@ extension JobShape {
     return lines
   }
 
-  private var placement: [String] {
-    var lines: [String] = ["count = \(count)"]
+  private var distinction: [String] {
+    switch distinct {
+    case .anywhere: []
+    case .hosts: [block("constraint", ["distinct_hosts = true"])]
+    case .racks: [constraint("${meta.rack}", "distinct_property", "1")]
+    }
+  }
+
+  private func volume(of group: GroupShape) -> [String] {
+    var lines: [String] = ["type = \"host\"", "source = \"\(GroupShape.volumeName)\""]
+    switch group.volume {
+    case .unused: return []
+    case .reader: lines.append("read_only = true")
+    case .writer: break
+    case .singleWriter: lines.append("access_mode = \"single-node-single-writer\"")
+    }
+    return [block("volume \"data\"", lines)]
+  }
+
+  private func placement(of group: GroupShape) -> [String] {
+    var lines: [String] = ["count = \(group.count)"]
     if !avoidedRack.isEmpty { lines.append(constraint("${meta.rack}", "!=", avoidedRack)) }
-    if distinct == .hosts { lines.append(block("constraint", ["distinct_hosts = true"])) }
-    if distinct == .racks { lines.append(constraint("${meta.rack}", "distinct_property", "1")) }
+    if group.isInfeasible { lines.append(constraint("${meta.rack}", "=", "nowhere")) }
+    if !isDistinctAcrossGroups { lines += distinction }
     if timeLimit > 0 { lines.append("max_run_duration = \"\(timeLimit)ms\"") }
     if disk != .ephemeral {
       lines.append(block("ephemeral_disk", ["sticky = true", "migrate = \(disk == .migrating)"]))
@@ -67,39 +92,49 @@ extension JobShape {
     return [block("update", update)] + (kind == .service ? [block("migrate", pace)] : [])
   }
 
-  private var network: [String] {
+  private func network(of group: GroupShape) -> [String] {
     if isBatch { return [] }
-    let port: String = block("port \"http\"", staticPort > 0 ? ["static = \(staticPort)"] : [])
+    let port: String = block("port \"http\"", group.staticPort > 0 ? ["static = \(group.staticPort)"] : [])
     let check: String = block("check", ["type = \"http\"", "path = \"/\"", "interval = \"1s\"", "timeout = \"1s\""])
     return [block("network", [port]), block("service", ["provider = \"nomad\"", "port = \"http\"", check])]
   }
 
-  private func tasks(_ program: String) -> [String] {
+  private func tasks(of group: GroupShape, _ program: String) -> [String] {
     let behaviour: [String] = [
-      "KIND = \"\(kind)\"", "RELEASE = \"\(release)\"", "FLAW = \"\(flaw)\"",
-      "WORK_TIME = \"\(workTime)\"", "STOP_TIME = \"\(stopTime)\"",
+      "KIND = \"\(kind)\"", "RELEASE = \"\(group.release)\"", "FLAW = \"\(group.flaw)\"",
+      "WORK_TIME = \"\(group.workTime)\"", "STOP_TIME = \"\(group.stopTime)\"", "VOLUME = \"\(group.volume)\"",
     ]
     var main: [String] = [block("env", behaviour)]
-    if flaw == .missingArtifact { main.append(block("artifact", ["source = \"http://127.0.0.1:1/missing\""])) }
+    if group.volume != .unused {
+      main.append(block("volume_mount", ["volume = \"data\"", "destination = \"volume\""]))
+    }
+    if group.flaw == .missingArtifact { main.append(block("artifact", ["source = \"http://127.0.0.1:1/missing\""])) }
     if hasTemplate {
       let data: String = "data = \"VALUE={{ with nomadVar `nomad/jobs` }}{{ .value }}{{ end }}\""
       main.append(block("template", [data, "destination = \"local/env\"", "env = true", "splay = \"100ms\""]))
     }
 
-    var all: [String] = [task("main", flaw == .missingProgram ? "/missing" : program, cpu: cpu, main)]
+    var helper: GroupShape = .init()
+    helper.cpu = Self.sidecarCPU
+
+    var all: [String] = [task("main", group.flaw == .missingProgram ? "/missing" : program, needs: group, main)]
     for (name, hook) in [("prestart", "prestart"), ("sidecar", "prestart"), ("poststop", "poststop")] where hasLifecycle
     {
       let lifecycle: String = block("lifecycle", ["hook = \"\(hook)\"", "sidecar = \(name == "sidecar")"])
-      all.append(task(name, program, cpu: Self.sidecarCPU, [lifecycle]))
+      all.append(task(name, program, needs: helper, [lifecycle]))
     }
     return all
   }
 
-  private func task(_ name: String, _ program: String, cpu: Int, _ more: [String]) -> String {
-    let config: String = block("config", ["command = \"\(program)\"", "args = [\"\(name)\"]"])
-    let resources: String = block("resources", ["cpu = \(cpu)", "memory = 64"])
+  private func task(_ name: String, _ program: String, needs: GroupShape, _ more: [String]) -> String {
+    let driver: String = needs.isContainer ? "docker" : "raw_exec"
+    let image: [String] = needs.isContainer ? ["image = \"\(GroupShape.image)\""] : []
+    let config: String = block("config", image + ["command = \"\(program)\"", "args = [\"\(name)\"]"])
+
+    let devices: [String] = needs.gpus > 0 ? [block("device \"gpu\"", ["count = \(needs.gpus)"])] : []
+    let resources: String = block("resources", ["cpu = \(needs.cpu)", "memory = 64"] + devices)
     let logs: String = block("logs", ["max_files = 1", "max_file_size = 1"])
-    return block("task \"\(name)\"", ["driver = \"raw_exec\"", config, resources, logs] + more)
+    return block("task \"\(name)\"", ["driver = \"\(driver)\"", config, resources, logs] + more)
   }
 
   private func constraint(_ attribute: String, _ comparison: String, _ value: String) -> String {

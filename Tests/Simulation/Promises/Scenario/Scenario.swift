@@ -26,8 +26,14 @@ package struct Scenario: Record {
 package struct ClusterShape: Record {
   /// Nodes are numbered from 0. One that has a `join` step starts only then.
   package var nodes: Int = 3
-  /// MHz of each node. Nothing else is ever scarce.
+  /// MHz of each node. Memory and disk are never scarce.
   package var cpu: Int = 4_000
+  /// The nodes that have the host volume.
+  package var volumeNodes: [Int] = []
+  /// The nodes that have the `docker` driver.
+  package var containerNodes: [Int] = []
+  /// The node of each GPU.
+  package var gpuNodes: [Int] = []
   /// MHz that all jobs may use together; 0 for no quota.
   package var quota: Int = 0
   /// Whether service, batch and sysbatch jobs may preempt. System jobs always may.
@@ -52,7 +58,12 @@ package struct ClusterShape: Record {
     v.field(6, "Heartbeat", &heartbeat)
     v.field(7, "Failover", &failover)
     v.field(8, "Latency", &latency)
+    v.field(9, "VolumeNodes", &volumeNodes)
+    v.field(10, "ContainerNodes", &containerNodes)
+    v.field(11, "GPUNodes", &gpuNodes)
   }
+
+  package func gpus(of node: Int) -> Int { gpuNodes.count { $0 == node } }
 
   /// The node's `meta.rack`.
   package static func rack(of node: Int) -> String { "r\(node / 2)" }
@@ -67,6 +78,7 @@ package struct Step: Record {
   /// What it was drawn for.
   package var feature: Feature = .service
   package var job: String = ""
+  package var group: Int = 0
   package var node: Int?
   /// Its meaning depends on the action.
   package var amount: Int = 0
@@ -89,13 +101,14 @@ package struct Step: Record {
     v.field(8, "Shape", &shape)
     v.field(9, "Allocation", &allocation)
     v.field(10, "PlanFits", &planFits)
+    v.field(11, "Group", &group)
   }
 }
 
 package enum Action: String, ClosedText {
   /// Registers `shape`.
   case submit
-  /// Sets the count of `job` to `amount`.
+  /// Sets the count of `group` of `job` to `amount`.
   case scale
   case stop, purge, dispatch, promote, failDeployment
 
@@ -105,6 +118,8 @@ package enum Action: String, ClosedText {
   case breakRelease
   /// From now on, the tasks of system jobs crash on `node`.
   case breakNode
+  /// Moves the tag of the containers' image to a new digest.
+  case pushImage
 
   /// Sets the variable that templates read to `amount`. It begins as 0.
   case setValue
@@ -142,6 +157,7 @@ extension Step: CustomStringConvertible {
   package var description: String {
     var words: [String] = [until > time ? "\(time)-\(until) ms" : "\(time) ms", action.rawValue]
     if !job.isEmpty { words.append(job) }
+    if group != 0 { words.append("group \(group)") }
     if let node { words.append("node \(node)") }
     if amount != 0 { words.append(String(amount)) }
     if let shape { words.append(shape.summary) }

@@ -31,7 +31,8 @@ struct ScenarioGenerator {
   mutating func drawCluster(nodes: Int?, without excluded: Set<Feature>) {
     let share: Int = pick([20, 35, 50, 80])
     let jobType: Feature = pick(Feature.jobTypes + [.service, .service, .batch])
-    var drawn: [Feature] = Feature.allCases.filter { chance(percent: share) && !excluded.contains($0) || $0 == jobType }
+    let candidates: [Feature] = Feature.allCases.filter { !Feature.ofSecondPass.contains($0) }
+    var drawn: [Feature] = candidates.filter { chance(percent: share) && !excluded.contains($0) || $0 == jobType }
     // It needs many nodes and drowns everything else, so it is rarer.
     if chance(percent: 70) { drawn.removeAll { $0 == .massLoss } }
     scenario.features = drawn
@@ -81,6 +82,8 @@ struct ScenarioGenerator {
 
 extension Scenario {
   package static let defaultDuration: Milliseconds = 45_000
+  /// Gives the second pass a random stream of its own.
+  private static let secondPassSalt: UInt64 = 170 << 32
 
   /// - Parameters:
   ///   - duration: for how long operations begin.
@@ -89,7 +92,11 @@ extension Scenario {
     var generator: ScenarioGenerator = .init(seed: seed)
     generator.drawCluster(nodes: nodes, without: without)
     generator.drawSteps(duration: duration)
-    self = generator.scenario
+
+    var secondPass: ScenarioGenerator = .init(seed: seed ^ Self.secondPassSalt)
+    secondPass.scenario = generator.scenario
+    secondPass.drawGroups(without: without)
+    self = secondPass.scenario
   }
 
   /// A scenario with as few of these steps as still make `fails` true.

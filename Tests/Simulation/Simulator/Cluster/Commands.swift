@@ -30,12 +30,12 @@ struct Commands {
     return .jobRegistration(payload)
   }
 
-  func scale(_ id: String, to count: Int) -> LogEntry? {
-    guard let job = state.job(key(id)), !job.isStopped else { return nil }
+  func scale(_ id: String, group: Int = 0, to count: Int) -> LogEntry? {
+    guard let job = state.job(key(id)), !job.isStopped, group < job.spec.value.taskGroups.count else { return nil }
     var payload: JobScaling = .init()
     payload.namespace = Self.namespace
     payload.jobID = id
-    payload.group = job.spec.value.taskGroups[0].name
+    payload.group = job.spec.value.taskGroups[group].name
     payload.event.count = Int64(count)
     payload.evaluations = [evaluation(of: job.spec.value, .jobScaling)]
     return .jobScaling(payload)

@@ -47,6 +47,8 @@ private func explain(_ rule: Rule, seed: UInt64, isTraced: Bool) {
   print(
     "  \(cluster.nodes) nodes, quota \(cluster.quota), preemption \(cluster.preempts), \(cluster.trackedVersions) versions"
   )
+  print(
+    "  volume on nodes \(cluster.volumeNodes), containers on \(cluster.containerNodes), GPUs on \(cluster.gpuNodes)")
   for step in small.steps { print("    \(step)") }
 
   let run: CombinedRun = .init(small, seed: seed, trace: isTraced ? { print($0) } : nil)

@@ -17,6 +17,8 @@ final class CombinedWorkload: Workload {
   private(set) var committed: StateReader = State().reader
   /// The variable that templates read.
   var value: Int = 0
+  /// The digest that the registry has for the containers' tag.
+  var latestImage: String = "sha256:0"
   var brokenReleases: [Int: Milliseconds] = [:]
   var savedState: SavedState?
 

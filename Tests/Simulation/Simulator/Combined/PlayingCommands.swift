@@ -55,7 +55,7 @@ extension CombinedWorkload {
     case .scale:
       let isDeploying: Bool =
         commands.state.latestDeployment(ofJob: JobKey("default", step.job))?.value.isActive == true
-      return isDeploying ? nil : commands.scale(step.job, to: step.amount)
+      return isDeploying ? nil : commands.scale(step.job, group: step.group, to: step.amount)
     case .stop, .purge: return commands.stop(step.job, purge: step.action == .purge)
     case .dispatch: return commands.dispatch(step.job)
     case .promote: return commands.promote(step.job)

@@ -25,6 +25,7 @@ extension CombinedWorkload {
 
     case .breakRelease: brokenReleases[step.amount] = max(step.until, brokenReleases[step.amount] ?? 0)
     case .breakNode: worker?.isBroken = true
+    case .pushImage: latestImage = "sha256:\(now)"
     case .setValue:
       value = step.amount
       for worker in workers { worker.agent?.scheduleSync() }

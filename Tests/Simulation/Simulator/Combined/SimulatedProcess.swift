@@ -12,6 +12,7 @@ final class SimulatedProcess {
   unowned let worker: Worker
   let allocation: Identifier
   let shape: JobShape
+  private let group: GroupShape
   let attempt: Int
   private let task: String
   private let value: Int?
@@ -30,12 +31,13 @@ final class SimulatedProcess {
     worker = runner.worker
     allocation = runner.id
     shape = runner.shape
+    group = runner.group
     self.attempt = attempt
     self.task = task
     value = runner.template.rendered
 
     if isMain {
-      startMain(runner.plan)
+      startMain(runner.plan, image: runner.image)
     } else if task != "sidecar" {
       whileWorking(after: Self.helperTime) { $0.exit(.finished, code: 0) }
     }
@@ -47,17 +49,20 @@ final class SimulatedProcess {
   private var isMain: Bool { task == Self.mainTask }
 
   private var isDoomed: Bool {
-    shape.flaw == .crashes || world.brokenReleases[shape.release] ?? 0 > world.now
+    group.flaw == .crashes || world.brokenReleases[group.release] ?? 0 > world.now
       || shape.kind == .system && worker.isBroken
   }
 
-  private func startMain(_ plan: AllocationPlan) {
+  private func startMain(_ plan: AllocationPlan, image: String?) {
     observe(.started) {
       $0.job = plan.job.id
+      $0.group = plan.groupNumber
       $0.index = plan.index
       $0.node = worker.number
-      $0.release = shape.release
+      $0.release = group.release
       $0.value = value
+      $0.image = image ?? ""
+      $0.devices = plan.allocation.allocatedResources?.tasks[task]?.devices.flatMap(\.deviceIDs) ?? []
       $0.token = worker.disks[allocation] ?? ""
     }
     write()
@@ -65,9 +70,9 @@ final class SimulatedProcess {
     if isDoomed {
       whileWorking(after: Self.crashTime) { $0.crash() }
     } else if shape.isBatch {
-      whileWorking(after: shape.workTime * (plan.index + 1)) { $0.exit(.finished, code: 0) }
+      whileWorking(after: group.workTime * (plan.index + 1)) { $0.exit(.finished, code: 0) }
     } else {
-      whileWorking(after: shape.workTime) {
+      whileWorking(after: group.workTime) {
         $0.isWarm = true
         $0.followEnvironment()
       }
@@ -79,7 +84,7 @@ final class SimulatedProcess {
     if isDoomed { return crash() }
 
     let hasValidValue: Bool = value.map { world.history.isValid($0, at: world.now) } ?? true
-    let serves: Bool = isWarm && !isSignalled && shape.flaw == .sound && sickUntil <= world.now && hasValidValue
+    let serves: Bool = isWarm && !isSignalled && group.flaw == .sound && sickUntil <= world.now && hasValidValue
     guard serves != isServing else { return }
     isServing = serves
     observe(serves ? .beganServing : .stoppedServing)
@@ -97,7 +102,7 @@ final class SimulatedProcess {
     isServing = false
     observe(.signalled)
 
-    world.after(isMain ? shape.stopTime + 1 : 1) { [self] in
+    world.after(isMain ? group.stopTime + 1 : 1) { [self] in
       if isRunning { write() }
       exit(.killed, code: 0)
     }
@@ -134,7 +139,9 @@ final class SimulatedProcess {
     observation.event = event
     observation.allocation = allocation.description
     complete(&observation)
-    world.simulator.note("task \(shape.id) \(allocation.short) on node \(worker.number) \(event) \(observation.token)")
+    world.simulator.note(
+      "task \(shape.id) \(allocation.short) on node \(worker.number) \(event) \(observation.token) \(observation.image)"
+    )
     world.history.add(observation)
   }
 }

@@ -15,6 +15,7 @@ extension SimulatedRunner {
     var tasks: [String: (local: TaskLocalState, state: TaskState)]
     /// Kept in memory, so it does not outlive a reboot.
     var template: SimulatedTemplate
+    let image: String?
   }
 
   var stored: Stored {
@@ -27,7 +28,7 @@ extension SimulatedRunner {
     return Stored(
       allocation: allocation, local: local,
       tasks: machine.members.mapValues { (TaskLocalState($0.machine), $0.machine.state) },
-      template: template.forNextAgent)
+      template: template.forNextAgent, image: image)
   }
 
   func start() {
@@ -69,8 +70,10 @@ extension SimulatedRunner {
       if let failure = runner.artifactFailure {
         return runner.handle(.task(SimulatedProcess.mainTask, .kill(event: failure, fails: true)))
       }
-      runner.isPrepared = true
-      runner.report()
+      runner.pullImage {
+        $0.isPrepared = true
+        $0.report()
+      }
     }
   }
 
@@ -146,6 +149,7 @@ extension SimulatedRunner {
     }
     local = stored.local
     template = stored.template
+    image = stored.image
     machine.stopAsked = local.stopAsked || allocation.desiredStatus != .run
     machine.finished = local.finished
     machine.ranOutOfTime = local.ranOutOfTime

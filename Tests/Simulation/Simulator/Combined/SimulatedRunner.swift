@@ -10,10 +10,13 @@ final class SimulatedRunner {
   unowned let agent: SimulatedAgent
   let id: Identifier
   let shape: JobShape
+  let group: GroupShape
   private(set) var plan: AllocationPlan
   var machine: AllocationMachine
   var local: AllocationLocalState = .init()
   var template: SimulatedTemplate = .init()
+  /// The digest that a container has pulled.
+  var image: String?
   var isPrepared: Bool = false
   var isBeingReleased: Bool = false
 
@@ -31,6 +34,7 @@ final class SimulatedRunner {
     self.plan = plan
     id = allocation.id
     shape = agent.worker.world.history.shape(revision: plan.job.revision)
+    group = shape.group(plan.groupNumber)
     machine = plan.machine(maxKillTimeout: .seconds(30))
     machine.isStandby = allocation.isStandby
     machine.checksPass = shape.isBatch
@@ -133,17 +137,21 @@ final class SimulatedRunner {
   }
 
   var artifactFailure: TaskEvent? {
-    shape.flaw == .missingArtifact ? .artifactFailure("connection refused", at: worker.now.wall) : nil
+    group.flaw == .missingArtifact ? .artifactFailure("connection refused", at: worker.now.wall) : nil
   }
 
   private func setUp(_ name: String) {
     guard name == SimulatedProcess.mainTask else { return handle(.task(name, .setUp)) }
     if let artifactFailure { return handle(.task(name, .setUpFailedForNow(artifactFailure))) }
-    when({ $0.mainTask?.killAsked == true || $0.renderTemplate() }, then: { $0.handle(.task(name, .setUp)) })
+    when {
+      $0.mainTask?.killAsked == true || $0.renderTemplate()
+    } then: { runner in
+      runner.pullImage { $0.handle(.task(name, .setUp)) }
+    }
   }
 
   private func startProcess(_ name: String, attempt: Int) {
-    if name == SimulatedProcess.mainTask, shape.flaw == .missingProgram {
+    if name == SimulatedProcess.mainTask, group.flaw == .missingProgram {
       return handle(.task(name, .startFailed(DriverError(.commandNotFound, "no such file"))))
     }
     let process: SimulatedProcess = .init(name, attempt: attempt, of: self)
@@ -177,6 +185,7 @@ final class SimulatedRunner {
     if machine.isStandby, isPrepared { update.condition.preparation = .ready }
     if template.turn != TemplateTurn() { update.condition.templates = template.turn.status }
     if !shape.isBatch {
+      update.condition.images[GroupShape.image] = image
       update.condition.checks = [ReportedCheck()]
       update.condition.checks[0].status = check
     }
@@ -189,4 +198,8 @@ final class SimulatedRunner {
     lastReport = update
     agent.report(update)
   }
+}
+
+extension AllocationPlan {
+  var groupNumber: Int { GroupShape.names.firstIndex(of: group.name) ?? 0 }
 }

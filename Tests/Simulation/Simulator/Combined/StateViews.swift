@@ -32,14 +32,19 @@ extension JobView {
     createIndex = Int(job.createIndex ?? 0)
     version = Int(job.version ?? 0)
     revision = job.revision
-    count = job.taskGroups[0].count ?? 1
     isStopped = stored.isStopped
     isDead = stored.status == .dead
 
     let judgement: JobHealth = .init(of: stored, in: state)
     health = judgement.status.rawValue
     reason = judgement.reason
-    passing = judgement.passing
+    groups = job.taskGroups.enumerated().map { number, group in
+      var view: GroupView = .init()
+      view.number = number
+      view.count = group.count ?? 1
+      view.passing = judgement.groups.first { $0.name == group.name }?.passing ?? 0
+      return view
+    }
 
     allocations = state.allocations(ofJob: stored.key).filter { $0.value.job.value.createIndex == job.createIndex }
       .map { AllocationView($0.value) }
@@ -52,6 +57,7 @@ extension AllocationView {
   fileprivate init(_ allocation: StoredAllocation) {
     self.init()
     id = allocation.id.description
+    group = Int(allocation.groupIndex)
     index = Int(allocation.nameIndex)
     node = Worker.number(ofNodeNamed: allocation.nodeName)
     version = Int(allocation.job.value.version ?? 0)
@@ -69,7 +75,8 @@ extension DeploymentView {
     self.init()
     version = Int(deployment.jobVersion)
     status = deployment.status.rawValue
-    lacksPromotion = deployment.taskGroups.values.contains { $0.desiredCanaries > 0 && !$0.promoted }
+    unpromotedGroups = deployment.taskGroups.filter { $0.value.desiredCanaries > 0 && !$0.value.promoted }
+      .compactMap { GroupShape.names.firstIndex(of: $0.key) }.sorted()
   }
 }
 

@@ -34,12 +34,34 @@ final class Worker {
     node.meta["rack"] = ClusterShape.rack(of: number)
     node.nodeResources?.cpu.cpuShares = Int64(world.scenario.cluster.cpu)
     node.nodeResources?.memory.memoryMB = 64_000
-    node.nodeResources?.devices = []
+    node.nodeResources?.devices = Self.devices(gpus: world.scenario.cluster.gpus(of: number))
     node.drivers["raw_exec"] = node.drivers["exec"]
     node.attributes["driver.raw_exec"] = "1"
     node.attributes["nomad.service_discovery"] = "true"
     node.attributes[Node.standbyAttribute] = "1"
+
+    if world.scenario.cluster.containerNodes.contains(number) {
+      node.drivers["docker"] = node.drivers["exec"]
+      node.attributes["driver.docker"] = "1"
+    }
+    if world.scenario.cluster.volumeNodes.contains(number) {
+      node.hostVolumes[GroupShape.volumeName] = HostVolumeInfo()
+    }
     registration = node
+  }
+
+  private static func devices(gpus count: Int) -> [NodeDeviceResource] {
+    var model: NodeDeviceResource = .init()
+    model.vendor = "vendor"
+    model.type = "gpu"
+    model.name = "model"
+    model.instances = (0..<count).map { number in
+      var gpu: NodeDevice = .init()
+      gpu.id = "gpu\(number)"
+      gpu.healthy = true
+      return gpu
+    }
+    return count > 0 ? [model] : []
   }
 
   static func number(ofNodeNamed name: String) -> Int { Int(name.dropFirst("node-".count)) ?? -1 }

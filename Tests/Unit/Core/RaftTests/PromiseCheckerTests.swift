@@ -2,18 +2,31 @@ import Testing
 
 @testable import Promises
 
-/// A history of one job on three nodes, written by hand.
+/// A history of one job on three nodes, step by step. Node 0 alone has GPUs, the volume and containers.
 private final class Story {
-  let history = ClusterHistory(cluster: ClusterShape())
+  let history: ClusterHistory
   var job = JobView()
+  var others: [JobView] = []
   var now = 0
 
-  init(_ configure: (inout JobShape) -> Void = { _ in }) {
+  init(groups: Int = 1, _ configure: (inout JobShape) -> Void = { _ in }) {
+    var cluster = ClusterShape()
+    cluster.gpuNodes = [0, 0]
+    cluster.volumeNodes = [0]
+    cluster.containerNodes = [0]
+    history = ClusterHistory(cluster: cluster)
+
     var shape = JobShape()
     shape.id = "a"
+    shape.groups = Array(repeating: GroupShape(), count: groups)
     configure(&shape)
     job.id = shape.id
-    job.count = shape.count
+    job.groups = shape.groups.enumerated().map { number, group in
+      var view = GroupView()
+      view.number = number
+      view.count = group.count
+      return view
+    }
     step(.submit) { $0.shape = shape }
     wait(1_000)
   }
@@ -23,12 +36,34 @@ private final class Story {
     return Set(history.violations.map(\.rule))
   }
 
+  /// What is wrong with a job that stays as it is, and gives a reason.
+  var unsettled: [Rule] {
+    job.health = "degraded"
+    job.reason = "no capacity"
+    for number in job.groups.indices { job.groups[number].passing = job.live(of: number).count }
+    wait(500)
+    return history.unsettled.map(\.rule)
+  }
+
+  func deploy(version: Int, revision: Int) {
+    var shape = history.shape(of: job)
+    shape.revision = revision
+    step(.submit) { $0.shape = shape }
+
+    var deployment = DeploymentView()
+    deployment.version = version
+    deployment.status = "running"
+    job.deployments = [deployment]
+    job.version = version
+    job.revision = revision
+  }
+
   func wait(_ duration: Int) {
     for _ in 0..<duration / 500 {
       now += 500
       var view = ClusterView()
       view.time = now
-      view.jobs = [job]
+      view.jobs = [job] + others
       view.nodes = (0..<3).map { number in
         var node = NodeView()
         node.number = number
@@ -52,9 +87,14 @@ private final class Story {
   }
 
   /// Allocations are named by their position.
-  func start(index: Int = 0, node: Int, finding token: String = "") {
+  func start(
+    group: Int = 0, index: Int = 0, node: Int, finding token: String = "", gpus: [String] = [], image: String = ""
+  ) {
     var allocation = AllocationView()
     allocation.id = String(job.allocations.count)
+    allocation.version = job.version
+    allocation.revision = job.revision
+    allocation.group = group
     allocation.index = index
     allocation.node = node
     allocation.desiredStatus = "run"
@@ -62,12 +102,14 @@ private final class Story {
     job.allocations.append(allocation)
     wait(500)
 
-    task(job.allocations.count - 1, .started, token: token)
+    task(job.allocations.count - 1, .started, token: token, gpus: gpus, image: image)
     if !history.shape(of: job).isBatch { task(job.allocations.count - 1, .beganServing) }
     wait(500)
   }
 
-  func task(_ position: Int, _ event: TaskObservation.Event, token: String = "") {
+  func task(
+    _ position: Int, _ event: TaskObservation.Event, token: String = "", gpus: [String] = [], image: String = ""
+  ) {
     var task = TaskObservation()
     task.time = now
     task.event = event
@@ -75,7 +117,10 @@ private final class Story {
     task.job = job.id
     task.index = job.allocations[position].index
     task.node = job.allocations[position].node
+    task.group = job.allocations[position].group
     task.token = token
+    task.devices = gpus
+    task.image = image
     history.add(task)
   }
 
@@ -118,7 +163,7 @@ private final class Story {
   @Test(arguments: [2_000, 20_000]) func aSilentNodeIsBelievedForOneHeartbeat(silence: Int) {
     let story = Story()
     story.start(node: 0)
-    story.job.passing = 1
+    story.job.groups[0].passing = 1
     story.step(.cutNetwork, node: 0, lasting: silence)
     story.wait(silence)
     #expect(story.broken == (silence == 2_000 ? [] : [.falseHealth]))
@@ -152,7 +197,7 @@ private final class Story {
   }
 
   @Test(arguments: [true, false]) func aSickInstanceCountsAgainstMaxParallel(isSick: Bool) {
-    let story = Story { $0.count = 2 }
+    let story = Story { $0.groups[0].count = 2 }
     story.start(node: 0)
     story.start(index: 1, node: 1)
     if isSick { story.task(1, .stoppedServing) }
@@ -179,10 +224,125 @@ private final class Story {
 
   @Test(arguments: [(9_000, "too large", [Rule]()), (9_000, "", [.unsettled]), (100, "too large", [.fitsButWaits])])
   func whatWaitsDoesNotFitAndSaysSo(cpu: Int, reason: String, expected: [Rule]) {
-    let story = Story { $0.cpu = cpu }
+    let story = Story { $0.groups[0].cpu = cpu }
     story.job.health = "blocked"
     story.job.reason = reason
     story.wait(500)
     #expect(story.history.unsettled.map(\.rule) == expected)
+  }
+
+  @Test(arguments: [0, 1]) func anInstanceBelongsToItsGroup(group: Int) {
+    let story = Story(groups: 2)
+    story.start(node: 0)
+    story.start(group: group, node: 1)
+    #expect(story.broken == (group == 0 ? [.overlap] : []))
+  }
+
+  @Test(arguments: [JobShape.Kind.batch, .sysbatch], [true, false])
+  func aJobIsCompleteWhenAllItsGroupsAre(kind: JobShape.Kind, finishes: Bool) {
+    let story = Story(groups: 2) { $0.kind = kind }
+    story.start(node: 0)
+    story.start(group: 1, node: 0)
+    story.end(0, .finished)
+    story.end(1, finishes ? .finished : .killed)
+    story.job.health = "complete"
+    #expect(story.broken == (finishes ? [] : [.falseCompletion]))
+  }
+
+  @Test(arguments: ["complete", "failed"]) func aCompleteJobFailsNoDependency(health: String) {
+    let story = Story { $0.prerequisite = "b" }
+    var prerequisite = JobView()
+    prerequisite.id = "b"
+    prerequisite.revision = 1
+    prerequisite.health = health
+    story.others = [prerequisite]
+    story.job.health = "failed"
+    #expect(story.broken == (health == "complete" ? [.successDisputed] : []))
+  }
+
+  @Test(arguments: [JobShape.Kind.service, .system], [true, false])
+  func distinctHostsOfAServiceJobSeparatesItsGroups(kind: JobShape.Kind, isOfJob: Bool) {
+    let story = Story(groups: 2) {
+      $0.kind = kind
+      $0.distinct = .hosts
+      $0.isDistinctAcrossGroups = isOfJob
+    }
+    story.start(node: 0)
+    story.start(group: 1, node: 0)
+    #expect(story.broken == (isOfJob && kind == .service ? [.distinctBroken] : []))
+  }
+
+  @Test(arguments: [Feature.hostVolume, .container, .device], [0, 1])
+  func aNodeHasWhatItsGroupsNeed(need: Feature, node: Int) {
+    let story = Story {
+      $0.groups[0].volume = need == .hostVolume ? .reader : .unused
+      $0.groups[0].isContainer = need == .container
+      $0.groups[0].gpus = need == .device ? 1 : 0
+    }
+    story.start(node: node, gpus: need == .device ? ["a"] : [])
+    #expect(story.broken == (node == 0 ? [] : [.constraintBroken]))
+  }
+
+  @Test(arguments: [GroupShape.Volume.reader, .writer]) func aSingleWriterAdmitsOnlyReaders(use: GroupShape.Volume) {
+    let story = Story(groups: 2) {
+      $0.groups[0].volume = .singleWriter
+      $0.groups[1].volume = use
+    }
+    story.start(node: 0)
+    #expect(story.unsettled == (use == .reader ? [.fitsButWaits] : []))
+
+    story.start(group: 1, node: 0)
+    #expect(story.broken == (use == .reader ? [] : [.secondWriter]))
+  }
+
+  static let grants: [([String], Set<Rule>)] = [(["b"], []), (["a"], [.deviceShared]), ([], [.constraintBroken])]
+
+  @Test(arguments: grants) func aTaskHasItsOwnGPUs(gpus: [String], expected: Set<Rule>) {
+    let story = Story { $0.groups[0].gpus = 1 }
+    story.start(node: 0, gpus: ["a"])
+    story.start(index: 1, node: 0, gpus: gpus)
+    #expect(story.broken == expected)
+  }
+
+  @Test(arguments: [2, 3]) func aGangFitsIfAnyArrangementDoes(gpuUsers: Int) {
+    let story = Story(groups: 2) {
+      $0.kind = .batch
+      $0.isGang = true
+      $0.groups[0].cpu = 4_000
+      $0.groups[1].gpus = 1
+      $0.groups[1].count = gpuUsers
+    }
+    #expect(story.unsettled == (gpuUsers == 2 ? [.fitsButWaits] : []))
+  }
+
+  @Test(arguments: [true, false]) func aSysbatchJobSkipsOnlyInfeasibleGroups(isInfeasible: Bool) {
+    let story = Story(groups: 2) {
+      $0.kind = .sysbatch
+      $0.groups[1].isInfeasible = isInfeasible
+    }
+    story.start(node: 0)
+    story.end(0, .finished, isCalledSuccessful: true)
+    #expect(story.unsettled == (isInfeasible ? [] : [.fitsButWaits]))
+  }
+
+  @Test(arguments: ["old", "new"], [true, false]) func aDeploymentRunsOneImage(image: String, isDeploying: Bool) {
+    let story = Story()
+    story.deploy(version: 0, revision: 0)
+    story.start(node: 0, image: "old")
+    if !isDeploying { story.job.deployments[0].status = "successful" }
+    story.start(index: 1, node: 0, image: image)
+    #expect(story.broken == (image == "new" && isDeploying ? [.mixedImages] : []))
+  }
+
+  @Test(arguments: ["old", "new"]) func aRevertReturnsToTheImageThatWorked(image: String) {
+    let story = Story()
+    story.start(node: 0, image: "old")
+    story.end(0, .killed)
+    story.deploy(version: 1, revision: 1)
+    story.start(node: 0, image: "new")
+    story.end(1, .crashed)
+    story.deploy(version: 2, revision: 0)
+    story.start(node: 0, image: image)
+    #expect(story.broken == (image == "new" ? [.imageNotReverted] : []))
   }
 }

@@ -13,7 +13,10 @@ import Testing
       pairs.add(run.history)
     }
 
-    for feature in [Feature.drain, .reboot, .partition, .restore, .lateReport, .clockStep] {
+    for feature in [
+      Feature.drain, .reboot, .partition, .restore, .lateReport, .clockStep, .severalGroups, .hostVolume, .device,
+      .container,
+    ] {
       #expect(pairs.haveMet(feature, .update), "\(feature)")
     }
   }
