@@ -81,6 +81,7 @@ package struct JobView: Record {
   var deployment: DeploymentView? { deployments.last { $0.version == version } }
 
   func count(of group: Int) -> Int { groups.first { $0.number == group }?.count ?? 0 }
+  func waitReason(of group: Int) -> String { groups.first { $0.number == group }?.waitReason ?? "" }
   func allocations(of group: Int) -> [AllocationView] { allocations.filter { $0.group == group } }
   func live(of group: Int) -> [AllocationView] { allocations.filter { $0.group == group && $0.isLive } }
 
@@ -95,6 +96,7 @@ package struct GroupView: Record {
   package var count: Int = 0
   /// From the job's health.
   package var passing: Int = 0
+  package var waitReason: String = ""
 
   package init() {}
 
@@ -102,6 +104,7 @@ package struct GroupView: Record {
     v.field(1, "Number", &number)
     v.field(2, "Count", &count)
     v.field(3, "Passing", &passing)
+    v.field(4, "WaitReason", &waitReason)
   }
 }
 

@@ -177,10 +177,8 @@ private struct JobGoal {
 
   /// - Parameter nodes: where the work that waits would fit.
   private func waiting(despite nodes: [Int]) -> Violation? {
-    guard !nodes.isEmpty, history.rivals(of: job, in: view).isEmpty else { return unexplained }
-
-    let rule: Rule = job.reason.contains("held for a job") ? .waitsBehindReservation : .fitsButWaits
-    return broken(rule, "waits, but fits on nodes \(nodes)")
+    guard !nodes.isEmpty, !history.waitsForReservation(job, in: view) else { return unexplained }
+    return broken(.fitsButWaits, "waits, but fits on nodes \(nodes)")
   }
 
   // MARK: Services and system jobs
@@ -209,7 +207,7 @@ private struct JobGoal {
       return unexplained
     }
 
-    if job.reason.contains("cannot be placed"), history.nodes(fitting: group, of: job, in: view).isEmpty { return nil }
+    if !job.waitReason(of: group).isEmpty, placement(of: group) == nil { return nil }
 
     // Its progress deadline begins with its first allocation.
     guard current.allSatisfy({ !$0.isLive }) else { return broken(.unsettled, "is still being deployed") }
@@ -272,7 +270,7 @@ private struct JobGoal {
     if isHeld(group) {
       return job.health == "healthy" ? broken(.systemJobSkipsNode, "is missing on nodes \(missing)") : nil
     }
-    return broken(.fitsButWaits, "is missing on nodes \(missing)")
+    return waiting(despite: missing)
   }
 
   /// What serves is known to.

@@ -37,7 +37,6 @@ package enum Rule: String, CaseIterable, Sendable {
     .dataLost, .staleData,
     .outage, .gapDespiteCanary, .stoppedForMissingProgram, .haltedValueUsed, .haltNeverEnds,
     .oldVersionRescheduleIgnored, .rejectedVersion, .stableVersionForgotten, .systemUpdateFrozen,
-    .waitsBehindReservation, .systemJobSkipsNode, .falseReason, .planDiffers,
   ]
 }
 

@@ -1,20 +1,52 @@
 /// Promise 8.
 extension ClusterHistory {
-  var waiting: [Violation] { falseReasons + differingPlans + servicesBehindBatchWork }
+  var waiting: [Violation] { falseReasons + unfoundedReservations + differingPlans }
 
   private var falseReasons: [Violation] {
     lasting(.falseReason) { job, view in
-      let needsOneNode: Bool = !shape(of: job).isGang && !shape(of: job).isOnEveryNode && !launchesJobs(job)
-      guard job.health == "blocked", needsOneNode, job.reason.contains("CPU"),
-        let node = nodes(fitting: blamedGroup(of: job), of: job, in: view).first
-      else { return nil }
-      return "\(job.id) fits on node \(node), but its status says: \(job.reason)"
+      guard !job.health.isEmpty, !job.isStopped, !launchesJobs(job) else { return nil }
+
+      return job.groups.first { !isTrue(reasonOf: $0, job, in: view) }.map {
+        "\(job.id).\($0.number) has the wait reason \"\($0.waitReason)\": \(job.reason)"
+      }
     }
   }
 
-  /// The reason of a job with several groups begins with the one that it is about.
-  private func blamedGroup(of job: JobView) -> Int {
-    GroupShape.names.firstIndex { job.reason.hasPrefix("group \"\($0)\"") } ?? 0
+  private func isTrue(reasonOf group: GroupView, _ job: JobView, in view: ClusterView) -> Bool {
+    let shape: JobShape = shape(of: job)
+    let own: [AllocationView] = job.allocations(of: group.number)
+
+    switch group.waitReason {
+    case "":
+      let present: Int = own.count { !$0.hasEnded || shape.isBatch && $0.hasSucceeded }
+      let mayHaveConcluded: Bool = shape.isBatch && (job.isDead || shape.timeLimit > 0)
+      return shape.isOnEveryNode || present >= group.count || mayHaveConcluded
+    case "resources", "constraints": return !fits(group.number, of: job, in: view)
+    case "quota": return cluster.quota > 0 && !fits(group.number, of: job, in: view)
+    // `unfoundedReservations` looks for the holder.
+    case "reserved", "reserved-quota": return group.waitReason == "reserved" || cluster.quota > 0
+    case "dependency", "dependency-failed": return !shape.prerequisite.isEmpty
+    case "concurrency-limit":
+      return view.launches(of: job.parent).count { $0.allocations.contains { !$0.hasEnded } }
+        >= max(shape.maxRunning, 1)
+    case "delay", "not-rescheduled": return own.contains { !$0.isLive }
+    case "disconnected": return own.contains { view.node($0.node)?.isReady != true }
+    case "gang": return shape.isGang && job.allocations.contains { !$0.isLive }
+    case "deployment": return job.deployment.map { $0.status == "failed" || !$0.unpromotedGroups.isEmpty } ?? false
+    // No scenario has a cause for the others, and `evaluation` must not last.
+    default: return false
+    }
+  }
+
+  /// Whether the sums show a node for what a group lacks. They know only the current version.
+  private func fits(_ group: Int, of job: JobView, in view: ClusterView) -> Bool {
+    guard job.allocations.allSatisfy({ $0.version == job.version }) else { return false }
+    if shape(of: job).isGang { return arrangement(ofGang: job, in: view) != nil }
+
+    // A launch that has finished goes to no further node.
+    if job.isDead, !job.parent.isEmpty { return false }
+    let visited: [Int] = shape(of: job).isOnEveryNode ? job.allocations(of: group).map(\.node) : []
+    return nodes(fitting: group, of: job, in: view).contains { !visited.contains($0) }
   }
 
   private var differingPlans: [Violation] {
@@ -27,29 +59,40 @@ extension ClusterHistory {
     }
   }
 
-  /// Only a job of a higher priority, or another service, may keep a new service waiting.
-  private var servicesBehindBatchWork: [Violation] {
+  private var unfoundedReservations: [Violation] {
     lasting(.waitsBehindReservation) { job, view in
-      guard job.health == "blocked", shape(of: job).kind == .service, job.allocations.isEmpty,
-        let node = job.groups.filter({ $0.count > 0 }).flatMap({ nodes(fitting: $0.number, of: job, in: view) }).first
-      else { return nil }
-
-      let isOutranked: Bool = rivals(of: job, in: view).contains {
-        !shape(of: $0).isBatch || shape(of: $0).priority > shape(of: job).priority
-      }
-      return isOutranked ? nil : "\(job.id) waits, but fits on node \(node)"
+      guard blamesReservation(job), !waitsForReservation(job, in: view) else { return nil }
+      return "no job may reserve against \(job.id), but: \(job.reason)"
     }
   }
 
-  /// The other jobs that wait for batch work to end, and may have capacity reserved for them.
-  func rivals(of job: JobView, in view: ClusterView) -> [JobView] {
-    guard view.jobs.contains(where: { shape(of: $0).isBatch && !$0.live.isEmpty }) else { return [] }
-    return view.jobs.filter { other in
-      other.id != job.id && !other.isDead && !launchesJobs(other) && !shape(of: other).isOnEveryNode
-        && other.groups.contains { group in
-          other.live(of: group.number).count { $0.version == other.version } < group.count
-        }
+  private func blamesReservation(_ job: JobView) -> Bool {
+    job.groups.contains { $0.waitReason == "reserved" || $0.waitReason == "reserved-quota" }
+  }
+
+  /// The exception of the promise: the job says that it waits for a reservation, and another is entitled to one.
+  func waitsForReservation(_ job: JobView, in view: ClusterView) -> Bool {
+    blamesReservation(job) && view.jobs.contains { $0.id != job.id && mayReserve($0, against: job, in: view) }
+  }
+
+  private func mayReserve(_ other: JobView, against job: JobView, in view: ClusterView) -> Bool {
+    let holder: JobShape = shape(of: other)
+    let waiter: JobShape = shape(of: job)
+    guard !other.isDead, !launchesJobs(other), !holder.isOnEveryNode, holder.priority >= waiter.priority else {
+      return false
     }
+
+    let outranks: Bool = holder.priority > waiter.priority
+    let hasCrashed: Bool =
+      holder.kind == .service && other.allocations.contains { $0.hasEnded && $0.desiredStatus == "run" }
+    if hasCrashed, outranks || waiter.kind == .batch && cluster.quota > 0 { return true }
+
+    // Batch work never delays a service of its priority, and the queue delays no service that has run.
+    let isNewService: Bool = waiter.kind == .service && job.allocations.isEmpty
+    let yields: Bool = waiter.kind == .batch || isNewService && (outranks || holder.kind == .service)
+    let isQueued: Bool = other.groups.contains { !$0.waitReason.isEmpty }
+    let willEnd: Bool = view.jobs.contains { shape(of: $0).isBatch && $0.allocations.contains { !$0.hasEnded } }
+    return yields && isQueued && (willEnd || holder.isGang)
   }
 
   func launchesJobs(_ job: JobView) -> Bool { job.parent.isEmpty && shape(of: job).launch != .once }

@@ -104,7 +104,7 @@ struct Commands {
   func register(_ node: Node) -> LogEntry {
     var payload: NodeRegistration = .init()
     payload.node = node
-    payload.evaluations = evaluationsOfSystemJobs
+    payload.evaluations = evaluationsOfSystemJobs(for: node.id)
     return .nodeRegistration(payload)
   }
 
@@ -117,7 +117,7 @@ struct Commands {
 
     var payload: NodeStatusUpdate = .init()
     payload.updates = [change]
-    payload.evaluations = evaluationsOfSystemJobs
+    payload.evaluations = evaluationsOfSystemJobs(for: node)
     return .nodeStatusUpdate(payload)
   }
 
@@ -145,7 +145,7 @@ struct Commands {
     var payload: NodeDrainUpdate = .init()
     payload.node = node
     payload.markEligible = true
-    payload.evaluations = evaluationsOfSystemJobs
+    payload.evaluations = evaluationsOfSystemJobs(for: node)
     return .nodeDrainUpdate(payload)
   }
 
@@ -154,9 +154,11 @@ struct Commands {
     var payload: NodeEligibilityUpdate = .init()
     payload.node = node
     payload.eligibility = isEligible ? .eligible : .ineligible
-    if isEligible { payload.evaluations = evaluationsOfSystemJobs }
+    if isEligible { payload.evaluations = evaluationsOfSystemJobs(for: node) }
     return .nodeEligibilityUpdate(payload)
   }
 
-  private var evaluationsOfSystemJobs: [Evaluation] { systemEvaluations(state, random: &simulator.random) }
+  private func evaluationsOfSystemJobs(for node: Identifier) -> [Evaluation] {
+    systemEvaluations(for: node, state, random: &simulator.random)
+  }
 }

@@ -1,4 +1,5 @@
 import Codec
+import Explain
 import Raft
 import Replica
 import Scheduler
@@ -66,6 +67,8 @@ final class ReplicaServer: SimulatedServer {
     }
   }
 
+  var waits: WaitReport { WaitReport(replica.dryRun(at: last.wall)) }
+
   func takeOutput() -> ServerOutput {
     var steps = 0
     while steps < Self.turn, replica.work(at: last) { steps += 1 }
@@ -82,7 +85,7 @@ final class ReplicaServer: SimulatedServer {
     return ServerOutput(
       messages: urgent.messages + taken.messages, writes: urgent.writes + taken.writes, tasks: taken.tasks,
       events: taken.events, effects: effects,
-      notices: taken.notices.map(\.message))
+      notices: taken.notices.map(\.message), brokenInvariant: taken.notices.first(where: \.isBrokenInvariant)?.message)
   }
 
   func propose(_ entry: LogEntry, token: UInt64, at moment: Moment) {

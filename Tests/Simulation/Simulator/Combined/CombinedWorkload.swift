@@ -140,9 +140,13 @@ final class CombinedWorkload: Workload {
   }
 
   func recordView() {
-    guard leader != nil else { return }
+    guard let (_, server) = leader else { return }
+    if lastView?.position != committedPosition, !server.replica.isQueueCurrent {
+      simulator.checker.fail("the leader's queue differs from one that is built from its state")
+    }
+
     var view: ClusterView =
-      lastView.flatMap { $0.position == committedPosition ? $0.view : nil } ?? ClusterView(committed)
+      lastView.flatMap { $0.position == committedPosition ? $0.view : nil } ?? ClusterView(committed, server.waits)
     view.time = now
     view.value = value
     lastView = (committedPosition, view)

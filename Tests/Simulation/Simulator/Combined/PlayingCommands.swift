@@ -89,14 +89,12 @@ extension CombinedWorkload {
   /// What `job plan` says of a new job.
   private func planFits(_ job: Job, _ replica: Replica, at time: Timestamp) -> Bool? {
     let state: State = replica.state
-    guard var queue = replica.queue, !job.launchesChildren, state.reader.job(JobKey("default", job.id)) == nil else {
+    guard !job.launchesChildren, state.reader.job(JobKey("default", job.id)) == nil else {
       return nil
     }
 
-    var random: RandomBits = .init(seed: 0)
-    let reservations: [Reservation] = queue.reservations(before: job, in: state, now: time)
-    let result: SchedulingResult? = try? Scheduler.plan(
-      job, on: state, now: time, random: &random, reservations: reservations)
+    var dryRun: DryRun = replica.dryRun(at: time)
+    let result: SchedulingResult? = try? dryRun.plan(job)
     return result?.evaluation.failedTGAllocs.isEmpty
   }
 }

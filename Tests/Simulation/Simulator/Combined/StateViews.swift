@@ -1,15 +1,15 @@
 import Codec
+import Explain
 import Model
 import Promises
-import Scheduler
 import State
 
 extension ClusterView {
   /// What the API would say of a state.
-  init(_ state: StateReader) {
+  init(_ state: StateReader, _ waits: WaitReport) {
     self.init()
     nodes = state.nodes.map { NodeView($0.value.value) }.sorted { $0.number < $1.number }
-    jobs = state.jobs.map { JobView($0.value, state) }
+    jobs = state.jobs.map { JobView($0.value, state, waits) }
   }
 }
 
@@ -24,7 +24,7 @@ extension NodeView {
 }
 
 extension JobView {
-  fileprivate init(_ stored: StoredJob, _ state: StateReader) {
+  fileprivate init(_ stored: StoredJob, _ state: StateReader, _ waits: WaitReport) {
     self.init()
     let job: Job = stored.spec.value
     id = job.id
@@ -35,14 +35,16 @@ extension JobView {
     isStopped = stored.isStopped
     isDead = stored.status == .dead
 
-    let judgement: JobHealth = .init(of: stored, in: state)
+    let judgement: JobHealth = .init(of: stored, in: state, waits: waits)
     health = judgement.status.rawValue
     reason = judgement.reason
     groups = job.taskGroups.enumerated().map { number, group in
       var view: GroupView = .init()
       view.number = number
       view.count = group.count ?? 1
-      view.passing = judgement.groups.first { $0.name == group.name }?.passing ?? 0
+      let health: JobHealth.Group? = judgement.groups.first { $0.name == group.name }
+      view.passing = health?.passing ?? 0
+      view.waitReason = health?.waitReason.rawValue ?? ""
       return view
     }
 

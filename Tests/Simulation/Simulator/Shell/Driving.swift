@@ -51,6 +51,7 @@ extension Simulator {
 
   private func perform(_ output: ServerOutput, _ host: Host) {
     for notice in output.notices { note("\(host.id): \(notice)") }
+    if let problem = output.brokenInvariant { checker.fail(problem) }
     for event in output.events { perform(event, host) }
     for write in output.writes {
       if crashesNow(host) { return }

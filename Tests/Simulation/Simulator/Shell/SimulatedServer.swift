@@ -36,6 +36,7 @@ struct ServerOutput {
   var effects: [Effect] = []
   /// What a person would read in the log.
   var notices: [String] = []
+  var brokenInvariant: String?
 
   var isEmpty: Bool {
     messages.isEmpty && writes.isEmpty && tasks.isEmpty && events.isEmpty && effects.isEmpty && notices.isEmpty
