@@ -5,7 +5,7 @@ import Testing
 /// One round of `make tour`.
 @Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(20))) struct TourTests {
   /// Its scenario has many features. `serai-sim scenario` prints it.
-  private static let seed: String = "99"
+  private static let seed: String = "419"
 
   @Test(FakeClock.isThere) func realAgentsKeepThePromises() async throws {
     try await Scratch.with { scratch in

@@ -12,15 +12,19 @@ from agents import wait_until
 CGROUPS: Path = Path("/sys/fs/cgroup")
 
 
+def children_of(wrapper: subprocess.Popen[bytes]) -> list[int]:
+    return [int(pid) for pid in Path(f"/proc/{wrapper.pid}/task/{wrapper.pid}/children").read_text().split()]
+
+
 def kill_with_child(wrapper: subprocess.Popen[bytes]) -> None:
     """Kills `unshare` or `nsenter` and the program that it runs. The PID namespace of `unshare` is empty afterwards."""
     if wrapper.poll() is not None:
         return
 
     children: list[int] = []
-    for pid in Path(f"/proc/{wrapper.pid}/task/{wrapper.pid}/children").read_text().split():
+    for pid in children_of(wrapper):
         with contextlib.suppress(ProcessLookupError):
-            children.append(os.pidfd_open(int(pid)))
+            children.append(os.pidfd_open(pid))
 
     wrapper.kill()
     wrapper.wait()

@@ -54,6 +54,8 @@ class Cluster:
 
         late = {step["Node"] for step in steps if step["Action"] == "join"}
         for number, node in enumerate(self.nodes):
+            node.volume.mkdir()
+            (node.volume / "marker").touch()
             self._configure(node, node_configuration(node, number, self.servers, self.shape))
             if number not in late:
                 node.power_on()

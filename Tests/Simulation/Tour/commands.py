@@ -6,7 +6,7 @@ from collections.abc import Callable
 from agents import wait_until
 from api import API, FAILURES, Refusal
 from cluster import Cluster, set_value
-from history import History, Milliseconds, Record
+from history import GROUPS, History, Milliseconds, Record
 from observer import Observer
 from witness import Witness
 
@@ -87,7 +87,7 @@ class Commands:
                     step["PlanFits"] = not api.put(f"{job}/plan", body)["FailedTGAllocs"]
                 return lambda: api.put("jobs", body)
             case "scale":
-                return lambda: api.put(f"{job}/scale", {"Count": step["Amount"], "Target": {"Group": "app"}})
+                return lambda: api.put(f"{job}/scale", {"Count": step["Amount"], "Target": {"Group": GROUPS[step["Group"]]}})
             case "stop":
                 return lambda: api.send("DELETE", job)
             case "purge":

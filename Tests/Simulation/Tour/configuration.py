@@ -49,6 +49,8 @@ def server_configuration(machine: Machine, servers: list[Machine], shape: Record
 
 
 def node_configuration(machine: Machine, number: int, servers: list[Machine], shape: Record) -> str:
+    has_volume = number in (shape["VolumeNodes"] or [])
+    volume = f'host_volume "data" {{ path = "{machine.volume}" }}' if has_volume else ""
     return f"""
         {_common(machine)}
         client {{
@@ -59,6 +61,7 @@ def node_configuration(machine: Machine, number: int, servers: list[Machine], sh
           cpu_total_compute = {shape["CPU"]}
           memory_total_mb   = 100000
           gc_max_allocs     = 1000
+          {volume}
           meta {{
             rack = "r{number // 2}"
           }}

@@ -7,13 +7,15 @@ from collections.abc import Callable, Iterator
 
 from agents import APIError, wait_until
 from cluster import Cluster
-from history import History, Record
+from history import History, Milliseconds, Record
 from machine import Machine
 from observer import Observer
 from witness import Witness
 
 # libfaketime may keep the old offset for this long.
 CLOCK_CACHE_SECONDS: int = 2
+# Later than the end of any round.
+NEVER: Milliseconds = 86_400_000
 
 # What begins a fault of a machine, and what ends it.
 Outage = tuple[Callable[[Machine], None], Callable[[Machine], None]]
@@ -38,7 +40,7 @@ def _claiming(locks: list[threading.Lock]) -> Iterator[None]:
 
 
 class Faults:
-    """A fault is recorded when it is over. One that is skipped is not recorded."""
+    """A fault is recorded when it is over, if it has an end. One that is skipped is not recorded."""
 
     def __init__(self, cluster: Cluster, history: History, observer: Observer, witness: Witness) -> None:
         self._cluster: Cluster = cluster
@@ -53,6 +55,8 @@ class Faults:
             "killLeader": lambda step: self._interrupt_servers(step, [self._leader()], KILL),
             "pauseLeader": lambda step: self._interrupt_servers(step, [self._leader()], PAUSE),
             "killServers": lambda step: self._interrupt_servers(step, cluster.servers, KILL),
+            "shutDown": self._shut_down,
+            "destroyNode": self._destroy_node,
             "delayReports": self._delay_reports,
             "stepClock": self._step_clock,
             "join": self._join,
@@ -82,8 +86,12 @@ class Faults:
             raise Skipped from None
 
     def _interrupt(self, step: Record, machines: list[Machine], outage: Outage) -> None:
+        with _claiming([machine.fault for machine in machines]):
+            self._play_outage(step, machines, outage)
+
+    def _play_outage(self, step: Record, machines: list[Machine], outage: Outage) -> None:
         begin, end = outage
-        with _claiming([machine.fault for machine in machines]), self._history.playing(step):
+        with self._history.playing(step):
             for machine in machines:
                 begin(machine)
             self._history.sleep_until(step["Until"])
@@ -95,6 +103,19 @@ class Faults:
     def _interrupt_servers(self, step: Record, servers: list[Machine], outage: Outage) -> None:
         with self._observer.expecting_elections(step):
             self._interrupt(step, servers, outage)
+
+    def _shut_down(self, step: Record) -> None:
+        node = self._node(step)
+        with _claiming([node.fault]), self._history.playing(step):
+            node.shut_down()
+            self._cluster.require(f"the shutdown has stopped the tasks of {node.name}", lambda: self._witness.is_idle(step["Node"]))
+            self._play_outage(step | {"Action": "cutPower"}, [node], POWER_CUT)
+
+    def _destroy_node(self, step: Record) -> None:
+        node = self._node(step)
+        with _claiming([node.fault]):
+            self._history.record("Step", step | {"Action": "cutPower", "Time": self._history.now(), "Until": NEVER})
+            node.power_off()
 
     def _delay_reports(self, step: Record) -> None:
         """Pauses the node's server. The reports wait in its socket while the node moves on to another server."""

@@ -14,6 +14,9 @@ from typing import Any
 Record = dict[str, Any]
 Milliseconds = int
 
+# The names of a job's groups, by their numbers.
+GROUPS: list[str] = ["app", "app1", "app2"]
+
 
 class History:
     """Any thread may record. Times count from the creation of this object."""

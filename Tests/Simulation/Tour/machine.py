@@ -8,7 +8,7 @@ from pathlib import Path
 
 from agents import ENVIRONMENT
 from api import API
-from cleanup import kill_with_child, remove_cgroups
+from cleanup import children_of, kill_with_child, remove_cgroups
 
 SUBNET: str = "10.88.0"
 GATEWAY: str = f"{SUBNET}.254"
@@ -21,9 +21,21 @@ BOOT: str = """
     ln -s "$1" /run/witness
     cat /proc/sys/kernel/random/uuid >/run/boot_id
     mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
+    printf systemd >/proc/self/comm
     echo booted
-    sleep infinity
+    sleep infinity & wait
 """
+
+# An agent stops its tasks with itself only if PID 1 is called systemd, and systemctl says that the host is stopping.
+ANNOUNCE_SHUTDOWN: str = r"""
+    mkdir -p /run/systemd/system /run/bin
+    printf '#!/bin/sh\necho stopping\n' >/run/bin/systemctl
+    chmod +x /run/bin/systemctl
+    touch /run/bin/systemd-run
+    mount -t overlay -o lowerdir=/run/bin:/usr/bin overlay /usr/bin
+"""
+# systemd's default for stopping a unit.
+STOP_TIMEOUT_SECONDS: int = 90
 
 
 def _ip(*commands: str, prefix: tuple[str, ...] = ()) -> None:
@@ -44,6 +56,7 @@ class Machine:
         self.api: API = API(self.address)
         self.cgroup: str = f"{folder.name}-{name}"
         self.disk: Path = folder / "disks" / name
+        self.volume: Path = folder / "disks" / f"{name}.volume"
         self.witness_socket: Path = folder / "disks" / f"{name}.socket"
         self.configuration: Path = folder / "results" / name
         # Held by the fault that the machine is in.
@@ -104,6 +117,17 @@ class Machine:
         if agent := self._agent:
             self._agent = None
             kill_with_child(agent)
+
+    def shut_down(self) -> None:
+        """Stops the agent as systemd does before it turns the host off."""
+        agent = self._agent
+        assert agent, "faults hit only machines that are running"
+        subprocess.run([*self._enter, "sh", "-ec", ANNOUNCE_SHUTDOWN], check=True)
+
+        self._agent = None
+        for pid in children_of(agent):
+            os.kill(pid, signal.SIGTERM)
+        agent.wait(STOP_TIMEOUT_SECONDS)
 
     def check_agent(self) -> None:
         """Raises if the agent has exited without being killed."""

@@ -41,15 +41,23 @@ static _Noreturn void end(const char *event, int status) {
   _exit(status);
 }
 
+// The host volume holds a file, which tells it from an empty mount point.
+static const char *volume_access(void) {
+  const char *marker = "../main/volume/marker";
+  if (access(marker, F_OK) < 0) return "none";
+  return access(marker, W_OK) < 0 ? "ro" : "rw";
+}
+
 // A Unix socket reaches the witness also while the node's network is cut.
 static void connect_to_witness(void) {
   struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = "/run/witness"};
   witness = socket(AF_UNIX, SOCK_STREAM, 0);
   if (connect(witness, (struct sockaddr *)&address, sizeof address) < 0) err(2, "connect to %s", address.sun_path);
 
-  const char *names[] = {"NOMAD_ALLOC_ID", "NOMAD_JOB_ID", "NOMAD_ALLOC_INDEX", "KIND", "RELEASE", "FLAW", "VALUE", NULL};
+  const char *names[] = {"NOMAD_ALLOC_ID", "NOMAD_JOB_ID", "NOMAD_GROUP_NAME", "NOMAD_ALLOC_INDEX",
+                         "KIND", "RELEASE", "FLAW", "VALUE", "VOLUME", NULL};
   for (const char **name = names; *name; name++) dprintf(witness, "%s=%s ", *name, setting(*name));
-  dprintf(witness, "\n");
+  dprintf(witness, "MOUNT=%s\n", volume_access());
 }
 
 static enum order read_order(void) {

@@ -2,7 +2,7 @@
 
 from api import API
 from cluster import VARIABLE
-from history import Record
+from history import GROUPS, Record
 
 REVISION_ATTRIBUTE: str = "${node.unique.name}"
 
@@ -75,18 +75,23 @@ def _job(stub: Record, detail: Record, health: Record) -> Record:
         "CreateIndex": stub["CreateIndex"],
         "Version": detail["Version"],
         "Revision": _revision(detail),
-        "Count": detail["TaskGroups"][0]["Count"],
+        "Groups": [_group(group, health) for group in detail["TaskGroups"]],
         "IsStopped": stub["Stop"],
         "IsDead": stub["Status"] == "dead",
         "Health": health.get("Status", ""),
         "Reason": health.get("Reason", ""),
-        "Passing": health.get("Passing", 0),
     }
+
+
+def _group(group: Record, health: Record) -> Record:
+    passing = {each["Name"]: each["Passing"] for each in health.get("Groups", [])}
+    return {"Number": GROUPS.index(group["Name"]), "Count": group["Count"], "Passing": passing.get(group["Name"], 0)}
 
 
 def _allocation(stub: Record, detail: Record) -> Record:
     return {
         "ID": stub["ID"],
+        "Group": GROUPS.index(stub["TaskGroup"]),
         "Index": int(stub["Name"].rpartition("[")[2].removesuffix("]")),
         "Node": _node_number(stub["NodeName"]),
         "Version": stub["JobVersion"],
@@ -109,9 +114,9 @@ def _has_succeeded(stub: Record) -> bool:
 
 
 def _deployment(deployment: Record) -> Record:
-    groups = (deployment["TaskGroups"] or {}).values()
+    groups = (deployment["TaskGroups"] or {}).items()
     return {
         "Version": deployment["JobVersion"],
         "Status": deployment["Status"],
-        "LacksPromotion": any(group["DesiredCanaries"] > 0 and not group["Promoted"] for group in groups),
+        "UnpromotedGroups": [GROUPS.index(name) for name, group in groups if group["DesiredCanaries"] and not group["Promoted"]],
     }

@@ -8,13 +8,15 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from history import History, Record
+from history import GROUPS, History, Record
 from threads import spawn
 
 WORK: bytes = b"w"
 FAIL_CHECK: bytes = b"f"
 CRASH: bytes = b"c"
 LAST_EVENTS: set[str] = {"finished", "crashed", "killed"}
+# What a task must find for each use of the host volume.
+MOUNTS: dict[str, str] = {"unused": "none", "reader": "ro", "writer": "rw", "singleWriter": "rw"}
 
 
 class Task:
@@ -26,14 +28,19 @@ class Task:
         self.node: int = node
         self.allocation: str = environment["NOMAD_ALLOC_ID"]
         self.job: str = environment["NOMAD_JOB_ID"]
+        self.group: int = GROUPS.index(environment["NOMAD_GROUP_NAME"])
         self.index: int = int(environment["NOMAD_ALLOC_INDEX"])
         self.kind: str = environment["KIND"]
         self.release: int = int(environment["RELEASE"])
         self.flaw: str = environment["FLAW"]
         self.value: int | None = int(environment["VALUE"]) if environment["VALUE"] else None
 
+        if environment["MOUNT"] != MOUNTS[environment["VOLUME"]]:
+            raise RuntimeError(f"a task has the wrong access to its volume: {greeting}")
+
     def identity(self) -> Record:
-        return {"Job": self.job, "Index": self.index, "Node": self.node, "Release": self.release, "Value": self.value}
+        instance = {"Job": self.job, "Group": self.group, "Index": self.index, "Node": self.node}
+        return instance | {"Release": self.release, "Value": self.value}
 
 
 @dataclass
@@ -80,10 +87,15 @@ class Witness:
         if not tasks:
             return None
 
-        tasks.sort(key=lambda task: (task.job, task.index, task.node))
+        tasks.sort(key=lambda task: (task.job, task.group, task.index, task.node))
         task: Task = tasks[step["Amount"] % len(tasks)]
         step.update(Allocation=task.allocation, Node=task.node)
         return task
+
+    def is_idle(self, node: int) -> bool:
+        """Whether all tasks of a node have ended or got their signal."""
+        with self._lock:
+            return all(task.node != node for task in self._running)
 
     @contextlib.contextmanager
     def changing(self) -> Iterator[Conditions]:
