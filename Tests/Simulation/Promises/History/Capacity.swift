@@ -1,7 +1,17 @@
 /// What would fit where, by plain sums that share nothing with the scheduler.
 extension ClusterHistory {
   func freeCPU(on node: Int, in view: ClusterView) -> Int {
-    cluster.cpu - demand(in: view) { $0.node == node && !$0.hasEnded }
+    occupants(of: node, in: view).reduce(cluster.cpu) { $0 - shape(revision: $1.revision).demand(of: $1.group) }
+  }
+
+  /// The allocations that hold a node's resources. Those of a purged job are in no view, but count until they have stopped.
+  private func occupants(of node: Int, in view: ClusterView) -> [AllocationView] {
+    let listed: [AllocationView] = view.jobs.flatMap { $0.allocations.filter { $0.node == node } }
+    let running: [Run] = runs.filter { $0.start.node == node && $0.start.time <= view.time && view.time < $0.endedAt }
+    let purged: [AllocationLife] = running.compactMap(allocation(of:)).filter { life in
+      !listed.contains { $0.id == life.first.id } && wasCommanded([.purge], life, by: view.time)
+    }
+    return listed.filter { !$0.hasEnded } + purged.map(\.last)
   }
 
   func freeQuota(in view: ClusterView) -> Int {
@@ -42,8 +52,7 @@ extension ClusterHistory {
 
   /// Whether the port, the GPUs and the volume that a group needs are free.
   private func areGrantsFree(for wanted: GroupShape, on node: Int, in view: ClusterView) -> Bool {
-    let present: [GroupShape] = view.jobs.flatMap(\.allocations).filter { $0.node == node && !$0.hasEnded }.map(
-      group(of:))
+    let present: [GroupShape] = occupants(of: node, in: view).map(group(of:))
     let isPortTaken: Bool = wanted.staticPort != 0 && present.contains { $0.staticPort == wanted.staticPort }
     let isVolumeTaken: Bool = present.contains { $0.volume.excludes(wanted.volume) }
     let freeGPUs: Int = present.reduce(cluster.gpus(of: node)) { $0 - $1.gpus }

@@ -72,6 +72,12 @@ extension ClusterHistory {
           let prerequisite = view.job(shape(of: job).prerequisite), prerequisite.health == "complete",
           before.job(prerequisite.id)?.health != "failed", !wasRestored(from: before.time, to: view.time)
         else { return nil }
+
+        // A sysbatch job that no node can run fails by itself.
+        let hasNode: Bool = view.nodes.contains { node in
+          node.takesWork && job.groups.contains { isFeasible(node.number, for: $0.number, of: shape(of: job)) }
+        }
+        guard hasNode || !shape(of: job).isOnEveryNode else { return nil }
         return Violation(.successDisputed, at: view.time, "\(prerequisite.id) is complete, but fails \(job.id)")
       }
     }

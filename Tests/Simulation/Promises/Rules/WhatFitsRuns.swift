@@ -27,10 +27,11 @@ extension ClusterHistory {
     }
   }
 
-  /// Only a job of a higher priority, or another service, may keep a new service waiting.
+  /// Only a job of a higher priority, or another service, may keep a new service waiting. A failed deployment places nothing.
   private var servicesBehindBatchWork: [Violation] {
     lasting(.waitsBehindReservation) { job, view in
       guard job.health == "blocked", shape(of: job).kind == .service, job.allocations.isEmpty,
+        job.deployment?.status != "failed",
         let node = job.groups.filter({ $0.count > 0 }).flatMap({ nodes(fitting: $0.number, of: job, in: view) }).first
       else { return nil }
 

@@ -14,9 +14,9 @@ extension CombinedWorkload {
     let cluster: ClusterShape = scenario.cluster
     propose { state, _ in Commands.configureScheduler(spreads: false, preempts: cluster.preempts, in: state) }
 
-    // The quota, and then the namespace that has it.
+    // The quota, and then the namespace that has it. It allows all GPUs, and any memory.
     for _ in 0..<2 where cluster.quota > 0 {
-      propose { state, _ in SimulatedQuota.missingEntry(in: state, limits: [cluster.quota, 0, 0]) }
+      propose { state, _ in SimulatedQuota.missingEntry(in: state, limits: [cluster.quota, 0, cluster.gpuNodes.count]) }
     }
   }
 
