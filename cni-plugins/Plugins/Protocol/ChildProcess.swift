@@ -56,15 +56,14 @@ package struct ChildProcess {
   }
 
   package func run() throws(SystemError) -> Outcome {
-    let file = try FileDescriptor.memory(name: "input")
-    try file.writeAll(input, at: 0)
+    var inputPipe = try InputPipe(input)
     let outputPipe = try Pipe()
     let errorPipe = try Pipe()
     try outputPipe.read.setNonBlocking(true)
     try errorPipe.read.setNonBlocking(true)
     var request = SpawnRequest(
       path: path, arguments: arguments, environment: environment.map { "\($0)=\($1)" }.sorted())
-    request.streams = [file.number, outputPipe.write.number, errorPipe.write.number]
+    request.streams = [inputPipe.readingEnd.descriptor.number, outputPipe.write.number, errorPipe.write.number]
     request.newSession = hasOwnGroup
     let pid = try request.start()
     var outcome = Outcome()
@@ -78,7 +77,9 @@ package struct ChildProcess {
       var watched: [pollfd] = [outputPipe.read.number, errorPipe.read.number, process.descriptor.number].map {
         pollfd(fd: $0, events: Int16(POLLIN), revents: 0)
       }
-      _ = Glibc.poll(&watched, 3, Int32(clamping: left))
+      watched.append(pollfd(fd: inputPipe.writingEnd?.descriptor.number ?? -1, events: Int16(POLLOUT), revents: 0))
+      _ = Glibc.poll(&watched, nfds_t(watched.count), Int32(clamping: left))
+      try inputPipe.feed()
       outcome.status = try process.reap()
       Self.drain(outputPipe.read, into: &outcome.output, limit: outputLimit)
       Self.drain(errorPipe.read, into: &outcome.errors, limit: 64 << 10)
@@ -107,5 +108,37 @@ package struct ChildProcess {
   private static func reapLater(_ pid: Int32) {
     let reap: @Sendable () -> Void = { while waitpid(pid, nil, 0) < 0, errno == EINTR {} }
     do { try DetachedThread.start(named: "cni-reap", reap) } catch { reap() }
+  }
+}
+
+/// The standard input of a child process, written without blocking.
+///
+/// A file in memory would be simpler, but SELinux gives a confined program such as iptables-restore /dev/null in its place.
+private struct InputPipe {
+  /// It stays open here too, so a child that stops reading causes no SIGPIPE.
+  let readingEnd: OpenFile
+  /// Nil once all is written.
+  private(set) var writingEnd: OpenFile?
+  private var rest: ArraySlice<UInt8>
+
+  init(_ bytes: [UInt8]) throws(SystemError) {
+    let ends: (read: Int32, write: Int32) = try Pipe().release()
+    readingEnd = OpenFile(FileDescriptor(adopting: ends.read))
+    writingEnd = OpenFile(FileDescriptor(adopting: ends.write))
+    rest = bytes[...]
+
+    try writingEnd?.descriptor.setNonBlocking(true)
+    try feed()
+  }
+
+  /// Writes as much as the pipe takes, and closes it after the last byte.
+  mutating func feed() throws(SystemError) {
+    while let number = writingEnd?.descriptor.number, !rest.isEmpty {
+      let count: Int = rest.withUnsafeBytes { Glibc.write(number, $0.baseAddress, $0.count) }
+      if count < 0 && errno == EAGAIN { return }
+      if count < 0 { throw SystemError("write", "a program's input", Errno(rawValue: errno)) }
+      rest = rest.dropFirst(count)
+    }
+    writingEnd = nil
   }
 }
