@@ -80,7 +80,7 @@ import Testing
     let config: String =
       driver == "java"
       ? "class = \"Late\"\nargs = [\"\(own)\"]"
-      : "command = \"\(packages)/jdk/bin/java\"\nargs = [\"Late\", \"\(own)\"]"
+      : "command = \"/bin/sh\"\nargs = [\"-c\", \"java Late \(own)\"]"
     return """
       job "\(name)" {
         type = "batch"
@@ -91,6 +91,7 @@ import Testing
           }
           env {
             CLASSPATH = "\(packages)"
+            PATH      = "\(packages)/jdk/bin"
           }
           template {
             data        = "child"

@@ -13,7 +13,7 @@ public struct ExecDriver: SupervisedDriver {
   private let javaSnapshots: RuntimeSnapshots?
 
   /// A driver that starts its tasks through `link`.
-  /// - Parameter javaSnapshots: for tasks whose command is the host's `java`.
+  /// - Parameter javaSnapshots: for tasks that start the host's `java`.
   public init(
     link: SupervisorLink, settings: IsolationSettings = IsolationSettings(), javaSnapshots: RuntimeSnapshots? = nil
   ) {
@@ -40,11 +40,12 @@ public struct ExecDriver: SupervisedDriver {
     let task: TaskStart = try await isolation.surveyed(task, config.isolation)
     let sandbox: Sandbox = try sandbox(for: task)
     let notes: [String] = try isolation.notes(of: task, config.isolation)
-    guard let javaSnapshots, let home = await JavaRuntime.home(ofCommand: sandbox.command) else {
+    guard let javaSnapshots else {
       return try await tasks.start(task, sandbox: sandbox, notes: notes)
     }
 
-    return try await javaSnapshots.withSnapshot(of: home, in: sandbox) { sandbox, more async throws(DriverError) in
+    let homes: [String] = await RuntimeSearch.homes(for: sandbox)
+    return try await javaSnapshots.withSnapshots(of: homes, in: sandbox) { sandbox, more async throws(DriverError) in
       try await tasks.start(task, sandbox: sandbox, notes: notes + more)
     }
   }

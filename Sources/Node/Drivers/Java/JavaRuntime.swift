@@ -18,25 +18,6 @@ public struct JavaRuntime: Sendable, Hashable {
 
   static func home(ofProgram path: String) -> String { Files.parent(of: Files.parent(of: path)) }
 
-  /// The directory of the host's runtime that a command names; nil for any other command.
-  static func home(ofCommand command: Command) async -> String? {
-    let places: [String]
-    if command.name == "java" {
-      let variable: String = command.environment.last { $0.hasPrefix("PATH=") } ?? ""
-      places = variable.dropFirst("PATH=".count).split(separator: ":").map { "\($0)/java" }
-    } else if command.name.hasSuffix("/java") {
-      places = [command.name]
-    } else {
-      return nil
-    }
-
-    let program: String? = await BlockingPool.mounts.run {
-      places.first { $0.isAbsolutePath && Files.exists($0) }?.realPath
-    }
-    guard let program, program.hasSuffix("/bin/java") else { return nil }
-    return home(ofProgram: program)
-  }
-
   /// Reads what `java -version` prints; nil for something else.
   public init?(home: String, versionText: String) {
     // JAVA_TOOL_OPTIONS makes it print a line before the three.
@@ -69,7 +50,12 @@ actor JavaRuntimes {
   private struct Known {
     var status: FileStatus
     var runtime: JavaRuntime?
+    /// When a program that has failed is run again: its package may have been half installed.
+    var retryAt: ContinuousClock.Instant?
   }
+
+  /// A program that keeps failing takes at most one part in so many of the time.
+  private static let retryShare: Int = 20
 
   private let homes: [String]
   private var known: [String: Known] = [:]
@@ -81,8 +67,12 @@ actor JavaRuntimes {
     var result: [JavaRuntime] = []
     for program in Self.candidates(homes: homes) {
       guard let status = try? FileStatus.of(program) else { continue }
-      if known[program]?.status != status {
-        known[program] = Known(status: status, runtime: await BlockingPool.shared.run { Self.run(program) })
+      let isRetryDue: Bool = known[program]?.retryAt.map { $0 <= .now } ?? false
+      if known[program]?.status != status || isRetryDue {
+        let began: ContinuousClock.Instant = .now
+        let runtime: JavaRuntime? = await BlockingPool.shared.run { Self.run(program) }
+        let retryAt: ContinuousClock.Instant = began + began.duration(to: .now) * Self.retryShare
+        known[program] = Known(status: status, runtime: runtime, retryAt: runtime == nil ? retryAt : nil)
       }
       if let runtime = known[program]?.runtime, !result.contains(runtime) { result.append(runtime) }
     }

@@ -35,13 +35,12 @@ public final class RuntimeSnapshots: Sendable {
     self.runtimeDirectory = runtimeDirectory
   }
 
-  /// Calls `start` with a sandbox that has a snapshot in the place of the runtime, or else with a note that says why not.
-  func withSnapshot<Value>(
-    of home: String, in sandbox: Sandbox, start: (Sandbox, _ notes: [String]) async throws(DriverError) -> Value
+  /// Calls `start` with a sandbox that has a snapshot in the place of each runtime, or else with a note that says why not.
+  func withSnapshots<Value>(
+    of homes: [String], in sandbox: Sandbox, start: (Sandbox, _ notes: [String]) async throws(DriverError) -> Value
   ) async throws(DriverError) -> Value {
-    guard let root = sandbox.root, root.showsHost(at: home), !Self.sharedPrefixes.contains(home) else {
-      return try await start(sandbox, [])
-    }
+    let homes: [String] = homes.filter { sandbox.root?.showsHost(at: $0) == true && !Self.sharedPrefixes.contains($0) }
+    guard var root = sandbox.root, !homes.isEmpty else { return try await start(sandbox, []) }
 
     state.withLock { $0.starts += 1 }
     defer {
@@ -49,14 +48,25 @@ public final class RuntimeSnapshots: Sendable {
       removeUnused()
     }
 
-    var sandbox: Sandbox = sandbox
     var notes: [String] = []
-    do throws(SystemError) {
-      sandbox.root = try await pool.run { () throws(SystemError) in try self.addingSnapshots(of: home, to: root) }
-    } catch {
-      notes.append("Restart the task after an upgrade of \(home): no snapshot of it could be made (\(error))")
+    for home in homes {
+      do throws(SystemError) {
+        root = try await pool.run { [root] () throws(SystemError) in try self.addingSnapshots(of: home, to: root) }
+      } catch {
+        notes.append("Restart the task after an upgrade of \(home): no snapshot of it could be made (\(error))")
+      }
     }
+
+    var sandbox: Sandbox = sandbox
+    sandbox.root = root
     return try await start(sandbox, notes)
+  }
+
+  /// The same for one runtime.
+  func withSnapshot<Value>(
+    of home: String, in sandbox: Sandbox, start: (Sandbox, _ notes: [String]) async throws(DriverError) -> Value
+  ) async throws(DriverError) -> Value {
+    try await withSnapshots(of: [home], in: sandbox, start: start)
   }
 
   /// Removes, in the background, the snapshots that no task has and no new task would get. The next call retries failures.
