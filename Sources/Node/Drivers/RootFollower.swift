@@ -42,6 +42,8 @@ final class RootFollower: Sendable {
   private static let batchTime: Duration = .milliseconds(20)
   /// The host's mounts are read at most so often.
   private static let scanInterval: Duration = .seconds(1)
+  /// Between two calls of `HostChanges.pollChanges`.
+  private static let pollInterval: Duration = .milliseconds(250)
   /// The thread stays so long after the last task, so that a series of short tasks needs only one.
   private static let lingerTime: Duration = .seconds(2)
 
@@ -148,6 +150,7 @@ final class RootFollower: Sendable {
       }
 
       if changes.takeChanges() || demand.hasMissedChanges { schedule.noteChange(at: now) }
+      if schedule.isPolling && changes.pollChanges() { schedule.noteChange(at: now) }
 
       if isDue(schedule.next) {
         let start: Duration = now
@@ -158,7 +161,8 @@ final class RootFollower: Sendable {
         lastProblems = problems
       }
 
-      wait(on: inbox, until: [schedule.next, scanAt, endAt].compactMap(\.self).min())
+      let pollAt: Duration? = schedule.isPolling ? now + Self.pollInterval : nil
+      wait(on: inbox, until: [schedule.next, pollAt, scanAt, endAt].compactMap(\.self).min())
     }
   }
 

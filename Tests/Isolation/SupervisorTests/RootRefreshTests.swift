@@ -136,6 +136,42 @@ import Testing
     }
   }
 
+  @Test(arguments: [false, true]) func anEntryThatIsASingleFileFollowsToo(hasOwnIDs: Bool) async throws {
+    try await withSupervisor { fixture, client in
+      try await onHost(fixture, "put 1 file; put job ../volume/file")
+      let task = try await Shell(fixture, client) {
+        $0.userNamespace = hasOwnIDs ? UserNamespaceChecks.range : nil
+        $0.root?.entries += ["/single", "/covered"].map { ChrootEntry(fixture.base + "/host/file", $0) }
+        $0.mounts = [.bind(fixture.base + "/volume/file", at: "/covered")]
+      }
+
+      for version in ["2", "3"] {
+        try await onHost(fixture, "put \(version) file")
+        #expect(try await task.run("cat /single /covered") == "\(version) job")
+        #expect(try await task.run("grep -c ' /single ro' /proc/self/mountinfo") == "2", "replacements do not pile up")
+      }
+    }
+  }
+
+  @Test(arguments: [("nobody", false), ("nobody", true), ("root", true)])
+  func aReplacementFollowsALaterChangeOfItsMode(user: String, hasOwnIDs: Bool) async throws {
+    try await withSupervisor { fixture, client in
+      try await onHost(fixture, "put 1 file tree/file")
+      let task = try await Shell(fixture, client) {
+        $0.user = user
+        $0.userNamespace = hasOwnIDs ? UserNamespaceChecks.range : nil
+      }
+      let look: String = "for file in file tree/file; do cat $file || echo refused; done"
+      #expect(try await task.run("cd /host; exec 5< file 6< tree/file; \(look)") == "1 1")
+
+      try await onHost(fixture, "rm -r tree; put 2 file tree/file; chmod go= file tree")
+      #expect(try await task.run(look) == "refused refused")
+
+      try await onHost(fixture, "chmod go=rX file tree")
+      #expect(try await task.run(look) == "2 2")
+    }
+  }
+
   @Test func anEntryThatWasMovedAsideStaysWhole() async throws {
     try await withSupervisor { fixture, client in
       try await onHost(fixture, "put 1 held other")

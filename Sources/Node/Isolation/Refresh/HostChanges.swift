@@ -16,6 +16,12 @@ public final class HostChanges {
   private struct WatchedMount: Equatable {
     var fileSystem: UInt64
     var paths: [String] = []
+    /// Those of `paths` whose subdirectories count too. The others hold a watched file.
+    var trees: [String] = []
+
+    func includes(_ directory: String) -> Bool {
+      paths.contains(directory) || trees.contains { Child.isPath(directory, within: $0) }
+    }
   }
 
   /// Offsets in a `fanotify_event_metadata` that is followed by a `fanotify_event_info_fid`.
@@ -27,7 +33,14 @@ public final class HostChanges {
   private static let remoteTypes: [String] = [
     "9p", "ceph", "cifs", "fuse", "gfs2", "gpfs", "lustre", "nfs", "ocfs2", "smb3", "virtiofs",
   ]
+  /// dpkg and rpm write here for each package.
+  public static let packageDatabases: [String] = [
+    "/var/lib/dpkg/updates", "/var/lib/rpm/rpmdb.sqlite-wal", "/var/lib/rpm/Packages.db",
+  ]
 
+  private let databases: [String]
+  /// The last change times of the few paths that are polled while events are incomplete.
+  private var polled: [String: Int64] = [:]
   private let group: OpenFile?
   /// By mount id.
   private var watched: [UInt64: WatchedMount] = [:]
@@ -38,7 +51,8 @@ public final class HostChanges {
   public private(set) var isComplete: Bool = true
 
   /// Watches nothing yet.
-  public init() {
+  public init(packageDatabases: [String] = HostChanges.packageDatabases) {
+    databases = packageDatabases
     let number: Int32 = serai_directory_events_open()
     group = number < 0 ? nil : OpenFile(FileDescriptor(adopting: number))
   }
@@ -46,7 +60,7 @@ public final class HostChanges {
   /// Becomes readable when `takeChanges` has events to look at; nil without fanotify.
   public var descriptor: Int32? { group?.descriptor.number }
 
-  /// Watches these directories and the mounts below them. Paths that are no directories are ignored.
+  /// Watches these files and directories, and the mounts below them. Links are ignored.
   ///
   /// - Returns: whether that differs from what was watched before.
   @discardableResult
@@ -59,11 +73,18 @@ public final class HostChanges {
     isComplete = !table.isEmpty
 
     for source in sources.sorted() {
-      guard let top = try? Self.path(of: FileDescriptor.open(source, [.path, .directory, .noFollow])) else { continue }
+      let isFile: Bool = (try? FileStatus.of(source, followLink: false).kind) == .regular
+      let directory: String = isFile ? Files.parent(of: source) + "/." : source
+      guard let top = try? Self.path(of: FileDescriptor.open(directory, [.path, .directory, .noFollow])) else {
+        continue
+      }
 
-      add(top, type: table.last { Child.isPath(top, within: $0.target) }?.type ?? "")
+      add(top, type: table.last { Child.isPath(top, within: $0.target) }?.type ?? "", isTree: !isFile)
+      if isFile { continue }
       for mount in table where Child.isPath(mount.target, within: top) { add(mount.target, type: mount.type) }
     }
+
+    for path in sources.union(databases) where polled[path] == nil { polled[path] = Self.changeTime(of: path) }
     return watched != before
   }
 
@@ -82,7 +103,17 @@ public final class HostChanges {
     return false
   }
 
-  private func add(_ path: String, type: String) {
+  /// Whether a package manager has worked, or one of the watched paths itself has changed, since the last call. This is cheap
+  /// enough to be asked often where events are incomplete.
+  public func pollChanges() -> Bool {
+    let before: [String: Int64] = polled
+    for path in before.keys { polled[path] = Self.changeTime(of: path) }
+    return polled != before
+  }
+
+  private static func changeTime(of path: String) -> Int64 { (try? FileStatus.of(path).changedNanoseconds) ?? 0 }
+
+  private func add(_ path: String, type: String, isTree: Bool = true) {
     if Self.remoteTypes.contains(where: { type.hasPrefix($0) }) {
       isComplete = false
       return
@@ -95,6 +126,7 @@ public final class HostChanges {
       return
     }
     watched[status.mountID, default: WatchedMount(fileSystem: fileSystem)].paths.append(path)
+    if isTree { watched[status.mountID]?.trees.append(path) }
   }
 
   private func isWatched(anyOf directories: Set<DirectoryID>) -> Bool {
@@ -109,7 +141,7 @@ public final class HostChanges {
       for directory in candidates {
         // A directory that is gone has caused an event in its parent too.
         guard let path = Self.path(of: directory, onMountOf: anchor.descriptor) else { continue }
-        if mount.paths.contains(where: { Child.isPath(path, within: $0) }) { return true }
+        if mount.includes(path) { return true }
       }
     }
     return false

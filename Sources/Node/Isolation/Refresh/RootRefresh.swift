@@ -51,7 +51,9 @@ public struct RootRefresh {
 
   /// Refreshes the root. The calling process must have one thread, and loses its groups and working directory.
   public func run(cgroup: String) throws(SystemError) {
-    let table: TaskMounts.Table = try mounts.table()
+    var table: TaskMounts.Table = try mounts.table()
+    for entry in root.entries where try replaceSingleFile(entry, table) { table = try mounts.table() }
+
     let overlays: [OpenFile] = try mounts.overlays(in: table)
     for overlay in overlays { try Self.forgetNames(of: overlay.descriptor) }
 
@@ -67,6 +69,33 @@ public struct RootRefresh {
   private static func forgetNames(of overlay: borrowing FileDescriptor) throws(SystemError) {
     let result: Int32 = serai_forget_names(overlay.number)
     if result < 0 { throw SystemError("reconfigure", "an overlay", Errno(rawValue: -result)) }
+  }
+
+  /// Mounts the host's current file over an entry that is a single file. Returns whether that was needed.
+  private func replaceSingleFile(_ entry: ChrootEntry, _ table: TaskMounts.Table) throws(SystemError) -> Bool {
+    guard let onHost = try? FileStatus.of(entry.source, followLink: false), onHost.kind == .regular,
+      let name = entry.source.pathSegments.last, root.entries.last(where: { $0.target == entry.target }) == entry
+    else { return false }
+
+    // The task has a copy of a file that is a mount point.
+    guard try FileStatus.of(Files.parent(of: entry.source)).mountID == onHost.mountID else { return false }
+
+    let versions: [TaskMounts.Entry] = table.entries.filter { $0.isHostOverlay && $0.info.target == entry.target }
+    // None is visible if a mount of the job covers them.
+    guard let visible = versions.lazy.compactMap({ table.open($0) }).first else { return false }
+    let inTask: FileStatus = try visible.descriptor.status()
+    guard inTask.kind == .regular, !inTask.shows(onHost) || hasOutdatedMode(visible) else { return false }
+
+    let builder: Child = try builder()
+    let current: OpenFile = try mounts.inCopyOfHost { () throws(SystemError) in
+      let folder = try FileDescriptor.open(Files.parent(of: entry.source), [.path, .directory])
+      return OpenFile(try builder.fileOfOverlay(entry, in: folder, name: String(name)).intoDescriptor())
+    }
+
+    // The first version stays, because the task must never see the empty file beneath it.
+    if versions.count > 1 { try mounts.detach(visible) }
+    if let place = table.open(entry.target) { try mounts.attach(current, to: place) }
+    return true
   }
 
   private func view(of mount: TaskMounts.Entry, in table: TaskMounts.Table) -> View? {
@@ -135,10 +164,10 @@ public struct RootRefresh {
     }
 
     // No mount can hide a name, so a removed file stays for as long as it is in use. A replacement is not such a use.
-    guard let onHost = statusOnHost() else { return view.replacements.contains { $0.info.target == path } }
-    guard let inTask = try? open(path, in: view, table)?.descriptor.status(), !inTask.shows(onHost) else {
-      return false
-    }
+    let isReplaced: Bool = view.replacements.contains { $0.info.target == path }
+    guard let onHost = statusOnHost() else { return isReplaced }
+    guard let file = open(path, in: view, table), let inTask = try? file.descriptor.status() else { return false }
+    if inTask.shows(onHost) { return isReplaced && hasOutdatedMode(file) }
 
     // A file that the host is just writing to differs too, although it is the same file.
     return statusOnHost() == onHost && !isTasksOwn(path, in: view)
@@ -154,21 +183,36 @@ public struct RootRefresh {
     return exists("." + path, in: root.taskDirectory) || exists(view.relative(path), in: upper)
   }
 
-  /// Detached mounts of those paths that the host has. They come from an overlay that is made as at the task's start, so
-  /// the task has the same rights over them.
-  private func currentMounts(of paths: [String], in view: View) throws(SystemError) -> [String: OpenFile] {
-    let plan: Plan
-    do throws(SandboxError) { plan = try Plan(sandbox) } catch {
-      throw SystemError("refresh", view.entry.target, .invalidArgument, advice: "\(error)")
-    }
+  /// Whether the host has granted the task's user more since this file was mounted, as `tar` does after it has unpacked.
+  private func hasOutdatedMode(_ file: OpenFile) -> Bool {
+    (try? reader().isWronglyRefused(file, to: sandbox.user ?? "root")) == true
+  }
 
-    var builder = Child(building: plan, cgroups: cgroups, templates: templates)
+  /// Acts as the task's user.
+  private func reader() throws(SystemError) -> Child {
+    do throws(SandboxError) {
+      var reader = Child(building: try Plan(sandbox), cgroups: cgroups, templates: templates)
+      reader.ids = sandbox.userNamespace
+      return reader
+    } catch {
+      throw SystemError("refresh", root.taskDirectory, .invalidArgument, advice: "\(error)")
+    }
+  }
+
+  /// Makes mounts with the task's ids.
+  private func builder() throws(SystemError) -> Child {
+    var builder: Child = try reader()
     if let ids = sandbox.userNamespace {
       let helper = try UserNamespaceHelper(owner: ids.firstID)
       builder.userNamespace = OpenFile(try helper.open(map: ids.extents.text, proc: mounts.proc.descriptor))
-      builder.ids = ids
     }
+    return builder
+  }
 
+  /// Detached mounts of those paths that the host has. They come from an overlay that is made as at the task's start, so
+  /// the task has the same rights over them.
+  private func currentMounts(of paths: [String], in view: View) throws(SystemError) -> [String: OpenFile] {
+    let builder: Child = try builder()
     return try mounts.inCopyOfHost { () throws(SystemError) in
       let directory = try FileDescriptor.open(view.entry.source, [.path, .directory])
       guard try HostOverlay.label(of: directory) == view.mount.info.source else { return [:] }

@@ -27,10 +27,35 @@ import Testing
     #expect(changes.takeChanges())
   }
 
+  @Test(.enabled(if: isRoot, "watches a file system: needs root"))
+  func aSingleFileIsWatchedWithoutTheDirectoriesBesideIt() throws {
+    let folder = try TemporaryFolder("changes", in: "/dev/shm")
+    try folder.write("file", "1")
+    try folder.write("busy/file", "1")
+    let changes = HostChanges()
+    changes.watch([folder.file("file")])
+
+    try folder.write("busy/file", "2")
+    #expect(!changes.takeChanges())
+    try folder.write("file", "2")
+    #expect(changes.takeChanges())
+  }
+
   @Test func aDirectoryThatCannotBeWatchedIsReported() {
     let changes = HostChanges()
     changes.watch(["/proc/sys"])
     #expect(!changes.isComplete)
+  }
+
+  @Test func aPackageManagersWorkIsNoticedWithoutEvents() throws {
+    let folder = try TemporaryFolder(files: ["usr/lib/file": "1"])
+    let changes = HostChanges(packageDatabases: [folder.file("database")])
+    changes.watch([folder.file("usr")])
+    #expect(!changes.pollChanges())
+
+    try folder.write("database", "1")
+    #expect(changes.pollChanges())
+    #expect(!changes.pollChanges())
   }
 
   @Test func aChangeGetsSeveralRefreshesAndThenNone() {
