@@ -12,12 +12,24 @@ package enum NameService {
   /// How getpwnam_r(3) and its relatives may say that there is no such entry.
   private static let notFound: [Int32] = [ENOENT, ESRCH, EBADF, EPERM]
 
-  /// The account of a name or a decimal id. If the service has none or fails, the host's files decide.
-  package static func account(_ user: String) -> Account? {
+  /// The account of a name or a decimal id. If the service has none, the host's files decide.
+  ///
+  /// - Throws: if the service fails and the files do not have the user either.
+  package static func account(_ user: String) throws(DriverError) -> Account? {
     // These are the default users, whose tasks must start without a directory server.
     let isBuiltIn: Bool = ["root", "0"].contains(user) || IsolatedTasks.namesNobody(user)
-    if !isBuiltIn, let found = try? lookUp(user) { return found }
-    return Accounts.ofHost.account(user)
+    let local: Account? = Accounts.ofHost.account(user)
+    if isBuiltIn { return local }
+
+    do throws(SystemError) { return try lookUp(user) ?? local } catch {
+      if let local { return local }
+      throw DriverError(.system, "the host's name service failed: \(error); check it with `id \(user)` on the node")
+    }
+  }
+
+  /// The same on a thread of its own, so that a silent directory server holds up no other task.
+  package static func awaitAccount(_ user: String) async throws(DriverError) -> Account? {
+    try await BlockingPool.mounts.run { () throws(DriverError) in try account(user) }
   }
 
   /// The id of a group's name or decimal id.
@@ -91,7 +103,7 @@ extension TaskStart {
 
     return try await BlockingPool.mounts.run { () throws(DriverError) in
       var task: TaskStart = self
-      let account: Account? = NameService.account(user)
+      let account: Account? = try NameService.account(user)
       if account != Accounts.ofHost.account(user) { task.directoryAccount = account }
 
       // A directory may know one user under several names, so the ids count.

@@ -6,9 +6,11 @@ import Testing
 @Suite(.enabled(if: isRoot, needsRoot)) struct NameServiceTests {
   /// An NSS module that ignores case, as Active Directory does. All users are in its group 41003.
   private static let module: String = """
+    #include <errno.h>
     #include <nss.h>
     #include <pwd.h>
     #include <strings.h>
+    #include <unistd.h>
 
     static struct passwd users[] = {
       {"carol", "x", 1500041001, 41002, "", "/home/carol", "/bin/sh"},
@@ -24,7 +26,13 @@ import Testing
       return NSS_STATUS_NOTFOUND;
     }
 
-    enum nss_status _nss_lab_getpwnam_r(const char *name, struct passwd *entry) { return find(name, -1, entry); }
+    enum nss_status _nss_lab_getpwnam_r(const char *name, struct passwd *entry, char *buffer, size_t size, int *error) {
+      while (access("/usr/src/silent", F_OK) == 0) usleep(20000);
+      if (access("/usr/src/failing", F_OK) != 0) return find(name, -1, entry);
+      *error = EAGAIN;
+      return NSS_STATUS_TRYAGAIN;
+    }
+
     enum nss_status _nss_lab_getpwuid_r(uid_t id, struct passwd *entry) { return find("", id, entry); }
 
     enum nss_status _nss_lab_initgroups_dyn(const char *name, gid_t own, long *count, long *size, gid_t **groups) {
@@ -48,6 +56,34 @@ import Testing
       launcher: ["/usr/bin/unshare", "-m", "sh", "-ec", setUp, "sh"])
     try await agent.start()
     return agent
+  }
+
+  @Test func anOutageOfTheDirectoryDelaysOnlyItsUsers() async throws {
+    try await Scratch.with { scratch in
+      let agent: Agent = try await startAgent(scratch)
+      let switches: String = "/proc/\(try agent.pid)/root/usr/src"
+      try await scratch.shell("touch \(switches)/silent \(switches)/failing")
+
+      // More than the node has threads for its work on disks.
+      let names: [String] = (0..<5).map { "carol\($0)" }
+      let retrying: String = "user = \"carol\"\nrestart {\nattempts = 100\ndelay = \"300ms\"\n}"
+      for name in names {
+        try await agent.submit(name, shellJob(name, type: "batch", script: "true", driver: "raw_exec", task: retrying))
+      }
+      try await agent.submit("other", shellJob("other", type: "batch", script: "true", driver: "raw_exec"))
+      _ = try await agent.allocation(of: "other", being: "complete")
+
+      try await scratch.shell("rm \(switches)/silent")
+      try await until("the failure is reported") {
+        try await agent.allocations(of: "carol0").flatMap(\.task.messages).contains {
+          $0.contains("name service failed")
+        }
+      }
+
+      try await scratch.shell("rm \(switches)/failing")
+      for name in names { _ = try await agent.allocation(of: name, being: "complete") }
+      #expect(try await agent.allocations(of: "carol0").count == 1)
+    }
   }
 
   @Test func tasksRunAsThemWithTheirGroups() async throws {

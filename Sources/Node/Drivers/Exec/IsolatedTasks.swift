@@ -223,7 +223,7 @@ struct IsolatedTasks: Sendable {
 extension TaskStart {
   func requireUserOnHost() async throws(DriverError) {
     let name: String = String(user.prefix { $0 != ":" })
-    guard !name.isEmpty, await BlockingPool.mounts.run({ NameService.account(name) == nil }) else { return }
+    guard !name.isEmpty, try await NameService.awaitAccount(name) == nil else { return }
     throw DriverError(
       .configuration,
       "this node's /etc/passwd has no user \"\(name)\", and neither has its name service: add it, or use a decimal id")

@@ -36,8 +36,8 @@ final class DirectoryHook: EarlyTaskHook {
       ? []
       : task.spec.volumeMounts.compactMap { $0.destination.map { interpolation($0) } }.filter { !$0.isAbsolutePath }
     let runsImage: Bool = task.driver.capabilities.runsImages
-    let built: (owner: ArtifactOwner, account: Account?) = try await context.blocking("build the task's directory") {
-      let account = ownAccount ?? NameService.account(wanted.isEmpty ? "root" : String(wanted.prefix { $0 != ":" }))
+    let account: Account? = ownAccount == nil ? try await Self.accountOnHost(wanted) : ownAccount
+    owner = try await context.blocking("build the task's directory") {
       let owner = ArtifactOwner(uid: account?.uid ?? 0, gid: account?.gid ?? 0)
       try directory.ensure()
       try directory.admit(
@@ -47,10 +47,17 @@ final class DirectoryHook: EarlyTaskHook {
       for place in places { try directory.ensurePlace(place, inTask: name) }
       // An agent that is not root keeps the directory.
       let given = try FileStatus.of(directory.task(name).task)
-      return (ArtifactOwner(uid: given.uid, gid: given.gid), account)
+      return ArtifactOwner(uid: given.uid, gid: given.gid)
     }
-    owner = built.owner
-    hostUser = isIsolated || user.isEmpty ? nil : built.account
+    hostUser = isIsolated || user.isEmpty ? nil : account
+  }
+
+  private static func accountOnHost(_ user: String) async throws(HookFailure) -> Account? {
+    do throws(DriverError) {
+      return try await NameService.awaitAccount(user.isEmpty ? "root" : String(user.prefix { $0 != ":" }))
+    } catch {
+      throw HookFailure(error.message, isTemporary: true)
+    }
   }
 
   /// The names of a container's users are its image's, which is not there yet: only ids count, and anything else is root.

@@ -5,6 +5,8 @@ internal import Linux
 public enum SystemdScope {
   /// SIGURG. systemd sends a scope's stop signal to all of its processes at once, so it has to be one that programs ignore.
   static let stopSignal: Int32 = 23
+  /// What must outlast the tasks at a shutdown, also if no agent runs.
+  private static let neededTargets: String = "network.target remote-fs.target nss-lookup.target nss-user-lookup.target"
 
   /// Whether systemd is stopping all units, as for a reboot. Blocks.
   public static var isHostShuttingDown: Bool {
@@ -50,7 +52,7 @@ public enum SystemdScope {
     // At shutdown the agent stops first, so that it can drain the node and stop the tasks.
     let agent: [String] = groupOfAgent.pathSegments.suffix(1).filter { $0.hasSuffix(".service") }.map { "Before=\($0)" }
     let properties: [String] =
-      ["Delegate=yes", "TasksMax=infinity", "After=network.target", "KillSignal=\(stopSignal)"] + agent
+      ["Delegate=yes", "TasksMax=infinity", "After=\(neededTargets)", "KillSignal=\(stopSignal)"] + agent
     return ["--scope", "--quiet", "--collect", "--unit=\(names.last ?? "")", "--slice=\(slice)"]
       + ["--description=Serai supervisor and tasks"] + properties.map { "--property=" + $0 } + ["--"]
   }

@@ -73,7 +73,7 @@ package enum HostVariables {
   package static func account(_ user: String) -> Account? { accounts.account(user) }
 
   /// The id of one of the host's users. Blocks.
-  package static func userID(_ name: String) -> UInt32? { NameService.account(name)?.uid }
+  package static func userID(_ name: String) -> UInt32? { try? NameService.account(name)?.uid }
 
   /// The id of one of the host's groups. Blocks.
   package static func groupID(_ name: String) -> UInt32? { NameService.groupID(name) }
