@@ -2,6 +2,7 @@
 
 --all adds musl, Go, Java and nginx as clients, and waits for addresses to expire. It takes four minutes.
 """
+import contextlib
 import http.server
 import itertools
 import socketserver
@@ -13,6 +14,8 @@ from name_server import BEHAVIOURS, NameServer, background
 
 ALL = "--all" in sys.argv
 ANSWERS = ("10.88.0.51", "10.88.0.52", "10.88.0.53")
+# How long a network policy keeps the address of an answer with a short time to live, unless it is pinned.
+ANSWER_SECONDS = 65
 CLIENT = """
     network { mode = "bridge" }
     service { name = "own" }
@@ -35,6 +38,15 @@ def use_servers(*addresses):
 
 def in_task(script):
     return host.serai("alloc", "exec", "-i=false", client, "/bin/sh", "-c", script).strip()
+
+
+def can_enter_task():
+    with contextlib.suppress(AssertionError):
+        return in_task("echo yes")
+
+
+def is_stored(address):
+    return any(address.encode() in file.read_bytes() for file in (host.folder / "serai/client").glob("state.db*"))
 
 
 def table(output):
@@ -69,6 +81,21 @@ def compare_with_host():
         assert not differences, f"on the host, and for {program}: {differences}"
 
 
+def check_cost_of_first_server():
+    def seconds(run, folder):
+        _, address, taken = run(f"bash -c 'TIMEFORMAT=%R; {{ time {folder}/glibc silent.good.test.; }} 2>&1'").split()
+        assert address == ANSWERS[1], address
+        return float(taken)
+
+    on_host = seconds(host.inside, shared)
+    until("a silent server costs a task no more than the host", lambda: seconds(in_task, "/shared") <= on_host)
+
+    # No machine has this address, which the kernel reports after three quick tries.
+    shell("echo 50 >/proc/sys/net/ipv4/neigh/eth0/retrans_time_ms")
+    use_servers("10.88.0.99", "127.0.0.52")
+    until("an unreachable server is not waited for", lambda: seconds(in_task, "/shared") < on_host / 2)
+
+
 def check_burst():
     names = [f"{behaviour}.unknown.n{number}.test." for behaviour in ("slow", "truncated") for number in range(150)]
     assert resolve(names) == dict.fromkeys(names, ANSWERS[0])
@@ -87,12 +114,12 @@ def check_policy(server):
     if not ALL:
         return
 
-    # Longer than any answer lives.
-    time.sleep(5)
+    until("the agent has stored the addresses", lambda: is_stored(server.answer))
     host.inside("systemctl stop serai")
-    time.sleep(65)
+    # Time itself is the condition: an address that the kernel wrongly lets expire would close now, and a right one shows nothing.
+    time.sleep(ANSWER_SECONDS)
     host.inside("systemctl start serai")
-    time.sleep(5)
+    until("the agent runs commands again", can_enter_task)
     until("the address that the name has lost is closed", lambda: not fetch(ANSWERS[2]))
     assert fetch(server.answer) == server.answer
 
@@ -117,6 +144,8 @@ with booted_host() as host:
     until("the client runs", lambda: host.status(client) == "running")
     compare_with_host()
     check_burst()
+    if ALL:
+        check_cost_of_first_server()
 
     # Nothing listens on the first address.
     successor = NameServer("127.0.0.53", 0, ANSWERS[2])

@@ -6,8 +6,10 @@ import Testing
 @Suite struct DNSFailoverTests {
   private typealias Server = (outcome: Failover.Outcome, delay: Duration)
 
-  private func play(_ servers: [Server]) -> (outcome: Failover.Outcome, time: Duration, asked: Int) {
-    var failover: Failover = .init(serverCount: servers.count, timeout: .seconds(5))
+  private func play(_ servers: [Server], hostsTimeout: Duration = .seconds(5)) -> (
+    outcome: Failover.Outcome, time: Duration, asked: Int
+  ) {
+    var failover: Failover = .init(serverCount: servers.count, askersTimeout: .seconds(5), hostsTimeout: hostsTimeout)
     var arrivals: [Duration] = []
     var now: Duration = .zero
     while true {
@@ -47,6 +49,17 @@ import Testing
   @Test func aHealthyServerKeepsTheQueryFromTheNext() {
     #expect(play([(.answer([1]), .milliseconds(500)), (.answer([2]), .zero)]).asked == 1)
     #expect(play([(.failure, .zero), (.answer([2]), .zero)]).time == .zero)
+  }
+
+  @Test(arguments: [1, 5, 30]) func aSilentServerCostsLessThanTheHostOrTheAskerWaits(seconds: Int) {
+    let result = play([(.silence, .zero), (.answer([2]), .zero)], hostsTimeout: .seconds(seconds))
+    #expect(result.outcome == .answer([2]) && result.time < .seconds(min(seconds, 5)))
+  }
+
+  @Test func linesWithoutAnAddressTakeNoneOfTheThreePlaces() {
+    let listed: [String] = ["dns.test", "10.0.0.1:53", "10.0.0.2", "fe80::1%eth9", "::1", "10.0.0.3"]
+    let host = ResolverConfiguration(parsing: listed.map { "nameserver \($0)\n" }.joined())
+    #expect(host.effectiveServers == ["10.0.0.2", "fe80::1%eth9", "::1"])
   }
 
   @Test func onlyAResponseToTheQueryCounts() throws {

@@ -28,6 +28,14 @@ final class DNSChannel {
 
   convenience init(dialling server: String, isStream: Bool, activity: Signal) throws(SystemError) {
     let descriptor: FileDescriptor = try DNSSocket.address(server, port: 53).startDial(isStream ? .stream : .datagram)
+    if !isStream {
+      // Otherwise a host that is reported unreachable only seems silent. The option of the other family is refused.
+      var on: Int32 = 1
+      for (level, option) in [(IPPROTO_IP, IP_RECVERR), (IPPROTO_IPV6, IPV6_RECVERR)] {
+        setsockopt(descriptor.number, Int32(level), option, &on, socklen_t(MemoryLayout<Int32>.size))
+      }
+    }
+
     try self.init(DNSSocket(adopting: descriptor.release()), isStream: isStream, activity: activity)
   }
 

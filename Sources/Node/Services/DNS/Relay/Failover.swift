@@ -20,13 +20,16 @@ struct Failover {
   }
 
   private let serverCount: Int
+  /// The shorter of the asker's and the host's.
   private let timeout: Duration
+  private let askersTimeout: Duration
   /// Of the servers that have been asked, in their order.
   private var outcomes: [Outcome] = []
 
-  init(serverCount: Int, timeout: Duration) {
+  init(serverCount: Int, askersTimeout: Duration, hostsTimeout: Duration) {
     self.serverCount = serverCount
-    self.timeout = timeout
+    self.askersTimeout = askersTimeout
+    timeout = min(askersTimeout, hostsTimeout)
   }
 
   /// Between two servers, while none responds.
@@ -34,7 +37,7 @@ struct Failover {
   /// How long a silent server keeps the later ones' answers back.
   private var holdTime: Duration { timeout * 9 / 10 }
   /// glibc still takes a late answer during its second attempt.
-  private var lifetime: Duration { timeout * 2 }
+  private var lifetime: Duration { askersTimeout * 2 }
 
   mutating func record(_ outcome: Outcome, of server: Int) { outcomes[server] = outcome }
 

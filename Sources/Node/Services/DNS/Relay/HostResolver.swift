@@ -17,7 +17,9 @@ enum HostResolver {
     let began: ContinuousClock.Instant = .now
     let host: ResolverConfiguration = await configuration
     let servers: [String] = host.options.contains("rotate") ? host.effectiveServers.shuffled() : host.effectiveServers
-    var failover: Failover = .init(serverCount: servers.count, timeout: .seconds(timeoutSeconds ?? host.timeoutSeconds))
+    var failover: Failover = .init(
+      serverCount: servers.count, askersTimeout: .seconds(timeoutSeconds ?? host.timeoutSeconds),
+      hostsTimeout: .seconds(host.timeoutSeconds))
     var channels: [Int: DNSChannel] = [:]
     let activity: Signal = .init()
 

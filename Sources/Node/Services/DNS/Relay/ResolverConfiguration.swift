@@ -13,13 +13,13 @@ package struct ResolverConfiguration: Sendable, Equatable {
 
   package init() {}
 
-  /// Unknown lines are skipped, as resolvers skip them.
+  /// Unknown lines and servers that are no addresses are skipped, as resolvers skip them.
   package init(parsing text: String) {
     for line in text.split(whereSeparator: \.isNewline) {
       let words = line.split(whereSeparator: \.isWhitespace).prefix { !$0.hasPrefix("#") && !$0.hasPrefix(";") }
       let values = words.dropFirst().map(String.init)
       switch words.first {
-      case "nameserver": servers += values.prefix(1)
+      case "nameserver": servers += values.prefix(1).filter(Self.isAddress)
       case "search", "domain": searches = values
       case "options": options += values
       default: continue
@@ -83,6 +83,11 @@ package struct ResolverConfiguration: Sendable, Equatable {
     // Every other server denies that the catalog's names exist.
     if relay != nil { result.options.removeAll { $0 == "rotate" } }
     return result
+  }
+
+  /// Whatever interface its zone names.
+  private static func isAddress(_ server: String) -> Bool {
+    (try? DNSSocket.address(String(server.prefix { $0 != "%" }), port: 53)) != nil
   }
 
   private static func isLoopback(_ server: String) -> Bool {
