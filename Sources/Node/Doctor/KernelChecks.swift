@@ -63,10 +63,11 @@ enum KernelChecks {
     let directory: String = Files.nearestExisting(client.allocationDirectory)
     let disk: String = "put data_dir on ext4, XFS or Btrfs"
     if let problem = UserNamespace.problem(below: directory) {
-      let fix: String =
+      var fix: String =
         hostText("/proc/sys/user/max_user_namespaces") == "0"
         ? "run `sysctl -w user.max_user_namespaces=15000`"
         : MountTree.hasMountSetattr ? disk : "use Linux 5.19 or later"
+      if SystemContainer.isHost { fix = "if tasks need ids of their own, run the node in a virtual machine" }
       return hostIDs(for: "tasks will share the host's user ids", client, problem: problem, fix: fix)
     }
     if let problem = OverlaySupport.idmappedLayerProblem(below: client.layerDirectories) {

@@ -120,7 +120,7 @@ extension UserNamespace {
       _ = try trialMount(of: directory, recursive: recursive)
       return nil
     } catch {
-      return "\(error)"
+      return SystemContainer.isHost ? "it is an unprivileged container" : "\(error)"
     }
   }
 

@@ -39,6 +39,7 @@ import Testing
         cat data/alloc/*/alloc/logs/$job.std*
       done
       serai node status -self -verbose
+      serai operator api "/v1/allocations?task_states=true"
       """)
 
     // The container's root may be unable to reach the build directory by its own path.
@@ -69,6 +70,7 @@ import Testing
 
       #expect(output.hasPrefix("raw 0\nexec 65534 3 6\nbox 3\n"), "\(output)")
       #expect(output.contains("without device rules"))
+      #expect(output.contains("cannot map ids: it is an unprivileged container"), "\(output)")
     }
   }
 
