@@ -14,6 +14,8 @@ Requires: ca-certificates, iptables, tzdata, %{serai_libraries}
 Recommends: git-core
 # RHEL 10 has the kernel modules behind iptables in this package, and its cloud images lack it.
 Recommends: (kernel-modules-extra if kernel-core >= 6.12)
+Recommends: (kernel-64k-modules-extra if kernel-64k-core >= 6.12)
+Recommends: (kernel-rt-modules-extra if kernel-rt-core >= 6.12)
 
 %description
 Serai schedules services, batch jobs and containers on a cluster of Linux

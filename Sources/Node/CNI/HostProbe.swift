@@ -105,8 +105,8 @@ extension NetworkManager {
         where error.code == CNIError.Code.inputOutput.rawValue
       {
         let modules = "xt_nat xt_MASQUERADE xt_addrtype xt_comment xt_conntrack xt_mark xt_multiport"
-        throw CNIError(
-          .unavailable, "\(error): run `modprobe -a \(modules)` (on RHEL 10, install kernel-modules-extra)")
+        let onRHEL: String = "on RHEL 10, `dnf install kernel-modules-extra-$(uname -r)`"
+        throw CNIError(.unavailable, "\(error): run `modprobe -a \(modules)` (\(onRHEL))")
       }
     }
   }
