@@ -75,9 +75,8 @@ import Testing
 
       try await scratch.shell("rm \(switches)/silent")
       try await until("the failure is reported") {
-        try await agent.allocations(of: "carol0").flatMap(\.task.messages).contains {
-          $0.contains("name service failed")
-        }
+        let messages: [String] = try await agent.allocations(of: "carol0").first?.task.messages ?? []
+        return messages.contains { $0.contains("name service failed") }
       }
 
       try await scratch.shell("rm \(switches)/failing")
