@@ -46,7 +46,7 @@ def can_enter_task():
 
 
 def is_stored(address):
-    return any(address.encode() in file.read_bytes() for file in (host.folder / "serai/client").glob("state.db*"))
+    return any(address.encode() in file.read_bytes() for file in (host.folder / "serai/client").glob("state.db*") if file.is_file())
 
 
 def table(output):
