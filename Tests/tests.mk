@@ -243,13 +243,13 @@ PACKAGES.guest := $(PACKAGES.agents) qemu-system-x86 mmdebstrap kmod cpio
 test-install: packages-guest deb ## install, restart, upgrade, reboot and purge the package in a Debian guest, for each of GUEST_CGROUPS; as root
 	ACCEL=$(GUEST_ACCEL) Tests/Hosts/Install/run.sh $(DEB) $(GUEST_ROOT) $(BUILD)/guest $(GUEST_CGROUPS)
 
-HOSTS ?= 5.10 5.10-v1 5.15 6.1 6.12 extras small arm64 arm64-16k
+HOSTS ?= 5.10 5.10-v1 5.15 6.1 6.12 selinux apparmor extras small arm64 arm64-16k
 # A folder with the packages of both architectures. Unless it is given, `make dist` builds them.
 HOSTS_PACKAGES ?=
 # Kernels and roots are kept here between runs, beside the logs.
 HOSTS_FOLDER ?= $(BUILD)/guest
 PACKAGES.hosts := $(PACKAGES.guest) qemu-system-arm systemd default-jdk-headless
-test-hosts: packages-hosts $(if $(HOSTS_PACKAGES),,dist) ## a tour of jobs and faults on Linux 5.10, 6.1 and 6.12 and on arm64, for each of HOSTS; as root
+test-hosts: packages-hosts $(if $(HOSTS_PACKAGES),,dist) ## a tour of jobs and faults on Linux 5.10, 6.1 and 6.12, under SELinux and AppArmor and on arm64, for each of HOSTS; as root
 	ACCEL=$(GUEST_ACCEL) Tests/Hosts/Kernels/run.sh $(or $(HOSTS_PACKAGES),$(DIST)) $(HOSTS_FOLDER) $(HOSTS)
 
 TERRAFORM ?= $(BUILD)/terraform/bin/terraform

@@ -34,8 +34,8 @@ enum SecurityModuleChecks {
       )
     }
     return Finding(
-      .warning, "selinux",
-      "SELinux is enforcing, which is untested. The agent and its tasks run as unconfined_service_t: SELinux does not "
+      .note, "selinux",
+      "SELinux is enforcing. The agent and its tasks run unconfined: SELinux does not "
         + "separate containers, as it does under Podman",
       fix: "if a task fails with EACCES, look for the denial with `ausearch -m avc -ts recent`")
   }

@@ -18,6 +18,9 @@ visit() {
     5.15) parts="tour unmapped imitation" ;;
     6.1) ;;
     6.12) suite=trixie ;;
+    # RHEL 10 has this version of Linux.
+    selinux) suite=trixie parts="tour selinux xtables"; export GUEST_SECURITY=selinux ;;
+    apparmor) parts="tour apparmor"; export GUEST_SECURITY=apparmor ;;
     extras) parts=extras ;;
     small) parts=density; export GUEST_MEMORY=1024 ;;
     arm64) architecture=arm64 flavour=cloud-arm64 ;;
@@ -28,7 +31,14 @@ visit() {
   [ -n "$package" ] || { echo "$packages has no package for $architecture" >&2; exit 2; }
   kernel=$folder/$suite-linux-image-$flavour root=$folder/hosts-$architecture
   programs=(python3 busybox-static openjdk-17-jre-headless)
-  [ $architecture = arm64 ] || programs+=(nfs-kernel-server xfsprogs btrfs-progs apparmor ufw firewalld)
+  if [ -n "${GUEST_SECURITY:-}" ]; then
+    root=$folder/confined-$architecture
+    programs+=(apparmor selinux-policy-default)
+    # The guest counts time by its instructions, so that a busy host does not set off the watchdog.
+    [ "${ACCEL:-}" = kvm ] || export ACCEL=tcg QEMU_OPTIONS="-icount shift=1"
+  elif [ $architecture = amd64 ]; then
+    programs+=(nfs-kernel-server xfsprogs btrfs-progs ufw firewalld)
+  fi
   "$guests/kernel.sh" "$kernel" $suite $architecture "linux-image-$flavour"
   "$guests/root.sh" "$root" "$package" "${programs[@]}"
 
@@ -39,6 +49,7 @@ visit() {
   "$guests/libraries.sh" "$package" "$files"
   javac --release 17 -d "$files/root/usr/share/tour" "$here/guest/Hello.java"
   [ "$1" != 5.15 ] || cc -O2 -o "$files/root/usr/share/tour/older-kernel" "$here/../../Support/OlderKernel/older-kernel.c"
+  [ "$1" != selinux ] || install -D -m 644 -t "$files/root/etc/systemd/system/guest.service.d" "$here/guest/unconfined.conf"
   printf '#!/bin/sh\npython3 -u main.py %s\n' "$cgroups $parts${GUEST_SHELL:+ & exec bash}" >"$files/guest.sh"
   chmod +x "$files/guest.sh"
   [ -n "${GUEST_SHELL:-}" ] || exec </dev/null

@@ -28,6 +28,7 @@ fi
 
 if [ ! -e "$root.img" ]; then
   rm -f "$root.img.new"
+  [ ! -d "$root/etc/selinux/default" ] || "$here/label.sh" "$root" "$root" /
   mke2fs -q -t ext4 -E lazy_itable_init=0 -d "$root" "$root.img.new" 16G >/dev/null
   mv "$root.img.new" "$root.img"
 fi

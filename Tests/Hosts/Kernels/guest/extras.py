@@ -1,4 +1,4 @@
-"""What hosts have besides a kernel: NFS, other file systems, AppArmor and firewalls."""
+"""What hosts have besides a kernel: NFS, other file systems and firewalls."""
 import socket
 import time
 
@@ -39,14 +39,19 @@ def nfs():
         shell("umount --lazy /srv/nfs")
 
 
-def apparmor():
-    """Tasks run on a host with profiles in force, and one that asks for a profile is refused and not left without it."""
-    shell("systemctl start apparmor")
-    require("(enforce)" in shell("cat /sys/kernel/security/apparmor/profiles"), "no profile is in force")
-    run("apparmor-default", task("docker", "true", config={"security_opt": ["apparmor=docker-default"]}))
-    agent.submit("apparmor-own", "batch", [task("docker", "true", config={"security_opt": ["apparmor=lsb_release"]})])
-    allocation = agent.ended("apparmor-own")
-    require(allocation["ClientStatus"] == "failed" and "AppArmor" in agent.account(allocation), agent.account(allocation))
+def hide_xtables():
+    shell("printf 'install %s /bin/false\\n' nft_compat ip_tables br_netfilter >/etc/modprobe.d/hidden.conf")
+
+
+def without_xtables():
+    """Tasks on the host's network run, and `doctor` names the package. With the modules back, the tour shows the rest."""
+    try:
+        run("without-xtables", task("exec", "true"))
+        found = [finding for finding in tour.findings() if finding["Check"] == "netfilter"]
+        require("kernel-modules-extra" in found[0]["Fix"], f"doctor says {found}")
+    finally:
+        shell("rm /etc/modprobe.d/hidden.conf; systemctl restart serai")
+    agent.await_node()
 
 
 def expect_traffic():
@@ -96,7 +101,7 @@ def data_directory_on(kind):
 
 
 def run_all():
-    side_by_side(nfs, apparmor, tour.bridge_port)
+    side_by_side(nfs, tour.bridge_port)
     # Each of these costs ufw hundreds of processes.
     shell("sed -i s/^IPV6=.*/IPV6=no/ /etc/default/ufw; sed -i s/^LOGLEVEL=.*/LOGLEVEL=off/ /etc/ufw/ufw.conf")
     step(firewall, "ufw")

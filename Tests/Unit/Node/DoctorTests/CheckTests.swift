@@ -29,9 +29,10 @@ import Testing
     func seLinux(_ enforce: String, _ type: String) -> Finding {
       SecurityModuleChecks.seLinux(enforce: enforce, programLabel: "system_u:object_r:\(type):s0")
     }
-    #expect([seLinux("", ""), seLinux("0", "bin_t"), seLinux("1", "bin_t")].map(\.severity) == [.ok, .ok, .warning])
+    #expect([seLinux("", ""), seLinux("0", "bin_t"), seLinux("1", "bin_t")].map(\.severity) == [.ok, .ok, .note])
     #expect(
-      seLinux("1", "bin_t").message.contains("untested") && seLinux("1", "user_home_t").fix.contains("restorecon"))
+      seLinux("1", "bin_t").message.contains("run unconfined") && seLinux("1", "user_home_t").fix.contains("restorecon")
+    )
     func appArmor(_ own: String, _ profiles: String) -> Finding.Severity {
       SecurityModuleChecks.appArmor(isEnabled: true, ownProfile: own, profiles: profiles).severity
     }
