@@ -8,14 +8,19 @@
 // Without a status file it is the init of a container, which has a keeper. Images log to /proc/1/fd/1 and read
 // /proc/1/environ, so that init lets the task look into it, once it holds nothing that the task does not have.
 //
+// A Landlock domain can only be inherited, and no process can trace one in another domain. So the init of a task with Landlock
+// also starts the commands of `alloc exec`. In the host's pid namespace that is all it does, beside the task.
+//
 // It is freestanding: no libc, no static data, no call out of its section, so that serai_init_image can wrap the bytes
 // between the section's bounds into an ELF file. Everything it needs comes on the stack: argv is
-// { "serai-init", path, argv of the task… }; descriptors 3 and 4 are described in the header.
+// { "serai-init", path, argv of the task… }; descriptors 3, 4 and 6 are described in the header.
 #include "serai_init.h"
 
 #include <asm/unistd.h>
 #include <elf.h>
 #include <errno.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
 
 #define HERE \
   __attribute__((section("serai_init"), used, noinline, no_stack_protector, no_sanitize("all"), \
@@ -34,18 +39,23 @@ __asm__(
   "  ud2\n"
   ".popsection\n");
 
-INLINE long call6(long n, long a, long b, long c, long d, long e) {
+static HERE long call6(long n, long a, long b, long c, long d, long e) {
   long result;
   register long r10 __asm__("r10") = d;
   register long r8 __asm__("r8") = e;
-  __asm__ volatile("syscall" : "=a"(result) : "a"(n), "D"(a), "S"(b), "d"(c), "r"(r10), "r"(r8) : "rcx", "r11", "memory");
+  register long r9 __asm__("r9") = 0;
+  __asm__ volatile("syscall"
+                   : "=a"(result)
+                   : "a"(n), "D"(a), "S"(b), "d"(c), "r"(r10), "r"(r8), "r"(r9)
+                   : "rcx", "r11", "memory");
   return result;
 }
 #define MACHINE EM_X86_64
 // Leaves this stack for good.
-#define ATTEND(child) \
+#define ATTEND(child, takesCommands) \
   do { \
-    __asm__ volatile("mov %0, %%rsp\n  call serai_init_attend" : : "r"((long)STACK_END), "D"(child) : "memory"); \
+    __asm__ volatile("mov %0, %%rsp\n  call serai_init_attend" \
+                     : : "r"((long)STACK_END), "D"(child), "S"(takesCommands) : "memory"); \
     __builtin_unreachable(); \
   } while (0)
 #define PAGE 0x1000
@@ -62,21 +72,23 @@ __asm__(
   "  brk #0\n"
   ".popsection\n");
 
-INLINE long call6(long n, long a, long b, long c, long d, long e) {
+static HERE long call6(long n, long a, long b, long c, long d, long e) {
   register long x8 __asm__("x8") = n;
   register long x0 __asm__("x0") = a;
   register long x1 __asm__("x1") = b;
   register long x2 __asm__("x2") = c;
   register long x3 __asm__("x3") = d;
   register long x4 __asm__("x4") = e;
-  __asm__ volatile("svc #0" : "+r"(x0) : "r"(x8), "r"(x1), "r"(x2), "r"(x3), "r"(x4) : "memory");
+  register long x5 __asm__("x5") = 0;
+  __asm__ volatile("svc #0" : "+r"(x0) : "r"(x8), "r"(x1), "r"(x2), "r"(x3), "r"(x4), "r"(x5) : "memory");
   return x0;
 }
 #define MACHINE EM_AARCH64
-#define ATTEND(child) \
+#define ATTEND(child, takesCommands) \
   do { \
     register long x0 __asm__("x0") = child; \
-    __asm__ volatile("mov sp, %0\n  bl serai_init_attend" : : "r"((long)STACK_END), "r"(x0) : "memory"); \
+    register long x1 __asm__("x1") = takesCommands; \
+    __asm__ volatile("mov sp, %0\n  bl serai_init_attend" : : "r"((long)STACK_END), "r"(x0), "r"(x1) : "memory"); \
     __builtin_unreachable(); \
   } while (0)
 // The largest page size that a kernel can be built with.
@@ -90,6 +102,7 @@ INLINE long call6(long n, long a, long b, long c, long d, long e) {
 #define SIG_SETMASK_ 2
 #define SIGCHLD_ 17
 #define SIGKILL_ 9
+#define CLONE_PARENT_ 0x8000
 #define WNOHANG_ 1
 #define WEXITED_ 4
 #define WNOWAIT_ 0x1000000
@@ -97,14 +110,24 @@ INLINE long call6(long n, long a, long b, long c, long d, long e) {
 #define CLD_EXITED_ 1
 #define CLD_DUMPED_ 3
 #define F_SETFD_ 2
+#define F_SETFL_ 4
+#define F_SETOWN_ 8
+#define F_SETSIG_ 10
+#define O_NONBLOCK_ 04000
+#define O_ASYNC_ 020000
+#define TIOCSCTTY_ 0x540E
+#define PR_SET_PDEATHSIG_ 1
 #define O_CLOEXEC_ 02000000
 #define TIOCSPGRP_ 0x5410
 #define FIONREAD_ 0x541B
 #define PR_SET_DUMPABLE_ 4
 #define PR_SET_NAME_ 15
 
-// Where the image lies: a page of code, a page that stays free, and the stack on which it spends its life.
-enum { CODE = 0x10000, STACK = CODE + 2 * PAGE, STACK_END = STACK + PAGE };
+// Where the image lies: its code, at least a page that stays free, and the stack on which it spends its life.
+enum { CODE = 0x10000, STACK = CODE + 4 * PAGE, STACK_END = STACK + PAGE };
+
+// In the place of the task's pid, for an init that is not its parent.
+#define NO_CHILD (-1l)
 
 struct report {
   unsigned char kind, step;
@@ -118,6 +141,154 @@ INLINE void write_status(int status) {
   ((volatile int *)record)[0] = SERAI_INIT_MAGIC;
   ((volatile int *)record)[1] = status;
   call6(__NR_pwrite64, SERAI_INIT_STATUS_FD, (long)record, 8, 0, 0);
+}
+
+static HERE _Noreturn void leave(long code) {
+  call6(__NR_exit_group, code, 0, 0, 0, 0);
+  __builtin_unreachable();
+}
+
+// Tells the supervisor why a program could not be started. `result` is -errno, and `path` may be null.
+static HERE void report_failure(long socket, long result, const char *path) {
+  struct report report;
+  report.kind = 0;
+  report.step = SERAI_INIT_STEP_EXECUTE;
+  report.reserved = 0;
+  report.error = (int)-result;
+
+  long length = 0;
+  for (; path && length < 255 && path[length]; length++) ((volatile char *)report.object)[length] = path[length];
+  call6(__NR_write, socket, (long)&report, 8 + length, 0, 0);
+}
+
+// Becomes a program. `line` is its path, followed by its argv.
+static HERE _Noreturn void execute(char **line, char **environment, long reportSocket) {
+  unsigned long none = 0;
+  call6(__NR_rt_sigprocmask, SIG_SETMASK_, (long)&none, 0, 8, 0);
+  report_failure(reportSocket, call6(__NR_execve, (long)line[0], (long)(line + 1), (long)environment, 0, 0), line[0]);
+  leave(127);
+}
+
+// Commands. The system calls that they need are listed in Isolation's InitCommands.
+
+enum { CONNECTION_FD = 3 };
+// The descriptors of a request, after the three streams.
+enum { PASSED_DIRECTORY = 3, PASSED_FILE, PASSED_COUNT };
+
+// A struct cmsghdr with its data.
+struct passed {
+  size_t length;
+  int level, type;
+  int numbers[PASSED_COUNT];
+};
+
+// Has a socket raise SIGCHLD when something arrives, so that one wait serves children and sockets.
+static HERE void signal_on_input(long socket) {
+  call6(__NR_fcntl, socket, F_SETOWN_, call6(__NR_getpid, 0, 0, 0, 0, 0), 0, 0);
+  call6(__NR_fcntl, socket, F_SETSIG_, SIGCHLD_, 0, 0);
+  call6(__NR_fcntl, socket, F_SETFL_, O_ASYNC_ | O_NONBLOCK_, 0, 0);
+}
+
+// In the processes of a command: passes on the result of a call, unless it is an error.
+static HERE long require(long result) {
+  if (result >= 0) return result;
+  report_failure(CONNECTION_FD, result, 0);
+  leave(127);
+}
+
+static HERE void receive_request(struct serai_command_request *request, struct passed *passed) {
+  volatile struct iovec part;
+  part.iov_base = request;
+  part.iov_len = sizeof *request;
+
+  volatile struct msghdr message;
+  message.msg_name = 0;
+  message.msg_namelen = 0;
+  message.msg_iov = (struct iovec *)&part;
+  message.msg_iovlen = 1;
+  message.msg_control = passed;
+  message.msg_controllen = sizeof *passed;
+
+  passed->length = 0;
+  if (require(call6(__NR_recvmsg, CONNECTION_FD, (long)&message, MSG_CMSG_CLOEXEC, 0, 0)) != sizeof *request) leave(127);
+  if (passed->length != CMSG_LEN(sizeof passed->numbers)) require(-EMFILE);
+}
+
+// Turns a list of offsets into one of pointers. Returns what follows its closing 0.
+static HERE long *relocate(long *list, long base) {
+  for (; *list; list++) *list += base;
+  return list + 1;
+}
+
+static HERE _Noreturn void become_command(const struct serai_command_request *request, const int *passed) {
+  // Without its parent nobody could stop it or tell its status.
+  call6(__NR_prctl, PR_SET_PDEATHSIG_, SIGKILL_, 0, 0, 0);
+  require(call6(__NR_setsid, 0, 0, 0, 0, 0));
+  for (long number = 0; number < 3; number++) require(call6(__NR_dup3, passed[number], number, 0, 0, 0));
+  if (request->has_terminal) require(call6(__NR_ioctl, 0, TIOCSCTTY_, 0, 0, 0));
+  require(call6(__NR_fchdir, passed[PASSED_DIRECTORY], 0, 0, 0, 0));
+
+  long size = (long)request->file_size;
+  long file = require(call6(__NR_mmap, 0, size, PROT_READ | PROT_WRITE, MAP_PRIVATE, passed[PASSED_FILE]));
+  long *environment = relocate((long *)file, file);
+  relocate(environment, file);
+  execute((char **)file, (char **)environment, CONNECTION_FD);
+}
+
+// Returns a command's wait status. Kills it and its process group if the supervisor hangs up first.
+static HERE int await_command(long command) {
+  unsigned long all = ~0ul;
+  int status = 0;
+  char byte;
+
+  signal_on_input(CONNECTION_FD);
+  while (require(call6(__NR_wait4, command, (long)&status, WNOHANG_, 0, 0)) == 0) {
+    if (call6(__NR_read, CONNECTION_FD, (long)&byte, 1, 0, 0) != -EAGAIN) {
+      call6(__NR_kill, command, SIGKILL_, 0, 0, 0);
+      call6(__NR_kill, -command, SIGKILL_, 0, 0, 0);
+    }
+    call6(__NR_rt_sigtimedwait, (long)&all, 0, 0, 8, 0);
+  }
+  return status;
+}
+
+// The parent of one command. It is a copy of the init, so no request can block or crash the init itself.
+static HERE _Noreturn void serve_command(long connection) {
+  // This closes the log pipes and the status file, and keeps the passed descriptors off the streams' numbers.
+  for (long number = 0; number <= CONNECTION_FD; number++) {
+    if (number != connection && call6(__NR_dup3, connection, number, O_CLOEXEC_, 0, 0) < 0) leave(127);
+  }
+  call6(__NR_close, SERAI_INIT_COMMANDS_FD, 0, 0, 0, 0);
+
+  struct serai_command_request request;
+  struct passed passed;
+  receive_request(&request, &passed);
+
+  long command = require(call6(__NR_clone, SIGCHLD_, 0, 0, 0, 0));
+  if (command == 0) become_command(&request, passed.numbers);
+  for (long index = 0; index < PASSED_COUNT; index++) call6(__NR_close, passed.numbers[index], 0, 0, 0, 0);
+
+  volatile int record[2];
+  record[0] = SERAI_INIT_MAGIC;
+  record[1] = await_command(command);
+  call6(__NR_write, CONNECTION_FD, (long)record, sizeof record, 0, 0);
+  leave(0);
+}
+
+static HERE void accept_commands(void) {
+  for (;;) {
+    long connection = call6(__NR_accept4, SERAI_INIT_COMMANDS_FD, 0, 0, O_CLOEXEC_, 0);
+    if (connection == -EAGAIN) return;
+    if (connection < 0) break;
+
+    long server = call6(__NR_clone, SIGCHLD_, 0, 0, 0, 0);
+    if (server == 0) serve_command(connection);
+    if (server < 0) report_failure(connection, server, 0);
+    call6(__NR_close, connection, 0, 0, 0, 0);
+  }
+
+  // Nobody must wait for an answer that will not come. The supervisor starts later commands itself.
+  call6(__NR_close, SERAI_INIT_COMMANDS_FD, 0, 0, 0, 0);
 }
 
 // Returns when the log pipes at `first` and the next number are empty. A pipe forgets its bytes when the last process closes
@@ -155,18 +326,19 @@ INLINE _Noreturn void keep(void) {
     await_reader(SERAI_KEEPER_OUTPUT_FD);
     call6(__NR_waitid, P_PIDFD_, SERAI_KEEPER_TASK_FD, (long)info, WEXITED_, 0);
   }
-  call6(__NR_exit_group, 0, 0, 0, 0, 0);
-  __builtin_unreachable();
+  leave(0);
 }
 
 // Hands signals on to `child` and reaps, until it has ended. A container's keeper holds its output.
-INLINE _Noreturn void attend(long child, int holdsOutput) {
+INLINE _Noreturn void attend(long child, int holdsOutput, long takesCommands) {
   unsigned long all = ~0ul;
+  if (takesCommands) signal_on_input(SERAI_INIT_COMMANDS_FD);
   for (;;) {
+    if (takesCommands) accept_commands();
     long signal = call6(__NR_rt_sigtimedwait, (long)&all, 0, 0, 8, 0);
     if (signal < 0) continue;
     if (signal != SIGCHLD_) {
-      call6(__NR_kill, child, signal, 0, 0, 0);
+      if (child != NO_CHILD) call6(__NR_kill, child, signal, 0, 0, 0);
       continue;
     }
     for (;;) {
@@ -183,19 +355,29 @@ INLINE _Noreturn void attend(long child, int holdsOutput) {
 }
 
 // Waits for the task, whose process `child` is, on the stack of its own. 0 stands for a keeper's task.
-__attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_attend(long child) {
+__attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_attend(long child, long takesCommands) {
   // The stack that execve made, with the task's environment in it, and the vDSO: nobody needs them any more, and without them
   // three pages of page tables go too. There are as many of us as tasks.
   call6(__NR_munmap, STACK_END, MEMORY_END - STACK_END, 0, 0, 0);
   if (child == 0) keep();
-  attend(child, 1);
+  attend(child, 1, takesCommands);
+}
+
+// Leaves a process that only takes commands, until the task's cgroup is killed. It is the keeper's child, because the task
+// may wait for all of its own.
+static HERE void stay_beside_task(void) {
+  if (call6(__NR_clone, CLONE_PARENT_ | SIGCHLD_, 0, 0, 0, 0) != 0) return;
+
+  call6(__NR_setsid, 0, 0, 0, 0, 0);
+  for (long number = 0; number < SERAI_INIT_COMMANDS_FD; number++) call6(__NR_close, number, 0, 0, 0, 0);
+  ATTEND(NO_CHILD, 1l);
 }
 
 __attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_main(long *stack) {
   long count = stack[0];
   char **argv = (char **)(stack + 1);
   char **envp = argv + count + 1;
-  unsigned long all = ~0ul, none = 0;
+  unsigned long all = ~0ul;
 
   // Blocked signals queue up even for PID 1, which otherwise never sees one it has no handler for.
   call6(__NR_rt_sigprocmask, SIG_SETMASK_, (long)&all, 0, 8, 0);
@@ -206,10 +388,18 @@ __attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_main(long *
   call6(__NR_setpgid, 0, 0, 0, 0, 0);
   if (count == 1) {
     for (long number = 0; number < 3; number++) call6(__NR_close, number, 0, 0, 0, 0);
-    ATTEND(0l);
+    ATTEND(0l, 0l);
   }
   int inContainer = call6(__NR_fcntl, SERAI_INIT_STATUS_FD, F_SETFD_, 1, 0, 0) < 0;
-  call6(__NR_fcntl, SERAI_INIT_REPORT_FD, F_SETFD_, 1, 0, 0);
+  // Without this socket we are the interpreter of a script, as /proc/self/exe, and must not open up to the task.
+  if (call6(__NR_fcntl, SERAI_INIT_REPORT_FD, F_SETFD_, 1, 0, 0) < 0) leave(127);
+
+  long takesCommands = call6(__NR_fcntl, SERAI_INIT_COMMANDS_FD, F_SETFD_, 1, 0, 0) == 0;
+  if (takesCommands && call6(__NR_getpid, 0, 0, 0, 0, 0) != 1) {
+    stay_beside_task();
+    execute(argv + 1, envp, SERAI_INIT_REPORT_FD);
+  }
+
   // A container's task waits for the end of this pipe, so that its first instruction finds the init open.
   volatile int gate[2];
   gate[0] = gate[1] = -1;
@@ -228,26 +418,11 @@ __attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_main(long *
     } else {
       call6(__NR_setsid, 0, 0, 0, 0, 0);
     }
-    call6(__NR_rt_sigprocmask, SIG_SETMASK_, (long)&none, 0, 8, 0);
-    long error = call6(__NR_execve, (long)argv[1], (long)(argv + 2), (long)envp, 0, 0);
-    struct report report;
-    report.kind = 0;
-    report.step = SERAI_INIT_STEP_EXECUTE;
-    report.reserved = 0;
-    report.error = (int)-error;
-    long length = 0;
-    for (; length < 255 && argv[1][length]; length++) ((volatile char *)report.object)[length] = argv[1][length];
-    call6(__NR_write, SERAI_INIT_REPORT_FD, (long)&report, 8 + length, 0, 0);
-    call6(__NR_exit_group, 127, 0, 0, 0, 0);
+    execute(argv + 1, envp, SERAI_INIT_REPORT_FD);
   }
   if (child < 0) {
-    struct report report;
-    report.kind = 0;
-    report.step = SERAI_INIT_STEP_EXECUTE;
-    report.reserved = 0;
-    report.error = (int)-child;
-    call6(__NR_write, SERAI_INIT_REPORT_FD, (long)&report, 8, 0, 0);
-    call6(__NR_exit_group, 127, 0, 0, 0, 0);
+    report_failure(SERAI_INIT_REPORT_FD, child, 0);
+    leave(127);
   }
   // 1 and 2 stay open: while we live the log pipes have a reader, so a task never gets SIGPIPE from a restart of the
   // supervisor.
@@ -256,11 +431,11 @@ __attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_main(long *
     call6(__NR_prctl, PR_SET_DUMPABLE_, 1, 0, 0, 0);
     call6(__NR_close, gate[0], 0, 0, 0, 0);
     call6(__NR_close, gate[1], 0, 0, 0, 0);
-    attend(child, 0);
+    attend(child, 0, 0);
   }
   call6(__NR_close, 0, 0, 0, 0, 0);
 
-  ATTEND(child);
+  ATTEND(child, takesCommands);
 }
 
 extern const uint8_t __start_serai_init[], __stop_serai_init[];
@@ -276,7 +451,7 @@ ssize_t serai_init_image(uint8_t *buffer, size_t capacity) {
   size_t code = (size_t)(__stop_serai_init - __start_serai_init);
   size_t header = sizeof(Elf64_Ehdr) + 3 * sizeof(Elf64_Phdr);
   size_t start = (header + 15) & ~(size_t)15, total = start + code;
-  if (total > capacity || total > STACK - CODE) return -ENOSPC;
+  if (total > capacity || total > STACK - PAGE - CODE) return -ENOSPC;
   for (size_t i = 0; i < start; i++) buffer[i] = 0;
   Elf64_Ehdr file = {
     .e_ident = {ELFMAG0, ELFMAG1, ELFMAG2, ELFMAG3, ELFCLASS64, ELFDATA2LSB, EV_CURRENT},

@@ -35,11 +35,11 @@ int serai_unix_listen(const char *path, int backlog) {
   if (listen(fd, backlog) < 0) return fail(fd);
   return fd;
 }
-int serai_unix_connect(const char *path) {
+int serai_unix_connect(const char *path, int nonblocking) {
   struct sockaddr_un name;
   int r = address(path, &name);
   if (r < 0) return r;
-  int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
+  int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | (nonblocking ? SOCK_NONBLOCK : 0), 0);
   if (fd < 0) return -errno;
   do r = connect(fd, (struct sockaddr *)&name, sizeof name);
   while (r < 0 && errno == EINTR);

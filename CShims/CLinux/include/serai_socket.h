@@ -9,7 +9,7 @@ enum { SERAI_MAX_PASSED = 8 };
 /// A listening SOCK_SEQPACKET socket at `path` (non-blocking), mode 0600. The path must not exist.
 int serai_unix_listen(const char *_Nonnull path, int backlog);
 /// connect(2) to `path`, blocking socket.
-int serai_unix_connect(const char *_Nonnull path);
+int serai_unix_connect(const char *_Nonnull path, int nonblocking);
 /// accept4(2), non-blocking result.
 int serai_accept(int fd);
 /// socketpair(2) AF_UNIX SOCK_SEQPACKET.

@@ -32,8 +32,33 @@ public enum InTaskInit {
   public static let statusDescriptor: Int32 = SERAI_INIT_STATUS_FD.intValue
   /// Where it reports that exec failed.
   public static let reportDescriptor: Int32 = SERAI_INIT_REPORT_FD.intValue
+  /// Where it listens for commands to run in the task.
+  public static let commandsDescriptor: Int32 = SERAI_INIT_COMMANDS_FD.intValue
   /// First word of a written status.
   public static let magic = UInt32(SERAI_INIT_MAGIC.intValue)
+
+  /// The message and the file's content that ask the init to run a command (`serai_command_request`).
+  public static func request(
+    toRun path: String, arguments: [String], environment: [String], hasTerminal: Bool
+  ) -> (message: [UInt8], file: [UInt8]) {
+    let lists: [[String]] = [[path] + arguments, environment]
+    let tableBytes: Int = lists.reduce(0) { $0 + $1.count + 1 } * MemoryLayout<UInt64>.size
+
+    var offsets: [UInt64] = []
+    var strings: [UInt8] = []
+    for list in lists {
+      for text in list {
+        offsets.append(UInt64(tableBytes + strings.count))
+        strings += text.utf8
+        strings.append(0)
+      }
+      offsets.append(0)
+    }
+
+    let file: [UInt8] = offsets.withUnsafeBytes { Array($0) } + strings
+    let request = serai_command_request(file_size: UInt64(file.count), has_terminal: hasTerminal ? 1 : 0)
+    return (withUnsafeBytes(of: request) { Array($0) }, file)
+  }
 
   /// The status in a status file's bytes; nil when the init has not written one.
   public static func status(in bytes: [UInt8]) -> WaitStatus? {

@@ -20,8 +20,10 @@ public struct UnixSocket: ~Copyable, Sendable {
   }
 
   /// Connects to a listening socket.
-  public static func connect(to path: String) throws(SystemError) -> UnixSocket {
-    let fd = try check(serai_unix_connect(path), "connect", path, advice: "is the process that serves it running?")
+  /// - Parameter blocking: false makes a non-blocking socket, and fails with EAGAIN if the listener's backlog is full.
+  public static func connect(to path: String, blocking: Bool = true) throws(SystemError) -> UnixSocket {
+    let fd = try check(
+      serai_unix_connect(path, blocking ? 0 : 1), "connect", path, advice: "is the process that serves it running?")
     return UnixSocket(adopting: FileDescriptor(adopting: fd))
   }
 

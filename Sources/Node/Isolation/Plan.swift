@@ -16,6 +16,8 @@ public struct Plan: Sendable, Equatable {
   public private(set) var limits: CgroupLimits
   /// Whether the in-task init runs and records the task's status. That of a container does not: see `usesImageInit`.
   public let usesInit: Bool
+  /// Whether the child expects, with its go, a listening socket on which the init takes commands.
+  public private(set) var initTakesCommands: Bool = false
   /// Whether a child that has taken the common steps of another such plan can go on with this one.
   public let canBegin: Bool
   /// Whether "/" becomes a directory of the task's own.
@@ -93,6 +95,7 @@ public struct Plan: Sendable, Equatable {
     limits = sandbox.limits
     self.usesInit = usesInit
     terminalSize = terminal
+    initTakesCommands = Self.initTakesCommands(in: sandbox, hasTerminal: terminal != nil)
     directoryAccount = sandbox.directoryAccount
     // The filters that every child has, and the device rules that its cgroup was made with.
     let hasCommonFilter = sandbox.seccomp == .unconfined || sandbox.seccomp == .standard
@@ -169,8 +172,7 @@ public struct Plan: Sendable, Equatable {
     guard sandbox.root != nil else { return steps }
     // An image's /proc and /sys depend on its options.
     if sandbox.image != nil { return steps }
-    // Landlock hides what is not ptraceable: then a command run inside would see none of the task's processes.
-    steps.append(.mountProc(hidePID: !usesLandlock(sandbox)))
+    steps.append(.mountProc)
     steps += MaskedPath.all.filter { !$0.inSys }.map { .maskPath($0) }
     steps += MaskedPath.readOnlyInProc.map { .protectPath($0) }
     // It shows the network of whoever mounts it.
@@ -219,7 +221,7 @@ public struct Plan: Sendable, Equatable {
     return steps + sandbox.mounts.map { .mount($0) } + [.pivot]
   }
 
-  private static func userSteps(of sandbox: Sandbox) -> [Step] {
+  static func userSteps(of sandbox: Sandbox) -> [Step] {
     guard let user = sandbox.user else { return [] }
     if let image = sandbox.image {
       let denial: ImageStep = .deny(users: sandbox.deniedUserIDs, groups: sandbox.deniedGroupIDs)
@@ -257,7 +259,7 @@ public struct Plan: Sendable, Equatable {
 
   /// Who the task is. In the user namespace first: entering it changes ids and capabilities. Then the bounding set, while
   /// CAP_SETPCAP is still there; groups before the user, which takes the right to change them.
-  private static func identity(of sandbox: Sandbox) throws(SandboxError) -> [Step] {
+  static func identity(of sandbox: Sandbox) throws(SandboxError) -> [Step] {
     var steps: [Step] = []
     // Before all of them: a host has little room for compiled filters (net.core.bpf_jit_limit), any task can use it up with
     // filters of its own, and only who is root on the host gets more. What follows are calls that the filter allows.
@@ -280,7 +282,7 @@ public struct Plan: Sendable, Equatable {
     return steps
   }
 
-  private static func usesLandlock(_ sandbox: Sandbox) -> Bool {
+  static func usesLandlock(_ sandbox: Sandbox) -> Bool {
     guard sandbox.root != nil else { return false }
     return switch sandbox.landlock {
     case .off: false
@@ -296,7 +298,10 @@ public struct Plan: Sendable, Equatable {
   /// - Parameters:
   ///   - command: without an environment it gets the task's.
   ///   - user: nil: the task's.
-  public init(running command: Command, in sandbox: Sandbox, user: String?, terminal: Bool) throws(SandboxError) {
+  ///   - throughInit: whether the child is connected to the task's init, which then starts the command.
+  public init(running command: Command, in sandbox: Sandbox, user: String?, terminal: Bool, throughInit: Bool = false)
+    throws(SandboxError)
+  {
     var inner = sandbox
     inner.command = command
     if command.environment.isEmpty { inner.command.environment = sandbox.command.environment }
@@ -305,29 +310,9 @@ public struct Plan: Sendable, Equatable {
     inner.user = user ?? sandbox.user
     inner.applySearchPaths()
     try Self.check(inner)
-    var steps: [Step] = [.signals, .cgroup] + Self.hostCgroups(of: sandbox)
-    steps.append(.oomScore(sandbox.oomScoreAdjustment ?? 0))
-    // The user namespace comes with the identity: until then the host's privileges are needed.
-    let namespaces = sandbox.networkNamespace == nil ? sandbox.namespaces : sandbox.namespaces.union(.network)
-    if !namespaces.isEmpty { steps.append(.joinTask(namespaces, sandbox.userNamespace)) }
-    steps.append(.session)
-    steps += Self.userSteps(of: inner)
-    steps.append(.streams)
-    if terminal { steps.append(.terminal) }
-    steps += sandbox.resourceLimits.map { .resourceLimit($0) }
-    steps += try Self.identity(of: inner)
-    steps += [.umask(sandbox.umask), .descriptors]
-    steps.append(.workingDirectory(Self.workingDirectory(of: inner)))
-    if sandbox.noNewPrivileges { steps.append(.noNewPrivileges) }
-    if Self.usesLandlock(sandbox) {
-      // Where it sees the host's processes, others of its user are among them. Not elsewhere: a command that enters has
-      // rules of its own, and could not signal the task.
-      steps.append(.landlock(sandbox.landlock, signals: !sandbox.namespaces.contains(.pid)))
-    }
-    steps += [.command(inner.command), .descriptors]
-    if case .profile = sandbox.seccomp { steps.append(.seccomp(logging: sandbox.logsRefusedCalls)) }
-    steps.append(.execute(inner.command, useInit: false))
-    self.steps = steps
+    steps =
+      try throughInit
+      ? Self.stepsThroughInit(of: inner, terminal: terminal) : Self.stepsToEnter(inner, terminal: terminal)
     commonCount = 0
     buildingCount = 0
     canBegin = false
@@ -343,7 +328,34 @@ public struct Plan: Sendable, Equatable {
     directoryAccount = inner.user == sandbox.user ? sandbox.directoryAccount : nil
   }
 
-  private static func workingDirectory(of sandbox: Sandbox) -> String {
+  /// The steps of a child that becomes the command itself.
+  private static func stepsToEnter(_ sandbox: Sandbox, terminal: Bool) throws(SandboxError) -> [Step] {
+    var steps: [Step] = [.signals, .cgroup] + Self.hostCgroups(of: sandbox)
+    steps.append(.oomScore(sandbox.oomScoreAdjustment ?? 0))
+    // The user namespace comes with the identity: until then the host's privileges are needed.
+    let namespaces = sandbox.networkNamespace == nil ? sandbox.namespaces : sandbox.namespaces.union(.network)
+    if !namespaces.isEmpty { steps.append(.joinTask(namespaces, sandbox.userNamespace)) }
+    steps.append(.session)
+    steps += Self.userSteps(of: sandbox)
+    steps.append(.streams)
+    if terminal { steps.append(.terminal(takesControl: true)) }
+    steps += sandbox.resourceLimits.map { .resourceLimit($0) }
+    steps += try Self.identity(of: sandbox)
+    steps += [.umask(sandbox.umask), .descriptors]
+    steps.append(.workingDirectory(Self.workingDirectory(of: sandbox)))
+    if sandbox.noNewPrivileges { steps.append(.noNewPrivileges) }
+    if Self.usesLandlock(sandbox) {
+      // Where it sees the host's processes, others of its user are among them. Not elsewhere: a command that enters has
+      // rules of its own, and could not signal the task.
+      steps.append(.landlock(sandbox.landlock, signals: !sandbox.namespaces.contains(.pid)))
+    }
+    steps += [.command(sandbox.command), .descriptors]
+    if case .profile = sandbox.seccomp { steps.append(.seccomp(logging: sandbox.logsRefusedCalls)) }
+    steps.append(.execute(sandbox.command, useInit: false))
+    return steps
+  }
+
+  static func workingDirectory(of sandbox: Sandbox) -> String {
     sandbox.command.workingDirectory ?? (sandbox.root == nil ? sandbox.command.taskDirectory ?? "/" : "/")
   }
 

@@ -6,7 +6,7 @@ public struct ChildResources: Sendable {
   public var streams: [Int32]
   /// The child's end of the report socket.
   public var report: Int32
-  /// The status file for the init.
+  /// The status file for the init. For a command that the init starts, the connection to it.
   public var status: Int32
   /// The init's executable.
   public var initProgram: Int32
@@ -139,6 +139,8 @@ public struct Child {
   var isBuilder = false
   /// The standard filter for system calls is there already.
   var isFiltered = false
+  /// The socket on which the init takes commands is in its place.
+  var hasCommandSocket: Bool = false
 
   mutating func take(_ step: Step) throws(SystemError) {
     switch step {
@@ -191,7 +193,7 @@ public struct Child {
         try addEntry(entry, layers: layers, readOnly: readOnly, reader: reader)
       }
       addSubmounts(of: entry, layers: layers, readOnly: readOnly, reader: reader)
-    case .mountProc(let hidePID): try mountProc(hidePID: hidePID)
+    case .mountProc: try mountProc()
     case .placeProc(let readOnly):
       try place(proc, at: "/proc")
       if readOnly, let proc { try DetachedMount.set([.readOnly], mountOf: proc.descriptor) }
@@ -217,8 +219,8 @@ public struct Child {
     case .joinTask(let namespaces, let range):
       ids = range
       try joinTask(namespaces)
-    case .terminal:
-      try Terminal.control(0)
+    case .terminal(let takesControl):
+      if takesControl { try Terminal.control(0) }
       // So that programs can open it by its name, and nobody else can: the group is tty, which may write to it.
       if let account {
         try FileDescriptor.duplicate(of: 0).setOwner(uid: hostID(account.uid), gid: hostID(5))
@@ -244,14 +246,16 @@ public struct Child {
     case .gate: try waitForSupervisor()
     case .descriptors:
       // 3 and 4 are the init's; it closes them before the task runs. 5 is the init itself, gone with execve.
-      try CurrentProcess.closeDescriptors(from: plan.usesInit || plan.usesImageInit ? 6 : 5)
+      let last: Int32 = hasCommandSocket ? InTaskInit.commandsDescriptor : plan.executesInit ? 5 : 4
+      try CurrentProcess.closeDescriptors(from: UInt32(last) + 1)
     case .seccomp(let logging):
       if isFiltered { return }
       guard let filter = resources.filter else {
         throw SystemError("seccomp", "", .invalidArgument, advice: "the supervisor has no filter for this task")
       }
       for program in filter.programs { try CurrentProcess.installFilter(program, logging: logging) }
-    case .execute(let command, let useInit): try execute(command, useInit: useInit)
+    case .execute(let command, let useInit): try execute(command, useInit: useInit || plan.initTakesCommands)
+    case .passToInit(let command, let terminal): try passToInit(command, terminal: terminal)
     }
   }
 
@@ -294,11 +298,15 @@ public struct Child {
     }
   }
 
-  private func waitForSupervisor() throws(SystemError) {
+  private mutating func waitForSupervisor() throws(SystemError) {
     let socket = UnixSocket(adopting: try FileDescriptor.duplicate(of: reportSocket))
     let message = try socket.receive(capacity: 8, blocking: true)
     // No bytes: the supervisor died before it wrote down that we exist, and nobody would know of the task.
-    if message?.bytes.isEmpty ?? true { exitNow(126) }
+    guard let message, !message.bytes.isEmpty else { exitNow(126) }
+
+    // This copy may have the number that the init's socket is to get.
+    _ = consume socket
+    if plan.initTakesCommands { try keepCommandSocket(message.descriptors) }
   }
 }
 

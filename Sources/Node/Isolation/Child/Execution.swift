@@ -95,11 +95,7 @@ extension Child {
         try CurrentProcess.execute(.path(program), arguments: arguments, environment: environment)
       }
     } catch {
-      let isTooLong = error.errno == .argumentListTooLong
-      throw SystemError(
-        "execve", program, error.errno,
-        advice: isTooLong
-          ? "a variable or argument may have 128 KiB, all together 2 MiB: put it into a file" : error.advice)
+      throw SystemError("execve", program, error.errno, advice: error.advice)
     }
   }
 }

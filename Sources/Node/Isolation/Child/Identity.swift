@@ -123,7 +123,7 @@ extension Child {
     }
     try CurrentProcess.setCloseOnExec(5)
     if !plan.usesInit {
-      if !plan.usesImageInit { try CurrentProcess.setCloseOnExec(InTaskInit.reportDescriptor) }
+      if !plan.executesInit { try CurrentProcess.setCloseOnExec(InTaskInit.reportDescriptor) }
       try CurrentProcess.setCloseOnExec(InTaskInit.statusDescriptor)
     }
     streamsPlaced = true

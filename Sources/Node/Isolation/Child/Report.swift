@@ -64,7 +64,9 @@ public struct Report: Sendable, Equatable, CustomStringConvertible {
     return switch errno {
     case .noSuchFile: "the file is there, but not the interpreter or loader that its beginning names"
     case .notExecutable: "it is no program for this machine, and no script whose first line is #! and its interpreter"
-    case .wouldBlock: "its user may have no more processes (ulimit nproc): one is for the task's init"
+    case .wouldBlock:
+      "its user may have no more processes (ulimit nproc): one is for the task's init. Or it is at pids_limit"
+    case .argumentListTooLong: "a variable or argument may have 128 KiB, all together 2 MiB: put it into a file"
     default: ""
     }
   }

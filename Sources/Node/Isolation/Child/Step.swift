@@ -112,7 +112,7 @@ public enum Step: Sendable, Equatable {
   case image(ImageStep)
   /// Lay in what the host's user of this name can read.
   case chrootEntry(ChrootEntry, layers: String, readOnly: Bool, reader: String)
-  case mountProc(hidePID: Bool)
+  case mountProc
   /// Move it into the root.
   case placeProc(readOnly: Bool)
   case maskPath(MaskedPath)
@@ -133,7 +133,7 @@ public enum Step: Sendable, Equatable {
   case streams
   /// Enter the namespaces of a running task; what its ids are on the host.
   case joinTask(Namespaces, UserNamespace?)
-  case terminal
+  case terminal(takesControl: Bool)
   case boundingSet(UInt64)
   case identity
   case capabilities(UInt64, ambient: UInt64)
@@ -147,6 +147,8 @@ public enum Step: Sendable, Equatable {
   case descriptors
   case seccomp(logging: Bool)
   case execute(Command, useInit: Bool)
+  /// Have the task's init execute it instead.
+  case passToInit(Command, terminal: Bool)
 
   /// The name for errors.
   public var name: StepName {
@@ -190,7 +192,7 @@ public enum Step: Sendable, Equatable {
     case .gate: .gate
     case .descriptors: .descriptors
     case .seccomp, .broker: .seccomp
-    case .execute: .execute
+    case .execute, .passToInit: .execute
     }
   }
 }

@@ -54,7 +54,7 @@ extension MaskedPath {
 extension Plan {
   /// The steps that build a container's root and enter it. They follow joining the network, which /sys shows.
   static func imageSteps(of sandbox: Sandbox, _ root: Root, _ image: ImageRoot) -> [Step] {
-    var steps: [Step] = [.mountProc(hidePID: false)]
+    var steps: [Step] = [.mountProc]
     if image.showsSystemPaths {
       steps += [.image(.wholeSys(isWritable: image.isPrivileged))]
       steps.append(image.isPrivileged ? .image(.writableCgroups) : .cgroupView)

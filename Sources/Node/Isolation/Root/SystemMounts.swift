@@ -3,10 +3,10 @@ import Linux
 // /proc, /sys and /dev of a task.
 extension Child {
   /// A new procfs of the pid namespace. It is attached aside, where it can be masked, until the root is there.
-  mutating func mountProc(hidePID: Bool) throws(SystemError) {
-    // "2": processes of others are invisible. By number: Linux before 5.8 knows no names.
-    let mount = try DetachedMount.create(
-      type: "proc", options: hidePID ? [("hidepid", "2")] : [], attributes: [.noSetuid, .noDevices, .noExecute])
+  ///
+  /// Not with `hidepid`: access(2) checks without the caller's capabilities, and would miss the task's own processes.
+  mutating func mountProc() throws(SystemError) {
+    let mount = try DetachedMount.create(type: "proc", attributes: [.noSetuid, .noDevices, .noExecute])
     let file = try attachAside(mount, Templates.proc)
     settings = OpenFile(try file.descriptor.open(beneath: "sys", [.path, .directory]))
     proc = file

@@ -54,6 +54,16 @@ public struct SeccompProfile: Sendable {
     self.rules = rules
   }
 
+  /// Whether a call passes whatever its arguments and the task's capabilities are.
+  func alwaysAllows(_ call: String) -> Bool {
+    let passing: [UInt32] = [RuleSet.Action.allow.code, RuleSet.Action.log.code]
+    let matching: [Rule] = rules.filter { $0.names.contains(call) }
+    guard matching.allSatisfy({ passing.contains($0.action.code) }) else { return false }
+
+    return passing.contains(otherwise.code)
+      || matching.contains { $0.conditions.isEmpty && $0.includedCapabilities == 0 && $0.excludedCapabilities == 0 }
+  }
+
   /// The filter for a task with these capabilities. A call that is on the list and unknown to this processor or libseccomp
   /// is left to the default action.
   func compiled(allowsForeignABI: Bool, capabilities: UInt64 = 0) throws(SandboxError) -> SeccompFilter {

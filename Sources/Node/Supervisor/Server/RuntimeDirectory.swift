@@ -13,6 +13,7 @@ import Linux
 /// <runtime>/tasks/<id>/exit   how it ended, from then until acknowledged
 /// <runtime>/tasks/<id>/status the in-task init or the keeper writes the task's wait status here
 /// <runtime>/tasks/<id>/out, err   FIFOs behind the task's stdout and stderr
+/// <runtime>/tasks/<id>/commands   the socket on which the init takes commands, see InitSessions.swift
 /// <runtime>/tasks/.spare-…        the same of a child that waits for a task, see Spares.swift and Staging.swift
 /// ```
 ///

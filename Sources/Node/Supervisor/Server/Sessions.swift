@@ -17,6 +17,9 @@ final class ExecSession {
   var handedOver = false
   /// Killed as soon as it is known.
   var isEndAsked = false
+  /// The connection to the task's init, if that starts the command. The first process then only sends it the request.
+  var initConnection: OpenSocket?
+  var initToken: UInt64 = 0
 
   init(client: UInt64, request: UInt64, handsOver: Bool) {
     self.client = client
@@ -36,16 +39,23 @@ extension SupervisorServer {
       throw SupervisorError(.invalidRequest, "a command needs three descriptors: input, output, error")
     }
     guard let target = task.process else { throw SupervisorError(.notFound, "task \(task.id) has ended") }
+    // The init cannot become another user.
+    let isTaskUser: Bool = user == nil || user == task.record.spec.sandbox.user
+    let connection: OpenSocket? = isTaskUser ? task.directory.connectToInit() : nil
+
     let plan: Plan
     let filter: SeccompFilter?
     do {
       filter = try filters.filter(for: task.record.spec.sandbox)
-      plan = try Plan(running: command, in: task.record.spec.sandbox, user: user, terminal: terminal)
+      plan = try Plan(
+        running: command, in: task.record.spec.sandbox, user: user, terminal: terminal, throughInit: connection != nil)
     } catch {
       throw SupervisorError(.invalidRequest, "\(error)")
     }
     let session = ExecSession(
-      client: client.id, request: request, handsOver: task.record.spec.sandbox.namespaces.contains(.pid))
+      client: client.id, request: request,
+      handsOver: connection == nil && task.record.spec.sandbox.namespaces.contains(.pid))
+    session.initConnection = connection
     do {
       try launch(session, plan, filter, in: task, target: target, streams: streams)
     } catch {
@@ -69,6 +79,7 @@ extension SupervisorServer {
         streams: streams.map { $0.descriptor.number }, report: theirs.number, status: null.descriptor.number,
         initProgram: null.descriptor.number, cgroup: task.record.cgroup, isInCgroup: group != nil,
         templates: runtime.templatesPath, filter: filter)
+      if let connection = session.initConnection { resources.status = connection.socket.descriptor.number }
       resources.joined = target.handle.descriptor.number
       Child.run(plan, resources, cgroups: cgroups)
     case .parent(_, let handle):
@@ -86,6 +97,7 @@ extension SupervisorServer {
   /// ends with the task.
   func end(_ session: ExecSession) {
     session.isEndAsked = true
+    session.initConnection?.socket.shutDown()
     // Killed after it has made the other process and before it has handed it over, the first would leave one that nobody
     // knows, and that runs until the task ends.
     if session.handsOver, !session.handedOver { return }
@@ -145,6 +157,16 @@ extension SupervisorServer {
       unwatch(report.socket.descriptor.number, token: session.reportToken)
       session.report = nil
     }
+
+    if let connection = session.initConnection, status?.exitCode == 0 {
+      return awaitAnswer(of: session, on: connection)
+    }
+    finish(session, status)
+  }
+
+  /// Tells the client how its command has ended.
+  func finish(_ session: ExecSession, _ status: WaitStatus?) {
+    session.initConnection.take()?.socket.shutDown()
     guard let client = clients[session.client] else { return }
     client.sessions[session.request] = nil
     if let failure = session.failure {

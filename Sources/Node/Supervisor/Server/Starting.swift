@@ -203,7 +203,7 @@ extension SupervisorServer {
       if !plan.hasOwnDevices && plan.limits != spare.preparation.limits {
         try cgroups.apply(plan.limits, to: spare.cgroup)
       }
-      try letGo(task)
+      try letGo(task, plan)
       return task
     } catch {
       log("task \(spec.id): hand it to a prepared child: \(error), starting it without one")
@@ -262,7 +262,7 @@ extension SupervisorServer {
     do {
       if plan.usesInit { task.record.startTime = try Proc.startTime(pid: task.record.pid) }
       task.report = OpenSocket(ours)
-      try letGo(task)
+      try letGo(task, plan)
     } catch {
       // The child waits at the gate or works on its sandbox: it must not become a task that nobody knows of.
       task.process?.handle.killAndReap()
@@ -294,14 +294,20 @@ extension SupervisorServer {
   }
 
   /// Writes the task down, while its child builds the sandbox, and then lets the child become the task.
-  private func letGo(_ task: SupervisedTask) throws(SystemError) {
+  private func letGo(_ task: SupervisedTask, _ plan: Plan) throws(SystemError) {
     guard let report = task.report else { return }
     task.record.startedNanoseconds = Clock.realtimeNanoseconds
     try task.openLogs()
     try task.directory.create(task.record)
+
+    let listeners: [OpenSocket] = plan.initTakesCommands ? [try task.directory.listenForCommands()] : []
+    defer { withExtendedLifetime(listeners) {} }
+    let passed: [Int32] = listeners.map { $0.socket.descriptor.number }
+
     // Written down: now the child may become the task. One that has failed before it came to the gate is gone
     // (EPIPE): its report and its end, which are watched from here on, say why.
-    do { _ = try report.socket.send([1], blocking: true) } catch  where error.errno == .brokenPipe {}
+    do { _ = try report.socket.send([1], descriptors: passed, blocking: true) } catch  where error.errno == .brokenPipe
+    {}
     try watchProcess(of: task)
     if sources[task.reportToken] == nil {
       task.reportToken = try watch(report.socket.descriptor.number, .readable, .report(task))

@@ -22,6 +22,7 @@ final class SupervisorServer {
     case mounts
     case sessionReport(ExecSession)
     case sessionProcess(ExecSession)
+    case sessionAnswer(ExecSession)
   }
 
   let runtime: RuntimeDirectory
@@ -167,6 +168,7 @@ final class SupervisorServer {
     case .mounts: if areSparesOutdated { replaceSpares() }
     case .sessionReport(let session): readReports(of: session)
     case .sessionProcess(let session): processEnded(session)
+    case .sessionAnswer(let session): readAnswer(of: session)
     }
   }
 
