@@ -467,7 +467,7 @@ public struct Plan: Sendable, Equatable {
     for (index, mount) in sandbox.mounts.enumerated() {
       if case .bind(let source) = mount.source { try checkPath("mounts[\(index)].source", source) }
       if case .rootPath(let source) = mount.source { try checkPath("mounts[\(index)].source", source) }
-      try checkTarget("mounts[\(index)].target", mount.target, inImage: sandbox.image != nil)
+      try checkTarget("mounts[\(index)].target", mount.target, inImage: sandbox.image != nil, isMount: true)
       if let layer = mount.overlayLayer { try checkPath("mounts[\(index)].overlayLayer", layer) }
       if mount.propagation == .shared && (sandbox.userNamespace != nil || mount.hasTaskIDs) {
         throw SandboxError(
@@ -547,7 +547,7 @@ public struct Plan: Sendable, Equatable {
 
   /// - Parameter inImage: containers may have mounts in /sys and /dev, and on some files of /proc.
   private static func checkTarget(
-    _ field: @autoclosure () -> String, _ path: String, inImage: Bool = false
+    _ field: @autoclosure () -> String, _ path: String, inImage: Bool = false, isMount: Bool = false
   ) throws(SandboxError) {
     try checkPath(field(), path)
     let components = components(of: path)
@@ -557,6 +557,8 @@ public struct Plan: Sendable, Equatable {
     guard let first = components.first else {
       throw SandboxError(field(), path, "the root itself cannot be mounted over")
     }
+    // It holds nothing of the runtime's.
+    if isMount && components.starts(with: ["dev", "shm"], by: { $0.elementsEqual($1.utf8) }) { return }
     if inImage && ImageRoot.replaceableInProc.contains(path) { return }
     if (inImage ? ["proc"] : ["proc", "sys", "dev"]).contains(where: { first.elementsEqual($0.utf8) }) {
       throw SandboxError(field(), path, "/proc, /sys and /dev are the runtime's: choose another place")

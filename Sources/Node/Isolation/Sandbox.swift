@@ -79,7 +79,7 @@ public struct Sandbox: Sendable, Equatable {
   public var hostname: String?
   /// Whether the in-task init is PID 1 (reaps orphans, hands signals on). Needs a pid namespace.
   public var usesInit = true
-  /// Size of /dev/shm in bytes.
+  /// Size of /dev/shm in bytes; 0: that of the host's memory.
   public var sharedMemoryBytes: UInt64 = 64 << 20
 
   /// An isolated task.

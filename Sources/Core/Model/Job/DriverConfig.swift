@@ -5,7 +5,8 @@ public import Codec
 public enum DriverConfig {
   private static let isolation = [
     "cap_add", "cap_drop", "cpu_hard_limit", "hugepages", "init", "io_weight", "ipc_mode", "mount", "no_new_privileges",
-    "oom_score_adj", "pid_mode", "readonly_root", "seccomp", "seccomp_log", "sysctl", "ulimit", "userns", "work_dir",
+    "oom_score_adj", "pid_mode", "readonly_root", "seccomp", "seccomp_log", "shm_size", "sysctl", "ulimit", "userns",
+    "work_dir",
   ]
 
   /// The node attribute that is "true" where an option of the isolated drivers can be enforced, and else says why not.

@@ -71,6 +71,7 @@ struct IsolatedTasks: Sendable {
       sandbox.deniedUserIDs.append(LogFiles.owner...LogFiles.owner)
     }
     sandbox.limits = task.resources.cgroupLimits
+    sandbox.sharedMemoryBytes = config.sharedMemoryBytes ?? task.resources.sharedMemoryBytes
     sandbox.limits.pids = settings.pidsLimit
     sandbox.limits.ioWeight = config.ioWeight
     sandbox.limits.hugePages = config.hugePages
@@ -242,6 +243,12 @@ extension TaskStart {
 }
 
 extension TaskLimits {
+  /// Programs that check the free space of /dev/shm get this much from Nomad and Docker.
+  private static let leastSharedMemoryBytes: Int = 64 << 20
+
+  /// The default of `Sandbox.sharedMemoryBytes`. Its pages count as the task's memory, so it needs no lower limit than that.
+  var sharedMemoryBytes: UInt64 { memoryBytes > 0 ? UInt64(max(memoryBytes, Self.leastSharedMemoryBytes)) : 0 }
+
   /// In the words of the sandbox.
   var cgroupLimits: CgroupLimits {
     var limits = CgroupLimits()

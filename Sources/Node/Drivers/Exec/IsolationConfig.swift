@@ -19,6 +19,8 @@ struct IsolationConfig {
   var ioWeight: UInt64?
   /// See `CgroupLimits`.
   var hugePages: [HugePageLimit] = []
+  /// The size of /dev/shm; nil: it follows the memory limit.
+  var sharedMemoryBytes: UInt64?
   var oomScoreAdjustment: Int32?
   var userIDs = UserIDs.auto
   var isRootReadOnly = false
@@ -95,6 +97,7 @@ struct IsolationConfig {
 
   private mutating func limits(_ decoder: inout ConfigDecoder) {
     hasHardCPULimit = decoder.bool("cpu_hard_limit") ?? false
+    sharedMemoryBytes = decoder.size("shm_size").flatMap { $0 > 0 ? $0 : nil }
     if let weight = decoder.int("io_weight") {
       ioWeight = UInt64(clamping: weight)
       if !(1...10_000).contains(weight) { decoder.refuse("io_weight must be between 1 and 10000") }

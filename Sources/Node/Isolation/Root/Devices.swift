@@ -84,8 +84,9 @@ extension Child {
         ("max", "\(Templates.terminalsOfTask)"),
       ],
       attributes: [.noSetuid, .noExecute])
+    let size: String = sharedMemoryBytes == 0 ? "100%" : "\(sharedMemoryBytes)"
     try mount(
-      "shm", in: dev, type: "tmpfs", options: [("mode", "1777"), ("size", "\(sharedMemoryBytes)")] + taskOwner,
+      "shm", in: dev, type: "tmpfs", options: [("mode", "1777"), ("size", size)] + taskOwner,
       attributes: [.noSetuid, .noDevices, .noExecute])
     // A message queue file system shows the IPC namespace of its maker: only a task's own may be shown.
     if ipc {
