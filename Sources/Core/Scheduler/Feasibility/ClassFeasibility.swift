@@ -83,6 +83,9 @@ struct ClassFeasibility {
       return .filtered(constraint.text)
     }
     for driver in requirement.drivers where !Self.offers(driver, node) { return .filtered("missing drivers") }
+    for version in requirement.javaVersions where version.isMissing(on: node) {
+      return .filtered("missing Java version \(version.text)")
+    }
     if let obstacle = requirement.network.obstacle(on: node, isUnique: false) { return .filtered(obstacle) }
     for volume in requirement.volumes where !requirement.finds(volume, on: node) {
       return .filtered("missing compatible host volumes")

@@ -12,6 +12,7 @@ struct GroupRequirement: Sendable {
   let affinities: [NodeAffinity]
   let spreads: [SpreadRequirement]
   let drivers: [String]
+  let javaVersions: [JavaVersion]
   /// Its host volumes.
   let volumes: [VolumeRequest]
   /// Those of the volumes that may be written to.
@@ -52,6 +53,7 @@ struct GroupRequirement: Sendable {
     volumes = group.volumes.keys.sorted().compactMap { group.volumes[$0] }.filter { $0.type != "csi" }
     prefersPreviousNode = group.ephemeralDisk?.keepsData ?? false
     drivers = Array(Set(group.tasks.map(\.driver))).sorted()
+    javaVersions = group.tasks.compactMap(JavaVersion.init(of:))
     writtenVolumes = volumes.filter { VolumeClaim($0, index: 0) != nil }
     volumesPerAllocation = volumes.filter { $0.perAlloc || $0.sticky }
     namespace = job.namespace ?? "default"

@@ -1,5 +1,6 @@
 public import Codec
 internal import Isolation
+internal import Model
 
 /// `java`: a class or a jar on one of the host's Java runtimes, isolated as `exec` does it. A snapshot of the runtime is
 /// laid into the task's root, and the heap is sized from the task's memory unless the job says otherwise.
@@ -13,6 +14,8 @@ public struct JavaDriver: SupervisedDriver {
   private let isolation: IsolatedTasks
   private let runtimes: JavaRuntimes
   private let snapshots: RuntimeSnapshots?
+  /// Where a handle keeps the runtime that its task started with. The node's default may change meanwhile.
+  private static let homeKey: String = "java_home"
 
   /// A driver that starts its tasks through `link`.
   /// - Parameters:
@@ -37,7 +40,7 @@ public struct JavaDriver: SupervisedDriver {
     }
     return await supervisedFingerprint([
       "driver.java": "1", "driver.java.version": first.version, "driver.java.runtime": first.runtime,
-      "driver.java.vm": first.vm, "driver.java.versions": found.map(\.version).joined(separator: ","),
+      "driver.java.vm": first.vm, JavaVersion.attribute: found.map(\.version).joined(separator: ","),
     ])
   }
 
@@ -53,12 +56,26 @@ public struct JavaDriver: SupervisedDriver {
     let task: TaskStart = try await isolation.surveyed(task, config.isolation)
     let sandbox = try sandbox(for: task, among: await runtimes.all())
     let notes: [String] = try isolation.notes(of: task, config.isolation)
-    guard let snapshots else { return try await tasks.start(task, sandbox: sandbox, notes: notes) }
-
     let home: String = JavaRuntime.home(ofProgram: sandbox.command.name)
-    return try await snapshots.withSnapshot(of: home, in: sandbox) { sandbox, more async throws(DriverError) in
-      try await tasks.start(task, sandbox: sandbox, notes: notes + more)
+
+    func start(_ sandbox: Sandbox, moreNotes: [String]) async throws(DriverError) -> TaskHandle {
+      var handle: TaskHandle = try await tasks.start(task, sandbox: sandbox, notes: notes + moreNotes)
+      handle.state[Self.homeKey] = home
+      return handle
     }
+
+    guard let snapshots else { return try await start(sandbox, moreNotes: []) }
+    return try await snapshots.withSnapshot(of: home, in: sandbox, start: start)
+  }
+
+  /// See `TaskDriver`.
+  public func execute(_ command: TaskCommand, in handle: TaskHandle) async throws(DriverError) -> TaskOutcome {
+    var command: TaskCommand = command
+    // A command without variables gets the task's.
+    if let home = handle.state[Self.homeKey], !command.environment.isEmpty {
+      command.environment = JavaEnvironment.adding(home: home, to: command.environment)
+    }
+    return try await tasks.execute(command, in: handle)
   }
 
   /// See `TaskDriver`.
@@ -70,18 +87,16 @@ public struct JavaDriver: SupervisedDriver {
   /// The sandbox of a task: everything that isolates it, as a value.
   func sandbox(for task: TaskStart, among found: [JavaRuntime]) throws(DriverError) -> Sandbox {
     let config = try Config(task.config, isolation.settings)
-    let runtime = config.version.map { wanted in found.first { $0.isVersion(wanted) } } ?? found.first
+    let runtime = config.version.map { wanted in found.first { wanted.matches($0.version) } } ?? found.first
     guard let runtime else {
       let versions = found.map(\.version).joined(separator: ", ")
       throw DriverError(
         .unsupported,
-        "task \"\(task.taskName)\" needs Java\(config.version.map { " \($0)" } ?? ""), this node has "
+        "task \"\(task.taskName)\" needs Java\(config.version.map { " \($0.text)" } ?? ""), this node has "
           + (versions.isEmpty ? "none" : versions) + ": put a constraint on ${attr.driver.java.versions}")
     }
     var task = task
-    if !task.environment.contains(where: { $0.hasPrefix("JAVA_HOME=") }) {
-      task.environment.append("JAVA_HOME=\(runtime.home)")
-    }
+    task.environment = JavaEnvironment.adding(home: runtime.home, to: task.environment)
     let heap = JavaHeap.option(for: task.resources, options: config.options, environment: task.environment)
     let arguments = (heap.map { [$0] } ?? []) + config.arguments
     var sandbox = try isolation.sandbox(
@@ -107,7 +122,7 @@ public struct JavaDriver: SupervisedDriver {
     /// Everything that follows the program's name but the heap's size.
     var arguments: [String]
     /// The version asked for; nil for the node's default.
-    var version: String?
+    var version: JavaVersion?
     var isolation: IsolationConfig
 
     init(_ config: JSONObject, _ settings: IsolationSettings) throws(DriverError) {
@@ -117,7 +132,7 @@ public struct JavaDriver: SupervisedDriver {
       let className = decoder.string("class") ?? ""
       let jar = decoder.string("jar_path") ?? ""
       if className.isEmpty == jar.isEmpty { decoder.refuse("give either class or jar_path") }
-      version = decoder.string("java_version")
+      version = decoder.string("java_version").flatMap { JavaVersion($0) }
       arguments = options
       if !classPath.isEmpty { arguments += ["-cp", classPath] }
       arguments += jar.isEmpty ? [className] : ["-jar", jar]

@@ -1,4 +1,5 @@
 internal import Async
+internal import Glibc
 internal import Isolation
 internal import Linux
 
@@ -52,17 +53,10 @@ public struct JavaRuntime: Sendable, Hashable {
 
   /// The runtimes that the `java` driver would offer, the default one first. Runs each, and blocks.
   public static func onThisHost(homes: [String]) -> [JavaRuntime] { JavaRuntimes.find(homes: homes) }
-
-  /// Whether this is the version that a job asks for: all of it, or its first numbers; Java 8 calls itself 1.8.
-  public func isVersion(_ wanted: String) -> Bool {
-    let modern = version.hasPrefix("1.") ? String(version.dropFirst(2)) : version
-    return [version, modern].contains { own in
-      own == wanted || own.hasPrefix(wanted + ".") || own.hasPrefix(wanted + "_") || own.hasPrefix(wanted + "+")
-    }
-  }
 }
 
-/// The Java runtimes of this host, looked for in the node's option `java_homes`, in PATH and in /usr/lib/jvm.
+/// The Java runtimes of this host, looked for in the node's option `java_homes`, by the agent's PATH and JAVA_HOME, and in
+/// /usr/lib/jvm.
 ///
 /// Each program is run once, to ask for its version, and again when its file has changed.
 actor JavaRuntimes {
@@ -79,7 +73,8 @@ actor JavaRuntimes {
   /// All of them, the default one first: what the node names, then PATH's, then the others, newest first.
   func all() async -> [JavaRuntime] {
     var result: [JavaRuntime] = []
-    for program in Self.candidates(homes: homes) {
+    let programs: [String] = await BlockingPool.mounts.run { [homes] in Self.candidates(homes: homes) }
+    for program in programs {
       guard let status = try? FileStatus.of(program) else { continue }
       if known[program]?.status != status {
         known[program] = Known(status: status, runtime: await BlockingPool.shared.run { Self.run(program) })
@@ -93,8 +88,14 @@ actor JavaRuntimes {
   fileprivate static func find(homes: [String]) -> [JavaRuntime] { candidates(homes: homes).compactMap(run) }
 
   /// The programs' paths, links resolved, without repetitions.
-  private static func candidates(homes: [String]) -> [String] {
-    let path = ["/usr/local/bin", "/usr/bin", "/bin"]
+  static func candidates(
+    homes: [String], variable: (String) -> String? = { getenv($0).map { String(cString: $0) } }
+  ) -> [String] {
+    let system: [String] = ["/usr/local/bin", "/usr/bin", "/bin"]
+    var path: [String] = (variable("PATH") ?? "").split(separator: ":").map(String.init)
+    if let home = variable("JAVA_HOME") { path.append(home + "/bin") }
+    path = path.filter { system.contains($0) || hasLauncher(in: $0) } + system
+
     let folder = "/usr/lib/jvm"
     let installed = ((try? FileDescriptor.open(folder, [.readOnly, .directory]).entries()) ?? [])
       .map(\.name).filter { !$0.hasPrefix(".") }.sorted(by: >)
@@ -105,6 +106,17 @@ actor JavaRuntimes {
       if let real = resolved(place), !result.contains(real) { result.append(real) }
     }
     return result
+  }
+
+  /// Whether a directory's `java` is a runtime's own program. Tasks get the directory above it, which for a wrapper script or
+  /// a version manager's shim may be somebody's home.
+  private static func hasLauncher(in directory: String) -> Bool {
+    guard directory.isAbsolutePath, let program = resolved(directory + "/java"), program.hasSuffix("/bin/java") else {
+      return false
+    }
+
+    let magic: [UInt8] = Array("\u{7f}ELF".utf8)
+    return (try? FileDescriptor.open(program, [.readOnly, .nonBlocking]).read(upTo: magic.count)) == magic
   }
 
   /// Where a path leads; nil when nothing is there.
