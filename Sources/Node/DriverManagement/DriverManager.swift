@@ -27,6 +27,8 @@ package actor DriverManager {
   private let link: SupervisorLink
   private let javaSnapshots: RuntimeSnapshots
   private let plugins: PluginManager
+  /// Nil if the node offers none.
+  private let rdma: RDMADevices?
   private let log: Logger
   /// What the built-in drivers were made with.
   private var basis: (host: HostIsolation, node: Identifier)?
@@ -36,6 +38,7 @@ package actor DriverManager {
     images = ImageStore(
       directory: configuration.imageDirectory, settings: DriverSettings.images(configuration))
     devices = NodeDevices.makeManager(configuration, log: log)
+    rdma = Self.makeRDMADevices(configuration, log: log)
     link = SupervisorLink(
       launcher: SupervisorLauncher(
         executable: configuration.supervisorPath, runtimeDirectory: configuration.runtimeDirectory,
@@ -55,6 +58,7 @@ package actor DriverManager {
     event: @escaping @Sendable (Identifier, String, String) async -> Void
   ) async {
     await renewDrivers(node: node)
+    await devices.handOver(known: [RDMADevices.name]) { _, _ in }
     await plugins.start(
       onChange: { [weak self] in
         await self?.addExternalDrivers()
@@ -62,6 +66,7 @@ package actor DriverManager {
       }, onEvent: event)
     await devices.start(onChange: changed)
     await plugins.waitForFirstAttempts()
+    await rdma?.report(to: devices)
     await addExternalDrivers()
   }
 
@@ -76,6 +81,7 @@ package actor DriverManager {
   package func refresh() async {
     if let basis { await renewDrivers(node: basis.node) }
     await devices.refresh()
+    await rdma?.report(to: devices)
   }
 
   /// Sets who is told when a task survives the loss of a process for want of memory, and how many it has lost.
@@ -159,6 +165,16 @@ package actor DriverManager {
       return ContainerDriver(link: link, settings: settings, images: images)
     }
     return Dictionary(uniqueKeysWithValues: (all + containers).map { ($0.name, $0) })
+  }
+
+  private static func makeRDMADevices(_ configuration: ClientConfiguration, log: Logger) -> RDMADevices? {
+    do {
+      let config: JSONObject = configuration.plugins[RDMADevices.name] ?? JSONObject()
+      return try RDMADevices.isEnabled(by: config) ? RDMADevices() : nil
+    } catch {
+      log.named("devices").error("no RDMA device is offered", ["error": error.message])
+      return nil
+    }
   }
 
   private static func makePluginManager(

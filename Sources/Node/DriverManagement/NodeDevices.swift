@@ -30,6 +30,7 @@ package enum NodeDevices {
       plugins[index].environment[DevicePluginProtocol.dataDirectoryVariable] =
         "\(configuration.stateDirectory)/devices/\(plugins[index].file.name)"
     }
+    plugins.append(RDMADevices.plugin)
     // The block would be obeyed where there is such a plugin; an operator who misspells its name must hear of it.
     let known = Set(
       plugins.map(\.file.name) + BundledNVIDIAPlugin.blockNames + [

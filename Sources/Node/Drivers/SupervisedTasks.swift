@@ -70,6 +70,7 @@ public struct SupervisedTasks: Sendable {
     let fitted: (sandbox: Sandbox, notes: [String]) = try await sandbox.fittedToRoot(of: task)
     var sandbox: Sandbox = await fitted.sandbox.followingHost(around: [allocation, link.directory], except: allocation)
     sandbox = try await HostMemory.covered(in: sandbox, of: task)
+    if task.resources.locksMemory { sandbox.allowLockingMemory(requestedBytes: task.resources.memoryBytes) }
     let notes: [String] = try notes + fitted.notes + sandbox.confine(task)
     let logs =
       task.logs.disabled || task.streams != nil

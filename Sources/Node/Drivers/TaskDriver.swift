@@ -307,6 +307,8 @@ public struct TaskLimits: Equatable, Sendable {
   public var reservedCores: Int = 0
   /// Whether the whole task ends when the kernel kills one of its processes for want of memory.
   public var oomKillsTask: Bool = false
+  /// Whether it may lock all of its memory.
+  public var locksMemory: Bool = false
 
   /// Makes limits.
   public init(cpuMHz: Int, memoryBytes: Int, memoryReservationBytes: Int = 0, cores: String = "") {

@@ -85,6 +85,15 @@ public struct Sandbox: Sendable, Equatable {
   /// An isolated task.
   public init(command: Command) { self.command = command }
 
+  /// Lets the task lock all of its memory, unless it has such a limit already.
+  /// - Parameter requestedBytes: the job's memory, which counts where the cgroup has no limit; 0 for none.
+  public mutating func allowLockingMemory(requestedBytes: Int = 0) {
+    if resourceLimits.contains(where: { $0.resource == .lockedMemory }) { return }
+
+    let requested: UInt64 = requestedBytes > 0 ? UInt64(requestedBytes) : .max
+    resourceLimits.append(ResourceLimit(.lockedMemory, limits.memoryBytes ?? requested))
+  }
+
   /// No isolation but a cgroup of its own: host root, host namespaces, the supervisor's user, all capabilities.
   public static func unconfined(_ command: Command) -> Sandbox {
     var sandbox = Sandbox(command: command)

@@ -56,6 +56,7 @@ extension AllocationRunner {
     var limits = plan.limits(of: task)
     limits.coreMHz = context.nodeValues["attr.cpu.frequency"].flatMap { Int($0) } ?? 0
     limits.oomKillsTask = context.configuration.oomKillsTask
+    limits.locksMemory = RDMA.isAmong(plan.devices(of: task.name))
     return TaskStart(
       allocationID: id, taskName: task.name, attempt: attempt, config: environment.interpolation(task.config),
       environment: environment.block, user: environment.interpolation(task.user), resources: limits,

@@ -46,6 +46,7 @@ public enum NamespaceAdmission {
       return refusal(of: "the driver \"\(task.driver)\"", by: namespace)
     }
     if namespace.isStrict, task.csiPluginConfig != nil { asked.append("csi_plugin") }
+    if RDMA.isRequested(by: task) { asked.append("device \"rdma\", whose traffic bypasses the task's network") }
     if mode == "host" {
       asked.append(
         "the host's network: give the group `network { mode = \"bridge\" }`"
