@@ -408,6 +408,7 @@ let testTargets: [Target] = [
       "Model", "Runner", "ServerConnection", "Storage", "Supervisor", "TaskAccess", "TestJobfiles", "TestKit",
       "Transport", "Workload", "serai-supervisor",
     ]),
+  tests("Node/DriverManagementTests", ["Codec", "Devices", "DriverManagement", "Linux", "Model", "TestKit"]),
   tests("Node/WorkloadTests", ["Drivers", "Linux", "Supervisor", "TestKit", "Workload"]),
   tests(
     "Node/TaskAccessTests", ["Codec", "Drivers", "Isolation", "Linux", "Model", "Supervisor", "TaskAccess", "Workload"]),

@@ -92,7 +92,7 @@ test-make: ## the makefiles, their scripts and .ci/run, with stand-ins for the c
 
 FUZZ_SOURCES := $(wildcard Tests/Fuzz/*/*.swift)
 FUZZ_TARGETS := $(shell echo $(patsubst Tests/Fuzz/%/,fuzz-%,$(dir $(FUZZ_SOURCES))) | tr A-Z a-z)
-LONG_TESTS ?= sim tour tour-nomad test-resolvers \
+LONG_TESTS ?= sim tour tour-nomad test-resolvers test-debuggers \
   failover chaos soak race test-mesh test-ingress test-regions test-numbers test-oracles csi-crashes network-leaks test-far \
   test-jobs-nomad test-cni-nomad test-acl-nomad test-metrics-nomad test-regions-nomad test-plugins test-docker \
   test-gpu-programs test-pytorch test-upgrade test-old-libraries test-packages test-v2 test-install test-hosts test-terraform $(FUZZ_TARGETS)
@@ -230,6 +230,11 @@ OLLAMAS := $(BUILD)/ollama/bin/ollama $(BUILD)/ollama-cuda/bin/ollama
 test-gpu-programs: packages-agents build $(BUILD)/nvidia $(OLLAMAS) ## pynvml and Ollama's GPU discovery in tasks, on the stand-in; as root
 	Tests/Support/NVML/real_programs.py $(BUILD)/debug $(BUILD)/nvidia/python $(BUILD)/ollama $(BUILD)/ollama-cuda
 
+.PHONY: test-debuggers
+PACKAGES.debuggers := $(PACKAGES.integration) gdb strace
+test-debuggers: packages-debuggers build $(BUILD)/py-spy ## py-spy, gdb, strace, jcmd and jhsdb in tasks of each driver and network mode; as root
+	python3 -B Tests/Support/RealHost/debuggers.py $(BUILD)/debug/serai $(BUILD)/py-spy/bin/py-spy
+
 PACKAGES.pytorch := $(PACKAGES.integration) python3-torch
 test-pytorch: packages-pytorch ## the PyTorch example as a gang on two nodes, without and with stand-in GPUs; as root
 	SERAI_PYTORCH=1 $(MAKE) test FILTER=GangJobTests
@@ -277,7 +282,7 @@ V2_PARTS ?= OptionChecks|LifecycleTests|StartTests ViewTests AttemptTests HogTes
   SessionTests|SpareTests|UserNamespaceChecks|IsolationChecks rest
 V2_ACCEL ?= tcg,thread=multi
 V2_SECONDS ?= 1800
-PACKAGES.v2 := $(PACKAGES.integration) qemu-system-x86 busybox-static kmod cpio
+PACKAGES.v2 := $(PACKAGES.integration) qemu-system-x86 busybox-static kmod cpio ibverbs-providers
 
 .PHONY: v2-setup test-v2-run
 v2-setup: packages-v2

@@ -24,6 +24,8 @@ $(BUILD)/consul:
 # From PyPI.
 $(BUILD)/ruff: | packages-python
 	python3 -m pip install --quiet --target $@ 'ruff>=0.6,<1'
+$(BUILD)/py-spy: | packages-python
+	python3 -m pip install --quiet --target $@ 'py-spy>=0.4,<1'
 $(BUILD)/pyjwt: | packages-python
 	$(FETCH) python $@-venv 'pyjwt[crypto]'
 	ln -sfn pyjwt-venv $@

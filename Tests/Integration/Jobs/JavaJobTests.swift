@@ -170,7 +170,9 @@ import Testing
       let agent = try await Agent.development(scratch)
       let both = try scratch.write("both.nomad.hcl", job("both", "class = \"Main\"\njar_path = \"x\"", server: server))
       #expect(try await agent.serai("job", "run", both).errors.contains("give either class or jar_path"))
-      try await agent.submit("version", job("version", "jar_path = \"x\"\njava_version = \"1234\"", server: server))
+      // Only the node knows what a variable stands for.
+      let version: String = "jar_path = \"x\"\njava_version = \"1234${NOMAD_ALLOC_INDEX}\""
+      try await agent.submit("version", job("version", version, server: server))
       let failed = try await agent.allocation(of: "version", being: "failed")
       try #require(failed.task.messages.contains { $0.contains("needs Java 1234") }, "\(failed.task.messages)")
     }

@@ -6,6 +6,9 @@ hostname v2
 truncate -s 1200m /mnt/disk && mkfs.ext4 -q -F /mnt/disk && mount -o loop /mnt/disk /var/tmp && chmod 1777 /var/tmp ||
   echo "no disk for the tests: mkfs.ext4 of e2fsprogs is needed"
 ip link set lo up
+# An RDMA adapter in software, on a link that leads nowhere.
+ip link add roce up type dummy && rdma link add rxe0 type rxe netdev roce
+export SERAI_SOFT_ROCE=1
 # Process numbers far from those that a task's own pid namespace uses, as on a machine that has been up for a while.
 echo 20000 > /proc/sys/kernel/ns_last_pid
 echo "cgroup controllers: $(cat /sys/fs/cgroup/cgroup.controllers)"

@@ -123,7 +123,7 @@ import Testing
         """
       let spec = try fixture.spec("watched", Command("/usr/bin/python3", arguments: ["-c", watcher])) {
         $0.user = user
-        // Without Landlock, which would hide the entering processes.
+        // Without Landlock, with which the init starts commands and no process enters.
         $0.userNamespace = UserNamespaceChecks.range
         $0.namespaces.insert(.network)
       }

@@ -79,6 +79,29 @@ import Testing
     #expect(cluster.running("c").count == 1)
   }
 
+  @Test func aJavaTaskGoesWhereItsVersionIs() throws {
+    var cluster = Cluster()
+    try cluster.addNodes(3) { number, node in
+      node.attributes["driver.java"] = "1"
+      node.attributes[JavaVersion.attribute] = number == 1 ? "17.0.9,21.0.2" : "17.0.21"
+    }
+    func job(_ name: String, _ version: JSONValue) -> Job {
+      makeJob(name, count: 2) {
+        $0.taskGroups[0].tasks[0].driver = "java"
+        $0.taskGroups[0].tasks[0].config["java_version"] = version
+      }
+    }
+
+    try cluster.run(job("number", 21))
+    #expect(cluster.running("number").map(\.nodeID) == [identifier(2), identifier(2)])
+
+    try cluster.run(job("variable", "${meta.java}"))
+    #expect(cluster.running("variable").count == 2)
+
+    let missing = try cluster.run(job("missing", "11"))
+    #expect(missing.evaluation.failedTGAllocs["web"]?.constraintFiltered == ["missing Java version 11": 3])
+  }
+
   @Test func missingAndUnhealthyDriversAreNamed() throws {
     var cluster = Cluster()
     try cluster.addNodes(2) { number, node in

@@ -41,6 +41,24 @@ import Testing
 
   /// Every key gets values of every kind. Registration refuses all that the most permissive node does when it reads the block,
   /// and nothing that it reads.
+  @Test(arguments: [("rdma", true), ("linux/rdma/verbs", true), ("nvidia/gpu", false)])
+  func aConfinedNamespaceRefusesRDMA(_ name: String, _ isRefused: Bool) {
+    var device = RequestedDevice()
+    device.name = name
+    var task = JobTask()
+    task.driver = "exec"
+    task.resources = Resources()
+    task.resources?.devices = [device]
+    var group = TaskGroup()
+    group.networks = [NetworkResource()]
+    group.networks[0].mode = "bridge"
+
+    var namespace = Namespace()
+    #expect(NamespaceAdmission.problem(of: task, in: group, namespace) == nil)
+    namespace.isolation = "strict"
+    #expect((NamespaceAdmission.problem(of: task, in: group, namespace) != nil) == isRefused)
+  }
+
   @Test(arguments: ["exec", "java", "qemu", "raw_exec", "docker", "podman"])
   func whatANodeCannotReadIsNotRegistered(_ driver: String) throws {
     let values: [JSONValue] = [

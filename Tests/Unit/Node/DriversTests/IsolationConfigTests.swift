@@ -38,6 +38,24 @@ import Testing
     }
   }
 
+  @Test func sharedMemoryFollowsTheMemoryLimitUnlessTheJobSetsIt() throws {
+    for (memory, expected) in [(1 << 30, 1 << 30), (32 << 20, 64 << 20), (0, 0)] as [(Int, UInt64)] {
+      #expect(try sandbox([:], limits: TaskLimits(cpuMHz: 100, memoryBytes: memory)).sharedMemoryBytes == expected)
+    }
+    #expect(try sandbox(["shm_size": "8m"]).sharedMemoryBytes == 8 << 20)
+    #expect(refusal(["shm_size": -1]).contains("shm_size"))
+    #expect(refusal(["mount": [["type": "tmpfs", "target": "/dev/shm"]]]) == "")
+  }
+
+  @Test func theJobsLimitOfLockedMemoryWins() throws {
+    let cases: [(JSONObject, UInt64)] = [([:], 64 << 20), (["ulimit": ["memlock": "4096"]], 4096)]
+    for (config, expected) in cases {
+      var task: Sandbox = try sandbox(config)
+      task.allowLockingMemory()
+      #expect(task.resourceLimits.filter { $0.resource == .lockedMemory } == [ResourceLimit(.lockedMemory, expected)])
+    }
+  }
+
   @Test func theHostsNamespacesComeWithItsIDsOnlyWhereAWallOrTheNodeAllowsIt() throws {
     func shared(_ plugin: JSONObject = [:], landlock: Int32?, user: String = "4242", ids: JSONValue = "host") throws
       -> Namespaces

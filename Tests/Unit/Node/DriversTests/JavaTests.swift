@@ -1,6 +1,9 @@
 import Codec
 import Isolation
+import Linux
+import Model
 import Supervisor
+import TestKit
 import Testing
 
 @testable import Drivers
@@ -46,9 +49,37 @@ import Testing
     let (new, old) = (try runtimes()[0], try runtimes()[1])
     #expect(new.version == "17.0.21" && new.runtime.hasPrefix("OpenJDK Runtime") && new.vm.contains("64-Bit Server VM"))
     #expect(old.version == "1.8.0_392")
-    #expect(new.isVersion("17") && new.isVersion("17.0") && new.isVersion("17.0.21") && !new.isVersion("1"))
-    #expect(old.isVersion("8") && old.isVersion("1.8") && old.isVersion("1.8.0_392") && !old.isVersion("17"))
     #expect(JavaRuntime(home: "/x", versionText: "sh: 1: not found") == nil)
+  }
+
+  @Test(arguments: [
+    ("17.0.21", ["17", "17.0", "17.0.21"]), ("1.8.0_392", ["8", "1.8", "1.8.0_392"]), ("26-ea", ["26"]),
+  ])
+  func aVersionMatchesByWholeNumbers(_ version: String, _ expected: [String]) {
+    let asked: [String] = ["2", "7", "8", "1.8", "1.8.0_392", "17", "17.0", "17.0.2", "17.0.21", "26"]
+    #expect(asked.filter { JavaVersion($0)?.matches(version) == true } == expected)
+  }
+
+  @Test func theRuntimesToolsComeBeforeTheHostsAndAfterTheJobs() throws {
+    let task = try sandbox(["class": "x", "java_version": 8], environment: ["PATH=/local/bin:/usr/bin"])
+    #expect(task.command.environment == ["PATH=/local/bin:/opt/jdk8/bin:/usr/bin", "JAVA_HOME=/opt/jdk8"])
+
+    let old: [String] = JavaEnvironment.adding(home: "/jdk/jre", to: ["JAVA_HOME=/own", "PATH=/bin"])
+    #expect(old == ["JAVA_HOME=/own", "PATH=/jdk/jre/bin:/jdk/bin:/bin"])
+  }
+
+  @Test func theAgentsPathFollowsJavaHomesAndWrappersAreSkipped() throws {
+    let folder = try TemporaryFolder()
+    for name in ["named", "path", "home", "wrapper"] {
+      try Files.makeDirectories(folder.file("\(name)/bin"))
+      _ = try folder.write("\(name)/bin/java", name == "wrapper" ? "#!/bin/sh\n" : "\u{7f}ELF")
+    }
+    let variables: [String: String] = [
+      "PATH": ":bin:\(folder.path)/wrapper/bin:\(folder.path)/path/bin", "JAVA_HOME": folder.file("home"),
+    ]
+
+    let found: [String] = JavaRuntimes.candidates(homes: [folder.file("named")]) { variables[$0] }
+    #expect(found.starts(with: ["named", "path", "home"].map { folder.file("\($0)/bin/java") }), "\(found)")
   }
 
   @Test func theCommandLineIsTheJobs() throws {
