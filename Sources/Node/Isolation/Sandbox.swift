@@ -79,11 +79,20 @@ public struct Sandbox: Sendable, Equatable {
   public var hostname: String?
   /// Whether the in-task init is PID 1 (reaps orphans, hands signals on). Needs a pid namespace.
   public var usesInit = true
-  /// Size of /dev/shm in bytes.
+  /// Size of /dev/shm in bytes; 0: that of the host's memory.
   public var sharedMemoryBytes: UInt64 = 64 << 20
 
   /// An isolated task.
   public init(command: Command) { self.command = command }
+
+  /// Lets the task lock all of its memory, unless it has such a limit already.
+  /// - Parameter requestedBytes: the job's memory, which counts where the cgroup has no limit; 0 for none.
+  public mutating func allowLockingMemory(requestedBytes: Int = 0) {
+    if resourceLimits.contains(where: { $0.resource == .lockedMemory }) { return }
+
+    let requested: UInt64 = requestedBytes > 0 ? UInt64(requestedBytes) : .max
+    resourceLimits.append(ResourceLimit(.lockedMemory, limits.memoryBytes ?? requested))
+  }
 
   /// No isolation but a cgroup of its own: host root, host namespaces, the supervisor's user, all capabilities.
   public static func unconfined(_ command: Command) -> Sandbox {
