@@ -52,6 +52,8 @@ package actor ServerLink {
   /// Servers that did not know this node, since it was registered last.
   private var strangers: Set<String> = []
   private var registered: RPCConnection?
+  /// A change of the node has not reached the servers, which may go on placing work on a failed device.
+  private var hasUnreportedChange: Bool = false
   /// To a server that answered while this client was registered nowhere.
   private var makeshift: RPCConnection?
   /// Whether any server has answered since the agent began.
@@ -359,11 +361,13 @@ package actor ServerLink {
   /// - Returns: whether they were told now.
   @discardableResult package func registerAgain() async -> Bool {
     guard let registered else { return false }
+    hasUnreportedChange = false
     do {
       _ = try await register(await client.node(), over: registered)
       return true
     } catch {
-      log.warn("failed to report a change of this node, ignoring", ["error": "\(error)"])
+      hasUnreportedChange = true
+      log.warn("failed to report a change of this node, retrying after the next heartbeat", ["error": "\(error)"])
       return false
     }
   }
@@ -405,6 +409,7 @@ package actor ServerLink {
       }
       learn(answer.servers)
       heard(answer, over: connection)
+      if hasUnreportedChange { Task { await registerAgain() } }
       if movesToFreshServer(from: connection) {
         throw RPCError(.cancelled, "another server takes its share of the clients")
       }
