@@ -218,9 +218,9 @@ let modules: [Target] = [
   module(
     "Node/Client",
     [
-      "Async", "ClientConfig", "Codec", "DriverManagement", "Features", "Fingerprint", "Images", "Lifecycle", "Linux",
-      "Log", "Model", "Runner", "ServerConnection", "Storage", "Supervisor", "TaskAccess", "Telemetry", "Transport",
-      "Workload",
+      "Async", "ClientConfig", "Codec", "Devices", "DriverManagement", "Features", "Fingerprint", "Images", "Lifecycle",
+      "Linux", "Log", "Model", "Runner", "ServerConnection", "Storage", "Supervisor", "TaskAccess", "Telemetry",
+      "Transport", "Workload",
     ]),
   module(
     "Node/Doctor",

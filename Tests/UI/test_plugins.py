@@ -45,6 +45,10 @@ class PluginTests(BrowserTest):
         expect(self.page.locator("canvas[width]")).to_have_count(4)
         self.visit(f"clients/{allocation['NodeID']}/drivers")
         self.see("acme/gpu/A1")
+        self.act("Disable", {"Reason": "loud fan"})
+        self.see("disabled: loud fan")
+        self.act("Enable")
+        expect(self.button("Enable")).to_have_count(0)
 
     def test_a_host_volume_shows_who_uses_it(self):
         capabilities = [{"AccessMode": "single-node-writer", "AttachmentMode": "file-system"}]

@@ -30,7 +30,7 @@ enum CommandRegistry {
       nodeStatus, nodeEligibility, nodeEndHold, nodeDrain, nodeConfig, nodeIntroCreate, nodeMetaRead, nodeMetaApply,
       nodePoolList,
       nodePoolInfo, nodePoolNodes, nodePoolJobs, nodePoolInit, nodePoolApply, nodePoolDelete, nodeIdentityGet,
-      nodeIdentityRenew,
+      nodeIdentityRenew, nodeDeviceDisable, nodeDeviceEnable,
     ],
     [evalStatus, evalList, evalDelete],
     consulCommands,

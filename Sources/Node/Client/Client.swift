@@ -123,7 +123,6 @@ public actor Client {
     (self.servers, self.context) = (servers, context)
     try await restore(context)
     try await features.start(allocations: Set(runners.keys), changed: changed)
-    await noteDevices()
     // What a plugin has said since the node was described has found nobody to tell.
     if await drivers.hasPlugins { await refreshNode() }
     // Until the first answer nobody knows how long the servers have waited.
@@ -224,7 +223,6 @@ public actor Client {
     guard context != nil else { return }
     let current: DriverManager.Table = await drivers.all
     context?.drivers = current
-    await noteDevices()
     let node = await makeNode(await fingerprint())
     guard NodeFingerprint.differ(node, registeredNode) else { return }
     log.info("this node has changed, registering again")
@@ -248,12 +246,6 @@ public actor Client {
     context?.configuration = reloaded
     await features?.refresh()
     await refreshNode()
-  }
-
-  /// Who runs with a device that is in trouble hears of it.
-  private func noteDevices() async {
-    let groups = await drivers.deviceGroups
-    for runner in runners.values { await runner.devicesChanged(groups) }
   }
 
   /// Ends the client.

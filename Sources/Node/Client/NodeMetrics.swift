@@ -51,6 +51,7 @@ extension Client {
     addRoom(held, labels, to: &readings)
     add(await measureHost(maximumAge: options.collectionInterval), labels, to: &readings)
     readings.addDevices(await drivers.deviceStatistics, as: "client.host.device", labels)
+    await addDeviceHealth(labels, to: &readings)
     return readings
   }
 

@@ -40,6 +40,8 @@ public final class DeviceLoans: Sendable {
     changed.notify()
   }
 
+  func isLent(_ id: String) -> Bool { ledger.withLock { $0.lent.values.joined().contains(id) } }
+
   /// Waits until none of a holder's devices is lent. False if the wait is cancelled.
   public func waitForBorrowers(of task: String) async -> Bool {
     await wait { ledger in !ledger.lent.values.joined().contains { ledger.held[task]?.contains($0) == true } }

@@ -1,4 +1,4 @@
-internal import Async
+public import Async
 public import Codec
 public import Model
 
@@ -46,10 +46,12 @@ public actor DeviceManager {
     public let reservation: DeviceReservation
   }
 
-  private struct Running {
+  struct Running {
     let plugin: Plugin
     var process: PluginProcess?
     var groups: [NodeDeviceResource] = []
+    var problems: [String: DeviceProblem] = [:]
+    var policy: DevicePolicy = .init()
     var backoff: Backoff = Backoff(first: .seconds(1), limit: .seconds(60), jitter: false)
     /// Counts starts: what an earlier process still says is not heard.
     var generation = 0
@@ -58,20 +60,41 @@ public actor DeviceManager {
     /// It speaks another protocol, and is not started here.
     var isHandedOver: Bool = false
     var source: (any DeviceSource)?
+
+    func group(of id: String) -> NodeDeviceResource? { groups.first { $0.instances.contains { $0.id == id } } }
+    func device(_ id: String) -> NodeDevice? { group(of: id)?.instances.first { $0.id == id } }
   }
 
   private static let answerTime = Duration.seconds(10)
 
   /// Who holds and who has borrowed the devices.
   public nonisolated let loans: DeviceLoans = DeviceLoans()
+  /// Notified when a device's health has changed or its check has ended.
+  public nonisolated let changes: Signal = .init()
   private var running: [String: Running] = [:]
-  private let report: @Sendable (String) -> Void
+  let report: @Sendable (String) -> Void
   private var onChange: @Sendable () async -> Void = {}
   private var onHandshake: @Sendable (Plugin, String) async -> Void = { _, _ in }
   private var isStopped = false
 
-  /// - Parameter report: told, in sentences for the agent's log, what goes wrong.
-  public init(_ plugins: [Plugin], report: @escaping @Sendable (String) -> Void) {
+  let stateFile: String?
+  var withdrawn: WithdrawnDevices = .init()
+  /// The write of `stateFile` that is under way.
+  var writing: Task<Void, any Error>?
+  var history: RunHistory = .init()
+  /// By device id.
+  var checks: [String: CheckState] = [:]
+  /// The device ids of each task that may have processes.
+  var users: [String: [String]] = [:]
+  /// How many calls of `onChange` are under way.
+  private(set) var announcements: Int = 0
+
+  /// - Parameters:
+  ///   - plugins: those to run.
+  ///   - stateFile: where it remembers the devices that are out of service.
+  ///   - report: told, in sentences for the agent's log, what goes wrong.
+  public init(_ plugins: [Plugin], stateFile: String? = nil, report: @escaping @Sendable (String) -> Void) {
+    self.stateFile = stateFile
     for plugin in plugins { running[plugin.file.name] = Running(plugin: plugin) }
     self.report = report
   }
@@ -80,6 +103,7 @@ public actor DeviceManager {
   /// - Parameter onChange: called when the devices of `groups` have become others.
   public func start(onChange: @escaping @Sendable () async -> Void) async {
     self.onChange = onChange
+    await loadWithdrawn()
     await withTaskGroup(of: Void.self) { group in
       for name in running.keys { group.addTask { await self.launch(name) } }
     }
@@ -111,11 +135,23 @@ public actor DeviceManager {
 
   /// The node's devices, alike ones together, in a defined order.
   public var groups: [NodeDeviceResource] {
-    active.flatMap { $0.value.groups }
+    active.flatMap { _, plugin in
+      plugin.groups.map { listed in
+        var group: NodeDeviceResource = listed
+        for (index, device) in listed.instances.enumerated() {
+          guard let problem = problem(of: device, at: plugin) else { continue }
+          group.instances[index].healthy = false
+          group.instances[index].healthDescription = problem.reason
+        }
+        return group
+      }
+    }
   }
 
+  func owner(of id: String) -> Running? { active.first { $0.value.device(id) != nil }?.value }
+
   /// The plugins whose devices count, by name.
-  private var active: [(key: String, value: Running)] {
+  var active: [(key: String, value: Running)] {
     let vendors = Set(running.values.filter { !$0.plugin.isBundled }.flatMap { $0.groups.map(\.vendor) })
     return running.sorted { $0.key < $1.key }.filter { _, entry in
       !entry.plugin.isBundled || !entry.groups.contains { vendors.contains($0.vendor) }
@@ -127,6 +163,7 @@ public actor DeviceManager {
     for name in running.keys.sorted() {
       if running[name]?.isUnavailable == true { await launch(name) } else { await fingerprint(name) }
     }
+    await repeatFailedChecks()
   }
 
   /// What a task needs in order to use devices that an allocation holds.
@@ -192,11 +229,17 @@ public actor DeviceManager {
     (request.method, request.deviceIDs) = ("Select", names)
     let selected: DevicePluginAnswer = try await process.call(request, timeout: Self.answerTime)
     if selected.isUnavailable { return nil }
-    let ids: [String] = loans.lend(selected.deviceIDs, to: task)
+
+    let usable: [String] = selected.deviceIDs.filter { withdrawn.problems(of: $0).isEmpty }
+    if let id = selected.deviceIDs.first(where: { !usable.contains($0) }), usable.isEmpty || !names.contains("all") {
+      throw DeviceError("NVIDIA_VISIBLE_DEVICES names \(id), which is unhealthy: \(problem(of: id)?.reason ?? "")")
+    }
+
+    let ids: [String] = loans.lend(usable, to: task)
     (request.method, request.deviceIDs) = ("Reserve", ids)
     do throws(DeviceError) {
       let reservation: DeviceReservation = try await process.call(request, timeout: Self.answerTime).reservation
-      return Loan(ids: ids, withheld: selected.deviceIDs.filter { !ids.contains($0) }, reservation: reservation)
+      return Loan(ids: ids, withheld: usable.filter { !ids.contains($0) }, reservation: reservation)
     } catch {
       loans.record(loan: [], of: task)
       throw error
@@ -268,26 +311,39 @@ public actor DeviceManager {
     }
     request.method = "Configure"
     request.config = plugin.config
-    return try await !process.call(request, timeout: Self.answerTime).isUnavailable
+    let answer: DevicePluginAnswer = try await process.call(request, timeout: Self.answerTime)
+    running[plugin.file.name]?.policy = answer.policy ?? DevicePolicy()
+    return !answer.isUnavailable
   }
 
-  private func fingerprint(_ name: String) async {
+  func fingerprint(_ name: String, method: String = "Fingerprint", ids: [String] = []) async {
     guard let process = running[name]?.process else { return }
     var request = DevicePluginRequest()
-    request.method = "Fingerprint"
+    request.method = method
+    request.deviceIDs = ids
     do throws(DeviceError) {
-      let groups = try await process.call(request, timeout: Self.answerTime).groups
+      let answer: DevicePluginAnswer = try await process.call(request, timeout: Self.answerTime)
       guard running[name]?.process === process else { return }
-      await set(groups, of: name)
+      await set(answer.groups, problems: answer.problems, of: name)
     } catch {
       report(error.message)
     }
   }
 
-  private func set(_ groups: [NodeDeviceResource], of name: String) async {
-    guard running[name]?.groups != groups else { return }
+  private func set(_ groups: [NodeDeviceResource], problems: [String: DeviceProblem] = [:], of name: String) async {
+    guard running[name]?.groups != groups || running[name]?.problems != problems else { return }
     running[name]?.groups = groups
-    await onChange()
+    running[name]?.problems = problems
+    await announce()
+  }
+
+  func announce() async {
+    announcements += 1
+    changes.notify()
+    // A task of its own: the servers must hear of it even if the caller is cancelled.
+    await Task { await onChange() }.value
+    announcements -= 1
+    changes.notify()
   }
 
   private func ended(_ name: String, _ generation: Int, _ error: DeviceError?) async {
@@ -301,11 +357,11 @@ public actor DeviceManager {
     await set(
       plugin.groups.map { group in
         var group = group
-        for index in group.instances.indices {
+        for index in group.instances.indices where plugin.problems[group.instances[index].id] == nil {
           group.instances[index].healthy = false
           group.instances[index].healthDescription = error?.message ?? "its plugin does not run"
         }
         return group
-      }, of: name)
+      }, problems: plugin.problems, of: name)
   }
 }

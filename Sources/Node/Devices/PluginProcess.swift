@@ -48,12 +48,9 @@ final class PluginProcess: Sendable {
     let fromPlugin = FileDescriptor(adopting: output.read)
     let stdin = FileDescriptor(adopting: input.read)
     let stdout = FileDescriptor(adopting: output.write)
-    let standard: [String: String] = [
-      "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG": "C.UTF-8",
-    ]
     var request = SpawnRequest(
       path: file.path, arguments: [file.path] + arguments,
-      environment: standard.merging(environment) { $1 }.map { "\($0.key)=\($0.value)" }.sorted())
+      environment: Self.environment(with: environment))
     request.streams = [stdin.number, stdout.number, 2]
     // Signals of the agent's terminal are the agent's; a plugin ends when its input does.
     request.newSession = true
@@ -200,5 +197,15 @@ final class PluginProcess: Sendable {
     hasOutput.signal()
     for continuation in waiting { continuation.resume(returning: .failure(error)) }
     onEnd(error)
+  }
+}
+
+extension PluginProcess {
+  /// The environment of a plugin or its check command.
+  static func environment(with variables: [String: String]) -> [String] {
+    let standard: [String: String] = [
+      "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG": "C.UTF-8",
+    ]
+    return standard.merging(variables) { $1 }.map { "\($0.key)=\($0.value)" }.sorted()
   }
 }

@@ -10,8 +10,10 @@ public import Model
 /// | method | the request has | the answer has |
 /// |---|---|---|
 /// | `Describe` | | `Name`, `Version`, `ProtocolVersion` |
-/// | `Configure` | `Config`: the `config` of the agent's `plugin` block | `Unavailable`, if this host has nothing for it |
-/// | `Fingerprint` | | `Groups`: the devices that are there, alike ones together |
+/// | `Configure` | `Config`: the `config` of the agent's `plugin` block | `Unavailable`, if this host has nothing for it; `Policy` |
+/// | `Fingerprint` | | `Groups`: the devices that are there, alike ones together; `Problems` |
+/// | `Probe` | `DeviceIDs`: to be examined now | as for `Fingerprint`. Only asked if the policy has `TracksHealth` |
+/// | `Forget` | `DeviceIDs`: an operator has enabled them | as for `Probe` |
 /// | `Reserve` | `Vendor`, `Type`, `Name`, `DeviceIDs` | `Reservation`: what a task needs in order to use them |
 /// | `Select` | `DeviceIDs`: as a container names them | `DeviceIDs`, or `Unavailable`. Only the bundled plugin is asked |
 /// | `Statistics` | | `Statistics`: what the devices do, as the API shows it |
@@ -41,7 +43,7 @@ public struct DevicePluginRequest: Record {
   public var type = ""
   /// Of `Reserve`: the model of that group's devices.
   public var name = ""
-  /// Of `Reserve` and `Select`: which devices.
+  /// Of `Reserve`, `Select`, `Probe` and `Forget`: which devices.
   public var deviceIDs: [String] = []
 
   /// An empty request.
@@ -78,6 +80,10 @@ public struct DevicePluginAnswer: Record {
   public var isUnavailable: Bool = false
   /// Of `Fingerprint`.
   public var groups: [NodeDeviceResource] = []
+  /// Of `Fingerprint`: how bad it is with unhealthy or missing devices, by id. Without an entry, one is `unavailable`.
+  public var problems: [String: DeviceProblem] = [:]
+  /// Of `Configure`.
+  public var policy: DevicePolicy?
   /// Of `Reserve`.
   public var reservation = DeviceReservation()
   /// Of `Select`.
@@ -101,6 +107,8 @@ public struct DevicePluginAnswer: Record {
     v.field(9, "Statistics", &statistics)
     v.field(10, "Unavailable", &isUnavailable, .omitEmpty)
     v.field(11, "DeviceIDs", &deviceIDs, .omitEmpty)
+    v.field(12, "Problems", &problems, .omitEmpty)
+    v.field(13, "Policy", &policy, .omitEmpty)
   }
 }
 

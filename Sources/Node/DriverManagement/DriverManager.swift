@@ -67,8 +67,6 @@ package actor DriverManager {
 
   package var hasPlugins: Bool { get async { await !plugins.isEmpty } }
 
-  package var deviceGroups: [NodeDeviceResource] { get async { await devices.groups } }
-
   /// The statistics of all devices, as the API shows them.
   package var deviceStatistics: [JSONValue] { get async { await devices.statistics().map(NodeDevices.json) } }
 

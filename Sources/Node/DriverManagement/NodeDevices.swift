@@ -40,7 +40,8 @@ package enum NodeDevices {
         "a plugin block names neither a driver nor a program in plugin_dir: it has no effect",
         ["plugin": name, "known": known.sorted().joined(separator: ", ")])
     }
-    return DeviceManager(plugins) { log.error("a device plugin failed", ["error": $0]) }
+    let stateFile: String = "\(configuration.stateDirectory)/withdrawn-devices.json"
+    return DeviceManager(plugins, stateFile: stateFile) { log.error("a device plugin failed", ["error": $0]) }
   }
 
   /// What of a reservation the driver lays into the task.

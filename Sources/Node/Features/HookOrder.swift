@@ -45,6 +45,7 @@ extension NodeFeatures {
         HostVolumeHook(hostVolumes, configured: configuration.hostVolumes, bindablePaths: bindablePaths),
         CSIPluginHook(csi),
         SecretsDirectoryHook(onEmptied: artifacts.secretsWereEmptied),
+        DeviceHealthHook(devices),
         DeviceHook(devices),
         DirectoryHook(),
         IdentityHook(servers: servers),

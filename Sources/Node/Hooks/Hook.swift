@@ -70,8 +70,8 @@ package protocol TaskHook: Hook {
   /// The task is running.
   /// - Parameter isRecovered: an earlier agent started it.
   func poststart(_ task: HookTask, isRecovered: Bool, in context: isolated any HookContext)
-  /// The node's devices have been looked at while the task runs.
-  func devicesChanged(_ groups: [NodeDeviceResource], of task: String, in context: isolated any HookContext)
+  /// The task's process has ended, and its restart policy has not been asked yet.
+  func isExiting(_ task: HookTask, with outcome: TaskOutcome, in context: isolated any HookContext) async
   /// Undoes what belongs to one attempt, in reverse order: the attempt has ended, or its set-up was given up. It always
   /// runs before the next `prerun`.
   func exited(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure)
@@ -161,7 +161,7 @@ extension TaskHook {
   package var variables: [String: String] { [:] }
   package var variableOrigin: VariableOrigin { .credentials }
   package func apply(to results: inout TaskResults) {}
-  package func devicesChanged(_ groups: [NodeDeviceResource], of task: String, in context: isolated any HookContext) {}
+  package func isExiting(_ task: HookTask, with outcome: TaskOutcome, in context: isolated any HookContext) async {}
   package func prepare(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {}
   package func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {}
   package func restore(_ task: HookTask, pid: Int, in context: isolated any HookContext) async {}

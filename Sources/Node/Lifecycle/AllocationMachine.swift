@@ -27,6 +27,8 @@ package struct AllocationMachine: Sendable {
     case task(String, TaskMachine.Input)
     /// The servers, or this node, want the allocation ended.
     case stop
+    /// A task cannot use its device. The allocation ends as interrupted, so that it is replaced without using an attempt.
+    case deviceFailed(task: String, problem: String)
     /// Stop the tasks until the next boot.
     case hostShutdown
     /// Restart running tasks; all that ended as well with `all`.
@@ -87,6 +89,13 @@ package struct AllocationMachine: Sendable {
     case .begin: isReady = true
     case .task(let name, let input): tell(name, input, now, random, &effects)
     case .stop: stopAsked = true
+    case .deviceFailed(let name, let problem):
+      guard let member = members[name], !member.machine.isDead, !member.machine.killAsked else { break }
+
+      // Finished work is not run again for the sake of its poststop task, so that task fails.
+      let fails: Bool = member.stage == .poststop && !stopAsked
+      if !fails { stopAsked = true }
+      tell(name, .kill(event: .deviceFailed(problem, at: now.wall), fails: fails), now, random, &effects)
     case .hostShutdown:
       isHostStopping = true
       for name in order {
@@ -293,6 +302,8 @@ package struct AllocationMachine: Sendable {
     }
     health = watch
   }
+
+  package var hasRunningMainTask: Bool { members.values.contains { $0.stage == .main && $0.machine.isRunning } }
 
   /// It is to end, or has ended.
   package var isStopping: Bool { stopAsked || finished }

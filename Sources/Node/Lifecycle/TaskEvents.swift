@@ -67,6 +67,12 @@ extension TaskEvent {
 
   package static func deviceTrouble(_ text: String, at time: Timestamp) -> TaskEvent { driverMessage(text, at: time) }
 
+  static func deviceFailed(_ problem: String, at time: Timestamp) -> TaskEvent {
+    var event: TaskEvent = driverMessage("\(problem); the task cannot run here", at: time)
+    event.details["device_error"] = problem
+    return event
+  }
+
   package static func driverFailure(_ problem: String, at time: Timestamp) -> TaskEvent {
     make(.driverFailure, time, problem, ["driver_error": problem])
   }

@@ -66,6 +66,7 @@ extension TaskMachine {
     let sinceStart = state.events.filter {
       $0.time >= state.startedAt.nanoseconds && ($0.type != .diskExceeded || $0.details["fails_task"] != nil)
     }
+    if let problem = sinceStart.compactMap({ $0.details["device_error"] }).last { return problem }
     return (sinceStart.last { causes.contains($0.type) } ?? sinceStart.last)?.displayMessage ?? ""
   }
 

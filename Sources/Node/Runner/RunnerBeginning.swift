@@ -231,6 +231,7 @@ extension AllocationRunner {
           watchExit(name, handle, driver)
           beginDiskWatch(isNew: false)
         }
+        if case .exited(let outcome) = found { await taskIsExiting(name, with: outcome) }
         if found == .unknown, mayRunElsewhere { await context.initialSync.wait() }
         if isDestroyed { return }
         self.handle(.task(name, .recovered(found, attempt: attempt)))

@@ -1,6 +1,7 @@
 internal import Async
 internal import Codec
 internal import DriverManagement
+internal import Drivers
 package import Hooks
 internal import Lifecycle
 internal import Log
@@ -109,6 +110,11 @@ extension AllocationRunner {
     guard !isDestroyed, let task = hookTask(name), machine.members[name]?.machine.isRunning == true else { return }
     if isRecovered { catchUpOnLostProcesses(of: name) }
     for hook in hooks.of(name) { hook.poststart(task, isRecovered: isRecovered, in: self) }
+  }
+
+  func taskIsExiting(_ name: String, with outcome: TaskOutcome) async {
+    guard let task = hookTask(name) else { return }
+    for hook in hooks.of(name) { await hook.isExiting(task, with: outcome, in: self) }
   }
 
   /// Gives the hooks what an earlier agent stored and left running.

@@ -2,7 +2,7 @@ internal import Codec
 internal import Hooks
 internal import Lifecycle
 internal import Log
-package import Model
+internal import Model
 internal import Workload
 
 /// What the rest of the node tells an allocation.
@@ -18,12 +18,6 @@ extension AllocationRunner {
     if affected.isEmpty { return }
     log.warn("restarting tasks whose network is broken", ["reason": reason])
     handle(.restart(tasks: affected, all: false, reason: "The network is set up again because \(reason)"))
-  }
-
-  package func devicesChanged(_ groups: [NodeDeviceResource]) {
-    for name in machine.order where machine.members[name]?.machine.isRunning == true {
-      for hook in hooks.of(name) { hook.devicesChanged(groups, of: name, in: self) }
-    }
   }
 
   package func reportDriverMessage(_ message: String, of name: String) {

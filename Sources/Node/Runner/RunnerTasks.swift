@@ -141,6 +141,7 @@ extension AllocationRunner {
   func ended(_ name: String, _ handle: TaskHandle, _ outcome: TaskOutcome) async {
     if isStillOurs(name, handle) { machine.members[name]?.machine.noteExit() }
     for hook in hooks.allocation { await hook.taskIsExiting(in: self) }
+    if isStillOurs(name, handle) { await taskIsExiting(name, with: outcome) }
     guard isStillOurs(name, handle) else { return }
     self.handle(.task(name, .exited(outcome)))
   }

@@ -127,10 +127,26 @@ let clientRoutes: [Route] = [
     let body = try request.requiredBody(NodeMetadataRequest.self)
     return try request.json(try await context.theClient().changeMetadata(body.meta))
   },
+  deviceRoute("/v1/client/device/:id/disable", enables: false),
+  deviceRoute("/v1/client/device/:id/enable", enables: true),
   Route([.get], "/v1/client/stats", .node, .cluster(.nodeRead)) { request, context in
     try request.json(await (try context.theClient()).hostStats())
   }.measured("client.stats", "client_stats.read", onClient: "client_stats.stats"),
 ]
+
+private struct DeviceChangeRequest: Record {
+  var reason: String = ""
+
+  mutating func visit<V: FieldVisitor>(_ v: inout V) { v.field(1, "Reason", &reason) }
+}
+
+private func deviceRoute(_ path: String, enables: Bool) -> Route {
+  Route([.put, .post], path, .node, .cluster(.nodeWrite)) { request, context in
+    let reason: String = try request.body(DeviceChangeRequest.self).reason
+    return try request.json(
+      try await context.theClient().setDevice(request.parameter("id"), enabled: enables, reason: reason))
+  }
+}
 
 /// Runs a command in a task over a WebSocket, as the rest of the query asks.
 /// - Parameter command: nil to attach to the task's own.

@@ -82,6 +82,7 @@ enum Help {
     "task": "Run one command in the cluster",
     "job periodic": "Launch periodic jobs outside their schedule",
     "job tag": "Manage tags of job versions",
+    "node device": "Take a node's devices out of service, and return them",
     "node identity": "Show and renew a node's identity",
     "node intro": "Admit new nodes",
     "node meta": "Read and update a node's metadata",

@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Devices
 internal import DriverManagement
@@ -23,6 +24,7 @@ final class BorrowedDeviceHook: TaskHook {
   private let devices: DeviceManager
   private var reservation: DeviceReservation?
   private var watch: Task<Void, Never>?
+  private var healthWatch: Task<Void, Never>?
 
   var variables: [String: String] {
     reservation?.envs ?? (state.ids.isEmpty ? [:] : ["NVIDIA_VISIBLE_DEVICES": state.ids.joined(separator: ",")])
@@ -69,6 +71,15 @@ final class BorrowedDeviceHook: TaskHook {
       guard await loans.waitForRecall(from: user), !Task.isCancelled else { return }
       context.handle(.restart(tasks: [name], all: false, reason: "A borrowed GPU was given to a task that requests it"))
     }
+
+    // The scheduler does not know of the loan, so moving the allocation would not find it another GPU.
+    healthWatch = Task { [devices, ids = state.ids] in
+      let hasFailed: Bool = await devices.changes.wait {
+        await devices.announcedProblems(of: ids).values.contains { $0.severity == .fatal }
+      }
+      guard hasFailed, !Task.isCancelled else { return }
+      context.handle(.restart(tasks: [name], all: false, reason: "A borrowed GPU has failed"))
+    }
   }
 
   func exited(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
@@ -77,7 +88,10 @@ final class BorrowedDeviceHook: TaskHook {
     (reservation, state) = (nil, State())
   }
 
-  func detach() { watch?.cancel() }
+  func detach() {
+    watch?.cancel()
+    healthWatch?.cancel()
+  }
 }
 
 extension HookContext {

@@ -8,7 +8,7 @@ internal import Log
 internal import Model
 internal import Workload
 
-/// Reserves a task's devices with their plugins, and reports those that fail while it runs.
+/// Reserves a task's devices with their plugins.
 final class DeviceHook: TaskHook {
   static let name: String = "devices"
 
@@ -16,8 +16,6 @@ final class DeviceHook: TaskHook {
   private var reservation: DeviceReservation?
   /// The defaults of a task that could open every device of the host.
   private var hostVariables: [String: String] = [:]
-  /// The problem that was last reported for each device.
-  private var problems: [String: String] = [:]
 
   /// A job must not override the variables that say which devices the task holds.
   var variables: [String: String] { reservation?.envs ?? [:] }
@@ -80,38 +78,5 @@ final class DeviceHook: TaskHook {
     let isolation = task.driver.capabilities.isExternal ? .image : task.driver.capabilities.isolation
     try NodeDevices.apply(reservation ?? DeviceReservation(), to: &start, isolation)
     start.details?.deviceVariables = variables
-  }
-
-  /// Records which devices have failed or recovered. The task keeps running; if it exits, its restarts fail for as long as
-  /// its device is missing.
-  func devicesChanged(_ groups: [NodeDeviceResource], of name: String, in context: isolated any HookContext) {
-    let (before, current) = (problems, Self.problems(of: context.plan.devices(of: name), in: groups))
-    problems = current
-    for (device, problem) in current.sorted(by: { $0.key < $1.key }) where before[device] != problem {
-      context.log.warn("a device of a running task is unhealthy", ["task": name, "device": device, "problem": problem])
-      context.report(.deviceTrouble("Device \(device) \(problem); the task runs on", at: Moment.now.wall), of: name)
-    }
-    for device in before.keys.sorted() where current[device] == nil {
-      context.report(.deviceTrouble("Device \(device) is well again", at: Moment.now.wall), of: name)
-    }
-  }
-
-  /// What is wrong with each of the held devices, by `vendor/type/name[id]`.
-  static func problems(of held: [AllocatedDeviceResource], in groups: [NodeDeviceResource]) -> [String: String] {
-    var problems: [String: String] = [:]
-    for device in held {
-      let group = groups.first { $0.vendor == device.vendor && $0.type == device.type && $0.name == device.name }
-      for id in device.deviceIDs {
-        let name = "\(device.vendor)/\(device.type)/\(device.name)[\(id)]"
-        guard let instance = group?.instances.first(where: { $0.id == id }) else {
-          problems[name] = "is gone from this node"
-          continue
-        }
-        if instance.healthy { continue }
-        let why = instance.healthDescription
-        problems[name] = why.isEmpty ? "is unhealthy" : "is unhealthy: \(why)"
-      }
-    }
-    return problems
   }
 }

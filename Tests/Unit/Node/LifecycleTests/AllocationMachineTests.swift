@@ -827,3 +827,47 @@ private struct Rig {
     #expect(rig.machine.endCause == (isLeader ? .succeeded : .stopped))
   }
 }
+
+@Suite struct DeviceFailureTests {
+  @Test(arguments: [0, 1]) func theTaskIsInterruptedHoweverItExits(code: Int) {
+    var rig = Rig()
+    rig.add("launcher", leader: true, batch: true)
+    rig.add("train", batch: true, attempts: 0)
+    rig.handle(.begin)
+    for name in ["launcher", "train"] { rig.run(name) }
+
+    rig.handle(.deviceFailed(task: "train", problem: "lost"))
+    #expect(!rig.machine.serves(""))
+    for name in ["train", "launcher"] { rig.exit(name, code) }
+
+    var record = Allocation()
+    record.desiredStatus = .run
+    #expect(rig.machine.report(for: record).endCause == .interrupted)
+  }
+
+  @Test func workThatWasDoneStaysDone() {
+    var rig = Rig()
+    rig.add("train", batch: true)
+    rig.handle(.begin)
+    rig.run("train")
+    rig.machine.members["train"]?.machine.noteExit()
+
+    rig.handle(.deviceFailed(task: "train", problem: "lost"))
+    rig.exit("train", 0)
+    #expect(rig.machine.endCause == .succeeded)
+  }
+
+  @Test(arguments: [true, false]) func aPoststopTaskFailsOnlyFinishedWork(isFinished: Bool) {
+    var rig = Rig()
+    rig.add("train", batch: true)
+    rig.add("export", .poststop)
+    rig.handle(.begin)
+    rig.run("train")
+    if !isFinished { rig.handle(.deviceFailed(task: "train", problem: "lost")) }
+    rig.exit("train", 0)
+
+    rig.handle(.deviceFailed(task: "export", problem: "lost"))
+    rig.handle(.task("export", .setUp))
+    #expect(rig.machine.endCause == (isFinished ? .failed : .stopped))
+  }
+}

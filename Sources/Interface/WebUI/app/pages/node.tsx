@@ -141,6 +141,7 @@ function hardware(node: ClientNode): Content {
           ["Device", ({ group }) => `${group.Vendor}/${group.Type}/${group.Name}`],
           ["ID", (device) => <code>{device.ID}</code>],
           ["State", (device) => [health(device.Healthy), device.HealthDescription]],
+          ["Actions", (device) => deviceActions(node, device.ID, device.Healthy)],
         ],
       })}
     </Section>,
@@ -151,6 +152,15 @@ function hardware(node: ClientNode): Content {
         columns: [["Name", ([name]) => name], ["Path", ([, volume]) => <code>{volume.Path}</code>], ["Access", ([, volume]) => (volume.ReadOnly ? "read-only" : "read-write")]],
       })}
     </Section>,
+  ];
+}
+
+function deviceActions(node: ClientNode, id: string, isHealthy: boolean): Content {
+  const change = (action: string, Reason = ""): Promise<unknown> => call("POST", withQuery(encoded`/v1/client/device/${id}/${action}`, { node_id: node.ID }), { Reason });
+  const refusal = denied("node:write");
+  return [
+    <Action label="Disable" denied={refusal} question="No task will start on this device. Running tasks continue." fields={[{ label: "Reason" }]} run={({ Reason }: Values) => change("disable", Reason)} done="Disabled." />,
+    !isHealthy && <Action label="Enable" denied={refusal} question="This also ends a quarantine and forgets past errors, so repair the device first." run={() => change("enable")} done="Enabled." />,
   ];
 }
 
