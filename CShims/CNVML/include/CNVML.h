@@ -8,11 +8,16 @@ typedef struct serai_nvml_event_set_handle *serai_nvml_event_set;
 // Name without the prefixes, and value.
 #define SERAI_NVML_CONSTANTS(C) \
   C(SUCCESS, 0) \
+  C(ERROR_INVALID_ARGUMENT, 2) \
+  C(ERROR_NOT_SUPPORTED, 3) \
+  C(ERROR_NO_PERMISSION, 4) \
   C(ERROR_DRIVER_NOT_LOADED, 9) \
   C(ERROR_FUNCTION_NOT_FOUND, 13) \
   C(ERROR_GPU_IS_LOST, 15) \
   C(ERROR_RESET_REQUIRED, 16) \
   C(ERROR_LIB_RM_VERSION_MISMATCH, 18) \
+  C(ERROR_NO_DATA, 21) \
+  C(ERROR_DEPRECATED, 26) \
   C(ERROR_GPU_NOT_FOUND, 28) \
   C(ERROR_UNKNOWN, 999) \
   C(CLOCK_GRAPHICS, 0) \
@@ -27,6 +32,9 @@ typedef struct serai_nvml_event_set_handle *serai_nvml_event_set;
   C(MEMORY_LOCATION_DEVICE_MEMORY, 2) \
   C(AFFINITY_SCOPE_NODE, 0) \
   C(FI_DEV_GET_GPU_RECOVERY_ACTION, 230) \
+  C(GPU_RECOVERY_ACTION_DRAIN_P2P, 3) \
+  C(GPU_FABRIC_STATE_NOT_SUPPORTED, 0) \
+  C(GPU_FABRIC_STATE_COMPLETED, 3) \
   C(DEVICE_UUID_V2_BUFFER_SIZE, 96)
 
 enum serai_nvml_constant {
@@ -50,9 +58,25 @@ typedef struct {
   int degrees;
 } serai_nvml_temperature;
 
+typedef struct {
+  unsigned char cluster[16];
+  unsigned status, clique;
+  unsigned char state;
+} serai_nvml_fabric;
+
+typedef struct {
+  unsigned version;
+  unsigned char cluster[16];
+  unsigned status, clique;
+  unsigned char state;
+  unsigned health_mask;
+  unsigned char health_summary;
+} serai_nvml_fabric_v3;
+
 // What the `version` of a structure has to be.
 enum serai_nvml_version {
   SERAI_NVML_MEMORY_V2 = sizeof(serai_nvml_memory_v2) | 2 << 24,
+  SERAI_NVML_FABRIC_V3 = sizeof(serai_nvml_fabric_v3) | 3 << 24,
   SERAI_NVML_TEMPERATURE_V1 = sizeof(serai_nvml_temperature) | 1 << 24,
 };
 
@@ -131,6 +155,9 @@ typedef struct {
   F(nvmlDeviceGetTotalEccErrors, (serai_nvml_device, unsigned, unsigned, unsigned long long *)) \
   F(nvmlDeviceGetMemoryErrorCounter, (serai_nvml_device, unsigned, unsigned, unsigned, unsigned long long *)) \
   F(nvmlDeviceGetRemappedRows, (serai_nvml_device, unsigned *, unsigned *, unsigned *, unsigned *)) \
+  F(nvmlDeviceGetRetiredPagesPendingStatus, (serai_nvml_device, unsigned *)) \
+  F(nvmlDeviceGetGpuFabricInfo, (serai_nvml_device, serai_nvml_fabric *)) \
+  F(nvmlDeviceGetGpuFabricInfoV, (serai_nvml_device, serai_nvml_fabric_v3 *)) \
   F(nvmlDeviceGetFieldValues, (serai_nvml_device, int, serai_nvml_field *)) \
   F(nvmlEventSetCreate, (serai_nvml_event_set *)) \
   F(nvmlEventSetFree, (serai_nvml_event_set)) \

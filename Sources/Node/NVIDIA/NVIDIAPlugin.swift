@@ -41,7 +41,7 @@ public final class NVIDIAPlugin {
   private func run() -> Never {
     while true {
       let deadline: Int64? = (waiting.map(\.deadline) + [monitor?.deadline].compactMap { $0 }).min()
-      let readable: [Bool] = LineChannel.wait(for: [agent] + (monitor?.channels ?? [nil, nil]), until: deadline)
+      let readable: [Bool] = LineChannel.wait(for: [agent] + (monitor?.channels ?? []), until: deadline)
       monitor?.advance(readable: Array(readable.dropFirst()))
       if readable[0] {
         // The helpers end with this process.
@@ -69,9 +69,14 @@ public final class NVIDIAPlugin {
       switch request.method {
       case "Describe":
         (answer.name, answer.version, answer.protocolVersion) = ("nvidia", "1", DevicePluginProtocol.version)
-      case "Configure": answer.isUnavailable = try !configure(request.config)
-      case "Fingerprint", "Statistics":
+      case "Configure":
+        answer.isUnavailable = try !configure(request.config)
+        answer.policy = monitor?.inventory.settings.policy
+      case "Fingerprint", "Probe", "Forget", "Statistics":
         guard let monitor else { break }
+        if request.method == "Forget" { monitor.forget(request.deviceIDs) }
+        monitor.probe(request.deviceIDs)
+
         let isStatistics: Bool = request.method == "Statistics"
         if isStatistics { monitor.measure() }
         let wait: Nanoseconds = isStatistics ? Self.statisticsWait : Self.fingerprintWait
@@ -98,10 +103,9 @@ public final class NVIDIAPlugin {
     guard monitor == nil else { throw PluginError("the plugin is configured already") }
     let settings = try PluginSettings(config)
     guard settings.isEnabled, serai_nvml_is_installed() != 0 else { return false }
-    monitor = Monitor(settings, warnings: warnings)
-    reservations = Reservations(
-      settings, dataDirectory: getenv(DevicePluginProtocol.dataDirectoryVariable).map { String(cString: $0) },
-      warnings: warnings)
+    let directory: String? = getenv(DevicePluginProtocol.dataDirectoryVariable).map { String(cString: $0) }
+    monitor = Monitor(settings, dataDirectory: directory, warnings: warnings)
+    reservations = Reservations(settings, dataDirectory: directory, warnings: warnings)
     return true
   }
 
@@ -109,13 +113,16 @@ public final class NVIDIAPlugin {
     let now: Int64 = Clock.monotonicNanoseconds
     waiting = waiting.filter { request, deadline in
       let isStatistics: Bool = request.method == "Statistics"
-      if now < deadline, isStatistics ? monitor.isMeasuring : !monitor.hasFinishedRound { return true }
+      let isProbing: Bool = request.deviceIDs.isEmpty ? !monitor.hasFinishedRound : monitor.isProbing(request.deviceIDs)
+      if now < deadline, isStatistics ? monitor.isMeasuring : isProbing { return true }
       var answer = DevicePluginAnswer()
       answer.id = request.id
       if isStatistics {
         answer.statistics = monitor.statistics
       } else {
-        (answer.groups, announced) = (monitor.groups, monitor.groups)
+        answer.groups = monitor.groups
+        answer.problems = monitor.problems
+        announced = monitor.groups
       }
       agent.send(answer)
       return false

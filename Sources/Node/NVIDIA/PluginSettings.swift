@@ -1,4 +1,5 @@
 internal import Codec
+internal import Devices
 
 /// The `config` of the agent's `plugin` block.
 struct PluginSettings {
@@ -8,18 +9,25 @@ struct PluginSettings {
   var shares: Int = 1
   /// How long NVML may take for one GPU before the call counts as hanging.
   var callTimeout: Nanoseconds = .seconds(5)
-  /// How long a GPU stays unhealthy after a critical XID, at least.
+  /// How long a GPU stays unhealthy after a critical XID that needs no reset.
   var xidHoldPeriod: Nanoseconds = .minutes(5)
   /// Whether containers with `runtime = "nvidia"` and no `device` block get the GPUs that they name.
   var lendsGPUs: Bool = false
   /// In rising priority.
   var cdiDirectories: [String] = ["/etc/cdi", "/var/run/cdi"]
+  /// What the agent does for the GPUs.
+  var policy: DevicePolicy = .init()
 
   static let maximumShares: Int = 1000
+  private static let defaultQuarantineAfter: Int = 3
+  private static let maximumQuarantineAfter: Int = 100
 
   init() {}
 
   init(_ config: JSONObject) throws(PluginError) {
+    policy.tracksHealth = true
+    policy.quarantineAfter = Self.defaultQuarantineAfter
+
     for (key, value) in config.members where value != .null {
       switch key {
       case "enabled": isEnabled = try Self.bool(key, value)
@@ -29,6 +37,18 @@ struct PluginSettings {
       case "call_timeout": callTimeout = try Self.duration(key, value)
       case "xid_hold_period": xidHoldPeriod = try Self.duration(key, value)
       case "cdi_spec_dirs": cdiDirectories = try Self.strings(key, value)
+      case "check_timeout": policy.checkTimeout = try Self.duration(key, value)
+      case "check_command":
+        policy.checkCommand = try Self.strings(key, value)
+        if let program = policy.checkCommand.first, program.utf8.first != UInt8(ascii: "/") {
+          throw Self.invalid(key, value, "a program's absolute path, followed by its arguments")
+        }
+      case "quarantine_after":
+        guard let count = value.unquoted.integer(in: 0...Self.maximumQuarantineAfter), count != 1
+        else {
+          throw Self.invalid(key, value, "a number of jobs from 2 to \(Self.maximumQuarantineAfter), or 0 for never")
+        }
+        policy.quarantineAfter = count
       case "shares":
         guard let count = value.unquoted.integer(in: 1...Self.maximumShares)
         else { throw Self.invalid(key, value, "a whole number from 1 to \(Self.maximumShares)") }
@@ -36,7 +56,8 @@ struct PluginSettings {
       default:
         throw PluginError(
           "unknown option \"\(key)\": the options are enabled, ignored_gpu_ids, fingerprint_period, shares, "
-            + "lend_gpus, call_timeout, xid_hold_period and cdi_spec_dirs")
+            + "lend_gpus, call_timeout, xid_hold_period, check_command, check_timeout, quarantine_after and cdi_spec_dirs"
+        )
       }
     }
     if config["xid_hold_period"] ?? .null == .null {

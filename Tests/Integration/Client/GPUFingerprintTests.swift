@@ -66,13 +66,18 @@ import Testing
       // One appears and supports nothing optional; an application's XID changes nothing.
       try host.set([four[0] + " xid=31", four[1], four[2], four[3] + " unsupported=1"])
       try await expect(agent, healthy)
-      try host.set([four[0] + " hang=1", four[1] + " error=15", four[2] + " xid=48", four[3]])
-      try await expect(agent, ["GPU-a": "hangs", "GPU-b": "lost from the bus", "GPU-c": "XID 48", "GPU-d": ""])
+      let unified: JSONValue? = try await agent.deviceGroups().last?["Instances"]?.arrayValue?.last
+      let hostMiB = Int64(sysconf(Int32(_SC_PHYS_PAGES)) * Int(getpagesize())) >> 20
+      #expect(unified?["Attributes"]?["memory"]?["Int"] == .int(hostMiB))
+      try host.set([four[0] + " hang=1", four[1] + " error=15", four[2] + " xid=48 retire=1", four[3] + " fabric=2"])
+      try await expect(
+        agent, ["GPU-a": "hangs", "GPU-b": "lost from the bus", "GPU-c": "XID 48", "GPU-d": "NVLink fabric"])
+      try await expect(agent, ["GPU-a": "hangs", "GPU-b": "lost", "GPU-c": "page is retired", "GPU-d": "fabric"])
       let status: String = try await agent.succeeds("node", "status", node)
       #expect(
         ["an NVML call hangs", "lost from the bus", "critical XID 48"].allSatisfy { status.contains($0) }, "\(status)")
-      try host.set([four[0], four[1] + " crash=1", four[2], four[3] + " remap=1"])
-      try await expect(agent, ["GPU-a": "", "GPU-b": "crashed", "GPU-c": "", "GPU-d": "next reset"])
+      try host.set([four[0] + " crash=1", four[1] + " fabric=3", four[2], four[3] + " remap=1"])
+      try await expect(agent, ["GPU-a": "crashed", "GPU-b": "", "GPU-c": "", "GPU-d": "next reset"])
       for (driver, reason) in [("error=18", "version mismatch"), ("hang=1", "hangs")] {
         try host.set(four, driver: driver)
         try await expect(agent, healthy.mapValues { _ in reason })
@@ -80,6 +85,25 @@ import Testing
       try host.set(four)
       try await expect(agent, healthy)
       #expect(!agent.logText.contains("a device plugin failed"), "the plugin never had to be restarted")
+    }
+  }
+
+  @Test func noXIDIsMissedWhileAnotherGPUIsReleased() async throws {
+    try await Scratch.with { scratch in
+      var gpus: [String] = Array(StandInGPUs.four.prefix(2))
+      let host = try await StandInGPUs(scratch, gpus)
+      // With the kernel's list of GPUs, NVML is initialized only once.
+      try host.write("proc/driver/nvidia/gpus/0000:01:00.0/information", "")
+      let agent = try await host.agent(config: "fingerprint_period = \"500ms\"")
+      var expected: [String: String] = ["GPU-a": "", "GPU-b": ""]
+      try await expect(agent, expected)
+
+      for (index, id) in ["GPU-a", "GPU-b"].enumerated() {
+        gpus[index] += " xid=119 live=1"
+        expected[id] = "XID 119"
+        try host.set(gpus)
+        try await expect(agent, expected)
+      }
     }
   }
 
@@ -140,7 +164,7 @@ struct NVMLTests {
       let host = try await StandInGPUs(
         scratch,
         [
-          "gpu uuid=GPU-a name=Tesla_T4 minor=2 memory=16384 numa=1 remap=1 action=2",
+          "gpu uuid=GPU-a name=Tesla_T4 minor=2 memory=16384 numa=1 remap=1 action=2 retire=1 fabric=2",
           "gpu uuid=GPU-b name=A100 mig=1 xid=94 xid_gi=9", "mig uuid=MIG-m name=slice index=3 gi=9 ci=1",
           "gpu uuid=GPU-c name=A100 error=15",
         ])

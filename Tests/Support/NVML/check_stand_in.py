@@ -4,6 +4,8 @@
 The state must be the one in NVMLTests.
 """
 
+import ctypes
+
 import pynvml as nvml
 
 
@@ -47,6 +49,10 @@ corrected = (nvml.NVML_MEMORY_ERROR_TYPE_CORRECTED, nvml.NVML_VOLATILE_ECC)
 check(nvml.nvmlDeviceGetTotalEccErrors(gpu, *corrected), 6)
 check(nvml.nvmlDeviceGetMemoryErrorCounter(gpu, *corrected, nvml.NVML_MEMORY_LOCATION_L2_CACHE), 2)
 check(tuple(nvml.nvmlDeviceGetRemappedRows(gpu)), (3, 2, 1, 0))
+check(nvml.nvmlDeviceGetRetiredPagesPendingStatus(gpu), 1)
+fabric = nvml.c_nvmlGpuFabricInfoV_t()
+nvml.nvmlDeviceGetGpuFabricInfoV(gpu, ctypes.byref(fabric))
+check(fabric.state, nvml.NVML_GPU_FABRIC_STATE_IN_PROGRESS)
 action = nvml.nvmlDeviceGetFieldValues(gpu, [nvml.NVML_FI_DEV_GET_GPU_RECOVERY_ACTION])[0]
 check((action.nvmlReturn, action.valueType, action.value.uiVal), (0, nvml.NVML_VALUE_TYPE_UNSIGNED_INT, 2))
 

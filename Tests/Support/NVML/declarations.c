@@ -12,6 +12,7 @@
 SERAI_NVML_CONSTANTS(CONSTANT)
 _Static_assert(nvmlEventTypeXidCriticalError == SERAI_NVML_EVENT_XID_CRITICAL, "event type");
 _Static_assert(nvmlMemory_v2 == SERAI_NVML_MEMORY_V2 && nvmlTemperature_v1 == SERAI_NVML_TEMPERATURE_V1, "versions");
+_Static_assert(nvmlGpuFabricInfo_v3 == SERAI_NVML_FABRIC_V3, "fabric version");
 
 #define MEMBER_SIZE(type, member) sizeof(((type *)0)->member)
 #define FIELD(ours, our, theirs, their) \
@@ -35,6 +36,10 @@ FIELD(serai_nvml_event, device, nvmlEventData_t, device);
 FIELD(serai_nvml_event, type, nvmlEventData_t, eventType);
 FIELD(serai_nvml_event, data, nvmlEventData_t, eventData);
 FIELD(serai_nvml_event, gpu_instance, nvmlEventData_t, gpuInstanceId);
+FIELD(serai_nvml_fabric, status, nvmlGpuFabricInfo_t, status);
+FIELD(serai_nvml_fabric, state, nvmlGpuFabricInfo_t, state);
+FIELD(serai_nvml_fabric_v3, status, nvmlGpuFabricInfo_v3_t, status);
+FIELD(serai_nvml_fabric_v3, state, nvmlGpuFabricInfo_v3_t, state);
 FIELD(serai_nvml_field, field, nvmlFieldValue_t, fieldId);
 FIELD(serai_nvml_field, result, nvmlFieldValue_t, nvmlReturn);
 FIELD(serai_nvml_field, value, nvmlFieldValue_t, value.uiVal);
@@ -50,6 +55,8 @@ FIELD(serai_nvml_field, value, nvmlFieldValue_t, value.uiVal);
 #define serai_nvml_pci nvmlPciInfo_t
 #define serai_nvml_event nvmlEventData_t
 #define serai_nvml_field nvmlFieldValue_t
+#define serai_nvml_fabric nvmlGpuFabricInfo_t
+#define serai_nvml_fabric_v3 nvmlGpuFabricInfoV_t
 #define SIGNATURE(name, parameters) \
   _Static_assert(__builtin_types_compatible_p(__typeof__(&name), unsigned(*) parameters), #name);
 SERAI_NVML_FUNCTIONS(SIGNATURE)

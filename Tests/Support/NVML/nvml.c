@@ -3,6 +3,8 @@
 //   driver version=535.261.03 [error=CODE] [hang=1]      error and hang apply to nvmlInit too
 //   gpu uuid=GPU-a name=Tesla_T4 minor=2 memory=MIB [brand=N] [numa=N] [mig=1] [error=CODE] [hang=1] [crash=1] [unsupported=1]
 //       [xid=CODE [xid_gi=N]] [remap=1] [action=N] [new=1]  new: only the versioned calls tell memory and temperature
+//       [retire=1] [fabric=STATE] [sensors=CODE]           sensors: all optional calls fail with it
+//       [live=1]                                           the XID reaches only those who were watching when it came
 //   mig uuid=MIG-b name=... index=N gi=N ci=N memory=MIB  an instance of the GPU above it
 //
 // The file is $STAND_IN_NVML_STATE. A task finds it in /proc/driver/nvidia, and there only GPUs with a node in /dev count.
@@ -91,6 +93,7 @@ static unsigned find(device handle, int *line) {
   if (result) return result
 #define OPTIONAL(handle) \
   REQUIRED(handle); \
+  if (number(line, "sensors")) return number(line, "sensors"); \
   if (number(line, "unsupported")) return UNSUPPORTED
 
 static unsigned copy(const char *value, char *buffer, unsigned size) {
@@ -181,6 +184,7 @@ unsigned nvmlDeviceGetHandleByUUID(const char *uuid, device *handle) {
   }
 #define MIB(count) ((unsigned long long)(count) << 20)
 GETTER(nvmlDeviceGetMinorNumber, unsigned, number(line, "minor"))
+GETTER(nvmlDeviceGetRetiredPagesPendingStatus, unsigned, number(line, "retire"))
 GETTER(nvmlDeviceGetBrand, unsigned, number(line, "brand"))
 GETTER(nvmlDeviceGetPowerManagementLimit, unsigned, 250000)
 GETTER(nvmlDeviceGetPowerUsage, unsigned, 61500)
@@ -295,6 +299,13 @@ unsigned nvmlDeviceGetRemappedRows(device handle, unsigned *corrected, unsigned 
   return OK;
 }
 
+unsigned nvmlDeviceGetGpuFabricInfoV(device handle, serai_nvml_fabric_v3 *fabric) {
+  OPTIONAL(handle);
+  fabric->status = OK;
+  fabric->state = (unsigned char)number(line, "fabric");
+  return fabric->version == SERAI_NVML_FABRIC_V3 ? OK : INVALID;
+}
+
 unsigned nvmlDeviceGetFieldValues(device handle, int count, serai_nvml_field *fields) {
   OPTIONAL(handle);
   for (serai_nvml_field *field = fields; field < fields + count; field++) {
@@ -313,6 +324,7 @@ unsigned nvmlEventSetFree(serai_nvml_event_set set) { return set ? OK : INVALID;
 
 unsigned nvmlDeviceRegisterEvents(device handle, unsigned long long types, serai_nvml_event_set set) {
   OPTIONAL(handle);
+  if (number(line, "live")) handle->delivered_xid = (int)number(line, "xid");
   handle->is_watched = set && types & SERAI_NVML_EVENT_XID_CRITICAL;
   return OK;
 }

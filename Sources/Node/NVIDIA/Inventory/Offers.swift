@@ -1,3 +1,4 @@
+internal import Devices
 internal import Model
 
 /// A device that jobs can ask for: a whole GPU or a MIG instance.
@@ -7,7 +8,7 @@ struct Offer {
   let index: Int?
   let instance: MIGInstance?
   /// Why it is unhealthy.
-  let problem: String?
+  let problem: DeviceProblem?
 
   var id: String { instance?.uuid ?? gpu.uuid }
   var model: String { instance?.name ?? gpu.name }
@@ -24,18 +25,35 @@ extension Inventory {
     for entry in entries.values where !settings.ignores(entry.gpu.uuid) {
       let instances: [MIGInstance?] = entry.gpu.isInMIGMode ? entry.gpu.instances : [nil]
       offers += instances.map { instance in
-        let own: String? = instance?.gpuInstance.flatMap { entry.xids[$0]?.xid.reason }
-        return Offer(
-          gpu: entry.gpu, index: entry.index, instance: instance, problem: driverFault?.reason ?? entry.problem ?? own)
+        Offer(gpu: entry.gpu, index: entry.index, instance: instance, problem: problem(of: entry, instance))
       }
     }
     // Unhealthy placeholders carry the reasons that no known device can show.
     var unknown: [(id: String, fault: Fault)] = unidentified.map { ("index-\($0.key)", $0.value) }
     if let driverFault, entries.isEmpty { unknown = driverFault.meansNoHardware ? [] : [("driver", driverFault)] }
     offers += unknown.map {
-      Offer(gpu: GPU(uuid: $0.id, name: "unknown"), index: nil, instance: nil, problem: $0.fault.reason)
+      Offer(gpu: GPU(uuid: $0.id, name: "unknown"), index: nil, instance: nil, problem: $0.fault.problem)
     }
     return offers.filter { !settings.ignores($0.id) }.sorted { $0.id < $1.id }
+  }
+
+  /// By id. A GPU that was removed is not offered, but is lost to a task that still holds it.
+  var problems: [String: DeviceProblem] {
+    var problems: [String: DeviceProblem] = [:]
+    for gpu in removed.values {
+      for id in [gpu.uuid] + gpu.instances.map(\.uuid) { problems[id] = Fault.lost.problem }
+    }
+    for offer in offers { problems[offer.id] = offer.problem }
+    return problems
+  }
+
+  private func problem(of entry: Entry, _ instance: MIGInstance?) -> DeviceProblem? {
+    var problems: [DeviceProblem] = entry.health.problems(ofInstance: instance?.gpuInstance)
+    if let common = driverFault?.problem, !problems.contains(common) { problems.append(common) }
+    if problems.isEmpty, unprobed.contains(entry.gpu.uuid) {
+      return DeviceProblem(.unavailable, cause: "plugin", "the GPU is being probed")
+    }
+    return DeviceProblem(combining: problems)
   }
 
   /// One group for each model. An attribute is the group's where all its devices agree, and otherwise each device's.
@@ -50,7 +68,9 @@ extension Inventory {
       group.attributes = common
       group.instances = zip(offers, all).map { offer, attributes in
         var device = NodeDevice()
-        (device.id, device.healthy, device.healthDescription) = (offer.id, offer.problem == nil, offer.problem ?? "")
+        device.id = offer.id
+        device.healthy = offer.problem == nil
+        device.healthDescription = offer.problem?.reason ?? ""
         device.shares = settings.shares > 1 ? settings.shares : 0
         device.attributes = attributes.filter { common[$0.key] == nil }
         if !offer.gpu.busID.isEmpty {

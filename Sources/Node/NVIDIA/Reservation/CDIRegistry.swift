@@ -13,9 +13,11 @@ final class CDIRegistry {
   /// - Parameters:
   ///   - own: the device's nodes as the driver tells them; nil where it does not.
   ///   - all: the host's GPUs, including those that are not offered.
-  func edits(for offer: Offer, own: [DeviceNodeSpec]?, among all: [GPU]) -> [CDISpec.Edits]? {
+  ///   - isAll: the spec's device `all` is this one. Under WSL 2 a spec has no other.
+  func edits(for offer: Offer, own: [DeviceNodeSpec]?, among all: [GPU], isAll: Bool = false) -> [CDISpec.Edits]? {
+    let names: [String] = Self.names(of: offer) + (isAll ? ["all"] : [])
     for (path, spec) in specs().reversed() {
-      guard let device = Self.names(of: offer).lazy.compactMap({ spec.devices[$0] }).first else { continue }
+      guard let device = names.lazy.compactMap({ spec.devices[$0] }).first else { continue }
       let edits: [CDISpec.Edits] = [spec.common, device]
       let nodes: [String] = edits.flatMap { $0.nodes.map(\.spec.hostPath) }
       let problem: String? =

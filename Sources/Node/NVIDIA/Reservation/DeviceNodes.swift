@@ -5,6 +5,8 @@ internal import Linux
 struct DeviceNodes {
   let warnings: Warnings
   private let kernelDrivers: String = DriverProcFiles.read("/proc/devices")
+  /// WSL 2 has no NVIDIA kernel driver. It reaches all GPUs through one node, with libraries that Windows provides.
+  let isWSL: Bool = Files.exists("/dev/dxg") && !Files.exists("/proc/driver/nvidia")
 
   /// Fixed by the kernel's list of devices.
   private static let nvidiaMajor: UInt32 = 195
@@ -14,6 +16,7 @@ struct DeviceNodes {
 
   /// The nodes that all GPUs share.
   func control() throws(PluginError) -> [DeviceNodeSpec] {
+    if isWSL { return [] }
     var nodes: [DeviceNodeSpec] = [try Self.ensure("/dev/nvidiactl", major: Self.nvidiaMajor, minor: Self.controlMinor)]
     let major: UInt32? = DriverProcFiles.major(of: "nvidia-uvm", in: kernelDrivers)
     for (minor, path) in ["/dev/nvidia-uvm", "/dev/nvidia-uvm-tools"].enumerated()
@@ -28,6 +31,13 @@ struct DeviceNodes {
 
   /// The GPU's own node, and the capability nodes of a MIG instance.
   func own(_ offer: Offer, isOnlyGPU: Bool) throws(PluginError) -> [DeviceNodeSpec] {
+    if isWSL {
+      throw PluginError(
+        isOnlyGPU
+          ? "under WSL 2 an isolated task needs a CDI spec: run nvidia-ctk cdi generate --output=/etc/cdi/nvidia.yaml"
+          : "WSL 2 cannot confine a task to one of several GPUs: use the driver raw_exec")
+    }
+
     // The index is no substitute: it would open another task's GPU.
     guard let minor = offer.gpu.minor ?? (isOnlyGPU ? 0 : nil), (0..<Int(Self.controlMinor)).contains(minor) else {
       throw PluginError("the driver does not tell the minor number of \(offer.id): describe the GPU in a CDI spec")

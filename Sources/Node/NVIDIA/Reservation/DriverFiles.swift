@@ -93,7 +93,7 @@ struct DriverFiles: Equatable {
       try Files.makeDirectories(parent, permissions: 0o700)
       // Tasks may still use other directories of this version. Those of another cannot work with this kernel module.
       for entry in try FileDescriptor.open(parent, [.readOnly, .directory]).entries()
-      where !entry.name.hasPrefix(prefix) {
+      where !entry.name.hasPrefix(prefix) && entry.name != HealthFile.name {
         try Files.removeTree("\(parent)/\(entry.name)")
       }
       try build("\(parent)/new")

@@ -32,11 +32,12 @@ final class Reservations {
     var chosen: [Offer] = []
     var undescribed: [Offer] = []
     let control = Result { () throws(PluginError) in try nodes.control() }
+    let isOnlyGPU: Bool = inventory.driver?.gpuCount == 1
     for id in ids {
       guard let offer = all.first(where: { $0.id == id }) else { throw PluginError("this host has no GPU \(id)") }
-      let own = Result { () throws(PluginError) in try nodes.own(offer, isOnlyGPU: inventory.driver?.gpuCount == 1) }
+      let own = Result { () throws(PluginError) in try nodes.own(offer, isOnlyGPU: isOnlyGPU) }
       let described: [CDISpec.Edits]? = cdi.edits(
-        for: offer, own: try? own.get(), among: inventory.entries.values.map(\.gpu))
+        for: offer, own: try? own.get(), among: inventory.entries.values.map(\.gpu), isAll: nodes.isWSL && isOnlyGPU)
       edits += described ?? []
       chosen.append(offer)
       if described == nil { undescribed.append(offer) }

@@ -1,3 +1,5 @@
+internal import Devices
+
 // GPUs as variables name them.
 extension Inventory {
   /// The healthy devices among those that entries of `NVIDIA_VISIBLE_DEVICES` name.
@@ -11,7 +13,7 @@ extension Inventory {
       }
       guard named.contains(where: { $0.problem == nil }) else {
         let reason: String =
-          named.first?.problem.map { "which is unhealthy: \($0)" } ?? "and this node offers no such GPU"
+          named.first?.problem.map { "which is unhealthy: \($0.reason)" } ?? "and this node offers no such GPU"
         throw PluginError("NVIDIA_VISIBLE_DEVICES names \"\(name.prefix(80))\", \(reason)")
       }
       ids += named.filter { $0.problem == nil && !ids.contains($0.id) }.map(\.id)
@@ -23,7 +25,8 @@ extension Inventory {
   /// them as integers. CUDA counts as NVML does only while it can use every GPU whole; otherwise they hold UUIDs.
   func cudaVariables(for chosen: [Offer]) -> [String: String] {
     let countsAlike: Bool =
-      unidentified.isEmpty && entries.values.allSatisfy { $0.index != nil && $0.fault == nil && !$0.gpu.isInMIGMode }
+      unidentified.isEmpty
+      && entries.values.allSatisfy { $0.index != nil && $0.health.fault == nil && !$0.gpu.isInMIGMode }
     let names: [String] = chosen.map { offer in offer.index.flatMap { countsAlike ? "\($0)" : nil } ?? offer.id }
     return ["CUDA_VISIBLE_DEVICES": names.joined(separator: ","), "CUDA_DEVICE_ORDER": "PCI_BUS_ID"]
   }

@@ -53,7 +53,7 @@ extension NVML {
     attributes["numa_node"] = numaNode(of: device, busID: gpu.busID).map { DeviceAttribute($0) }
     gpu.attributes = attributes
     gpu.brand = number { f.nvmlDeviceGetBrand?(device, $0) }.map { Self.brands[$0 < Self.brands.count ? $0 : 0] } ?? ""
-    gpu.resetReason = resetReason(of: device)
+    gpu.findings = examine(device)
     guard let instances = migInstances(of: device) else { return }
     gpu.isInMIGMode = true
     gpu.instances = instances.map { index, handle, uuid in
@@ -96,8 +96,24 @@ extension NVML {
     if let memory = optional(serai_nvml_memory(), { functions.nvmlDeviceGetMemoryInfo?(device, $0) }) { return memory }
     var request = serai_nvml_memory_v2()
     request.version = SERAI_NVML_MEMORY_V2.rawValue
-    return optional(request) { functions.nvmlDeviceGetMemoryInfo_v2?(device, $0) }
-      .map { serai_nvml_memory(total: $0.total, free: $0.free, used: $0.used) }
+    if let memory = optional(request, { functions.nvmlDeviceGetMemoryInfo_v2?(device, $0) }) {
+      return serai_nvml_memory(total: memory.total, free: memory.free, used: memory.used)
+    }
+
+    // A GPU without memory of its own, such as GB10, declines the query.
+    var unused: serai_nvml_memory = .init()
+    let result: UInt32? = functions.nvmlDeviceGetMemoryInfo?(device, &unused)
+    return result == SERAI_NVML_ERROR_NOT_SUPPORTED.rawValue ? Self.hostMemory() : nil
+  }
+
+  private static func hostMemory() -> serai_nvml_memory? {
+    let text: String = DriverProcFiles.read("/proc/meminfo")
+    func bytes(_ key: Substring) -> UInt64? {
+      DriverProcFiles.word(after: [key], in: text).flatMap { UInt64($0) }.map { kibibytes in kibibytes << 10 }
+    }
+
+    guard let total = bytes("MemTotal:"), let free = bytes("MemAvailable:") else { return nil }
+    return serai_nvml_memory(total: total, free: free, used: total - min(free, total))
   }
 
   func bar1(of device: Device) -> serai_nvml_bar1? {
@@ -113,21 +129,6 @@ extension NVML {
       return nodes.trailingZeroBitCount
     }
     return number { functions.nvmlDeviceGetNumaNodeId?(device, $0) }.flatMap { $0 < 1 << 16 ? $0 : nil }
-  }
-
-  /// What the driver remembers until a reset, and therefore also across restarts of the agent.
-  private func resetReason(of device: Device) -> String {
-    var (corrected, uncorrected, pending): (UInt32, UInt32, UInt32) = (0, 0, 0)
-    if let failed = number({ functions.nvmlDeviceGetRemappedRows?(device, &corrected, &uncorrected, &pending, $0) }) {
-      if failed != 0 { return "remapping a faulty memory row has failed: have the GPU repaired" }
-      if pending != 0 { return "a faulty memory row is remapped at the next reset (nvidia-smi --gpu-reset)" }
-    }
-    var request = serai_nvml_field()
-    request.field = SERAI_NVML_FI_DEV_GET_GPU_RECOVERY_ACTION.rawValue
-    guard let action = optional(request, { functions.nvmlDeviceGetFieldValues?(device, 1, $0) }),
-      action.result == SERAI_NVML_SUCCESS.rawValue, action.value != 0
-    else { return "" }
-    return "the driver asks for a reset or reboot: see \"GPU Recovery Action\" in nvidia-smi -q"
   }
 
   /// NVML writes the domain with eight digits and in upper case; sysfs, which `numa` placement goes by, does not.

@@ -40,6 +40,9 @@ final class Session {
 
   func submit(_ query: Query) { if !queue.contains(query) { queue.append(query) } }
 
+  /// As `submit`, but a query that is already being answered does not count.
+  func submitAfresh(_ query: Query) { if !queue.dropFirst().contains(query) { queue.append(query) } }
+
   /// Ends the helper, which releases the GPUs. Queries that are left go to a new one.
   func close() {
     if let helper {

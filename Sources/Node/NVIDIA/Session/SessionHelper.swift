@@ -56,8 +56,9 @@ final class SessionHelper {
       }
       // Also when nobody asks for the figures: a GPU on which only these calls hang is not healthy.
       let figures: [String: [Figure]] = library.measure(device, uuid: gpu.uuid)
-      try library.checkOptionalCalls()
       if query.describes && query.measures { sendXIDs() }
+      try library.checkOptionalCalls()
+      try library.checkVitalSigns(of: device)
       return Reply(
         gpu: query.describes ? gpu : nil,
         statistics: query.measures ? figures.mapValues(Figure.instanceStatistics) : [:])
@@ -71,10 +72,10 @@ final class SessionHelper {
   private func open() throws(Fault) -> Driver {
     let listed: [String]? = DriverProcFiles.busIDs()
     if let library {
+      sendXIDs()
       // After a package upgrade this process would go on with the old library, while tasks get the new one.
       if (try? FileStatus.of(library.path).inode) != libraryInode { exitNow(0) }
       if listed != nil && listed == kernelGPUs { return try library.driver() }
-      sendXIDs()
       library.shutDown()
     }
     let opened: NVML

@@ -1,4 +1,3 @@
-internal import CNVML
 internal import Codec
 internal import Model
 
@@ -41,39 +40,6 @@ struct Reply: Record {
   }
 }
 
-/// Why a GPU or the driver cannot be used.
-struct Fault: Record, Error {
-  /// For `node status`.
-  var reason: String = ""
-  /// The host has no loaded driver or no GPU, which is no failure unless it had some before.
-  var meansNoHardware: Bool = false
-
-  static let lost: Fault = Fault(reason: "the GPU is lost from the bus: check dmesg, then reset it or reboot")
-
-  mutating func visit<V: FieldVisitor>(_ v: inout V) {
-    v.field(1, "Reason", &reason)
-    v.field(2, "NoHardware", &meansNoHardware)
-  }
-}
-
-extension Fault {
-  /// What an NVML result means.
-  /// - Parameter text: the library's own words for it.
-  init(code: UInt32, of function: String, text: String) {
-    self.init()
-    switch code {
-    case SERAI_NVML_ERROR_GPU_IS_LOST.rawValue: self = .lost
-    case SERAI_NVML_ERROR_RESET_REQUIRED.rawValue: reason = "the GPU requires a reset (nvidia-smi --gpu-reset)"
-    case SERAI_NVML_ERROR_LIB_RM_VERSION_MISMATCH.rawValue:
-      reason = "driver/library version mismatch: reload NVIDIA's kernel modules or reboot"
-    case SERAI_NVML_ERROR_DRIVER_NOT_LOADED.rawValue:
-      (reason, meansNoHardware) = ("the NVIDIA kernel driver is not loaded", true)
-    case SERAI_NVML_ERROR_GPU_NOT_FOUND.rawValue: (reason, meansNoHardware) = ("the NVIDIA driver finds no GPU", true)
-    default: reason = "\(function) failed: \(text) (NVML error \(code))"
-    }
-  }
-}
-
 /// The running driver.
 struct Driver: Record {
   var gpuCount: Int = 0
@@ -104,8 +70,7 @@ struct GPU: Record {
   /// In MIG mode only its instances are offered.
   var isInMIGMode: Bool = false
   var instances: [MIGInstance] = []
-  /// Why the driver wants it reset; "" if it does not.
-  var resetReason: String = ""
+  var findings: Findings = .init()
   /// As `NVIDIA_REQUIRE_*` spells it; "" where NVML does not tell.
   var brand: String = ""
 
@@ -117,7 +82,7 @@ struct GPU: Record {
     v.field(5, "Attributes", &attributes, .omitEmpty)
     v.field(6, "MIG", &isInMIGMode, .omitEmpty)
     v.field(7, "Instances", &instances, .omitEmpty)
-    v.field(8, "Reset", &resetReason, .omitEmpty)
+    v.field(8, "Findings", &findings)
     v.field(9, "Brand", &brand, .omitEmpty)
   }
 }
@@ -140,34 +105,6 @@ struct MIGInstance: Record {
     v.field(4, "GI", &gpuInstance, .omitEmpty)
     v.field(5, "CI", &computeInstance, .omitEmpty)
     v.field(6, "Attributes", &attributes, .omitEmpty)
-  }
-}
-
-/// An error report of the driver.
-///
-/// Source: NVIDIA's "Xid Errors" documentation.
-struct XID: Record {
-  /// Of the GPU; "" when the driver does not say which.
-  var uuid: String = ""
-  var code: Int = 0
-  /// The MIG GPU instance that it is confined to.
-  var gpuInstance: Int?
-
-  /// Faults of an application, after which the GPU works on.
-  private static let ofApplications: Set<Int> = [13, 31, 43, 45, 68, 109]
-  private static let meanings: [Int: String] = [
-    48: "double-bit ECC error", 62: "microcontroller halt", 63: "memory remapping pending",
-    64: "memory remapping failed", 74: "NVLink error", 79: "lost from the bus", 92: "high single-bit ECC error rate",
-    94: "contained memory error", 95: "uncontained memory error", 119: "GSP timeout", 120: "GSP error",
-  ]
-
-  var isCritical: Bool { !Self.ofApplications.contains(code) }
-  var reason: String { "critical XID \(code)" + (Self.meanings[code].map { " (\($0))" } ?? "") + ": see dmesg" }
-
-  mutating func visit<V: FieldVisitor>(_ v: inout V) {
-    v.field(1, "UUID", &uuid)
-    v.field(2, "Code", &code)
-    v.field(3, "GI", &gpuInstance, .omitEmpty)
   }
 }
 

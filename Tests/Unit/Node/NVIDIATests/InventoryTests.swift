@@ -1,12 +1,11 @@
 import Codec
+import Devices
 import Model
 import Testing
 
 @testable import NVIDIA
 
 @Suite struct InventoryTests {
-  private static let minute: Int64 = 60_000_000_000
-
   private func gpu(_ uuid: String, numa: Int = 0) -> GPU {
     GPU(
       uuid: uuid, name: "T4",
@@ -20,7 +19,7 @@ import Testing
   }
 
   private func problems(_ inventory: Inventory) -> [String: String] {
-    Dictionary(uniqueKeysWithValues: inventory.offers.map { ($0.id, $0.problem ?? "") })
+    Dictionary(uniqueKeysWithValues: inventory.offers.map { ($0.id, $0.problem?.reason ?? "") })
   }
 
   @Test func attributesThatDifferBelongToEachDevice() throws {
@@ -49,10 +48,10 @@ import Testing
     var inventory = Inventory(PluginSettings())
     round(&inventory, [gpu("a"), gpu("b"), gpu("c")])
     inventory.failed(Fault(reason: "hangs"), at: 1, identity: nil)
-    #expect(inventory.quarantined == [1])
+    #expect(inventory.released == [1])
     round(&inventory, [gpu("c")])
     #expect(problems(inventory) == ["b": Fault.lost.reason, "c": ""])
-    #expect(inventory.quarantined.isEmpty)
+    #expect(inventory.released.isEmpty)
     round(&inventory, [gpu("c"), gpu("b")])
     #expect(problems(inventory) == ["b": "", "c": ""])
   }
@@ -69,21 +68,6 @@ import Testing
     #expect(problems(inventory) == ["index-0": Fault.lost.reason, "b": ""])
     inventory.probed(gpu("a"), at: 0, now: 0)
     #expect(problems(inventory) == ["a": "", "b": ""])
-  }
-
-  @Test func aCriticalXIDHoldsUntilTheGPUWasQuietAndNeedsNoReset() {
-    var inventory = Inventory(PluginSettings())
-    round(&inventory, [gpu("a"), gpu("b")])
-    inventory.note(XID(uuid: "a", code: 31), now: 0)
-    inventory.note(XID(uuid: "b", code: 48), now: 0)
-    round(&inventory, [gpu("a"), gpu("b")], now: 4 * Self.minute)
-    #expect(problems(inventory) == ["a": "", "b": "critical XID 48 (double-bit ECC error): see dmesg"])
-    var pending: GPU = gpu("b")
-    pending.resetReason = "reset it"
-    round(&inventory, [gpu("a"), pending], now: 6 * Self.minute)
-    #expect(problems(inventory)["b"] == "reset it")
-    round(&inventory, [gpu("a"), gpu("b")], now: 7 * Self.minute)
-    #expect(problems(inventory)["b"] == "")
   }
 
   @Test func anXIDOfOneMIGInstanceSparesTheOthers() {
@@ -108,6 +92,7 @@ import Testing
     arguments: [
       ["shares": 0], ["shares": 1.5], ["shares": .int(.max)], ["fingerprint_period": "soon"], ["call_timeout": "-1s"],
       ["fingerprint_period": "2562047h"], ["ignored_gpu_ids": "GPU-1"], ["enabled": "perhaps"], ["share": 2],
+      ["check_command": "/bin/true"], ["check_command": ["true"]], ["check_timeout": "0s"], ["quarantine_after": 1],
     ] as [JSONObject])
   func aBadOptionIsRefusedByName(config: JSONObject) {
     let error = #expect(throws: PluginError.self) { try PluginSettings(config) }

@@ -1,0 +1,118 @@
+import Codec
+import Glibc
+import Linux
+import Testing
+
+/// What becomes of work when a GPU of the stand-in fails or is taken out of service.
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(10))) struct GPUFailureTests {
+  private static let once: String =
+    "restart {\n attempts = 0\n mode = \"fail\"\n}\nreschedule {\n attempts = 0\n unlimited = false\n}"
+
+  /// The state of the GPUs "GPU-0" and so on, each with its further keys.
+  private func gpus(_ keys: String...) -> [String] {
+    keys.enumerated().map { "gpu uuid=GPU-\($0) name=A100 minor=\($0) memory=40960 \($1)" }
+  }
+
+  private func job(_ name: String, _ script: String, count: Int = 1) -> String {
+    shellJob(name, type: "batch", script: script, group: "count = \(count)\n\(Self.once)", resources: gpuRequest())
+  }
+
+  private func expect(_ agent: Agent, _ id: String, isUnhealthy reason: String) async throws {
+    try await until("\(id) is unhealthy: \(reason)", orSay: { "\((try? await agent.deviceGroups()) ?? [])" }) {
+      let device = try await agent.deviceGroups().first?["Instances"]?.arrayValue?.first { $0["ID"] == .string(id) }
+      return device?["Healthy"] == false && device?["HealthDescription"]?.stringValue?.contains(reason) == true
+    }
+  }
+
+  @Test func workMovesWithoutAnAttemptAndHealthOutlastsTheAgent() async throws {
+    try await Scratch.with { scratch in
+      let host = try await StandInGPUs(scratch, gpus("", "", "", ""))
+      try host.write("dev/kmsg", "")
+      let agent = try await host.agent(.both, settings: "telemetry {\n publish_node_metrics = true\n}")
+      let node: String = try await agent.onlyNode()
+      var seen: [String] = []
+      func next(on id: String) async throws -> Allocation {
+        try await until("it runs anew") {
+          try await agent.allocations(of: "train").contains { $0.status == "running" && !seen.contains($0.id) }
+        }
+        let allocation = try #require(try await agent.allocations(of: "train").first { $0.status == "running" })
+        try await until("it has \(id)") { try await agent.log(allocation, "train") == "\(id)\n" }
+        seen.append(allocation.id)
+        return allocation
+      }
+
+      // The task dies of its GPU long before the next fingerprint.
+      try await agent.submit("train", job("train", "echo $NVIDIA_VISIBLE_DEVICES; exec sleep 86400"))
+      let first: Allocation = try await next(on: "GPU-0")
+      try host.set(gpus("sensors=999", "", "", ""))
+      try await agent.succeeds("alloc", "signal", "-s", "SIGKILL", first.id)
+      let second: Allocation = try await next(on: "GPU-1")
+
+      try await agent.succeeds("node", "device", "disable", node, "GPU-1", "-reason", "loud fan")
+      try await until("the task runs on") {
+        try await agent.succeeds("alloc", "status", second.id).contains("disabled: loud fan; the task runs on")
+      }
+      _ = try await agent.serai("alloc", "restart", second.id)
+      _ = try await next(on: "GPU-2")
+
+      try await agent.kill()
+      try host.write("dev/kmsg", "4,7,1,-;NVRM: Xid (PCI:abcd:3c:00): 119, pid=1\n")
+      try await agent.start()
+      _ = try await next(on: "GPU-3")
+      #expect(try await agent.allocations(of: "train").count { $0.json["EndCause"] == "interrupted" } == 3)
+
+      try await agent.kill()
+      try await agent.start()
+      let metrics: String = JSON.text(try await agent.get("/v1/metrics"))
+      #expect(["unresponsive", "disabled", "xid"].allSatisfy { metrics.contains("\"cause\":\"\($0)\"") })
+      for (id, code) in [("GPU-0", 2), ("GPU-1", 0), ("GPU-2", 0), ("GPU-", 1), ("GPU-9", 1)] {
+        let outcome: Outcome = try await agent.serai("node", "device", "enable", node, id)
+        #expect(outcome.code == .init(code), "\(outcome)")
+      }
+      try await agent.stop("train")
+    }
+  }
+
+  @Test func checksAndQuickFailuresTakeAGPUOutOfService() async throws {
+    try await Scratch.with { scratch in
+      let host = try await StandInGPUs(scratch, gpus("", ""))
+      let check: String = "! cat \(scratch.folder)/$NVIDIA_VISIBLE_DEVICES"
+      let agent = try await host.agent(
+        config: "quarantine_after = 2\ncheck_command = [\"/bin/sh\", \"-c\", \"\(check)\"]")
+      let verdict: String = try scratch.write("GPU-0", "wrong sums\n")
+      try await agent.submit("checked", job("checked", "test $NVIDIA_VISIBLE_DEVICES = GPU-1"))
+      try await until("it has moved") {
+        try await agent.allocations(of: "checked").contains { $0.status == "complete" }
+      }
+      try await expect(agent, "GPU-0", isUnhealthy: "check_command failed: exit status 1: wrong sums")
+
+      try Files.remove(verdict)
+      try await agent.succeeds("node", "device", "enable", try await agent.onlyNode(), "GPU-0")
+      for name in ["one", "two"] {
+        try await agent.submit(name, job(name, "test $NVIDIA_VISIBLE_DEVICES = GPU-1", count: 2))
+        try await until("\(name) has failed on one GPU") {
+          try await agent.allocations(of: name).map(\.status).sorted() == ["complete", "failed"]
+        }
+      }
+      try await expect(agent, "GPU-0", isUnhealthy: "quarantined: 2 jobs")
+    }
+  }
+
+  @Test func underWSLAnIsolatedTaskNeedsASpec() async throws {
+    try await Scratch.with { scratch in
+      let host = try await StandInGPUs(scratch, gpus(""))
+      try Files.removeTree("\(host.folder)/proc/driver/nvidia")
+      try host.makeOpenable("dxg")
+      let agent = try await host.agent(config: "cdi_spec_dirs = [\"\(host.folder)/cdi\"]")
+      try await agent.submit("refused", job("refused", "true"))
+      let refused: Allocation = try await agent.allocation(of: "refused", being: "failed")
+      #expect(refused.task.messages.contains { $0.contains("under WSL 2") })
+
+      try host.write(
+        "cdi/nvidia.json",
+        #"{"kind": "nvidia.com/gpu", "devices": [{"name": "all", "containerEdits": {"deviceNodes": [{"path": "/dev/dxg"}]}}]}"#
+      )
+      #expect(try await agent.output(ofBatchJob: "runs", job("runs", "ls /dev | grep -e dxg -e nvidia")) == "dxg\n")
+    }
+  }
+}
