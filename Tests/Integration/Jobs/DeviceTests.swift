@@ -240,7 +240,7 @@ import Testing
 
   @Test(.enabled(if: Files.exists("/dev/fuse"), "needs /dev/fuse")) func theDocumentedPluginWorks() async throws {
     try await Scratch.with { scratch in
-      let page: String = try Files.readText(Programs.packageFolder + "/docs/jobs/gpus.md")
+      let page: String = try Files.readText(Programs.packageFolder + "/docs/reference/device-plugins.md")
       let program = try #require(page.split(separator: "```").first { $0.hasPrefix("python\n") }).dropFirst(7)
       try Files.makeDirectories("\(scratch.folder)/plugins", permissions: 0o755)
       chmod(try scratch.write("plugins/fuse", String(program)), 0o755)

@@ -1,4 +1,4 @@
-// A stand-in for libcuda.so.1. Its cuInit asks of the kernel what NVIDIA's does (docs/jobs/gpus.md, "What CUDA needs"), and
+// A stand-in for libcuda.so.1. Its cuInit asks of the kernel what NVIDIA's does (docs/reference/gpus.md, "What CUDA needs"), and
 // fails if the sandbox refuses any of it.
 #define _GNU_SOURCE
 #include <dlfcn.h>
