@@ -50,7 +50,7 @@ check(nvml.nvmlDeviceGetTotalEccErrors(gpu, *corrected), 6)
 check(nvml.nvmlDeviceGetMemoryErrorCounter(gpu, *corrected, nvml.NVML_MEMORY_LOCATION_L2_CACHE), 2)
 check(tuple(nvml.nvmlDeviceGetRemappedRows(gpu)), (3, 2, 1, 0))
 check(nvml.nvmlDeviceGetRetiredPagesPendingStatus(gpu), 1)
-fabric = nvml.c_nvmlGpuFabricInfoV_t()
+fabric = nvml.c_nvmlGpuFabricInfo_v3_t()
 nvml.nvmlDeviceGetGpuFabricInfoV(gpu, ctypes.byref(fabric))
 check(fabric.state, nvml.NVML_GPU_FABRIC_STATE_IN_PROGRESS)
 action = nvml.nvmlDeviceGetFieldValues(gpu, [nvml.NVML_FI_DEV_GET_GPU_RECOVERY_ACTION])[0]
