@@ -94,7 +94,7 @@ FUZZ_SOURCES := $(wildcard Tests/Fuzz/*/*.swift)
 FUZZ_TARGETS := $(shell echo $(patsubst Tests/Fuzz/%/,fuzz-%,$(dir $(FUZZ_SOURCES))) | tr A-Z a-z)
 LONG_TESTS ?= sim tour tour-nomad test-resolvers \
   failover chaos soak race test-mesh test-ingress test-regions test-numbers test-oracles csi-crashes network-leaks test-far \
-  test-jobs-nomad test-cni-nomad test-acl-nomad test-metrics-nomad test-regions-nomad test-plugins test-docker \
+  test-jobs-nomad test-cni-nomad test-acl-nomad test-metrics-nomad test-regions-nomad test-plugins test-docker test-tutorials \
   test-gpu-programs test-pytorch test-upgrade test-old-libraries test-packages test-v2 test-install test-hosts test-terraform $(FUZZ_TARGETS)
 test-long: ## what takes too long for CI; resumes where it stopped. LONG_TESTS selects parts, LONG_MINUTES limits a sitting; as root
 	@Tests/Support/long-tests.py $(BUILD)/long $(LONG_TESTS) $(if $(LONG_MINUTES),--minutes $(LONG_MINUTES))
@@ -168,6 +168,10 @@ test-mesh: integration-tests peers ## the mesh without Consul, also renewals, ou
 
 test-ingress: integration-tests $(BUILD)/traefik $(BUILD)/pebble ## the documented Traefik job under load through five rolling updates; as root
 	SERAI_INGRESS_LONG=1 $(RUN_TESTS) IngressTests
+
+PACKAGES.tutorials := $(PACKAGES.integration) postgresql
+test-tutorials: packages-tutorials build-tests $(BUILD)/traefik ## follow every tutorial of the manual, also the slow ones; as root
+	SERAI_TUTORIALS_LONG=1 $(RUN_TESTS) TutorialTests
 
 test-regions: integration-tests ## two regions of three servers in network namespaces, with the link between them cut and healed; as root
 	SERAI_REGIONS=1 $(RUN_TESTS) FederationTests

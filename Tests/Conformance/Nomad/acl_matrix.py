@@ -34,7 +34,7 @@ CAPABILITIES: list[str] = """
     set-alloc-health-deployment gc-allocation pause-allocation force-periodic-job delete-service-registration
 """.split()
 
-# Deliberate differences, as docs/start/differences.md lists them: patterns for the request and the caller, Serai's cells, and the reason.
+# Deliberate differences, as docs/reference/differences.md lists them: patterns for the request and the caller, Serai's cells, and the reason.
 DIFFERENCES: list[tuple[str, str, str, str]] = [
     (r"^GET evaluation/.*namespace=default", "", "allow", "only the object's own namespace counts"),
     (r"^GET event/stream(\?topic=NodePool)?$", "", "allow", "all topics and node pools are filtered, not only for management"),

@@ -34,7 +34,7 @@ job "%s" {
   }
 }
 """
-# What docs/start/differences.md lists as different.
+# What docs/reference/differences.md lists as different.
 KNOWN_DIFFERENCES: set[str] = {"regions while east is away", "agent/health of an unknown region"}
 
 

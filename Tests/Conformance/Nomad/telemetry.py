@@ -38,7 +38,7 @@ CONFIGURATION: str = f"""
     }}
 """
 
-# Series of Nomad that have no meaning in Serai, as docs/start/differences.md lists them: a pattern and the reason.
+# Series of Nomad that have no meaning in Serai, as docs/reference/differences.md lists them: a pattern and the reason.
 ABSENT_SERIES: dict[str, str] = {
     r"go_.*|nomad_runtime_(total_)?gc_.*": "Go's runtime and its garbage collector",
     r"nomad_raft_(boltdb_.*|thread_.*|fsm_enqueue|leader_oldestLogAge)": "BoltDB, and the threads of Nomad's Raft library",

@@ -11,7 +11,7 @@ import Testing
   init() throws { manual = try Manual() }
 
   /// Sections whose commands after a prompt are run below, in order.
-  private static let sectionsWithCommands: Set = ["Three servers", "TLS and gossip"]
+  private static let sectionsWithCommands: Set = ["Start three servers", "TLS and gossip"]
 
   /// The two files of the section "A server and its clients", with directories and ports of this test's own.
   @Test func serverAndClientRunFromTheFilesShown() async throws {
@@ -64,9 +64,9 @@ import Testing
     }
   }
 
-  /// The three files of the section "Three servers", with ports and directories of this test's own, and its commands.
+  /// The three files of the section "Start three servers", with ports and directories of this test's own, and its commands.
   @Test func everyCommandOfTheThreeServersWorks() async throws {
-    let section = try manual.section("Three servers")
+    let section = try manual.section("Start three servers")
     try await Scratch.with { scratch in
       var ports: [String: UInt16] = [:]
       for number in ["4646", "4647", "4648", "5646", "5647", "5648", "6646", "6647", "6648"] {
@@ -110,8 +110,8 @@ import Testing
   /// As it stands there, with its names and addresses, in a network and with processes of the test's own. Each server in turn
   /// loses its link, and so does whoever leads.
   @Test func theThreeServersInNamespacesGoOnWhenALinkIsDown() async throws {
-    let blocks = try manual.section("Three servers").blocks
-    let setUp = try #require(blocks.first { $0.first?.hasPrefix("ip link add") == true })
+    let blocks = try manual.section("Start three servers").blocks
+    let setUp = try #require(manual.section("Cut one off").blocks.first)
     try await Scratch.with { scratch in
       for block in blocks where block.first?.hasPrefix("# s") == true {
         let file = block.dropFirst().joined(separator: "\n").replacing("/tmp/serai", with: scratch.folder)
@@ -176,7 +176,7 @@ import Testing
       "serai tls cert create": "everyCommandOfTLSAndGossipWorks",
       "serai server force-leave": "MembershipTests, ClusterTests", "serai operator raft remove-peer": "ClusterTests",
       "serai tls status": "RunbookTests", "serai ui": "Tests/UI", "serai -autocomplete-install": "ToolTests",
-      "url=$(serai ui -show-url)": "Tests/UI", "serai node end-hold": "NodeLossTests",
+      "serai node end-hold": "NodeLossTests",
     ]
     let inline = manual.sections.flatMap(\.inline)
     for text in inline where text.contains("serai ") {

@@ -6,7 +6,7 @@ import SeededRandom
 import TestKit
 import Testing
 
-/// The promise of docs/jobs/tasks.md#results, checked against a witness outside the cluster.
+/// The promise of docs/reference/tasks.md#results, checked against a witness outside the cluster.
 @Suite(.timeLimit(.minutes(60)), .enabled(if: isRoot, needsRoot)) struct BatchChaosTests {
   private static let seconds = getenv("SERAI_CHAOS_SECONDS").flatMap { Int64(String(cString: $0)) } ?? 0
 

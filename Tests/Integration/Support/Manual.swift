@@ -77,7 +77,8 @@ struct Manual {
   init(
     pages: [String] = [
       "README.md", "docs/start/first-job.md", "docs/operate/cluster.md", "docs/operate/security.md",
-      "docs/operate/upgrading.md", "docs/develop/contributing.md",
+      "docs/operate/upgrading.md", "docs/develop/contributing.md", "docs/tutorials/failover.md",
+      "docs/reference/cluster.md",
     ]
   ) throws {
     for page in pages {

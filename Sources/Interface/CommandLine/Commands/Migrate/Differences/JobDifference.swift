@@ -3,7 +3,7 @@ internal import Model
 
 /// A difference from Nomad that can be seen in a job. A test keeps the table in step with the page that explains them.
 struct JobDifference: Sendable {
-  static let page: String = "docs/start/differences.md"
+  static let page: String = "docs/reference/differences.md"
   static let all: [JobDifference] = ofTasks + ofContainers + ofGroups + ofTemplates + ofArtifacts + ofIdentities
 
   /// A difference and where it touches one job.
