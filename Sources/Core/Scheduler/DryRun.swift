@@ -83,7 +83,12 @@ public struct DryRun: Sendable {
     guard !isPaused else { return waits }
 
     let isDue: Bool = cluster.state.reader.activity[job.key]?.openEvaluations ?? 0 > 0
-    for group in result.placedGroups { waits.add(.evaluation(isDue: isDue), to: group) }
+    for group in result.placedGroups {
+      // The next step of a rolling update is a placement too, but the group lacks nothing until then.
+      let isMissing: Bool = (result.annotations.desiredTGUpdates[group]?.place ?? 0) > 0
+      let isQueued: Bool = job.queued[group, default: 0] > 0
+      if isMissing || isQueued { waits.add(.evaluation(isDue: isDue), to: group) }
+    }
     return waits
   }
 

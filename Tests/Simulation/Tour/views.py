@@ -84,8 +84,13 @@ def _job(stub: Record, detail: Record, health: Record) -> Record:
 
 
 def _group(group: Record, health: Record) -> Record:
-    passing = {each["Name"]: each["Passing"] for each in health.get("Groups", [])}
-    return {"Number": GROUPS.index(group["Name"]), "Count": group["Count"], "Passing": passing.get(group["Name"], 0)}
+    own = next((each for each in health.get("Groups", []) if each["Name"] == group["Name"]), {})
+    return {
+        "Number": GROUPS.index(group["Name"]),
+        "Count": group["Count"],
+        "Passing": own.get("Passing", 0),
+        "WaitReason": own.get("WaitReason", ""),
+    }
 
 
 def _allocation(stub: Record, detail: Record) -> Record:

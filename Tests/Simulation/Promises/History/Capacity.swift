@@ -42,7 +42,11 @@ extension ClusterHistory {
     let demand: Int = wanted.demand(of: group)
     guard freeQuota(in: view) >= demand else { return [] }
 
-    let siblings: [AllocationView] = job.allocations.filter { !$0.hasEnded && $0.id != replaced?.id }
+    // A system or sysbatch job has been to a rack even if its allocation there has ended.
+    let countsEnded: Bool = wanted.isOnEveryNode && wanted.distinct == .racks
+    let siblings: [AllocationView] = job.allocations.filter {
+      (!$0.hasEnded || countsEnded && $0.desiredStatus == "run") && $0.id != replaced?.id
+    }
     return view.nodes.filter(\.takesWork).map(\.number).filter { node in
       isFeasible(node, for: group, of: wanted) && freeCPU(on: node, in: view) >= demand
         && areGrantsFree(for: wanted.group(group), on: node, in: view)

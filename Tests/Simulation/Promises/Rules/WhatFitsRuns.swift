@@ -19,7 +19,7 @@ extension ClusterHistory {
     switch group.waitReason {
     case "":
       let present: Int = own.count { !$0.hasEnded || shape.isBatch && $0.hasSucceeded }
-      let mayHaveConcluded: Bool = shape.isBatch && (job.isDead || shape.timeLimit > 0)
+      let mayHaveConcluded: Bool = shape.isBatch && (job.isDead || job.health == "complete" || shape.timeLimit > 0)
       return shape.isOnEveryNode || present >= group.count || mayHaveConcluded
     case "resources", "constraints": return !fits(group.number, of: job, in: view)
     case "quota": return cluster.quota > 0 && !fits(group.number, of: job, in: view)

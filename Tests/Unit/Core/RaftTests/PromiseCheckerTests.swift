@@ -231,6 +231,19 @@ private final class Story {
     #expect(story.history.unsettled.map(\.rule) == expected)
   }
 
+  static let waitReasons: [(Int, String, Set<Rule>)] = [
+    (9_000, "resources", []), (100, "resources", [.falseReason]), (9_000, "", [.falseReason]),
+    (9_000, "quota", [.falseReason]), (100, "evaluation", [.falseReason]), (100, "reserved", [.waitsBehindReservation]),
+  ]
+
+  @Test(arguments: waitReasons) func aWaitReasonIsTrue(cpu: Int, code: String, expected: Set<Rule>) {
+    let story = Story { $0.groups[0].cpu = cpu }
+    story.job.health = "blocked"
+    story.job.groups[0].waitReason = code
+    story.wait(60_000)
+    #expect(story.broken == expected)
+  }
+
   @Test(arguments: [0, 1]) func anInstanceBelongsToItsGroup(group: Int) {
     let story = Story(groups: 2)
     story.start(node: 0)
@@ -257,6 +270,7 @@ private final class Story {
     prerequisite.health = health
     story.others = [prerequisite]
     story.job.health = "failed"
+    story.job.groups[0].waitReason = "dependency-failed"
     #expect(story.broken == (health == "complete" ? [.successDisputed] : []))
   }
 
