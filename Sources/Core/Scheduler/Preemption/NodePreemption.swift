@@ -93,7 +93,7 @@ struct NodePreemption {
   private func look(
     _ slot: Int, _ use: NodeUse, _ stopped: Set<Identifier>, _ candidate: (HeldAllocation) -> Void
   ) -> (ask: Demand, need: PreemptionSearch.Amounts)? {
-    guard let node = use.columns.nodes[slot] else { return nil }
+    guard let node = use.columns.nodes[slot], !use.awaitedSlots.contains(slot) else { return nil }
     let ask = requirement.grants.cores > 0 ? requirement.demand(on: node.value) : requirement.ask
     let plan = use.taken.isEmpty ? nil : use.taken[slot]
     var cpu = ask.cpu &- use.columns.cpuTotal[slot] &+ (plan?.cpu ?? 0)

@@ -7,6 +7,8 @@ import State
 struct NodeUse {
   private(set) var columns: NodeColumns
   private(set) var taken: [Int: Taken] = [:]
+  /// The nodes on which another job's reservation counts on work that is stopping. Preemption must not count on it too.
+  private(set) var awaitedSlots: Set<Int> = []
 
   struct Taken {
     var cpu: Int32 = 0
@@ -48,7 +50,8 @@ struct NodeUse {
   }
 
   mutating func withhold(_ reservation: Reservation, against job: Job, until end: Timestamp?) {
-    reservation.withhold(from: &columns, against: job, until: end)
+    let slots: [Int] = reservation.withhold(from: &columns, against: job, until: end)
+    for slot in slots where columns.held[slot].contains(where: \.isStopping) { awaitedSlots.insert(slot) }
   }
 
   /// Notes that allocations of the node are to make room.

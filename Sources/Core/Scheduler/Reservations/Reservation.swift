@@ -23,12 +23,18 @@ package struct Reservation: Sendable {
   package var nodeCount: Int { claims.count }
 
   /// Takes out of the columns what a job may not use if it runs until `end`.
-  func withhold(from columns: inout NodeColumns, against other: Job, until end: Timestamp?) {
-    if let highestVictim, other.effectivePriority <= highestVictim { return }
+  /// - Returns: the slots of the nodes on which the reservation binds the job.
+  @discardableResult
+  func withhold(from columns: inout NodeColumns, against other: Job, until end: Timestamp?) -> [Int] {
+    if let highestVictim, other.effectivePriority <= highestVictim { return [] }
 
+    var slots: [Int] = []
     for (node, claim) in claims where !claim.admitsBackfill(until: end) {
-      if let slot = columns.slot(of: node) { claim.withhold(from: &columns, slot, against: other) }
+      guard let slot = columns.slot(of: node) else { continue }
+      claim.withhold(from: &columns, slot, against: other)
+      slots.append(slot)
     }
+    return slots
   }
 }
 
