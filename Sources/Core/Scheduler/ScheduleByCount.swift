@@ -105,6 +105,7 @@ extension SchedulingRun {
         if let obstacle { waits.add(obstacle, to: group.name) }
       }
       self.failed[group.name]?.coalescedFailures = group.placements.count - 1
+      restateQuotaForGang(of: group.name)
     }
   }
 

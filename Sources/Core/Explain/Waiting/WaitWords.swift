@@ -97,6 +97,11 @@ struct WaitWords {
     if shortage.group.name != group {
       return "it starts together with group \"\(shortage.group.name)\", for which \(figures)"
     }
+
+    // The figures count the allocations that had found a node before the whole placement was given up.
+    if shortage.job.isAllAtOnce, shortage.metric.nodesExhausted > 0, shortage.group.count ?? 1 > 1 {
+      return figures + ", counting the allocations that have to start together"
+    }
     return isOfEarlierVersion(shortage) ? "for version \(shortage.job.version ?? 0), \(figures)" : figures
   }
 

@@ -77,6 +77,19 @@ struct QuotaLedger {
 }
 
 extension SchedulingRun {
+  /// A gang starts only if all of it is within the quota, so the figures of its first refused member would be too small.
+  mutating func restateQuotaForGang(of name: String) {
+    guard let quota, let job = job?.value, job.gang == true, let group = job.group(named: name) else { return }
+
+    var total: QuotaAmounts = .init()
+    for member in job.taskGroups { total.add(quota.amounts(of: member), times: member.count ?? 1) }
+    let excess: [QuotaExcess] = quota.excess(of: total)
+    guard !excess.isEmpty else { return }
+
+    let whole: WaitReason = QuotaShortage(quota: quota.name, group: group, excess).reason
+    waits[name] = waits[name].map { $0.code == whole.code ? whole : $0 }
+  }
+
   /// Nil if one more allocation of a group is within the quota.
   /// - Parameter previous: stops when that one begins.
   func quotaShortage(
