@@ -223,6 +223,16 @@ extension WaitQueue {
       into: EquivalenceClass.Key(job, blocked: evaluation, tenant: tenant, state), conditions: conditions,
       filter: { NodeFilter(job, blocked: evaluation, state) })
     noteChangeOfHead(key, state, &effects)
+
+    // A later job may have reserved the capacity of the running gang, but a restart does not give that up.
+    if job.spec.value.gang == true, holdsCapacity(job, state) {
+      book.holders[key] = .init(seniority: ReservationBook.firstSeniority, passesLeft: ReservationBook.fewestPasses)
+      effects.outdatesReservations = true
+    }
+  }
+
+  private func holdsCapacity(_ job: StoredJob, _ state: StateReader) -> Bool {
+    state.allocations(ofJob: job.key).contains { $0.value.holdsResources && $0.value.runs(job.spec.value) }
   }
 
   private mutating func unpark(_ key: JobKey, _ state: StateReader, _ effects: inout Effects) {

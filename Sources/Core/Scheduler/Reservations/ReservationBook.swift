@@ -10,6 +10,8 @@ struct ReservationBook: Sendable {
   /// been replaced this many times, and at least `fewestPasses` later allocations have started.
   static let turnovers: Int = 2
   static let fewestPasses: Int = 8
+  /// Ahead of every job that has got its reservation by waiting.
+  static let firstSeniority: Int = 0
 
   /// A job that has a reservation. It stays a holder from round to round, until its next allocation is placed.
   struct Holder: Sendable {
@@ -35,7 +37,7 @@ struct ReservationBook: Sendable {
 
   var round: Round = .init()
   var holders: [JobKey: Holder] = [:]
-  var lastSeniority: Int = 0
+  var lastSeniority: Int = ReservationBook.firstSeniority
   /// The nodes without their batch work.
   var emptiedNodes: NodeColumns?
   /// How each class would be placed on those, where that has been worked out.

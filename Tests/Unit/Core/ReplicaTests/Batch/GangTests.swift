@@ -87,6 +87,17 @@ import Testing
     #expect(cluster.started.last == "later")
   }
 
+  @Test func aRestartComesBeforeTheReservationOfALaterJob() throws {
+    var cluster = PlayedCluster.batch(nodes: 2)
+    try cluster.submit(training(), work("holder", slots: 2), work("last", slots: 3))
+    cluster.run(for: .seconds(10))
+
+    let member = try #require(cluster.running("train").first)
+    cluster.end(member.id, on: member.nodeID, failed: true)
+    cluster.run(for: .minutes(1))
+    #expect(cluster.started == Array(repeating: "train", count: 4))
+  }
+
   @Test func aFailureThatALostNodeCausedFailsNothing() throws {
     var cluster = try running(training("gang = true\nreschedule { attempts = 0 }", seconds: 100))
     try cluster.submit(work("next", job: after("job", "train")))
