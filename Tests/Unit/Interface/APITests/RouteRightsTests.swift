@@ -45,7 +45,8 @@ import Testing
       "deployment": allocation.deploymentID,
     ]
     return API.routes.filter { !$0.right.isPublic }.flatMap { route in
-      let id = route.pattern.contains(":id") ? ids[route.pattern[1]] : nil
+      // A device belongs to a node, and so to no namespace.
+      let id = route.pattern.contains(":id") && !route.pattern.contains("device") ? ids[route.pattern[1]] : nil
       let name = id?.description ?? ["node": "\(api.node.id)", "namespace": "prod"][route.pattern[1]] ?? "payroll"
       let path = route.pattern.map { $0.hasPrefix(":") ? name : $0 }.joined(separator: "/")
       // One body that every route can read.
