@@ -27,6 +27,7 @@ import Testing
     }
 
     enum nss_status _nss_lab_getpwnam_r(const char *name, struct passwd *entry, char *buffer, size_t size, int *error) {
+      // The directory gives no answer for as long as the test keeps this file.
       while (access("/usr/src/silent", F_OK) == 0) usleep(20000);
       if (access("/usr/src/failing", F_OK) != 0) return find(name, -1, entry);
       *error = EAGAIN;

@@ -30,6 +30,7 @@ import Testing
     server.bind('\\0' + sys.argv[1])
     server.listen()
     print(os.getpid(), flush=True)
+    # It stays to be inspected until the test ends it.
     time.sleep(300)
     """
 

@@ -10,6 +10,7 @@ from host import booted_host, shell, until
 
 DRIVERS = ("exec", "docker", "podman", "raw_exec")
 MODES = ("host", "bridge", "none")
+# The programs to attach to. They sleep until their jobs are stopped; nothing waits for that time.
 PYTHON = "import os, time\ndef waiting(): print(os.getpid(), flush=True); time.sleep(900)\nwaiting()"
 JAVA = """public class Waiting {
   public static void main(String[] arguments) throws Exception {
