@@ -63,7 +63,7 @@ extension TaskMachine {
         exit.usage.wasHostShortOfMemory ? .hostMemory : .memoryLimit
       } else if isAtFault {
         .failed
-      } else if wasAsked || isHostStopping {
+      } else if wasAsked || isInterrupted {
         .stopped
       } else if !exit.isKnown {
         .unknown
@@ -71,13 +71,13 @@ extension TaskMachine {
         exit.isSuccess ? .succeeded : .failed
       }
     run.outcome = outcome.rawValue
-    if run.message.isEmpty, isAtFault || wasAsked || isHostStopping { run.message = reasonForKill }
+    if run.message.isEmpty, isAtFault || wasAsked || isInterrupted { run.message = reasonForKill }
     return run
   }
 
   /// The event of this run that says why it was ended; failing that, its last one.
   private var reasonForKill: String {
-    if isHostStopping, !killAsked { return TaskEvent.hostShutdownReason }
+    if isInterrupted, !killAsked { return TaskEvent.hostShutdownReason }
     let causes: [TaskEventType] = [.restartSignaled, .diskExceeded, .siblingFailed, .leaderDead, .mainTasksDead]
     let sinceStart = state.events.filter {
       $0.time >= state.startedAt.nanoseconds && ($0.type != .diskExceeded || $0.details["fails_task"] != nil)

@@ -156,6 +156,9 @@ package struct TaskMachine: Sendable {
     (phase == .killing || phase == .forceKilling || isOnNotice) && !hasExitedUnsignalled
   }
 
+  /// Whether a shutdown has ended its run. The next agent knows that by a signal which has no other cause.
+  var isInterrupted: Bool { isHostStopping || wasSignalled && !(killAsked || isRestarting || isPausing) }
+
   /// Says that the process is gone, ahead of the input with its exit status. A stop that comes in between cuts nothing short.
   package mutating func noteExit() { hasExitedUnsignalled = !wasSignalled }
 
@@ -307,11 +310,12 @@ package struct TaskMachine: Sendable {
       state.state = .pending
       return effects + beginSetUp(now)
     }
-    if isHostStopping, !tracker.successEnds {
+
+    if isInterrupted, !tracker.successEnds {
       return effects + goAgain(after: .zero, reason: TaskEvent.hostShutdownReason, now)
     }
     // Many programs exit with 0 on their kill signal, with their work half done.
-    let exitedWell = exit.isSuccess && !isUnhealthy && !isHostStopping
+    let exitedWell = exit.isSuccess && !isUnhealthy && !isInterrupted
     if !(exitedWell && tracker.successEnds), let again = failed(now) { return effects + again }
     return effects + decide(tracker.taskEnded(exitedWell: exitedWell, now: now.steady, jitter: random), now)
   }

@@ -141,6 +141,21 @@ private struct Rig {
     #expect(rig.machine.status.status == (attempts == 0 ? .failed : .running))
   }
 
+  @Test(arguments: [false, true]) func theNextAgentKnowsThatWorkWasInterrupted(isInterrupted: Bool) throws {
+    var rig = Rig()
+    rig.add("work", batch: true, attempts: 0)
+    var next = try #require(rig.machine.members["work"]?.machine)
+    rig.handle(.begin)
+    rig.run("work")
+    if isInterrupted { rig.handle(.hostShutdown) }
+
+    let last = try #require(rig.machine.members["work"]?.machine)
+    TaskLocalState(last).restore(&next, state: last.state)
+    next.noteExit()
+    _ = next.handle(.recovered(.exited(TaskOutcome(code: 0, time: rig.now.wall)), attempt: 1), now: rig.now, random: 0)
+    #expect(next.isDead && next.hasSucceeded != isInterrupted)
+  }
+
   @Test(arguments: [false, true]) func aTaskThatIsStartingDoesNotStayRunning(isSetUp: Bool) {
     var rig = Rig()
     rig.add("web")
