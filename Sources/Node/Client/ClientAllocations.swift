@@ -1,7 +1,9 @@
 internal import Async
+internal import ClientConfig
 internal import Codec
 internal import DriverManagement
 internal import Lifecycle
+internal import Linux
 internal import Log
 internal import Model
 internal import Runner
@@ -92,6 +94,8 @@ extension Client {
   private func add(_ allocation: Allocation) async {
     guard let context else { return }
     unreadable.remove(allocation.id)
+    if await hasLostDisk(allocation, context) { return abandon(allocation) }
+
     let tasks = unexplained.removeValue(forKey: allocation.id) ?? []
     do throws(ClientError) {
       let runner = try AllocationRunner(allocation, context: context)
@@ -141,16 +145,20 @@ extension Client {
     return all
   }
 
-  /// An allocation that never began here and is not wanted: the servers are told that nothing of it runs.
+  /// A restored snapshot can want an allocation that this node has deleted. Started again, it would pass an empty directory
+  /// off as its disk. Its replacement goes through the hand-over, which finds the data missing.
+  private func hasLostDisk(_ allocation: Allocation, _ context: RunnerContext) async -> Bool {
+    guard allocation.hasUsedItsDisk, unexplained[allocation.id] == nil else { return false }
+
+    let directory: String = "\(context.configuration.allocationDirectory)/\(allocation.id)"
+    return await BlockingPool.node.run { !Files.exists(directory) }
+  }
+
+  /// An allocation that is not to run here: the servers are told that nothing of it runs.
   private func abandon(_ allocation: Allocation) {
     endOrphans(of: allocation.id)
     if allocation.isGivenUp { return }
-    var update = AllocationClientUpdate()
-    update.id = allocation.id
-    update.clientStatus = .complete
-    update.clientDescription = LegacyText.stoppedBeforeStart
-    update.endCause = .stopped
-    update.taskStates = allocation.taskStates
+    var update: AllocationClientUpdate = allocation.reportOfAbsence
     update.modifyTime = Moment.now.wall
     updates.put(update)
   }

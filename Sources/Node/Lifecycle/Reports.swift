@@ -30,3 +30,22 @@ extension AllocationClientUpdate {
       || record.taskStates.mapValues(progress) != taskStates.mapValues(progress)
   }
 }
+
+extension Allocation {
+  /// Whether the servers count on data that its tasks have written.
+  package var hasUsedItsDisk: Bool { diskOrder?.action == .use && taskStates.values.contains { !$0.startedAt.isZero } }
+
+  /// The report of a node that has nothing of the allocation and will not start it. One that is still wanted is lost, and so
+  /// replaced at once.
+  package var reportOfAbsence: AllocationClientUpdate {
+    let isWanted: Bool = desiredStatus == .run
+
+    var update: AllocationClientUpdate = .init()
+    update.id = id
+    update.clientStatus = isWanted ? .lost : .complete
+    update.clientDescription = isWanted ? LegacyText.interrupted : LegacyText.stoppedBeforeStart
+    update.endCause = isWanted ? .interrupted : .stopped
+    update.taskStates = taskStates
+    return update
+  }
+}

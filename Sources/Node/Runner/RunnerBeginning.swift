@@ -26,7 +26,7 @@ extension AllocationRunner {
     storeAllocation()
     forwardLogs(isRestored: false)
     holdPorts()
-    if let reported = Stored(reportedOf: allocation) { return await restore(reported, found: found) }
+    if let reported = Stored(reportedOf: allocation) { return await restore(reported, found: found, awaiting: awaited) }
     if !found.isEmpty { await restoreHooks(Stored(), found: found) }
     updateHooks()
     for name in machine.order { machine.members[name]?.machine.emit(.received(at: now.wall)) }
@@ -53,8 +53,14 @@ extension AllocationRunner {
   func wait(for awaited: [Predecessor], after previous: AllocationRunner?) async -> Bool {
     metrics.wait = .blocked
     defer { metrics.wait = nil }
-    guard await waitForPredecessorElsewhere() else { return false }
+    guard await waitForPredecessorElsewhere(), await waitForEnd(of: awaited) else { return false }
+    if let previous, await previous.isEnding, await !previous.waitUntilFinished() { return false }
 
+    await obtainDisk()
+    return !isDestroyed
+  }
+
+  private func waitForEnd(of awaited: [Predecessor]) async -> Bool {
     for predecessor in awaited {
       // The servers count a lost allocation as ended, so only this node can say what the tasks wait for.
       if case .allocation(let other) = predecessor, await other.allocation.isGivenUp, await !other.isFinished {
@@ -64,9 +70,6 @@ extension AllocationRunner {
       }
       guard await predecessor.hasEnded() else { return false }
     }
-    if let previous, await previous.isEnding, await !previous.waitUntilFinished() { return false }
-
-    await obtainDisk()
     return !isDestroyed
   }
 
@@ -119,11 +122,14 @@ extension AllocationRunner {
       || stored.states.values.contains { $0.state != .pending || !$0.startedAt.isZero }
     let waitsForOthers = !hasBegun && (previous != nil || !awaited.isEmpty || waitsForServers)
     let isGone = found.values.allSatisfy(\.hasEnded) && !machine.finished && !machine.stopAsked && mayRunElsewhere
-    guard isGone || waitsForOthers else { return goOn(stored.local, besides: found) }
+    // A restored snapshot can bring it back while those that have got its ports, devices and volumes are still stopping.
+    let returns: Bool = hasBegun && found.isEmpty && !machine.isStopping && !awaited.isEmpty
+    guard isGone || waitsForOthers || returns else { return goOn(stored.local, besides: found) }
     Task {
       if isGone { await context.initialSync.wait() }
       if isDestroyed { return }
       if waitsForOthers, await !wait(for: awaited, after: previous) { return }
+      if returns, await !waitForEnd(of: awaited) { return }
       goOn(stored.local, besides: found)
     }
   }

@@ -138,6 +138,29 @@ import Testing
     }
   }
 
+  @Test func anAllocationThatARestoreBringsBackDoesNotStartWithoutItsRequiredDisk() async throws {
+    try await Scratch.with { scratch in
+      let agent = try Agent(scratch, .both)
+      try await agent.start()
+      try await agent.submit("keeps", job("sticky = true\n required = true", version: "1"))
+      let first = try await agent.allocation(of: "keeps", being: "running")
+      let snapshot = scratch.folder + "/running.snap"
+      try await agent.succeeds("operator", "snapshot", "save", snapshot)
+
+      try await agent.succeeds("job", "stop", "-detach", "-purge", "keeps")
+      try await until("the allocation is deleted") {
+        _ = try await agent.request(.get, "/v1/client/gc")
+        return !Files.exists("\(agent.dataFolder)/alloc/\(first.id)")
+      }
+
+      try await agent.succeeds("operator", "snapshot", "restore", snapshot)
+      try await until("the job waits for its disk") {
+        try await agent.get("/v1/job/keeps/health")["Reason"]?.stringValue?.contains("`required`") == true
+      }
+      try await agent.stop("keeps")
+    }
+  }
+
   @Test func aDrainedNodesDataComesToTheOtherNode() async throws {
     try await Scratch.with { scratch in
       let server = try Agent(scratch, .server, label: "server")
