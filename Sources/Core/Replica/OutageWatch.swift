@@ -19,6 +19,8 @@ struct OutageWatch: Sendable {
   private var term: UInt64
   /// When a leader was last known to have a quorum; nil if none was since this server started.
   private var lastQuorum: UInt64?
+  /// The same for the leader of the term before.
+  private var endOfLastTerm: UInt64 = 0
   private var recovery: Recovery?
 
   init(term: UInt64, limits: Limits) {
@@ -38,6 +40,7 @@ struct OutageWatch: Sendable {
     let hasVoted: Bool = core.vote != nil
     let wasLeaderless: Bool = lastQuorum.map { now > $0 + longestElection } ?? true
     term = core.term
+    endOfLastTerm = lastQuorum ?? now
     lastQuorum = now
     if hasVoted, wasLeaderless { noteRecovery(index: core.last.index + indexOffset, now: now) }
   }
@@ -47,7 +50,10 @@ struct OutageWatch: Sendable {
   /// For a new leader: the last index before an outage that has just ended; nil after an ordinary election.
   /// - Parameter detectionTime: how long a leader takes to mark the nodes that are missing.
   func indexBeforeOutage(now: UInt64, detectionTime: UInt64) -> UInt64? {
-    guard let recovery, recovery.term == term || now < recovery.time + detectionTime else { return nil }
-    return recovery.index
+    guard let recovery else { return nil }
+
+    // The last leader has also needed a moment to take office, and to commit what it has found.
+    let markedBy: UInt64 = recovery.time + detectionTime + longestElection / Self.timeoutsOfOutage
+    return recovery.term == term || endOfLastTerm < markedBy ? recovery.index : nil
   }
 }
