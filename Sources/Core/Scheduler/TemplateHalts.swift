@@ -11,6 +11,8 @@ public struct TemplateHalts {
   let promoted: [SourceChange]
   /// Those that had ended a halt by getting healthy, until another one failed with the same change.
   let refuted: [StoredAllocation]
+  /// The orders that record who has just ended a halt. Its own report of that outlasts neither a reboot nor its end.
+  let endings: [TemplateOrder]
   private let halts: [TemplateOrder]
 
   /// - Parameter all: the allocations of one group.
@@ -19,10 +21,16 @@ public struct TemplateHalts {
     promoted = orders.filter { $0.verdict == .force }.flatMap(\.changes).distinct
 
     let failed: [StoredAllocation] = all.filter { !$0.templates.failed.isEmpty }
-    let recovered: [StoredAllocation] = all.filter(\.hasOvercomeHalt)
+    let recovered: [StoredAllocation] = all.filter { $0.overcomeHalt != nil }
     let standing: [StoredAllocation] = recovered.filter { proof in !failed.contains { $0.hasFailed(since: proof) } }
     let standingIDs: Set<Identifier> = Set(standing.map(\.id))
     refuted = recovered.filter { !standingIDs.contains($0.id) }
+    endings = standing.compactMap(\.haltOrder).map { halt in
+      var ending: TemplateOrder = halt
+      ending.verdict = .wait
+      ending.request = 0
+      return ending
+    }
 
     // The orders outlast the record of the allocation that failed, and what a reboot of its host has made it forget.
     var ordered: [TemplateOrder] = []
@@ -75,7 +83,8 @@ public struct TemplateHalts {
 
     return all.filter { allocation in
       let job: Job = allocation.job.value
-      let hasLeftItsNode: Bool = allocation.clientStatus == .lost || allocation.stopReason == .migrating
+      let hasLeftItsNode: Bool =
+        allocation.wasInterrupted || allocation.desiredStatus == .evict || allocation.stopReason == .migrating
       return !allocation.isTerminal || replaced.contains(allocation.id)
         || job.runsOnEveryNode && job.version == newest && hasLeftItsNode
     }
@@ -104,7 +113,12 @@ extension StoredAllocation {
   fileprivate var haltOrder: TemplateOrder? { templateOrder.flatMap { $0.verdict == .halt ? $0 : nil } }
 
   /// It was told to hold a change back, took it because the old value stopped working, and got healthy.
-  fileprivate var hasOvercomeHalt: Bool { haltOrder.map { isHealthy(with: $0.changes) } ?? false }
+  var hasOvercomeHalt: Bool { haltOrder.map { isHealthy(with: $0.changes) } ?? false }
+
+  /// That halt, also once its end is recorded: no other order to wait names who has halted.
+  fileprivate var overcomeHalt: TemplateOrder? {
+    templateOrder.flatMap { hasOvercomeHalt || $0.verdict == .wait && !$0.haltedBy.isNone ? $0 : nil }
+  }
 
   fileprivate func isHealthy(with changes: [SourceChange]) -> Bool {
     let status: TemplateStatus = templates
@@ -113,7 +127,7 @@ extension StoredAllocation {
 
   /// Whether it was given a turn with the change that `proof` got healthy with, and failed.
   fileprivate func hasFailed(since proof: StoredAllocation) -> Bool {
-    guard let order = templateOrder, let halt = proof.haltOrder, order.verdict == .take, order.index > halt.index
+    guard let order = templateOrder, let halt = proof.overcomeHalt, order.verdict == .take, order.index >= halt.index
     else { return false }
 
     let hasHadTurn: Bool = templates.request != order.request && templates.phase != .trying

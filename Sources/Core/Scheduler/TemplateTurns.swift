@@ -45,6 +45,8 @@ public struct TemplateTurns {
 
   /// Adds what is to be ordered now.
   public func decide(into entry: inout TemplateOrders) {
+    entry.orders += halts.endings
+
     var candidates: [StoredAllocation] = []
     for allocation in asking {
       if allocation.templates.waiting.allSatisfy(halts.promoted.has) {
@@ -142,7 +144,7 @@ extension StoredAllocation {
   var isBrokenByTemplate: Bool { !isTerminal && condition.templates?.phase == .broken }
 
   /// Whether the leader has to look after its part in a template rollout.
-  public var needsTemplateOrder: Bool { asksForTemplateTurn || hasWithdrawnFromHalt }
+  public var needsTemplateOrder: Bool { asksForTemplateTurn || hasWithdrawnFromHalt || hasOvercomeHalt }
 
   var templates: TemplateStatus { condition.templates ?? TemplateStatus() }
 

@@ -38,6 +38,9 @@ package struct TemplateTurn: Record {
   /// Its present turn is with a halted change. It returns from that also without `auto_revert`.
   package private(set) var isRetry: Bool = false
 
+  /// The values that it has left for newer ones before it got healthy. If the turn fails, replacements must not get these either.
+  private var superseded: [SourceChange] = []
+
   private static let rememberedFailures: Int = 64
 
   package init() {}
@@ -55,6 +58,7 @@ package struct TemplateTurn: Record {
     v.field(4, "HasReverted", &hasReverted)
     v.field(5, "Avoided", &avoided)
     v.field(6, "IsRetry", &isRetry)
+    v.field(7, "Superseded", &superseded)
   }
 
   /// A task starts with the values from before these changes, which have halted the rollout.
@@ -112,6 +116,8 @@ package struct TemplateTurn: Record {
     let changes: [SourceChange] = status.waiting
     let unproven: [SourceChange] = status.phase == .idle || hasReverted ? [] : status.taken
     status.taken = unproven.filter { old in !changes.contains { $0.source == old.source } } + changes
+    let tried: [SourceChange] = status.phase == .trying ? superseded + unproven : []
+    superseded = tried.filter { !status.taken.has($0) }.suffix(Self.rememberedFailures)
     if phase == .idle { status.failed.removeAll(where: changes.has) }
     (status.phase, status.waiting, status.request, hasReverted) = (phase, [], 0, false)
     return true
@@ -130,7 +136,8 @@ package struct TemplateTurn: Record {
       if status.phase == .reverting { status.phase = .broken }
       return false
     }
-    let earlier: [SourceChange] = status.failed.filter { !status.taken.has($0) }
+    let earlier: [SourceChange] =
+      status.failed.filter { !status.taken.has($0) } + superseded.filter { !status.failed.has($0) }
     (status.failed, status.failure) = (earlier.suffix(Self.rememberedFailures) + status.taken, reason)
     (status.phase, hasReverted) = (canRevert ? .reverting : .broken, canRevert)
     return canRevert

@@ -320,7 +320,9 @@ package final class TemplateRolloutHook: AllocationHook {
     switch problem.map({ .unhealthy($0) }) ?? watch.look(at: context.machine.watchedTasks, checksPass: passes, now: now)
     {
     case .wait(let again):
-      health = watch
+      // As in a deployment, `healthy_deadline` begins when the old process has ended.
+      let isStopping: Bool = outdatedTasks.contains { context.machine.members[$0]?.machine.isRunning == true }
+      health = isStopping ? nil : watch
       return again
     case .healthy:
       kept.turn.becameHealthy()

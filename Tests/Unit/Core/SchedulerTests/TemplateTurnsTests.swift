@@ -107,7 +107,7 @@ import Testing
 
     try report(1) { [change] in $0.taken = change }
     #expect(avoided.isEmpty)
-    let resumed = try decide().orders
+    let resumed = try decide().orders.filter { $0.allocation != ids[1] }
     #expect(resumed.map(\.verdict) == [.take, .wait])
 
     let next = try #require(ids.firstIndex(of: resumed[0].allocation))
@@ -115,5 +115,16 @@ import Testing
     #expect(try decide().orders.count { $0.verdict == .halt } == 2)
     #expect(try decide() == TemplateOrders())
     #expect(avoided == change)
+  }
+
+  @Test mutating func theEndOfAHaltOutlastsTheAllocationThatEndedIt() throws {
+    try revert(0, request: 2)
+    _ = try decide()
+    #expect(avoided == change)
+
+    try report(1) { [change] in $0.taken = change }
+    _ = try decide()
+    try cluster.report(ids[1], .complete)
+    #expect(avoided.isEmpty)
   }
 }

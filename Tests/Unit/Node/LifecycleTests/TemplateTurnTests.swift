@@ -59,4 +59,15 @@ import Testing
     turn.becameHealthy()
     #expect(turn.status.failed.map(\.mark) == (reverts ? [1] : []))
   }
+
+  @Test(arguments: [true, false]) mutating func aValueThatNeverWorkedFailsWithItsSuccessor(hasWorked: Bool) {
+    hold(1)
+    _ = takes(order(.take))
+    if hasWorked { turn.becameHealthy() }
+    hold(2)
+    _ = takes(order(.take))
+
+    _ = turn.becameUnhealthy("exited", canRevert: true)
+    #expect(turn.status.failed.map(\.mark) == (hasWorked ? [2] : [1, 2]))
+  }
 }
