@@ -136,5 +136,5 @@ public enum DeploymentFailures {
 
 extension DeploymentState {
   /// Its canaries have to be promoted before the rest is replaced.
-  var awaitsPromotion: Bool { desiredCanaries > 0 && !promoted }
+  package var awaitsPromotion: Bool { desiredCanaries > 0 && !promoted }
 }

@@ -25,7 +25,7 @@ public struct DeploymentWatch: Sendable {
       resumed[deployment.id] = Timestamp(nanoseconds: deployment.modifyTime)
     }
     active[deployment.id] = deployment
-    if let deadline = deployment.deadline { nextDeadline = min(nextDeadline ?? deadline, deadline) }
+    if let deadline = deployment.earliestDeadline { nextDeadline = min(nextDeadline ?? deadline, deadline) }
     if !changed.contains(deployment.id) { changed.append(deployment.id) }
   }
 
@@ -67,13 +67,13 @@ public struct DeploymentWatch: Sendable {
   /// Time spent waiting for an operator is no lack of progress. So a group gets its whole `progress_deadline` again when the
   /// deployment is resumed, and when it loses an allocation that was healthy, such as a canary on a drained node.
   private func deadline(of deployment: Deployment, _ state: StateReader, now: Timestamp) -> Timestamp? {
-    guard let stored = deployment.deadline, stored <= now else { return deployment.deadline }
+    guard let stored = deployment.earliestDeadline, stored <= now else { return deployment.earliestDeadline }
     var lost: [String: Timestamp] = [:]
     for record in state.allocations(ofDeployment: deployment.id) {
       guard record.value.isTerminal, record.value.deploymentStatus?.healthy == true else { continue }
       lost[record.value.groupName] = max(lost[record.value.groupName] ?? .zeroValue, record.value.modifyTime)
     }
-    return deployment.taskGroups.filter(\.value.needsProgress).map { name, group in
+    return deployment.taskGroups.filter { $0.value.needsProgress(state) }.map { name, group in
       let restarts: [Timestamp] = [lost[name], resumed[deployment.id]].compactMap(\.self)
       return restarts.reduce(group.requireProgressBy) { max($0, $1 + group.progressDeadline) }
     }.min()
@@ -234,18 +234,19 @@ public struct DeploymentWatch: Sendable {
 }
 
 extension Deployment {
-  /// When it fails unless more of it becomes healthy; nil for one that has all the time it takes.
-  fileprivate var deadline: Timestamp? {
+  /// It does not fail for lack of progress before this; nil for one that has all the time it takes.
+  fileprivate var earliestDeadline: Timestamp? {
     guard status == .running else { return nil }
-    return taskGroups.values.filter(\.needsProgress).map(\.requireProgressBy).min()
+    return taskGroups.values.filter(\.isUnfinished).map(\.requireProgressBy).min()
   }
 }
 
 extension DeploymentState {
+  fileprivate var isUnfinished: Bool { !requireProgressBy.isZero && (awaitsPromotion || healthyAllocs < desiredTotal) }
+
   /// Something has to become healthy before `requireProgressBy`. Healthy canaries wait for their promotion as long as it
-  /// takes.
-  fileprivate var needsProgress: Bool {
-    let asked = desiredCanaries > 0 && !promoted ? desiredCanaries : desiredTotal
-    return !requireProgressBy.isZero && healthyAllocs < asked
+  /// takes. Other healthy allocations do not make up for a canary: the promotion would be refused.
+  fileprivate func needsProgress(_ state: StateReader) -> Bool {
+    isUnfinished && !(awaitsPromotion && state.healthyCanaries(self) >= desiredCanaries)
   }
 }
