@@ -16,12 +16,16 @@ struct ReservationBook: Sendable {
   /// A job that has a reservation. It stays a holder from round to round, until its next allocation is placed.
   struct Holder: Sendable {
     let seniority: Int
-    /// How many more allocations of later jobs may start before it.
-    var passesLeft: Int
+    /// After so many allocations of later jobs have started, its amount is reserved on twice as many nodes.
+    let patience: Int
+    var passes: Int = 0
     var claims: [Identifier: NodeClaim] = [:]
 
-    /// Its amount is then reserved on every node that could take it.
-    var isOverdue: Bool { passesLeft <= 0 }
+    var isOverdue: Bool { passes >= patience }
+
+    /// How many nodes are reserved for each that it needs. One that is waiting for a whole node empties all that it reserves,
+    /// so reserving them all at once would leave much of a large cluster idle.
+    var width: Int { 1 << min(passes / patience, Int32.bitWidth) }
   }
 
   /// The reservations for the cluster as it is. They are made in the queue's order, and only when a later job asks.
@@ -71,12 +75,12 @@ extension WaitQueue {
     guard allocation.job.value.type == .batch, let slot = columns.slot(of: allocation.nodeID) else { return }
 
     let end: Timestamp? = allocation.group?.maxRunDuration.map { allocation.createTime + $0 }
-    for (key, holder) in book.holders where !holder.isOverdue {
+    for (key, holder) in book.holders {
       guard let entry = parked.equivalenceClass(of: key), entry.filter.mayBeFeasible(slot, columns) else { continue }
 
       let isBackfill: Bool = holder.claims[allocation.nodeID]?.admitsBackfill(until: end) == true
       if !isBackfill, allocation.job.value.effectivePriority <= entry.key.priority {
-        book.holders[key]?.passesLeft -= 1
+        book.holders[key]?.passes += 1
       }
     }
   }
@@ -122,7 +126,7 @@ extension WaitQueue {
     if book.holders[reservation.job] == nil {
       let passes: Int = max(ReservationBook.turnovers * running.byID.count, ReservationBook.fewestPasses)
       book.lastSeniority += 1
-      book.holders[reservation.job] = .init(seniority: book.lastSeniority, passesLeft: passes)
+      book.holders[reservation.job] = .init(seniority: book.lastSeniority, patience: passes)
     }
 
     book.holders[reservation.job]?.claims = reservation.claims

@@ -53,7 +53,7 @@ struct ReservationSearch {
     if let timed, let start = reservation.start, !isOverdue {
       reservation.claims = claims(of: found.instances, present) { $0.plan(at: start, on: $1, timed.columns) }
     } else {
-      let instances: [Int: [WaitingInstance]] = isOverdue ? everyFeasibleNode(found, present) : found.instances
+      let instances: [Int: [WaitingInstance]] = widened(found, present, for: holder)
       reservation.claims = claims(of: instances, present) { $0.wait(forAnyOf: running.entries(on: $1, present)) }
     }
     return reservation
@@ -86,6 +86,11 @@ struct ReservationSearch {
   /// Without time limits, the nodes that lack the least are taken to be ready soonest. Among equals the job keeps its own.
   private func searchByShortfall(_ present: NodeColumns, _ prospect: Probe, _ holder: ReservationBook.Holder?) -> Probe?
   {
+    fewest(of: slotsByShortfall(present, prospect, holder), from: present) { running.empty($0, in: &$1) }?.probe
+  }
+
+  /// The nodes that may be feasible, beginning with the one that lacks the least.
+  private func slotsByShortfall(_ present: NodeColumns, _ prospect: Probe, _ holder: ReservationBook.Holder?) -> [Int] {
     let share: [WaitingInstance] = prospect.shares.first ?? []
     let feasible: [Int] = (0..<present.count).filter { filter.mayBeFeasible($0, present) }
 
@@ -93,17 +98,23 @@ struct ReservationSearch {
       let isNew: Int = holder?.claims[present.ids[slot]] == nil ? 1 : 0
       return (NodeClaim(for: share, on: slot, present).shortfall, isNew, present.allocationCount[slot], slot)
     }
-    return fewest(of: ranked.sorted { $0 < $1 }, from: present) { running.empty($0.slot, in: &$1) }?.probe
+    return ranked.sorted { $0 < $1 }.map(\.slot)
   }
 
-  /// Adds to a placement every other node that could take the place of one of its nodes.
-  private func everyFeasibleNode(_ found: Probe, _ present: NodeColumns) -> [Int: [WaitingInstance]] {
+  /// Adds to the placement of an overdue job other nodes that could take the place of one of its nodes.
+  private func widened(_ found: Probe, _ present: NodeColumns, for holder: ReservationBook.Holder?)
+    -> [Int: [WaitingInstance]]
+  {
+    guard let holder, holder.isOverdue else { return found.instances }
+
     let suitability: NodeSuitability = .init(job: job.spec.value, columns: present)
     var seen: Set<[String]> = []
     let shares: [[WaitingInstance]] = found.shares.filter { seen.insert($0.map(\.requirement.groupName)).inserted }
 
     var instances: [Int: [WaitingInstance]] = found.instances
-    for slot in 0..<present.count where instances[slot] == nil && filter.mayBeFeasible(slot, present) {
+    for slot in slotsByShortfall(present, found, holder) where instances[slot] == nil {
+      if instances.count >= found.instances.count * holder.width { break }
+
       instances[slot] = shares.first { share in
         share.allSatisfy { suitability.suits(group: $0.requirement.group, node: present.ids[slot]) }
           && NodeClaim(for: share, on: slot, present).isMet(after: running.entries(on: slot, present))

@@ -100,6 +100,21 @@ extension PlayedCluster {
     #expect(cluster.violations == [])
   }
 
+  /// The two emptiest nodes never become free, so the first doubling does not reach the third.
+  @Test func anOverdueReservationWidensInSteps() throws {
+    var cluster = PlayedCluster.batch(nodes: 3)
+    for node in 0..<2 { try cluster.submit(work("endless\(node)", seconds: day, job: pinned(to: node))) }
+    for number in 1...4 { try cluster.submit(work("early\(number)", seconds: 20 * number, job: pinned(to: 2))) }
+
+    try cluster.submit(work("wide", slots: 4))
+    for number in 0..<40 { try cluster.submit(work("late\(number)", seconds: 80, job: pinned(to: 2))) }
+    cluster.run(for: .minutes(15))
+
+    let position = try #require(cluster.started.firstIndex(of: "wide"))
+    #expect(cluster.started[..<position].count { $0.hasPrefix("late") } == 2 * (2 * 6))
+    #expect(cluster.violations == [])
+  }
+
   @Test(arguments: [
     (work("other", job: "priority = 49"), false), (Jobfile(id: "other", job: "priority = 49"), false),
     (Jobfile(id: "other", type: "system", job: "priority = 49"), false), (work("other"), true),
