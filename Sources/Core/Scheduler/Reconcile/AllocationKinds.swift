@@ -181,6 +181,17 @@ extension GroupReconciler {
     return rescheduling(of: shared, into: &decision)
   }
 
+  /// The attempts that an instance has used. Those of a second copy count against the original that it has stood in for.
+  private func reschedulings(of allocation: StoredAllocation) -> [RescheduleEvent] {
+    var last: StoredAllocation = allocation
+    while let next = history?.state.allocation(last.nextAllocation)?.value, next.runs(allocation.job.value) {
+      last = next
+    }
+
+    let own: [RescheduleEvent] = allocation.rescheduleTracker?.events ?? []
+    return own + (last.rescheduleTracker?.events ?? []).filter { !own.contains($0) }
+  }
+
   /// What the `reschedule` block of its own version says about a failed allocation.
   func rescheduling(of shared: Shared<StoredAllocation>, into decision: inout GroupDecision) -> Kind {
     let allocation: StoredAllocation = shared.value
@@ -194,7 +205,7 @@ extension GroupReconciler {
     }
     let history = RescheduleHistory(
       policy: allocation.group?.reschedulePolicy ?? allocation.job.value.reschedule ?? ReschedulePolicy(),
-      events: allocation.rescheduleTracker?.events ?? [], failedAt: allocation.failureTime)
+      events: reschedulings(of: allocation), failedAt: allocation.failureTime)
     switch history.decide(allocation: allocation, now: now, force: force) {
     case .now(let event): return .rescheduled(event, history.keptByReplacement)
     case .later(let due):

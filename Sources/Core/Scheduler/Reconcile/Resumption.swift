@@ -44,7 +44,8 @@ struct Resumption {
     let requests: [PlacementRequest] = decision.placements
     decision.placements = []
     for var request in requests {
-      if request.cause == .new, let last = lastAttempts[request.nameIndex] {
+      // An original that is disconnected or lost asks for a placement too, while its second copy is suspended.
+      if let last = lastAttempts[request.nameIndex], request.cause == .new || last.value.isSuspended {
         if let reason = waitReason(after: last) {
           decision.waits.append(reason)
           decision.updates.place -= 1

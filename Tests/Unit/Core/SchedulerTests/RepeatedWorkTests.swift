@@ -130,4 +130,24 @@ import Testing
     try cluster.evaluate("a/1", .nodeUpdate)
     #expect(cluster.places("a/1") == (status == .running ? [1, 2] : []))
   }
+
+  @Test(arguments: [1, 2], [false, true])
+  mutating func theAttemptsOfASecondCopyCountAgainstItsOriginal(attempts: Int, returnsRunning: Bool) throws {
+    let (away, _) = try disconnectShard(attempts: attempts)
+    let copy = try #require(cluster.running("a").first { $0.previousAllocation == away.id })
+    try cluster.report(copy.id, .failed)
+    cluster.now = cluster.now + .minutes(1)
+    try cluster.evaluate("a", .allocFailure)
+    try cluster.report(try #require(cluster.running("a").first { $0.previousAllocation == copy.id }).id, .failed)
+
+    try cluster.setStatus(away.nodeID, .ready)
+    if returnsRunning {
+      try cluster.report(away.id, .running)
+      try cluster.evaluate("a", .reconnect)
+    }
+    try cluster.report(away.id, .failed)
+    cluster.now = cluster.now + .minutes(1)
+    try cluster.evaluate("a", .allocFailure)
+    #expect(cluster.running("a").map(\.nameIndex) == (attempts == 1 ? [1] : [0, 1]))
+  }
 }
