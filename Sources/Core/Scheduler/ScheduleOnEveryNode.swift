@@ -13,7 +13,6 @@ extension SchedulingRun {
     for allocation in allocations { byGroup[allocation.value.groupName, default: []].append(allocation) }
     var followUps: [Evaluation] = []
     let crowded: Set<Identifier> = holdDistinctPlaces(of: job.value, allocations)
-    let resizable: Set<Identifier> = resizable(among: allocations)
     let launchNodes: Set<Identifier>? = nodesOfFinishedLaunch(job.value, allocations)
     for (index, group) in job.value.taskGroups.enumerated() {
       var byIndex = Dictionary(grouping: byGroup.removeValue(forKey: group.name) ?? []) { Int($0.value.nameIndex) }
@@ -25,11 +24,12 @@ extension SchedulingRun {
         if nameIndex > 0, pass.requirement.distinctHosts != nil { break }
         pass.nameIndex = nameIndex
         pass.crowded = crowded
-        pass.resizable = resizable
         pass.allowedNodes = launchNodes
         pass.updates = annotations.desiredTGUpdates[group.name] ?? DesiredUpdates()
         pass.isDeployed = new?.taskGroups[group.name] != nil || (known?.isActive == true && pass.rollout?.state != nil)
         let existing = byIndex.removeValue(forKey: nameIndex) ?? []
+        // Not earlier: the groups before this one may have taken the capacity or the quota.
+        pass.resizable = resizable(among: existing)
         let placedBefore = plan.placements.count
         pass.run(existing, plan: &self, random: &random)
         followUps += followUp(pass.timeouts, because: .maxDisconnectTimeout, random: &random)

@@ -73,10 +73,9 @@ struct SystemRollout {
     let percentage: Int = min(max(strategy.canary ?? 0, 0), 100)
     let isPromoted: Bool = state?.promoted ?? isReturn
 
-    if isDeployed, percentage > 0, !isPromoted, outdated > 0 || (state?.desiredCanaries ?? 0) > 0 {
-      // Decided when the deployment begins: nodes that join later do not move it.
-      let asked = state.map { max($0.desiredCanaries, 0) } ?? 0
-      step.canaries = asked > 0 ? asked : min(max((nodes * percentage + 99) / 100, 1), max(outdated, 1))
+    if isDeployed, percentage > 0, !isPromoted {
+      // Decided when the deployment begins: nodes that join or return later do not move it.
+      step.canaries = state.map { max($0.desiredCanaries, 0) } ?? min(max((nodes * percentage + 99) / 100, 1), outdated)
     }
     if outdated == 0 || isHalted { return step }
 
@@ -144,9 +143,8 @@ extension SchedulingRun {
       // Where nothing is placed or updated there is nothing to prove.
       let deployed = Set(new.taskGroups.keys)
       let updates = deployed.compactMap { annotations.desiredTGUpdates[$0] }
-      guard updates.contains(where: { $0.place + $0.destructiveUpdate + $0.inPlaceUpdate + $0.canary > 0 }) else {
-        return
-      }
+      let hasBegun: Bool = updates.contains { $0.place + $0.destructiveUpdate + $0.inPlaceUpdate + $0.canary > 0 }
+      guard hasBegun || rollouts.values.contains(where: { $0.outdated > 0 }) else { return }
       for (name, rollout) in rollouts {
         new.taskGroups[name]?.desiredTotal = rollout.nodes
         new.taskGroups[name]?.desiredCanaries = rollout.canaries

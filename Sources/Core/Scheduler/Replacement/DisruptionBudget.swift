@@ -135,7 +135,11 @@ package struct DisruptionBudget {
     -> [Shared<StoredAllocation>]
   {
     // Where the group serves nowhere, it is the version that has failed and not the nodes.
-    guard last.contains(where: { Availability(of: $0.value, ignoresChecks: false, state).serves }) else { return [] }
+    let worksSomewhere: Bool = last.map(\.value).contains { allocation in
+      let hasJustServed: Bool = allocation.stopReason == .updated && allocation.deploymentStatus?.healthy == true
+      return hasJustServed || Availability(of: allocation, ignoresChecks: false, state).serves
+    }
+    guard worksSomewhere else { return [] }
 
     return last.filter { record in
       let isInRollout: Bool =
