@@ -198,7 +198,9 @@ struct NodePass {
       {
         budget.charge(old.id)
         if isUpdate, isCounted { underWay += 1 }
-      } else if plan.leavesWithoutPlace(replacement, in: group) {
+      } else if isUpdate {
+        plan.unplacedUpdates.append(old)
+      } else if plan.leavesWithoutPlace(replacement) {
         plan.stop(replacement.old, replacement.stopReason)
       }
     }
@@ -543,7 +545,10 @@ struct NodePass {
     placement.id = Identifier(using: &random)
     placement.group = groupIndex
     placement.nameIndex = nameIndex
-    if job.version != plan.plan.jobVersion { placement.jobVersion = job.version }
+    // Outside of the deployment, only a placement that names its version gets the images that the version runs.
+    if job.version != plan.plan.jobVersion || isDeployed && leftOut.contains(slot) {
+      placement.jobVersion = job.version
+    }
     placement.previous = incumbent?.value.id ?? .none
     if incumbent == nil, let retried = retried[slot] {
       placement.previous = retried.allocation.value.id
@@ -575,11 +580,11 @@ struct NodePass {
   private func preempting(
     on slot: Int, replacing incumbent: Identifier?, _ plan: SchedulingRun, _ random: inout RandomBits
   ) -> GroupRanking.Choice? {
-    guard plan.mayPreempt(job) else { return nil }
+    guard let priority = plan.preemptionPriority(of: job, replacing: incumbent) else { return nil }
     // The predecessor ends, too.
-    let stopped = incumbent.map { plan.stopped.union([$0]) } ?? plan.stopped
+    let stopped = incumbent.map { plan.ending.union([$0]) } ?? plan.ending
     var preemption = NodePreemption(
-      requirement: requirement, state: plan.state, priority: job.priority ?? 50, own: plan.present)
+      requirement: requirement, state: plan.state, priority: priority, own: plan.present)
     guard let solution = preemption.solve(slot, use: plan.use, stopped: stopped) else { return nil }
     return preemption.choice(slot, solution, index: 0, use: plan.use, stopped: stopped, random: &random)
   }

@@ -49,7 +49,8 @@ extension SchedulingRun {
       placeAllAtOnce(decision, random: &random)
       plan.gangVariables = gangVariables(of: job, beside: allocations)
     } else {
-      placeOrSwap(decision, random: &random)
+      for id in swapped { present.remove(id) }
+      for group in decision.groups { place(group, deployment: decision.deployment, random: &random) }
     }
     finishReplacements(of: decision)
     stopSurplus(surplus, of: decision)
@@ -128,7 +129,7 @@ extension SchedulingRun {
     }
   }
 
-  mutating func place(_ group: GroupDecision, deployment: Deployment?, random: inout RandomBits) {
+  private mutating func place(_ group: GroupDecision, deployment: Deployment?, random: inout RandomBits) {
     guard let job, let groupIndex = group.groupIndex else { return }
     queued[group.name] = queued[group.name] ?? 0
     if group.placements.isEmpty || isProbe && !job.value.isAllAtOnce && !plan.placements.isEmpty { return }
@@ -228,16 +229,16 @@ extension SchedulingRun {
         cancelMove(of: move.old.value)
         continue
       }
-      if chosen == nil, mayPreempt(spec.value) {
+      if chosen == nil, let priority = preemptionPriority(of: spec.value, replacing: request.previous?.value.id) {
         if preemption == nil {
           preemption = PreemptionRanking(
             NodePreemption(
-              requirement: requirement, state: state, priority: spec.value.priority ?? 50, own: present),
-            ranking: ranking, use: use, stopped: stopped)
+              requirement: requirement, state: state, priority: priority, own: present),
+            ranking: ranking, use: use, stopped: ending)
         }
         chosen = preemption?.choose(
           index: request.nameIndex, replacing: incumbent, explaining: explains ? Self.explainedNodes : 0,
-          ranking: &ranking, use: use, stopped: stopped, random: &random)
+          ranking: &ranking, use: use, stopped: ending, random: &random)
       }
       ranking.countForProperties(1, on: vacated, columns)
       guard let choice = chosen else {
@@ -300,7 +301,7 @@ extension SchedulingRun {
       place(placement, group: group, choice: choice)
       claimCSIVolumes(of: group, index: request.nameIndex, slot: choice.slot)
       ranking.placed(choice, replacing: staysCounted ? nil : incumbent, use: use)
-      preemption?.changed(choice.slot, ranking: ranking, use: use, stopped: stopped)
+      preemption?.changed(choice.slot, ranking: ranking, use: use, stopped: ending)
     }
   }
 

@@ -67,7 +67,7 @@ extension SchedulingRun {
   }
 
   /// Schedules by the job's type. Stopping is the same for all.
-  mutating func schedule(random: inout RandomBits) -> SchedulingResult {
+  mutating func scheduleByType(random: inout RandomBits) -> SchedulingResult {
     let type: JobType = job?.value.type ?? JobType(rawValue: evaluation.type)
     if let job, job.value.stop != true, type == .system || type == .sysbatch {
       withholdReservations(whilePlacing: job.value.taskGroups)

@@ -27,6 +27,10 @@ struct SchedulingRun {
   var distinctPlaces: DistinctPlaces?
   /// Allocations that the plan stops, those of other jobs that it preempts included.
   var stopped: Set<Identifier> = []
+  /// The allocations whose update the budget has permitted, but whose replacements have found no node.
+  var unplacedUpdates: [StoredAllocation] = []
+  /// The allocations that are to be replaced together. The plan is used only if it stops them all.
+  var swapped: Set<Identifier> = []
   /// The allocations that are unknown once the plan is applied, by the number in their names.
   private(set) var disconnected: [Int: [Shared<StoredAllocation>]] = [:]
   let features: ClusterFeatures

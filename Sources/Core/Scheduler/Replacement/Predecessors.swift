@@ -10,20 +10,20 @@ extension SchedulingRun {
     guard features.knowsReplacements, let job = job?.value, !job.runsOnEveryNode else { return }
 
     let all: [Shared<StoredAllocation>] = state.allocations(ofJob: key)
-    let stopping: [Instance: [Identifier]] = Dictionary(grouping: all.lazy.map(\.value).filter(isStillStopping)) {
-      Instance($0)
-    }.mapValues { $0.map(\.nodeID) }
+    let awaited: [StoredAllocation] = all.lazy.map(\.value).filter(isStillStopping)
+    let stopping: [Instance: [StoredAllocation]] = Dictionary(grouping: awaited) { Instance($0) }
 
-    func waits(_ instance: Instance, of group: String, on node: Identifier, isCanary: Bool) -> Bool {
-      guard !isCanary, stopping[instance]?.contains(where: { $0 != node }) == true else { return false }
-      return job.group(named: group).map(job.allowsOverlap) != true
+    func waits(_ instance: Instance, on node: Identifier, version: UInt64?) -> Bool {
+      stopping[instance]?.contains { $0.nodeID != node && !job.allowsOverlap(of: $0, withVersion: version) } == true
     }
 
     for (position, placement) in plan.placements.enumerated() where !placement.isStandby && !stopping.isEmpty {
       guard let name = present.group(of: placement.id) else { continue }
 
       let instance: Instance = .init(group: name, index: placement.nameIndex)
-      if waits(instance, of: name, on: plan.nodes[placement.node], isCanary: placement.canary) {
+      if !placement.canary,
+        waits(instance, on: plan.nodes[placement.node], version: placement.jobVersion ?? job.version)
+      {
         plan.placements[position].awaitsPredecessor = true
         isReplacing = true
       }
@@ -34,7 +34,7 @@ extension SchedulingRun {
       let allocation: StoredAllocation = record.value
       guard !allocation.isTerminal, !stopped.contains(allocation.id) else { continue }
 
-      let isHeld: Bool = waits(Instance(allocation), of: allocation.groupName, on: allocation.nodeID, isCanary: false)
+      let isHeld: Bool = waits(Instance(allocation), on: allocation.nodeID, version: allocation.job.value.version)
       if isHeld { isReplacing = true }
       guard isHeld != allocation.awaitsPredecessor else { continue }
 

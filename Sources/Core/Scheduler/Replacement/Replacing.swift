@@ -79,6 +79,7 @@ extension SchedulingRun {
   /// Whether the old allocation is worth keeping until the new one is prepared.
   func prepares(_ replacement: Replacement) -> Bool {
     replacement.cause != .forcedMove && isWorthKeeping(replacement.old.value)
+      && !swapped.contains(replacement.old.value.id)
   }
 
   func isWorthKeeping(_ allocation: StoredAllocation) -> Bool {
@@ -112,7 +113,7 @@ extension SchedulingRun {
   /// Whether the old allocation may run until the new one is available. The job's rules have to hold for both together.
   private func mayOverlap(_ replacement: Replacement, with standby: StoredAllocation, in group: TaskGroup) -> Bool {
     guard replacement.cause == .move, features.knowsReplacements, standby.nodeID != replacement.old.value.nodeID,
-      let job = job?.value, job.allowsOverlap(in: group), standby.group?.ephemeralDisk?.migrate != true,
+      let job = job?.value, job.allowsOverlap(of: replacement.old.value, withVersion: standby.job.value.version),
       isWithinQuota(standby, replacing: nil)
     else { return false }
 
@@ -172,7 +173,7 @@ extension SchedulingRun {
 
   /// Whether the old allocation stops even if the new one finds no node. An update never does. A move does, as in Nomad,
   /// so that a node can be emptied in a full cluster.
-  func leavesWithoutPlace(_ replacement: Replacement, in group: TaskGroup) -> Bool {
+  func leavesWithoutPlace(_ replacement: Replacement) -> Bool {
     switch replacement.cause {
     case .update: return false
     case .rename, .forcedMove: return true
@@ -185,7 +186,20 @@ extension SchedulingRun {
 
     // A drain that has had a node for it, or that must fail no request, waits for one until its deadline.
     let hadNode: Bool = standbys.ended[old.id]?.contains { $0.value.createTime >= drain.startedAt } ?? false
-    return !hadNode && job?.value.allowsOverlap(in: group) != true
+    return !hadNode && job?.value.allowsOverlap(of: old, withVersion: version(of: replacement)) != true
+  }
+}
+
+extension Job {
+  /// Whether a replacement of some version may run beside this allocation. The current version says whether that is wanted, and
+  /// the disks and volumes of the two copies whether it is safe.
+  func allowsOverlap(of old: StoredAllocation, withVersion new: UInt64?) -> Bool {
+    guard var group = group(named: old.groupName) else { return false }
+    if new != old.job.value.version, !allowsOverlap(in: group) { return false }
+
+    group.ephemeralDisk = old.group?.ephemeralDisk
+    group.volumes = old.group?.volumes ?? [:]
+    return allowsOverlap(in: group)
   }
 }
 

@@ -28,7 +28,7 @@ extension SchedulingRun {
         case .refused: isRefused = true
         case .needsPlacement:
           budget.charge(replacement.old.value.id)
-          requests.append(request(for: replacement, in: group))
+          requests.append(request(for: replacement))
         }
       }
 
@@ -40,7 +40,7 @@ extension SchedulingRun {
     }
   }
 
-  private mutating func request(for replacement: Replacement, in group: TaskGroup) -> PlacementRequest {
+  private mutating func request(for replacement: Replacement) -> PlacementRequest {
     var request: PlacementRequest = .init(replacement)
     guard replacement.cause != .update else { return request }
 
@@ -48,7 +48,7 @@ extension SchedulingRun {
     request.avoidedNodes = standbys.failures(before: old.id).map(\.value.nodeID)
 
     // What leaves anyway is not in the way of its own group.
-    if !prepares(replacement), leavesWithoutPlace(replacement, in: group) {
+    if !prepares(replacement), leavesWithoutPlace(replacement) {
       stop(replacement.old, replacement.stopReason)
     } else if replacement.cause == .rename || !old.isKeptApart {
       present.remove(old.id)
@@ -61,10 +61,9 @@ extension SchedulingRun {
     let placed: Set<Identifier> = Set(plan.placements.lazy.map(\.previous))
 
     for wanted in decision.groups {
-      guard let group = wanted.groupIndex.flatMap({ job?.value.taskGroups[$0] }) else { continue }
-
       for replacement in wanted.placements.compactMap(\.replacement) where !placed.contains(replacement.old.value.id) {
-        if leavesWithoutPlace(replacement, in: group) { stop(replacement.old, replacement.stopReason) }
+        if replacement.cause == .update { unplacedUpdates.append(replacement.old.value) }
+        if leavesWithoutPlace(replacement) { stop(replacement.old, replacement.stopReason) }
       }
     }
   }

@@ -2,45 +2,58 @@ import Codec
 import Model
 import State
 
-/// Updates in which groups swap their nodes under `distinct_hosts` or `distinct_property`. No standby can be placed while the
-/// old allocations run, so these stop in the plan that places the new ones. The budget has permitted that already.
-///
-/// Ports and capacity cannot be swapped so. They are free only after the stop, and the instances would be missing meanwhile.
+/// Updates in which groups swap their static ports, or their nodes under `distinct_hosts` or `distinct_property`. No standby can
+/// be placed while the old allocations run, so these stop in the plan that places the new ones. The budget is asked as usual.
 extension SchedulingRun {
-  /// Places the groups of a job that runs by count.
-  mutating func placeOrSwap(_ decision: JobReconciler.Decision, random: inout RandomBits) {
-    let updating: [GroupDecision] = decision.groups.filter(\.placesOnlyUpdates)
-    let maySwap: Bool = updating.count > 1 && !isProbe && job?.value.hasDistinctRules == true
-    let unplaced: SchedulingRun? = maySwap ? self : nil
-    for group in decision.groups { place(group, deployment: decision.deployment, random: &random) }
+  /// Each costs a whole evaluation of a system job.
+  private static let mostNodesTriedForSwap: Int = 4
 
-    // A replacement that is under way may free the node that another needs.
-    guard var swapped = unplaced, plan.placements.isEmpty, !standbys.isPreparing, !standbys.hasReleased else { return }
+  /// Schedules the job. If its updates are stuck, tries whether they can happen together.
+  mutating func schedule(random: inout RandomBits) -> SchedulingResult {
+    guard !isProbe, job?.value.maySwap == true else { return scheduleByType(random: &random) }
 
-    swapped.stopAndPlace(updating, deployment: decision.deployment, random: &random)
-    guard swapped.failed.isEmpty else { return }
+    let start: SchedulingRun = self
+    let result: SchedulingResult = scheduleByType(random: &random)
 
-    self = swapped
-    for group in decision.groups where !group.placesOnlyUpdates {
-      place(group, deployment: decision.deployment, random: &random)
+    for swap in possibleSwaps {
+      var trial: SchedulingRun = start
+      trial.swapped = swap
+
+      let swapResult: SchedulingResult = trial.scheduleByType(random: &random)
+      guard trial.stopped.isSuperset(of: swap) else { continue }
+      self = trial
+      return swapResult
     }
+    return result
   }
 
-  private mutating func stopAndPlace(_ groups: [GroupDecision], deployment: Deployment?, random: inout RandomBits) {
-    for old in groups.flatMap(\.replacedAllocations) { stop(old, .updated) }
+  /// The sets of old allocations that may be in each other's way.
+  private var possibleSwaps: [Set<Identifier>] {
+    // A replacement that is under way may free what another needs.
+    guard plan.placements.isEmpty, !standbys.isPreparing, !standbys.hasReleased else { return [] }
 
-    for var group in groups {
-      group.placements = group.placements.map { .init(.new, nameIndex: $0.nameIndex, previous: $0.previous) }
-      place(group, deployment: deployment, random: &random)
+    let byNode: [Identifier: [StoredAllocation]] = Dictionary(grouping: unplacedUpdates) {
+      $0.job.value.runsOnEveryNode ? $0.nodeID : Identifier.none
     }
+    let swaps: [[StoredAllocation]] = byNode.sorted { $0.key < $1.key }.map(\.value)
+    return swaps.filter { Set($0.map(\.groupName)).count > 1 }.prefix(Self.mostNodesTriedForSwap)
+      .map { Set($0.map(\.id)) }
+  }
+
+  /// What a search for capacity that is about to be freed may count as gone.
+  var ending: Set<Identifier> { swapped.isEmpty ? stopped : stopped.union(swapped) }
+
+  /// The priority with which a placement that finds no free capacity looks for more; nil if it does not look. A swap may use
+  /// what is ending even where preemption is off, and then has a priority that outranks nothing.
+  func preemptionPriority(of job: Job, replacing old: Identifier?) -> Int? {
+    if mayPreempt(job) { return job.effectivePriority }
+    return old.map(swapped.contains) == true ? 0 : nil
   }
 }
 
-extension GroupDecision {
-  /// False while an instance is missing, so that one swap is finished before the next begins.
-  fileprivate var placesOnlyUpdates: Bool {
-    !placements.isEmpty && placements.allSatisfy { $0.replacement?.cause == .update }
+extension Job {
+  fileprivate var maySwap: Bool {
+    guard taskGroups.count > 1, version != 0 else { return false }
+    return hasDistinctRules || taskGroups.count { GroupRequirement(job: self, group: $0).network.hasStaticPorts } > 1
   }
-
-  fileprivate var replacedAllocations: [Shared<StoredAllocation>] { placements.compactMap(\.replacement?.old) }
 }

@@ -250,4 +250,35 @@ import Testing
     for number in [2, 3] as [UInt64] { try web.addNode(number) }
     #expect(try rebalance(&web) == moves)
   }
+
+  @Test(arguments: [true, false]) func theDiskOfTheVersionThatMovesDecidesAboutAnOverlap(migrates: Bool) throws {
+    func job(_ release: String, migrates: Bool) -> Job {
+      ServingCluster.job(release, count: 1) { job in
+        Self.withCanary(&job)
+        job.taskGroups[0].ephemeralDisk = EphemeralDisk()
+        job.taskGroups[0].ephemeralDisk?.migrate = migrates
+      }
+    }
+    var web = try ServingCluster(job("a", migrates: migrates))
+    let old = web.live[0]
+    try web.run(job("rejected", migrates: !migrates))
+    try web.cluster.setDeployment(of: "web", .failed)
+    try web.settle()
+
+    try web.drain(old.nodeID)
+    try web.prepare()
+    #expect(web.isLive(old) != migrates)
+    #expect(web.live.filter { $0.id != old.id }.map(\.awaitsPredecessor) == [migrates])
+  }
+
+  @Test func aSystemJobsNewGroupAndAResizeDoNotTakeTheSameCapacity() throws {
+    var job = ServingCluster.job("a", type: .system) { $0.editTask { $0.resources?.resize = "in_place" } }
+    var web = try ServingCluster(job, nodes: 1)
+
+    job.editTask { $0.resources?.memoryMB = 5_000 }
+    job.taskGroups.insert(job.taskGroups[0], at: 0)
+    job.taskGroups[0].name = "first"
+    try web.run(job)
+    #expect(web.live.map(\.demand.memory).sorted() == [256, 5_000])
+  }
 }

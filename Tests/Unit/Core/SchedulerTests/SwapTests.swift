@@ -7,8 +7,10 @@ import Testing
 
 /// Updates in which two groups need what the other holds.
 @Suite struct SwapTests {
-  private func job(_ release: String, _ change: (Int, inout TaskGroup) -> Void) -> Job {
-    ServingCluster.job(release, count: 1) { job in
+  private func job(
+    _ release: String, type: JobType = .service, count: Int = 1, _ change: (Int, inout TaskGroup) -> Void
+  ) -> Job {
+    ServingCluster.job(release, type: type, count: count) { job in
       job.taskGroups.append(job.taskGroups[0])
       job.taskGroups[1].name = "other"
       for index in 0...1 { change(index, &job.taskGroups[index]) }
@@ -41,17 +43,27 @@ import Testing
     #expect(web.releases == ["a", "a"])
   }
 
-  @Test func nothingStopsForPortsThatAreStillInUse() throws {
+  @Test(arguments: [JobType.service, .system]) func groupsSwapTheirPortsOneNodeAtATime(type: JobType) throws {
     func listening(_ release: String, on ports: [Int]) -> Job {
-      job(release) { index, group in
+      job(release, type: type, count: 3) { index, group in
         group.networks = [NetworkResource()]
         group.networks[0].reservedPorts = [makePort("http", ports[index])]
       }
     }
-    var web = try ServingCluster(listening("a", on: [80, 81]), nodes: 1)
+    var web = try ServingCluster(listening("a", on: [80, 81]))
 
     try web.run(listening("b", on: [81, 80]))
+    try web.evaluate()
+    #expect(web.releases.sorted() == ["a", "a", "a", "a", "b", "b"])
+
+    for new in web.live where new.clientStatus == .pending {
+      let awaited = new.allocation(includingJob: false).startsAfter.compactMap {
+        web.cluster.reader.allocation($0)?.value
+      }
+      #expect(awaited.contains { $0.ports.map(\.value) == new.ports.map(\.value) })
+    }
+
     try web.settle()
-    #expect(web.releases == ["a", "a"])
+    #expect(web.releases == Array(repeating: "b", count: 6))
   }
 }
