@@ -94,6 +94,8 @@ class Commands:
                 return lambda: api.send("DELETE", f"{job}?purge=true")
             case "dispatch":
                 return lambda: api.put(f"{job}/dispatch")
+            case "sweep":
+                return lambda: self._sweep(api, job, step["Amount"])
             case "promote" | "failDeployment":
                 return self._prepare_for_deployment(api, step)
             case "stopAllocation" | "moveAllocation" | "restartAllocation":
@@ -144,6 +146,10 @@ class Commands:
                 return lambda: api.put(f"node/{node}/eligibility", {"Eligibility": "ineligible"})
             case _:
                 return lambda: api.put(f"client/gc?node_id={node}")
+
+    def _sweep(self, api: API, job: str, rows: int) -> None:
+        for row in range(rows):
+            api.put(f"{job}/dispatch?idempotency_token=serai-sweep-{row}-1", {"IdPrefixTemplate": f"sweep-{row}-1"})
 
     def _save_snapshot(self, api: API) -> None:
         self._snapshot = api.send("GET", "operator/snapshot")

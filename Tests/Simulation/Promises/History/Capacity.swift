@@ -19,7 +19,7 @@ extension ClusterHistory {
     return listed.filter { !$0.hasEnded } + purged.map(\.last)
   }
 
-  private func occupants(in view: ClusterView) -> [AllocationView] {
+  func occupants(in view: ClusterView) -> [AllocationView] {
     view.nodes.flatMap { occupants(of: $0.number, in: view) }
   }
 
@@ -61,7 +61,7 @@ extension ClusterHistory {
     // A system or sysbatch job has been to a rack even if its allocation there has ended.
     let countsEnded: Bool = wanted.isOnEveryNode && wanted.distinct == .racks
     let siblings: [AllocationView] = job.allocations.filter {
-      (!$0.hasEnded || countsEnded && $0.desiredStatus == "run") && $0.id != replaced?.id
+      (!$0.hasEnded || countsEnded && ($0.desiredStatus == "run" || $0.hasSucceeded)) && $0.id != replaced?.id
     }
     return view.nodes.filter(\.takesWork).map(\.number).filter { node in
       isFeasible(node, for: group, of: wanted) && freeCPU(on: node, in: view) >= demand
@@ -75,7 +75,8 @@ extension ClusterHistory {
     let present: [GroupShape] = occupants(of: node, in: view).map(group(of:))
     let isPortTaken: Bool = wanted.staticPort != 0 && present.contains { $0.staticPort == wanted.staticPort }
     let isVolumeTaken: Bool = present.contains { $0.volume.excludes(wanted.volume) }
-    let freeGPUs: Int = present.reduce(cluster.gpus(of: node)) { $0 - $1.gpus }
+    let brokenGPUs: Int = steps([.breakDevice], from: horizon(at: view.time), to: view.time).count { $0.node == node }
+    let freeGPUs: Int = present.reduce(cluster.gpus(of: node) - brokenGPUs) { $0 - $1.gpus }
     return !isPortTaken && !isVolumeTaken && wanted.gpus <= max(freeGPUs, 0)
   }
 

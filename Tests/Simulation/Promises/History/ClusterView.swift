@@ -77,6 +77,11 @@ package struct JobView: Record {
     v.field(12, "Deployments", &deployments)
   }
 
+  /// For a launch of a sweep, the start of its ID that names the job and the row: `JOB/dispatch-sweep-ROW`.
+  var sweepRow: String? {
+    id.hasPrefix("\(parent)/dispatch-sweep-") ? id.split(separator: "-").prefix(3).joined(separator: "-") : nil
+  }
+
   var live: [AllocationView] { allocations.filter(\.isLive) }
   var deployment: DeploymentView? { deployments.last { $0.version == version } }
 
@@ -121,6 +126,8 @@ package struct AllocationView: Record {
   package var hasSucceeded: Bool = false
   package var isCanary: Bool = false
   package var isStandby: Bool = false
+  /// As on a node that a system job's deployment does not wait for.
+  package var isOutsideDeployment: Bool = false
   /// The same for all that one plan has placed.
   package var createIndex: Int = 0
 
@@ -139,6 +146,7 @@ package struct AllocationView: Record {
     v.field(10, "IsStandby", &isStandby)
     v.field(11, "Group", &group)
     v.field(12, "CreateIndex", &createIndex)
+    v.field(13, "IsOutsideDeployment", &isOutsideDeployment)
   }
 
   var hasEnded: Bool { clientStatus == "complete" || clientStatus == "failed" || clientStatus == "lost" }

@@ -60,6 +60,12 @@ extension ClusterHistory {
     steps(actions, from: allocation.placedAfter, to: time).contains { $0.job == allocation.job.id }
   }
 
+  func deviceFaults(of run: Run, by time: Milliseconds) -> [Step] {
+    steps([.breakDevice], from: run.start.time, to: time).filter {
+      $0.node == run.start.node && run.start.devices.contains(ClusterShape.gpu($0.amount))
+    }
+  }
+
   /// Whether an allocation had to stop at once, whatever else was down.
   func wasForcedToStop(_ allocation: AllocationLife, at time: Milliseconds) -> Bool {
     let node: Int = allocation.first.node
@@ -72,6 +78,7 @@ extension ClusterHistory {
       || allocation.wasEver { $0.desiredStatus == "evict" || $0.clientStatus == "lost" || $0.clientStatus == "unknown" }
       || wasTarget(allocation, of: [.stopAllocation, .restartAllocation], by: time)
       || wasCommanded([.stop, .purge], allocation, by: time)
+      || runs(of: allocation.first.id).contains { !deviceFaults(of: $0, by: time).isEmpty }
       || steps([.shutDown], from: time, to: time).contains { $0.node == node }
       || wasLost(node, from: time - cluster.latency, to: time)
       || stopsWithoutServers && wasCutOff(node, from: time, to: time)

@@ -62,6 +62,8 @@ final class AllocationLife: CustomStringConvertible {
   }
 
   var last: AllocationView { changes.last?.view ?? first }
+  /// When the API first showed that the servers had stopped it.
+  var stoppedAt: Milliseconds { firstTime { $0.desiredStatus != "run" } ?? Run.never }
   var description: String { "\(job.id).\(first.group)[\(first.index)] \(first.id.prefix(8)) on node \(first.node)" }
 
   func note(_ view: AllocationView, at time: Milliseconds) {

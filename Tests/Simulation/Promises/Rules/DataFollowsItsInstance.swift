@@ -46,30 +46,57 @@ extension ClusterHistory {
       }
   }
 
+  /// Whether an allocation between the two, whose main task never wrote, may have taken the disk to a node that was lost.
+  private func wasLostOnTheWay(from old: AllocationLife, to new: AllocationLife, by time: Milliseconds) -> Bool {
+    guard !shape(of: new.job).isOnEveryNode else { return false }
+
+    return new.job.allocations(of: new.first.group).contains { between in
+      between.index == new.first.index && !between.isStandby && between.node != new.first.node
+        && old.first.createIndex < between.createIndex && between.createIndex < new.first.createIndex
+        && allocation(between.id)?.wasEver { $0.clientStatus == "running" } == true
+        && wasLost(between.node, from: new.placedAfter, to: time)
+    }
+  }
+
+  /// False if the drain was cancelled, has met its deadline, or has ended because its node was lost.
+  private func followsCompleteDrain(_ retirement: Step) -> Bool {
+    let commands: [Step] = steps([.drain, .makeEligible], from: 0, to: retirement.time)
+    guard let node = retirement.node, let drain = commands.last(where: { $0.node == node }), drain.action == .drain
+    else { return false }
+
+    return retirement.time < drain.time + drain.amount
+      && !wasClockWrong(on: node, from: drain.time, to: retirement.time)
+      && !wasLost(node, from: drain.time, to: retirement.time - 1)
+  }
+
   private func mustInherit(_ run: Run, from writer: Run, among all: [Run]) -> Bool {
     guard let old = allocation(of: writer), let new = allocation(of: run) else { return false }
     let time: Milliseconds = run.start.time
 
-    // A restore can bring back an allocation that was stopped and deleted.
-    let wasEnded: Bool = old.wasEver(\.hasEnded) || wasCommanded([.purge], old, by: time)
-    if old === new { return !(wasEnded && wasRestored(from: writer.start.time, to: time)) }
+    if old === new { return true }
 
     // Of two copies that ran side by side, either may be the one that stays.
     let isForked: Bool = all.contains { other in
-      other.start.allocation != old.first.id && other.start.time < time && other.endedAt > writer.start.time
+      guard let copy = allocation(of: other), copy !== old, other.start.time < time else { return false }
+      let wasPreferred: Bool = copy.placedBy > old.placedBy && copy.stoppedAt > old.stoppedAt
+      return other.endedAt > writer.start.time || wasPreferred
     }
-    let wasRemoved: Bool = views(from: writer.start.time, to: time).contains {
+    // A rebooted node restarts a system job's tasks before it hears that they were stopped.
+    let lastWanted: Milliseconds = min(old.stoppedAt, writer.start.time)
+    let wasRemoved: Bool = views(from: lastWanted, to: time).contains {
       $0.job(old.job.id).map { $0.isStopped || $0.count(of: run.start.group) <= run.start.index } ?? true
     }
     if isForked || new.placedBy < old.placedBy || wasRemoved || wasRestored(from: old.placedAfter, to: time) {
       return false
     }
-    if run.start.node == writer.start.node || shape(of: run).requiresDisk { return true }
+    if shape(of: run).requiresDisk { return true }
+    if wasLostOnTheWay(from: old, to: new, by: time) { return false }
+    if run.start.node == writer.start.node { return true }
 
     // A complete drain tells the operator that the node may be turned off, so that is no excuse.
     let source: Int = writer.start.node
     let wasRetired: Bool = steps([.retire], from: writer.endedAt + 1, to: time).contains {
-      $0.node == source && $0.time > writer.endedAt
+      $0.node == source && $0.time > writer.endedAt && followsCompleteDrain($0)
     }
     return shape(of: run).disk == .migrating && (wasRetired || !wasLost(source, from: new.placedAfter, to: time))
   }

@@ -1,6 +1,23 @@
 /// Promise 2.
 extension ClusterHistory {
-  var repetition: [Violation] { runsByInstance.flatMap(repeatedWork) + replayedLaunches }
+  var repetition: [Violation] { runsByInstance.flatMap(repeatedWork) + replayedLaunches + repeatedRows }
+
+  /// Repeating a sweep launches no row again, as long as its job exists.
+  private var repeatedRows: [Violation] {
+    guard steps.contains(where: { $0.action == .sweep }) else { return [] }
+    var launches: [String: (id: String, time: Milliseconds)] = [:]
+
+    return allocations.compactMap { allocation in
+      guard let row = allocation.job.sweepRow else { return nil }
+      let time: Milliseconds = allocation.placedBy
+      guard let last = launches.updateValue((allocation.job.id, allocation.placedAfter), forKey: row),
+        last.id != allocation.job.id, !wasRestored(from: last.time, to: time),
+        views(from: last.time, to: time).allSatisfy({ $0.job(allocation.job.parent) != nil })
+      else { return nil }
+
+      return Violation(.rowRepeated, at: time, "\(allocation.job.id) repeats the row of \(last.id)")
+    }
+  }
 
   private func repeatedWork(_ runs: [Run]) -> [Violation] {
     runs.filter { $0.outcome == .finished }.compactMap { done in

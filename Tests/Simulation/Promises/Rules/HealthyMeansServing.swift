@@ -1,6 +1,19 @@
 /// Promise 3.
 extension ClusterHistory {
-  var health: [Violation] { falseHealth + prematureLosses }
+  var health: [Violation] { falseHealth + prematureLosses + runs.compactMap(useOfDeadDevice) }
+
+  /// Work neither starts nor stays on a GPU with a fatal error, once its agent has had the time to tell the servers.
+  private func useOfDeadDevice(_ run: Run) -> Violation? {
+    for fault in deviceFaults(of: run, by: run.endedAt) {
+      let deadline: Milliseconds = max(fault.time + cluster.heartbeat, run.start.time)
+      guard deadline < min(fault.until, run.signalledAt ?? run.endedAt),
+        !wasCutOff(run.start.node, from: fault.time, to: deadline)
+      else { continue }
+
+      return Violation(.deadDeviceUsed, at: deadline, "\(run) works on a GPU that has failed")
+    }
+    return nil
+  }
 
   private var falseHealth: [Violation] {
     lasting(.falseHealth) { job, view in

@@ -23,7 +23,15 @@ extension ClusterHistory {
     }
     let gotNoAnswer: Bool =
       time - allocation.placedAfter >= Self.imageAgreementTimeout && wasCutOff(run.start.node, from: time, to: time)
-    return isDeploying && !gotNoAnswer ? (run, allocation) : nil
+    let followsTag: Bool = allocation.first.isOutsideDeployment && !isImageKnown(before: allocation)
+    return isDeploying && !gotNoAnswer && !followsTag ? (run, allocation) : nil
+  }
+
+  private func isImageKnown(before new: AllocationLife) -> Bool {
+    new.job.allocations(of: new.first.group).contains { other in
+      guard other.version == new.first.version, let start = runs(of: other.id).first?.start.time else { return false }
+      return start + cluster.latency < new.placedAfter && !wasCutOff(other.node, from: start, to: new.placedAfter)
+    }
   }
 
   private func mixedImages(_ new: DeployedRun, among earlier: ArraySlice<DeployedRun>) -> Violation? {

@@ -50,7 +50,12 @@ private struct JobGoal {
     }
     if job.isStopped { return job.live.isEmpty ? nil : broken(.unsettled, "is stopped, but has allocations") }
     if history.launchesJobs(job) { return launches }
-    if job.live.contains(where: { !groups.contains($0.group) }) { return broken(.unsettled, "runs a removed group") }
+    // An update that could not be prepared stops nothing.
+    let isUnprepared: Bool =
+      job.deployment?.status == "failed" && job.allocations.contains { $0.isStandby && $0.version == job.version }
+    if !isUnprepared, job.live.contains(where: { !groups.contains($0.group) }) {
+      return broken(.unsettled, "runs a removed group")
+    }
     if shape.isBatch { return skippedGroup ?? batchWork }
 
     let ofGroups: [Violation] = groups.compactMap { group in
@@ -166,10 +171,14 @@ private struct JobGoal {
 
   /// Counted from the history, because garbage collection removes the earlier attempts.
   private func mayResume(_ allocation: AllocationView) -> Bool {
-    let attempts: Int = history.allocations.count { other in
-      other.job.id == job.id && other.job.createIndex == job.createIndex && other.last.version == job.version
+    let own: [AllocationLife] = history.allocations.filter { other in
+      other.job.id == job.id && other.job.createIndex == job.createIndex
         && other.first.group == allocation.group && other.first.index == allocation.index
     }
+
+    // An update in place carries the count on.
+    let since: Int = own.reversed().reduce(job.version) { $1.last.version >= $0 ? min($0, $1.first.version) : $0 }
+    let attempts: Int = own.count { $0.last.version >= since }
     return shape.checkpoints && attempts <= JobShape.checkpointAttempts
   }
 
@@ -271,7 +280,9 @@ private struct JobGoal {
     }
     let isLastAfterDrain: Bool =
       running.count == 1 && job.count(of: group) > shape.maxParallel && view.nodes.contains { !$0.takesWork }
-    let lacksBudget: Bool = !job.live(of: group).allSatisfy(serves) || !stranded(of: group).isEmpty
+    let lacksBudget: Bool =
+      !job.live(of: group).allSatisfy(serves) || !stranded(of: group).isEmpty
+      || isHeld(group) && job.live(of: group).count < job.count(of: group)
     if hasFailedOnce || isLastAfterDrain || awaitsReschedule(group) || lacksBudget { return unexplained }
 
     let wasHalted: Bool = history.runs.contains {
@@ -310,13 +321,26 @@ private struct JobGoal {
       let failedAt: Milliseconds? = history.allocation(old.id)?.firstTime { $0.clientStatus == "failed" }
       return old.node == badNode && old.version < job.version && failedAt ?? Run.never <= deployedAt
     }
-    let worksElsewhere: Bool = current(of: group).allSatisfy { $0.node == badNode || !$0.isLive || serves($0) }
+    // Where the old version served nowhere, nothing has shown that the node is at fault.
+    let hadWorkedElsewhere: Bool = job.allocations(of: group).filter { $0.node != badNode }.contains { old in
+      history.runs(of: old.id).contains {
+        $0.served(from: 0, to: deployedAt - history.cluster.latency) && $0.served(from: deployedAt, to: deployedAt)
+      }
+    }
+    let worksElsewhere: Bool =
+      hadWorkedElsewhere && current(of: group).allSatisfy { $0.node == badNode || !$0.isLive || serves($0) }
+    // A deployment also fails at its progress deadline if any of its groups fits nowhere.
+    let lackedCapacity: Bool = history.views(from: deployedAt, to: view.time).contains { view in
+      guard let then = view.job(job.id), then.deployment?.status == "running" else { return false }
+      return then.groups.contains { ["quota", "resources"].contains($0.waitReason) }
+    }
     let updateFits: Bool = job.live(of: group).contains { old in
       let growth: Int = shape.demand(of: group) - history.shape(revision: old.revision).demand(of: group)
       return old.version != job.version && old.node != badNode
         && growth <= min(history.freeCPU(on: old.node, in: view), history.freeQuota(in: view))
     }
-    if updateFits, hasFailedOnBadNode, hadFailedBefore, worksElsewhere, shape.groups.allSatisfy({ $0.flaw == .sound }),
+    if updateFits, !lackedCapacity, hasFailedOnBadNode, hadFailedBefore, worksElsewhere,
+      shape.groups.allSatisfy({ $0.flaw == .sound }),
       !shape.hasCanary, !history.wasRestored(from: deployedAt, to: view.time)
     {
       return broken(.systemUpdateFrozen, "is not updated because of a node that had failed before")

@@ -9,7 +9,7 @@ extension ClusterHistory {
     else { return nil }
 
     // The decision may be much older than the signal.
-    let decided: Milliseconds = min(allocation.firstTime { $0.desiredStatus != "run" } ?? time, time)
+    let decided: Milliseconds = min(allocation.stoppedAt, time)
     let start: Milliseconds = horizon(at: decided)
     let group: Int = run.start.group
     let recent: [JobView] = views(from: start, to: time).compactMap { $0.job(run.start.job) }
@@ -27,7 +27,7 @@ extension ClusterHistory {
     let others: [Run] = runs.filter { other in
       other !== run && other.start.job == run.start.job && other.start.group == group
         && other.served(from: start, to: time)
-        && !wasStoppedByServers(other, by: time)
+        && !wasStoppedByServers(other, by: time, decided: decided)
     }
     let available: Int = Set(others.map(\.start.allocation)).count
 
@@ -76,8 +76,14 @@ extension ClusterHistory {
     return ClusterShape.rack(of: new.first.node) != ClusterShape.rack(of: old.first.node)
   }
 
-  private func wasStoppedByServers(_ run: Run, by time: Milliseconds) -> Bool {
-    guard let signalled = run.signalledAt, signalled <= time else { return false }
+  /// A forced stop after `decided` is a failure that the servers could not foresee.
+  private func wasStoppedByServers(_ run: Run, by time: Milliseconds, decided: Milliseconds) -> Bool {
+    guard let signalled = run.signalledAt, signalled <= time, deviceFaults(of: run, by: signalled).isEmpty else {
+      return false
+    }
+    if signalled > decided - cluster.latency, let life = allocation(of: run), wasForcedToStop(life, at: signalled) {
+      return false
+    }
     return !steps([.shutDown], from: signalled, to: signalled).contains { $0.node == run.start.node }
   }
 
@@ -129,7 +135,13 @@ extension ClusterHistory {
       guard tried.start.job == run.start.job, tried.start.group == run.start.group, tried.start.value == value else {
         return false
       }
-      if wasRestored(from: tried.start.time, to: time) { return false }
+      // `job stop` ends a halt.
+      let wasStopped: Bool = steps([.stop, .purge], from: tried.start.time, to: time).contains {
+        $0.job == run.start.job
+      }
+      if wasStopped || isValid(value, at: tried.start.time) || wasRestored(from: tried.start.time, to: time) {
+        return false
+      }
       return runs(of: tried.start.allocation).contains {
         $0.start.time >= tried.endedAt && $0.served(from: tried.endedAt, to: time - cluster.latency)
           && isValid($0.start.value ?? value, at: time)

@@ -35,8 +35,7 @@ extension ClusterHistory {
     }
 
     guard shape(of: old).forbidsSecondCopy else { return nil }
-    let stoppedAt: Milliseconds = replaced.firstTime { $0.desiredStatus != "run" } ?? Run.never
-    let rule: Rule = stoppedAt <= time + cluster.latency ? .overlap : .forbiddenCopy
+    let rule: Rule = replaced.stoppedAt <= time + cluster.latency ? .overlap : .forbiddenCopy
     return Violation(rule, at: time, "\(new) starts beside \(old), although the job waits for a silent node")
   }
 }

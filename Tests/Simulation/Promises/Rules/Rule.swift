@@ -1,8 +1,8 @@
 /// The ways in which a promise of docs/jobs/promises.md can be broken.
 package enum Rule: String, CaseIterable, Sendable {
   case falseSuccess, falseCompletion, unmetDependency, successDisputed, workKilled
-  case workRedone, launchReplayed
-  case falseHealth, falseStatus, lostTooEarly
+  case workRedone, launchReplayed, rowRepeated
+  case falseHealth, falseStatus, lostTooEarly, deadDeviceUsed
   case overlap, forbiddenCopy
   case dataLost, staleData
   case outage, gapDespiteCanary, stoppedForMissingProgram, stoppedForMissingArtifact, haltedValueUsed, haltNeverEnds
@@ -15,8 +15,8 @@ package enum Rule: String, CaseIterable, Sendable {
   package var promise: Int {
     switch self {
     case .falseSuccess, .falseCompletion, .unmetDependency, .successDisputed, .workKilled: 1
-    case .workRedone, .launchReplayed: 2
-    case .falseHealth, .falseStatus, .lostTooEarly: 3
+    case .workRedone, .launchReplayed, .rowRepeated: 2
+    case .falseHealth, .falseStatus, .lostTooEarly, .deadDeviceUsed: 3
     case .overlap, .forbiddenCopy: 4
     case .dataLost, .staleData: 5
     case .outage, .gapDespiteCanary, .stoppedForMissingProgram, .stoppedForMissingArtifact, .haltedValueUsed,

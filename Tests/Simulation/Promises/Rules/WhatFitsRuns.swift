@@ -35,10 +35,16 @@ extension ClusterHistory {
     case "disconnected": return own.contains { view.node($0.node)?.isReady != true }
     case "disk": return waitsForDisk(group.number, of: job, in: view)
     case "checkpoint": return shape.checkpoints && own.contains { !$0.hasEnded }
-    case "gang": return shape.isGang && job.allocations.contains { !$0.isLive }
+    case "gang":
+      // The members of a purged job of the same name are in no view.
+      let awaitsPurged: Bool = occupants(in: view).contains {
+        allocation($0.id)?.job.id == job.id && !job.allocations.contains($0)
+      }
+      return shape.isGang && (awaitsPurged || job.allocations.contains { !$0.isLive })
     case "deployment": return job.deployment.map { $0.status == "failed" || !$0.unpromotedGroups.isEmpty } ?? false
     case "disruption-budget":
-      let isMoving: Bool = job.live(of: group.number).count { !$0.isCanary } > group.count
+      let isMoving: Bool =
+        job.live(of: group.number).count { !$0.isCanary } > group.count || own.contains { $0.isStandby && !$0.hasEnded }
       return !shape.isBatch && (group.passing < group.count || isMoving || shape.isOnEveryNode)
     // No scenario has a cause for the others, and `evaluation` must not last.
     default: return false

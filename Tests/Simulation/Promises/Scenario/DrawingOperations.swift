@@ -68,7 +68,7 @@ extension ScenarioGenerator {
     case .periodic, .autoRevert, .constraint, .distinct, .limitedReschedule, .restart, .disconnect, .stickyDisk,
       .migratingDisk, .gang, .timeLimit, .lifecycle, .staticPort, .slowStop, .preemption, .shortHistory, .join,
       .severalGroups, .infeasibleGroup, .hostVolume, .device, .container, .overlap, .resize, .rebalance, .jobRestart,
-      .requiredDisk, .leaderGroup, .checkpoint:
+      .requiredDisk, .leaderGroup, .checkpoint, .deviceFailure, .sweep, .portSwap:
       break
     }
   }

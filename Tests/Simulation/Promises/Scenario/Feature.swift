@@ -31,9 +31,14 @@ package enum Feature: String, ClosedText {
   // Long batch work.
   case leaderGroup, checkpoint
 
+  // Rare events.
+  case deviceFailure, sweep, portSwap
+
   static let jobTypes: [Feature] = [.service, .system, .batch, .sysbatch]
   /// These are added to a finished scenario, so that a seed has the same commands and faults with and without them.
   static let ofSecondPass: [Feature] = [.severalGroups, .infeasibleGroup, .hostVolume, .device, .container]
   static let ofThirdPass: [Feature] = [.overlap, .resize, .rebalance, .jobRestart]
   static let ofFourthPass: [Feature] = [.leaderGroup, .checkpoint]
+  static let ofFifthPass: [Feature] = [.deviceFailure, .sweep, .portSwap]
+  static let ofLaterPasses: [Feature] = ofSecondPass + ofThirdPass + [.requiredDisk] + ofFourthPass + ofFifthPass
 }

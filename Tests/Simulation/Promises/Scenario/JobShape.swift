@@ -24,6 +24,8 @@ package struct JobShape: Record {
   /// `migrate { overlap = true }`.
   package var overlaps: Bool = false
   package var resizesInPlace: Bool = false
+  /// Its first two groups each have the static port that the other had.
+  package var swapsPorts: Bool = false
 
   package var avoidedRack: String = ""
   package var distinct: Distinct = .anywhere
@@ -85,6 +87,7 @@ package struct JobShape: Record {
     v.field(73, "RequiresDisk", &requiresDisk)
     v.field(74, "HasLeader", &hasLeader)
     v.field(75, "Checkpoints", &checkpoints)
+    v.field(76, "SwapsPorts", &swapsPorts)
   }
 }
 
@@ -134,7 +137,7 @@ extension JobShape {
       .stickyDisk: disk == .sticky, .migratingDisk: disk == .migrating, .requiredDisk: requiresDisk,
       .template: hasTemplate, .lifecycle: hasLifecycle,
       .gang: isGang, .dependency: !prerequisite.isEmpty, .maxRunning: maxRunning > 0, .timeLimit: timeLimit > 0,
-      .leaderGroup: hasLeader, .checkpoint: checkpoints,
+      .leaderGroup: hasLeader, .checkpoint: checkpoints, .portSwap: swapsPorts,
     ]
     return uses.filter(\.value).map(\.key) + groups.flatMap(\.features)
   }

@@ -65,6 +65,9 @@ package struct ClusterShape: Record {
 
   package func gpus(of node: Int) -> Int { gpuNodes.count { $0 == node } }
 
+  /// The ID of a GPU, by its number on its node.
+  package static func gpu(_ number: Int) -> String { "gpu\(number)" }
+
   /// The node's `meta.rack`.
   package static func rack(of node: Int) -> String { "r\(node / 2)" }
 }
@@ -111,6 +114,8 @@ package enum Action: String, ClosedText {
   /// Sets the count of `group` of `job` to `amount`.
   case scale
   case stop, purge, dispatch, promote, failDeployment
+  /// `job dispatch -each`, which gets as far as the first `amount` rows of its file.
+  case sweep
 
   /// These hit one running task of `job` or of its launches: the one at `amount`, modulo their number.
   case stopAllocation, restartAllocation, crashTask, failCheck
@@ -121,6 +126,8 @@ package enum Action: String, ClosedText {
   case breakRelease
   /// From now on, the tasks of system jobs crash on `node`.
   case breakNode
+  /// Until its end, the GPU number `amount` of `node` has a fatal error.
+  case breakDevice
   /// Moves the tag of the containers' image to a new digest.
   case pushImage
 

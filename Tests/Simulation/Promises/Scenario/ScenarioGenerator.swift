@@ -31,9 +31,7 @@ struct ScenarioGenerator {
   mutating func drawCluster(nodes: Int?, without excluded: Set<Feature>) {
     let share: Int = pick([20, 35, 50, 80])
     let jobType: Feature = pick(Feature.jobTypes + [.service, .service, .batch])
-    let candidates: [Feature] = Feature.allCases.filter {
-      !(Feature.ofSecondPass + Feature.ofThirdPass + Feature.ofFourthPass + [.requiredDisk]).contains($0)
-    }
+    let candidates: [Feature] = Feature.allCases.filter { !Feature.ofLaterPasses.contains($0) }
     var drawn: [Feature] = candidates.filter { chance(percent: share) && !excluded.contains($0) || $0 == jobType }
     // It needs many nodes and drowns everything else, so it is rarer.
     if chance(percent: 70) { drawn.removeAll { $0 == .massLoss } }
@@ -88,6 +86,7 @@ extension Scenario {
   private static let secondPassSalt: UInt64 = 170 << 32
   private static let thirdPassSalt: UInt64 = 171 << 32
   private static let fourthPassSalt: UInt64 = 172 << 32
+  private static let fifthPassSalt: UInt64 = 173 << 32
 
   /// - Parameters:
   ///   - duration: for how long operations begin.
@@ -108,7 +107,11 @@ extension Scenario {
     var fourthPass: ScenarioGenerator = .init(seed: seed ^ Self.fourthPassSalt)
     fourthPass.scenario = thirdPass.scenario
     fourthPass.drawTraining(without: without)
-    self = fourthPass.scenario
+
+    var fifthPass: ScenarioGenerator = .init(seed: seed ^ Self.fifthPassSalt)
+    fifthPass.scenario = fourthPass.scenario
+    fifthPass.drawRareEvents(duration: duration, without: without)
+    self = fifthPass.scenario
   }
 
   /// A scenario with as few of these steps as still make `fails` true.

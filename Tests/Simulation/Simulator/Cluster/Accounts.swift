@@ -44,9 +44,19 @@ func account(of changes: Changes) -> String? {
 }
 
 func account(of allocation: StoredAllocation) -> String {
-  "\(allocation.name) \(allocation.id.description.prefix(8)) on \(allocation.nodeName) "
-    + "(v\(allocation.job.value.version ?? 0), \(allocation.desiredStatus), \(allocation.clientStatus)"
-    + "\(allocation.isStandby ? ", standby" : "")\(allocation.deploymentStatus?.canary == true ? ", canary" : ""))"
+  var facts: [String] = [allocation.desiredStatus.rawValue, allocation.clientStatus.rawValue]
+  if let reason = allocation.stopReason { facts.append("\(reason)") }
+  if let cause = allocation.endCause { facts.append("\(cause)") }
+  if allocation.isStandby { facts.append("standby") }
+  if allocation.deploymentStatus?.canary == true { facts.append("canary") }
+  if allocation.desiredTransition.migrate == true { facts.append("migrate") }
+  if allocation.awaitsPredecessor { facts.append("held") }
+  if let isHealthy = allocation.deploymentStatus?.healthy { facts.append(isHealthy ? "healthy" : "unhealthy") }
+  if let order = allocation.diskOrder { facts.append("disk \(order.action)") }
+  if let templates = allocation.condition.templates { facts.append("template \(templates.phase)") }
+
+  return "\(allocation.name) \(allocation.id.short) on \(allocation.nodeName) "
+    + "(v\(allocation.job.value.version ?? 0), \(facts.joined(separator: ", ")))"
 }
 
 /// In one line: a whole job would fill a page.

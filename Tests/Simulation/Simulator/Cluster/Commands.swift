@@ -51,12 +51,22 @@ struct Commands {
     return .jobDeregistration(payload)
   }
 
-  func dispatch(_ id: String) -> LogEntry? {
+  /// - Parameter row: of a sweep.
+  func dispatch(_ id: String, row: Int? = nil) -> LogEntry? {
     guard let job = state.job(key(id)), !job.isStopped else { return nil }
     var payload: ChildJobLaunch = .init()
     payload.namespace = Self.namespace
     payload.parentID = id
-    payload.childID = "\(id)/dispatch-\(now.nanoseconds / 1_000_000_000)-\(Identifier(using: &simulator.random).short)"
+
+    var prefix: String = ""
+    if let row {
+      prefix = "sweep-\(row)-1-"
+      payload.idempotencyToken = "\(Sweep.tokenPrefix)\(row)-1"
+      guard state.child(of: job.key, withToken: payload.idempotencyToken) == nil else { return nil }
+    }
+
+    payload.childID =
+      "\(id)/dispatch-\(prefix)\(now.nanoseconds / 1_000_000_000)-\(Identifier(using: &simulator.random).short)"
     payload.evaluations = [evaluation(of: job.spec.value, .jobRegister)]
     payload.evaluations[0].jobID = payload.childID
     return .childJobLaunch(payload)

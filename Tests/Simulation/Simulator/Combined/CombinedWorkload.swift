@@ -153,8 +153,19 @@ final class CombinedWorkload: Workload {
       lastView.flatMap { $0.position == committedPosition ? $0.view : nil } ?? ClusterView(committed, server.waits)
     view.time = now
     view.value = value
+    if simulator.trace != nil { traceHealth(in: view) }
     lastView = (committedPosition, view)
     history.add(view)
+  }
+
+  private func traceHealth(in view: ClusterView) {
+    func line(_ job: JobView) -> String {
+      let groups: [String] = job.groups.map { "\($0.passing)/\($0.count) \($0.waitReason)" }
+      return "job \(job.id) v\(job.version) \(job.health) [\(groups.joined(separator: ", "))] \(job.reason)"
+    }
+
+    let known: [String] = lastView?.view.jobs.map(line) ?? []
+    for new in view.jobs.map(line) where !known.contains(new) { simulator.note(new) }
   }
 
   var restlessness: String { history.unsettled.first?.description ?? "the jobs have settled" }

@@ -43,6 +43,10 @@ extension CombinedWorkload {
       for move in (try? dryRun.rebalance(server.replica.state.reader.jobs.map(\.key))) ?? [] {
         propose { _, _ in .allocationTransitions(move.request(random: &simulator.random)) }
       }
+    case .sweep:
+      for row in 0..<step.amount {
+        propose { state, time in Commands(simulator: simulator, state: state, now: time).dispatch(step.job, row: row) }
+      }
     case .saveSnapshot: savedState = SavedState(committed)
     case .restoreSnapshot:
       guard let savedState else { return }

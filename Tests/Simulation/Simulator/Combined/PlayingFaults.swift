@@ -13,7 +13,8 @@ extension CombinedWorkload {
     recordView()
 
     switch step.action {
-    case .submit, .scale, .stop, .purge, .dispatch, .promote, .failDeployment, .drain, .makeIneligible, .makeEligible,
+    case .submit, .scale, .stop, .purge, .dispatch, .sweep, .promote, .failDeployment, .drain, .makeIneligible,
+      .makeEligible,
       .rebalance, .collectOnServers, .saveSnapshot, .restoreSnapshot:
       return command(step)
     case .stopAllocation, .moveAllocation, .restartAllocation, .crashTask, .failCheck:
@@ -25,6 +26,9 @@ extension CombinedWorkload {
 
     case .breakRelease: brokenReleases[step.amount] = max(step.until, brokenReleases[step.amount] ?? 0)
     case .breakNode: worker?.isBroken = true
+    case .breakDevice:
+      worker?.setHealth(ofGPU: step.amount, to: false)
+      after(duration) { worker?.setHealth(ofGPU: planned.amount, to: true) }
     case .pushImage: latestImage = "sha256:\(now)"
     case .setValue:
       value = step.amount

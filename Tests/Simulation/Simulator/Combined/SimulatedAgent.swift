@@ -57,6 +57,8 @@ final class SimulatedAgent {
   // MARK: Heartbeats
 
   private func beat() {
+    leaveBrokenDevices()
+
     guard worker.reachesServers, let (host, server) = world.leader else {
       noteSilence()
       return after(Self.retryInterval) { $0.beat() }
@@ -64,7 +66,8 @@ final class SimulatedAgent {
     if silentSince.take() != nil { scheduleSync() }
 
     let known: Node? = server.replica.state.reader.node(worker.id)?.value
-    let isRegistered: Bool = known?.attributes == worker.registration.attributes
+    let isRegistered: Bool =
+      known?.attributes == worker.registration.attributes && known?.brokenGPUs == worker.registration.brokenGPUs
     if !isRegistered || known?.status != .ready {
       world.propose { state, time in
         let commands: Commands = .init(simulator: world.simulator, state: state, now: time)
@@ -73,6 +76,19 @@ final class SimulatedAgent {
     }
     world.simulator.order(host) { _, moment in _ = server.beat(worker.id, at: moment) }
     after(world.scenario.cluster.heartbeat / 4) { $0.beat() }
+  }
+
+  /// Stands in for `DeviceHealthHook`, which lets the servers know first if it can.
+  private func leaveBrokenDevices() {
+    let broken: [String] = worker.registration.brokenGPUs
+    guard !broken.isEmpty, !worker.reachesServers || world.committed.node(worker.id)?.value.brokenGPUs == broken else {
+      return
+    }
+
+    for runner in orderedRunners
+    where runner.hasBrokenDevice && !runner.machine.isStandby && runner.mainTask?.phase != .waiting {
+      runner.handle(.deviceFailed(task: SimulatedProcess.mainTask, problem: "the GPU is lost"))
+    }
   }
 
   private func noteSilence() {
@@ -121,18 +137,12 @@ final class SimulatedAgent {
   }
 
   private func add(_ allocation: Allocation) {
-    if allocation.desiredStatus == .run {
-      runners[allocation.id] = SimulatedRunner(allocation, of: self)
-      runners[allocation.id]?.start()
-      return
+    guard allocation.desiredStatus == .run, !allocation.hasUsedItsDisk else {
+      return report(allocation.reportOfAbsence)
     }
-    var update: AllocationClientUpdate = .init()
-    update.id = allocation.id
-    update.clientStatus = .complete
-    update.clientDescription = LegacyText.stoppedBeforeStart
-    update.endCause = .stopped
-    update.taskStates = allocation.taskStates
-    report(update)
+
+    runners[allocation.id] = SimulatedRunner(allocation, of: self)
+    runners[allocation.id]?.start()
   }
 
   func collectGarbage() {

@@ -13,7 +13,7 @@ extension SimulatedRunner {
     let allocation: Allocation
     var local: AllocationLocalState
     var tasks: [String: (local: TaskLocalState, state: TaskState)]
-    /// Kept in memory, so it does not outlive a reboot.
+    /// Kept in memory, so only its failures outlive a reboot.
     var template: SimulatedTemplate
     let image: String?
   }
@@ -90,12 +90,16 @@ extension SimulatedRunner {
     return other !== self && (other.isGivenUp || isEndingNamesake || allocation.startsAfter.contains(other.id))
   }
 
+  private var predecessors: [Identifier] { machine.isStopping ? [] : agent.orderedRunners.filter(mustWait).map(\.id) }
+
+  private func hasEnded(_ other: Identifier) -> Bool { agent.runners[other]?.machine.finished ?? true }
+
   private func takeOver(then proceed: @escaping (SimulatedRunner) -> Void) {
-    let awaited: [Identifier] = machine.stopAsked ? [] : agent.orderedRunners.filter(mustWait).map(\.id)
+    let awaited: [Identifier] = predecessors
 
     when { runner in
       (!runner.allocation.awaitsPredecessor || runner.machine.isStopping)
-        && awaited.allSatisfy { runner.agent.runners[$0]?.machine.finished ?? true }
+        && awaited.allSatisfy(runner.hasEnded)
     } then: { runner in
       runner.obtainDisk(then: proceed)
     }
@@ -133,8 +137,9 @@ extension SimulatedRunner {
     let hasBegun: Bool =
       !found.isEmpty || !local.begunAt.isZero
       || stored.tasks.values.contains { $0.state.state != .pending || !$0.state.startedAt.isZero }
+    let awaited: [Identifier] = hasBegun && found.isEmpty ? predecessors : []
     when {
-      !mayBeReplaced || $0.agent.hasSynced
+      (!mayBeReplaced || $0.agent.hasSynced) && awaited.allSatisfy($0.hasEnded)
     } then: { runner in
       if hasBegun { runner.resume(lostTasks) } else { runner.takeOver { $0.resume(lostTasks) } }
     }

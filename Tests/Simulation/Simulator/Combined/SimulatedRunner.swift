@@ -45,6 +45,8 @@ final class SimulatedRunner {
   var world: CombinedWorkload { worker.world }
   var allocation: Allocation { plan.allocation }
   var mainTask: TaskMachine? { machine.members[SimulatedProcess.mainTask]?.machine }
+  var devices: [String] { plan.devices(of: SimulatedProcess.mainTask).flatMap(\.deviceIDs) }
+  var hasBrokenDevice: Bool { group.gpus > 0 && worker.registration.brokenGPUs.contains(where: devices.contains) }
 
   func after(_ delay: Milliseconds, _ action: @escaping (SimulatedRunner) -> Void) {
     agent.after(delay) { [weak self] _ in if let self { action(self) } }
@@ -153,7 +155,7 @@ final class SimulatedRunner {
     guard name == SimulatedProcess.mainTask else { return handle(.task(name, .setUp)) }
     if let artifactFailure { return handle(.task(name, .setUpFailedForNow(artifactFailure))) }
     when {
-      $0.mainTask?.killAsked == true || $0.renderTemplate()
+      $0.mainTask?.killAsked == true || !$0.hasBrokenDevice && $0.renderTemplate()
     } then: { runner in
       runner.pullImage { $0.handle(.task(name, .setUp)) }
     }

@@ -23,6 +23,12 @@ struct SimulatedTemplate {
   fileprivate var health: HealthWatch?
   fileprivate var isTimerSet: Bool = false
 
+  var forNextBoot: SimulatedTemplate {
+    var kept: SimulatedTemplate = .init()
+    kept.turn = TemplateTurn(afterFailing: turn.status.failed, because: turn.status.failure)
+    return kept
+  }
+
   var forNextAgent: SimulatedTemplate {
     var kept: SimulatedTemplate = self
     kept.failures = 0
@@ -132,7 +138,9 @@ extension SimulatedRunner {
     switch hasFailed
       ? .unhealthy("it exited") : watch.look(at: machine.watchedTasks, checksPass: passes, now: worker.now)
     {
-    case .wait: template.health = watch
+    case .wait:
+      let isStopping: Bool = template.rendered != template.current && mainTask?.isRunning == true
+      template.health = isStopping ? nil : watch
     case .healthy:
       template.turn.becameHealthy()
       template.before = nil

@@ -69,6 +69,7 @@ extension AllocationView {
     hasSucceeded = allocation.hasSucceeded
     isCanary = allocation.deploymentStatus?.canary == true
     isStandby = allocation.isStandby
+    isOutsideDeployment = allocation.deploymentID.isNone
     createIndex = Int(allocation.createIndex)
   }
 }

@@ -61,7 +61,7 @@ final class Worker {
     model.name = "model"
     model.instances = (0..<count).map { number in
       var gpu: NodeDevice = .init()
-      gpu.id = "gpu\(number)"
+      gpu.id = ClusterShape.gpu(number)
       gpu.healthy = true
       return gpu
     }
@@ -84,6 +84,10 @@ final class Worker {
     processes.keys.sorted().compactMap { processes[$0]?[SimulatedProcess.mainTask] }.filter(\.isRunning)
   }
 
+  func setHealth(ofGPU number: Int, to isHealthy: Bool) {
+    registration.nodeResources?.devices[0].instances[number].healthy = isHealthy
+  }
+
   func startAgent() {
     agentStarts += 1
     let agent: SimulatedAgent = .init(on: self, epoch: agentStarts)
@@ -103,6 +107,10 @@ final class Worker {
     processes = [:]
     bootTime = world.simulator.now
     registration.attributes[Node.bootEpochAttribute] = String(agentStarts + 1)
-    for position in stored.indices { stored[position].template = .init() }
+    for position in stored.indices { stored[position].template = stored[position].template.forNextBoot }
   }
+}
+
+extension Node {
+  var brokenGPUs: [String] { (self.nodeResources?.devices ?? []).flatMap(\.instances).filter { !$0.healthy }.map(\.id) }
 }

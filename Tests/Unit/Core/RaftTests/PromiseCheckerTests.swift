@@ -359,4 +359,28 @@ private final class Story {
     story.start(node: 0, image: image)
     #expect(story.broken == (image == "new" ? [.imageNotReverted] : []))
   }
+
+  @Test(arguments: [0, 1]) func workLeavesAGPUThatHasFailed(broken: Int) {
+    let story = Story { $0.groups[0].gpus = 1 }
+    story.start(node: 0, gpus: [ClusterShape.gpu(0)])
+    story.step(.breakDevice, node: 0, lasting: 20_000) { $0.amount = broken }
+    story.wait(6_000)
+    #expect(story.broken == (broken == 0 ? [.deadDeviceUsed] : []))
+  }
+
+  @Test(arguments: [0, 1]) func aSweepLaunchesEachRowOnce(secondRow: Int) {
+    let story = Story { $0.launch = .dispatch }
+    story.step(.sweep)
+
+    for (number, row) in [0, secondRow].enumerated() {
+      var launch = JobView()
+      launch.id = "a/dispatch-sweep-\(row)-1-\(number)"
+      launch.parent = "a"
+      launch.allocations = [AllocationView()]
+      launch.allocations[0].id = launch.id
+      story.others = [launch]
+      story.wait(1_000)
+    }
+    #expect(story.broken == (secondRow == 0 ? [.rowRepeated] : []))
+  }
 }

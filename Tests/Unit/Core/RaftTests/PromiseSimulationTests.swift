@@ -35,6 +35,10 @@ import Testing
       1198,  // The second copy of a disconnected allocation moves, and overlaps.
       1223,  // The second copy of a disconnected allocation fails after a failed deployment.
       1291,  // Both the capacity and the quota are reserved.
+      2296,  // A restore brings back an allocation whose GPU another has got.
+      2492,  // The first leader after an outage stalls just before it would have marked a silent node.
+      4478,  // The second copy of a disconnected allocation uses up its checkpoint attempts.
+      4597,  // The canary is unhealthy, and other allocations of its deployment are healthy.
     ] as [UInt64]) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
