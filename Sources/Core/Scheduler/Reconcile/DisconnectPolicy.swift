@@ -7,7 +7,8 @@ public enum Disconnection {
   /// The longest time that one of a node's allocations may be unknown before it is given up; nil when none may.
   public static func longest(on node: Identifier, _ state: StateReader) -> Nanoseconds? {
     var longest: Nanoseconds?
-    for allocation in state.allocations(onNode: node) where !allocation.value.isTerminal {
+    for allocation in state.allocations(onNode: node)
+    where !allocation.value.isTerminal || allocation.value.holdsUpReplacement {
       guard let group = allocation.value.group, let lostAfter = DisconnectPolicy(group).lostAfter else { continue }
       longest = max(longest ?? .zero, lostAfter)
     }
@@ -75,6 +76,17 @@ package struct DisconnectPolicy: Sendable {
 }
 
 extension StoredAllocation {
+  /// Whether its job allows no other allocation of its instance while its node is disconnected.
+  var forbidsSecondCopy: Bool {
+    guard let policy = group.map(DisconnectPolicy.init) else { return false }
+    return !policy.replaces || policy.lostAfter != nil && !job.value.runsOnEveryNode && !mayBeTriedAgain
+  }
+
+  /// It was stopped for a replacement, but its node may never have heard of that.
+  fileprivate var holdsUpReplacement: Bool {
+    !isClientTerminal && (stopReason == .updated || stopReason == .migrating) && forbidsSecondCopy
+  }
+
   /// Since when its node has not been heard of; nil when it isn't unknown.
   var unknownSince: Timestamp? {
     guard clientStatus == .unknown else { return nil }

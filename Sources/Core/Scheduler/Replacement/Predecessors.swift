@@ -52,7 +52,7 @@ extension SchedulingRun {
 
     return switch state.contact(withNode: allocation.nodeID) {
     case .heard, .silent: true
-    case .disconnected: allocation.group.map { !DisconnectPolicy($0).replaces } ?? false
+    case .disconnected: allocation.forbidsSecondCopy
     case .down: false
     }
   }

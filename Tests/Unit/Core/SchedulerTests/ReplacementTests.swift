@@ -281,4 +281,21 @@ import Testing
     try web.run(job)
     #expect(web.live.map(\.demand.memory).sorted() == [256, 5_000])
   }
+
+  @Test(arguments: [true, false]) func aStopThatItsNodeNeverHeardKeepsToTheDisconnectBlock(replaces: Bool) throws {
+    var web = try ServingCluster(
+      ServingCluster.job("a", count: 1) { job in
+        job.taskGroups[0].disconnect = DisconnectStrategy()
+        job.taskGroups[0].disconnect?.lostAfter = .hours(1)
+        job.taskGroups[0].disconnect?.replace = replaces
+      })
+    let node = web.live[0].nodeID
+    try web.drain(node)
+    try web.prepare()
+    #expect(Disconnection.longest(on: node, web.cluster.reader) == (replaces ? nil : .hours(1)))
+
+    try web.cluster.setStatus(node, .disconnected)
+    try web.evaluate()
+    #expect(web.live.map(\.awaitsPredecessor) == [!replaces])
+  }
 }
