@@ -71,7 +71,11 @@ struct ReplacementWatch {
       let trial: SchedulingResult = Scheduler.schedule(
         evaluation, in: queue.context(for: key, in: cluster), random: &trialBits)
 
-      guard trial.advances else {
+      // What finds no capacity needs a blocked evaluation, or nothing would wake it.
+      let isNewlyQueued: Bool = trial.evaluation.queuedAllocations.contains {
+        $0.value > 0 && state.job(key)?.queued[$0.key, default: 0] == 0
+      }
+      guard trial.advances || isNewlyQueued else {
         note(trial, of: key)
         continue
       }
