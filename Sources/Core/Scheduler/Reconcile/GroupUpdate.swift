@@ -37,9 +37,12 @@ extension GroupReconciler {
     let canaries = strategy?.canary ?? 0
     // What has to leave its place is of the old version too, and stays on it until the canaries are promoted.
     let isOutdated =
-      outdated.contains { !isCurrent($0.value) } || (deploymentState?.desiredCanaries ?? 0) > 0
-      || kept.contains { !isCurrent($0.allocation.value) && $0.kind.leaves }
-    let needsCanaries = canaries > 0 && isOutdated && !(deploymentState?.promoted ?? isReturn)
+      outdated.contains { !isCurrent($0.value) }
+      || kept.contains { !isCurrent($0.allocation.value) && ($0.kind.leaves || returnsOutdated($0)) }
+
+    // Decided when the deployment begins, because it can promote only the canaries that it has asked for.
+    let isUnproven: Bool = deploymentState.map { $0.desiredCanaries > 0 && !$0.promoted } ?? (isOutdated && !isReturn)
+    let needsCanaries = canaries > 0 && isUnproven
 
     if needsCanaries || strategy != nil && isHalted || hasUnhealthyAllocation(kept) {
       decision.waiting = outdated.count
@@ -53,6 +56,12 @@ extension GroupReconciler {
     decision.updates.ignore += UInt64(outdated.count - step)
     decision.updates.inPlaceUpdate = UInt64(decision.inPlace.count)
     return needsCanaries
+  }
+
+  /// Whether it is disconnected, and will have to be replaced once its node is back.
+  private func returnsOutdated(_ item: Kept) -> Bool {
+    guard case .settled(.disconnected) = item.kind else { return false }
+    return UpdateEffect.needsReplacement(item.allocation.value, toRun: group, of: job)
   }
 
   /// The group's `update` block where it asks for a deployment.
