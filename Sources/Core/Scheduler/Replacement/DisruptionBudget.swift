@@ -136,7 +136,10 @@ package struct DisruptionBudget {
   {
     // Where the group serves nowhere, it is the version that has failed and not the nodes.
     let worksSomewhere: Bool = last.map(\.value).contains { allocation in
-      let hasJustServed: Bool = allocation.stopReason == .updated && allocation.deploymentStatus?.healthy == true
+      // An update may just have taken down the only one that served.
+      let judged: StoredAllocation? =
+        allocation.hasOutcome(state) ? allocation : state.allocation(allocation.previousAllocation)?.value
+      let hasJustServed: Bool = judged?.stopReason == .updated && judged?.deploymentStatus?.healthy == true
       return hasJustServed || Availability(of: allocation, ignoresChecks: false, state).serves
     }
     guard worksSomewhere else { return [] }
