@@ -53,7 +53,6 @@ extension ClusterHistory {
     return new.job.allocations(of: new.first.group).contains { between in
       between.index == new.first.index && !between.isStandby && between.node != new.first.node
         && old.first.createIndex < between.createIndex && between.createIndex < new.first.createIndex
-        && allocation(between.id)?.wasEver { $0.clientStatus == "running" } == true
         && wasLost(between.node, from: new.placedAfter, to: time)
     }
   }
@@ -73,7 +72,11 @@ extension ClusterHistory {
     guard let old = allocation(of: writer), let new = allocation(of: run) else { return false }
     let time: Milliseconds = run.start.time
 
-    if old === new { return true }
+    // A restore can take an allocation back to before its first start.
+    if old === new {
+      let isReset: Bool = old.changes.contains { $0.time > writer.endedAt && $0.view.clientStatus == "pending" }
+      return !(isReset && wasRestored(from: writer.start.time, to: time))
+    }
 
     // Of two copies that ran side by side, either may be the one that stays.
     let isForked: Bool = all.contains { other in

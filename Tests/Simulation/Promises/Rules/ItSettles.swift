@@ -87,8 +87,9 @@ private struct JobGoal {
     if isDisconnected || allocation.isLive && history.lacksRequiredDisk(allocation, of: job, in: view) { return true }
 
     guard shape.forbidsSecondCopy, !shape.isOnEveryNode, allocation.clientStatus == "pending" else { return false }
-    return job.allocations(of: allocation.group).contains {
-      $0.index == allocation.index && !$0.hasEnded && view.node($0.node)?.status == "disconnected"
+    return history.occupants(in: view).contains {
+      history.allocation($0.id)?.job.id == job.id && $0.group == allocation.group && $0.index == allocation.index
+        && view.node($0.node)?.status == "disconnected"
     }
   }
 

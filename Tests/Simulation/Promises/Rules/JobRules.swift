@@ -103,7 +103,9 @@ extension ClusterHistory {
       let hasLostMember: Bool =
         shape.isGang
         && new.job.allocations.contains { member in
-          allocation(member.id).map { wasForcedToStop($0, at: time) } ?? false
+          allocation(member.id).map {
+            wasForcedToStop($0, at: time) || shape.checkpoints && !drains(of: $0, by: time).isEmpty
+          } ?? false
         }
       let isDelayUnknown: Bool =
         shape.reschedule != .never && wasClockWrong(on: failed.start.node, from: failed.endedAt, to: time)

@@ -57,7 +57,9 @@ extension ClusterHistory {
     if shape(of: job).isGang { return arrangement(ofGang: job, in: view) != nil }
 
     // A launch that has finished goes to no further node.
-    if job.isDead, !job.parent.isEmpty { return false }
+    if !job.parent.isEmpty, views.contains(where: { $0.time <= view.time && $0.job(job.id)?.isDead == true }) {
+      return false
+    }
     let visited: [Int] = shape(of: job).isOnEveryNode ? job.allocations(of: group).map(\.node) : []
     let fitting: [Int] = nodes(fitting: group, of: job, in: view)
 

@@ -73,7 +73,7 @@ extension SimulatedRunner {
   }
 
   func followTemplate(restart: TemplateTurn.Restart? = nil) {
-    guard template.current != nil, !machine.stopAsked else { return template.isOnTrial = false }
+    guard template.current != nil, !machine.isLeaving else { return template.isOnTrial = false }
     judgeTurn()
     if machine.finished { return }
     if let newest = agent.value { take(newest, restart: restart) }
