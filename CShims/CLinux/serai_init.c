@@ -437,10 +437,11 @@ __attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_main(long *
   // supervisor.
   call6(__NR_close, SERAI_INIT_REPORT_FD, 0, 0, 0, 0);
   if (inContainer) {
-    call6(__NR_prctl, PR_SET_DUMPABLE_, 1, 0, 0, 0);
+    // The socket for commands is not the task's to have.
+    if (!takesCommands) call6(__NR_prctl, PR_SET_DUMPABLE_, 1, 0, 0, 0);
     call6(__NR_close, gate[0], 0, 0, 0, 0);
     call6(__NR_close, gate[1], 0, 0, 0, 0);
-    attend(child, 0, 0);
+    attend(child, 0, takesCommands);
   }
   call6(__NR_close, 0, 0, 0, 0, 0);
 

@@ -99,7 +99,7 @@ public struct Plan: Sendable, Equatable {
     limits = sandbox.limits
     self.usesInit = usesInit
     terminalSize = terminal
-    initTakesCommands = Self.initTakesCommands(in: sandbox, hasTerminal: terminal != nil)
+    initTakesCommands = Self.initTakesCommands(in: sandbox)
     directoryAccount = sandbox.directoryAccount
     projectLock = sandbox.projectLock
     isUnconfined = sandbox.seccomp == .unconfined

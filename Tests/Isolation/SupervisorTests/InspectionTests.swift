@@ -80,6 +80,24 @@ import Testing
     }
   }
 
+  @Test func aCommandReachesATaskOnATerminalButNotItsInit() async throws {
+    try await withSupervisor { fixture, client in
+      var spec: TaskSpec = try fixture.task("attached", "exec sleep 300")
+      spec.logs = nil
+      spec.isAttached = true
+      spec.terminal = TerminalSize(rows: 24, columns: 80)
+
+      // The terminal's master stays in this socket, unread.
+      let pair: (first: Int32, second: Int32) = try UnixSocket.pair()
+      defer { for end in [pair.first, pair.second] { close(end) } }
+      _ = try await client.start(spec, mounts: [pair.first, pair.first, pair.first])
+
+      let script: String = "for pid in 1 2; do readlink /proc/$pid/fd/1 || echo closed; done"
+      let seen: String = try await output(of: Command("sh", arguments: ["-c", script]), in: spec.id, client)
+      #expect(seen == "closed\n/dev/pts/0\n")
+    }
+  }
+
   @Test func theNextSupervisorsCommandsReachTheTaskToo() async throws {
     try await withSupervisor { fixture, client in
       let own = try await startTarget("own", fixture, client, change: Kind.ownIDs.apply)

@@ -13,14 +13,11 @@ extension Plan {
   ]
 
   /// Whether the commands of such a task are started by an init.
-  static func initTakesCommands(in sandbox: Sandbox, hasTerminal: Bool) -> Bool {
+  static func initTakesCommands(in sandbox: Sandbox) -> Bool {
     guard usesLandlock(sandbox), sandbox.image == nil else { return false }
 
     // The job has asked for a pid namespace with nothing but its own processes.
     if sandbox.namespaces.contains(.pid) && !sandbox.usesInit { return false }
-
-    // With a terminal the init is a container's, which the task can trace.
-    if hasTerminal && sandbox.usesInit { return false }
 
     // A profile binds the init too. One for a task without an init need not allow any of its calls.
     guard case .profile(let text) = sandbox.seccomp else { return true }

@@ -1,7 +1,7 @@
 import Linux
 
 extension Plan {
-  /// Whether a container, or a task with a terminal, has an init. The task can look into it, so a keeper
+  /// Whether a container, or a task with a terminal, has an init. The task may be able to look into it, so a keeper
   /// records the status, as for a task without one.
   var usesImageInit: Bool { if case .execute(_, useInit: true)? = steps.last { !usesInit } else { false } }
 
