@@ -21,7 +21,7 @@ extension Sandbox {
   private mutating func hardenContainer() {
     guard root?.image != nil, seccomp == .container else { return }
     seccomp = .strictContainer
-    root?.image?.hidesKernel = true
+    root?.image?.isHardened = true
     // So no call of a strict task reaches the broker, which runs as the host's root.
     allowsNewNodes = false
   }

@@ -115,12 +115,19 @@ struct StrictIsolationTests {
           await host.output("unshare --pid --kill-child --mount-proc sh \(scratch.write("docker.sh", script)) 2>&1"))
       }
       #expect(try targets.laidState() == before && targets.processIsAlive)
+
+      let habits: [String] = [
+        "chown 1000 /dev/std*", "cat /dev/stdin > /dev/null", "touch /dev/null", "head -c 1 /dev/urandom > /dev/zero",
+        "ln -s /tmp/log /dev/log", "echo works > /proc/1/fd/1",
+      ]
+      try await agent.submit("entry", image.job("entry", habits.joined(separator: " && "), network: nil))
+      #expect(try await agent.log(agent.allocation(of: "entry", being: "complete"), "entry") == "works\n")
     }
   }
 
-  /// The task is PID 1 itself, and its /dev is its own: images put sockets and links there.
+  /// The task is PID 1 itself, and its /dev and streams are its own. The namespace reference says what needs each.
   private static let openInContainers: [String] = """
     init-descriptors init-program init-memory trace-init init-working-directory init-root init-map-files
-    device-mode device-owner input-mode new-file-in-dev
+    input-mode new-file-in-dev
     """.split(whereSeparator: \.isWhitespace).map(String.init)
 }

@@ -146,11 +146,11 @@ extension Child {
     for number: Int32 in 0...2 {
       let status = try FileDescriptor.duplicate(of: number).status()
       guard status.kind == .characterDevice, (status.deviceMajor, status.deviceMinor) == (1, 3) else { continue }
-      let own = try openInRoot("/dev/null", [.readWrite, .noControllingTerminal])
+      let own = try openInRoot(nullPath, [.readWrite, .noControllingTerminal])
       // A container's job may have mounted something else there.
       let found = try own.status()
       guard found.kind == .characterDevice, (found.deviceMajor, found.deviceMinor) == (1, 3) else {
-        throw SystemError("open", "/dev/null", .noDevice, advice: "a mount of the job covers it: remove that mount")
+        throw SystemError("open", nullPath, .noDevice, advice: "a mount of the job covers it: remove that mount")
       }
       try CurrentProcess.place(own.number, at: number)
     }

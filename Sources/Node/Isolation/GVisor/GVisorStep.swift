@@ -66,7 +66,8 @@ extension Step {
   /// gVisor has a /proc, /sys and /dev of its own, sets up the container's process, and filters its own system calls.
   fileprivate var isLeftToGVisor: Bool {
     switch self {
-    case .placeProc, .placeSys, .maskPath, .protectPath, .cgroupView, .image(.wholeSys), .image(.devices): true
+    case .placeProc, .placeSys, .maskPath, .protectPath, .cgroupView, .image(.wholeSys): true
+    case .image(.devices), .image(.lockDevices): true
     case .mount(let mount): mount.target.hasPrefix("/proc/") || mount.target.hasPrefix("/sys/")
     case .resourceLimit, .boundingSet, .capabilities, .workingDirectory, .command: true
     case .seccomp, .broker, .landlock: true

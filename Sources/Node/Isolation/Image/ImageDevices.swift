@@ -22,6 +22,25 @@ extension Child {
     try copyNodes(of: try FileDescriptor.open("/dev", [.readOnly, .directory]), to: dev.descriptor, isTop: true)
   }
 
+  /// A null device that stays the container's when the standard ones are locked. Entry scripts chown their streams before they
+  /// drop root, standard input included.
+  private static let nullOfStreams: String = ".null"
+
+  /// What a stream is opened on that leads nowhere.
+  var nullPath: String {
+    let own: String = "/dev/" + Self.nullOfStreams
+    return plan.steps.contains(.image(.lockDevices)) && Files.exists(own) ? own : "/dev/null"
+  }
+
+  func lockStandardDevices() throws(SystemError) {
+    // They are read-only binds there.
+    if SystemContainer.isHost { return }
+
+    let dev: FileDescriptor = try openTarget("/dev", directory: true, followLinks: false)
+    for name in Templates.nodeNames { try dev.open(beneath: name, [.path]).setOwner(uid: 0, gid: 0) }
+    try makeNode(Self.nullOfStreams, like: try dev.status(of: "null"), in: dev)
+  }
+
   /// A node of the container's own, unlike a bind, can be opened with its own ids and given to its users.
   private func copy(_ device: DeviceNode, to dev: borrowing FileDescriptor) throws(SystemError) {
     let node = try FileDescriptor.open(device.source, [.path])

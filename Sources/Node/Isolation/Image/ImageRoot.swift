@@ -11,8 +11,8 @@ public struct ImageRoot: Sendable, Equatable {
   public var additionalGroups: [String] = []
   /// Whether /proc and /sys are neither masked nor read-only in part.
   public var showsSystemPaths: Bool = false
-  /// Whether /proc and /sys tell as little about the kernel as in a task without an image.
-  public var hidesKernel: Bool = false
+  /// Whether /proc and /sys tell as little as in a task without an image, and the standard devices cannot be changed.
+  public var isHardened: Bool = false
   /// Whether /sys is writable and /dev has all devices of the host.
   public var isPrivileged: Bool = false
   /// Whether reading standard input blocks instead of reporting its end.

@@ -10,6 +10,8 @@ public enum ImageStep: Sendable, Equatable {
   case writableCgroups
   /// Mounts a writable /dev; `all` adds every device of the host.
   case devices(sharedMemoryBytes: UInt64, ipc: Bool, own: [DeviceNode], all: Bool)
+  /// Gives the standard devices to the host's root, so that the container cannot change their mode or owner.
+  case lockDevices
   /// Creates a directory unless it exists.
   case directory(String)
   /// Creates the file that marks a container, and /etc/mtab.
@@ -34,7 +36,7 @@ public enum ImageStep: Sendable, Equatable {
     case .root, .marker: .rootDirectory
     case .volumesOfUser: .mount
     case .wholeSys, .writableCgroups: .mountSys
-    case .devices: .mountDevices
+    case .devices, .lockDevices: .mountDevices
     case .directory: .workingDirectory
     case .readOnly: .readOnlyRoot
     case .user, .deny: .user
@@ -61,7 +63,7 @@ extension Plan {
     if image.showsSystemPaths {
       steps += [.image(.wholeSys(isWritable: image.isPrivileged))]
       steps.append(image.isPrivileged ? .image(.writableCgroups) : .cgroupView)
-    } else if image.hidesKernel {
+    } else if image.isHardened {
       steps += sysSteps + MaskedPath.all.filter { !$0.inSys }.map { .maskPath($0) }
       steps += MaskedPath.readOnlyInProc.map { .protectPath($0) }
     } else {
@@ -87,6 +89,7 @@ extension Plan {
       sharedMemoryBytes: sandbox.sharedMemoryBytes, ipc: sandbox.namespaces.contains(.ipc), own: sandbox.devices,
       all: image.isPrivileged)
     steps.append(.image(devices))
+    if image.isHardened { steps.append(.image(.lockDevices)) }
     steps += lxcfsSteps(of: sandbox)
     steps += sandbox.mounts.map { .mount($0) }
     if let directory = sandbox.command.workingDirectory { steps.append(.image(.directory(directory))) }
@@ -107,6 +110,7 @@ extension Child {
     case .writableCgroups: try mountWritableCgroups()
     case .devices(let bytes, let ipc, let own, let all):
       try mountImageDevices(sharedMemoryBytes: bytes, ipc: ipc, own: own, all: all)
+    case .lockDevices: try lockStandardDevices()
     case .directory(let path): try ensureInImage(directory: path)
     case .marker(let path): try markAsContainer(with: path)
     case .volumesOfUser: try giveVolumesToUser()

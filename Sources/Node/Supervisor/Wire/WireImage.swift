@@ -6,7 +6,7 @@ extension ImageRoot: WireValue {
     for group in additionalGroups { w.field(2, group) }
     w.field(3, showsSystemPaths)
     w.field(4, isPrivileged)
-    if hidesKernel { w.field(7, true) }
+    if isHardened { w.field(7, true) }
     w.field(5, keepsInputOpen)
     w.field(6, hasTerminal)
     if let marker { w.field(20, marker) }
@@ -17,7 +17,7 @@ extension ImageRoot: WireValue {
     additionalGroups = try r.strings(2)
     showsSystemPaths = try r.bool(3)
     isPrivileged = try r.bool(4)
-    hidesKernel = try r.bool(7)
+    isHardened = try r.bool(7)
     keepsInputOpen = try r.bool(5)
     hasTerminal = try r.bool(6)
     marker = try r.optionalString(20)
