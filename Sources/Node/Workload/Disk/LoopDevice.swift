@@ -8,6 +8,8 @@ struct LoopDevice {
 
   /// How often another process may take the free device first.
   private static let attempts: Int = 64
+  /// Each request passes a kernel thread. With the usual 128 KiB, a sequential read spends half its time waiting for that.
+  private static let leastReadAheadKiB: Int = 2048
 
   let path: String
   private let file: OpenFile
@@ -28,9 +30,18 @@ struct LoopDevice {
       if result == -EBUSY { continue }
 
       try checkLoopCall(result, "configure", device.path)
+      widenReadAhead(of: "loop\(number)")
       return device
     }
     throw SystemError("find a free device in", controlPath, .busy, advice: "other programs keep taking it")
+  }
+
+  /// Where /sys is read-only, the disk is only slower.
+  private static func widenReadAhead(of name: String) {
+    let setting: String = "/sys/block/\(name)/queue/read_ahead_kb"
+    guard let text = try? Files.readText(setting), let current = Int(text.prefix(while: \.isNumber)) else { return }
+
+    if current < leastReadAheadKiB { try? Files.writeControl(setting, String(leastReadAheadKiB)) }
   }
 
   /// The device that a file backs already, if there is one.
