@@ -1,5 +1,5 @@
-internal import CTransfer
 internal import Linux
+internal import Workload
 
 /// The bytes of one file, and where its holes are.
 struct FileContent {
@@ -12,19 +12,10 @@ struct FileContent {
 
   /// The first stretch without a hole at or after `offset`.
   func extent(from offset: Int64) throws(SystemError) -> Range<Int64>? {
-    guard offset < size else { return nil }
+    guard offset < size, let found = try file.descriptor.extent(from: base + offset) else { return nil }
 
-    do throws(SystemError) {
-      let start: Int64 = try checked(serai_seek_data(file.descriptor.number, base + offset), "lseek") - base
-      guard start < size else { return nil }
-
-      let end: Int64 = try checked(serai_seek_hole(file.descriptor.number, base + start), "lseek") - base
-      // A running task may have punched a hole between the two calls.
-      return start..<min(max(end, start + 1), size)
-    } catch {
-      guard error.errno == .noDeviceOrAddress else { throw error }
-      return nil
-    }
+    let start: Int64 = found.lowerBound - base
+    return start < size ? start..<min(found.upperBound - base, size) : nil
   }
 
   func forEachExtent(_ body: (Range<Int64>) -> Void) throws(SystemError) {

@@ -29,7 +29,13 @@ enum DiskImage {
     do throws(SystemError) {
       let file: FileDescriptor = try .open(unfinished, [.readWrite, .create, .exclusive], permissions: 0o600)
       try file.truncate(to: Int64(geometry.imageBytes))
-      try format(unfinished, geometry, with: formatter)
+
+      if let blank = BlankImage.find(geometry) {
+        try blank.write(to: file)
+      } else {
+        try format(unfinished, geometry, with: formatter)
+        try BlankImage.keep(file, as: geometry)
+      }
       try Files.rename(unfinished, to: path)
     } catch {
       try? Files.remove(unfinished)

@@ -46,6 +46,25 @@ struct SizedDiskTests {
     }
   }
 
+  @Test func aLaterDiskOfTheSameSizeIsSoundAndHasNothingOfTheFirst() throws {
+    try withDirectories { make in
+      let geometry: DiskGeometry = .init(limitBytes: 200 << 20)
+      let first: AllocationDirectory = try make(geometry)
+      try Files.replace(first.path + "/t/local/x", with: [7])
+      try FileDescriptor.open(first.path, .directory).synchronizeFileSystem()
+      try #require(BlankImage.find(geometry) != nil)
+
+      let second: AllocationDirectory = try make(geometry)
+      #expect(try available(second) == 200)
+      #expect(!Files.exists(second.path + "/t/local/x"))
+
+      let image: String = Files.parent(of: first.path) + "/image"
+      try DiskImage.create(at: image, geometry)
+      let check: SpawnRequest = .init(path: "/sbin/e2fsck", arguments: ["e2fsck", "-fn", image], environment: [])
+      #expect(try check.run(timeout: .seconds(300)).status.exitCode == 0)
+    }
+  }
+
   @Test func exemptBytesAreTakenBackWhenTheyGo() throws {
     try withDirectories { make in
       let directory = try make(Self.small)
