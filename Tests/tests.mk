@@ -243,7 +243,7 @@ test-debuggers: packages-debuggers build $(BUILD)/py-spy ## py-spy, gdb, strace,
 	python3 -B Tests/Support/RealHost/debuggers.py $(BUILD)/debug/serai $(BUILD)/py-spy/bin/py-spy
 
 PACKAGES.pytorch := $(PACKAGES.integration) python3-torch python3-distributed
-test-pytorch: packages-pytorch ## the PyTorch example as a gang on two nodes, without and with stand-in GPUs, and Dask with a leader; as root
+test-pytorch: packages-pytorch ## PyTorch on two nodes as a job and by `task run -nodes`, without and with stand-in GPUs, and Dask with a leader; as root
 	SERAI_PYTORCH=1 $(MAKE) test FILTER=GangJobTests
 
 # --- Other hosts. No virtual machine needs KVM; GUEST_ACCEL=kvm and V2_ACCEL=kvm use it.

@@ -37,7 +37,26 @@ import Testing
       try await server.succeeds("job", "run", "-detach", "-var", "gpus=\(gpus)", example)
       let expected = [0, 1].map { "[default0]:rank \($0): sum 3, GPUs \(gpus == 0 ? "none" : "GPU-a")\n" }
       #expect(try await output(of: "pytorch", task: "train", server) == expected)
+
+      let outcome: Outcome = try await Operator(agent: server).run(Self.torchrunCommand(gpus: gpus))
+      #expect(outcome.code == 0 && outcome.output == expected[0], "\(outcome)")
     }
+  }
+
+  /// The example's work as one command, which tells torchrun nothing about its peers.
+  private static func torchrunCommand(gpus: Int) -> [String] {
+    let program: String = """
+      import os, torch, torch.distributed as dist
+      dist.init_process_group("gloo")
+      value = torch.tensor([dist.get_rank() + 1])
+      dist.all_reduce(value)
+      print(f"rank {dist.get_rank()}: sum {value.item()}, GPUs {os.environ.get('NVIDIA_VISIBLE_DEVICES', 'none')}")
+      """
+    let resources: [String] = ["-nodes", "2", "-memory", "1G"] + (gpus > 0 ? ["-gpus", String(gpus)] : [])
+
+    // Debian's torchrun fails without --redirects and --tee.
+    let launcher: [String] = ["torchrun", "--redirects=1", "--tee=1", "--no_python", "/usr/bin/python3", "-c", program]
+    return ["task", "run"] + resources + ["--"] + launcher
   }
 
   @Test(.enabled(if: getenv("SERAI_PYTORCH") != nil, "make test-pytorch runs it"))
