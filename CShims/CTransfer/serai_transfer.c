@@ -10,10 +10,6 @@
 
 static int64_t or_errno(int64_t result) { return result < 0 ? -errno : result; }
 
-int64_t serai_seek_data(int file, int64_t offset) { return or_errno(lseek(file, offset, SEEK_DATA)); }
-
-int64_t serai_seek_hole(int file, int64_t offset) { return or_errno(lseek(file, offset, SEEK_HOLE)); }
-
 int serai_clone_file(int source, int target, int64_t offset) {
   struct file_clone_range range = {.src_fd = source, .dest_offset = (uint64_t)offset};
   return (int)or_errno(ioctl(target, FICLONERANGE, &range));

@@ -2,10 +2,6 @@
 #pragma once
 #include <stdint.h>
 
-/// Where the first data at or after `offset` begins; -ENXIO if only a hole follows.
-int64_t serai_seek_data(int file, int64_t offset);
-/// Where the first hole at or after `offset` begins. The end of the file counts as one.
-int64_t serai_seek_hole(int file, int64_t offset);
 /// Makes `target` share all blocks of `source`, from `offset` on (a reflink).
 int serai_clone_file(int source, int target, int64_t offset);
 /// fremovexattr(2).
