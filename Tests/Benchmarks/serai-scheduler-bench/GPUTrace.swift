@@ -55,6 +55,35 @@ struct GPUTrace {
   }
 }
 
+/// What has become of the GPUs in a replay.
+private struct GPUTime {
+  /// In GPU-seconds.
+  var total: Int = 0
+  var allocated: Int = 0
+  /// Free on a node that has capacity for a queued job with GPUs. Only a reservation keeps that job out.
+  var reserved: Int = 0
+  /// Of the jobs with several GPUs, in seconds. Reservations are there to shorten these.
+  var waits: [Int] = []
+
+  mutating func pass(seconds: Int, on node: GPUTrace.Size, running: [GPUTrace.Size], queued: [GPUTrace.Size]) {
+    let free: GPUTrace.Size = running.reduce(node) {
+      GPUTrace.Size(cpu: $0.cpu - $1.cpu, memory: $0.memory - $1.memory, gpus: $0.gpus - $1.gpus)
+    }
+
+    total += seconds * node.gpus
+    allocated += seconds * (node.gpus - free.gpus)
+    if queued.contains(where: { $0.gpus > 0 && free.holds($0) }) { reserved += seconds * free.gpus }
+  }
+
+  var summary: String {
+    func share(_ part: Int) -> String { decimal(100 * Double(part) / Double(total), 1) }
+    let hours: Double = Double(waits.reduce(0, +)) / Double(max(waits.count, 1)) / 3600
+
+    return "\(share(allocated)) % of GPUs allocated under a backlog, \(share(reserved)) % reserved; "
+      + "\(waits.count) jobs with several GPUs started, after \(decimal(hours, 1)) h on average"
+  }
+}
+
 /// The share of GPUs that are allocated, over time, while batch jobs are queued.
 func gpusUnderBacklog(traceIn folder: String) async throws {
   let trace: GPUTrace = try .init(folder: folder)
@@ -62,43 +91,51 @@ func gpusUnderBacklog(traceIn folder: String) async throws {
 
   // The ranking looks only at devices of the type "gpu", so another type shows how CPU and memory alone would rank.
   for (label, type) in [("packing GPUs", "gpu"), ("packing CPU and memory alone", "accelerator")] {
-    let share: Double = try await replay(trace, deviceType: type)
-    print("\(label): \(decimal(100 * share, 1)) % of GPUs allocated under a backlog")
+    let time: GPUTime = try await replay(trace, deviceType: type)
+    print("\(label): \(time.summary)")
   }
 }
 
 /// Submits the tasks in their order, each as a job, as fast as keeps the queue at one length. Only their ends take time.
-private func replay(_ trace: GPUTrace, deviceType: String) async throws -> Double {
+private func replay(_ trace: GPUTrace, deviceType: String) async throws -> GPUTime {
   let queueLength: Int = 50
   let folder: String = makeTemporaryFolder()
   defer { removeFolder(folder) }
   var server: SingleServer = try await .init(logIn: folder)
   var random: RandomBits = .init(seed: 3)
 
+  var sizes: [Identifier: GPUTrace.Size] = [:]
   for (number, size) in trace.nodes.enumerated() {
     var registration: NodeRegistration = .init()
     registration.node = makeNode(number, size: size, deviceType: deviceType, random: &random)
+    sizes[registration.node.id] = size
     try server.propose(.nodeRegistration(registration))
   }
 
-  var running: [Identifier: (end: Int, gpus: Int)] = [:]
+  var running: [Identifier: (end: Int, size: GPUTrace.Size)] = [:]
   var submitted: Int = 0
-  var started: Int = 0
+  var queuedSince: [Int: Int] = [:]
   var now: Int = 0
-  var gpuSeconds: Int = 0
+  var time: GPUTime = .init()
 
   while submitted < trace.tasks.count {
-    if submitted - started < queueLength {
+    if queuedSince.count < queueLength {
       var registration: JobRegistration = .init()
       registration.job = makeJob(submitted, size: trace.tasks[submitted].size, deviceType: deviceType)
       registration.evaluations = [Evaluation(of: registration.job, because: .jobRegister, random: &random)]
       try server.propose(.jobRegistration(registration))
+      queuedSince[submitted] = now
       submitted += 1
     } else {
       guard let (id, next) = running.min(by: { ($0.value.end, $0.key) < ($1.value.end, $1.key) }) else {
         throw BenchError(text: "jobs wait on an empty cluster")
       }
-      gpuSeconds += (next.end - now) * running.values.reduce(0) { $0 + $1.gpus }
+
+      let queued: [GPUTrace.Size] = queuedSince.keys.map { trace.tasks[$0].size }
+      for (node, held) in zip(server.replica.state.columns.ids, server.replica.state.columns.held) {
+        guard let size = sizes[node] else { continue }
+        time.pass(seconds: next.end - now, on: size, running: held.compactMap { running[$0.id]?.size }, queued: queued)
+      }
       now = next.end
       running[id] = nil
 
@@ -114,11 +151,13 @@ private func replay(_ trace: GPUTrace, deviceType: String) async throws -> Doubl
       guard let job = server.replica.state.reader.allocation(held.id)?.value.jobKey, let number = Int(job.id) else {
         continue
       }
-      running[held.id] = (now + trace.tasks[number].seconds, trace.tasks[number].size.gpus)
-      started += 1
+      running[held.id] = (now + trace.tasks[number].seconds, trace.tasks[number].size)
+
+      let since: Int = queuedSince.removeValue(forKey: number) ?? now
+      if trace.tasks[number].size.gpus > 1 { time.waits.append(now - since) }
     }
   }
-  return Double(gpuSeconds) / Double(now * trace.nodes.map(\.gpus).reduce(0, +))
+  return time
 }
 
 private func makeNode(_ number: Int, size: GPUTrace.Size, deviceType: String, random: inout RandomBits) -> Node {
