@@ -44,6 +44,9 @@ bench-acl: packages-agents $(BENCH_RELEASE) ## requests and task starts with ACL
 bench-logs: packages-agents $(BENCH_RELEASE) ## the index of log times, and searches by time in logs of up to 1 GB; as root
 	Tests/Benchmarks/logs.py $(BENCH_PROGRAMS)
 
+bench-sweep: packages-agents $(BENCH_RELEASE) ## a sweep of 10,000 rows until all are accepted; as root
+	Tests/Benchmarks/sweep.py $(BENCH_PROGRAMS)
+
 bench-gpu: packages-agents $(BENCH_RELEASE) ## GPU fingerprint, idle polling and task start with a stand-in NVML; as root
 	Tests/Benchmarks/gpu.py $(BENCH_PROGRAMS)
 
