@@ -24,6 +24,9 @@ final class BridgeFirewall: Sendable {
     var trustedGeneration: UInt32?
   }
 
+  private let additions: SharedTransaction = .init()
+  private let removals: SharedTransaction = .init()
+
   init(settings: NetworkSettings, owner: Owner, store: AttachmentStore, cleanup: BackgroundCleanup) {
     self.settings = settings.bridge
     programs = ProgramPath(environment: settings.environment)
@@ -47,16 +50,22 @@ final class BridgeFirewall: Sendable {
     guard let endpoint = record.endpoint else { return }
     let rules = rules
     let forwardings = rules.portForwarding(record.request, endpoint)
+
+    var sets: SharedTransaction.Rules = [:]
+    for forwarding in forwardings {
+      var set: RuleSet = rules.rules(forwarding, bridge: endpoint.bridge)
+      let blocking = rules.blocking(bridge: endpoint.bridge, subnet: forwarding.target.subnet)
+      set.sharedRules += blocking.map { $0.entries + $0.rules } ?? []
+      set.sharedRules += markings(of: record, forwarding.target.family)
+      sets[forwarding.target.family] = set
+    }
+
+    additions.announce(sets, of: record.id)
     let wasQuick: Bool = try state.withLock { state in
-      let wasQuick =
-        try state.isSynchronized
-        && forwardings.allSatisfy { forwarding in
-          var set = rules.rules(forwarding, bridge: endpoint.bridge)
-          let blocking = rules.blocking(bridge: endpoint.bridge, subnet: forwarding.target.subnet)
-          set.sharedRules += blocking.map { $0.entries + $0.rules } ?? []
-          set.sharedRules += markings(of: record, forwarding.target.family)
-          return try state.verified.addGroups(of: set, with: pooledIptables(forwarding.target.family))
-        }
+      let wasQuick: Bool = try additions.commit(record.id) { family, set in
+        guard state.isSynchronized else { return false }
+        return try state.verified.addGroups(of: set, with: pooledIptables(family))
+      }
       if !wasQuick { _ = try compare(including: record) }
       state.isSynchronized = true
       return wasQuick
@@ -80,17 +89,26 @@ final class BridgeFirewall: Sendable {
   /// Removes an attachment's rules. Its record must be marked incomplete, or `synchronize` would bring them back.
   func remove(_ record: AttachmentRecord) throws {
     let rules = rules
+    if let endpoint = record.endpoint {
+      var sets: SharedTransaction.Rules = [:]
+      for forwarding in rules.portForwarding(record.request, endpoint) {
+        sets[forwarding.target.family] = RuleSet(groups: forwarding.rules.groups)
+      }
+      removals.announce(sets, of: record.id)
+    }
+
     try state.withLock { state in
-      guard let endpoint = record.endpoint else {
+      guard record.endpoint != nil else {
         // The agent was killed before it stored the addresses.
         for iptables in IPAddress.Family.allCases.map({ Iptables($0, programs: programs) }) where iptables.isAvailable {
           try iptables.synchronize(RuleSet()) { [name = rules.chainName(record.id)] in $0 == name }
         }
         return
       }
-      for forwarding in rules.portForwarding(record.request, endpoint) {
-        let iptables: Iptables = pooledIptables(forwarding.target.family)
-        if iptables.isAvailable { try state.verified.remove(forwarding.rules.groups, with: iptables) }
+      _ = try removals.commit(record.id) { family, set in
+        let iptables: Iptables = pooledIptables(family)
+        if iptables.isAvailable { try state.verified.remove(set.groups, with: iptables) }
+        return true
       }
     }
   }
