@@ -24,7 +24,12 @@ package final class DNSStandby: Sendable {
     var catalogVersion: [UInt64] = []
     var hasFailed: Bool = false
     var isStopped: Bool = false
+    /// Since when the child has had nobody to answer, on the monotonic clock.
+    var unneededSince: Int64?
   }
+
+  /// The child stays so long after the last task, so that a series of short tasks needs only one.
+  private static let lingerNanoseconds: Int64 = 3_000_000_000
 
   private let server: DNSServer
   private let program: String
@@ -67,18 +72,24 @@ package final class DNSStandby: Sendable {
 
   /// Lets the standby answer from now on. Blocks.
   package func stop() {
-    update()
+    update(mayLinger: false)
     state.withLock { $0 = State(isStopped: true) }
   }
 
   /// Blocks.
   /// - Returns: whether anybody has used this agent's DNS.
-  @discardableResult package func update() -> Bool {
+  @discardableResult package func update(mayLinger: Bool = true) -> Bool {
     state.withLock { state in
       if state.isStopped { return false }
       var current: DNSHandover = DNSHandover(listeners: server.listening, catalogFile: state.sent.catalogFile)
       let hasNetworks: Bool = current.listeners.keys.contains { $0 != DNSServer.host }
-      let isWanted: Bool = hasNetworks || server.isHostAsked && StandbyProcess.hasTasks(cgroup: cgroup)
+      let isNeeded: Bool = hasNetworks || server.isHostAsked && StandbyProcess.hasTasks(cgroup: cgroup)
+
+      let now: Int64 = Linux.Clock.monotonicNanoseconds
+      state.unneededSince = isNeeded ? nil : state.unneededSince ?? now
+      let lingers: Bool = mayLinger && state.child != nil && now - (state.unneededSince ?? now) < Self.lingerNanoseconds
+      let isWanted: Bool = isNeeded || lingers
+
       if let child = state.child, !isWanted || (try? child.process.reap()) != nil { end(&state) }
       guard isWanted else { return server.isHostAsked }
       do throws(SystemError) {
