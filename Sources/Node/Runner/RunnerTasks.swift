@@ -107,11 +107,24 @@ extension AllocationRunner {
       watchExit(name, handle, driver)
       self.handle(.task(name, .started))
       taskIsRunning(name, isRecovered: false)
+      syncStart(of: name)
     } catch {
       await context.cores.left(attemptID)
       log.warn("failed to start a task", ["task": name, "error": redacted(error.message, of: name)])
       handle(.task(name, .startFailed(error)))
     }
+  }
+
+  /// Work that is to run once would run again after a power cut that has lost the record of its start. So that record does not
+  /// wait for others to share its sync.
+  private func syncStart(of name: String) {
+    guard let stage = machine.members[name]?.stage, stage != .prestartSidecar, stage != .poststartSidecar else {
+      return
+    }
+    if stage == .main && plan.job.isLongRunning { return }
+
+    // The record is queued already, and its write reports a failure.
+    Task { [store = context.store] in try? await store.write([]) }
   }
 
   func watchExit(_ name: String, _ handle: TaskHandle, _ driver: any TaskDriver) {
