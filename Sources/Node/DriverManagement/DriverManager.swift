@@ -25,7 +25,6 @@ package actor DriverManager {
   package private(set) var all: Table = [:]
   private let configuration: ClientConfiguration
   private let link: SupervisorLink
-  private let javaSnapshots: RuntimeSnapshots
   private let plugins: PluginManager
   /// Nil if the node offers none.
   private let rdma: RDMADevices?
@@ -42,9 +41,10 @@ package actor DriverManager {
     link = SupervisorLink(
       launcher: SupervisorLauncher(
         executable: configuration.supervisorPath, runtimeDirectory: configuration.runtimeDirectory,
-        cgroup: configuration.supervisorCgroup, logFile: configuration.stateDirectory + "/supervisor.log"))
-    javaSnapshots = RuntimeSnapshots(
-      directory: configuration.stateDirectory + "/java", runtimeDirectory: configuration.runtimeDirectory)
+        cgroup: configuration.supervisorCgroup, logFile: configuration.stateDirectory + "/supervisor.log"),
+      snapshots: HostSnapshots.Places(
+        own: configuration.stateDirectory + "/snapshots",
+        omitted: [configuration.stateDirectory, configuration.allocationDirectory]))
     plugins = Self.makePluginManager(configuration, link: link, devices: devices, log: log)
     tasks = SupervisorTasks(link: link, log: self.log) { [plugins] in await plugins.endOrphan($0) }
   }
@@ -145,10 +145,10 @@ package actor DriverManager {
   private func addExternalDrivers() async { for driver in await plugins.drivers { all[driver.name] = driver } }
 
   private func makeDrivers(_ host: HostIsolation, node: Identifier) -> Table {
-    let exec = ExecDriver(link: link, settings: DriverSettings.exec(configuration, host), javaSnapshots: javaSnapshots)
+    let exec = ExecDriver(link: link, settings: DriverSettings.exec(configuration, host))
     let java = DriverSettings.java(configuration, host)
     let all: [any TaskDriver] = [
-      exec, JavaDriver(link: link, settings: java.settings, homes: java.homes, snapshots: javaSnapshots),
+      exec, JavaDriver(link: link, settings: java.settings, homes: java.homes),
       QemuDriver(
         link: link, settings: DriverSettings.qemu(configuration, host),
         allocationDirectory: configuration.allocationDirectory),

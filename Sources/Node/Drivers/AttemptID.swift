@@ -54,7 +54,7 @@ public struct AttemptID: Hashable, Sendable, CustomStringConvertible {
   }
 
   /// FNV-1a, 64 bits: only told-apartness matters here, nobody attacks a name of their own task.
-  private static func fnv1a(_ bytes: String.UTF8View) -> UInt64 {
+  static func fnv1a(_ bytes: String.UTF8View) -> UInt64 {
     bytes.reduce(0xcbf2_9ce4_8422_2325) { ($0 ^ UInt64($1)) &* 0x0000_0100_0000_01b3 }
   }
 }

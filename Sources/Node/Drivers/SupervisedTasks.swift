@@ -58,6 +58,8 @@ public struct SupervisedTasks: Sendable {
   let link: SupervisorLink
   /// Whether the tasks' filter may kill 32-bit programs.
   var refuses32BitPrograms: Bool = false
+  /// Whether the tasks get snapshots of the host's directories.
+  var takesSnapshots: Bool = true
 
   /// - Parameter notes: what users are told beside what the supervisor finds worth telling.
   /// - Parameter volumes: detached mounts for those of the sandbox that are handed over after the secrets.
@@ -72,7 +74,7 @@ public struct SupervisedTasks: Sendable {
     sandbox = try await HostMemory.covered(in: sandbox, of: task)
     if task.resources.locksMemory { sandbox.allowLockingMemory(requestedBytes: task.resources.memoryBytes) }
     let limitNotes: [String] = try await sandbox.addKernelLimits(of: task)
-    let notes: [String] = try notes + fitted.notes + limitNotes + sandbox.confine(task)
+    var notes: [String] = try notes + fitted.notes + limitNotes + sandbox.confine(task)
     let logs =
       task.logs.disabled || task.streams != nil
       ? nil
@@ -92,6 +94,13 @@ public struct SupervisedTasks: Sendable {
     } catch {
       throw DriverError(.system, "give the task its secrets: \(error)")
     }
+
+    if takesSnapshots, let snapshots = link.snapshots, let entries = sandbox.root?.entries, !entries.isEmpty {
+      let taken: (entries: [ChrootEntry], notes: [String]) = await snapshots.take(entries, for: spec.id)
+      spec.sandbox.root?.entries = taken.entries
+      notes += taken.notes
+    }
+
     do throws(SupervisorError) {
       let status = try await link.start(
         spec, mounts: (secrets.map { [$0.number] } ?? []) + files.map { $0.descriptor.number })

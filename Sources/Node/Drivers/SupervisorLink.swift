@@ -13,7 +13,8 @@ public actor SupervisorLink {
   nonisolated var tasksCgroup: String { launcher.cgroup + "/task" }
   /// Of resized tasks, until their end is acknowledged. The supervisor knows only the limits that they started with.
   private(set) var memoryLimits: [String: Int] = [:]
-  private let roots: RootFollower
+  /// Nil: tasks see the host's directories themselves.
+  nonisolated let snapshots: HostSnapshots?
   private var client: SupervisorClient?
   private var connecting: Task<Result<Made, SupervisorError>, Never>?
   /// Tasks that have ended and are not acknowledged yet.
@@ -25,9 +26,9 @@ public actor SupervisorLink {
   private var lostProcess: (@Sendable (String, UInt64) async -> Void)?
 
   /// A link that connects when it is first needed.
-  public init(launcher: SupervisorLauncher) {
+  public init(launcher: SupervisorLauncher, snapshots: HostSnapshots.Places? = nil) {
     self.launcher = launcher
-    roots = RootFollower(launcher: launcher)
+    self.snapshots = snapshots.map { HostSnapshots($0, runtimeDirectory: launcher.runtimeDirectory) }
   }
 
   /// Sets who is told of `SupervisorEvent.lostProcess`. The end of that task is delivered only after `handler` has returned.
@@ -74,7 +75,7 @@ public actor SupervisorLink {
     client = made
     known = Set(tasks.map(\.id))
     for task in tasks { if case .exited(let exit) = task.state { finished(task.id, exit) } }
-    roots.adopt(known.filter { ended[$0] == nil })
+    snapshots?.adopt(known)
     for id in waiters.keys where !known.contains(id) {
       for waiter in waiters.removeValue(forKey: id) ?? [] { waiter.resume(returning: .success(nil)) }
     }
@@ -108,7 +109,6 @@ public actor SupervisorLink {
 
   private func finished(_ id: String, _ exit: Supervisor.TaskExit) {
     ended[id] = exit
-    roots.forget(id)
     for waiter in waiters.removeValue(forKey: id) ?? [] { waiter.resume(returning: .success(exit)) }
   }
 
@@ -123,12 +123,11 @@ public actor SupervisorLink {
       do throws(SupervisorError) {
         let client = try await connection()
         known.insert(spec.id)
-        roots.follow(spec.id, paths: spec.sandbox.hostPaths)
         return try await start(spec, mounts, at: client)
       } catch {
         if await mayAskAgain(after: error, until: deadline) { continue }
         known.remove(spec.id)
-        roots.forget(spec.id)
+        snapshots?.release(spec.id)
         throw error
       }
     }
@@ -214,13 +213,12 @@ public actor SupervisorLink {
     try await ask { client throws(SupervisorError) in try await client.acknowledge(id) }
     ended[id] = nil
     known.remove(id)
-    roots.forget(id)
+    snapshots?.release(id)
   }
 
   /// Ends the connection; tasks and supervisor stay.
   public func close() {
     isClosed = true
-    roots.forgetAll()
     client?.close()
     client = nil
     let error = SupervisorError(.disconnected, "this agent is shutting down")

@@ -14,8 +14,6 @@ public struct TaskNetwork: Equatable, Sendable {
   public var sharedHostsFile: String?
   /// A file of the host that the task sees as `/etc/resolv.conf`; nil leaves what its root has.
   public var resolverFile: String?
-  /// The name server in `resolverFile` that knows names which the others deny; nil when all answer alike.
-  public var catalogServer: String?
 
   /// The host's network.
   public init() {}

@@ -8,20 +8,16 @@ public struct DirectoryCopy {
   private static let hole: [UInt8] = Array(repeating: 0, count: 1 << 17)
 
   private let top: OpenFile
-  private let linksFiles: Bool
   /// The first copy of each file that has several names, relative to `top`, by device and inode.
   private var copies: [[UInt64]: [UInt8]] = [:]
 
-  /// - Parameters:
-  ///   - includingTop: whether `target` itself gets the owner, mode and time of `source`.
-  ///   - linkingFiles: whether files become hard links to the originals where that is possible.
+  /// - Parameter includingTop: whether `target` itself gets the owner, mode and time of `source`.
   public static func copy(
-    _ source: borrowing FileDescriptor, to target: borrowing FileDescriptor, includingTop: Bool = true,
-    linkingFiles: Bool = false
+    _ source: borrowing FileDescriptor, to target: borrowing FileDescriptor, includingTop: Bool = true
   ) throws(SystemError) {
     let from: FileDescriptor = try source.open(beneath: ".", [.readOnly, .directory])
     let top: OpenFile = OpenFile(try target.open(beneath: ".", [.readOnly, .directory]))
-    var copy: DirectoryCopy = .init(top: top, linksFiles: linkingFiles)
+    var copy: DirectoryCopy = DirectoryCopy(top: top)
     try copy.copyEntries(of: from, to: top.descriptor, path: [], level: 0)
     guard includingTop else { return }
     try copyMetadata(of: from, to: top.descriptor)
@@ -46,29 +42,37 @@ public struct DirectoryCopy {
         try copyEntries(of: from, to: to, path: path + name.utf8 + [UInt8(ascii: "/")], level: level + 1)
         try Self.copyMetadata(of: from, to: to)
       case .regular:
-        if linksFiles, Self.link(name, from: source.number, to: target.number) { continue }
         if status.links > 1, link(name, in: target, path: path, status) { continue }
         try Self.copy(
           file: try source.open(beneath: name, [.readOnly, .nonBlocking, .noControllingTerminal]),
           to: try target.open(beneath: name, [.writeOnly, .create, .truncate, .nonBlocking]))
-      case .symbolicLink:
-        try target.makeSymbolicLink(name, to: try source.readExactLink(name))
-        try Self.setOwner(of: try target.open(beneath: name, [.path, .noFollow]), like: status)
-      case .fifo:
-        try Self.call("mkfifo", name, in: target) { mkfifoat($0, $1, 0o600) }
-        let pipe: FileDescriptor = try target.open(beneath: name, [.readOnly, .nonBlocking])
-        try Self.setOwner(of: pipe, like: status)
-        try pipe.setPermissions(status.permissions)
       default:
-        // Devices cannot be opened in a volume, and a socket is of no use without its server.
+        try Self.copy(special: name, status, from: source, to: target)
         continue
       }
       try Self.setTime(of: name, in: target, like: status)
     }
   }
 
-  private static func link(_ name: ExactPath, from source: Int32, to target: Int32) -> Bool {
-    name.withPath { linkat(source, $0, target, $0, 0) } == 0
+  /// Copies what is neither a directory nor a regular file.
+  static func copy(
+    special name: ExactPath, _ status: FileStatus, from source: borrowing FileDescriptor,
+    to target: borrowing FileDescriptor
+  ) throws(SystemError) {
+    switch status.kind {
+    case .symbolicLink:
+      try target.makeSymbolicLink(name, to: try source.readExactLink(name))
+      try setOwner(of: try target.open(beneath: name, [.path, .noFollow]), like: status)
+    case .fifo:
+      try call("mkfifo", name, in: target) { mkfifoat($0, $1, 0o600) }
+      let pipe: FileDescriptor = try target.open(beneath: name, [.readOnly, .nonBlocking])
+      try setOwner(of: pipe, like: status)
+      try pipe.setPermissions(status.permissions)
+    default:
+      // Devices cannot be opened in a volume, and a socket is of no use without its server.
+      return
+    }
+    try setTime(of: name, in: target, like: status)
   }
 
   /// Gives an earlier copy of the file one more name. False for the first, and where the file system has no hard links.
@@ -84,7 +88,7 @@ public struct DirectoryCopy {
     return ExactPath(bytes: first).withPath { old in name.withPath { linkat(from, old, to, $0, 0) } } == 0
   }
 
-  private static func copy(file source: borrowing FileDescriptor, to target: borrowing FileDescriptor)
+  static func copy(file source: borrowing FileDescriptor, to target: borrowing FileDescriptor)
     throws(SystemError)
   {
     var size: Int64 = 0
@@ -116,7 +120,7 @@ public struct DirectoryCopy {
     }
   }
 
-  private static func setTime(
+  static func setTime(
     of name: ExactPath, in directory: borrowing FileDescriptor, like status: FileStatus
   ) throws(SystemError) {
     let nanoseconds: Int = Int(clamping: max(status.modifiedNanoseconds, 0))

@@ -513,6 +513,7 @@ public struct Plan: Sendable, Equatable {
     for layer in root.image?.layers ?? [] { try checkPath("root.image.layers", layer) }
     for entry in root.entries {
       try checkPath("root.entries.source", entry.source)
+      for path in entry.snapshots.values { try checkPath("root.entries.snapshots", path) }
       try checkTarget("root.entries.target", entry.target)
     }
     for (index, file) in sandbox.files.enumerated() {

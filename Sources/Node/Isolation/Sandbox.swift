@@ -236,13 +236,14 @@ public struct ChrootEntry: Sendable, Equatable, Hashable {
   public var source: String
   /// Path inside.
   public var target: String
-  /// Whether `source` is a copy, which never changes, of what the host has at `target`.
-  public var isSnapshot: Bool = false
+  /// What the task is shown instead of `source`, and of the mounts below it, by their paths on the host.
+  public var snapshots: [String: String] = [:]
 
-  /// Whether it shows one of `defaults`, or a snapshot of a part of one.
-  var isSystemDirectory: Bool {
-    isSnapshot ? Self.defaults.contains { Child.isPath(target, within: $0.target) } : Self.defaults.contains(self)
-  }
+  /// The lower layer of the overlay.
+  var shownDirectory: String { snapshots[source] ?? source }
+
+  /// Whether it is one of `defaults`.
+  var isSystemDirectory: Bool { Self.defaults.contains(ChrootEntry(source, target)) }
 
   /// An entry; without `target` at the same path.
   public init(_ source: String, _ target: String? = nil) {

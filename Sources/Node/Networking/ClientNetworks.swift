@@ -180,7 +180,6 @@ package final class ClientNetworks: Sendable {
         isShared ? path : nil
       )
     }
-    if files.asksCatalog, let id = files.network?.id, dns.isServing(id) { result.catalogServer = DNSServer.address }
     return result
   }
 
@@ -191,14 +190,16 @@ package final class ClientNetworks: Sendable {
   }
 
   /// Keeps a running task's `resolv.conf` as a new task would get it, until it is cancelled.
-  func keepCurrent(_ file: MountedResolverFile, for files: ResolverFiles) async {
+  func keepCurrent(_ file: MountedResolverFile, for files: ResolverFiles, of driver: (any SupervisedDriver)?) async {
     await hostResolver.follow { host in
       await pool.run { [self] in
-        // A task that got no file sees the host's.
-        guard Files.exists(file.path) else { return }
-
         do {
-          try file.rewrite(as: try resolver(files, host: host) ?? host.text)
+          if Files.exists(file.path) { return try file.rewrite(as: try resolver(files, host: host) ?? host.text) }
+
+          // A task that got no file has the one in its snapshot of the host.
+          for copy in driver?.copies(ofHostFile: "/etc/resolv.conf") ?? [] {
+            try MountedResolverFile(path: copy).rewrite(as: try Files.readText("/etc/resolv.conf"))
+          }
         } catch {
           log.warn("failed to update a task's resolv.conf: restart the task", ["path": file.path, "error": "\(error)"])
         }

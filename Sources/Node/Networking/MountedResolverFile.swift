@@ -5,7 +5,7 @@ struct MountedResolverFile: Sendable {
   /// The file that the client wrote for the start.
   let path: String
   /// A container mounts a copy instead, which its driver keeps in a directory below this one.
-  let containers: String
+  var containers: String?
 
   /// Gives the task this text, unless it has edited its copy. Blocks.
   func rewrite(as text: String) throws(SystemError) {
@@ -19,7 +19,7 @@ struct MountedResolverFile: Sendable {
   }
 
   private func copies() throws(SystemError) -> [String] {
-    guard Files.exists(containers) else { return [] }
+    guard let containers, Files.exists(containers) else { return [] }
     let attempts: [DirectoryEntry] = try FileDescriptor.open(containers, [.readOnly, .directory, .noFollow]).entries()
     return attempts.map { "\(containers)/\($0.name)/resolv.conf" }.filter(Files.exists)
   }

@@ -81,8 +81,10 @@ package struct ResolverFiles {
     return [group.dns, own].compactMap { $0 }.filter { $0 != DNSConfig() }
   }
 
-  /// Whether the job leaves DNS to the node, so that the running task's file follows the host's.
-  var followsHost: Bool { jobOverrides.isEmpty && (isOnHost || network != nil) }
+  /// Whether the job names no servers, so that the running task's file follows the host's.
+  var followsHost: Bool {
+    jobOverrides.allSatisfy { $0.servers.allSatisfy(\.isEmpty) } && (isOnHost || network != nil)
+  }
 
   /// How long the task waits for a name server.
   func timeoutSeconds(host: ResolverConfiguration) -> Int {
@@ -121,7 +123,7 @@ package struct ResolverFiles {
     var base = isReplaced ? host.outsideOfHost(relay: relay, upstream: upstream) : host
     // After a SERVFAIL a resolver asks the next server of its list, which the host may have dropped since. The relay has
     // asked all current ones, and the standby answers while the agent is down.
-    if hasPolicy || followsHost, let relay { base.servers = [relay] }
+    if let relay { base.servers = [relay] }
     return overrides.reduce(base) { $0.overridden(by: $1) }.text
   }
 }

@@ -27,7 +27,7 @@ package final class ResolverHook: TaskHook {
     } catch {
       throw .setup(error.message)
     }
-    followed = files.followsHost && network.resolverFile != nil ? files : nil
+    followed = files.followsHost && (Self.hasCopy(task) || network.resolverFile != nil) ? files : nil
     // A file that the job renders itself wins.
     guard task.driver.capabilities.isolation == .image, !files.request.hasImageRoot else { return }
     let rendered: [TaskPlace] = task.spec.templates.compactMap { context.place(of: $0.destPath ?? "", in: task) }
@@ -38,7 +38,7 @@ package final class ResolverHook: TaskHook {
   package func restore(_ task: HookTask, pid: Int, in context: isolated any HookContext) async {
     guard let files = try? files(of: task, in: context) else { return }
     await networks.resumeRelay(for: files)
-    followed = files.followsHost && files.dependsOnHostResolver ? files : nil
+    followed = files.followsHost && (Self.hasCopy(task) || files.dependsOnHostResolver) ? files : nil
   }
 
   package func poststart(_ task: HookTask, isRecovered: Bool, in context: isolated any HookContext) {
@@ -47,7 +47,8 @@ package final class ResolverHook: TaskHook {
     let directories: TaskDirectories = context.directory.task(task.name)
     let file: MountedResolverFile = .init(
       path: Self.folder(in: directories) + "/resolv.conf", containers: directories.containers)
-    updates = Task { [networks] in await networks.keepCurrent(file, for: followed) }
+    let driver: (any SupervisedDriver)? = task.driver as? any SupervisedDriver
+    updates = Task { [networks] in await networks.keepCurrent(file, for: followed, of: driver) }
   }
 
   package func exited(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
@@ -69,6 +70,9 @@ package final class ResolverHook: TaskHook {
   {
     start.network = network
   }
+
+  /// Whether the task's root has at most a copy of the host's file.
+  private static func hasCopy(_ task: HookTask) -> Bool { task.driver.capabilities.isolation == .image }
 
   /// Beside the overlay layers, which only root can reach. No layer has a name with "%n" in it.
   private static func folder(in directories: TaskDirectories) -> String { directories.layers + "/%network" }

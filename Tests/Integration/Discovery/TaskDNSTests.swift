@@ -145,16 +145,13 @@ import Testing
       }
 
       let image = try await BusyboxImage(scratch)
-      let musl = "mkdir -p lib; touch lib/ld-musl-x86_64.so.1"
-      let alpine = try await BusyboxImage(scratch, layer: musl)
       let script = "wget -qO- \(url); grep nameserver /etc/resolv.conf"
-      // Only a job with DNS settings of its own has the host's servers too.
       let config: String = "dns_options = [\"ndots:1\"]"
-      for (name, image, config) in [("plain", image, ""), ("glibc", image, config), ("musl", alpine, config)] {
+      for (name, config) in [("plain", ""), ("options", config)] {
         try await agent.submit(name, image.job(name, script, network: nil, config: config))
         let output = try await agent.log(try await agent.allocation(of: name, being: "complete"), name)
         let expected = "web 0\nnameserver 127.0.0.11\n"
-        #expect(name == "glibc" ? output.hasPrefix(expected) : output == expected, "\(name): \(output)")
+        #expect(output == expected, "\(name): \(output)")
       }
       try await agent.stop("web")
       try await host.expectNothingLeft(of: agent)

@@ -30,11 +30,11 @@ import Testing
     return "chroot_env {\n\(system.joined())\"\(scratch.folder)/root/opt\" = \"\(target)\"\n}"
   }
 
-  /// - Parameter isWatchable: false puts the packages on a file system that fanotify refuses.
-  @Test(arguments: [true, false]) func aRunningTaskFollowsALibraryAndPython(isWatchable: Bool) async throws {
+  /// - Parameter isLinkable: false puts the packages on another file system than the data directory.
+  @Test(arguments: [true, false]) func aRunningTaskKeepsItsLibraryAndPython(isLinkable: Bool) async throws {
     try await Scratch.with { scratch in
       // The agent and dpkg share a mount namespace that outlasts the agent.
-      let mount: String = isWatchable ? "true" : "mount -t ramfs -o mode=755 packages root"
+      let mount: String = isLinkable ? "true" : "mount -t ramfs -o mode=755 packages root"
       let host = try scratch.launch(
         "/usr/bin/unshare", ["-m", "sh", "-ec", "cd \(scratch.folder); mkdir root; \(mount); touch up; exec sleep 900"])
       try await until("the host is up") { Files.exists(scratch.folder + "/up") }
@@ -44,40 +44,54 @@ import Testing
       let agent = try Agent(scratch, .both, clientSettings: chroot(scratch, at: "/opt"), launcher: enter)
       try await agent.start()
 
-      let script: String = """
-        export PYTHONPATH=/opt/lib
-        /opt/bin/demo stay &
-        /opt/bin/python3 -c 'import demo, time; time.sleep(900)'
-        """
-      try await agent.submit("app", shellJob("app", script: script))
-      let app: Allocation = try await agent.allocation(of: "app", being: "running")
-      try await until("both programs run") { try await agent.log(app, "app").split(separator: "\n").count == 2 }
+      // It opens nothing before the upgrade, so no cache can stand in for the snapshot.
+      try await agent.submit("app", shellJob("app", script: "exec sleep 987"))
+      _ = try await agent.allocation(of: "app", being: "running")
+      let task: HostProcess = try await eventually("the task sleeps") {
+        HostProcess.tasks(cgroup: agent.cgroup).first { $0.arguments.last == "987" }
+      }
 
-      let task: HostProcess = try #require(
-        HostProcess.tasks(cgroup: agent.cgroup).first { $0.arguments.last == "stay" })
-      func upgrade(to version: Int) async throws {
+      let both: String = "/opt/bin/demo; PYTHONPATH=/opt/lib /opt/bin/python3 -Bc 'import demo'"
+      for version in [2, 3] {
+        if version == 3 { try await agent.kill() }
         try await install("library", "python", version: version, scratch, launcher: enter)
+        if version == 3 { try await agent.start() }
 
-        let both: String = "/opt/bin/demo; PYTHONPATH=/opt/lib /opt/bin/python3 -Bc 'import demo'"
-        try await until("the task sees version \(version)") {
-          let outcome = try await scratch.run("/usr/bin/nsenter", ["-m", "-t", "\(task.pid)", "/bin/sh", "-c", both])
-          return outcome.output == "library \(version)\npython \(version)\n"
-        }
+        let name: String = "new\(version)"
+        let new: String = try await agent.output(ofBatchJob: name, shellJob(name, type: "batch", script: both))
+        #expect(new == "library \(version)\npython \(version)\n")
+
+        let old = try await scratch.run("/usr/bin/nsenter", ["-m", "-t", "\(task.pid)", "/bin/sh", "-c", both])
+        #expect(old.output == "library 1\npython 1\n")
       }
 
-      try await upgrade(to: 2)
-      try await agent.kill()
-      try await upgrade(to: 3)
+      let store: String = agent.dataFolder + "/client/snapshots"
+      try await until("the second snapshot is removed") { try snapshots(in: store, scratch) == 2 }
+      try await agent.stop("app")
+      try await until("the first snapshot is removed") { try snapshots(in: store, scratch) == 1 }
+    }
+  }
 
+  /// How many there are of the packages.
+  private func snapshots(in store: String, _ scratch: Scratch) throws -> Int {
+    try fileNames(in: store).count { (try? Files.readLink("\(store)/\($0)/source")) == scratch.folder + "/root/opt" }
+  }
+
+  @Test func ofEtcOnlyTheResolverFilesFollowTheHost() async throws {
+    try await Scratch.with { scratch in
+      try await scratch.shell(
+        "mkdir -m 755 etc; cp /etc/passwd /etc/group etc; echo 1 >etc/other; echo nameserver 127.0.0.8 >etc/resolv.conf"
+      )
+      let mount: String = "mount --bind \(scratch.folder)/etc /etc; exec \"$@\""
+      let agent = try Agent(scratch, .both, launcher: ["/usr/bin/unshare", "-m", "sh", "-ec", mount, "sh"])
       try await agent.start()
-      try await until("the agent has taken over") {
-        !HostProcess.inside(cgroup: agent.cgroup).contains { $0.arguments.contains("-follow-roots") }
-      }
-      try await upgrade(to: 4)
 
-      let outcome = try await agent.serai("alloc", "exec", "-i=false", app.id, "/opt/bin/demo")
-      #expect(outcome.output == "library 4\n")
-      #expect(try await agent.allocations(of: "app").map(\.task.restarts) == [0])
+      let script: String = "until grep -q 127.0.0.99 /etc/resolv.conf; do sleep 0.1; done; cat /etc/other"
+      try await agent.submit("app", shellJob("app", type: "batch", script: script))
+      _ = try await agent.allocation(of: "app", being: "running")
+
+      try await scratch.shell("echo 2 >etc/other; echo nameserver 127.0.0.99 >new; mv new etc/resolv.conf")
+      #expect(try await agent.log(try await agent.allocation(of: "app", being: "complete"), "app") == "1\n")
     }
   }
 
@@ -132,7 +146,6 @@ import Testing
         try await until("the JVM is up") { try await !agent.log(running, "app").isEmpty }
       }
       try #require(!Files.exists(packages + "/jdk-1"))
-      #expect(try fileNames(in: data + "/client/java").count == 2)
 
       for version in [1, 2] {
         let running: Allocation = try await agent.allocation(of: "v\(version)", being: "running")
@@ -140,7 +153,6 @@ import Testing
         _ = try await agent.allocation(of: "v\(version)", being: "complete")
         #expect(try await agent.log(running, "app") == "jdk-\(version)\nAsia/Tokyo\nchild")
       }
-      try await until("the old snapshot is removed") { try fileNames(in: data + "/client/java").count == 1 }
     }
   }
 }

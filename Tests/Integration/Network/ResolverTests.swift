@@ -82,15 +82,21 @@ struct ResolverTests {
         "on-host": image.job("on-host", "sleep 600", type: "service", task: kill),
         "edits": image.job("edits", edit, type: "service", network: nil, task: kill),
         "own": shellJob("own", script: "sleep 600", group: block),
+        "domains": shellJob(
+          "domains", script: "sleep 600", group: networkBlock("host", "dns {\n searches = [\"own.test\"]\n}")),
       ]
       for (name, job) in jobs { try await agent.submit(name, job) }
       try await expectFollowed(server: remote, search: "first.test")
       let edited: String = "nameserver 127.0.0.11\nsearch first.test\noptions ndots:3\n"
       try await until("a container has edited its file") { try await file(of: "edits") == edited }
       _ = try await agent.allocation(of: "own", being: "running")
+      _ = try await agent.allocation(of: "domains", being: "running")
 
       try changeHost(to: "nameserver 127.0.0.53\nsearch second.test longer.test\n")
       try await expectFollowed(server: "127.0.0.53", search: "second.test longer.test")
+      try await until("a job with its own domains has the new server") {
+        try await file(of: "domains") == "nameserver 127.0.0.53\nsearch own.test\n"
+      }
 
       try await agent.kill()
       try changeHost(to: "nameserver \(remote)\nsearch third.test\n")

@@ -37,7 +37,8 @@ public struct ConnectDriver: SupervisedDriver {
     // For a gateway on a privileged port of the host.
     settings.allowedCapabilities = exec.allowedCapabilities.filter { $0 == "net_bind_service" }
     settings.chroot = (Self.hostPaths + Self.swiftRuntime()).map { ChrootEntry($0) }
-    tasks = SupervisedTasks(driver: "connect", link: link)
+    // The proxy loads its libraries once, and starts no other program.
+    tasks = SupervisedTasks(driver: "connect", link: link, takesSnapshots: false)
     (isolation, self.program, self.configurationPath) = (IsolatedTasks(settings: settings), program, configurationPath)
   }
 

@@ -1,5 +1,4 @@
 internal import Codec
-internal import Images
 internal import Isolation
 internal import Linux
 
@@ -11,7 +10,7 @@ internal import Linux
 ///     <attempt>/container.json                the image and the labels, for the node's operator
 enum ContainerDirectory {
   /// Writes the files of an attempt. What an earlier call for the same attempt wrote may be in use, and stays. Blocks.
-  static func create(for task: TaskStart, image: Image, mounts: [Mount], hostname: String, description: JSONValue)
+  static func create(for task: TaskStart, mounts: [Mount], hostname: String, description: JSONValue)
     throws(SystemError)
   {
     try Files.makeDirectories(task.containerLayer, permissions: 0o700)
@@ -21,29 +20,13 @@ enum ContainerDirectory {
     if Files.exists(task.containerFile("container.json")) { return }
     var files: [(name: String, content: [UInt8])] = [("hostname", Array("\(hostname)\n".utf8))]
     if let path = task.network.hostsFile { files.append(("hosts", try Files.read(path))) }
-    if let path = task.network.resolverFile {
-      files.append(("resolv.conf", resolver(try Files.read(path), task.network, image)))
-    }
+    if let path = task.network.resolverFile { files.append(("resolv.conf", try Files.read(path))) }
     files.append(("container.json", Array(JSON.text(description).utf8)))
     for (name, content) in files {
       let file = try FileDescriptor.open(task.containerFile(name), [.writeOnly, .create, .truncate, .noFollow])
       try file.setPermissions(0o644)
       try file.writeAll(content)
     }
-  }
-
-  /// musl asks all name servers at once and believes the first answer, so its images get only the one that knows the catalog.
-  private static func resolver(_ text: [UInt8], _ network: TaskNetwork, _ image: Image) -> [UInt8] {
-    let loaders: [String] = ["/lib/ld-musl-x86_64.so.1", "/lib/ld-musl-aarch64.so.1"]
-    // Where `lib` is a link, the image is of another distribution and the link may lead out of it.
-    func hasMusl(_ layer: String) -> Bool {
-      guard (try? FileDescriptor.open(layer + "/lib", [.directory, .noFollow])) != nil else { return false }
-      return loaders.contains { (try? FileStatus.of(layer + $0, followLink: false)) != nil }
-    }
-    guard let server = network.catalogServer, image.layers.contains(where: hasMusl) else { return text }
-    return text.split(separator: UInt8(ascii: "\n"))
-      .filter { !$0.starts(with: "nameserver ".utf8) || $0.elementsEqual("nameserver \(server)".utf8) }
-      .flatMap { $0 + [UInt8(ascii: "\n")] }
   }
 
   /// Removes the directories of all attempts; none of them runs. Blocks.

@@ -213,7 +213,7 @@ public struct ContainerDriver: SupervisedDriver {
     ]
     do throws(SystemError) {
       try ContainerDirectory.create(
-        for: task, image: image, mounts: made.sandbox.mounts, hostname: made.sandbox.hostname ?? translation.host.name,
+        for: task, mounts: made.sandbox.mounts, hostname: made.sandbox.hostname ?? translation.host.name,
         description: description)
       try task.directories.secretsMount?.openToAllUsers()
     } catch {

@@ -10,14 +10,9 @@ public struct ExecDriver: SupervisedDriver {
   /// See `SupervisedDriver`.
   public let tasks: SupervisedTasks
   private let isolation: IsolatedTasks
-  private let javaSnapshots: RuntimeSnapshots?
 
   /// A driver that starts its tasks through `link`.
-  /// - Parameter javaSnapshots: for tasks that start the host's `java`.
-  public init(
-    link: SupervisorLink, settings: IsolationSettings = IsolationSettings(), javaSnapshots: RuntimeSnapshots? = nil
-  ) {
-    self.javaSnapshots = javaSnapshots
+  public init(link: SupervisorLink, settings: IsolationSettings = IsolationSettings()) {
     tasks = SupervisedTasks(driver: "exec", link: link, refuses32BitPrograms: settings.allows32BitPrograms != true)
     isolation = IsolatedTasks(settings: settings)
   }
@@ -52,20 +47,7 @@ public struct ExecDriver: SupervisedDriver {
     let task: TaskStart = try await isolation.surveyed(task, config.isolation)
     let sandbox: Sandbox = try sandbox(for: task)
     let notes: [String] = try isolation.notes(of: task, config.isolation)
-    guard let javaSnapshots else {
-      return try await tasks.start(task, sandbox: sandbox, notes: notes)
-    }
-
-    let homes: [String] = await RuntimeSearch.homes(for: sandbox)
-    return try await javaSnapshots.withSnapshots(of: homes, in: sandbox) { sandbox, more async throws(DriverError) in
-      try await tasks.start(task, sandbox: sandbox, notes: notes + more)
-    }
-  }
-
-  /// See `TaskDriver`.
-  public func destroy(_ handle: TaskHandle) async throws(DriverError) {
-    try await tasks.destroy(handle)
-    javaSnapshots?.removeUnused()
+    return try await tasks.start(task, sandbox: sandbox, notes: notes)
   }
 
   /// The sandbox of a task: everything that isolates it, as a value.

@@ -13,19 +13,12 @@ public struct JavaDriver: SupervisedDriver {
   public let tasks: SupervisedTasks
   private let isolation: IsolatedTasks
   private let runtimes: JavaRuntimes
-  private let snapshots: RuntimeSnapshots?
   /// Where a handle keeps the runtime that its task started with. The node's default may change meanwhile.
   private static let homeKey: String = "java_home"
 
   /// A driver that starts its tasks through `link`.
-  /// - Parameters:
-  ///   - homes: directories of Java runtimes beside those in PATH and /usr/lib/jvm; the first is the default.
-  ///   - snapshots: nil: tasks use the installed runtimes themselves.
-  public init(
-    link: SupervisorLink, settings: IsolationSettings = IsolationSettings(), homes: [String] = [],
-    snapshots: RuntimeSnapshots? = nil
-  ) {
-    self.snapshots = snapshots
+  /// - Parameter homes: directories of Java runtimes beside those in PATH and /usr/lib/jvm; the first is the default.
+  public init(link: SupervisorLink, settings: IsolationSettings = IsolationSettings(), homes: [String] = []) {
     tasks = SupervisedTasks(driver: "java", link: link, refuses32BitPrograms: settings.allows32BitPrograms != true)
     isolation = IsolatedTasks(settings: settings)
     runtimes = JavaRuntimes(homes: homes)
@@ -82,14 +75,9 @@ public struct JavaDriver: SupervisedDriver {
     let notes: [String] = try isolation.notes(of: task, config.isolation)
     let home: String = JavaRuntime.home(ofProgram: sandbox.command.name)
 
-    func start(_ sandbox: Sandbox, moreNotes: [String]) async throws(DriverError) -> TaskHandle {
-      var handle: TaskHandle = try await tasks.start(task, sandbox: sandbox, notes: notes + moreNotes)
-      handle.state[Self.homeKey] = home
-      return handle
-    }
-
-    guard let snapshots else { return try await start(sandbox, moreNotes: []) }
-    return try await snapshots.withSnapshot(of: home, in: sandbox, start: start)
+    var handle: TaskHandle = try await tasks.start(task, sandbox: sandbox, notes: notes)
+    handle.state[Self.homeKey] = home
+    return handle
   }
 
   /// See `TaskDriver`.
@@ -100,12 +88,6 @@ public struct JavaDriver: SupervisedDriver {
       command.environment = JavaEnvironment.adding(home: home, to: command.environment)
     }
     return try await tasks.execute(command, in: handle)
-  }
-
-  /// See `TaskDriver`.
-  public func destroy(_ handle: TaskHandle) async throws(DriverError) {
-    try await tasks.destroy(handle)
-    snapshots?.removeUnused()
   }
 
   /// The sandbox of a task: everything that isolates it, as a value.

@@ -110,7 +110,10 @@ public struct Child {
   ///
   /// - Parameter templates: see `Templates`.
   public static func enterRoot(of plan: Plan, cgroups: any CgroupDriver, templates: String) throws(SystemError) {
-    var child = Child(building: plan.rootAlone, cgroups: cgroups, templates: templates)
+    let nothing = ChildResources(
+      streams: [], report: -1, status: -1, initProgram: -1, cgroup: "", isInCgroup: false, templates: templates,
+      filter: nil)
+    var child = Child(plan: plan.rootAlone, resources: nothing, cgroups: cgroups)
     for step in child.plan.steps { try child.take(step) }
   }
 
@@ -313,15 +316,5 @@ public struct Child {
     // This copy may have the number that the init's socket is to get.
     _ = consume socket
     if plan.initTakesCommands { try keepCommandSocket(message.descriptors) }
-  }
-}
-
-extension Child {
-  /// One that only makes mounts, in the calling process, and reports to nobody.
-  init(building plan: Plan, cgroups: any CgroupDriver, templates: String) {
-    let nothing = ChildResources(
-      streams: [], report: -1, status: -1, initProgram: -1, cgroup: "", isInCgroup: false, templates: templates,
-      filter: nil)
-    self.init(plan: plan, resources: nothing, cgroups: cgroups)
   }
 }

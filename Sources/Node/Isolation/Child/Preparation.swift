@@ -117,17 +117,17 @@ extension Child {
   private func prepare(_ entry: Preparation.Entry, number: Int, _ layersPrefix: String?) throws(SystemError)
     -> Prepared.Entry?
   {
-    let source = entry.entry.source
+    let source = entry.entry.shownDirectory
     // Links are made for the task, and so are files and what is not there.
     guard try Files.readLink(source) == nil, try FileStatus.of(source, followLink: false).kind == .directory else {
       return nil
     }
     let object = try FileDescriptor.open(source, [.path, .directory])
     let status = try object.status()
-    let mount: HostOverlay
+    let mount: DetachedMount
     var layer: String?
     if entry.isReadOnly {
-      mount = HostOverlay(try readOnlyOverlay(entry.entry, object, reader: entry.reader))
+      mount = try readOnlyOverlay(entry.entry, object, reader: entry.reader)
     } else {
       guard let layersPrefix else { return nil }
       let path = layersPrefix + Self.layerName(of: entry.entry.target)
@@ -139,7 +139,7 @@ extension Child {
     // No name is looked up in it yet: the overlay would keep showing that file after the host has replaced it.
     try mount.attach(to: try FileDescriptor.open("\(resources.templates)/\(Templates.ready)/\(number)", [.path]))
     return Prepared.Entry(
-      mount: mount.bottom, isReadOnly: entry.isReadOnly, reader: entry.reader, layer: layer,
+      mount: OpenFile(mount.intoDescriptor()), isReadOnly: entry.isReadOnly, reader: entry.reader, layer: layer,
       device: status.device, inode: status.inode)
   }
 
@@ -152,7 +152,7 @@ extension Child {
       plan.directoryAccount == nil,
       reader == "nobody" || prepared?.accountsVersion == Self.hostAccountsVersion,
       // The host may have another directory there by now.
-      let status = try? FileStatus.of(entry.source, followLink: false), status.device == ready.device,
+      let status = try? FileStatus.of(entry.shownDirectory, followLink: false), status.device == ready.device,
       status.inode == ready.inode
     else { return false }
     let target = try openTarget(entry.target, directory: true, followLinks: false)

@@ -1,4 +1,3 @@
-internal import Glibc
 import Linux
 
 // As whom a task's overlays look into the host's directories.
@@ -15,7 +14,10 @@ extension Child {
     _ user: String?, _ body: () throws(SystemError) -> Result
   ) throws(SystemError) -> Result {
     guard let user else { return try body() }
-    let account: Account = reader(for: user)
+    var account = plan.directoryAccount ?? Self.hostAccount(user)
+    if account.uid == 0 && firstID != 0 { account = Self.nobody }
+    // Such a task is refused when its user is looked up.
+    if idOutsideOfNamespace(account) != nil { account = Self.nobody }
     if account.uid == 0 { return try body() }
     let (effective, permitted, inheritable) = try CurrentProcess.capabilities()
     // The supervisor's own groups, which nothing needs from here on, may be let to read more.
@@ -33,29 +35,6 @@ extension Child {
     }
     try Self.readAnything(effective, permitted, inheritable)
     return result
-  }
-
-  /// Whether an overlay refuses the user what a file's mode grants. It reports the host's current owner and mode, but checks
-  /// those that the file had when it was looked up.
-  func isWronglyRefused(_ file: OpenFile, to user: String) throws(SystemError) -> Bool {
-    let account: Account = reader(for: user)
-    let status: FileStatus = try file.descriptor.status()
-    if account.uid == 0 || status.kind == .symbolicLink { return false }
-
-    let isMember: Bool = ([account.gid] + account.groups).map(hostID).contains(status.gid)
-    let shift: UInt32 = status.uid == hostID(account.uid) ? 6 : isMember ? 3 : 0
-    let granted: Int32 = Int32(truncatingIfNeeded: status.permissions >> shift) & (R_OK | X_OK)
-    return try asReader(user) { () throws(SystemError) in
-      faccessat(AT_FDCWD, "/proc/self/fd/\(file.descriptor.number)", granted, AT_EACCESS) < 0 && errno == EACCES
-    }
-  }
-
-  private func reader(for user: String) -> Account {
-    var account = plan.directoryAccount ?? Self.hostAccount(user)
-    if account.uid == 0 && firstID != 0 { account = Self.nobody }
-    // Such a task is refused when its user is looked up.
-    if idOutsideOfNamespace(account) != nil { account = Self.nobody }
-    return account
   }
 
   private static func readAnything(_ effective: UInt64, _ permitted: UInt64, _ inheritable: UInt64) throws(SystemError)

@@ -120,7 +120,7 @@ extension Child {
       let target = try openTarget(entry.target, directory: true, followLinks: false)
       let own = try ownFiles(entry, at: target)
       if readOnly && !needsUpperLayer(for: own) {
-        let source = try FileDescriptor.open(entry.source, [.path, .directory])
+        let source = try FileDescriptor.open(entry.shownDirectory, [.path, .directory])
         try readOnlyOverlay(entry, source, reader: reader, below: own).attach(to: target)
       } else {
         try overlay(entry, status, layers: layers, reader: reader, below: own).attach(to: target)
@@ -136,7 +136,7 @@ extension Child {
   func hasPlacesForMounts(_ entry: ChrootEntry) -> Bool {
     plan.steps.allSatisfy { step in
       guard case .mount(let mount) = step, mount.target.hasPrefix(entry.target + "/") else { return true }
-      let place: String = entry.source + mount.target.dropFirst(entry.target.count)
+      let place: String = entry.shownDirectory + mount.target.dropFirst(entry.target.count)
       return (try? FileStatus.of(place, followLink: false)) != nil
     }
   }
@@ -205,10 +205,10 @@ extension Child {
   /// The host's directory below, the task's own layer above: the task may write, and the host never sees it.
   private func overlay(
     _ entry: ChrootEntry, _ status: FileStatus, layers: String, reader: String, below own: OpenFile?
-  ) throws(SystemError) -> HostOverlay {
+  ) throws(SystemError) -> DetachedMount {
     let layerName = Self.layerName(of: entry.target)
     do {
-      let lower = try FileDescriptor.open(entry.source, [.path, .directory])
+      let lower = try FileDescriptor.open(entry.shownDirectory, [.path, .directory])
       let layer = "\(layers)/\(layerName)"
       let place = try Self.ensureLayer(layer, like: status)
       return try overlay(entry, lower: lower, layer: place, reader: reader, below: own)
@@ -222,21 +222,9 @@ extension Child {
   func ownFiles(_ entry: ChrootEntry, at target: borrowing FileDescriptor) throws(SystemError) -> OpenFile? {
     if newPlaces.contains(entry.target) { return nil }
     // Below another directory of the host's the place is that one's.
-    guard try target.status().mountID == rootFile().descriptor.status().mountID else {
-      // A snapshot must not hide what the job has put into the original.
-      guard entry.isSnapshot, let own = unmappedOwnFiles(entry) else { return nil }
-      return try layer(ofOwnFiles: own)
-    }
+    guard try target.status().mountID == rootFile().descriptor.status().mountID else { return nil }
     let place = try target.open(beneath: ".", [.readOnly, .directory])
     return try place.entries(limit: 1).isEmpty ? nil : OpenFile(place)
-  }
-
-  /// A directory of `unmappedOwnFiles` with the task's ids.
-  func layer(ofOwnFiles own: OpenFile) throws(SystemError) -> OpenFile {
-    let mount = try DetachedMount.clone(own.descriptor, recursive: false)
-    try mapIDs(of: mount)
-    try stage(mount)
-    return OpenFile(mount.intoDescriptor())
   }
 
   /// The directory of an overlay's upper layer, which the merged directory takes its mode and owner from.
@@ -281,13 +269,12 @@ extension Child {
   func overlay(
     _ entry: ChrootEntry, lower object: borrowing FileDescriptor, layer place: borrowing FileDescriptor, reader: String,
     below own: OpenFile? = nil, orBind: Bool = true
-  ) throws(SystemError) -> HostOverlay {
+  ) throws(SystemError) -> DetachedMount {
     do throws(SystemError) {
       if userNamespace == nil {
-        let mount = try Self.overlay(
+        return try Self.overlay(
           lower: object, own, upper: try place.open(beneath: "upper", [.path, .directory]),
-          work: try place.open(beneath: "work", [.path, .directory]), label: try HostOverlay.label(of: object))
-        return HostOverlay(mount)
+          work: try place.open(beneath: "work", [.path, .directory]))
       }
       do throws(SystemError) {
         return try mappedOverlay(entry, object, layer: place, reader: reader, below: own)
@@ -297,15 +284,14 @@ extension Child {
       return try unmappedOverlay(entry, object, layer: place, reader: reader, hasOwnFiles: own != nil)
     } catch {
       guard orBind else { throw error }
-      return HostOverlay(try readOnlyInstead(entry, object, error))
+      return try readOnlyInstead(entry, object, error)
     }
   }
 
   private func mappedOverlay(
     _ entry: ChrootEntry, _ object: borrowing FileDescriptor, layer: borrowing FileDescriptor, reader: String,
     below own: OpenFile?
-  ) throws(SystemError) -> HostOverlay {
-    let label: String = try HostOverlay.label(of: object)
+  ) throws(SystemError) -> DetachedMount {
     let bottom = try lower(entry, object, recursive: false)
     let top = try DetachedMount.clone(layer, recursive: false)
     try mapIDs(of: top)
@@ -313,21 +299,21 @@ extension Child {
     try stage(top)
     // Where the file system cannot map ids its files are not the task's root's.
     guard try bottom.descriptor.status().uid >= firstID else {
-      return HostOverlay(try overlay(bottom: bottom.descriptor, own, top: top, label: label))
+      return try overlay(bottom: bottom.descriptor, own, top: top)
     }
     let readable = try readOnlyOverlay(base: try base(nil), lower: bottom.descriptor, reader: reader)
     try stage(readable)
-    return try HostOverlay(try overlay(bottom: readable.descriptor, own, top: top, label: label), over: readable)
+    return try overlay(bottom: readable.descriptor, own, top: top)
   }
 
   func overlay(
-    bottom: borrowing FileDescriptor, _ own: OpenFile?, top: borrowing DetachedMount, label: String = "overlay"
+    bottom: borrowing FileDescriptor, _ own: OpenFile?, top: borrowing DetachedMount
   ) throws(SystemError) -> DetachedMount {
     let upper = try top.descriptor.open(beneath: "upper", [.path, .directory])
     let work = try top.descriptor.open(beneath: "work", [.path, .directory])
     // As the task's root: whoever mounts an overlay is whom it writes its upper layer as.
     return try asTaskRoot { () throws(SystemError) in
-      try Self.overlay(lower: bottom, own, upper: upper, work: work, label: label)
+      try Self.overlay(lower: bottom, own, upper: upper, work: work)
     }
   }
 
@@ -374,18 +360,16 @@ extension Child {
     base: OpenFile, lower: borrowing FileDescriptor, reader: String?
   ) throws(SystemError) -> DetachedMount {
     let layers = "/proc/self/fd/\(base.descriptor.number):/proc/self/fd/\(lower.number)"
-    let label: String = try HostOverlay.label(of: lower)
     let mount = { () throws(SystemError) in
       try DetachedMount.create(
-        type: "overlay", options: [("source", label), ("lowerdir", layers)],
+        type: "overlay", options: [("source", "overlay"), ("lowerdir", layers)],
         attributes: [.readOnly, .noSetuid, .noDevices])
     }
     return try asReader(reader, mount)
   }
 
   static func overlay(
-    lower: borrowing FileDescriptor, _ own: OpenFile?, upper: borrowing FileDescriptor, work: borrowing FileDescriptor,
-    label: String
+    lower: borrowing FileDescriptor, _ own: OpenFile?, upper: borrowing FileDescriptor, work: borrowing FileDescriptor
   ) throws(SystemError) -> DetachedMount {
     // Descriptor paths: no separator to escape, nothing to swap, and no host path in the task's mountinfo.
     let layers = (own.map { "/proc/self/fd/\($0.descriptor.number):" } ?? "") + "/proc/self/fd/\(lower.number)"
@@ -393,7 +377,7 @@ extension Child {
     return try DetachedMount.create(
       type: "overlay",
       options: flags + [
-        ("source", label), ("lowerdir", layers),
+        ("source", "overlay"), ("lowerdir", layers),
         ("upperdir", "/proc/self/fd/\(upper.number)"), ("workdir", "/proc/self/fd/\(work.number)"),
       ], attributes: [.noSetuid, .noDevices])
   }

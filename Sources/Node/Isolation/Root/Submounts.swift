@@ -40,7 +40,11 @@ extension Child {
         guard case .chrootEntry(let other, _, _, _) = step else { return false }
         return Self.isPath(target, within: other.target) && !Self.isPath(entry.target, within: other.target)
       }
-      return hasOwnEntry ? nil : ChrootEntry(String(decoding: point, as: UTF8.self), target)
+      if hasOwnEntry { return nil }
+
+      var submount: ChrootEntry = .init(String(decoding: point, as: UTF8.self), target)
+      submount.snapshots = entry.snapshots
+      return submount
     }
   }
 
@@ -58,7 +62,7 @@ extension Child {
     // Through the overlay above it, which checks that the reader may get there.
     let target = try rootFile().descriptor.open(
       beneath: entry.target, [.path], resolve: [.inRoot, .noMagicLinks, .noSymlinks])
-    let source = try FileDescriptor.open(entry.source, [.path, .noFollow])
+    let source = try FileDescriptor.open(entry.shownDirectory, [.path, .noFollow])
     let status = try source.status()
     let own = unmappedOwnFiles(entry)
     // A template or an artifact takes precedence over the host's file.
@@ -67,14 +71,19 @@ extension Child {
     if status.kind == .regular { return try snapshot(of: source, entry, reader: reader).attach(to: target) }
     guard status.kind == .directory else { return }
     var ownLayer: OpenFile?
-    if let own { ownLayer = try self.layer(ofOwnFiles: own) }
+    if let own {
+      let mount = try DetachedMount.clone(own.descriptor, recursive: false)
+      try mapIDs(of: mount)
+      try stage(mount)
+      ownLayer = OpenFile(mount.intoDescriptor())
+    }
     if readOnly && !needsUpperLayer(for: ownLayer) {
       return try readOnlyOverlay(entry, source, reader: reader, below: ownLayer, orBind: false).attach(to: target)
     }
     let layer = try Self.ensureLayer("\(layers)/\(Self.layerName(of: entry.target))", like: status)
     let mount = try overlay(entry, lower: source, layer: layer, reader: reader, below: ownLayer, orBind: false)
     try mount.attach(to: target)
-    writableSubmounts.append(mount.top)
+    writableSubmounts.append(OpenFile(mount.intoDescriptor()))
   }
 }
 

@@ -28,20 +28,19 @@ extension Child {
   func unmappedOverlay(
     _ entry: ChrootEntry, _ object: borrowing FileDescriptor, layer: borrowing FileDescriptor, reader: String,
     hasOwnFiles: Bool
-  ) throws(SystemError) -> HostOverlay {
-    let label: String = try HostOverlay.label(of: object)
+  ) throws(SystemError) -> DetachedMount {
     let readable = try unmappedOverlay(entry, object, reader: reader, hasOwnFiles: hasOwnFiles)
     try stage(readable)
     let upper = try layer.open(beneath: "upper", [.path, .directory])
     let work = try layer.open(beneath: "work", [.path, .directory])
     let mount = try asTaskRoot { () throws(SystemError) in
-      try Self.overlay(lower: readable.descriptor, nil, upper: upper, work: work, label: label)
+      try Self.overlay(lower: readable.descriptor, nil, upper: upper, work: work)
     }
     let status = try upper.status()
     if hasID(status.uid) && hasID(status.gid) {
       try mount.descriptor.setOwner(uid: hostID(status.uid), gid: hostID(status.gid))
     }
-    return try HostOverlay(mount, over: readable)
+    return mount
   }
 
   private func emptyLayer() throws(SystemError) -> OpenFile {

@@ -87,9 +87,6 @@ package final class DNSServer: Sendable {
   /// Whether names in the domain `consul` are answered here.
   package var answersCatalog: Bool { state.withLock { $0.catalog != nil } }
 
-  /// Whether it listens in the namespace of an attachment.
-  package func isServing(_ id: String) -> Bool { state.withLock { $0.listeners[id] != nil } }
-
   /// Listeners that begin after this answer from `catalog`, and from `file` until that is filled. Blocks.
   package func answer(from catalog: BuiltInCatalog, or file: DNSCatalogFile) {
     let made: DNSCatalog = DNSCatalog(live: catalog, earlier: file.load())

@@ -9,12 +9,6 @@ public enum SupervisorProgram {
     if arguments.count == 4, arguments[1] == "-drain" {
       return FIFODrain.run(output: arguments[2], errors: arguments[3])
     }
-    if arguments.count == 3, arguments[1] == RootRefreshCommand.flag {
-      return RootRefreshCommand.run(RuntimeDirectory(path: arguments[2]))
-    }
-    if arguments.count == 3, arguments[1] == RootRefreshCommand.followFlag {
-      return RootRefreshCommand.follow(RuntimeDirectory(path: arguments[2]))
-    }
     var options: Options
     do {
       options = try Options(Array(arguments.dropFirst()))

@@ -23,7 +23,6 @@ final class SupervisorServer {
     case sessionReport(ExecSession)
     case sessionProcess(ExecSession)
     case sessionAnswer(ExecSession)
-    case rootStandby
   }
 
   let runtime: RuntimeDirectory
@@ -37,7 +36,6 @@ final class SupervisorServer {
   let null: OpenFile
   let filters: FilterCache
   let broker: CallBroker = CallBroker()
-  let rootStandby: RootStandby = .init()
   let queue: EventQueue
   let listener: OpenSocket
   let lock: OpenFile
@@ -130,7 +128,7 @@ final class SupervisorServer {
     while !isStopping && upgradeTo == nil {
       let now = Clock.monotonicNanoseconds
       let idleUntil = idleDeadline(now)
-      let next = [wakeAt, releaseAt, idleUntil, steerRootStandby(now)].compactMap(\.self).min()
+      let next = [wakeAt, releaseAt, idleUntil].compactMap(\.self).min()
       let timeout = next.map { Int32(clamping: max(0, ($0 - now + 999_999) / 1_000_000)) }
       for event in try queue.wait(timeoutMilliseconds: timeout) { handle(event) }
       if let due = wakeAt, Clock.monotonicNanoseconds >= due {
@@ -143,7 +141,6 @@ final class SupervisorServer {
       if let releaseAt, Clock.monotonicNanoseconds >= releaseAt { releaseEndedTasks() }
       if let idleUntil, Clock.monotonicNanoseconds >= idleUntil { endUnlessNeeded() }
     }
-    rootStandby.child?.process.handle.killAndReap()
     discardSpares()
     if idleSince != nil && upgradeTo == nil { removeOwnTraces() }
     return upgradeTo
@@ -172,7 +169,6 @@ final class SupervisorServer {
     case .sessionReport(let session): readReports(of: session)
     case .sessionProcess(let session): processEnded(session)
     case .sessionAnswer(let session): readAnswer(of: session)
-    case .rootStandby: reapRootStandby()
     }
   }
 

@@ -269,11 +269,14 @@ extension ChrootEntry: WireValue {
   func encode(to w: inout WireWriter) {
     w.field(1, source)
     w.field(2, target)
-    if isSnapshot { w.field(3, true) }
+    for (directory, snapshot) in snapshots.sorted(by: { $0.key < $1.key }) {
+      w.field(4, directory)
+      w.field(5, snapshot)
+    }
   }
   init(from r: WireReader) throws(WireError) {
     self.init(try r.string(1), try r.string(2))
-    isSnapshot = try r.bool(3)
+    for (directory, snapshot) in zip(try r.strings(4), try r.strings(5)) { snapshots[directory] = snapshot }
   }
 }
 

@@ -19,8 +19,8 @@ READS = """
 /usr/bin/tac /etc/hostname | sed s/^/allowed=/
 /usr/bin/tac /etc/passwd >/dev/null 2>&1; echo denied=$?
 """
-# Denials that do no harm: the agent polls instead of watching, the kernel tries CAP_SYS_ADMIN next, and a task keeps its domain.
-HARMLESS = re.compile(r"\{ (watch_sb|checkpoint_restore|nnp_transition nosuid_transition) \}")
+# Denials that do no harm: the agent compares instead of watching, the kernel tries CAP_SYS_ADMIN next, and a task keeps its domain.
+HARMLESS = re.compile(r"\{ (watch|checkpoint_restore|nnp_transition nosuid_transition) \}")
 
 
 def enforce(module):

@@ -56,7 +56,7 @@ import Testing
     #expect(!ResolverFiles(answersCatalog: true).needsRelay(to: host), "a task on the host's network")
   }
 
-  @Test func aJobWithItsOwnSettingsDoesNotFollowTheHost() throws {
+  @Test func aJobFollowsTheHostUnlessItNamesServers() throws {
     var dns: DNSConfig = .init()
     dns.searches = ["own.test"]
     var files: ResolverFiles = onBridge
@@ -64,12 +64,14 @@ import Testing
     #expect(files.followsHost, "a CNI result is not the job's")
 
     files.group.dns = dns
-    #expect(!files.followsHost)
+    #expect(files.followsHost)
     let text: String? = try files.resolver(host: stub, relay: "127.0.0.11", upstream: ["10.0.0.1"])
-    #expect(text == "nameserver 127.0.0.11\nnameserver 10.0.0.1\nsearch own.test\noptions edns0 trust-ad\n")
+    #expect(text == "nameserver 127.0.0.11\nsearch own.test\noptions edns0 trust-ad\n")
 
     files = onBridge
     files.request.dnsOptions = ["ndots:2"]
+    #expect(files.followsHost)
+    files.request.dnsServers = ["10.0.0.2"]
     #expect(!files.followsHost)
   }
 

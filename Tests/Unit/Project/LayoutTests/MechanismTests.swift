@@ -14,7 +14,6 @@ import Testing
       "a source is no URL: it has getter::, //subdirectory, scp's notation and plain paths, and refuses more than URLParts"
     ),
     ("Supervisor/Server/SupervisorServer.swift", "mount table", "it polls the file for changes and never reads it"),
-    ("Isolation/Refresh/TaskMounts.swift", "mount table", "it needs mount ids, where /proc does not show the reader"),
     ("Supervisor/Server/Spares.swift", "mount table", "it compares the file's bytes with earlier ones, unparsed"),
     ("Supervisor/Server/ClientDisks.swift", "mount table", "it reads that of another process, and Proc parses it"),
   ]

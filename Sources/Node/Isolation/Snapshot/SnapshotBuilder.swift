@@ -1,0 +1,275 @@
+internal import Glibc
+public import Linux
+
+/// Fills an empty directory with what a directory of the host holds at one moment. Blocks.
+///
+/// The host may change it meanwhile. So each pass redoes the directories that have changed since the one before, until a pass
+/// finds none.
+public final class SnapshotBuilder {
+  /// How a snapshot is made. Paths are relative, and begin with "./".
+  public struct Rules: Sendable {
+    /// Whether files become hard links to the host's. Otherwise they are copied.
+    public var linksFiles: Bool = false
+    /// Files that are linked in any case, where that is possible.
+    public var linkedFiles: [String] = []
+    /// Directories that stay empty.
+    public var omitted: [String] = []
+    /// The limit for all copies together.
+    public var mostCopiedBytes: UInt64 = .max
+
+    /// Copies everything.
+    public init() {}
+  }
+
+  /// A directory as it was last read.
+  private final class Directory {
+    let path: String
+    let exactPath: [UInt8]
+    var status: FileStatus?
+    var isOmitted: Bool = false
+    var attributes: [String: [UInt8]] = [:]
+    var copies: [(name: ExactPath, status: FileStatus)] = []
+    var children: [(name: ExactPath, directory: Directory)] = []
+
+    init(_ exactPath: [UInt8]) {
+      self.exactPath = exactPath
+      path = String(decoding: exactPath, as: UTF8.self)
+    }
+
+    func path(of name: ExactPath) -> [UInt8] { exactPath + [UInt8(ascii: "/")] + name.utf8 }
+  }
+
+  private static let mostLinkedFiles: Int = 2_000_000
+  private static let mostCopiedFiles: Int = 20_000
+  private static let mostLevels: Int = 128
+  /// A directory that never rests is taken as the last pass leaves it.
+  private static let mostPasses: Int = 20
+  /// Before Linux 6.13, all changes within a tick of the kernel's clock get the same time.
+  private static let tickNanoseconds: Int64 = 11_000_000
+  private static let securityLabel: String = "security.selinux"
+  /// What a name gives that the host has just removed, or given to another kind of file.
+  private static let signsOfChange: [Errno] = [.noSuchFile, .notDirectory, .tooManyLinks, .isDirectory]
+
+  private let rules: Rules
+  private let mountID: UInt64
+  private var files: Int = 0
+  private var copiedBytes: UInt64 = 0
+  private var hasChanged: Bool = false
+  private var manifest: SnapshotManifest = .init()
+
+  private init(_ rules: Rules, mountID: UInt64) {
+    self.rules = rules
+    self.mountID = mountID
+  }
+
+  /// Makes the snapshot. Mount points in `source` become empty directories and files.
+  public static func fill(_ target: OpenFile, from source: OpenFile, by rules: Rules) throws(SystemError)
+    -> SnapshotManifest
+  {
+    let builder: SnapshotBuilder = .init(rules, mountID: try source.descriptor.status().mountID)
+    let top: Directory = .init(Array(".".utf8))
+    let dot: ExactPath = .init(".")
+    try builder.count(try source.descriptor.open(beneath: dot, [.readOnly, .directory]), at: top.path, level: 0)
+
+    // Removes the ACLs that it may have inherited from the store. Not every file system has them.
+    try? target.descriptor.setExtendedAttribute("system.posix_acl_default", to: [])
+    try? target.descriptor.setExtendedAttribute("system.posix_acl_access", to: [])
+
+    for _ in 0..<mostPasses {
+      builder.hasChanged = false
+      try builder.update(top, named: dot, from: source.descriptor, to: target.descriptor, level: 0)
+      if !builder.hasChanged { break }
+    }
+
+    try builder.finish(top, named: dot, in: target.descriptor)
+    return builder.manifest
+  }
+
+  /// Refuses a directory that is too large, before anything is written.
+  private func count(_ source: borrowing FileDescriptor, at path: String, level: Int) throws(SystemError) {
+    guard level < Self.mostLevels, try !isOmitted(path, source.status()) else { return }
+
+    let limit: Int = rules.linksFiles ? Self.mostLinkedFiles : Self.mostCopiedFiles
+    let entries: [DirectoryEntry] = try source.entries(limit: limit + 1)
+    files += entries.count
+    if files > limit { throw Self.tooLarge("\(limit) files to \(rules.linksFiles ? "link" : "copy")") }
+
+    for entry in entries where entry.kind == .directory || entry.kind == nil {
+      guard let inner = try? OpenFile(source.open(beneath: entry.exactName, [.readOnly, .directory])) else { continue }
+      try count(inner.descriptor, at: "\(path)/\(entry.name)", level: level + 1)
+    }
+  }
+
+  private static func tooLarge(_ limit: String) -> SystemError {
+    SystemError("snapshot", "", Errno(rawValue: EFBIG), advice: "it has more than \(limit)")
+  }
+
+  private func isOmitted(_ path: String, _ status: FileStatus) -> Bool {
+    status.mountID != mountID || rules.omitted.contains(path)
+  }
+
+  /// One pass over a directory and all below it.
+  private func update(
+    _ directory: Directory, named name: ExactPath, from sourceParent: borrowing FileDescriptor,
+    to targetParent: borrowing FileDescriptor, level: Int
+  ) throws(SystemError) {
+    guard level < Self.mostLevels else { throw Self.tooLarge("\(Self.mostLevels) levels") }
+
+    let target: FileDescriptor = try targetParent.ensureDirectory(name, permissions: 0o700)
+    if directory.isOmitted { return }
+
+    let source: FileDescriptor = try sourceParent.open(beneath: name, [.readOnly, .directory])
+    if !isCurrent(directory, source) { try read(directory, from: source, to: target) }
+
+    for child in directory.children {
+      do throws(SystemError) {
+        try update(child.directory, named: child.name, from: source, to: target, level: level + 1)
+      } catch {
+        try tolerateChange(error)
+      }
+    }
+  }
+
+  private func tolerateChange(_ error: SystemError) throws(SystemError) {
+    guard Self.signsOfChange.contains(error.errno) else { throw error }
+    hasChanged = true
+  }
+
+  private func isCurrent(_ directory: Directory, _ source: borrowing FileDescriptor) -> Bool {
+    for copy in directory.copies where (try? source.status(of: copy.name)) != copy.status { return false }
+    guard let status = try? source.status() else { return false }
+    return status == directory.status
+  }
+
+  /// Replaces the files of one directory. Its subdirectories keep what they have, unless the host has removed them.
+  private func read(
+    _ directory: Directory, from source: borrowing FileDescriptor, to target: borrowing FileDescriptor
+  ) throws(SystemError) {
+    hasChanged = true
+    var earlier: [ExactPath: Directory] = [:]
+    if directory.status != nil {
+      for child in directory.children { earlier[child.name] = child.directory }
+      for entry in try target.entries() where earlier[entry.exactName] == nil { try target.remove(entry.exactName) }
+      for copy in directory.copies { copiedBytes -= copy.status.size }
+    }
+
+    directory.status = try Self.settledStatus(of: source)
+    directory.attributes = Self.attributes(of: source)
+    directory.copies = []
+
+    let entries: [DirectoryEntry] = try source.entries()
+    var others: [(name: ExactPath, status: FileStatus)] = []
+    directory.children = []
+    for entry in entries {
+      let name: ExactPath = entry.exactName
+      do throws(SystemError) {
+        let status: FileStatus = try source.status(of: name)
+        if status.kind == .directory {
+          add(earlier.removeValue(forKey: name), named: name, status, to: directory)
+        } else {
+          others.append((name, status))
+        }
+      } catch {
+        try tolerateChange(error)
+      }
+    }
+
+    // First, because a file may have taken the name.
+    for name in earlier.keys { try Files.removeTree("/proc/self/fd/\(target.number)/\(name.description)") }
+
+    for file in others {
+      do throws(SystemError) {
+        try addFile(file.name, file.status, of: directory, from: source, to: target)
+      } catch {
+        try tolerateChange(error)
+      }
+    }
+  }
+
+  private func add(_ known: Directory?, named name: ExactPath, _ status: FileStatus, to parent: Directory) {
+    let child: Directory = known ?? Directory(parent.path(of: name))
+    child.isOmitted = isOmitted(child.path, status)
+    if child.isOmitted { child.status = status }
+    parent.children.append((name, child))
+  }
+
+  private func addFile(
+    _ name: ExactPath, _ status: FileStatus, of directory: Directory, from source: borrowing FileDescriptor,
+    to target: borrowing FileDescriptor
+  ) throws(SystemError) {
+    guard status.mountID == mountID else {
+      _ = try target.open(beneath: name, [.writeOnly, .create, .exclusive])
+      return
+    }
+
+    // Package managers take the permissions from a set-id program that they replace, and so from every link to it.
+    let isSetID: Bool = status.permissions & 0o6000 != 0
+    let isLinked: Bool = rules.linksFiles || rules.linkedFiles.contains("\(directory.path)/\(name.description)")
+    if isLinked && !isSetID, Self.link(name, from: source.number, to: target.number) { return }
+
+    guard status.kind == .regular else {
+      return try DirectoryCopy.copy(special: name, status, from: source, to: target)
+    }
+
+    let original: FileDescriptor = try source.open(beneath: name, [.readOnly, .nonBlocking, .noControllingTerminal])
+    let current: FileStatus = try Self.settledStatus(of: original)
+    guard current.kind == .regular else { return }
+    guard current.size <= rules.mostCopiedBytes - copiedBytes else {
+      throw Self.tooLarge("\(rules.mostCopiedBytes >> 20) MiB to copy")
+    }
+    copiedBytes += current.size
+    directory.copies.append((name, current))
+
+    let copy: FileDescriptor = try target.open(beneath: name, [.writeOnly, .create, .exclusive])
+    try DirectoryCopy.copy(file: original, to: copy)
+    try Self.set(Self.attributes(of: original), on: copy)
+    try DirectoryCopy.setTime(of: name, in: target, like: current)
+  }
+
+  private static func link(_ name: ExactPath, from source: Int32, to target: Int32) -> Bool {
+    name.withPath { linkat(source, $0, target, $0, 0) } == 0
+  }
+
+  /// A status that every change after this call alters.
+  private static func settledStatus(of file: borrowing FileDescriptor) throws(SystemError) -> FileStatus {
+    let status: FileStatus = try file.status()
+    let age: Int64 = Clock.realtimeNanoseconds &- status.changedNanoseconds
+    if age >= 0 && age < tickNanoseconds { Clock.sleep(nanoseconds: tickNanoseconds - age) }
+    return status
+  }
+
+  private static func attributes(of file: borrowing FileDescriptor) -> [String: [UInt8]] {
+    var found: [String: [UInt8]] = [:]
+    for name in (try? file.extendedAttributeNames()) ?? [] {
+      guard name == securityLabel || FileDescriptor.isPortable(attribute: name) else { continue }
+      found[name] = try? file.extendedAttribute(name)
+    }
+    return found
+  }
+
+  private static func set(_ attributes: [String: [UInt8]], on file: borrowing FileDescriptor) throws(SystemError) {
+    for (name, value) in attributes {
+      do throws(SystemError) { try file.setExtendedAttribute(name, to: value) } catch {
+        // Without its ACL, a file may be open to a user whom the host keeps out.
+        if name == "system.posix_acl_access" { throw error }
+      }
+    }
+  }
+
+  /// Gives the directories their owners, modes and times, and lists them. This comes last, so that no file inherits an ACL.
+  private func finish(_ directory: Directory, named name: ExactPath, in parent: borrowing FileDescriptor)
+    throws(SystemError)
+  {
+    guard let status = directory.status else { return }
+    if !directory.isOmitted { manifest.append(ExactPath(bytes: directory.exactPath), status) }
+    for copy in directory.copies { manifest.append(ExactPath(bytes: directory.path(of: copy.name)), copy.status) }
+
+    let target: FileDescriptor = try parent.open(beneath: name, [.readOnly, .directory])
+    for child in directory.children { try finish(child.directory, named: child.name, in: target) }
+
+    try target.setOwner(uid: status.uid, gid: status.gid)
+    try target.setPermissions(status.permissions)
+    try Self.set(directory.attributes, on: target)
+    try DirectoryCopy.setTime(of: name, in: parent, like: status)
+  }
+}
