@@ -28,6 +28,13 @@ bench-raft: bench-floors ## writes a second and latency of one and three servers
 bench-nomad: packages-agents $(BENCH_RELEASE) $(BENCH_NOMAD) ## task starts, memory, registering and listing jobs beside Nomad; as root
 	Tests/Benchmarks/nomad.py $(BENCH_PROGRAMS) --nomad $(BENCH_NOMAD)
 
+bench-writer: packages-node $(BENCH_RELEASE) $(BENCH_NOMAD) ## starts and stops beside a heavy writer, and on Nomad; as root
+	Tests/Benchmarks/writer.py $(BENCH_PROGRAMS) --nomad $(BENCH_NOMAD)
+
+PACKAGES.running := $(PACKAGES.agents) default-jdk-headless
+bench-running: packages-running $(BENCH_RELEASE) ## opening files, starting Python and a JVM, and DNS in a task, beside the bare host; as root
+	Tests/Benchmarks/running.py $(BENCH_PROGRAMS)
+
 PACKAGES.timeline := $(PACKAGES.agents) linux-perf
 bench-timeline: packages-timeline $(BENCH_RELEASE) ## the steps of a task's start, from the request to execve; as root
 	Tests/Benchmarks/timeline.py $(BENCH_PROGRAMS)

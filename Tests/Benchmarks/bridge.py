@@ -4,15 +4,18 @@
 Needs root, busybox and, for Nomad, the reference CNI plugins.
 """
 
+import contextlib
 import socket
 import statistics
 import subprocess
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 from agents import HOST, Agent, argument_parser, busybox_job, enter_namespaces, print_table, running_agent
 
 FIRST_PORT: int = 9000
+MANY: int = 30
 
 
 def answers(port: int) -> bool:
@@ -37,19 +40,39 @@ def first_answer(agent: Agent, number: int) -> float:
     return time.perf_counter() - began
 
 
+@contextlib.contextmanager
+def bridge_agent(program: Path, plugins: Path) -> Iterator[Agent]:
+    """An agent whose bridge and rules are removed afterwards."""
+    configuration: str = ""
+    if program.name == "nomad":
+        configuration = f'client {{ cni_path = "{plugins}" }}'
+        # The reference plugins keep their leases and results there.
+        subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/var/lib"], check=True)
+
+    with running_agent(program, configuration) as agent:
+        yield agent
+    subprocess.run("ip link delete nomad; for t in nat filter; do iptables -t $t -F; iptables -t $t -X; done", shell=True)
+
+
 def measure(program: Path, plugins: Path, rounds: int) -> dict[str, float]:
     """The figures of one agent. The first job also creates the bridge and the shared chains."""
-    configuration = f'client {{ cni_path = "{plugins}" }}' if program.name == "nomad" else ""
     times: list[float] = []
-    with running_agent(program, configuration) as agent:
+    with bridge_agent(program, plugins) as agent:
         for number in range(rounds + 1):
             # Each job meets an idle agent.
             time.sleep(0.3)
             times.append(first_answer(agent, number))
-    subprocess.run("ip link delete nomad; for t in nat filter; do iptables -t $t -F; iptables -t $t -X; done", shell=True)
+
+        job = busybox_job("many", ["sleep", "3600"], "service", MANY)
+        job["TaskGroups"][0]["Networks"] = [{"Mode": "bridge", "DynamicPorts": [{"Label": "http", "To": 8080}]}]
+        began = time.perf_counter()
+        agent.register(job)
+        agent.wait_for_allocations("many", "Running", MANY)
+        many: float = time.perf_counter() - began
     return {
         "`PUT /v1/jobs` until the mapped port answers, ms p50": statistics.median(times[1:]) * 1000,
         "the same for the host's first bridge job, ms": times[0] * 1000,
+        f"{MANY} tasks with a mapped port until all run, s": many,
     }
 
 
@@ -60,8 +83,6 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=15)
     arguments = parser.parse_args()
     enter_namespaces()
-    # The reference plugins keep their leases and results there.
-    subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/var/lib"], check=True)
     serai = measure(arguments.programs / "serai", arguments.plugins, arguments.rounds)
     print_table(serai, measure(arguments.nomad, arguments.plugins, arguments.rounds) if arguments.nomad else {})
 

@@ -58,6 +58,14 @@ struct TaskCostTests {
     }
   }
 
+  @Test(.enabled(if: Files.exists("/sys/kernel/tracing"), "needs the kernel's tracepoints"))
+  func systemCallsAndProcessesStayWithinTheirLimits() async throws {
+    try await Scratch.with { scratch in
+      let programs: String = Files.parent(of: try Programs.path("serai"))
+      try await scratch.shell("python3 -B \(Programs.packageFolder)/Tests/Benchmarks/counts.py \(programs) >&2")
+    }
+  }
+
   @Test func aHostWithoutResolverFilesStillHasPlacesForThem() async throws {
     try await Scratch.with { scratch in
       let hide: String = """

@@ -1,0 +1,92 @@
+#!/usr/bin/env python3
+"""Counts what an agent and all its descendants do for a task that runs `true`, until it is purged. Fails above the limits.
+
+Needs root, busybox and the kernel's tracepoints. Other work only adds to a count, so the least of several tasks is taken.
+"""
+
+import ctypes
+import fcntl
+import os
+import platform
+import struct
+import subprocess
+import sys
+from pathlib import Path
+
+from agents import Agent, argument_parser, busybox_job, enter_namespaces, running_agent
+
+# The threads that answer requests and pass work on: their calls depend on this script's polling and on the host's load.
+WAITING_THREADS: list[str] = ["*qos*", "MHD-*", "http-*", "rpc-*", "server-core"]
+EVENTS: dict[str, tuple[str, str]] = {
+    "system calls": ("raw_syscalls/sys_enter", " && ".join(f'!(comm ~ "{name}")' for name in WAITING_THREADS)),
+    "processes": ("task/task_newtask", "!(clone_flags & 0x10000)"),
+    "mounts": ("syscalls/sys_enter_move_mount", "flags != 0"),
+}
+# About an eighth above what is reached with cgroup v1, which needs more than v2.
+LIMITS: dict[str, dict[str, int]] = {
+    "host": {"system calls": 1600, "processes": 4, "mounts": 52},
+    "bridge": {"system calls": 2750, "processes": 6, "mounts": 54},
+}
+# The first ones make the bridge and check the snapshots.
+WARM_UP: int = 3
+ROUNDS: int = 3
+
+# perf_event_open(2).
+PERF_EVENT_OPEN: int = {"x86_64": 298, "aarch64": 241}[platform.machine()]
+TRACEPOINT: int = 2
+INHERITED_FROM_EXEC: int = 1 | 2 | 1 << 12
+SET_FILTER: int = 0x40082406
+
+
+def open_counter(event: str, condition: str) -> int:
+    """Counts an event in the programs that this script starts from now on."""
+    number: int = int(Path("/run/tracing/events", event, "id").read_text())
+    attributes: bytes = struct.pack("IIQQQQQ16x", TRACEPOINT, 64, number, 0, 0, 0, INHERITED_FROM_EXEC)
+    counter: int = ctypes.CDLL(None, use_errno=True).syscall(PERF_EVENT_OPEN, attributes, 0, -1, -1, ctypes.c_ulong(0))
+    if counter < 0:
+        raise OSError(ctypes.get_errno(), f"perf_event_open refuses {event}")
+    fcntl.ioctl(counter, SET_FILTER, condition.encode() + b"\0")
+    return counter
+
+
+def read(counters: dict[str, int]) -> dict[str, int]:
+    """The counts so far."""
+    return {what: int.from_bytes(os.read(counter, 8), sys.byteorder) for what, counter in counters.items()}
+
+
+def count_task(agent: Agent, counters: dict[str, int], name: str, network: str) -> dict[str, int]:
+    """The counts of one task."""
+    job = busybox_job(name, ["true"])
+    job["TaskGroups"][0]["Networks"] = [{"Mode": network, "DynamicPorts": [{"Label": "http"}]}]
+    before: dict[str, int] = read(counters)
+
+    agent.register(job)
+    agent.wait_for_allocations(name, "Complete", 1)
+    directory: Path = agent.folder / "data/alloc" / agent.call("GET", f"/v1/job/{name}/allocations")[0]["ID"]
+    agent.call("DELETE", f"/v1/job/{name}?purge=true")
+    agent.require("its directory is gone", lambda: not directory.exists())
+
+    return {what: count - before[what] for what, count in read(counters).items()}
+
+
+def main() -> int:
+    """Prints each count beside its limit."""
+    program: Path = argument_parser(__doc__).parse_args().programs / "serai"
+    enter_namespaces()
+    os.mkdir("/run/tracing")
+    subprocess.run(["mount", "-t", "tracefs", "tracefs", "/run/tracing"], check=True)
+    counters: dict[str, int] = {what: open_counter(*event) for what, event in EVENTS.items()}
+
+    is_within: bool = True
+    with running_agent(program) as agent:
+        for network, limits in LIMITS.items():
+            tasks = [count_task(agent, counters, f"{network}-{number}", network) for number in range(WARM_UP + ROUNDS)]
+            for what, limit in limits.items():
+                least: int = min(task[what] for task in tasks[WARM_UP:])
+                print(f"{network}: {least} {what}, of at most {limit}")
+                is_within &= 0 < least <= limit
+    return 0 if is_within else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
