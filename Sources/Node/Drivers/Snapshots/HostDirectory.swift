@@ -112,7 +112,11 @@ struct HostDirectory {
 
     let directory: OpenFile = try open(path)
     let place: OpenFile = try open(store)
-    var rules: SnapshotBuilder.Rules = rules(mayLink: allowsLinks && isOnSameMount(store), places)
+
+    // In a system container, nobody stands for an owner outside of it, whose files its root may not link.
+    let owner: UInt32 = try directory.descriptor.status().uid
+    let isForeign: Bool = SystemContainer.isHost && owner == 65534
+    var rules: SnapshotBuilder.Rules = rules(mayLink: allowsLinks && !isForeign && isOnSameMount(store), places)
     rules.mostCopiedBytes = min(Self.mostCopiedBytes, try place.descriptor.fileSystem().availableBytes / 4)
 
     let inode: UInt64 = try directory.descriptor.status().inode
