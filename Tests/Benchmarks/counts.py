@@ -22,10 +22,11 @@ EVENTS: dict[str, tuple[str, str]] = {
     "processes": ("task/task_newtask", "!(clone_flags & 0x10000)"),
     "mounts": ("syscalls/sys_enter_move_mount", "flags != 0"),
 }
-# About an eighth above what is reached with cgroup v1, which needs more than v2.
+# About an eighth above what is reached with cgroup v1, which needs more than v2. On a slow host each bridge task also starts
+# a DNS standby, which takes one process and 600 calls.
 LIMITS: dict[str, dict[str, int]] = {
-    "host": {"system calls": 1600, "processes": 4, "mounts": 52},
-    "bridge": {"system calls": 2750, "processes": 6, "mounts": 54},
+    "host": {"system calls": 1500, "processes": 4, "mounts": 49},
+    "bridge": {"system calls": 3300, "processes": 7, "mounts": 50},
 }
 # The first ones make the bridge and check the snapshots.
 WARM_UP: int = 3
