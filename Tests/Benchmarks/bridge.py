@@ -34,6 +34,8 @@ def first_answer(agent: Agent, number: int) -> float:
     job = busybox_job(f"web-{number}", ["httpd", "-f", "-p", "8080", "-h", "/local"], "service")
     port = {"Label": "http", "Value": FIRST_PORT + number, "To": 8080}
     job["TaskGroups"][0]["Networks"] = [{"Mode": "bridge", "ReservedPorts": [port]}]
+    # Under Nomad it is the first process of its namespace, which ignores SIGTERM.
+    job["TaskGroups"][0]["Tasks"][0]["KillSignal"] = "SIGKILL"
     began = time.perf_counter()
     agent.register(job)
     agent.require(f"{job['ID']} answers", lambda: answers(FIRST_PORT + number), 60, interval=0.0005)
