@@ -226,10 +226,10 @@ extension WaitQueue {
 
     // A later job may have reserved the capacity of the running gang, but a restart does not give that up.
     if job.spec.value.gang == true, holdsCapacity(job, state) {
-      book.holders[key] = .init(seniority: ReservationBook.firstSeniority, patience: ReservationBook.fewestPasses)
+      book.holders[key] = .init(seniority: ReservationBook.firstSeniority, passLimit: ReservationBook.fewestPasses)
       effects.outdatesReservations = true
     } else if book.holders[key] == nil, let seniority = seniorityOfResumption(of: job, state) {
-      book.holders[key] = .init(seniority: seniority, patience: ReservationBook.fewestPasses)
+      book.holders[key] = .init(seniority: seniority, passLimit: ReservationBook.fewestPasses)
       effects.outdatesReservations = true
     }
   }

@@ -17,15 +17,15 @@ struct ReservationBook: Sendable {
   struct Holder: Sendable {
     let seniority: Int
     /// After so many allocations of later jobs have started, its amount is reserved on twice as many nodes.
-    let patience: Int
+    let passLimit: Int
     var passes: Int = 0
     var claims: [Identifier: NodeClaim] = [:]
 
-    var isOverdue: Bool { passes >= patience }
+    var isOverdue: Bool { passes >= passLimit }
 
     /// How many nodes are reserved for each that it needs. One that is waiting for a whole node empties all that it reserves,
     /// so reserving them all at once would leave much of a large cluster idle.
-    var width: Int { 1 << min(passes / patience, Int32.bitWidth) }
+    var width: Int { 1 << min(passes / passLimit, Int32.bitWidth) }
   }
 
   /// The reservations for the cluster as it is. They are made in the queue's order, and only when a later job asks.
@@ -126,7 +126,7 @@ extension WaitQueue {
     if book.holders[reservation.job] == nil {
       let passes: Int = max(ReservationBook.turnovers * running.byID.count, ReservationBook.fewestPasses)
       book.lastSeniority += 1
-      book.holders[reservation.job] = .init(seniority: book.lastSeniority, patience: passes)
+      book.holders[reservation.job] = .init(seniority: book.lastSeniority, passLimit: passes)
     }
 
     book.holders[reservation.job]?.claims = reservation.claims
