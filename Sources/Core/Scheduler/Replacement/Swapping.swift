@@ -20,7 +20,11 @@ extension SchedulingRun {
       trial.swapped = swap
 
       let swapResult: SchedulingResult = trial.scheduleByType(random: &random)
-      guard trial.stopped.isSuperset(of: swap) else { continue }
+
+      // The instances would also be down until anything else on their nodes has stopped, so the swap waits for that first.
+      let awaited: [Identifier] = trial.plan.placements.flatMap(\.startsAfter)
+      guard trial.stopped.isSuperset(of: swap.union(awaited)) else { continue }
+
       self = trial
       return swapResult
     }

@@ -43,16 +43,30 @@ import Testing
     #expect(web.releases == ["a", "a"])
   }
 
-  @Test(arguments: [JobType.service, .system]) func groupsSwapTheirPortsOneNodeAtATime(type: JobType) throws {
-    func listening(_ release: String, on ports: [Int]) -> Job {
-      job(release, type: type, count: 3) { index, group in
-        group.networks = [NetworkResource()]
-        group.networks[0].reservedPorts = [makePort("http", ports[index])]
-      }
+  private func listening(_ release: String, on ports: [Int], type: JobType) -> Job {
+    job(release, type: type, count: 3) { index, group in
+      group.networks = [NetworkResource()]
+      group.networks[0].reservedPorts = [makePort("http", ports[index])]
     }
-    var web = try ServingCluster(listening("a", on: [80, 81]))
+  }
 
-    try web.run(listening("b", on: [81, 80]))
+  @Test func aSwapStopsNothingWhileANeighbourIsStopping() throws {
+    var web = try ServingCluster(listening("a", on: [80, 81], type: .system), nodes: 1)
+    try web.cluster.run(makeJob("slow", count: 1))
+    try web.cluster.stop("slow")
+
+    try web.run(listening("b", on: [81, 80], type: .system))
+    #expect(web.releases == ["a", "a"])
+
+    try web.cluster.settle("slow")
+    try web.evaluate()
+    #expect(web.releases == ["b", "b"])
+  }
+
+  @Test(arguments: [JobType.service, .system]) func groupsSwapTheirPortsOneNodeAtATime(type: JobType) throws {
+    var web = try ServingCluster(listening("a", on: [80, 81], type: type))
+
+    try web.run(listening("b", on: [81, 80], type: type))
     try web.evaluate()
     #expect(web.releases.sorted() == ["a", "a", "a", "a", "b", "b"])
 
