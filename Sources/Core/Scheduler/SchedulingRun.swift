@@ -158,7 +158,7 @@ struct SchedulingRun {
     for record in state.allocations(ofJob: key) where !record.value.isClientTerminal {
       let id: Identifier = record.value.id
       guard record.value.isServerTerminal || stopped.contains(id), !alreadyLost.contains(id) else { continue }
-      guard state.contact(withNode: record.value.nodeID) == .down else { continue }
+      guard state.contact(withNode: record.value.nodeID) == .down, !isNeverGivenUp(record.value) else { continue }
 
       var change: AllocationChange = .init()
       change.id = id

@@ -65,6 +65,7 @@ final class GroupStatus {
       explainNoNode()
     }
 
+    judgePredecessors(all)
     judgeCanaries(all)
     if !isBatch { judgeRollout(outdated: outdated, queued: queued) }
     if job.spec.value.type == .system, outdated > 0, deployment?.isActive != true { judgeIneligibleNodes(regular) }
@@ -216,6 +217,17 @@ final class GroupStatus {
       return found
     }
     return HealthCondition(found.severity, text, of: found.allocation)
+  }
+
+  /// A replacement may wait for an allocation on a node that does not answer.
+  private func judgePredecessors(_ all: [Shared<StoredAllocation>]) {
+    guard let held = all.first(where: { $0.value.awaitsPredecessor && !$0.value.isTerminal }),
+      all.contains(where: { !$0.value.isClientTerminal && $0.value.contact(in: state) != .heard }),
+      let text = sentence(for: waits.filter { $0.code == .disconnected })
+    else { return }
+
+    note(HealthCondition(.fault, text, of: held.value.id))
+    counts.waitReason = .disconnected
   }
 
   private func explainMissing(_ missing: Int, among all: [Shared<StoredAllocation>], queued: Int) {

@@ -83,7 +83,7 @@ extension StoredAllocation {
   }
 
   /// It was stopped for a replacement, but its node may never have heard of that.
-  fileprivate var holdsUpReplacement: Bool {
+  var holdsUpReplacement: Bool {
     !isClientTerminal && (stopReason == .updated || stopReason == .migrating) && forbidsSecondCopy
   }
 

@@ -35,7 +35,10 @@ extension SchedulingRun {
       guard !allocation.isTerminal, !stopped.contains(allocation.id) else { continue }
 
       let isHeld: Bool = waits(Instance(allocation), on: allocation.nodeID, version: allocation.job.value.version)
-      if isHeld { isReplacing = true }
+      if isHeld {
+        isReplacing = true
+        for predecessor in stopping[Instance(allocation)] ?? [] { explainWait(for: predecessor) }
+      }
       guard isHeld != allocation.awaitsPredecessor else { continue }
 
       var change: AllocationChange = .init()
@@ -53,7 +56,23 @@ extension SchedulingRun {
     return switch state.contact(withNode: allocation.nodeID) {
     case .heard, .silent: true
     case .disconnected: allocation.forbidsSecondCopy
-    case .down: false
+    case .down: isNeverGivenUp(allocation)
     }
+  }
+
+  /// With `replace = false`, its replacement waits until its node returns or is purged.
+  func isNeverGivenUp(_ stopping: StoredAllocation) -> Bool {
+    guard stopping.holdsUpReplacement, state.node(stopping.nodeID) != nil else { return false }
+    guard let job = job?.value, job.stop != true, !job.runsOnEveryNode else { return false }
+    return job.group(named: stopping.groupName).map { !DisconnectPolicy($0).replaces } ?? false
+  }
+
+  /// Gives the reason where only the `disconnect` block keeps a replacement from starting.
+  private mutating func explainWait(for predecessor: StoredAllocation) {
+    guard case .down(let since) = condition(of: predecessor.nodeID), let group = predecessor.group else { return }
+
+    let policy: DisconnectPolicy = .init(group)
+    let end: Timestamp? = policy.replaces ? policy.lostAfter.map { since + $0 } : nil
+    waits.add(.disconnected(Shared(predecessor), until: end), to: group.name)
   }
 }

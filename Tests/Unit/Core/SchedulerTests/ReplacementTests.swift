@@ -294,8 +294,13 @@ import Testing
     try web.prepare()
     #expect(Disconnection.longest(on: node, web.cluster.reader) == (replaces ? nil : .hours(1)))
 
-    try web.cluster.setStatus(node, .disconnected)
-    try web.evaluate()
-    #expect(web.live.map(\.awaitsPredecessor) == [!replaces])
+    for status in [NodeStatus.disconnected, .down] {
+      try web.cluster.setStatus(node, status)
+      #expect(try web.evaluate().waits["web"].map(\.code) == (replaces ? [] : [.disconnected]))
+      #expect(web.live.map(\.awaitsPredecessor) == [!replaces])
+    }
+
+    try web.cluster.stop("web")
+    #expect(web.cluster.reader.allocations(onNode: node).map(\.value.clientStatus) == [.lost])
   }
 }
