@@ -42,6 +42,9 @@ extension StoredAllocation {
     case .deviceFailed(let task, let problem): "task \"\(task)\" is being stopped: \(problem)"
     case .paused(let task): "task \"\(task)\" is paused"
     case .notStarted(let task, _): TaskFailure.delay(of: self)?.reason.firstLine ?? "task \"\(task)\" has not started"
+    case .lacksDisk(let loss) where loss.cause == .missing:
+      "\(name) waits for its disk: \(loss.clause); after a restore, look in that node's `<alloc_dir>/rescued`; "
+        + WaitWords.givingUpDisk
     case .lacksDisk(let loss): "\(name) waits for its disk: \(loss.clause); \(WaitWords.givingUpDisk)"
     case .refusesResize: "\(name) could not be resized in place, and keeps its earlier size until it is replaced"
     case .mainTasksEnded: "its main tasks have ended"
