@@ -26,6 +26,7 @@ def write_forever(path: Path) -> None:
             file.seek(0)
             for _ in range(FILE_MEGABYTES):
                 file.write(block)
+                # Paces the writer, which is to load the disk and not take a core.
                 time.sleep(0.002)
 
 
@@ -59,6 +60,7 @@ def cycles(agent: Agent, numbers: range, label: str) -> dict[str, float]:
     starts: list[float] = []
     stops: list[float] = []
     for number in numbers:
+        # The pauses wait for nothing. They let unsynced data build up before each measurement.
         time.sleep(0.3)
         starts.append(first_answer(agent, number))
         time.sleep(0.3)

@@ -234,6 +234,8 @@ public final class SnapshotBuilder {
   private static func settledStatus(of file: borrowing FileDescriptor) throws(SystemError) -> FileStatus {
     let status: FileStatus = try file.status()
     let age: Int64 = Clock.realtimeNanoseconds &- status.changedNanoseconds
+
+    // A second change in the same tick would leave the status as it is. Nothing announces the next tick, so it is waited out.
     if age >= 0 && age < tickNanoseconds { Clock.sleep(nanoseconds: tickNanoseconds - age) }
     return status
   }

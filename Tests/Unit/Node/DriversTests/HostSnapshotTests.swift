@@ -89,6 +89,7 @@ import Testing
 
     let mover: Task<Void, any Error> = Task { [folder] in
       for (from, to) in zip(places, places.dropFirst()) {
+        // Spreads the moves over the time in which the snapshot is made.
         try await Task.sleep(for: .milliseconds(4))
         try Files.rename(folder.file("usr/" + from), to: folder.file("usr/" + to))
       }
