@@ -11,8 +11,6 @@ internal import Workload
 /// The files of an ended allocation count for no quota. So those on an enforced disk give way to new allocations, or one team's
 /// finished jobs would keep the others off the node.
 extension Client {
-  /// How long a new allocation waits for one deletion.
-  private static let deletionTime: Duration = .seconds(10)
   /// How long it waits for the space after that.
   private static let releaseTime: Duration = .seconds(1)
 
@@ -51,8 +49,7 @@ extension Client {
       if await hasSpaceForNewDisks() { return }
 
       log.info("deleting an ended allocation's directory for a new allocation's disk", ["alloc_id": id.description])
-      await remove(id)
-      _ = await waitUntil(within: Self.deletionTime) { runners[id] == nil }
+      await removeAndWait([id])
     }
 
     // The kernel frees an image a moment after its deletion, and announces nothing. If that is not enough, the set-up says so.

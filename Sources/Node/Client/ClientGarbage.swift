@@ -22,7 +22,15 @@ extension Client {
     guard await !(try runner(id)).retainsDisk else {
       throw ClientError(.conflict, "allocation \(id) has the disk of its instance: stop its job to give that data up")
     }
-    await remove(id)
+    await removeAndWait([id])
+  }
+
+  /// A clean-up can wait for a plugin that is down. It then goes on after the answer.
+  private static let deletionTime: Duration = .seconds(10)
+
+  func removeAndWait(_ ids: [Identifier]) async {
+    for id in ids { await remove(id) }
+    _ = await waitUntil(within: Self.deletionTime) { destroying.isDisjoint(with: ids) }
   }
 
   /// A caller may have seen an end at the servers before their answer is here.
@@ -31,7 +39,7 @@ extension Client {
   /// Deletes the directories of all ended allocations that have no wanted disk, and of those that nobody knows.
   public func collectGarbage() async {
     _ = await waitUntil(within: Self.confirmationTime) { runners.keys.allSatisfy(updates.isConfirmed) }
-    for candidate in await endedAllocations() where !candidate.hasDisk { await remove(candidate.id) }
+    await removeAndWait(await endedAllocations().filter { !$0.hasDisk }.map(\.id))
     await sweepOrphans()
   }
 
