@@ -49,7 +49,7 @@ public struct TemplateHalts {
     }
   }
 
-  /// The values that a task of a group should not start with.
+  /// The values that a task of a group should not start with. What serving allocations report comes first.
   public static func changesToAvoid(inGroup name: String, of key: JobKey, in state: StateReader) -> [SourceChange] {
     guard let job = state.job(key)?.spec.value else { return [] }
     let all: [StoredAllocation] = state.allocations(ofJob: key).map(\.value).filter {
@@ -57,9 +57,13 @@ public struct TemplateHalts {
     }
 
     // A failure that only old records tell of, as before `job stop`, keeps nobody from the present value.
-    let known: [SourceChange] = current(all).flatMap { allocation in
-      allocation.templates.failed + (allocation.haltOrder?.changes ?? [])
-    }.distinct
+    let witnesses: [StoredAllocation] = current(all)
+    let serving: [StoredAllocation] = witnesses.filter { Availability(of: $0, ignoresChecks: false, state).serves }
+
+    var known: [SourceChange] = []
+    for allocation in serving + witnesses {
+      known += (allocation.templates.failed + (allocation.haltOrder?.changes ?? [])).filter { !known.contains($0) }
+    }
     if known.isEmpty { return [] }
 
     let found: TemplateHalts = .init(all)

@@ -20,6 +20,9 @@ extension LogEntry {
     case .planResult(var value):
       value.removeFields(newerThan: format)
       return .planResult(value)
+    case .templateOrders(var value) where format < 5:
+      for place in value.orders.indices { value.orders[place].changes = value.orders[place].changes.withoutBases }
+      return .templateOrders(value)
     case .nodePoolUpsert(var value) where format < 4:
       for place in value.pools.indices { value.pools[place].nodeIdentityTTL = .zero }
       return .nodePoolUpsert(value)
@@ -42,6 +45,7 @@ extension LogEntry {
 extension AllocationStatusChange {
   var needsFormat5: Bool {
     sequence != 0 || endCause != nil || condition?.refusesResize == true || condition?.disk != nil
+      || condition?.templates != condition?.templates?.withoutBases
   }
 
   fileprivate mutating func removeFields(newerThan format: UInt8) {
@@ -50,9 +54,24 @@ extension AllocationStatusChange {
       sequence = 0
       condition?.refusesResize = false
       condition?.disk = nil
+      if let templates = condition?.templates { condition?.templates = templates.withoutBases }
       endCause = nil
     }
   }
+}
+
+extension TemplateStatus {
+  fileprivate var withoutBases: TemplateStatus {
+    var status: TemplateStatus = self
+    status.taken = taken.withoutBases
+    status.waiting = waiting.withoutBases
+    status.failed = failed.withoutBases
+    return status
+  }
+}
+
+extension TemplateOrders {
+  var needsFormat5: Bool { orders.contains { $0.changes != $0.changes.withoutBases } }
 }
 
 extension DeploymentStatusChange {

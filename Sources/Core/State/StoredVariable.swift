@@ -22,8 +22,15 @@ public struct StoredVariable: Record {
   /// The versions before this one, newest first.
   public internal(set) var earlier: [VariableVersion] = []
 
-  /// More than one, so that a second bad value does not push out the last good one.
+  /// More than one, because a rollout begins some time after a write, and jobs may be at different versions.
   public static let keptVersions: Int = 3
+
+  /// The newest versions, and the newest that have worked: bad values must not push out the last good one.
+  static func kept(of versions: [VariableVersion]) -> [VariableVersion] {
+    let newest: [VariableVersion] = Array(versions.prefix(keptVersions))
+    let older: [VariableVersion] = versions.dropFirst(keptVersions).filter(\.hasWorked)
+    return newest + older.prefix(keptVersions - newest.count(where: \.hasWorked))
+  }
 
   /// All fields zero.
   public init() {}
@@ -73,6 +80,8 @@ public struct VariableVersion: Record {
   public internal(set) var modifyTime: Int64 = 0
   /// Log index of its write.
   public internal(set) var modifyIndex: UInt64 = 0
+  /// An allocation was running with it when a rollout of a later version began.
+  var hasWorked: Bool = false
 
   /// All fields zero.
   public init() {}
@@ -88,6 +97,7 @@ public struct VariableVersion: Record {
     v.field(1, "Sealed", &sealed)
     v.field(2, "ModifyTime", &modifyTime)
     v.field(3, "ModifyIndex", &modifyIndex)
+    v.field(4, "HasWorked", &hasWorked, .omitEmpty)
   }
 }
 

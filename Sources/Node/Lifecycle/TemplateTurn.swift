@@ -72,11 +72,24 @@ package struct TemplateTurn: Record {
 
   /// Sets all changes that are held back now. An order about other changes does not count for these.
   package mutating func hold(_ changes: [SourceChange], splay: Nanoseconds, now: Moment) {
-    guard changes != status.waiting else { return }
+    let changes: [SourceChange] = changes.map(basedOnWorkingValue)
+    guard changes.withoutBases != status.waiting.withoutBases else { return status.waiting = changes }
+
     if status.waiting.isEmpty {
       askAt = now.steady + (changes.allSatisfy((status.failed + avoided).has) ? .zero : splay)
     }
     (status.waiting, status.request) = (changes, 0)
+  }
+
+  /// The changes that it runs with, and has not been healthy with.
+  private var unproven: [SourceChange] { status.phase == .idle || hasReverted ? [] : status.taken }
+
+  private func basedOnWorkingValue(_ change: SourceChange) -> SourceChange {
+    guard let tried = unproven.first(where: { $0.source == change.source }) else { return change }
+
+    var based: SourceChange = change
+    based.base = tried.base
+    return based
   }
 
   /// Whether the allocation restarts with the changes now. If its phase is `trying` then, its health is to be watched.
@@ -114,7 +127,7 @@ package struct TemplateTurn: Record {
     avoided = []
 
     let changes: [SourceChange] = status.waiting
-    let unproven: [SourceChange] = status.phase == .idle || hasReverted ? [] : status.taken
+    let unproven: [SourceChange] = unproven
     status.taken = unproven.filter { old in !changes.contains { $0.source == old.source } } + changes
     let tried: [SourceChange] = status.phase == .trying ? superseded + unproven : []
     superseded = tried.filter { !status.taken.has($0) }.suffix(Self.rememberedFailures)

@@ -119,7 +119,10 @@ struct TemplateRendering: Sendable {
         result.held.bySubject.updateValue(Blob(bytes), forKey: subject) == nil,
         let present = used.reading.answer?.content, present != content
       else { continue }
-      result.newer.append(SourceChange(template: name, source: subject, content: present))
+
+      var change: SourceChange = .init(template: name, source: subject, content: present)
+      change.base = (answer as? ServerAnswer)?.variable.map(VariableRevision.init)
+      result.newer.append(change)
     }
     result.inputDigest = host.inputs.value
     result.variablesRead = host.read.names.withLock { $0 }

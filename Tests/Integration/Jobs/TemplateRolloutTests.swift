@@ -97,6 +97,14 @@ import Testing
 
       try await agent.succeeds("alloc", "stop", "-detach", try #require(try await agent.serving("web").first).id)
       try await expect(["one0 "], agent)
+
+      // More bad values than versions are kept, some of which nobody tries.
+      for number in 3...7 { try await set("bad\(number)", agent) }
+      try await until("the last one has failed") { try await starts(agent).first?.hasSuffix("bad70 one0 ") == true }
+      try await agent.shows("is halted", in: "job", "status", "web")
+      try await agent.succeeds("alloc", "stop", "-detach", try #require(try await agent.serving("web").first).id)
+      try await expect(["one0 "], agent)
+
       try await set("two", agent)
       try await expect(["one0 two0 "], agent)
     }

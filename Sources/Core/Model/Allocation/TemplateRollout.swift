@@ -8,6 +8,8 @@ public struct SourceChange: Record {
   public var source: String = ""
   /// Sixteen bits of a hash of the value: enough to tell it from the next, too few to find it.
   public var mark: Int = 0
+  /// For a variable: the last version that the allocation has worked with. Replacements get it if this change halts.
+  public var base: VariableRevision?
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -22,12 +24,46 @@ public struct SourceChange: Record {
     v.field(1, "Template", &template)
     v.field(2, "Source", &source)
     v.field(3, "Mark", &mark, .binaryOnly)
+    v.field(4, "Base", &base, .binaryOnly)
+  }
+}
+
+/// Names one version of a variable.
+public struct VariableRevision: Record {
+  /// The variable's namespace.
+  public var namespace: String = ""
+  /// The variable's path.
+  public var path: String = ""
+  /// The log index of the version's write.
+  public var modifyIndex: UInt64 = 0
+
+  /// Every field at its default: zero, empty or absent.
+  public init() {}
+
+  /// The version that was read.
+  public init(of variable: Variable) {
+    namespace = variable.namespace
+    path = variable.path
+    modifyIndex = variable.modifyIndex
+  }
+
+  /// Each field once, with the tag of the binary format and the name in JSON.
+  public mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Namespace", &namespace)
+    v.field(2, "Path", &path)
+    v.field(3, "ModifyIndex", &modifyIndex)
   }
 }
 
 extension [SourceChange] {
   /// Whether this has the same value of the same source, in whichever template.
   public func has(_ change: SourceChange) -> Bool { contains { $0.source == change.source && $0.mark == change.mark } }
+
+  /// The same changes, whatever they start from.
+  public var withoutBases: [SourceChange] { map { .init(template: $0.template, source: $0.source, mark: $0.mark) } }
+
+  /// The modify indexes of the versions that allocations have worked with before `change`, in the order of this list.
+  public func bases(of change: SourceChange) -> [UInt64] { filter([change].has).compactMap(\.base?.modifyIndex) }
 
   /// Names the templates and their sources.
   public var summary: String {

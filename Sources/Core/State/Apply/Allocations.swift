@@ -89,6 +89,8 @@ extension State {
       allocation.changeRare { $0.templateOrder = order }
       allocation.allocModifyIndex = reader.index
       put(allocation, replacing: old, &changes)
+
+      for base in order.changes.compactMap(\.base) { noteUse(of: base) }
     }
   }
 

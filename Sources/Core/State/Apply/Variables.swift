@@ -1,4 +1,5 @@
 import Codec
+import Model
 
 extension State {
   mutating func apply(_ payload: VariableChange, _ changes: inout Changes) throws(StateError) {
@@ -17,6 +18,17 @@ extension State {
     var earlier: [VariableVersion] = payload.earlier
     if payload.keepsVersion, let old = old?.value { earlier = [VariableVersion(of: old)] + old.earlier }
     put(key, sealed: sealed, lock: old?.value.lock, earlier: earlier, old?.value, &changes)
+  }
+
+  /// Readers see no difference, so this is not among the changes.
+  mutating func noteUse(of revision: VariableRevision) {
+    let key: VariableKey = .init(revision.namespace, revision.path)
+    guard var variable = reader.variables[key]?.value,
+      let place = variable.earlier.firstIndex(where: { $0.modifyIndex == revision.modifyIndex && !$0.hasWorked })
+    else { return }
+
+    variable.earlier[place].hasWorked = true
+    _ = reader.variables.set(key, Shared(variable))
   }
 
   private mutating func changeLock(
@@ -55,7 +67,7 @@ extension State {
     variable.path = key.path
     variable.sealed = sealed
     variable.lock = lock
-    variable.earlier = Array((earlier ?? old?.earlier ?? []).prefix(StoredVariable.keptVersions))
+    variable.earlier = StoredVariable.kept(of: earlier ?? old?.earlier ?? [])
     variable.createTime = old?.createTime ?? reader.time.nanoseconds
     variable.modifyTime = reader.time.nanoseconds
     variable.createIndex = old?.createIndex ?? reader.index

@@ -3,7 +3,8 @@ internal import Model
 internal import Workload
 
 /// Finds the values for a task that starts without any while its group's rollout is halted: a replacement, or a task after a
-/// reboot. It gets the newest version of each halted variable that has not broken an allocation.
+/// reboot. Of each halted variable it gets the version that the others have worked with. If that is not known, it gets the
+/// newest one that has not broken an allocation.
 struct EarlierValues: Sendable {
   /// A value that a template has read, and that a rollout can hold back.
   private struct Reading {
@@ -85,7 +86,10 @@ struct EarlierValues: Sendable {
     // The same items may have been written twice.
     let other: [Variable] = versions.filter { $0.items != reading.variable?.items }
 
-    let contents: [[UInt8]] = other.map { version in
+    let working: [Variable] = halted.bases(of: reading.change).flatMap { base in other.filter { $0.modifyIndex == base }
+    }
+
+    let contents: [[UInt8]] = (working + other).map { version in
       var response: NodeVariablesResponse = .init()
       response.variable = version
       return ServerAnswer.variables(response).content
@@ -95,5 +99,5 @@ struct EarlierValues: Sendable {
 }
 
 extension ServerAnswer {
-  fileprivate var variable: Variable? { if case .variables(let response) = self { response.variable } else { nil } }
+  var variable: Variable? { if case .variables(let response) = self { response.variable } else { nil } }
 }

@@ -60,8 +60,9 @@ extension SimulatedRunner {
   private func firstValue(_ newest: Int) -> Int {
     let job: JobKey = .init(allocation.namespace, allocation.jobID)
     let halted: [SourceChange] = TemplateHalts.changesToAvoid(inGroup: plan.group.name, of: job, in: world.committed)
+    let working: [Int] = halted.bases(of: Self.change(to: newest)).map { Int(truncatingIfNeeded: $0) }
     guard halted.has(Self.change(to: newest)),
-      let earlier = world.earlierValues.first(where: { !halted.has(Self.change(to: $0)) })
+      let earlier = (working + world.earlierValues).first(where: { !halted.has(Self.change(to: $0)) })
     else { return newest }
 
     template.turn.avoid([Self.change(to: newest)])
@@ -98,7 +99,9 @@ extension SimulatedRunner {
   }
 
   private func take(_ newest: Int, restart: TemplateTurn.Restart?) {
-    let change: SourceChange = Self.change(to: newest)
+    var change: SourceChange = Self.change(to: newest)
+    change.base = VariableRevision()
+    change.base?.modifyIndex = UInt64(truncatingIfNeeded: template.current ?? 0)
     template.turn.hold(newest == template.current ? [] : [change], splay: .milliseconds(100), now: worker.now)
 
     var situation: TemplateTurn.Situation = .init()

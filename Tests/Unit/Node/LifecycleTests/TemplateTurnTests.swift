@@ -70,4 +70,20 @@ import Testing
     _ = turn.becameUnhealthy("exited", canRevert: true)
     #expect(turn.status.failed.map(\.mark) == (hasWorked ? [2] : [1, 2]))
   }
+
+  @Test(arguments: [true, false]) mutating func aChangeStartsFromTheLastVersionThatWorked(works: Bool) {
+    func change(from version: UInt64) -> [SourceChange] {
+      var change = SourceChange(template: "t", source: "s", mark: Int(version) + 1)
+      change.base = VariableRevision()
+      change.base?.modifyIndex = version
+      return [change]
+    }
+
+    turn.hold(change(from: 1), splay: .zero, now: now)
+    _ = takes(isAlone: true)
+    if works { turn.becameHealthy() } else { _ = turn.becameUnhealthy("it exited", canRevert: false) }
+
+    turn.hold(change(from: 2), splay: .zero, now: now)
+    #expect(turn.status.waiting.first?.base?.modifyIndex == (works ? 2 : 1))
+  }
 }
