@@ -14,6 +14,9 @@ extension SchedulingRun {
     var followUps: [Evaluation] = []
     let crowded: Set<Identifier> = holdDistinctPlaces(of: job.value, allocations)
     let launchNodes: Set<Identifier>? = nodesOfFinishedLaunch(job.value, allocations)
+    // Waiting to make up for a loss does not open a launch to other nodes again.
+    if launchNodes != nil { waitTrigger = .nodeUpdate }
+
     for (index, group) in job.value.taskGroups.enumerated() {
       var byIndex = Dictionary(grouping: byGroup.removeValue(forKey: group.name) ?? []) { Int($0.value.nameIndex) }
       (annotations.desiredTGUpdates[group.name], queued[group.name]) = (DesiredUpdates(), 0)
@@ -66,7 +69,9 @@ extension SchedulingRun {
     ]
     guard job.type == .sysbatch, job.parentKey != nil, nodeTriggers.contains(evaluation.triggeredBy) else { return nil }
 
-    let isWaiting: Bool = state.evaluations(ofJob: key).contains { $0.value.status == .blocked }
+    let isWaiting: Bool = state.evaluations(ofJob: key).contains {
+      $0.value.status == .blocked && $0.value.triggeredBy == .queuedAllocs
+    }
 
     // A second run on one node does not open the launch to others again.
     let visited: Set<Identifier> = Set(allocations.filter(\.value.isTerminal).map(\.value.nodeID))

@@ -37,6 +37,8 @@ struct SchedulingRun {
   var standbys: StandbyList = .init()
   /// Whether a replacement waits for something that no timer announces.
   var isReplacing: Bool = false
+  /// The trigger of the evaluation that waits for what finds no place.
+  var waitTrigger: EvaluationTrigger = .queuedAllocs
   /// The groups that a dependency keeps from starting.
   var heldGroups: Set<String> = []
   var waits: Waits = .init()
@@ -362,13 +364,13 @@ struct SchedulingRun {
     var blocked: Evaluation?
     if !failed.isEmpty || blockedDescription != nil {
       let other: String? = failed.isEmpty ? blockedDescription : nil
-      if evaluation.triggeredBy == .queuedAllocs, failure == nil {
+      if evaluation.triggeredBy == waitTrigger, evaluation.nodeID.isNone, failure == nil {
         done.status = .blocked
         done.statusDescription = other ?? "waits for capacity for the remaining placements"
         done.classEligibility = classEligibility
         done.escapedComputedClass = escapesClasses
       } else {
-        var waiting = successor(.queuedAllocs, random: &random)
+        var waiting = successor(waitTrigger, random: &random)
         waiting.status = .blocked
         waiting.statusDescription = other ?? "created to place remaining allocations"
         waiting.classEligibility = classEligibility

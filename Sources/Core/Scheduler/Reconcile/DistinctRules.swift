@@ -8,8 +8,10 @@ extension SchedulingRun {
   func crowdedAllocations(_ suitability: NodeSuitability, resizable: Set<Identifier>) -> Set<Identifier> {
     guard let job = job?.value, job.hasDistinctRules else { return [] }
 
-    let staying: [StoredAllocation] = state.allocations(ofJob: key).map(\.value).filter { allocation in
-      guard present.contains(allocation.id), allocation.job.value.createIndex == job.createIndex else { return false }
+    let own: [StoredAllocation] = state.allocations(ofJob: key).map(\.value).filter {
+      present.contains($0.id) && $0.job.value.createIndex == job.createIndex
+    }
+    let staying: [StoredAllocation] = own.filter { allocation in
       if allocation.runs(job) { return true }
 
       guard case .available = condition(of: allocation.nodeID), let group = job.group(named: allocation.groupName),
@@ -19,7 +21,17 @@ extension SchedulingRun {
         && (resizable.contains(allocation.id) || !UpdateEffect.needsReplacement(allocation, toRun: group, of: job))
     }
 
+    // One that waits for its replacement keeps the rules of its version, so its place is not free for another group.
     var places: DistinctPlaces = .init()
+    let stayingIDs: Set<Identifier> = Set(staying.map(\.id))
+    for allocation in own where !stayingIDs.contains(allocation.id) && !allocation.isStandby {
+      guard allocation.job.value.constraints.contains(where: \.isDistinct),
+        case .available = condition(of: allocation.nodeID), let node = state.node(allocation.nodeID)
+      else { continue }
+      places.hold(
+        .init(group: allocation.groupName, index: Int(allocation.nameIndex), node: allocation.nodeID), on: node)
+    }
+
     return places.admit(staying.sorted(by: Self.hasBetterClaim), to: job, state)
   }
 
@@ -72,13 +84,14 @@ extension SchedulingRun {
 
 extension Job {
   var hasDistinctRules: Bool {
-    func isDistinct(_ constraint: Constraint) -> Bool {
-      constraint.operand == "distinct_hosts" || constraint.operand == "distinct_property"
-    }
-    return constraints.contains(where: isDistinct)
+    constraints.contains(where: \.isDistinct)
       || taskGroups.contains { group in
-        group.constraints.contains(where: isDistinct)
-          || group.tasks.contains { $0.constraints.contains(where: isDistinct) }
+        group.constraints.contains(where: \.isDistinct)
+          || group.tasks.contains { $0.constraints.contains(where: \.isDistinct) }
       }
   }
+}
+
+extension Constraint {
+  fileprivate var isDistinct: Bool { operand == "distinct_hosts" || operand == "distinct_property" }
 }

@@ -136,9 +136,11 @@ package struct DisruptionBudget {
   {
     // Where the group serves nowhere, it is the version that has failed and not the nodes.
     let worksSomewhere: Bool = last.map(\.value).contains { allocation in
-      // An update may just have taken down the only one that served.
-      let judged: StoredAllocation? =
-        allocation.hasOutcome(state) ? allocation : state.allocation(allocation.previousAllocation)?.value
+      // Updates may just have taken down the only one that served.
+      let line: UnfoldFirstSequence<StoredAllocation> = sequence(first: allocation) {
+        state.allocation($0.previousAllocation)?.value
+      }
+      let judged: StoredAllocation? = line.first { $0.hasOutcome(state) }
       let hasJustServed: Bool = judged?.stopReason == .updated && judged?.deploymentStatus?.healthy == true
       return hasJustServed || Availability(of: allocation, ignoresChecks: false, state).serves
     }
@@ -154,8 +156,9 @@ package struct DisruptionBudget {
   private static func role(of member: Member, isAsking: Bool, hasStandby: Bool) -> Member.Role {
     let allocation: StoredAllocation = member.allocation.value
 
-    // Nobody knows when an unreachable allocation will be done.
-    guard member.availability.isReachable else { return .steady }
+    // Nobody knows when an allocation will be done that is unreachable, or whose data is.
+    let lacksDisk: Bool = allocation.diskOrder.map { $0.action == .wait && $0.loss != nil } ?? false
+    guard member.availability.isReachable, !lacksDisk else { return .steady }
     if allocation.hasTemplateTurn { return .changing }
     if isAsking { return .steady }
 

@@ -35,10 +35,14 @@ import Testing
       1198,  // The second copy of a disconnected allocation moves, and overlaps.
       1223,  // The second copy of a disconnected allocation fails after a failed deployment.
       1291,  // Both the capacity and the quota are reserved.
+      1306,  // A finished launch waits for its quota to repeat lost work.
       2296,  // A restore brings back an allocation whose GPU another has got.
       2492,  // The first leader after an outage stalls just before it would have marked a silent node.
+      3112,  // A bad node returns during the second of two updates of a system job.
       4478,  // The second copy of a disconnected allocation uses up its checkpoint attempts.
       4597,  // The canary is unhealthy, and other allocations of its deployment are healthy.
+      7162,  // A value stops working while other instances wait for their disks.
+      7308,  // A job-wide `distinct_hosts` returns while an outdated allocation has it.
     ] as [UInt64]) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
