@@ -8,19 +8,26 @@ extension ClusterHistory {
   private func occupants(of node: Int, in view: ClusterView) -> [AllocationView] {
     let listed: [AllocationView] = view.jobs.flatMap { $0.allocations.filter { $0.node == node } }
     let purged: [AllocationLife] = allocations.filter { life in
-      guard life.first.node == node, !life.last.hasEnded, life.placedBy <= view.time else { return false }
+      guard life.first.node == node, life.placedBy <= view.time, view.time < life.firstTime(\.hasEnded) ?? Run.never
+      else { return false }
       guard !listed.contains(where: { $0.id == life.first.id }), wasCommanded([.purge], life, by: view.time) else {
         return false
       }
 
       let isRunning: Bool = runs(of: life.first.id).contains { $0.start.time <= view.time && view.time < $0.endedAt }
-      return isRunning || wasCutOff(node, from: view.time, to: view.time)
+      let isShuttingDown: Bool = steps([.shutDown], from: view.time, to: view.time).contains { $0.node == node }
+      return isRunning || isShuttingDown || wasCutOff(node, from: view.time, to: view.time)
     }
     return listed.filter { !$0.hasEnded } + purged.map(\.last)
   }
 
   func occupants(in view: ClusterView) -> [AllocationView] {
     view.nodes.flatMap { occupants(of: $0.number, in: view) }
+  }
+
+  /// What a purged job of the same name has left on the nodes.
+  func purgedAllocations(namedLike job: JobView, in view: ClusterView) -> [AllocationView] {
+    occupants(in: view).filter { allocation($0.id)?.job.id == job.id && !job.allocations.contains($0) }
   }
 
   func freeQuota(in view: ClusterView) -> Int {
@@ -60,8 +67,12 @@ extension ClusterHistory {
 
     // A system or sysbatch job has been to a rack even if its allocation there has ended.
     let countsEnded: Bool = wanted.isOnEveryNode && wanted.distinct == .racks
+    func isConcluded(_ ended: AllocationView) -> Bool {
+      let wasDrained: Bool = allocation(ended.id).map { !drains(of: $0, by: view.time).isEmpty } ?? false
+      return ended.desiredStatus == "run" || ended.hasSucceeded || wanted.isBatch && wasDrained
+    }
     let siblings: [AllocationView] = job.allocations.filter {
-      (!$0.hasEnded || countsEnded && ($0.desiredStatus == "run" || $0.hasSucceeded)) && $0.id != replaced?.id
+      (!$0.hasEnded || countsEnded && isConcluded($0)) && $0.id != replaced?.id
     }
     return view.nodes.filter(\.takesWork).map(\.number).filter { node in
       isFeasible(node, for: group, of: wanted) && freeCPU(on: node, in: view) >= demand

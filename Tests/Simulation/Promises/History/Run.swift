@@ -38,6 +38,11 @@ final class Run: CustomStringConvertible {
     if service.last?.to == Self.never { service[service.count - 1].to = time }
   }
 
+  /// Whether it has served without a break for so long.
+  func served(for length: Milliseconds, by end: Milliseconds) -> Bool {
+    service.contains { min($0.to, end) - $0.from >= length }
+  }
+
   /// Whether it served at some moment of this time.
   func served(from start: Milliseconds, to end: Milliseconds) -> Bool {
     service.contains { $0.from <= end && $0.to >= start }

@@ -81,11 +81,8 @@ extension ClusterHistory {
           before.job(prerequisite.id)?.health != "failed", !wasRestored(from: before.time, to: view.time)
         else { return nil }
 
-        // A sysbatch job that no node can run fails by itself.
-        let hasNode: Bool = view.nodes.contains { node in
-          node.takesWork && job.groups.contains { isFeasible(node.number, for: $0.number, of: shape(of: job)) }
-        }
-        guard hasNode || !shape(of: job).isOnEveryNode else { return nil }
+        // A sysbatch job that no node can run fails by itself. Promise 8 checks that reason.
+        if shape(of: job).isOnEveryNode, job.groups.allSatisfy({ $0.waitReason == "constraints" }) { return nil }
         return Violation(.successDisputed, at: view.time, "\(prerequisite.id) is complete, but fails \(job.id)")
       }
     }

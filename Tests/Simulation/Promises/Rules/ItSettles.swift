@@ -192,7 +192,13 @@ private struct JobGoal {
   private var isWorkingOffBacklog: Bool {
     let longestWork: Milliseconds = 60_000
     let hasWaited: Bool = view.time > (history.steps.last?.time ?? 0) + 2 * longestWork
-    return hasWaited && history.runs.contains { $0.outcome == .finished && $0.endedAt > view.time - longestWork }
+    let since: Milliseconds = view.time - longestWork
+
+    // Work with a time limit may never finish, but then the next instance gets its turn.
+    let hasBegun: Bool = history.runsByInstance.compactMap(\.first).contains {
+      $0.start.time > since && history.shape(of: $0).timeLimit > 0 && history.shape(of: $0).launch != .periodic
+    }
+    return hasWaited && (hasBegun || history.runs.contains { $0.outcome == .finished && $0.endedAt > since })
   }
 
   /// A batch job gives an instance up only for a reason that it has accepted.

@@ -64,7 +64,9 @@ extension ClusterHistory {
 
   /// Whether a drain stopped it, for a replacement that `distinct_property` would have let run beside it.
   private func mustOverlap(_ old: AllocationLife, stoppedAt time: Milliseconds) -> Bool {
-    guard let stopped = old.firstTime({ $0.desiredStatus != "run" }), stopped <= time + cluster.latency,
+    // A signal before the servers' stop is a restart in place.
+    let nextView: Milliseconds = views(from: time, to: time).last?.time ?? time
+    guard let stopped = old.firstTime({ $0.desiredStatus != "run" }), stopped <= nextView,
       views(from: stopped, to: stopped).contains(where: { $0.node(old.first.node)?.isDraining == true })
     else { return false }
 
@@ -99,7 +101,10 @@ extension ClusterHistory {
 
     let own: [Run] = runs(of: judged.first.id).filter { $0.start.time <= time }
     let hasCrashed: Bool = own.contains { $0.outcome == .crashed && $0.endedAt <= time }
-    return hasCrashed || !own.contains { $0.served(from: $0.start.time, to: time) }
+    let hasWorked: Bool = own.contains {
+      $0.served(for: JobShape.minHealthyTime, by: time) || $0.served(from: time, to: time)
+    }
+    return hasCrashed || !hasWorked
   }
 
   /// An update stops nothing for a standby that cannot start.

@@ -32,14 +32,12 @@ extension ClusterHistory {
       return view.launches(of: job.parent).count { $0.allocations.contains { !$0.hasEnded } }
         >= max(shape.maxRunning, 1)
     case "delay", "not-rescheduled": return own.contains { !$0.isLive }
-    case "disconnected": return own.contains { view.node($0.node)?.isReady != true }
+    case "disconnected":
+      return (own + purgedAllocations(namedLike: job, in: view)).contains { view.node($0.node)?.isReady != true }
     case "disk": return waitsForDisk(group.number, of: job, in: view)
     case "checkpoint": return shape.checkpoints && own.contains { !$0.hasEnded }
     case "gang":
-      // The members of a purged job of the same name are in no view.
-      let awaitsPurged: Bool = occupants(in: view).contains {
-        allocation($0.id)?.job.id == job.id && !job.allocations.contains($0)
-      }
+      let awaitsPurged: Bool = !purgedAllocations(namedLike: job, in: view).isEmpty
       return shape.isGang && (awaitsPurged || job.allocations.contains { !$0.isLive })
     case "deployment": return job.deployment.map { $0.status == "failed" || !$0.unpromotedGroups.isEmpty } ?? false
     case "disruption-budget":

@@ -91,7 +91,9 @@ extension JobShape {
 
   private var rollout: [String] {
     if isBatch { return [] }
-    let pace: [String] = ["max_parallel = \(maxParallel)", "min_healthy_time = \"1s\"", "healthy_deadline = \"6s\""]
+    let pace: [String] = [
+      "max_parallel = \(maxParallel)", "min_healthy_time = \"\(Self.minHealthyTime)ms\"", "healthy_deadline = \"6s\"",
+    ]
 
     var update: [String] = pace + ["progress_deadline = \"14s\"", "stagger = \"1s\"", "auto_revert = \(autoReverts)"]
     if hasLifecycle { update.append("prepare = \"strict\"") }
