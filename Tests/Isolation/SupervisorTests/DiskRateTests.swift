@@ -28,4 +28,20 @@ import Testing
       #expect(seconds > 2)
     }
   }
+
+  @Test func outputKeepsToTheRateAndIsWhole() async throws {
+    try await withSupervisor { fixture, client in
+      var rates = DiskRates()
+      rates.writeBytes = 128 << 10
+
+      // The pipe takes the last 64 KiB without a wait.
+      let script = "{ LC_ALL=C dd if=/dev/zero bs=4k count=112 2>&1 >&3 | sed -n 's/.* copied, //p' >&2; } 3>&1"
+      let spec = try fixture.task("writer", script) { $0.limits.diskRates = rates }
+      _ = try await client.start(spec)
+      #expect(try await client.exit(of: spec.id, seconds: 120).exitCode == 0)
+
+      #expect(fixture.log("writer", "stdout").utf8.count == 448 << 10)
+      #expect(try #require(Double(fixture.log("writer", "stderr").prefix { $0 != " " })) > 2)
+    }
+  }
 }

@@ -31,6 +31,7 @@ final class SupervisedTask {
   var starter: (client: UInt64, request: UInt64)?
   var output: LogStream?
   var error: LogStream?
+  var logPace: LogPace
   var oomKills: UInt64 = 0
   var oomEvents: UInt64 = 0
   /// How many of `oomKills` the agent was told, and when the last was noticed (CLOCK_MONOTONIC).
@@ -53,9 +54,13 @@ final class SupervisedTask {
     self.record = record
     self.directory = directory
     self.phase = phase
+    logPace = LogPace(record.spec.sandbox.limits.diskRates)
   }
 
   var id: String { record.spec.id }
+
+  /// What an ended task has left in its pipes is written at once.
+  var pacesLogs: Bool { if case .running = phase { true } else { false } }
 
   var status: TaskStatus {
     let state: TaskStatus.State =

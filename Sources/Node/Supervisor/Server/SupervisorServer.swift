@@ -68,6 +68,8 @@ final class SupervisorServer {
   var wakeAt: Int64?
   /// When `releaseEndedTasks` is due.
   var releaseAt: Int64?
+  /// The log streams that are ahead of their pace, by token, and when each goes on.
+  private var pausedLogs: [UInt64: Int64] = [:]
   /// How long this process stays when nobody needs it, and since when nobody does; see Idling.swift.
   let idleLimitNanoseconds: Int64
   var idleSince: Int64?
@@ -128,7 +130,7 @@ final class SupervisorServer {
     while !isStopping && upgradeTo == nil {
       let now = Clock.monotonicNanoseconds
       let idleUntil = idleDeadline(now)
-      let next = [wakeAt, releaseAt, idleUntil].compactMap(\.self).min()
+      let next = [wakeAt, releaseAt, idleUntil, pausedLogs.values.min()].compactMap(\.self).min()
       let timeout = next.map { Int32(clamping: max(0, ($0 - now + 999_999) / 1_000_000)) }
       for event in try queue.wait(timeoutMilliseconds: timeout) { handle(event) }
       if let due = wakeAt, Clock.monotonicNanoseconds >= due {
@@ -138,6 +140,7 @@ final class SupervisorServer {
         removeStrayGroups()
         if isShuttingDown { continueShutdown() }
       }
+      resumePausedLogs()
       if let releaseAt, Clock.monotonicNanoseconds >= releaseAt { releaseEndedTasks() }
       if let idleUntil, Clock.monotonicNanoseconds >= idleUntil { endUnlessNeeded() }
     }
@@ -162,7 +165,8 @@ final class SupervisorServer {
     case .report(let task): readReports(of: task)
     case .process(let task): processEnded(task)
     case .keeper(let task): keeperEnded(task)
-    case .log(_, let stream): pump(stream, token: event.token)
+    case .log(let task, let stream):
+      pump(stream, token: event.token, atMost: task.pacesLogs ? task.logPace.largestWrite : .max)
     case .memory(let task): checkMemoryKills(of: task)
     case .spare(let spare): readReport(of: spare)
     case .mounts: if areSparesOutdated { replaceSpares() }
@@ -206,14 +210,14 @@ final class SupervisorServer {
   }
 
   /// Bytes wait: one job to the writer thread. The descriptor is silent until the job is done.
-  func pump(_ stream: LogStream, token: UInt64) {
+  func pump(_ stream: LogStream, token: UInt64, atMost limit: Int = .max) {
     guard !stream.isBusy, !stream.isFinished else { return }
     let job = stream.nextJob(now: Clock.monotonicNanoseconds)
     stream.isBusy = true
     expectUnreadOutput()
     do {
       try writer.submit(
-        token: token, pipe: stream.pipe.number, file: job.file, offset: job.offset, count: job.count,
+        token: token, pipe: stream.pipe.number, file: job.file, offset: job.offset, count: min(job.count, limit),
         untilLineEnd: job.untilLineEnd, timeIndex: job.timeIndex)
     } catch {
       // The queue is full: more than 4,096 streams are waiting for a disk. Ask again when one is done.
@@ -227,17 +231,28 @@ final class SupervisorServer {
     try? queue.modify(stream.pipe.number, [.readable, .oneShot], token: token)
   }
 
+  private func resumePausedLogs() {
+    for (token, due) in pausedLogs where due <= Clock.monotonicNanoseconds {
+      pausedLogs[token] = nil
+      if case .log(_, let stream)? = sources[token] { rearm(stream, token) }
+    }
+  }
+
   private func takeOutcomes() {
     writer.drain()
     let now = Clock.monotonicNanoseconds
     while let outcome = writer.next() {
       guard case .log(let task, let stream)? = sources[outcome.token] else { continue }
       stream.finished(moved: outcome.moved, isAtLineEnd: outcome.isAtLineEnd, errno: outcome.errno, now: now)
+      task.logPace.wrote(outcome.moved, now: now)
+
       if stream.isAbandoned {
         unwatch(stream.pipe.number, token: outcome.token)
       } else if stream.isFinished {
         unwatch(stream.pipe.number, token: outcome.token)
         progress(task)
+      } else if task.pacesLogs, task.logPace.nextWriteAt > now {
+        pausedLogs[outcome.token] = task.logPace.nextWriteAt
       } else {
         rearm(stream, outcome.token)
       }
