@@ -44,7 +44,8 @@ package actor DriverManager {
         cgroup: configuration.supervisorCgroup, logFile: configuration.stateDirectory + "/supervisor.log"),
       snapshots: HostSnapshots.Places(
         own: configuration.stateDirectory + "/snapshots",
-        omitted: [configuration.stateDirectory, configuration.allocationDirectory]))
+        omitted: [configuration.stateDirectory, configuration.allocationDirectory],
+        copiesLargeDirectories: configuration.copiesLargeChroot))
     plugins = Self.makePluginManager(configuration, link: link, devices: devices, log: log)
     tasks = SupervisorTasks(link: link, log: self.log) { [plugins] in await plugins.endOrphan($0) }
   }

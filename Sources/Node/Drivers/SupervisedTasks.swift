@@ -63,8 +63,9 @@ public struct SupervisedTasks: Sendable {
 
   /// - Parameter notes: what users are told beside what the supervisor finds worth telling.
   /// - Parameter volumes: detached mounts for those of the sandbox that are handed over after the secrets.
+  /// - Parameter runtime: see `HostSnapshots.take`.
   func start(
-    _ task: TaskStart, sandbox: Sandbox, notes: [String] = [], volumes: [OpenFile] = []
+    _ task: TaskStart, sandbox: Sandbox, notes: [String] = [], volumes: [OpenFile] = [], runtime: String? = nil
   ) async throws(DriverError) -> TaskHandle {
     let files: [OpenFile] = volumes + (task.streams?.files ?? [])
     defer { withExtendedLifetime(files) {} }
@@ -96,7 +97,8 @@ public struct SupervisedTasks: Sendable {
     }
 
     if takesSnapshots, let snapshots = link.snapshots, let entries = sandbox.root?.entries, !entries.isEmpty {
-      let taken: (entries: [ChrootEntry], notes: [String]) = await snapshots.take(entries, for: spec.id)
+      let taken: (entries: [ChrootEntry], notes: [String]) = await snapshots.take(
+        entries, runtime: runtime, for: spec.id)
       spec.sandbox.root?.entries = taken.entries
       notes += taken.notes
     }

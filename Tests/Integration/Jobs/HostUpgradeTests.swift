@@ -72,6 +72,58 @@ import Testing
     }
   }
 
+  /// Both mounts have more files than are copied unasked.
+  @Test(arguments: [
+    (mount: "mount --bind root root", setting: "", isKept: true),
+    (mount: "mount -t ramfs -o mode=755 packages root", setting: "copy_large_chroot = true", isKept: true),
+    (mount: "mount -t ramfs -o mode=755 packages root", setting: "", isKept: false),
+  ])
+  func aLargeReadOnlyDirectoryIsLinkedOrCopied(mount: String, setting: String, isKept: Bool) async throws {
+    try await Scratch.with { scratch in
+      let script = """
+        cd \(scratch.folder); mkdir -m 755 root; \(mount); mkdir -m 755 root/opt; \(Self.manyFiles)
+        mount -o remount,bind,ro root; exec "$@"
+        """
+      let agent = try Agent(
+        scratch, .both, clientSettings: chroot(scratch, at: "/opt") + "\n" + setting,
+        launcher: ["/usr/bin/unshare", "-m", "sh", "-ec", script, "sh"])
+      try await agent.start()
+
+      try await agent.submit("app", shellJob("app", type: "batch", script: "test -e /opt/20001"))
+      let messages = try await agent.allocation(of: "app", being: "complete").task.messages.joined()
+      #expect(messages.contains("copy_large_chroot") == !isKept, "\(messages)")
+      #expect(try snapshots(in: agent.dataFolder + "/client/snapshots", scratch) == (isKept ? 1 : 0))
+    }
+  }
+
+  private static let manyFiles = "seq -f root/opt/%g 20001 | xargs touch"
+
+  @Test func aJVMKeepsItsRuntimeInADirectoryThatIsTooLargeToCopy() async throws {
+    try await Scratch.with { scratch in
+      let packages = scratch.folder + "/root/opt"
+      try await install("jdk", version: 1, scratch)
+      try await scratch.shell("javac -d \(packages) \(try scratch.write("Late.java", Self.lateJava))")
+
+      let script = """
+        cd \(scratch.folder); mv root disk; mkdir root; mount -t ramfs packages root; cp -a disk/. root
+        \(Self.manyFiles); exec "$@"
+        """
+      let agent = try Agent(
+        scratch, .both, settings: "plugin \"java\" {\n config {\n java_homes = [\"\(packages)/jdk\"]\n}\n}",
+        clientSettings: chroot(scratch, at: packages), launcher: ["/usr/bin/unshare", "-m", "sh", "-ec", script, "sh"])
+      try await agent.start()
+
+      try await agent.submit("app", javaJob("app", driver: "java", packages: packages, own: "/local/own"))
+      let running = try await agent.allocation(of: "app", being: "running")
+      try await until("the JVM is up") { try await !agent.log(running, "app").isEmpty }
+
+      try await scratch.shell("rm -r /proc/\(try agent.pid)/root\(packages)/jdk-1")
+      try Files.replace("\(agent.dataFolder)/alloc/\(running.id)/alloc/go", with: [])
+      _ = try await agent.allocation(of: "app", being: "complete")
+      #expect(try await agent.log(running, "app") == "jdk-1\nAsia/Tokyo\nchild")
+    }
+  }
+
   /// How many there are of the packages.
   private func snapshots(in store: String, _ scratch: Scratch) throws -> Int {
     try fileNames(in: store).count { (try? Files.readLink("\(store)/\($0)/source")) == scratch.folder + "/root/opt" }
@@ -95,9 +147,8 @@ import Testing
     }
   }
 
-  /// A job that runs `Late`, and puts a template into the runtime's directory.
-  private func javaJob(_ name: String, driver: String, packages: String, version: Int) -> String {
-    let own: String = "\(packages)/jdk-\(version)/lib/own"
+  /// A job that runs `Late`, and puts a template at `own`.
+  private func javaJob(_ name: String, driver: String, packages: String, own: String) -> String {
     let config: String =
       driver == "java"
       ? "class = \"Late\"\nargs = [\"\(own)\"]"
@@ -141,7 +192,8 @@ import Testing
       for version in [1, 2] {
         if version == 2 { try await install("jdk", version: 2, scratch) }
         try await agent.submit(
-          "v\(version)", javaJob("v\(version)", driver: driver, packages: packages, version: version))
+          "v\(version)",
+          javaJob("v\(version)", driver: driver, packages: packages, own: "\(packages)/jdk-\(version)/lib/own"))
         let running: Allocation = try await agent.allocation(of: "v\(version)", being: "running")
         try await until("the JVM is up") { try await !agent.log(running, "app").isEmpty }
       }

@@ -274,6 +274,7 @@ struct ClientSection: Record {
   var enforceEphemeralDisk: Bool = false
   var oomKillsTask: Bool = false
   var lxcfsDir: String = ""
+  var copyLargeChroot: Bool = false
   var defaultIneligible: Bool = false
   var reserved = ReservedSection()
   var hostVolumes: [String: HostVolumeSection] = [:]
@@ -319,6 +320,7 @@ struct ClientSection: Record {
     v.field(191, "EnforceEphemeralDisk", &enforceEphemeralDisk)
     v.field(192, "OOMKillsTask", &oomKillsTask)
     v.field(195, "LXCFSDir", &lxcfsDir)
+    v.field(196, "CopyLargeChroot", &copyLargeChroot)
     v.field(210, "DefaultIneligible", &defaultIneligible)
     v.field(27, "Reserved", &reserved)
     v.field(28, "HostVolumes", &hostVolumes)

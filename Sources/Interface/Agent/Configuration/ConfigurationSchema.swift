@@ -237,6 +237,7 @@ let clientSchema = BlockSchema([
   bool("enforce_ephemeral_disk", "EnforceEphemeralDisk"),
   bool("oom_kills_task", "OOMKillsTask"),
   string("lxcfs_dir", "LXCFSDir"),
+  bool("copy_large_chroot", "CopyLargeChroot"),
   string("cni_path", "CNIPath"),
   string("cni_config_dir", "CNIConfigDir"),
   string("bridge_network_name", "BridgeNetworkName"),

@@ -1,5 +1,7 @@
+internal import Async
 public import Codec
 internal import Isolation
+internal import Linux
 internal import Model
 
 /// `java`: a class or a jar on one of the host's Java runtimes, isolated as `exec` does it. A snapshot of the runtime is
@@ -75,7 +77,12 @@ public struct JavaDriver: SupervisedDriver {
     let notes: [String] = try isolation.notes(of: task, config.isolation)
     let home: String = JavaRuntime.home(ofProgram: sandbox.command.name)
 
-    var handle: TaskHandle = try await tasks.start(task, sandbox: sandbox, notes: notes)
+    // An entry for the runtime alone would cover what the job has put into it.
+    let isAmended: Bool = await BlockingPool.shared.run {
+      sandbox.root.map { Files.exists($0.taskDirectory + home) } ?? false
+    }
+    var handle: TaskHandle = try await tasks.start(
+      task, sandbox: sandbox, notes: notes, runtime: isAmended ? nil : home)
     handle.state[Self.homeKey] = home
     return handle
   }

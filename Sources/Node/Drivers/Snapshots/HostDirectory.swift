@@ -9,12 +9,15 @@ struct HostDirectory {
   /// Only this kernel changes them, so it can report every change.
   private static let localTypes: Set<String> = diskTypes.union(["ext2", "f2fs", "overlay", "ramfs", "tmpfs"])
   private static let imageTypes: Set<String> = ["erofs", "iso9660", "squashfs"]
+  /// Larger copies would hold a start up for minutes, so the operator has to allow them.
   private static let mostCopiedBytes: UInt64 = 4 << 30
+  private static let mostCopiedFiles: Int = 20_000
 
   /// Without symbolic links.
   let path: String
   private let mount: Proc.MountInfo
   private let innerMounts: [String]
+  private let mounts: [Proc.MountInfo]
 
   /// An entry's directory and the mounts below it, by the names under which the supervisor opens them.
   static func all(of entry: ChrootEntry, among mounts: [Proc.MountInfo]) -> [String: HostDirectory] {
@@ -36,6 +39,7 @@ struct HostDirectory {
 
     self.path = path
     self.mount = mount
+    self.mounts = mounts
     innerMounts = mounts.map(\.target).filter { Self.lies($0, below: path) }
   }
 
@@ -55,26 +59,56 @@ struct HostDirectory {
   /// A hard link on an overlay would copy the file, and one on a network file system would be every node's.
   private var allowsLinks: Bool { isWatchable && mount.type != "overlay" }
 
-  /// The directory for its snapshots. Hard links cannot leave a mount, so it is on the same one if possible.
-  func store(_ places: HostSnapshots.Places) -> String {
-    guard Self.diskTypes.contains(mount.type), !mount.options.contains("ro") else { return places.own }
+  /// A mount through which the directory can be reached.
+  private struct Way {
+    let mount: Proc.MountInfo
+    /// The directory's path on that mount. Other mounts may cover it.
+    let path: String
 
-    let isSystem: Bool = ChrootEntry.defaults.contains { path.path(below: $0.source) != nil }
-    if !isSystem && isOnSameMount(places.own) { return places.own }
+    var store: String { (mount.target == "/" ? "/" : mount.target + "/") + HostDirectory.storeOnMount }
 
-    // The top of a bind is somebody's ordinary directory.
-    let isWhole: Bool = mount.root == "/" || mount.type == "btrfs"
-    let candidates: [String] = [places.shared] + (isWhole ? [storeOnMount] : [])
-    return candidates.first { isOnSameMount($0) && Self.isRootsAlone(Files.parent(of: $0)) } ?? places.own
+    func holds(_ other: String) -> Bool {
+      guard let own = try? FileStatus.of(mount.target), let there = try? FileStatus.of(Files.nearestExisting(other))
+      else { return false }
+      return own.mountID == there.mountID
+    }
   }
 
-  private var storeOnMount: String { (mount.target == "/" ? "/" : mount.target + "/") + Self.storeOnMount }
+  /// Its own mount, and then the other mounts of its disk. Those serve for a bind, such as a read-only /usr.
+  private var ways: [Way] {
+    let own: Way = .init(mount: mount, path: path)
+    guard Self.diskTypes.contains(mount.type), let inner = path.path(below: mount.target) else { return [own] }
 
-  private func isOnSameMount(_ other: String) -> Bool {
-    guard let own = try? FileStatus.of(path), let there = try? FileStatus.of(Files.nearestExisting(other)) else {
-      return false
+    let others: [Proc.MountInfo] = mounts.filter { $0.source == mount.source && $0.type == mount.type && $0 != mount }
+    return [own]
+      + others.compactMap { other in
+        guard let relative = "\(mount.root)/\(inner)".path(below: other.root) else { return nil }
+        return Way(mount: other, path: "/" + "\(other.target)/\(relative)".pathSegments.joined(separator: "/"))
+      }
+  }
+
+  /// Hard links cannot leave a mount or a subvolume.
+  private func canLink(to store: String, by way: Way) -> Bool {
+    let device: UInt64? = try? FileStatus.of(Files.nearestExisting(store)).device
+    return way.holds(store) && !way.mount.options.contains("ro") && device == (try? FileStatus.of(path).device)
+  }
+
+  /// The directory for its snapshots: if possible, one to which its files can be linked.
+  func store(_ places: HostSnapshots.Places) -> String {
+    guard Self.diskTypes.contains(mount.type) else { return places.own }
+    let isSystem: Bool = ChrootEntry.defaults.contains { path.path(below: $0.source) != nil }
+
+    for way in ways {
+      if !isSystem && canLink(to: places.own, by: way) { return places.own }
+
+      // The top of a bind is somebody's ordinary directory.
+      let isWhole: Bool = way.mount.root == "/" || mount.type == "btrfs"
+      let candidates: [String] = [places.shared] + (isWhole ? [way.store] : [])
+      if let found = candidates.first(where: { canLink(to: $0, by: way) && Self.isRootsAlone(Files.parent(of: $0)) }) {
+        return found
+      }
     }
-    return own.mountID == there.mountID && own.device == there.device
+    return places.own
   }
 
   /// Whoever else can write to a store's parent could put their own files in the place of the host's.
@@ -99,35 +133,47 @@ struct HostDirectory {
     try Files.makeDirectories(store, permissions: 0o700)
 
     // A copy of the mount has no mounts below, so one snapshot serves whatever is mounted there. System containers refuse it.
+    let own: Way = .init(mount: mount, path: path)
+    let wanted: Way = ways.first { canLink(to: store, by: $0) } ?? own
     let bare: OpenFile? =
-      innerMounts.isEmpty
-      ? nil : try? OpenFile(DetachedMount.clone(path: mount.target, recursive: false).intoDescriptor())
+      innerMounts.isEmpty && wanted.mount == mount
+      ? nil : try? OpenFile(DetachedMount.clone(path: wanted.mount.target, recursive: false).intoDescriptor())
+    let way: Way = bare == nil ? own : wanted
 
-    func open(_ path: String) throws(SystemError) -> OpenFile {
-      guard let bare, isOnSameMount(path), let relative = path.realPath.path(below: mount.target) else {
+    func open(_ path: String, in bare: OpenFile?) throws(SystemError) -> OpenFile {
+      guard let bare, let relative = path.path(below: way.mount.target) else {
         return OpenFile(try FileDescriptor.open(path, [.readOnly, .directory]))
       }
       return OpenFile(try bare.descriptor.open(beneath: "./" + relative, [.readOnly, .directory]))
     }
 
-    let directory: OpenFile = try open(path)
-    let place: OpenFile = try open(store)
+    let directory: OpenFile = try open(way.path, in: bare)
+    let place: OpenFile = try open(store.realPath, in: way.holds(store) ? bare : nil)
+    guard try directory.descriptor.status().inode == FileStatus.of(path).inode else {
+      throw SystemError("snapshot", path, .busy, advice: "it is not the directory \(way.path) of its disk")
+    }
 
     // In a system container, nobody stands for an owner outside of it, whose files its root may not link.
     let owner: UInt32 = try directory.descriptor.status().uid
     let isForeign: Bool = SystemContainer.isHost && owner == 65534
-    var rules: SnapshotBuilder.Rules = rules(mayLink: allowsLinks && !isForeign && isOnSameMount(store), places)
-    rules.mostCopiedBytes = min(Self.mostCopiedBytes, try place.descriptor.fileSystem().availableBytes / 4)
+    let mayLink: Bool = allowsLinks && !isForeign && canLink(to: store, by: way)
+    var rules: SnapshotBuilder.Rules = rules(mayLink: mayLink, by: way, places)
 
-    let inode: UInt64 = try directory.descriptor.status().inode
-    let identity: [String] = [path, "\(inode)"] + rules.omitted + (bare == nil ? innerMounts : [])
+    rules.mostCopiedBytes = try place.descriptor.fileSystem().availableBytes / 4
+    if !places.copiesLargeDirectories {
+      rules.mostCopiedBytes = min(rules.mostCopiedBytes, Self.mostCopiedBytes)
+      rules.mostCopiedFiles = Self.mostCopiedFiles
+    }
+
+    let identity: [String] = [path, way.path] + rules.omitted + (bare == nil ? innerMounts : [])
     let key: String = .init(AttemptID.fnv1a(identity.joined(separator: "\0").utf8), radix: 16)
     return Opened(directory: directory, store: place, rules: rules, key: key, mount: bare)
   }
 
-  private func rules(mayLink: Bool, _ places: HostSnapshots.Places) -> SnapshotBuilder.Rules {
+  private func rules(mayLink: Bool, by way: Way, _ places: HostSnapshots.Places) -> SnapshotBuilder.Rules {
     func relative(_ paths: [String]) -> [String] {
-      paths.filter { $0 != path }.compactMap { $0.path(below: path) }.map { "./" + $0 }
+      paths.filter { $0 != path && $0 != way.path }.compactMap { $0.path(below: path) ?? $0.path(below: way.path) }.map
+      { "./" + $0 }
     }
 
     var rules: SnapshotBuilder.Rules = .init()
@@ -135,7 +181,7 @@ struct HostDirectory {
     rules.linksFiles = mayLink && path != "/" && path.path(below: "/etc") == nil
     // Operators append to it, and expect running programs to notice.
     rules.linkedFiles = mayLink ? relative(["/etc/hosts"]) : []
-    rules.omitted = relative(([places.own, places.shared, storeOnMount] + places.omitted).map(\.realPath))
+    rules.omitted = relative(([places.own, places.shared, way.store] + places.omitted).map(\.realPath))
     return rules
   }
 }

@@ -14,15 +14,21 @@ public final class HostSnapshots: Sendable {
     let own: String
     let shared: String
     let omitted: [String]
+    let copiesLargeDirectories: Bool
 
     /// - Parameters:
     ///   - own: this agent's store.
     ///   - shared: the store of all agents on the host.
     ///   - omitted: directories whose content is in no snapshot.
-    public init(own: String, shared: String = "/var/lib/serai-snapshots", omitted: [String] = []) {
+    ///   - copiesLargeDirectories: whether only the free space limits the copy of a directory that cannot be linked.
+    public init(
+      own: String, shared: String = "/var/lib/serai-snapshots", omitted: [String] = [],
+      copiesLargeDirectories: Bool = false
+    ) {
       self.own = own
       self.shared = shared
       self.omitted = omitted
+      self.copiesLargeDirectories = copiesLargeDirectories
     }
   }
 
@@ -59,10 +65,21 @@ public final class HostSnapshots: Sendable {
   }
 
   /// The entries with their snapshots, which stay until `release`, and a note for each directory that has none.
-  func take(_ entries: [ChrootEntry], for task: String) async -> (entries: [ChrootEntry], notes: [String]) {
+  /// - Parameter runtime: a directory that the program cannot do without. It gets an entry of its own if no snapshot has it.
+  func take(_ entries: [ChrootEntry], runtime: String? = nil, for task: String) async -> (
+    entries: [ChrootEntry], notes: [String]
+  ) {
     let askedAt: Int64 = Clock.monotonicNanoseconds
     return await pool.run { [self] in
-      directories.withLock { take(entries, for: task, askedAt: askedAt, &$0) }
+      directories.withLock { state in
+        var taken: (entries: [ChrootEntry], notes: [String]) = take(entries, for: task, askedAt: askedAt, &state)
+
+        if let runtime, !taken.notes.isEmpty, state.failures.keys.contains(where: runtime.isWithin) {
+          let own: [ChrootEntry] = take([ChrootEntry(runtime)], for: task, askedAt: askedAt, &state).entries
+          taken.entries += own.filter { !$0.snapshots.isEmpty && !taken.entries.contains($0) }
+        }
+        return taken
+      }
     }
   }
 
@@ -135,7 +152,10 @@ public final class HostSnapshots: Sendable {
           tasks.withLock { $0[task, default: []].append(snapshot) }
           entries[index].snapshots[name] = snapshot.files
         } catch {
-          notes.append("Restart the task after an upgrade of \(name): no snapshot of it could be made (\(error))")
+          let isTooLarge: Bool = error.errno == SnapshotBuilder.tooLarge && !places.copiesLargeDirectories
+          let remedy: String = isTooLarge ? "; the client's copy_large_chroot allows a larger copy" : ""
+          notes.append(
+            "Restart the task after an upgrade of \(name): no snapshot of it could be made (\(error))\(remedy)")
         }
       }
     }
@@ -151,6 +171,8 @@ public final class HostSnapshots: Sendable {
       if latest.checkedAt >= askedAt || latest.watch?.isUnchanged(at: path) == true { return latest.snapshot }
     }
     if let failure = state.failures[path], askedAt < failure.until { throw failure.error }
+
+    state.failures[path] = nil
 
     do throws(SystemError) {
       return try renew(directory, &state)

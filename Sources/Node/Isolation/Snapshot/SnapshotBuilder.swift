@@ -16,6 +16,8 @@ public final class SnapshotBuilder {
     public var omitted: [String] = []
     /// The limit for all copies together.
     public var mostCopiedBytes: UInt64 = .max
+    /// The limit for a directory whose files are not linked.
+    public var mostCopiedFiles: Int = SnapshotBuilder.mostFiles
 
     /// Copies everything.
     public init() {}
@@ -39,8 +41,10 @@ public final class SnapshotBuilder {
     func path(of name: ExactPath) -> [UInt8] { exactPath + [UInt8(ascii: "/")] + name.utf8 }
   }
 
-  private static let mostLinkedFiles: Int = 2_000_000
-  private static let mostCopiedFiles: Int = 20_000
+  /// The error for a directory beyond a limit.
+  public static let tooLarge: Errno = .init(rawValue: EFBIG)
+
+  private static let mostFiles: Int = 2_000_000
   private static let mostLevels: Int = 128
   /// A directory that never rests is taken as the last pass leaves it.
   private static let mostPasses: Int = 20
@@ -89,10 +93,10 @@ public final class SnapshotBuilder {
   private func count(_ source: borrowing FileDescriptor, at path: String, level: Int) throws(SystemError) {
     guard level < Self.mostLevels, try !isOmitted(path, source.status()) else { return }
 
-    let limit: Int = rules.linksFiles ? Self.mostLinkedFiles : Self.mostCopiedFiles
+    let limit: Int = rules.linksFiles ? Self.mostFiles : rules.mostCopiedFiles
     let entries: [DirectoryEntry] = try source.entries(limit: limit + 1)
     files += entries.count
-    if files > limit { throw Self.tooLarge("\(limit) files to \(rules.linksFiles ? "link" : "copy")") }
+    if files > limit { throw Self.exceeding("\(limit) files to \(rules.linksFiles ? "link" : "copy")") }
 
     for entry in entries where entry.kind == .directory || entry.kind == nil {
       guard let inner = try? OpenFile(source.open(beneath: entry.exactName, [.readOnly, .directory])) else { continue }
@@ -100,8 +104,8 @@ public final class SnapshotBuilder {
     }
   }
 
-  private static func tooLarge(_ limit: String) -> SystemError {
-    SystemError("snapshot", "", Errno(rawValue: EFBIG), advice: "it has more than \(limit)")
+  private static func exceeding(_ limit: String) -> SystemError {
+    SystemError("snapshot", "", tooLarge, advice: "it has more than \(limit)")
   }
 
   private func isOmitted(_ path: String, _ status: FileStatus) -> Bool {
@@ -113,7 +117,7 @@ public final class SnapshotBuilder {
     _ directory: Directory, named name: ExactPath, from sourceParent: borrowing FileDescriptor,
     to targetParent: borrowing FileDescriptor, level: Int
   ) throws(SystemError) {
-    guard level < Self.mostLevels else { throw Self.tooLarge("\(Self.mostLevels) levels") }
+    guard level < Self.mostLevels else { throw Self.exceeding("\(Self.mostLevels) levels") }
 
     let target: FileDescriptor = try targetParent.ensureDirectory(name, permissions: 0o700)
     if directory.isOmitted { return }
@@ -215,7 +219,7 @@ public final class SnapshotBuilder {
     let current: FileStatus = try Self.settledStatus(of: original)
     guard current.kind == .regular else { return }
     guard current.size <= rules.mostCopiedBytes - copiedBytes else {
-      throw Self.tooLarge("\(rules.mostCopiedBytes >> 20) MiB to copy")
+      throw Self.exceeding("\(rules.mostCopiedBytes >> 20) MiB to copy")
     }
     copiedBytes += current.size
     directory.copies.append((name, current))

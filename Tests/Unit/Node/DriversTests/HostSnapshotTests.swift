@@ -107,4 +107,16 @@ import Testing
     #expect(taken.entries == entries)
     #expect(taken.notes.first?.contains("no snapshot of it could be made") == true)
   }
+
+  @Test func thatOfAReplacedDirectoryIsRemoved() async throws {
+    let agent = agent()
+    let old = try await start("first", on: agent)
+    try Files.rename(folder.file("usr"), to: folder.file("old"))
+    try folder.write("usr/other", "")
+    let new = try await start("second", on: agent)
+
+    agent.release("first")
+    try await until("the old snapshot is removed") { !Files.exists(old) }
+    #expect(Files.exists(new + "/other"))
+  }
 }
