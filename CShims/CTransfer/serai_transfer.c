@@ -20,3 +20,5 @@ int serai_remove_attribute(int file, const char *name) { return (int)or_errno(fr
 int serai_open_scratch(int directory) {
   return (int)or_errno(openat(directory, ".", O_TMPFILE | O_RDWR | O_EXCL | O_CLOEXEC, 0600));
 }
+
+int serai_start_writeback(int file) { return (int)or_errno(sync_file_range(file, 0, 0, SYNC_FILE_RANGE_WRITE)); }

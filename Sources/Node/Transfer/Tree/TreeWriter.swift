@@ -1,10 +1,13 @@
 internal import CLoop
+internal import CTransfer
 internal import Glibc
 internal import Linux
 internal import Workload
 
 /// Puts entries from elsewhere into a tree that nothing else changes. It follows no link and leaves the tree by no path.
 struct TreeWriter {
+  private static let writebackBytes: Int64 = 4 << 20
+
   private let tree: FileTree
   private let limit: Int64
   private var file: (content: FileContent, entry: ArchiveEntry)?
@@ -14,6 +17,7 @@ struct TreeWriter {
   /// Of the finished files, without their holes.
   private(set) var storedBytes: Int64 = 0
   private(set) var writtenBytes: Int64 = 0
+  private var writtenAtWriteback: Int64 = 0
 
   /// - Parameter limit: for `storedBytes`.
   init(_ tree: FileTree, limit: Int64 = .max) {
@@ -71,6 +75,11 @@ struct TreeWriter {
     writtenBytes += Int64(bytes.count)
     try requireWithinLimit(writtenBytes)
     try content.file.descriptor.writeAll(bytes, at: offset)
+
+    // The disk then works during the transfer, and not only in `commit`, which also reports its errors.
+    guard writtenBytes - writtenAtWriteback >= Self.writebackBytes else { return }
+    writtenAtWriteback = writtenBytes
+    _ = serai_start_writeback(content.file.descriptor.number)
   }
 
   func punchHole(of length: Int64, at offset: Int64) throws {
