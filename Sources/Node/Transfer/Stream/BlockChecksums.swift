@@ -15,8 +15,9 @@ final class BlockChecksums {
 
   private let cipher: gnutls_aead_cipher_hd_t
 
-  init(key: [UInt8]) throws(ClientError) {
-    guard key.count == Self.keyBytes else { throw .malformed("its key has \(key.count) bytes") }
+  /// Swift 6.3's optimiser crashes on an asynchronous caller that has to box a typed error, so it is boxed here.
+  @inline(never) init(key: [UInt8]) throws {
+    guard key.count == Self.keyBytes else { throw ClientError.malformed("its key has \(key.count) bytes") }
 
     var key: [UInt8] = key
     var cipher: gnutls_aead_cipher_hd_t?

@@ -66,12 +66,15 @@ package enum TreeReceiver {
     return try commit(&writer)
   }
 
-  private static func commit(_ writer: inout TreeWriter) throws -> Totals {
+  /// This and `apply` box typed errors, which Swift 6.3 cannot optimise within an asynchronous function.
+  @inline(never) private static func commit(_ writer: inout TreeWriter) throws -> Totals {
     try writer.commit()
     return Totals(storedBytes: writer.storedBytes, copiedBytes: writer.writtenBytes)
   }
 
-  private static func apply(_ entry: ArchiveEntry, to writer: inout TreeWriter, _ checksums: BlockChecksums) throws {
+  @inline(never) private static func apply(
+    _ entry: ArchiveEntry, to writer: inout TreeWriter, _ checksums: BlockChecksums
+  ) throws {
     switch entry.kind {
     case .data:
       guard try checksums.of(entry.content.bytes) == entry.checksums.bytes else {
