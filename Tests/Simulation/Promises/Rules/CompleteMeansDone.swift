@@ -67,7 +67,9 @@ extension ClusterHistory {
       let awaited: [JobView] = views[submitted - 1].launches(of: name).filter {
         views[submitted].job($0.id)?.isDead == false
       }
-      guard let failed = awaited.first(where: { !isDone($0, by: time) }) else { return nil }
+      // After a restore, a periodic job makes the launch of the same time anew.
+      let latest: [JobView] = awaited.map { launch in candidates.last { $0.id == launch.id } ?? launch }
+      guard let failed = latest.first(where: { !isDone($0, by: time) }) else { return nil }
       return Violation(.unmetDependency, at: time, "\(allocation) was placed, but \(failed.id) did not do its work")
     }
   }
