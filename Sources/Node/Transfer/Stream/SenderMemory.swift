@@ -13,6 +13,7 @@ package final class SenderMemory: Sendable {
     /// Of the checksums.
     let key: [UInt8]
     let listing: ScratchFile
+    var largeFiles: RenamedFiles.Candidates = .init()
     fileprivate let clockOffset: Int64 = SenderMemory.clockOffset
   }
 
@@ -23,10 +24,9 @@ package final class SenderMemory: Sendable {
   package init(in directory: String) { self.directory = directory }
 
   /// Nil if the directory can have no listing.
-  func beginPass(key: [UInt8]) -> Pass? {
-    guard let file = try? OpenFile(.open(directory, .directory)).scratchFile() else { return nil }
-    return Pass(key: key, listing: ScratchFile(file))
-  }
+  func beginPass(key: [UInt8]) -> Pass? { newListing().map { Pass(key: key, listing: $0) } }
+
+  func newListing() -> ScratchFile? { try? ScratchFile(OpenFile(.open(directory, .directory)).scratchFile()) }
 
   func keep(_ pass: Pass?) { last.withLock { $0 = pass } }
 
@@ -50,6 +50,8 @@ final class ScratchFile: ByteChannel {
   private let readOffset: Mutex<Int64> = .init(0)
 
   init(_ file: OpenFile) { self.file = file }
+
+  func rewound() -> ScratchFile { ScratchFile(file) }
 
   func write(_ bytes: [UInt8]) throws { try file.descriptor.writeAll(bytes) }
 

@@ -17,6 +17,7 @@ package struct TreeSender {
   private var output: ChannelWriter
   /// Writes the listing for the next pass; nil if there will be none.
   private var nextListing: ChannelWriter?
+  private var largeFiles: RenamedFiles.Candidates = .init()
 
   /// Answers a request for a tree.
   /// - Parameters:
@@ -55,7 +56,7 @@ package struct TreeSender {
   ) async throws -> ChannelWriter {
     let last: SenderMemory.Pass? = memory?.takeLastPass()
     let key: [UInt8] = try last?.key ?? Randomness.bytes(BlockChecksums.keyBytes)
-    let pass: SenderMemory.Pass? = isLive ? memory?.beginPass(key: key) : nil
+    var pass: SenderMemory.Pass? = isLive ? memory?.beginPass(key: key) : nil
     var sender: TreeSender = .init(
       checksums: try BlockChecksums(key: key), listing: EntryReader(channel), output: ChannelWriter(channel),
       nextListing: pass.map { ChannelWriter($0.listing) })
@@ -70,12 +71,27 @@ package struct TreeSender {
     let shared: FileTree = try await sender.wantedPart(of: tree)
     if try await sender.listing.next(if: { $0.kind == .unchanged }) != nil {
       guard let last else { throw ClientError.malformed("the receiver refers to a pass that was not offered") }
-      sender.listing = EntryReader(last.listing)
+      try await sender.resume(after: last, in: shared, memory: memory)
     }
 
     try await sender.sendMembers(of: shared)
+    pass?.largeFiles = sender.largeFiles
     if await sender.finishNextListing() { memory?.keep(pass) }
     return sender.output
+  }
+
+  /// Takes the listing from the last pass, and has the receiver follow the renames since.
+  private mutating func resume(after last: SenderMemory.Pass, in tree: FileTree, memory: SenderMemory?) async throws {
+    listing = EntryReader(last.listing)
+
+    // On a full disk the renamed files are sent again.
+    var renamed: RenamedFiles = .init(among: last.largeFiles, in: tree)
+    guard !renamed.isEmpty, let changed = memory?.newListing(),
+      let entries = try? await renamed.apply(to: last.listing, into: changed)
+    else { return }
+
+    listing = EntryReader(changed)
+    for entry in entries { try await output.add(entry) }
   }
 
   /// The receiver's version of the job may have other tasks.
@@ -104,6 +120,7 @@ package struct TreeSender {
     var entry: ArchiveEntry = member.entry
     let path: TreePath = entry.place
     try await removeListed(before: path)
+    largeFiles.note(member)
 
     let present: ArchiveEntry? = try await listing.next { $0.place == path }
     if let present, present.stamp != nil, present.stamp == member.stamp { return try await skipUnchanged(present) }

@@ -17,7 +17,7 @@ struct FileStamp: Record {
   private static let setSignal: Int32 = 10
 
   private var device: Bits64 = .init(0)
-  private var inode: Bits64 = .init(0)
+  private(set) var inode: Bits64 = .init(0)
   private var changed: Bits64 = .init(0)
 
   init() {}

@@ -1,7 +1,7 @@
 internal import Linux
 
 /// A path below the root of a tree. Paths sort in the order of a walk: a directory, what it holds, then its next sibling.
-struct TreePath: PathBytes, Comparable {
+struct TreePath: PathBytes, Comparable, Hashable {
   static let root: TreePath = .init(".")
   private static let separator: UInt8 = .init(ascii: "/")
 

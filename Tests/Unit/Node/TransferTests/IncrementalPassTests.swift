@@ -70,6 +70,22 @@ final class IncrementalPassTests {
     }
   }
 
+  @Test func aRenamedFileIsNotSentAgain() async throws {
+    try trees.shell("cd a; mkdir log; for n in 2 3 4; do head -c 1M /dev/urandom >log/$n; done")
+    try await pass()
+
+    try trees.shell("cd a/log; mv 2 5; mv 4 1; echo changed | dd of=5 conv=notrunc")
+    #expect(try await pass().copiedBytes == 8 << 10)
+
+    for change in [
+      "mv 1 6; echo new >1", "mv 3 x; mv 5 3; mv x 5", "ln 3 twin", "mv 3 z", "mv 5 7; mv 6 5", "mv 7 8; mkdir 7",
+      "rmdir 7; mv 8 7", "truncate -s 10 7; mv 7 9", "rm 5; mkdir 0", "mv twin ../up",
+    ] {
+      try trees.shell("cd a/log; \(change)")
+      #expect(try await pass("\(change)").isIncremental)
+    }
+  }
+
   /// Its change time is so young that another write could leave it as it is.
   @Test func aFreshFileIsNotSettled() throws {
     try trees.shell("echo rows >a/file")
