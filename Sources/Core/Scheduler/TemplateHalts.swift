@@ -1,4 +1,4 @@
-internal import Codec
+public import Codec
 public import Model
 public import State
 
@@ -51,10 +51,7 @@ public struct TemplateHalts {
 
   /// The values that a task of a group should not start with. What serving allocations report comes first.
   public static func changesToAvoid(inGroup name: String, of key: JobKey, in state: StateReader) -> [SourceChange] {
-    guard let job = state.job(key)?.spec.value else { return [] }
-    let all: [StoredAllocation] = state.allocations(ofJob: key).map(\.value).filter {
-      $0.groupName == name && $0.job.value.createIndex == job.createIndex
-    }
+    let all: [StoredAllocation] = allocations(inGroup: name, of: key, in: state)
 
     // A failure that only old records tell of, as before `job stop`, keeps nobody from the present value.
     let witnesses: [StoredAllocation] = current(all)
@@ -62,12 +59,54 @@ public struct TemplateHalts {
 
     var known: [SourceChange] = []
     for allocation in serving + witnesses {
-      known += (allocation.templates.failed + (allocation.haltOrder?.changes ?? [])).filter { !known.contains($0) }
+      let own: [SourceChange] = allocation.templates.failed + (allocation.haltOrder?.changes ?? [])
+      for change in own where !known.contains(change) { known.append(change) }
     }
     if known.isEmpty { return [] }
 
     let found: TemplateHalts = .init(all)
     return known.filter { found.isHalted($0) && !found.promoted.has($0) }
+  }
+
+  /// The versions of variables that a task on this node should start with, whatever their newest values are: those that the group
+  /// holds on to until an allocation is healthy with a newer one. So a new value reaches every allocation in a turn, where it can
+  /// halt the rollout.
+  public static func heldVersions(inGroup name: String, of key: JobKey, on node: Identifier, in state: StateReader)
+    -> [VariableRevision]
+  {
+    let live: [StoredAllocation] = allocations(inGroup: name, of: key, in: state).filter { !$0.isTerminal }
+    guard let starting = live.filter({ $0.nodeID == node }).max(by: { $0.createIndex < $1.createIndex }) else {
+      return []
+    }
+
+    // A new version of the job may need the new values.
+    let holders: [StoredAllocation] = live.filter {
+      $0.runs(starting.job.value) || starting.deploymentStatus?.healthy != nil
+    }
+    let held: [SourceChange] = holders.flatMap(\.heldChanges)
+    if held.isEmpty { return [] }
+
+    let settled: [StoredAllocation] = live.filter {
+      $0.templates.phase == .idle && Availability(of: $0, ignoresChecks: false, state).isAvailable
+    }
+    let promoted: [SourceChange] = TemplateHalts(live).promoted
+
+    var versions: [VariableRevision] = []
+    for change in held where !promoted.has(change) {
+      guard let base = change.base, !versions.contains(base) else { continue }
+      let isProven: Bool = settled.contains {
+        $0.id != starting.id && !$0.heldChanges.contains { $0.source == change.source }
+      }
+      if !isProven { versions.append(base) }
+    }
+    return versions.sorted { $0.modifyIndex > $1.modifyIndex }
+  }
+
+  private static func allocations(inGroup name: String, of key: JobKey, in state: StateReader) -> [StoredAllocation] {
+    guard let job = state.job(key)?.spec.value else { return [] }
+    return state.allocations(ofJob: key).map(\.value).filter {
+      $0.groupName == name && $0.job.value.createIndex == job.createIndex
+    }
   }
 
   /// Nil unless every change that the allocation holds back is halted.
@@ -103,6 +142,9 @@ extension StoredAllocation {
   var wasHalted: Bool {
     templateOrder.map { $0.request != 0 && ($0.verdict == .halt || $0.verdict == .wait) } ?? false
   }
+
+  /// What it holds back. After a reboot only its order tells.
+  fileprivate var heldChanges: [SourceChange] { templates.waiting + (wasHalted ? templateOrder?.changes ?? [] : []) }
 
   var hasNewValueSinceHalt: Bool { wasHalted && templateOrder?.request != templates.request }
 

@@ -134,7 +134,8 @@ package final class TemplateHook: TaskHook {
       failed: rollout.state.failed, asking: node.catalog, as: context.plan.variableReader(task.name))
 
     if !earlier.avoided.isEmpty {
-      let text: String = "Starting with an earlier version of \(earlier.avoided.summary), whose rollout is halted"
+      let text: String =
+        "Starting with an earlier version of \(earlier.avoided.summary), whose rollout is halted or has just begun"
       context.note(.template, text, of: task.name)
     }
     if !earlier.unavoidable.isEmpty {

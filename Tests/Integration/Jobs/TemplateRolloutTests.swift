@@ -120,7 +120,7 @@ import Testing
       try await agent.shows("is halted", in: "job", "status", "web")
       try await expect(["one0 "], agent)
       try await set("two", agent)
-      try await expect(["one0 two0 ", "two0 "], agent)
+      try await until("both have the new value") { try await starts(agent).count { $0.hasSuffix("two0 ") } == 2 }
       try await until("the rollout is over") {
         try await !agent.succeeds("job", "status", "web").contains("rolling out")
       }

@@ -2,8 +2,8 @@ internal import Codec
 internal import Model
 internal import Workload
 
-/// Finds the values for a task that starts without any while its group's rollout is halted: a replacement, or a task after a
-/// reboot. Of each halted variable it gets the version that the others have worked with. If that is not known, it gets the
+/// Finds the values for a task that starts without any while its group's rollout is halted or has just begun: a replacement, or a
+/// task after a reboot. It gets the version of each variable that the others have worked with. If that is not known, it gets the
 /// newest one that has not broken an allocation.
 struct EarlierValues: Sendable {
   /// A value that a template has read, and that a rollout can hold back.
@@ -16,7 +16,7 @@ struct EarlierValues: Sendable {
 
   /// By the template's index.
   private(set) var held: [String: HeldAnswers] = [:]
-  /// The halted changes that `held` is from before.
+  /// The changes that `held` is from before.
   private(set) var avoided: [SourceChange] = []
   /// The halted changes that the task has to start with.
   private(set) var unavoidable: [SourceChange] = []
@@ -38,13 +38,22 @@ struct EarlierValues: Sendable {
     // A variable that has never changed cannot have halted anything, which spares most starts the question.
     let mayBeHalted: Bool = readings.contains { $0.variable.map { $0.modifyIndex != $0.createIndex } ?? true }
     guard mayBeHalted, all.holdsValues() else { return }
-    let halted: [SourceChange] = await catalog.haltedChanges(for: reader) ?? known
+    let rollout: (halted: [SourceChange], held: [VariableMetadata]) = await catalog.rollout(for: reader) ?? (known, [])
 
-    for reading in readings where halted.has(reading.change) {
-      guard let variable = reading.variable,
-        let content = Self.lastGood(of: await catalog.earlierVersions(of: variable, for: reader), reading, halted)
-      else {
-        unavoidable.append(reading.change)
+    for reading in readings {
+      let isHalted: Bool = rollout.halted.has(reading.change)
+      let inUse: [VariableMetadata] = rollout.held.filter {
+        $0.namespace == reading.variable?.namespace && $0.path == reading.variable?.path
+      }
+      guard isHalted || !inUse.isEmpty else { continue }
+
+      let bases: [UInt64] = rollout.halted.bases(of: reading.change) + inUse.map(\.modifyIndex)
+      var versions: [Variable] = []
+      if let variable = reading.variable { versions = await catalog.earlierVersions(of: variable, for: reader) }
+      let working: [Variable] = bases.flatMap { base in versions.filter { $0.modifyIndex == base } }
+
+      guard let content = Self.lastGood(of: working + (isHalted ? versions : []), reading, rollout.halted) else {
+        if isHalted { unavoidable.append(reading.change) }
         continue
       }
       held[String(reading.template), default: HeldAnswers()].bySubject[reading.change.source] = Blob(content)
@@ -86,10 +95,7 @@ struct EarlierValues: Sendable {
     // The same items may have been written twice.
     let other: [Variable] = versions.filter { $0.items != reading.variable?.items }
 
-    let working: [Variable] = halted.bases(of: reading.change).flatMap { base in other.filter { $0.modifyIndex == base }
-    }
-
-    let contents: [[UInt8]] = (working + other).map { version in
+    let contents: [[UInt8]] = other.map { version in
       var response: NodeVariablesResponse = .init()
       response.variable = version
       return ServerAnswer.variables(response).content

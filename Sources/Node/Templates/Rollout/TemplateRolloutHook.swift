@@ -164,7 +164,12 @@ package final class TemplateRolloutHook: AllocationHook {
     var wait: Nanoseconds = min(judgeHealth(now, in: context) ?? .seconds(1), .seconds(1))
     if context.machine.finished { return }
     holdChanges(now, in: context)
-    if kept.turn.takes(in: situation(restart, now, in: context), now: now) { take(in: context) }
+
+    // The earlier version that it has started with has worked for the others.
+    let valuesWork: Bool = hasWorked || kept.turn.isHalted(by: nil)
+    if kept.turn.takes(in: situation(restart, now, in: context), now: now) {
+      take(fromWorking: valuesWork, in: context)
+    }
     let isHalted: Bool = kept.turn.isHalted(by: context.plan.allocation.templateOrder)
     haltedTasks = isHalted ? Set(kept.values.filter { !$0.value.newer.isEmpty }.keys) : []
     if let order = context.plan.allocation.templateOrder, order.verdict == .halt,
@@ -252,8 +257,8 @@ package final class TemplateRolloutHook: AllocationHook {
     return situation
   }
 
-  private func take(in context: isolated any HookContext) {
-    if kept.before.isEmpty { kept.workedBefore = hasWorked }
+  private func take(fromWorking: Bool, in context: isolated any HookContext) {
+    if kept.before.isEmpty { kept.workedBefore = fromWorking }
     heldValues.valuesChanged(isRetry: kept.turn.isRetry, now: .now)
     for (task, old) in kept.values where !old.newer.isEmpty {
       if kept.turn.isRetry {

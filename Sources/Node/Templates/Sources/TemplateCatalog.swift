@@ -105,14 +105,14 @@ package actor TemplateCatalog {
     return .variables(try await call(ClientRPC.variables, request, wait))
   }
 
-  /// The changes that have halted the rollout of a task's group; nil if no server says.
-  func haltedChanges(for reader: VariableReader) async -> [SourceChange]? {
+  /// The changes that have halted the rollout of a task's group, and the versions that it holds on to; nil if no server says.
+  func rollout(for reader: VariableReader) async -> (halted: [SourceChange], held: [VariableMetadata])? {
     guard await servers.server != nil else { return nil }
 
     var request: NodeVariablesRequest = request(of: reader, namespace: reader.namespace)
     request.wantsHalts = true
     let response: NodeVariablesResponse? = try? await call(ClientRPC.variables, request, .zero)
-    return response?.halted
+    return response.map { ($0.halted, $0.list) }
   }
 
   /// Newest first; none from a server of an earlier release.

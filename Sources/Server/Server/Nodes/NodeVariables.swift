@@ -26,7 +26,7 @@ extension NodeQueries {
     return response
   }
 
-  /// A node learns this only of the jobs that it runs.
+  /// The halted changes, and as the list the versions that the group holds on to. A node learns this only of the jobs that it runs.
   private func halts(for request: NodeVariablesRequest) -> NodeVariablesResponse {
     var response: NodeVariablesResponse = .init()
     guard let task = request.reader else { return response }
@@ -35,6 +35,14 @@ extension NodeQueries {
     let job: JobKey = .init(task.namespace, task.jobID)
     if state.allocations(onNode: request.nodeID).contains(where: { $0.value.jobKey == job }) {
       response.halted = TemplateHalts.changesToAvoid(inGroup: task.group, of: job, in: state)
+      response.list = TemplateHalts.heldVersions(inGroup: task.group, of: job, on: request.nodeID, in: state).map {
+        held in
+        var version: VariableMetadata = .init()
+        version.namespace = held.namespace
+        version.path = held.path
+        version.modifyIndex = held.modifyIndex
+        return version
+      }
     }
     return response
   }

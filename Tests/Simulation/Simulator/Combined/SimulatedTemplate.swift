@@ -60,10 +60,15 @@ extension SimulatedRunner {
   private func firstValue(_ newest: Int) -> Int {
     let job: JobKey = .init(allocation.namespace, allocation.jobID)
     let halted: [SourceChange] = TemplateHalts.changesToAvoid(inGroup: plan.group.name, of: job, in: world.committed)
-    let working: [Int] = halted.bases(of: Self.change(to: newest)).map { Int(truncatingIfNeeded: $0) }
-    guard halted.has(Self.change(to: newest)),
-      let earlier = (working + world.earlierValues).first(where: { !halted.has(Self.change(to: $0)) })
-    else { return newest }
+    let held: [VariableRevision] = TemplateHalts.heldVersions(
+      inGroup: plan.group.name, of: job, on: allocation.nodeID, in: world.committed)
+
+    let bases: [UInt64] = halted.bases(of: Self.change(to: newest)) + held.map(\.modifyIndex)
+    let others: [Int] = halted.has(Self.change(to: newest)) ? world.earlierValues : []
+    let candidates: [Int] = bases.map { Int(truncatingIfNeeded: $0) } + others
+    guard let earlier = candidates.first(where: { $0 != newest && !halted.has(Self.change(to: $0)) }) else {
+      return newest
+    }
 
     template.turn.avoid([Self.change(to: newest)])
     return earlier
@@ -110,11 +115,12 @@ extension SimulatedRunner {
     situation.isSingle = shape.kind == .service && plan.group.count == 1
     situation.works = works
     situation.hasStoppedWorking = template.heldValues.hasStoppedWorking(at: worker.now)
+    let valueWorks: Bool = template.hasWorked || template.turn.isHalted(by: nil)
     guard template.turn.takes(in: situation, now: worker.now) else { return }
 
     if template.before == nil {
       template.before = template.current
-      template.workedBefore = template.hasWorked
+      template.workedBefore = valueWorks
     }
     template.current = newest
     template.health = nil

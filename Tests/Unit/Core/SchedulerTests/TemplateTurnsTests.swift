@@ -62,6 +62,26 @@ import Testing
     #expect(try decide() == TemplateOrders())
   }
 
+  @Test mutating func theOldVersionIsHeldUntilSomeoneIsHealthyWithTheNewOne() throws {
+    var based = change
+    based[0].base = VariableRevision()
+    based[0].base?.modifyIndex = 7
+    for index in 0..<3 { try report(index) { $0.waiting = based } }
+    #expect(try heldVersions() == [7])
+
+    for index in 0..<2 { try report(index) { $0.phase = .trying } }
+    #expect(try heldVersions() == [7])
+
+    for index in 0..<2 { try report(index) { $0.taken = based } }
+    #expect(try heldVersions() == [])
+  }
+
+  private func heldVersions() throws -> [UInt64] {
+    let first = try #require(cluster.reader.allocation(ids[0])).value
+    return TemplateHalts.heldVersions(inGroup: first.groupName, of: first.jobKey, on: first.nodeID, in: cluster.reader)
+      .map(\.modifyIndex)
+  }
+
   private var avoided: [SourceChange] {
     let group = cluster.reader.allocation(ids[0])?.value.groupName ?? ""
     return TemplateHalts.changesToAvoid(inGroup: group, of: JobKey("default", "web"), in: cluster.reader)
