@@ -46,6 +46,8 @@ package final class EgressHook: AllocationHook {
   private var attached: [String: OwnNetwork] = [:]
   private var watch: Task<Void, Never>?
   private var hasEnded: Bool = false
+  /// False after a reboot, while tasks that are gone count as running and their namespaces do not exist.
+  fileprivate var guardsTasks: Bool = false
   /// The destinations that have had an event under the present policy.
   private var announced: Set<String> = []
   private var unreported: [String: Int] = [:]
@@ -129,6 +131,7 @@ package final class EgressHook: AllocationHook {
     // After a reboot the name stands for another namespace.
     if let gate, let id = network?.id, attached[id] != nil { await networks.pool.run { gate.remove(network: id) } }
     attach(network, in: context)
+    guardsTasks = true
     guard let gate = activeGate else { return }
     _ = try? await feed.read(gate.topics, after: 0, wait: Self.firstWait)
     if let problem = await enforce(in: context) { throw .setup(problem) }
@@ -175,7 +178,10 @@ package final class EgressHook: AllocationHook {
   /// - Returns: whether there is a policy to go on with.
   private func look(in context: isolated any HookContext) async -> Bool {
     // A task that has not started may have lost its namespace in a reboot, and its set-up sees to the new one.
-    if let problem = await enforce(in: context), context.machine.members.values.contains(where: \.machine.isRunning) {
+    let wasGuarding: Bool = guardsTasks
+    if let problem = await enforce(in: context), wasGuarding,
+      context.machine.members.values.contains(where: \.machine.isRunning)
+    {
       context.failTasks(with: .setupFailure(problem, at: Moment.now.wall))
     }
     await collect(isDue: .now - lastReport >= Self.reportInterval, in: context)
@@ -237,6 +243,7 @@ package final class TaskEgressHook: TaskHook {
   }
 
   package func restore(_ task: HookTask, pid: Int, in context: isolated any HookContext) async {
+    hook.guardsTasks = true
     hook.attach(context.results(of: task.name).network, in: context)
   }
 

@@ -48,7 +48,7 @@ struct NetworkLeakTests {
       #expect(try await agent.allocations(of: "web").allSatisfy { $0.task.restarts == 0 && $0.status == "running" })
       try await host.output("iptables -t nat -C OTHER -j RETURN && ip link show vethother")
 
-      try await reboot(agent, host, allocations: Array(ports.keys))
+      try await host.reboot(agent, allocations: Array(ports.keys))
       try await expectAnswers(ports, host)
       // The flush of a firewall that reloads while the agent runs.
       try await host.output("iptables -t nat -F")
@@ -99,22 +99,6 @@ struct NetworkLeakTests {
     } while try await !isDone() || kills < 2
   }
 
-  /// Ends every process, and takes away what the kernel has in memory only.
-  private func reboot(_ agent: Agent, _ host: NetworkHost, allocations: [String]) async throws {
-    try await agent.kill()
-    if let supervisor = agent.supervisor { kill(supervisor.pid, SIGKILL) }
-    try await AgentCgroups(name: agent.cgroup).remove()
-    try await host.output(
-      """
-      set -e
-      for id in \(allocations.joined(separator: " ")); do umount /run/netns/$id; rm /run/netns/$id; done
-      ip link delete nomad
-      for table in nat filter; do iptables -t $table -F; iptables -t $table -X; done
-      sysctl -q net.ipv4.ip_forward=0
-      """)
-    try await agent.start()
-  }
-
   /// Compares the addresses that the servers know with those in the namespaces.
   /// - Returns: the host ports by allocation.
   private func expectDistinctAddresses(_ agent: Agent, _ host: NetworkHost) async throws -> [String: Int64] {
@@ -142,5 +126,23 @@ struct NetworkLeakTests {
     try await until("every allocation answers", within: 60 + count, every: .milliseconds(300)) {
       try await host.shell("curl -s -m 2 --fail-early \(urls)", on: .remote).output == expected
     }
+  }
+}
+
+extension NetworkHost {
+  /// Ends every process, and takes away what the kernel has in memory only.
+  func reboot(_ agent: Agent, allocations: [String]) async throws {
+    try await agent.kill()
+    if let supervisor = agent.supervisor { kill(supervisor.pid, SIGKILL) }
+    try await AgentCgroups(name: agent.cgroup).remove()
+    try await output(
+      """
+      set -e
+      for id in \(allocations.joined(separator: " ")); do umount /run/netns/$id; rm /run/netns/$id; done
+      ip link delete nomad
+      for table in nat filter; do iptables -t $table -F; iptables -t $table -X; done
+      sysctl -q net.ipv4.ip_forward=0
+      """)
+    try await agent.start()
   }
 }

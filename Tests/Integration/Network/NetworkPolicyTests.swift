@@ -370,4 +370,20 @@ struct NetworkPolicyTests {
       #expect(expected.count == 4 && expected.allSatisfy { printed.contains($0.dropFirst(2)) }, "\(printed)")
     }
   }
+
+  @Test func afterAPowerCutTasksRestartUnderThePolicy() async throws {
+    try await Scratch.with { scratch in
+      let host = try await NetworkHost(scratch)
+      for port in ["8000", "8001"] { try host.launch(["/bin/busybox", "httpd", "-f", "-p", port], on: .remote) }
+      let agent = try host.agent()
+      try await agent.start()
+      try await apply(policy("deny", "\(Self.remote):8000"), agent)
+      let caller = try await offer("caller", at: 8080, in: "default", agent, host)
+      _ = try await agent.allocation(of: "caller", being: "running")
+
+      try await host.reboot(agent, allocations: [caller.id])
+      _ = try await host.answer("http://\(Self.node):8080/")
+      try await expect(["\(Self.remote):8000": 0, "\(Self.remote):8001": 7], from: caller, agent)
+    }
+  }
 }
