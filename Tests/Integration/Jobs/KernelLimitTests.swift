@@ -218,4 +218,18 @@ struct KernelLimitTests {
       #expect(try await output(agent, of: "c", job: image.job("c", script)) == ["own", "own"])
     }
   }
+
+  @Test func outputWaitsForItsSpaceOnANearlyFullDisk() async throws {
+    try await Scratch.with { scratch in
+      let agent = try await start(NetworkHost(scratch), namespace: "isolation = \"strict\"\n")
+      let script = """
+        head -c 27M /dev/zero >/local/x; head -c 10000000 /dev/zero >&2
+        until [ $(stat -c %s /alloc/logs/*.stderr.0) = 10000000 ]; do sleep 0.1; done; echo whole
+        """
+      let job = shellJob(
+        "logger", type: "batch", script: script, group: networkBlock() + "ephemeral_disk {\nsize = 30\n}",
+        task: "logs {\nmax_files = 1\nmax_file_size = 12\n}")
+      #expect(try await output(agent, of: "logger", job: job) == ["whole"])
+    }
+  }
 }

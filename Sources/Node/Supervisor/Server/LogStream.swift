@@ -75,6 +75,9 @@ struct LogRotation: Equatable {
 final class LogStream {
   /// Bytes moved per turn at most, by a task that writes without a pause while no other does.
   static let bytesPerTurn = 32 << 20
+  /// How long output waits for space before it is dropped. The agent makes space for new logs on an enforced disk every two seconds.
+  private static let longestWaitNanoseconds: Int64 = 4_000_000_000
+  private static let retryNanoseconds: Int64 = 50_000_000
 
   let pipe: FileDescriptor
   /// Opened when a file is begun: a thousand tasks need not hold two thousand directories open.
@@ -98,6 +101,10 @@ final class LogStream {
   private var discardUntil: Int64 = 0
   /// The job that is with the writer thread throws its bytes away.
   private var isDiscarding = false
+  /// Since when no write has succeeded.
+  private var failingSince: Int64?
+  /// When a failed write is repeated.
+  private(set) var retryAt: Int64 = 0
 
   /// Both streams of a task, which write to no file yet.
   ///
@@ -187,11 +194,22 @@ final class LogStream {
     return (file, rotation.offset, count, rotation.awaitsLineEnd, isMarked ? timeIndex(of: rotation.fileName) : nil)
   }
 
+  private func noteFailure(now: Int64) {
+    let since: Int64 = failingSince ?? now
+    failingSince = since
+
+    if now - since < Self.longestWaitNanoseconds {
+      retryAt = now + Self.retryNanoseconds
+    } else {
+      discardUntil = now + 1_000_000_000
+    }
+  }
+
   /// Takes the result of the job that was made last.
   func finished(moved: Int, isAtLineEnd: Bool, errno: Errno?, now: Int64) {
     isBusy = false
     if let errno {
-      if errno != .wouldBlock { discardUntil = now + 1_000_000_000 }
+      if errno != .wouldBlock { noteFailure(now: now) }
       return
     }
     if moved == 0 {
@@ -199,6 +217,7 @@ final class LogStream {
       return
     }
     if isDiscarding { return }
+    failingSince = nil
     if rotation.wrote(Int64(moved), isAtLineEnd: isAtLineEnd) {
       closeFile()
       openFile(now: now)

@@ -68,7 +68,7 @@ final class SupervisorServer {
   var wakeAt: Int64?
   /// When `releaseEndedTasks` is due.
   var releaseAt: Int64?
-  /// The log streams that are ahead of their pace, by token, and when each goes on.
+  /// The log streams that wait for their pace or for space, by token, and when each goes on.
   private var pausedLogs: [UInt64: Int64] = [:]
   /// How long this process stays when nobody needs it, and since when nobody does; see Idling.swift.
   let idleLimitNanoseconds: Int64
@@ -245,14 +245,15 @@ final class SupervisorServer {
       guard case .log(let task, let stream)? = sources[outcome.token] else { continue }
       stream.finished(moved: outcome.moved, isAtLineEnd: outcome.isAtLineEnd, errno: outcome.errno, now: now)
       task.logPace.wrote(outcome.moved, now: now)
+      let resumeAt: Int64 = max(stream.retryAt, task.pacesLogs ? task.logPace.nextWriteAt : 0)
 
       if stream.isAbandoned {
         unwatch(stream.pipe.number, token: outcome.token)
       } else if stream.isFinished {
         unwatch(stream.pipe.number, token: outcome.token)
         progress(task)
-      } else if task.pacesLogs, task.logPace.nextWriteAt > now {
-        pausedLogs[outcome.token] = task.logPace.nextWriteAt
+      } else if resumeAt > now {
+        pausedLogs[outcome.token] = resumeAt
       } else {
         rearm(stream, outcome.token)
       }
