@@ -268,7 +268,7 @@ extension StoredAllocation {
       || Availability(of: self, ignoresChecks: false, state).serves
   }
 
-  /// Whether it has failed, keeps crashing, or has never become healthy. A check that fails later in life is none of these.
+  /// Whether it has failed, keeps crashing, has never become healthy, or has failed a check for its `healthy_deadline`.
   func hasFailedOnItsNode(_ state: StateReader) -> Bool {
     if isTerminal { return clientStatus == .failed }
     guard !Availability(of: self, ignoresChecks: false, state).serves else { return false }
@@ -276,7 +276,12 @@ extension StoredAllocation {
     // A new value takes it down on any node. Left out of the budget, it would let that value reach the next one.
     if hasTemplateTurn || isBrokenByTemplate { return false }
 
-    if case .crashed = AllocationHealth(self, state).problem { return true }
+    switch AllocationHealth(self, state).problem {
+    case .crashed: return true
+    // The check's last change was a change of the allocation too.
+    case .check where state.time - modifyTime >= group?.update?.healthyDeadline ?? .minutes(5): return true
+    default: break
+    }
     return deploymentStatus?.healthy == false || rescheduleTracker != nil && deploymentStatus?.healthy == nil
   }
 }

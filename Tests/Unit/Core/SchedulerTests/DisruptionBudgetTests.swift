@@ -202,6 +202,16 @@ import Testing
     #expect(web.cluster.deployment("web")?.status == .successful)
   }
 
+  @Test(arguments: [(minutes: 1, desired: 3), (minutes: 6, desired: 2)] as [(minutes: Int64, desired: Int)])
+  func aSystemUpdateLeavesOutANodeWhoseCheckHasFailedForLong(minutes: Int64, desired: Int) throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system))
+    try web.report(web.live[0], passes: false)
+    web.cluster.now = web.cluster.now + .minutes(minutes)
+
+    try web.run(ServingCluster.job("b", type: .system))
+    #expect(web.cluster.deployment("web")?.taskGroups.values.first?.desiredTotal == desired)
+  }
+
   @Test func aNodeThatFailsWithTheNewVersionHoldsASystemUpdate() throws {
     var web = try ServingCluster(ServingCluster.job("a", type: .system))
     try web.run(ServingCluster.job("b", type: .system))
