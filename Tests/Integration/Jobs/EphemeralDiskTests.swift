@@ -157,6 +157,8 @@ import Testing
       try await until("the job waits for its disk") {
         try await agent.get("/v1/job/keeps/health")["Reason"]?.stringValue?.contains("`required`") == true
       }
+      #expect(try await agent.get("/v1/job/keeps/health")["WaitReason"] == "disk")
+      #expect(try await agent.serai("job", "why", "keeps").output.contains("`required`"))
       try await agent.stop("keeps")
     }
   }

@@ -70,14 +70,19 @@ final class GroupStatus {
     if !isBatch { judgeRollout(outdated: outdated, queued: queued) }
     if job.spec.value.type == .system, outdated > 0, deployment?.isActive != true { judgeIneligibleNodes(regular) }
     judgeStandbys(withStandbys)
-    if all.contains(where: { $0.value.condition.templates != nil }) {
-      judge(TemplateTurns(group, of: job.spec.value, withStandbys, state))
-    }
 
     let lacksNodes: Bool = isOnEveryNode && total == 0 && condition != nil
     if placed < counts.wanted || queued > 0 || lacksNodes || job.isHeldByDependency(group) || lacksOthers(than: live) {
       // A job that has ended is not about to be placed.
       counts.waitReason = waits.first { $0.code != .evaluation || job.status != .dead }?.code ?? ""
+    }
+
+    if counts.waitReason == "", regular.contains(where: { $0.value.diskWait(state) != nil }) {
+      counts.waitReason = .disk
+    }
+
+    if all.contains(where: { $0.value.condition.templates != nil }) {
+      judge(TemplateTurns(group, of: job.spec.value, withStandbys, state))
     }
 
     counts.reason = condition?.text() ?? ""
@@ -341,7 +346,8 @@ final class GroupStatus {
     guard let (text, haltedBy) = turns.progress else { return }
     isChanging = true
     let severity: Severity = haltedBy == nil ? .rollout : .impaired
-    let graver: HealthCondition? = haltedBy == nil && (condition?.severity ?? severity) > severity ? condition : nil
+    let hasOtherCause: Bool = haltedBy == nil || counts.waitReason == .disk
+    let graver: HealthCondition? = hasOtherCause && (condition?.severity ?? severity) > severity ? condition : nil
     condition = HealthCondition(
       max(condition?.severity ?? severity, severity), (graver.map { $0.text() + "; " } ?? "") + text,
       of: haltedBy ?? graver?.allocation ?? .none)

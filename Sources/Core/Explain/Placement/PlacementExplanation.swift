@@ -40,6 +40,7 @@ public struct PlacementExplanation {
       response.reasons.append(position)
     }
     response.waiting = explanation.allocations.filter { !$0.isTerminal }.flatMap { lostWriters(before: $0, state) }
+    response.waiting += explanation.allocations.compactMap { $0.diskWait(state) }
     return response
   }
 

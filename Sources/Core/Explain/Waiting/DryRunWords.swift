@@ -20,7 +20,10 @@ extension SchedulingResult {
       let untold: [WaitReason] = reasons.filter { !hasFigures || !toldByFigures.contains($0.code) }
       return words.sentences(for: untold, of: group).map { "not all of group \"\(group)\" starts at once: \($0)" }
     }
-    return waiting + job.spec.value.taskGroups.flatMap { $0.twinVolumeWarnings(in: job.spec.value, state) }
+    let ofDisks: [String] =
+      state.allocations(ofJob: job.key).compactMap { $0.value.diskWait(state) }
+      + plan.stickyDiskWarnings(of: job.spec.value, state)
+    return waiting + ofDisks + job.spec.value.taskGroups.flatMap { $0.twinVolumeWarnings(in: job.spec.value, state) }
   }
 
   /// Why a group has found no node to move to; nil if it has.

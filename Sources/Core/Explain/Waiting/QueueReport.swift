@@ -48,7 +48,7 @@ public final class QueueReport {
     }
 
     let firstDependent: JobKey? = start?.isPastPositions == true ? start?.job : nil
-    for (key, _) in withUnevaluatedJobs(dependents).from(firstDependent ?? JobKey("", ""))
+    for (key, _) in withOtherWaitingJobs(dependents).from(firstDependent ?? JobKey("", ""))
     where !listing.hasPosition(key) {
       guard rows.count < limit else { return rows }
       add(key, nil)
@@ -56,11 +56,14 @@ public final class QueueReport {
     return rows
   }
 
-  /// A paused scheduler gives a new job no position, but it waits all the same.
-  private func withUnevaluatedJobs(_ dependents: Dependents) -> Dependents {
-    guard state.schedulerConfiguration.pauseEvalBroker else { return dependents }
-
+  /// System and sysbatch jobs have no position, nor do new jobs while the scheduler is paused. They wait all the same.
+  private func withOtherWaitingJobs(_ dependents: Dependents) -> Dependents {
     var all: Dependents = dependents
+    for (key, _) in state.jobsOnEveryNode where all[key] == nil && !state.blockedEvaluations(ofJob: key).isEmpty {
+      if state.job(key).flatMap(waits.firstReason) != nil { all.set(key, ([], nil)) }
+    }
+    guard state.schedulerConfiguration.pauseEvalBroker else { return all }
+
     for (key, job) in state.jobs where state.activity[key]?.openEvaluations ?? 0 > 0 && all[key] == nil {
       if waits.firstReason(of: job)?.reason.code == .schedulerPaused { all.set(key, ([], nil)) }
     }
@@ -95,7 +98,7 @@ public final class QueueReport {
       let held: [TaskGroup] = job.spec.value.taskGroups.filter {
         row.waitReason == .schedulerPaused || job.isHeldByDependency($0)
       }
-      row.allocations = held.reduce(0) { $0 &+ ($1.count ?? 1) }
+      row.allocations = held.isEmpty ? job.queued.values.reduce(0, &+) : held.reduce(0) { $0 &+ ($1.count ?? 1) }
       return row
     }
     row.position = entry.position

@@ -235,4 +235,13 @@ import Testing
     for _ in 0..<180 where open != ["p"] { cluster.run(for: .minutes(1)) }
     #expect(open == ["p"] && cluster.violations == [], "\(cluster.line)")
   }
+
+  @Test func aWaitingSysbatchJobIsListedWithoutAPosition() throws {
+    var cluster = PlayedCluster.batch()
+    try cluster.submit(work("full", slots: 4), Jobfile(id: "each", type: "sysbatch"))
+    #expect(cluster.line.map { "\($0.jobID) \($0.position) \($0.allocations)" } == ["each 0 1"])
+
+    cluster.finish("full")
+    #expect(cluster.line.isEmpty)
+  }
 }
