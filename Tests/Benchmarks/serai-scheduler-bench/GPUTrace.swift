@@ -93,6 +93,7 @@ func gpusUnderBacklog(traceIn folder: String) async throws {
   for (label, type) in [("packing GPUs", "gpu"), ("packing CPU and memory alone", "accelerator")] {
     let time: GPUTime = try await replay(trace, deviceType: type)
     print("\(label): \(time.summary)")
+    fflush(nil)
   }
 }
 

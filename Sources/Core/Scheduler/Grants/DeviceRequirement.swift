@@ -163,6 +163,7 @@ extension NodeDeviceResource {
 extension Multiset<DeviceInstance> {
   /// How many more tasks a device can take beside these holders; negative when it has too many.
   func freeSlots(of instance: NodeDevice, in group: String) -> Int {
-    instance.slots - count(of: DeviceInstance(group: group, id: instance.id))
+    // A node has few devices, so a scan is quicker than the generic search of `count(of:)`.
+    instance.slots - elements.count { $0.id == instance.id && $0.group == group }
   }
 }

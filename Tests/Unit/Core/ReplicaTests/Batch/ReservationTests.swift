@@ -96,7 +96,7 @@ extension PlayedCluster {
     cluster.run(for: .minutes(10))
 
     let position = try #require(cluster.started.firstIndex(of: "wide"))
-    #expect(cluster.started[..<position].count { $0.hasPrefix("late") } == 2 * 5)
+    #expect(cluster.started[..<position].count { $0.hasPrefix("late") } == 3 * 5)
     #expect(cluster.violations == [])
   }
 
@@ -107,11 +107,11 @@ extension PlayedCluster {
     for number in 1...4 { try cluster.submit(work("early\(number)", seconds: 20 * number, job: pinned(to: 2))) }
 
     try cluster.submit(work("wide", slots: 4))
-    for number in 0..<40 { try cluster.submit(work("late\(number)", seconds: 80, job: pinned(to: 2))) }
-    cluster.run(for: .minutes(15))
+    for number in 0..<45 { try cluster.submit(work("late\(number)", seconds: 80, job: pinned(to: 2))) }
+    cluster.run(for: .minutes(20))
 
     let position = try #require(cluster.started.firstIndex(of: "wide"))
-    #expect(cluster.started[..<position].count { $0.hasPrefix("late") } == 2 * (2 * 6))
+    #expect(cluster.started[..<position].count { $0.hasPrefix("late") } == 2 * (3 * 6))
     #expect(cluster.violations == [])
   }
 
