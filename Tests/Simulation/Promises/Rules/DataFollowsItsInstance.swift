@@ -37,7 +37,8 @@ extension ClusterHistory {
 
   /// Whether an allocation requires data whose node is off.
   func lacksRequiredDisk(_ allocation: AllocationView, of job: JobView, in view: ClusterView) -> Bool {
-    guard shape(of: job).requiresDisk, runs(of: allocation.id).isEmpty, !job.reason.isEmpty else { return false }
+    let hasStarted: Bool = runs(of: allocation.id).contains { $0.start.time <= view.time }
+    guard shape(of: job).requiresDisk, !hasStarted, !job.reason.isEmpty else { return false }
 
     // A restore makes the nodes delete the allocations that it has forgotten.
     return wasRestored(from: 0, to: view.time)
@@ -46,14 +47,16 @@ extension ClusterHistory {
       }
   }
 
-  /// Whether an allocation between the two, whose main task never wrote, may have taken the disk to a node that was lost.
+  /// Whether an allocation between the two, whose main task never wrote, may have taken the disk to a node that was lost, or
+  /// was placed without it because its node was.
   private func wasLostOnTheWay(from old: AllocationLife, to new: AllocationLife, by time: Milliseconds) -> Bool {
     guard !shape(of: new.job).isOnEveryNode else { return false }
 
     return new.job.allocations(of: new.first.group).contains { between in
-      between.index == new.first.index && !between.isStandby && between.node != new.first.node
+      let placed: Milliseconds = allocation(between.id)?.placedBy ?? time
+      return between.index == new.first.index && !between.isStandby && between.node != new.first.node
         && old.first.createIndex < between.createIndex && between.createIndex < new.first.createIndex
-        && wasLost(between.node, from: new.placedAfter, to: time)
+        && (wasLost(between.node, from: new.placedAfter, to: time) || wasLost(old.first.node, from: placed, to: placed))
     }
   }
 

@@ -55,7 +55,12 @@ extension ClusterHistory {
     guard let failed, !wasRestored(from: failed.placedAfter, to: new.run.start.time) else { return nil }
 
     let proven: [Run] = own.filter { $0.wasEver { $0.revision == job.revision } }.flatMap { runs(of: $0.first.id) }
-    if proven.isEmpty || proven.contains(where: { $0.start.image == new.run.start.image }) { return nil }
+    // A version has one digest for a tag, which the first of its groups has found.
+    let ofVersion: [Run] = allocations.filter {
+      $0.job.createIndex == job.createIndex && $0.first.version < job.version && $0.first.revision == job.revision
+    }.flatMap { runs(of: $0.first.id) }
+    let images: [String] = proven.map(\.start.image) + ofVersion.map(\.start.image).filter { !$0.isEmpty }.prefix(1)
+    if proven.isEmpty || images.contains(new.run.start.image) { return nil }
     return Violation(.imageNotReverted, at: new.run.start.time, "\(new.run) has an image that its release never ran")
   }
 }

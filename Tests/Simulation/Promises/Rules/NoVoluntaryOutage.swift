@@ -104,7 +104,9 @@ extension ClusterHistory {
     let hasWorked: Bool = own.contains {
       $0.served(for: JobShape.minHealthyTime, by: time) || $0.served(from: time, to: time)
     }
-    return hasCrashed || !hasWorked
+    let end: Milliseconds = min(judged.stoppedAt, time)
+    let wasLongSick: Bool = !own.contains { $0.served(from: end - JobShape.healthyDeadline, to: end) }
+    return hasCrashed || !hasWorked || wasLongSick
   }
 
   /// An update stops nothing for a standby that cannot start.

@@ -34,7 +34,9 @@ extension ClusterHistory {
     case "delay", "not-rescheduled": return own.contains { !$0.isLive }
     case "disconnected":
       return (own + purgedAllocations(namedLike: job, in: view)).contains { view.node($0.node)?.isReady != true }
-    case "disk": return waitsForDisk(group.number, of: job, in: view)
+    case "disk":
+      return waitsForDisk(group.number, of: job, in: view)
+        || own.contains { $0.isLive && lacksRequiredDisk($0, of: job, in: view) }
     case "checkpoint": return shape.checkpoints && own.contains { !$0.hasEnded }
     case "gang":
       let awaitsPurged: Bool = !purgedAllocations(namedLike: job, in: view).isEmpty

@@ -92,7 +92,8 @@ extension JobShape {
   private var rollout: [String] {
     if isBatch { return [] }
     let pace: [String] = [
-      "max_parallel = \(maxParallel)", "min_healthy_time = \"\(Self.minHealthyTime)ms\"", "healthy_deadline = \"6s\"",
+      "max_parallel = \(maxParallel)", "min_healthy_time = \"\(Self.minHealthyTime)ms\"",
+      "healthy_deadline = \"\(Self.healthyDeadline)ms\"",
     ]
 
     var update: [String] = pace + ["progress_deadline = \"14s\"", "stagger = \"1s\"", "auto_revert = \(autoReverts)"]

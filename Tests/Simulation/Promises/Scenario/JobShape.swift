@@ -94,6 +94,7 @@ package struct JobShape: Record {
 extension JobShape {
   static let period: Milliseconds = 10_000
   static let minHealthyTime: Milliseconds = 1_000
+  static let healthyDeadline: Milliseconds = 6_000
   package static let killTimeout: Milliseconds = 5_000
   static let sidecarCPU: Int = 10
   static let checkpointNotice: Milliseconds = 1_000

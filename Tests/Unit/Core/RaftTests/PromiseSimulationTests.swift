@@ -43,6 +43,7 @@ import Testing
       4597,  // The canary is unhealthy, and other allocations of its deployment are healthy.
       7162,  // A value stops working while other instances wait for their disks.
       7308,  // A job-wide `distinct_hosts` returns while an outdated allocation has it.
+      9206,  // A node reboots while another one tries a bad value.
     ] as [UInt64]) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
