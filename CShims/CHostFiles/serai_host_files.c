@@ -20,5 +20,6 @@ int serai_changes_add(int group, int directory, const char *path, bool is_direct
 
 bool serai_changes_include(int group, const char *path) {
   // Removing an event that was never added changes nothing, and fails where there is no mark.
-  return fanotify_mark(group, FAN_MARK_REMOVE, FAN_ACCESS, AT_FDCWD, path) == 0;
+  // SELinux would refuse an event that tells of reads.
+  return fanotify_mark(group, FAN_MARK_REMOVE, FAN_MOVE_SELF, AT_FDCWD, path) == 0;
 }

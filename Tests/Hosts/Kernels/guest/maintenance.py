@@ -1,7 +1,7 @@
 """The tour's steps for what administrators do to a host under running tasks: upgrading packages and shutting down."""
 import agent
 from agent import run, task
-from steps import eventually, expect, shell
+from steps import eventually, expect, require, shell
 
 FOLDER = "/usr/lib/upgraded"
 LOOK = f"cd {FOLDER}; echo $(cat read held; ls only-*; ./program --version | head -n 1 | cut -d' ' -f1)"
@@ -17,7 +17,7 @@ def install_package(version, program):
 
 
 def package_upgrade():
-    """Running tasks see the new files, also where they have the old ones open or mapped."""
+    """Running tasks keep the old files, and a new task sees the new ones."""
     users = ("nobody", "root")
     install_package(1, "sleep")
     script = f"exec 5<{FOLDER}/held; {FOLDER}/program 1d & while :; do {LOOK}; sleep 3; done"
@@ -30,7 +30,13 @@ def package_upgrade():
 
     eventually(lambda: expect_view("1 1 only-1 sleep"))
     install_package(2, "true")
-    eventually(lambda: expect_view("2 2 only-2 true"), seconds=120)
+
+    # One look may have been under way.
+    looks = {user: len(agent.log(allocation, user).splitlines()) + 2 for user in users}
+    for user in users:
+        eventually(lambda: require(len(agent.log(allocation, user).splitlines()) >= looks[user], f"{user} looks again"))
+    expect_view("1 1 only-1 sleep")
+
     agent.stop("upgraded")
     expect("what a new task sees", agent.log(run("after-upgrade", task("exec", LOOK))), "2 2 only-2 true")
 
