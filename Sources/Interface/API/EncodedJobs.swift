@@ -34,20 +34,31 @@ final class EncodedJobs: Sendable {
     // Nothing tells of purged jobs, so all rows go when most are of those.
     contents.withLock { if $0.rows.count > 2 * state.jobs.count { $0 = Contents() } }
 
+    let restoredAt: UInt64 = state.restoredAt
+
     writer.beginArray()
     for (key, job) in jobs {
       let revision: Revision = .init(
-        modifyIndex: job.modifyIndex, summaryIndex: job.summaryIndex, restoredAt: state.restoredAt, withMeta: withMeta)
-      writer.append(members: row(key, revision) { JSON.encode(state.listStub(of: job, withMeta: withMeta)) })
+        modifyIndex: job.modifyIndex, summaryIndex: job.summaryIndex, restoredAt: restoredAt, withMeta: withMeta)
+
+      // No closure here: capturing the state would retain all its tables for each row.
+      if let row = known(key, revision) {
+        writer.append(members: row)
+      } else {
+        writer.append(members: keep(JSON.encode(state.listStub(of: job, withMeta: withMeta)), for: key, revision))
+      }
     }
     writer.endArray()
   }
 
-  private func row(_ key: JobKey, _ revision: Revision, encode: () -> [UInt8]) -> [UInt8] {
-    if let known = contents.withLock({ $0.rows[key] }), known.revision == revision { return known.bytes }
+  private func known(_ key: JobKey, _ revision: Revision) -> [UInt8]? {
+    contents.withLock { $0.rows[key] }.flatMap { $0.revision == revision ? $0.bytes : nil }
+  }
+
+  private func keep(_ row: [UInt8], for key: JobKey, _ revision: Revision) -> [UInt8] {
 
     // A copy, because the encoder's buffer has room to spare.
-    let bytes: [UInt8] = encode().withUnsafeBufferPointer { Array($0) }
+    let bytes: [UInt8] = row.withUnsafeBufferPointer { Array($0) }
     contents.withLock { contents in
       contents.bytes -= contents.rows.removeValue(forKey: key)?.bytes.count ?? 0
       guard contents.bytes + bytes.count <= budget else { return }
