@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Counts what an agent and all its descendants do for a task that runs `true`, until it is purged. Fails above the limits.
 
-Needs root, busybox and the kernel's tracepoints. Other work only adds to a count, so the least of several tasks is taken.
+Needs root, busybox, umoci, skopeo and the kernel's tracepoints. Other work only adds to a count, so the least of several tasks is taken.
 """
 
 import ctypes
@@ -14,6 +14,7 @@ import sys
 from pathlib import Path
 
 from agents import Agent, argument_parser, busybox_job, enter_namespaces, running_agent
+from containers import container_job, running_registry
 
 # The threads that answer requests and pass work on: their calls depend on this script's polling and on the host's load.
 WAITING_THREADS: list[str] = ["*qos*", "MHD-*", "http-*", "rpc-*", "server-core"]
@@ -27,6 +28,7 @@ EVENTS: dict[str, tuple[str, str]] = {
 LIMITS: dict[str, dict[str, int]] = {
     "host": {"system calls": 1500, "processes": 4, "mounts": 49},
     "bridge": {"system calls": 3300, "processes": 7, "mounts": 50},
+    "container": {"system calls": 3900, "processes": 10, "mounts": 45},
 }
 # The first ones make the bridge and check the snapshots.
 WARM_UP: int = 3
@@ -55,10 +57,11 @@ def read(counters: dict[str, int]) -> dict[str, int]:
     return {what: int.from_bytes(os.read(counter, 8), sys.byteorder) for what, counter in counters.items()}
 
 
-def count_task(agent: Agent, counters: dict[str, int], name: str, network: str) -> dict[str, int]:
+def count_task(agent: Agent, counters: dict[str, int], name: str, kind: str) -> dict[str, int]:
     """The counts of one task."""
-    job = busybox_job(name, ["true"])
-    job["TaskGroups"][0]["Networks"] = [{"Mode": network, "DynamicPorts": [{"Label": "http"}]}]
+    is_container: bool = kind == "container"
+    job = container_job(name, {"command": "true", "ports": ["http"]}) if is_container else busybox_job(name, ["true"])
+    job["TaskGroups"][0]["Networks"] = [{"Mode": "host" if is_container else kind, "DynamicPorts": [{"Label": "http"}]}]
     before: dict[str, int] = read(counters)
 
     agent.register(job)
@@ -70,23 +73,33 @@ def count_task(agent: Agent, counters: dict[str, int], name: str, network: str) 
     return {what: count - before[what] for what, count in read(counters).items()}
 
 
-def main() -> int:
+def stays_within_limits(program: Path) -> bool:
     """Prints each count beside its limit."""
-    program: Path = argument_parser(__doc__).parse_args().programs / "serai"
-    enter_namespaces()
-    os.mkdir("/run/tracing")
-    subprocess.run(["mount", "-t", "tracefs", "tracefs", "/run/tracing"], check=True)
     counters: dict[str, int] = {what: open_counter(*event) for what, event in EVENTS.items()}
 
     is_within: bool = True
     with running_agent(program) as agent:
-        for network, limits in LIMITS.items():
-            tasks = [count_task(agent, counters, f"{network}-{number}", network) for number in range(WARM_UP + ROUNDS)]
+        for kind, limits in LIMITS.items():
+            tasks = [count_task(agent, counters, f"{kind}-{number}", kind) for number in range(WARM_UP + ROUNDS)]
             for what, limit in limits.items():
                 least: int = min(task[what] for task in tasks[WARM_UP:])
-                print(f"{network}: {least} {what}, of at most {limit}")
+                print(f"{kind}: {least} {what}, of at most {limit}")
                 is_within &= 0 < least <= limit
-    return 0 if is_within else 1
+    return is_within
+
+
+def main() -> int:
+    """The registry starts before the counters, so that it is not counted."""
+    parser = argument_parser(__doc__)
+    parser.add_argument("--peers", type=lambda path: Path(path).resolve(), required=True, help="unpacked docker-registry")
+    arguments = parser.parse_args()
+
+    enter_namespaces()
+    os.mkdir("/run/tracing")
+    subprocess.run(["mount", "-t", "tracefs", "tracefs", "/run/tracing"], check=True)
+
+    with running_registry(arguments.peers):
+        return 0 if stays_within_limits(arguments.programs / "serai") else 1
 
 
 if __name__ == "__main__":

@@ -62,7 +62,8 @@ struct TaskCostTests {
   func systemCallsAndProcessesStayWithinTheirLimits() async throws {
     try await Scratch.with { scratch in
       let programs: String = Files.parent(of: try Programs.path("serai"))
-      try await scratch.shell("python3 -B \(Programs.packageFolder)/Tests/Benchmarks/counts.py \(programs) >&2")
+      try await scratch.shell(
+        "cd \(Programs.packageFolder); python3 -B Tests/Benchmarks/counts.py \(programs) --peers .build/registry >&2")
     }
   }
 
