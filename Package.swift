@@ -26,6 +26,10 @@ func name(of folder: String) -> String { String(folder.split(separator: "/").las
 func module(_ folder: String, _ dependencies: [String] = [], path: String? = nil, exclude: [String] = []) -> Target {
   let level: String = optimisedForSpeed.contains(name(of: folder)) ? "-O" : "-Osize"
   var settings: [SwiftSetting] = strict + [.unsafeFlags([level], .when(configuration: .release))]
+  // Each process uses a small part of these, which the linker can then put together. See `orderedByUse`.
+  if folder.hasPrefix("Interface/") || folder.hasPrefix("Node/") {
+    settings.append(.unsafeFlags(["-Xfrontend", "-function-sections"], .when(configuration: .release)))
+  }
   if optimisedInDebug.contains(name(of: folder)) {
     settings.append(.unsafeFlags(["-O", "-assert-config", "Debug"], .when(configuration: .debug)))
   }
@@ -310,8 +314,17 @@ let modules: [Target] = [
 /// `serai`.
 let staticInRelease: [LinkerSetting] = [.unsafeFlags(["-static-executable"], .when(configuration: .release))]
 
+/// Puts the functions that a command, an idle agent and a task use side by side, so that each maps few pages of the program.
+let orderedByUse: [LinkerSetting] = [
+  .unsafeFlags(
+    [
+      "-use-ld=lld", "-Xlinker", "--no-warn-symbol-ordering",
+      "-Xlinker", "--symbol-ordering-file=\(Context.packageDirectory)/debian/build/function-order.txt",
+    ], .when(configuration: .release))
+]
+
 let executables: [Target] = [
-  program("serai", ["Agent", "CommandLine", "CJemalloc"]),
+  program("serai", ["Agent", "CommandLine", "CJemalloc"], linker: orderedByUse),
   program("serai-device-nvidia", ["NVIDIA"]),
   program("serai-proxy", ["Proxy"]),
   program("serai-supervisor", ["Supervisor"], linker: staticInRelease),

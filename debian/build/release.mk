@@ -59,6 +59,12 @@ release: build-inputs static-libraries $(OLD_HOST) ## the optimised programs in 
 	  $(STRIP_TO) $(SCRATCH)/release/$$program $(RELEASE_FOLDER)/$$program || exit 1; done
 	$(call CHECK_FLOOR,$(RELEASE_FOLDER)) $(if $(NEWER_HOST),|| echo "they run only on hosts as new as this one")
 
+# SwiftPM does not know that the link depends on the list, so the program is removed.
+function-order: release ## record which functions of `serai` are used together, for the next release build; as root on x86-64
+	Tests/Benchmarks/function_order.py $(SCRATCH)/release >$(BUILD)/function-order.txt
+	mv $(BUILD)/function-order.txt debian/build/
+	rm $(SCRATCH)/release/serai
+
 # The cross-build for arm64 on x86-64: Debian 12's arm64 libraries, the Swift runtime of Debian sid, and QEMU to start the programs.
 # A build on an arm64 host uses none of this.
 ifeq ($(CROSS),arm64)
