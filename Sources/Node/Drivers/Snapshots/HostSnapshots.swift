@@ -45,14 +45,6 @@ public final class HostSnapshots: Sendable {
   private struct Directories {
     var latest: [String: Latest] = [:]
     var failures: [String: (error: SystemError, until: Int64)] = [:]
-    private var table: (bytes: [UInt8], mounts: [Proc.MountInfo]) = ([], [])
-
-    /// Parsing the table takes five times as long as reading it.
-    mutating func mounts() -> [Proc.MountInfo] {
-      let bytes: [UInt8] = (try? Files.read("/proc/self/mountinfo", limit: 256 << 20)) ?? []
-      if bytes != table.bytes { table = (bytes, Proc.mounts(in: String(decoding: bytes, as: UTF8.self))) }
-      return table.mounts
-    }
   }
 
   /// A failed attempt can take seconds, which not every start shall pay.
@@ -145,7 +137,7 @@ public final class HostSnapshots: Sendable {
   private func take(_ entries: [ChrootEntry], for task: String, askedAt: Int64, _ state: inout Directories)
     -> (entries: [ChrootEntry], notes: [String])
   {
-    let mounts: [Proc.MountInfo] = state.mounts()
+    let mounts: [Proc.MountInfo] = (try? Proc.mounts()) ?? []
     var entries: [ChrootEntry] = entries
     var notes: [String] = []
 
