@@ -125,6 +125,7 @@ def main() -> None:
             called += tracer.submit(trace_command, [str(program), *words, f"-address=http://{HOST}:{PORT}"], names).result()
 
         done: Path = agent.folder / "done"
+        # A pool's threads end after 3 s without work, and their ends are not what an idle agent does.
         time.sleep(4)
         of_agent = tracer.submit(trace_agent, agent.process.pid, names, done)
         try:
