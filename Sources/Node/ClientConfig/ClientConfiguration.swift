@@ -131,7 +131,8 @@ public struct ClientConfiguration: Sendable {
   /// Where the host's lxcfs is mounted, whose files isolated tasks get in /proc (`lxcfs_dir`); empty for none.
   public var lxcfsDirectory: String = ""
   /// Whether only the free space limits the copies of the host's directories (`copy_large_chroot`).
-  public var copiesLargeChroot: Bool = false
+  /// Nil means for those that the host can change.
+  public var copiesLargeChroot: Bool?
   /// Whether the node gets no work after its first registration, until an operator makes it eligible (`default_ineligible`).
   public var startsIneligible: Bool = false
   /// The `config` of each `plugin "<driver>"` block.

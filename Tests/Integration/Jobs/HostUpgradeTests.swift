@@ -72,11 +72,11 @@ import Testing
     }
   }
 
-  /// Both mounts have more files than are copied unasked.
+  /// The mounts have more files than a small copy may have.
   @Test(arguments: [
     (mount: "mount --bind root root", setting: "", isKept: true),
-    (mount: "mount -t ramfs -o mode=755 packages root", setting: "copy_large_chroot = true", isKept: true),
-    (mount: "mount -t ramfs -o mode=755 packages root", setting: "", isKept: false),
+    (mount: "mount -t ramfs -o mode=755 packages root", setting: "", isKept: true),
+    (mount: "mount -t ramfs -o mode=755 packages root", setting: "copy_large_chroot = false", isKept: false),
   ])
   func aLargeReadOnlyDirectoryIsLinkedOrCopied(mount: String, setting: String, isKept: Bool) async throws {
     try await Scratch.with { scratch in
@@ -96,6 +96,26 @@ import Testing
     }
   }
 
+  /// The files are empty, but count as 80 MB.
+  @Test(arguments: [(200, false), (800, true)]) func aCopyTakesAtMostAQuarterOfTheFreeSpace(
+    megabytes: Int, isKept: Bool
+  ) async throws {
+    try await Scratch.with { scratch in
+      let script = """
+        cd \(scratch.folder); mkdir -p agent root; mount -t tmpfs -o mode=755,size=\(megabytes)m data agent
+        mount -t ramfs -o mode=755 packages root; mkdir -m 755 root/opt; \(Self.manyFiles); exec "$@"
+        """
+      let agent = try Agent(
+        scratch, .both, clientSettings: chroot(scratch, at: "/opt") + "\ndisk_free_mb = 1000",
+        launcher: ["/usr/bin/unshare", "-m", "sh", "-ec", script, "sh"])
+      try await agent.start()
+
+      try await agent.submit("app", shellJob("app", type: "batch", script: "test -e /opt/20001"))
+      let messages = try await agent.allocation(of: "app", being: "complete").task.messages.joined()
+      #expect(messages.contains("MiB to copy") == !isKept, "\(messages)")
+    }
+  }
+
   private static let manyFiles = "seq -f root/opt/%g 20001 | xargs touch"
 
   @Test func aJVMKeepsItsRuntimeInADirectoryThatIsTooLargeToCopy() async throws {
@@ -110,7 +130,8 @@ import Testing
         """
       let agent = try Agent(
         scratch, .both, settings: "plugin \"java\" {\n config {\n java_homes = [\"\(packages)/jdk\"]\n}\n}",
-        clientSettings: chroot(scratch, at: packages), launcher: ["/usr/bin/unshare", "-m", "sh", "-ec", script, "sh"])
+        clientSettings: chroot(scratch, at: packages) + "\ncopy_large_chroot = false",
+        launcher: ["/usr/bin/unshare", "-m", "sh", "-ec", script, "sh"])
       try await agent.start()
 
       try await agent.submit("app", javaJob("app", driver: "java", packages: packages, own: "/local/own"))
@@ -121,6 +142,32 @@ import Testing
       try Files.replace("\(agent.dataFolder)/alloc/\(running.id)/alloc/go", with: [])
       _ = try await agent.allocation(of: "app", being: "complete")
       #expect(try await agent.log(running, "app") == "jdk-1\nAsia/Tokyo\nchild")
+    }
+  }
+
+  @Test func theSnapshotOfARemovedMountGoesWithItsLastTask() async throws {
+    try await Scratch.with { scratch in
+      let inner = scratch.folder + "/root/opt/inner"
+      let script = "mkdir -p \(inner); mount -t tmpfs inner \(inner); touch \(inner)/file; exec \"$@\""
+      let agent = try Agent(
+        scratch, .both, clientSettings: chroot(scratch, at: "/opt"),
+        launcher: ["/usr/bin/unshare", "-m", "sh", "-ec", script, "sh"])
+      try await agent.start()
+
+      let store = agent.dataFolder + "/client/snapshots"
+      func isKept() throws -> Bool { try fileNames(in: store).contains { Files.exists("\(store)/\($0)/files/file") } }
+
+      try await agent.submit("app", shellJob("app", script: "exec sleep 987"))
+      _ = try await agent.allocation(of: "app", being: "running")
+      try await scratch.shell("nsenter -m -t \(try agent.pid) umount -l \(inner)")
+
+      #expect(
+        try await agent.output(ofBatchJob: "new", shellJob("new", type: "batch", script: "ls -a /opt/inner"))
+          == ".\n..\n")
+      #expect(try isKept())
+
+      try await agent.stop("app")
+      try await until("the snapshot is removed") { try !isKept() }
     }
   }
 

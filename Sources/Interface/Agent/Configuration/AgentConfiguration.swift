@@ -274,7 +274,7 @@ struct ClientSection: Record {
   var enforceEphemeralDisk: Bool = false
   var oomKillsTask: Bool = false
   var lxcfsDir: String = ""
-  var copyLargeChroot: Bool = false
+  var copyLargeChroot: Bool?
   var defaultIneligible: Bool = false
   var reserved = ReservedSection()
   var hostVolumes: [String: HostVolumeSection] = [:]

@@ -9,7 +9,7 @@ struct HostDirectory {
   /// Only this kernel changes them, so it can report every change.
   private static let localTypes: Set<String> = diskTypes.union(["ext2", "f2fs", "overlay", "ramfs", "tmpfs"])
   private static let imageTypes: Set<String> = ["erofs", "iso9660", "squashfs"]
-  /// Larger copies would hold a start up for minutes, so the operator has to allow them.
+  /// Larger copies can hold a start up for minutes. See `isCopiedAtAnySize`.
   private static let mostCopiedBytes: UInt64 = 4 << 30
   private static let mostCopiedFiles: Int = 20_000
 
@@ -56,6 +56,18 @@ struct HostDirectory {
 
   var isWatchable: Bool { Self.localTypes.contains(mount.type) }
 
+  var mountPoint: String { mount.target }
+
+  /// In a system container, nobody stands for an owner outside of it, whose files its root may neither link nor change.
+  private var isForeign: Bool { SystemContainer.isHost && (try? FileStatus.of(path).uid) == 65534 }
+
+  /// By default, a start waits for a large copy wherever an upgrade could reach the task otherwise.
+  func isCopiedAtAnySize(_ places: HostSnapshots.Places) -> Bool {
+    let isReadOnlyDisk: Bool =
+      Self.diskTypes.contains(mount.type) && ways.allSatisfy { $0.mount.options.contains("ro") }
+    return places.copiesLargeDirectories ?? !(isReadOnlyDisk || isForeign)
+  }
+
   /// A hard link on an overlay would copy the file, and one on a network file system would be every node's.
   private var allowsLinks: Bool { isWatchable && mount.type != "overlay" }
 
@@ -95,8 +107,13 @@ struct HostDirectory {
 
   /// The directory for its snapshots: if possible, one to which its files can be linked.
   func store(_ places: HostSnapshots.Places) -> String {
-    guard Self.diskTypes.contains(mount.type) else { return places.own }
     let isSystem: Bool = ChrootEntry.defaults.contains { path.path(below: $0.source) != nil }
+    guard Self.diskTypes.contains(mount.type) else {
+      // The agents of a host whose root is an overlay share one copy of it.
+      let isShared: Bool =
+        isSystem && mount.type == "overlay" && canLink(to: places.shared, by: Way(mount: mount, path: path))
+      return isShared && Self.isRootsAlone(Files.parent(of: places.shared)) ? places.shared : places.own
+    }
 
     for way in ways {
       if !isSystem && canLink(to: places.own, by: way) { return places.own }
@@ -153,14 +170,11 @@ struct HostDirectory {
       throw SystemError("snapshot", path, .busy, advice: "it is not the directory \(way.path) of its disk")
     }
 
-    // In a system container, nobody stands for an owner outside of it, whose files its root may not link.
-    let owner: UInt32 = try directory.descriptor.status().uid
-    let isForeign: Bool = SystemContainer.isHost && owner == 65534
     let mayLink: Bool = allowsLinks && !isForeign && canLink(to: store, by: way)
     var rules: SnapshotBuilder.Rules = rules(mayLink: mayLink, by: way, places)
 
     rules.mostCopiedBytes = try place.descriptor.fileSystem().availableBytes / 4
-    if !places.copiesLargeDirectories {
+    if !isCopiedAtAnySize(places) {
       rules.mostCopiedBytes = min(rules.mostCopiedBytes, Self.mostCopiedBytes)
       rules.mostCopiedFiles = Self.mostCopiedFiles
     }

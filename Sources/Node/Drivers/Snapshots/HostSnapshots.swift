@@ -14,16 +14,17 @@ public final class HostSnapshots: Sendable {
     let own: String
     let shared: String
     let omitted: [String]
-    let copiesLargeDirectories: Bool
+    let copiesLargeDirectories: Bool?
 
     /// - Parameters:
     ///   - own: this agent's store.
     ///   - shared: the store of all agents on the host.
     ///   - omitted: directories whose content is in no snapshot.
     ///   - copiesLargeDirectories: whether only the free space limits the copy of a directory that cannot be linked.
+    ///     Nil means for those that the host can change.
     public init(
       own: String, shared: String = "/var/lib/serai-snapshots", omitted: [String] = [],
-      copiesLargeDirectories: Bool = false
+      copiesLargeDirectories: Bool? = nil
     ) {
       self.own = own
       self.shared = shared
@@ -36,6 +37,7 @@ public final class HostSnapshots: Sendable {
   private struct Latest {
     let snapshot: StoredSnapshot
     let key: String
+    let mountPoint: String
     var watch: SnapshotManifest.Watch?
     var checks: Int = 0
     /// It was current at this time or later, so it is good for every start that had asked by then.
@@ -138,6 +140,8 @@ public final class HostSnapshots: Sendable {
     -> (entries: [ChrootEntry], notes: [String])
   {
     let mounts: [Proc.MountInfo] = (try? Proc.mounts()) ?? []
+    forgetUnmounted(mounts, &state)
+
     var entries: [ChrootEntry] = entries
     var notes: [String] = []
 
@@ -152,7 +156,7 @@ public final class HostSnapshots: Sendable {
           tasks.withLock { $0[task, default: []].append(snapshot) }
           entries[index].snapshots[name] = snapshot.files
         } catch {
-          let isTooLarge: Bool = error.errno == SnapshotBuilder.tooLarge && !places.copiesLargeDirectories
+          let isTooLarge: Bool = error.errno == SnapshotBuilder.tooLarge && !directory.isCopiedAtAnySize(places)
           let remedy: String = isTooLarge ? "; the client's copy_large_chroot allows a larger copy" : ""
           notes.append(
             "Restart the task after an upgrade of \(name): no snapshot of it could be made (\(error))\(remedy)")
@@ -160,6 +164,21 @@ public final class HostSnapshots: Sendable {
       }
     }
     return (entries, notes)
+  }
+
+  /// Gives up the snapshots of mounts that are gone. Their mount points may stay, so the store cannot tell by itself.
+  private func forgetUnmounted(_ mounts: [Proc.MountInfo], _ state: inout Directories) {
+    // The table could not be read.
+    if mounts.isEmpty { return }
+
+    let gone: [String] = state.latest.compactMap { path, latest in
+      mounts.contains { $0.target == latest.mountPoint } ? nil : path
+    }
+    for path in gone {
+      guard let store = state.latest[path]?.snapshot.store else { continue }
+      state.latest.removeValue(forKey: path)?.snapshot.makeObsolete()
+      Self.removeUnused(in: store)
+    }
   }
 
   private func snapshot(of directory: HostDirectory, askedAt: Int64, _ state: inout Directories) throws(SystemError)
@@ -211,7 +230,8 @@ public final class HostSnapshots: Sendable {
         try StoredSnapshot.make(source, of: directory.path, in: store)
       }
     try snapshot.addUser(runtimeDirectory: runtimeDirectory)
-    state.latest[directory.path] = Latest(snapshot: snapshot, key: source.key, checkedAt: now)
+    state.latest[directory.path] = Latest(
+      snapshot: snapshot, key: source.key, mountPoint: directory.mountPoint, checkedAt: now)
     return snapshot
   }
 }

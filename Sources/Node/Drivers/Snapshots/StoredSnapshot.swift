@@ -36,7 +36,7 @@ final class StoredSnapshot: Sendable {
   /// The latest one in the store, if it shows the directory as it is now.
   static func find(_ source: HostDirectory.Opened, in store: String) -> StoredSnapshot? {
     guard let name = latest(of: source.key, in: store), let found = try? StoredSnapshot(at: "\(store)/\(name)"),
-      let manifest = try? found.manifest(), manifest.describes(source.directory),
+      found.source != nil, let manifest = try? found.manifest(), manifest.describes(source.directory),
       let files = try? OpenFile(FileDescriptor.open(found.files, [.path, .directory]))
     else { return nil }
 
@@ -78,6 +78,9 @@ final class StoredSnapshot: Sendable {
     // Its time tells when the snapshot was last asked for.
     try lock.descriptor.setPermissions(0o700)
   }
+
+  /// Has it removed once no task has it. If this fails, its age does the same.
+  func makeObsolete() { try? Files.remove(path + "/source") }
 
   /// Removes the snapshots that no task has and no new task would get. The next call retries failures.
   static func removeUnused(in store: String) {

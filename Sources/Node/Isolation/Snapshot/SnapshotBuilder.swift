@@ -45,6 +45,7 @@ public final class SnapshotBuilder {
   public static let tooLarge: Errno = .init(rawValue: EFBIG)
 
   private static let mostFiles: Int = 2_000_000
+  private static let blockBytes: UInt64 = 4096
   private static let mostLevels: Int = 128
   /// A directory that never rests is taken as the last pass leaves it.
   private static let mostPasses: Int = 20
@@ -57,6 +58,7 @@ public final class SnapshotBuilder {
   private let rules: Rules
   private let mountID: UInt64
   private var files: Int = 0
+  private var countedBytes: UInt64 = 0
   private var copiedBytes: UInt64 = 0
   private var hasChanged: Bool = false
   private var manifest: SnapshotManifest = .init()
@@ -98,11 +100,27 @@ public final class SnapshotBuilder {
     files += entries.count
     if files > limit { throw Self.exceeding("\(limit) files to \(rules.linksFiles ? "link" : "copy")") }
 
+    for entry in entries where !rules.linksFiles {
+      guard let status = try? source.status(of: entry.exactName), status.mountID == mountID else { continue }
+      countedBytes = try adding(status.size, to: countedBytes)
+    }
+
     for entry in entries where entry.kind == .directory || entry.kind == nil {
       guard let inner = try? OpenFile(source.open(beneath: entry.exactName, [.readOnly, .directory])) else { continue }
       try count(inner.descriptor, at: "\(path)/\(entry.name)", level: level + 1)
     }
   }
+
+  private func adding(_ size: UInt64, to total: UInt64) throws(SystemError) -> UInt64 {
+    let space: UInt64 = Self.space(for: size)
+    guard space <= rules.mostCopiedBytes - total else {
+      throw Self.exceeding("\(rules.mostCopiedBytes >> 20) MiB to copy")
+    }
+    return total + space
+  }
+
+  /// In whole blocks. An empty file counts as one, for its inode.
+  private static func space(for size: UInt64) -> UInt64 { (size / blockBytes + 1) * blockBytes }
 
   private static func exceeding(_ limit: String) -> SystemError {
     SystemError("snapshot", "", tooLarge, advice: "it has more than \(limit)")
@@ -154,7 +172,7 @@ public final class SnapshotBuilder {
     if directory.status != nil {
       for child in directory.children { earlier[child.name] = child.directory }
       for entry in try target.entries() where earlier[entry.exactName] == nil { try target.remove(entry.exactName) }
-      for copy in directory.copies { copiedBytes -= copy.status.size }
+      for copy in directory.copies { copiedBytes -= Self.space(for: copy.status.size) }
     }
 
     directory.status = try Self.settledStatus(of: source)
@@ -218,10 +236,7 @@ public final class SnapshotBuilder {
     let original: FileDescriptor = try source.open(beneath: name, [.readOnly, .nonBlocking, .noControllingTerminal])
     let current: FileStatus = try Self.settledStatus(of: original)
     guard current.kind == .regular else { return }
-    guard current.size <= rules.mostCopiedBytes - copiedBytes else {
-      throw Self.exceeding("\(rules.mostCopiedBytes >> 20) MiB to copy")
-    }
-    copiedBytes += current.size
+    copiedBytes = try adding(current.size, to: copiedBytes)
     directory.copies.append((name, current))
 
     let copy: FileDescriptor = try target.open(beneath: name, [.writeOnly, .create, .exclusive])
