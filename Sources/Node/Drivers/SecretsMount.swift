@@ -22,7 +22,7 @@ public final class SecretsMount: Sendable, Equatable {
   public init(sizeBytes: UInt64) throws(SystemError) {
     let mount = try DetachedMount.temporary(
       [("size", "\(sizeBytes)"), ("mode", "700")], [.noSetuid, .noDevices, .noExecute])
-    isReusable = Self.canBeCopied(mount)
+    isReusable = Self.kernelCopiesDetachedMounts
     hostPath = nil
     root = mount.intoDescriptor()
   }
@@ -34,14 +34,16 @@ public final class SecretsMount: Sendable, Equatable {
     root = directory
   }
 
-  private static func canBeCopied(_ mount: borrowing DetachedMount) -> Bool {
+  /// Tried only once, because dropping the copy waits for an RCU grace period.
+  private static let kernelCopiesDetachedMounts: Bool = {
     do throws(SystemError) {
+      let mount: DetachedMount = try .create(type: "tmpfs", attributes: [])
       _ = try DetachedMount.clone(mount.descriptor, recursive: false)
       return true
     } catch {
       return false
     }
-  }
+  }()
 
   /// The one that a running task has: its agent has ended, and this is the next one.
   ///
