@@ -81,8 +81,9 @@ extension Client {
       } else {
         log.info("deleting an ended allocation's directory to free space", ["alloc_id": id.description])
       }
-      await remove(id)
     }
+    await removeAndWait(victims)
+
     // One in each interval is too slow for a disk that an allocation has just filled.
     guard let storage, max(storage.usedPercent, storage.inodesUsedPercent) > 85 else { return }
     if victims.contains(where: { runners[$0] == nil }) { await collectByThresholds() }
