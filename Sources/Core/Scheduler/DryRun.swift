@@ -65,7 +65,7 @@ public struct DryRun: Sendable {
     evaluation.jobModifyIndex = cluster.state.reader.index
     var result: SchedulingResult = schedule(evaluation, shouldStop)
     result.plan.evaluations[0].planAnnotations = result.annotations
-    result.waits = addingPause(to: result.waits, placing: result.placedGroups)
+    result.waits = allWaits(after: result, of: key)
     return result
   }
 
@@ -79,8 +79,7 @@ public struct DryRun: Sendable {
     let context: SchedulingContext = queue.context(for: job.key, in: cluster)
     let result: SchedulingResult = Scheduler.schedule(evaluation, in: context, random: &copy)
 
-    var waits: Waits = addingPause(to: result.waits, placing: result.placedGroups)
-    for (group, refusal) in DrainStep(of: job, cluster.state.reader).refusals { waits.add(refusal, to: group) }
+    var waits: Waits = allWaits(after: result, of: job.key)
     guard !isPaused else { return waits }
 
     let isDue: Bool = cluster.state.reader.activity[job.key]?.openEvaluations ?? 0 > 0
@@ -104,9 +103,16 @@ public struct DryRun: Sendable {
 
   private var isPaused: Bool { cluster.state.reader.schedulerConfiguration.pauseEvalBroker }
 
-  private func addingPause(to waits: Waits, placing groups: Set<String>) -> Waits {
-    guard isPaused else { return waits }
-    return groups.union(waits.byGroup.keys).reduce(into: waits) { $0.add(.schedulerPaused, to: $1) }
+  /// The scheduler's reasons, and those that it has no part in: its own pause, and a drain's budget.
+  private func allWaits(after result: SchedulingResult, of key: JobKey) -> Waits {
+    var waits: Waits = result.waits
+    if isPaused {
+      for group in result.placedGroups.union(waits.byGroup.keys) { waits.add(.schedulerPaused, to: group) }
+    }
+
+    guard let job = cluster.state.reader.job(key) else { return waits }
+    for (group, refusal) in DrainStep(of: job, cluster.state.reader).refusals { waits.add(refusal, to: group) }
+    return waits
   }
 
   private mutating func schedule(_ evaluation: Evaluation, _ shouldStop: @escaping () -> Bool) -> SchedulingResult {

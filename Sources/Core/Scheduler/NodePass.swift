@@ -615,7 +615,9 @@ struct NodePass {
 
     addWaits(metric, to: &plan)
     if runsNowhere, nameIndex == 0, plan.waits[group.name].isEmpty {
-      plan.waits.add(.constraints(Shortage(job: job, group: group, metric: metric, nodes: [])), to: group.name)
+      let shortage: Shortage = .init(job: job, group: group, metric: metric, nodes: [])
+      let isMoving: Bool = shortage.switchingVolume(plan.state) != nil
+      plan.waits.add(isMoving ? .volume(shortage) : .constraints(shortage), to: group.name)
     }
 
     if !placed.isEmpty {

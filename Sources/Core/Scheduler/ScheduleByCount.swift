@@ -253,11 +253,13 @@ extension SchedulingRun {
           _ = fresh.choose(
             index: request.nameIndex, avoiding: [], replacing: nil, preferring: nil, explaining: 0, use: use,
             random: &random)
-          var metric = fresh.counts.adding(excluded, columns).metric(columns, group)
+          let disk: InstanceDisk? = pinningDisk(for: request, of: group)
+          let withoutDisk: [(slot: Int, reason: String)] = disk.map { nodes(without: $0, in: selection) } ?? []
+          var metric = fresh.counts.adding(excluded + withoutDisk, columns).metric(columns, group)
           availability(selection, into: &metric)
           let shortage: Shortage = .init(job: spec.value, group: group, metric: metric)
-          let ofDisk: WaitReason? = pinningDisk(for: request, of: group).map { .disk($0, shortage) }
-          note(shortage, as: ofDisk ?? shortage.reason(lacksVolume: !excluded.isEmpty))
+          let ofDisk: WaitReason? = disk.map { .disk($0, shortage) }
+          note(shortage, as: ofDisk ?? shortage.reason(lacksVolume: !excluded.isEmpty, state))
           classEligibility.merge(fresh.feasibility.eligibility(columns)) { $0 || $1 }
           escapesClasses = escapesClasses || fresh.feasibility.escapesClasses
         }

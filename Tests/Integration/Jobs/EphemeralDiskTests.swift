@@ -159,6 +159,12 @@ import Testing
       }
       #expect(try await agent.get("/v1/job/keeps/health")["WaitReason"] == "disk")
       #expect(try await agent.serai("job", "why", "keeps").output.contains("`required`"))
+
+      for isRequired in [true, false] {
+        let next = job("sticky = true\n required = \(isRequired)", version: "1")
+        let plan = try await agent.serai("job", "plan", scratch.write("next.hcl", next))
+        #expect(plan.output.contains("not all have their disks") == isRequired, "\(plan)")
+      }
       try await agent.stop("keeps")
     }
   }
@@ -227,6 +233,26 @@ import Testing
       try #require(told.task.messages("Driver").contains { $0.contains(old.id) && $0.contains("could not be brought") })
       #expect(try await server.serai("job", "status", "keeps").output.contains("started empty"))
       try await server.stop("keeps")
+    }
+  }
+
+  @Test func aPlanWarnsOfGivingUpALostNodesDisk() async throws {
+    try await Scratch.with { scratch in
+      let server = try Agent(
+        scratch, .server, label: "server", serverSettings: "min_heartbeat_ttl = \"2s\"\nheartbeat_grace = \"2s\"")
+      try await server.start()
+      let client = try Agent(scratch, .client(server: server.rpcPort), label: "client")
+      try await client.start()
+
+      try await server.submit("keeps", job("migrate = true\n required = true", version: "1"))
+      _ = try await server.allocation(of: "keeps", being: "running")
+      let next = try scratch.write("next.hcl", job("migrate = true", version: "1"))
+      try await until("the plan has no warning") {
+        try await !server.serai("job", "plan", next).output.contains("are given up")
+      }
+
+      try await client.kill()
+      try await server.shows("are given up", in: "job", "plan", next)
     }
   }
 

@@ -1,5 +1,6 @@
 import Codec
 public import Model
+import Scheduler
 public import State
 
 /// Host volumes of one name on several nodes each have their own data, and a job that names them takes any.
@@ -15,10 +16,7 @@ extension TaskGroup {
     return unbound.sorted { $0.source < $1.source }.compactMap { request in
       var copies: [String: Int] = [:]
       for (_, record) in state.hostVolumes where record.value.namespace == namespace {
-        let name: String = record.value.name
-        if request.perAlloc ? name.hasPrefix(request.source + "[") : name == request.source {
-          copies[name, default: 0] += 1
-        }
+        if request.names(record.value) { copies[record.value.name, default: 0] += 1 }
       }
       guard let twin = copies.filter({ $0.value > 1 }).min(by: { $0.key < $1.key }) else { return nil }
 

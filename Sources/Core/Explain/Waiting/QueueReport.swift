@@ -115,7 +115,11 @@ public final class QueueReport {
       return "; capacity is reserved for it on \(counted(reservation.nodeCount, "node"))"
     }
 
-    let neverFits: Bool = waits.firstReason(of: job)?.reason.shortage != nil && !listing.canEverFit(job.key)
+    guard let reason = waits.firstReason(of: job)?.reason, reason.code != .disk, reason.code != .volume else {
+      return ""
+    }
+
+    let neverFits: Bool = reason.shortage != nil && !listing.canEverFit(job.key)
     return neverFits ? "; it would not fit with all batch work ended, so nothing is reserved for it" : ""
   }
 }

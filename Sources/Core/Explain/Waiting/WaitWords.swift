@@ -33,7 +33,7 @@ struct WaitWords {
       guard let first = alike.min(by: { $0.time < $1.time }) else { continue }
 
       let isSurveyed: Bool =
-        code != .reserved && code != .disk && first.shortage.map { isOwn($0, group) } == true && !nodes.isEmpty
+        isToldByNodes(first) && first.shortage.map { isOwn($0, group) } == true && !nodes.isEmpty
       let new: [String] = isSurveyed ? nodes : [sentence(for: first, of: group, times: alike.count)]
       found += new.filter { !found.contains($0) }
 
@@ -43,6 +43,15 @@ struct WaitWords {
       }
     }
     return found
+  }
+
+  /// Whether what the nodes lack is all that there is to say.
+  func isToldByNodes(_ reason: WaitReason) -> Bool {
+    switch reason {
+    case .resources, .constraints: true
+    case .volume(let shortage): shortage.switchingVolume(state) == nil
+    default: false
+    }
   }
 
   /// - Parameter times: how many allocations or nodes have a reason of this kind.
@@ -64,7 +73,8 @@ struct WaitWords {
       "it waits for its quota \"\(shortage.quota)\": the free \(listed(shortage.excess.map(\.resource))) "
         + "\(shortage.excess.count == 1 ? "is" : "are") reserved for \(name(of: holder))"
     case .reserved(let reservation, let node, _): reserved(reservation, on: node)
-    case .resources(let shortage), .volume(let shortage), .constraints(let shortage): lack(shortage, of: group)
+    case .resources(let shortage), .constraints(let shortage): lack(shortage, of: group)
+    case .volume(let shortage): shortage.switchingVolume(state).map(moving) ?? lack(shortage, of: group)
     case .disk(let disk, let shortage): pinned(by: disk, shortage, of: group)
 
     case .delay(let allocation, let due): delay(of: allocation.value, until: due)
@@ -116,6 +126,13 @@ struct WaitWords {
     return isOfEarlierVersion(shortage) ? "for version \(shortage.job.version ?? 0), \(figures)" : figures
   }
 
+  private func moving(_ volume: DynamicHostVolume) -> String {
+    func name(_ id: Identifier?) -> String { id.flatMap { state.node($0)?.value.name } ?? "" }
+
+    return "host volume \"\(volume.name)\" is being moved from node \"\(name(volume.move?.source))\" "
+      + "to node \"\(name(volume.move?.target))\"; `serai volume status \(volume.id.description.prefix(8))` shows the move"
+  }
+
   private func pinned(by disk: InstanceDisk, _ shortage: Shortage, of group: String) -> String {
     let start: String = "the disk of \(disk.jobID).\(disk.group)[\(disk.index)] is on node \"\(disk.nodeName)\""
     guard job.spec.value.group(named: disk.group)?.requiresData == true else {
@@ -123,10 +140,10 @@ struct WaitWords {
     }
 
     let node: Node? = state.node(disk.nodeID)?.value
+    guard node?.status == .ready else { return "\(start), which is not ready; bring it back, or, \(Self.givingUpDisk)" }
+
     let obstacle: String =
-      if node?.status != .ready {
-        "which is not ready"
-      } else if node?.schedulingEligibility != .eligible {
+      if node?.schedulingEligibility != .eligible {
         "which is ineligible"
       } else {
         "which cannot take it (\(lack(shortage, of: group)))"

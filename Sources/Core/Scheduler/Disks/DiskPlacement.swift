@@ -22,6 +22,12 @@ extension SchedulingRun {
     return isStopping ? disk : nil
   }
 
+  /// The eligible nodes that a pinning disk rules out, for the figures of a failed placement.
+  func nodes(without disk: InstanceDisk, in selection: NodeSelection) -> [(slot: Int, reason: String)] {
+    let others: [Int32] = selection.slots(columns).filter { columns.ids[Int($0)] != disk.nodeID }
+    return others.map { (Int($0), "missing sticky disk") }
+  }
+
   private func disk(for request: PlacementRequest, of group: TaskGroup) -> InstanceDisk? {
     guard group.keepsData else { return nil }
 

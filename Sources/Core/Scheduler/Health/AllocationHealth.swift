@@ -115,7 +115,7 @@ package struct AllocationHealth {
   /// What is wrong with the tasks, if anything.
   /// - Parameter states: the allocation's, which are costly to decode.
   package static func taskProblem(of allocation: StoredAllocation, _ states: [String: TaskState]) -> Problem? {
-    if let order = allocation.diskOrder, order.action == .wait, let loss = order.loss { return .lacksDisk(loss) }
+    if let loss = allocation.missingDisk { return .lacksDisk(loss) }
 
     let unsettled: [String] = allocation.condition.unsettledTasks
     var found: Problem?
@@ -170,6 +170,9 @@ extension StoredAllocation {
   package func contact(in state: StateReader) -> NodeContact {
     clientStatus == .unknown ? .disconnected : state.contact(withNode: nodeID)
   }
+
+  /// Why it cannot have the `required` disk that it waits for; nil if it can.
+  var missingDisk: DiskLoss? { diskOrder.flatMap { $0.action == .wait ? $0.loss : nil } }
 
   /// Whether it runs and nothing is known to be wrong with it.
   public func passes(in state: StateReader) -> Bool { AllocationHealth(self, state).problem == nil }

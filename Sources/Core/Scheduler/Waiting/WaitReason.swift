@@ -133,9 +133,9 @@ package struct Shortage: Sendable {
   var nodes: Set<Identifier>?
 
   /// - Parameter lacksVolume: whether CSI volumes have ruled nodes out.
-  func reason(lacksVolume: Bool) -> WaitReason {
+  func reason(lacksVolume: Bool, _ state: StateReader) -> WaitReason {
     if metric.nodesExhausted > 0 { return .resources(self) }
-    return lacksVolume ? .volume(self) : .constraints(self)
+    return lacksVolume || switchingVolume(state) != nil ? .volume(self) : .constraints(self)
   }
 }
 

@@ -7,9 +7,19 @@ extension Job {
   func diskWarnings(in state: StateReader) -> [String] {
     let sentences: [String] = state.disks(ofJob: key).flatMap { disk -> [String] in
       guard let old = state.allocation(disk.allocID)?.value.group, old.keepsData else { return [] }
-      return losses(of: old, index: disk.index).map { "group \"\(old.name)\": \($0)" }
+      return (losses(of: old, index: disk.index) + lossOfUnreachable(disk, state)).map {
+        "group \"\(old.name)\": \($0)"
+      }
     }
     return Set(sentences).sorted()
+  }
+
+  /// Only `required` keeps an instance waiting for a disk whose node is lost.
+  private func lossOfUnreachable(_ disk: InstanceDisk, _ state: StateReader) -> [String] {
+    let isAwaited: Bool = state.job(key)?.spec.value.group(named: disk.group)?.requiresData == true
+    guard isAwaited, group(named: disk.group)?.requiresData == false, state.node(disk.nodeID)?.value.status != .ready
+    else { return [] }
+    return ["without required, its disks on node \"\(disk.nodeName)\", which is not ready, are given up and deleted"]
   }
 
   private func losses(of old: TaskGroup, index: Int) -> [String] {

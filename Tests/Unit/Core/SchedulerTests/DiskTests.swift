@@ -1,4 +1,5 @@
 import Codec
+import Explain
 import Model
 import State
 import Testing
@@ -92,6 +93,20 @@ import Testing
     try web.evaluate()
     try web.decideDisks()
     #expect(web.live.map(\.diskOrder?.action) == [returns ? migrates ? .copy : .move : .create])
+  }
+
+  @Test(arguments: [false, true], [false, true]) func aPlanNamesALostDiskIfItRequiresIt(migrates: Bool, requires: Bool)
+    throws
+  {
+    var (web, old) = try adopted(job("a", migrate: migrates, required: true))
+    try web.lose(old.nodeID)
+
+    var dryRun = web.dryRun
+    let plan = try dryRun.plan(job("a", migrate: migrates, required: requires))
+    #expect(plan.waitCodes(in: dryRun.cluster.state.reader)["web"] == (requires ? .disk : nil))
+
+    let ruledOut = plan.evaluation.failedTGAllocs["web"]?.constraintFiltered
+    #expect(ruledOut == (requires && !migrates ? ["missing sticky disk": 2] : nil))
   }
 
   @Test func aCopyThatWasFinishedCountsAlthoughItsSourceIsLost() throws {

@@ -76,6 +76,7 @@ import Testing
     var dryRun = web.dryRun
     #expect(web.standbys.isEmpty)
     #expect(dryRun.waits(of: try #require(web.stored))["web"].last?.code == .disruptionBudget)
+    #expect(try dryRun.plan(ServingCluster.job("a")).waits["web"].last?.code == .disruptionBudget)
 
     if !hasFailed { try web.report(old[1]) }
     web.cluster.now = web.cluster.now + .minutes(1)

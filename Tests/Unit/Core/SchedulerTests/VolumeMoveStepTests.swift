@@ -103,6 +103,15 @@ import Testing
     #expect(try step(0) == .ask([nodes[0], targets[0]], next: .finishing) && step(1) == .wait)
   }
 
+  @Test func aJobThatWaitsForAMoveSaysSo() throws {
+    try start()
+    try enter(.switching, 0, stopping: cluster.reader.allocations(onNode: nodes[0]).map(\.value.id))
+    let result = try cluster.evaluate("a", .allocStop)
+
+    #expect(Array(result.waitCodes(in: cluster.reader).values) == [.volume])
+    #expect(result.warnings(in: cluster.reader, namesJobs: true).joined().contains("\"data\" is being moved"))
+  }
+
   @Test func aLostTargetEndsOnlyAMoveThatHasNotSwitched() throws {
     try start()
     let targets = [try enter(.copying, 0), try enter(.finishing, 1)]

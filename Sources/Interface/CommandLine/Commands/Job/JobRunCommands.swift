@@ -190,6 +190,8 @@ func printPlan(_ response: JobPlanResponse, _ invocation: Invocation) {
   terminal.print(terminal.bold("Scheduler dry-run:"))
   if response.failedTGAllocs.isEmpty, response.waitReasons.values.contains(.schedulerPaused) {
     terminal.print(terminal.yellow("- WARNING: All tasks would fit, but the scheduler is paused."))
+  } else if response.failedTGAllocs.isEmpty, response.waitReasons.values.contains(.disk) {
+    terminal.print(terminal.yellow("- WARNING: All tasks would fit, but not all have their disks."))
   } else if response.failedTGAllocs.isEmpty {
     terminal.print(terminal.green("- All tasks successfully allocated."))
   } else {

@@ -42,7 +42,7 @@ private struct Rebalancing {
 
       guard left < min(planned.moves.count, fewestLeft) else {
         throw CommandFailure(
-          "\(left) of \(planned.moves.count) allocations did not move: the node had no capacity left, or the replacement "
+          "\(left) of \(planned.moves.count) allocations did not move: the node had become full or ineligible, or the replacement "
             + "failed. `serai job status` lists the failed ones")
       }
       fewestLeft = left
@@ -51,7 +51,10 @@ private struct Rebalancing {
 
   private func show(_ planned: RebalanceResponse, isDryRun: Bool) {
     let count: Int = planned.moves.count + planned.hidden
-    guard count > 0 else { return invocation.terminal.print("Nothing to move") }
+    guard count > 0 else {
+      return invocation.terminal.print(
+        "Nothing to move. Groups that are being updated or are not fully available are left alone.")
+    }
 
     invocation.terminal.print(
       "\(isDryRun ? "Would move" : "Moving") \(count) \(count == 1 ? "allocation" : "allocations")")
