@@ -53,8 +53,11 @@ public struct TemplateHalts {
   public static func changesToAvoid(inGroup name: String, of key: JobKey, in state: StateReader) -> [SourceChange] {
     let all: [StoredAllocation] = allocations(inGroup: name, of: key, in: state)
 
-    // A failure that only old records tell of, as before `job stop`, keeps nobody from the present value.
-    let witnesses: [StoredAllocation] = current(all)
+    // A failure from before `job stop` keeps nobody from the present value.
+    let lastStop: UInt64 = state.job(key)?.lastStoppedVersion ?? 0
+    let witnesses: [StoredAllocation] = all.filter { $0.job.value.version ?? 0 >= lastStop }.sorted {
+      $0.createIndex > $1.createIndex
+    }
     let serving: [StoredAllocation] = witnesses.filter { Availability(of: $0, ignoresChecks: false, state).serves }
 
     var known: [SourceChange] = []
@@ -83,7 +86,9 @@ public struct TemplateHalts {
     let holders: [StoredAllocation] = live.filter {
       $0.runs(starting.job.value) || starting.deploymentStatus?.healthy != nil
     }
-    let held: [SourceChange] = holders.flatMap(\.heldChanges)
+    let held: [SourceChange] = holders.flatMap {
+      $0.heldChanges + ($0.templates.phase == .trying ? $0.templates.taken : [])
+    }
     if held.isEmpty { return [] }
 
     let settled: [StoredAllocation] = live.filter {

@@ -24,7 +24,7 @@ final class JobHistory {
 
     // What ran before the job was stopped does not come back.
     let stored: StoredJob? = state.job(key)
-    let lastStop: UInt64? = stored?.versions.first { $0.spec.value.stop == true }?.spec.value.version
+    let lastStop: UInt64? = stored?.lastStoppedVersion
     let recorded: [Shared<Job>] = (stored?.provenVersions ?? []).map(\.spec).filter { version in
       lastStop.map { $0 < number(version) } ?? true
     }
@@ -36,4 +36,8 @@ final class JobHistory {
     }
     return newest(recorded + healthy.map(\.job)) ?? newest(regular.filter { !$0.isTerminal }.map(\.job))
   }
+}
+
+extension StoredJob {
+  var lastStoppedVersion: UInt64? { versions.first { $0.spec.value.stop == true }?.spec.value.version }
 }
