@@ -102,6 +102,14 @@ public struct DeploymentWatch: Sendable {
     {
       return failed(deployment, state, waits, "Failed due to unhealthy allocations", cause: .failed, random: &random)
     }
+
+    let isStalled: Bool = deployment.taskGroups.contains { name, group in
+      deployment.onlyRepeatsProgress(in: name, resumedAt: resumed[deployment.id], state) && group.needsProgress(state)
+    }
+    if isStalled {
+      return failed(deployment, state, waits, LegacyText.progressDeadline, cause: .timedOut, random: &random)
+    }
+
     let needsPromotion = groups.contains { $0.desiredCanaries > 0 && !$0.promoted }
 
     // A system job's total leaves out the nodes that it cannot be placed on. With none left, nothing is proven.
