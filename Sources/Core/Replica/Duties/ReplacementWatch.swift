@@ -24,6 +24,10 @@ struct ReplacementWatch {
         replacing.insert(allocation.jobKey)
       }
     }
+
+    for (_, deployment) in state.deployments where deployment.value.status == .failed {
+      replacing.insert(JobKey(deployment.value.namespace, deployment.value.jobID))
+    }
     changed = replacing
   }
 
@@ -40,7 +44,8 @@ struct ReplacementWatch {
 
     for allocation in state.allocations(onNode: node.id).lazy.map(\.value) {
       // Under `distinct_property`, a system job that cannot be tried here again may go to another node.
-      let awaitsRetry: Bool = allocation.job.value.type == .system && !allocation.followupEvalID.isNone
+      let awaitsRetry: Bool =
+        allocation.job.value.type == .system && allocation.isClientTerminal && !allocation.isServerTerminal
       if isClosed, awaitsRetry { changed.insert(allocation.jobKey) } else { note(allocation.jobKey) }
     }
   }
@@ -48,7 +53,13 @@ struct ReplacementWatch {
   /// Learns from an evaluation whether a job has replacements under way.
   mutating func note(_ result: SchedulingResult, of key: JobKey) {
     guard result.coversWholeJob else { return }
-    if result.isReplacing { replacing.insert(key) } else { replacing.remove(key) }
+
+    // While a deployment withholds its version, any report can change which earlier one has proven itself.
+    let isWithheld: Bool = result.waits.byGroup.values.joined().contains { reason in
+      let version: UInt64 = reason.shortage?.job.version ?? result.plan.jobVersion
+      return reason.code == .deployment || version != result.plan.jobVersion
+    }
+    if result.isReplacing || isWithheld { replacing.insert(key) } else { replacing.remove(key) }
 
     // The plan itself can open the way, as when it finds that an instance fits nowhere.
     if result.evaluation.triggeredBy != .rollingUpdate { note(key) }

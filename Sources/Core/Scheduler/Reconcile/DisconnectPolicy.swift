@@ -84,7 +84,8 @@ extension StoredAllocation {
 
   /// It was stopped for a replacement, but its node may never have heard of that.
   var holdsUpReplacement: Bool {
-    !isClientTerminal && (stopReason == .updated || stopReason == .migrating) && forbidsSecondCopy
+    let isReplaced: Bool = [.updated, .migrating, .suspended].contains(stopReason)
+    return !isClientTerminal && isReplaced && forbidsSecondCopy
   }
 
   /// Since when its node has not been heard of; nil when it isn't unknown.

@@ -21,11 +21,11 @@ extension SchedulingRun {
         && (resizable.contains(allocation.id) || !UpdateEffect.needsReplacement(allocation, toRun: group, of: job))
     }
 
-    // One that waits for its replacement keeps the rules of its version, so its place is not free for another group.
+    // One that waits for its replacement keeps the rules of its version, so its place is not free for another instance.
     var places: DistinctPlaces = .init()
     let stayingIDs: Set<Identifier> = Set(staying.map(\.id))
     for allocation in own where !stayingIDs.contains(allocation.id) && !allocation.isStandby {
-      guard allocation.job.value.constraints.contains(where: \.isDistinct),
+      guard allocation.job.value.hasDistinctRules,
         case .available = condition(of: allocation.nodeID), let node = state.node(allocation.nodeID)
       else { continue }
       places.hold(

@@ -136,12 +136,14 @@ package struct DisruptionBudget {
   {
     // Where the group serves nowhere, it is the version that has failed and not the nodes.
     let worksSomewhere: Bool = last.map(\.value).contains { allocation in
-      // Updates may just have taken down the only one that served.
+      // Updates may just have taken down the only one that served, or its node may have fallen silent.
       let line: UnfoldFirstSequence<StoredAllocation> = sequence(first: allocation) {
         state.allocation($0.previousAllocation)?.value
       }
       let judged: StoredAllocation? = line.first { $0.hasOutcome(state) }
-      let hasJustServed: Bool = judged?.stopReason == .updated && judged?.deploymentStatus?.healthy == true
+      let isSilent: Bool = !allocation.isTerminal && allocation.contact(in: state) != .heard
+      let hasJustServed: Bool =
+        (isSilent || judged?.stopReason == .updated) && judged?.deploymentStatus?.healthy == true
       return hasJustServed || Availability(of: allocation, ignoresChecks: false, state).serves
     }
     guard worksSomewhere else { return [] }
@@ -157,8 +159,7 @@ package struct DisruptionBudget {
     let allocation: StoredAllocation = member.allocation.value
 
     // Nobody knows when an allocation will be done that is unreachable, or whose data is.
-    let lacksDisk: Bool = allocation.diskOrder.map { $0.action == .wait && $0.loss != nil } ?? false
-    guard member.availability.isReachable, !lacksDisk else { return .steady }
+    guard member.availability.isReachable, allocation.missingDisk == nil else { return .steady }
     if allocation.hasTemplateTurn { return .changing }
     if isAsking { return .steady }
 

@@ -30,7 +30,7 @@ package struct DrainStep {
     }
   }
 
-  private static func waitsToLeave(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
+  static func waitsToLeave(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
     !allocation.isTerminal && !allocation.isStandby && allocation.desiredTransition.migrate != true
       && state.isDraining(allocation.nodeID) && !allocation.isInTemplateHalt && !state.followsVolume(allocation)
   }
