@@ -9,8 +9,8 @@ package final class ClusterHistory {
   private(set) var allocations: [AllocationLife] = []
 
   private var shapes: [Int: JobShape] = [:]
-  /// The first revision that has each release.
-  private var shapesByRelease: [Int: JobShape] = [:]
+  /// By group, the first revision in which it has each release.
+  private var shapesByRelease: [Int: [Int: JobShape]] = [:]
   private var allocationsByID: [String: AllocationLife] = [:]
   private var runsByAllocation: [String: [Run]] = [:]
 
@@ -34,7 +34,9 @@ package final class ClusterHistory {
     guard let shape = step.shape else { return }
 
     shapes[shape.revision] = shape
-    for group in shape.groups where shapesByRelease[group.release] == nil { shapesByRelease[group.release] = shape }
+    for (number, group) in shape.groups.enumerated() where shapesByRelease[number]?[group.release] == nil {
+      shapesByRelease[number, default: [:]][group.release] = shape
+    }
   }
 
   package func add(_ task: TaskObservation) {
@@ -68,7 +70,7 @@ package final class ClusterHistory {
   }
 
   /// For what never changes in place.
-  func shape(of run: Run) -> JobShape { shapesByRelease[run.start.release] ?? JobShape() }
+  func shape(of run: Run) -> JobShape { shapesByRelease[run.start.group]?[run.start.release] ?? JobShape() }
   func group(of run: Run) -> GroupShape { shape(of: run).group(run.start.group) }
 
   /// Nil if it came and went between two views.

@@ -41,7 +41,10 @@ extension ClusterHistory {
     guard shape(of: job).requiresDisk, !hasStarted, !job.reason.isEmpty else { return false }
 
     // A restore makes the nodes delete the allocations that it has forgotten.
-    return wasRestored(from: 0, to: view.time)
+    let first: Milliseconds? = allocations.first {
+      $0.job.id == job.id && $0.first.group == allocation.group && $0.first.index == allocation.index
+    }?.placedAfter
+    return wasRestored(from: first ?? view.time, to: view.time)
       || job.allocations(of: allocation.group).contains {
         $0.index == allocation.index && view.node($0.node)?.isReady != true
       }
@@ -75,16 +78,17 @@ extension ClusterHistory {
     guard let old = allocation(of: writer), let new = allocation(of: run) else { return false }
     let time: Milliseconds = run.start.time
 
-    // A restore can take an allocation back to before its first start.
+    // A restore can take an allocation back to before its first start, or bring back one that was purged.
     if old === new {
       let isReset: Bool = old.changes.contains { $0.time > writer.endedAt && $0.view.clientStatus == "pending" }
-      return !(isReset && wasRestored(from: writer.start.time, to: time))
+      return !((isReset || wasCommanded([.purge], old, by: time)) && wasRestored(from: writer.start.time, to: time))
     }
 
     // Of two copies that ran side by side, either may be the one that stays.
     let isForked: Bool = all.contains { other in
       guard let copy = allocation(of: other), copy !== old, other.start.time < time else { return false }
-      let wasPreferred: Bool = copy.placedBy > old.placedBy && copy.stoppedAt > old.stoppedAt
+      let ranBeside: Bool = other.endedAt > old.placedBy
+      let wasPreferred: Bool = ranBeside && copy.stoppedAt > old.stoppedAt
       return other.endedAt > writer.start.time || wasPreferred
     }
     // A rebooted node restarts a system job's tasks before it hears that they were stopped.
@@ -103,6 +107,7 @@ extension ClusterHistory {
     let source: Int = writer.start.node
     let wasRetired: Bool = steps([.retire], from: writer.endedAt + 1, to: time).contains {
       $0.node == source && $0.time > writer.endedAt && followsCompleteDrain($0)
+        && !(new.placedBy < $0.time && wasLost(source, from: new.placedAfter, to: new.placedBy))
     }
     return shape(of: run).disk == .migrating && (wasRetired || !wasLost(source, from: new.placedAfter, to: time))
   }

@@ -206,19 +206,19 @@ private struct JobGoal {
     guard shape.kind == .batch, shape.reschedule != .never, shape.prerequisite.isEmpty else { return nil }
 
     // A gang ends as a whole.
-    let isConcluded: Bool = shape.isGang ? groups.contains(where: wasCutShort) : wasCutShort(group)
-    let missing: Int = job.count(of: group) - done(of: group)
-    return isConcluded || missing <= 0
+    if shape.isGang, groups.flatMap(current).contains(where: wasCutShort) { return nil }
+
+    let concluded: [AllocationView] = current(of: group).filter { $0.hasSucceeded || wasCutShort($0) }
+    let missing: Int = job.count(of: group) - Set(concluded.map(\.index)).count
+    return missing <= 0
       ? nil : broken(.unsettled, "has ended with \(missing) of group \(group) not done")
   }
 
   /// Whether a time limit, a drain or its last checkpoint may have ended an instance for good.
-  private func wasCutShort(_ group: Int) -> Bool {
-    current(of: group).contains { allocation in
-      guard let life = history.allocation(allocation.id), !mayResume(allocation) else { return false }
-      let isEvicted: Bool = shape.checkpoints && allocation.desiredStatus == "evict"
-      return shape.timeLimit > 0 || isEvicted || !history.drains(of: life, by: view.time).isEmpty
-    }
+  private func wasCutShort(_ allocation: AllocationView) -> Bool {
+    guard let life = history.allocation(allocation.id), !mayResume(allocation) else { return false }
+    let isEvicted: Bool = shape.checkpoints && allocation.desiredStatus == "evict"
+    return shape.timeLimit > 0 || isEvicted || !history.drains(of: life, by: view.time).isEmpty
   }
 
   private func awaitsReschedule(_ group: Int) -> Bool {
@@ -285,8 +285,10 @@ private struct JobGoal {
     if isDown, history.group(of: stale).flaw == .sound {
       return broken(.haltNeverEnds, "keeps a value that has stopped working")
     }
-    let isLastAfterDrain: Bool =
-      running.count == 1 && job.count(of: group) > shape.maxParallel && view.nodes.contains { !$0.takesWork }
+    let hasLeftClosedNode: Bool = history.allocations.contains {
+      $0.job.id == job.id && $0.first.group == group && view.node($0.first.node)?.takesWork == false
+    }
+    let isLastAfterDrain: Bool = running.count == 1 && job.count(of: group) > shape.maxParallel && hasLeftClosedNode
     let lacksBudget: Bool =
       !job.live(of: group).allSatisfy(serves) || !stranded(of: group).isEmpty
       || isHeld(group) && job.live(of: group).count < job.count(of: group)
@@ -348,7 +350,8 @@ private struct JobGoal {
     }
     if updateFits, !lackedCapacity, hasFailedOnBadNode, hadFailedBefore, worksElsewhere,
       shape.groups.allSatisfy({ $0.flaw == .sound }),
-      !shape.hasCanary, !history.wasRestored(from: deployedAt, to: view.time)
+      !shape.hasCanary, !history.wasRestored(from: deployedAt, to: view.time),
+      !history.wasClockWrong(on: badNode ?? 0, from: deployedAt, to: view.time)
     {
       return broken(.systemUpdateFrozen, "is not updated because of a node that had failed before")
     }

@@ -13,8 +13,12 @@ extension ClusterHistory {
     let start: Milliseconds = horizon(at: decided)
     let group: Int = run.start.group
     let recent: [JobView] = views(from: start, to: time).compactMap { $0.job(run.start.job) }
-    let isDrained: Bool = !drains(of: allocation, by: time).isEmpty
-    guard recent.allSatisfy({ $0.count(of: group) > run.start.index }), !(shape.isOnEveryNode && isDrained) else {
+    let hasToLeaveNode: Bool =
+      !drains(of: allocation, by: time).isEmpty
+      || recent.contains {
+        ClusterShape.rack(of: run.start.node) == self.shape(of: $0).avoidedRack && $0.version > allocation.last.version
+      }
+    guard recent.allSatisfy({ $0.count(of: group) > run.start.index }), !(shape.isOnEveryNode && hasToLeaveNode) else {
       return nil
     }
 
@@ -142,6 +146,9 @@ extension ClusterHistory {
       guard tried.start.job == run.start.job, tried.start.group == run.start.group, tried.start.value == value else {
         return false
       }
+      // A try that a power cut has ended has no verdict.
+      guard tried.outcome == .crashed || tried.signalledAt != nil else { return false }
+
       // `job stop` ends a halt.
       let wasStopped: Bool = steps([.stop, .purge], from: tried.start.time, to: time).contains {
         $0.job == run.start.job

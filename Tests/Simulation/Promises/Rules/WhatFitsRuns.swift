@@ -53,7 +53,8 @@ extension ClusterHistory {
 
   /// Whether the sums show a node for what a group lacks. They know only the current version.
   private func fits(_ group: Int, of job: JobView, in view: ClusterView) -> Bool {
-    guard job.allocations.allSatisfy({ $0.version == job.version }) else { return false }
+    let mayPlaceEarlier: Bool = job.version > 0 && job.deployment?.status == "failed"
+    guard !mayPlaceEarlier, job.allocations.allSatisfy({ $0.version == job.version }) else { return false }
     if shape(of: job).isGang { return arrangement(ofGang: job, in: view) != nil }
 
     // A launch that has finished goes to no further node.
@@ -73,7 +74,8 @@ extension ClusterHistory {
 
   private var differingPlans: [Violation] {
     steps.compactMap { step in
-      guard step.planFits == true, let shape = step.shape, shape.prerequisite.isEmpty, !shape.isOnEveryNode,
+      guard step.planFits == true, let shape = step.shape, shape.launch == .once, shape.prerequisite.isEmpty,
+        !shape.isOnEveryNode,
         let job = views.first(where: { $0.time > step.until })?.job(step.job),
         job.revision == shape.revision, job.health == "blocked", job.allocations.isEmpty
       else { return nil }

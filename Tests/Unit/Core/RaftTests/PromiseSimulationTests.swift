@@ -44,6 +44,18 @@ import Testing
       7162,  // A value stops working while other instances wait for their disks.
       7308,  // A job-wide `distinct_hosts` returns while an outdated allocation has it.
       9206,  // A node reboots while another one tries a bad value.
+      20500,  // All instances crash in a halt, and a new version follows.
+      21123,  // The node on which a system job has failed is made ineligible, which frees its rack.
+      21579,  // A periodic job keeps preempting a deployment that has a broken instance.
+      21878,  // A group's distinct rule returns while an outdated allocation has one.
+      22056,  // A late report proves the version before a failed deployment.
+      23462,  // A node joins after the only allocation of a launch was preempted.
+      24295,  // The only instance is preempted in a halt.
+      24521,  // A node reboots while another tries a bad value and the servers are down.
+      24645,  // An update reaches an instance that waits for a move that overlaps.
+      24765,  // A node joins while the second group of a launch has its first run.
+      25702,  // A system job is updated beside a bad node while all others are silent.
+      25747,  // Work that forbids a second copy is suspended on a node that is cut off.
     ] as [UInt64]) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
