@@ -193,7 +193,7 @@ $(RELEASED): | packages-agents
 	Tests/Support/Released/build.sh $(LAST_RELEASE) $@ $(SWIFT_BUILD) $(ONE_BUILD_FLAGS)
 
 test-upgrade: integration-tests $(BUILD)/vault $(RELEASED) ## build the last release, and upgrade a busy cluster of it one agent at a time; as root
-	SERAI_RELEASED=$(abspath $(RELEASED)) $(RUN_TESTS) 'MixedClusterTests|RollingUpgradeTests'
+	SERAI_RELEASED=$(abspath $(RELEASED)) $(RUN_TESTS) 'MixedClusterTests|RollingUpgradeTests|UnfinishedWorkUpgradeTests'
 
 # --- Comparisons with other implementations
 
