@@ -11,6 +11,7 @@ import os
 import select
 import socket
 import statistics
+import subprocess
 import sys
 import time
 from collections.abc import Callable
@@ -46,6 +47,13 @@ def idle(agent: Agent) -> Figures:
         f"after {IDLE_SECONDS} idle seconds more, MB PSS": agent.pss_megabytes(),
         "of which anonymous (not the program's file), MB": agent.pss_megabytes("Pss_Anon"),
     }
+
+
+def command(agent: Agent) -> Figures:
+    """One command, from the start of its process to its end."""
+    arguments = [agent.program, "node", "status"]
+    times = [timed(lambda: subprocess.run(arguments, check=True, stdout=subprocess.DEVNULL)) for _ in range(31)]
+    return {"`node status`, whole process, ms p50": statistics.median(times) * 1000}
 
 
 def start(agent: Agent) -> Figures:
@@ -169,7 +177,7 @@ def jobs(agent: Agent) -> Figures:
 
 
 # Each list runs on a new agent, so that the records and garbage of the tasks do not weigh on the API's figures.
-RUNS: list[list[Callable[[Agent], Figures]]] = [[idle, start, density, batch], [jobs]]
+RUNS: list[list[Callable[[Agent], Figures]]] = [[idle, command, start, density, batch], [jobs]]
 
 
 def measure(program: Path, wanted: list[str]) -> Figures:
