@@ -40,7 +40,7 @@ public enum Scheduler {
     var run: SchedulingRun = .init(evaluation, in: context, shouldStop: shouldStop)
     var result: SchedulingResult = run.decide(random: &random)
 
-    let lacksCapacity: Bool = result.waits.byGroup.values.joined().contains { $0.code == .resources }
+    let lacksCapacity: Bool = result.waits.byGroup.values.joined().contains { $0.capacityShortage != nil }
     guard lacksCapacity, !context.reservations.isEmpty else { return result }
 
     // Reserved capacity looks used. Only a run without the reservations tells whether they are the cause.

@@ -18,10 +18,10 @@ extension SchedulingResult {
         unreserved.evaluation.queuedAllocations[group] ?? 0 < evaluation.queuedAllocations[group] ?? 0
 
       // Without the reservations, the job's other groups may take its place first.
-      let lacksUnreserved: Bool = unreserved.waits[group].contains { $0.code == .resources }
+      let lacksUnreserved: Bool = unreserved.waits[group].contains { $0.capacityShortage != nil }
 
       waits[group] = reasons.map { reason in
-        guard case .resources(var shortage) = reason else { return reason }
+        guard var shortage = reason.capacityShortage else { return reason }
 
         if wouldPlaceMore || !lacksUnreserved, let obstacle = obstacles.first {
           shortage.metric.dimensionExhausted = [Self.reservedDimension: shortage.metric.nodesExhausted]
@@ -32,6 +32,7 @@ extension SchedulingResult {
           $0.group.name == shortage.group.name && $0.job.version == shortage.job.version
         }
         shortage.metric = real?.metric ?? shortage.metric
+        if case .disk(let disk, _) = reason { return .disk(disk, shortage) }
         return .resources(shortage)
       }
       copyFiguresToEvaluations(of: group)
@@ -44,6 +45,17 @@ extension SchedulingResult {
     for index in plan.evaluations.indices {
       plan.evaluations[index].failedTGAllocs[group]?.dimensionExhausted = shortage.metric.dimensionExhausted
       plan.evaluations[index].failedTGAllocs[group]?.resourcesExhausted = shortage.metric.resourcesExhausted
+    }
+  }
+}
+
+extension WaitReason {
+  /// Nil unless more free capacity would end the wait.
+  var capacityShortage: Shortage? {
+    switch self {
+    case .resources(let shortage): shortage
+    case .disk(_, let shortage) where shortage.metric.nodesExhausted > 0: shortage
+    default: nil
     }
   }
 }
