@@ -29,7 +29,11 @@ extension StoredAllocation {
 
     // Workers often fail as their launcher leaves. Its result is theirs.
     if plannedStopReason == .leaderEnded, reported != .succeeded { return .leaderEnded }
-    guard reported == .stopped else { return reported }
+
+    // A node repeats the cause that the servers have told it, which a restored snapshot may not know.
+    let isOfForgottenOrder: Bool =
+      desiredStatus == .run && (reported == .replaced || reported == .drained || reported == .preempted)
+    guard reported == .stopped || isOfForgottenOrder else { return reported }
 
     return switch desiredStatus {
     case .stop: stopReason?.endCause ?? .stopped
