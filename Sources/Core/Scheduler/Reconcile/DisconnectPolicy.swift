@@ -84,7 +84,7 @@ extension StoredAllocation {
 
   /// It was stopped for a replacement, but its node may never have heard of that.
   var holdsUpReplacement: Bool {
-    let isReplaced: Bool = [.updated, .migrating, .suspended].contains(stopReason)
+    let isReplaced: Bool = [.updated, .migrating, .suspended].contains(stopReason) || desiredStatus == .evict
     return !isClientTerminal && isReplaced && forbidsSecondCopy
   }
 
