@@ -102,7 +102,7 @@ private struct JobGoal {
   }
 
   private func serves(_ allocation: AllocationView) -> Bool {
-    history.runs(of: allocation.id).last?.served(from: view.time, to: view.time) == true
+    history.runs(of: allocation.id).contains { $0.served(from: view.time, to: view.time) }
   }
 
   // MARK: Batch work

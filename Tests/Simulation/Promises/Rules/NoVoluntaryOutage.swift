@@ -15,9 +15,7 @@ extension ClusterHistory {
     let recent: [JobView] = views(from: start, to: time).compactMap { $0.job(run.start.job) }
     let hasToLeaveNode: Bool =
       !drains(of: allocation, by: time).isEmpty
-      || recent.contains {
-        ClusterShape.rack(of: run.start.node) == self.shape(of: $0).avoidedRack && $0.version > allocation.last.version
-      }
+      || recent.contains { excludes(allocation, by: $0) }
     guard recent.allSatisfy({ $0.count(of: group) > run.start.index }), !(shape.isOnEveryNode && hasToLeaveNode) else {
       return nil
     }
@@ -25,7 +23,8 @@ extension ClusterHistory {
     if let violation = stoppedInVain(run, allocation, at: decided) { return violation }
 
     // What has recovered too recently for the servers to know counts as down, and may be repaired.
-    guard run.served(from: run.start.time, to: decided - cluster.latency) else { return nil }
+    let heard: Milliseconds = wasCutOff(run.start.node, from: decided, to: decided) ? start : decided - cluster.latency
+    guard run.served(from: run.start.time, to: heard) else { return nil }
 
     // What failed too recently for the servers to know counts as available. What they stopped does not.
     let others: [Run] = runs.filter { other in
@@ -60,6 +59,16 @@ extension ClusterHistory {
       return Violation(.gapDespiteCanary, at: time, "\(run) is stopped before its replacement serves")
     }
     return nil
+  }
+
+  /// Whether the constraints of a newer version close the node of an allocation.
+  private func excludes(_ old: AllocationLife, by job: JobView) -> Bool {
+    guard job.version > old.last.version else { return false }
+
+    let new: JobShape = shape(of: job)
+    let node: Int = old.first.node
+    return ClusterShape.rack(of: node) == new.avoidedRack
+      || job.live.contains { $0.node != node && new.separates($0, from: old.first.group, on: node) }
   }
 
   private func isRegular(_ run: Run, at time: Milliseconds) -> Bool {
@@ -98,7 +107,8 @@ extension ClusterHistory {
     let isDeployed: Bool = allocation.version == job.version && job.deployment?.status == "running"
     let judged: AllocationLife? = allocations.last { other in
       other.job.id == job.id && other.first.group == allocation.group && other.first.node == allocation.node
-        && other.placedBy <= time && !runs(of: other.first.id).isEmpty
+        && other.placedBy <= time
+        && (!runs(of: other.first.id).isEmpty || other.last.clientStatus == "failed" && !other.last.isStandby)
         && (!isDeployed || other.first.version != job.version)
     }
     guard let judged else { return false }
@@ -136,6 +146,9 @@ extension ClusterHistory {
   private func haltedValue(_ run: Run) -> Violation? {
     let time: Milliseconds = run.start.time
     guard let value = run.start.value, !isValid(value, at: time), shape(of: run).autoReverts else { return nil }
+
+    // A newer value ends a halt.
+    guard views(from: time, to: time).contains(where: { $0.value == value }) else { return nil }
 
     let before: Run? = runs(of: run.start.allocation).last { $0.start.time < time }
     if let before, before.outcome == .crashed || !before.served(from: before.signalledAt ?? before.endedAt, to: time) {

@@ -56,6 +56,9 @@ import Testing
       24765,  // A node joins while the second group of a launch has its first run.
       25702,  // A system job is updated beside a bad node while all others are silent.
       25747,  // Work that forbids a second copy is suspended on a node that is cut off.
+      26547,  // The node of a required disk is reserved for a crashed service.
+      26550,  // A restore forgets the move of an allocation whose node repeats that cause.
+      26926,  // An instance that forbids a second copy is preempted on a node that is cut off.
     ] as [UInt64]) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
