@@ -103,15 +103,28 @@ public struct DryRun: Sendable {
 
   private var isPaused: Bool { cluster.state.reader.schedulerConfiguration.pauseEvalBroker }
 
-  /// The scheduler's reasons, and those that it has no part in: its own pause, and a drain's budget.
+  /// The scheduler's reasons, and those that it has no part in: its own pause, what holds up a drain, and lost disks.
   private func allWaits(after result: SchedulingResult, of key: JobKey) -> Waits {
     var waits: Waits = result.waits
     if isPaused {
       for group in result.placedGroups.union(waits.byGroup.keys) { waits.add(.schedulerPaused, to: group) }
     }
 
-    guard let job = cluster.state.reader.job(key) else { return waits }
-    for (group, refusal) in DrainStep(of: job, cluster.state.reader).refusals { waits.add(refusal, to: group) }
+    let state: StateReader = cluster.state.reader
+    guard let job = state.job(key) else { return waits }
+
+    for (group, refusals) in DrainStep(of: job, state).refusals.byGroup {
+      for refusal in refusals { waits.add(refusal, to: group) }
+    }
+
+    // A planned version that does not require the disk ends the wait.
+    for record in state.allocations(ofJob: key) where !record.value.isTerminal {
+      let group: String = record.value.groupName
+      guard let loss = record.value.missingDisk, job.spec.value.group(named: group)?.requiresData == true else {
+        continue
+      }
+      waits.add(.lostDisk(record, loss), to: group)
+    }
     return waits
   }
 

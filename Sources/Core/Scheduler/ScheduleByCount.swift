@@ -259,7 +259,7 @@ extension SchedulingRun {
           availability(selection, into: &metric)
           let shortage: Shortage = .init(job: spec.value, group: group, metric: metric)
           let ofDisk: WaitReason? = disk.map { .disk($0, shortage) }
-          note(shortage, as: ofDisk ?? shortage.reason(lacksVolume: !excluded.isEmpty, state))
+          note(shortage, as: ofDisk ?? shortage.reason(lacksVolume: !excluded.isEmpty, state, columns))
           classEligibility.merge(fresh.feasibility.eligibility(columns)) { $0 || $1 }
           escapesClasses = escapesClasses || fresh.feasibility.escapesClasses
         }

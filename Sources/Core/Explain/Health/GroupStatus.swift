@@ -67,18 +67,22 @@ final class GroupStatus {
 
     judgePredecessors(all)
     judgeCanaries(all)
-    if !isBatch { judgeRollout(outdated: outdated, queued: queued) }
+    // Nothing is queued for a system job whose new version excludes all nodes.
+    let isAdvancing: Bool = deployment?.isActive == true && deployment?.taskGroups[group.name]?.desiredTotal != 0
+    let mayExcludeAll: Bool = isOnEveryNode && outdated > 0 && !isAdvancing
+    let isUnplaced: Bool = queued > 0 || mayExcludeAll && waits.contains(where: \.isOfPlacement)
+    if !isBatch { judgeRollout(outdated: outdated, isUnplaced: isUnplaced) }
     if job.spec.value.type == .system, outdated > 0, deployment?.isActive != true { judgeIneligibleNodes(regular) }
     judgeStandbys(withStandbys)
+    if queued > 0, placed >= counts.wanted { judgeUnplacedMove(regular) }
 
     let lacksNodes: Bool = isOnEveryNode && total == 0 && condition != nil
-    if placed < counts.wanted || queued > 0 || lacksNodes || job.isHeldByDependency(group) || lacksOthers(than: live) {
+    let lacksDisk: Bool = regular.contains { $0.value.missingDisk != nil }
+    if placed < counts.wanted || isUnplaced || lacksNodes || lacksDisk || job.isHeldByDependency(group)
+      || lacksOthers(than: live)
+    {
       // A job that has ended is not about to be placed.
       counts.waitReason = waits.first { $0.code != .evaluation || job.status != .dead }?.code ?? ""
-    }
-
-    if counts.waitReason == "", regular.contains(where: { $0.value.diskWait(state) != nil }) {
-      counts.waitReason = .disk
     }
 
     if all.contains(where: { $0.value.condition.templates != nil }) {
@@ -102,12 +106,13 @@ final class GroupStatus {
     let isLeaving: Bool = live.contains {
       $0.value.desiredTransition.migrate == true || state.node($0.value.nodeID)?.value.drainStrategy != nil
     }
-    guard outdated > 0 || isLeaving, let text = sentence(for: waits.filter { $0.code == .disruptionBudget }) else {
-      return
-    }
+    guard outdated > 0 || isLeaving else { return }
+
+    let refusals: [WaitReason] = waits.filter(\.isRefusal)
+    guard let first = refusals.first, let text = sentence(for: refusals) else { return }
 
     counts.reason += "; " + text
-    if counts.waitReason == "" { counts.waitReason = .disruptionBudget }
+    if counts.waitReason == "" { counts.waitReason = first.code }
   }
 
   private func note(_ found: HealthCondition) { if (condition?.severity).isBelow(found.severity) { condition = found } }
@@ -341,6 +346,13 @@ final class GroupStatus {
     }
   }
 
+  private func judgeUnplacedMove(_ live: [Shared<StoredAllocation>]) {
+    guard let leaving = live.first(where: { $0.value.desiredTransition.migrate == true }) else { return }
+
+    let text: String = "a replacement cannot be placed" + obstacle
+    note(HealthCondition(.impaired, text, of: leaving.value.id))
+  }
+
   /// A rollout of templates is the cause of what else is wrong, so it has the last word.
   private func judge(_ turns: TemplateTurns) {
     guard let (text, haltedBy) = turns.progress else { return }
@@ -353,9 +365,9 @@ final class GroupStatus {
       of: haltedBy ?? graver?.allocation ?? .none)
   }
 
-  private func judgeRollout(outdated: Int, queued: Int) {
+  private func judgeRollout(outdated: Int, isUnplaced: Bool) {
     let isActive: Bool = deployment?.isActive == true
-    if queued > 0, placed >= counts.wanted, isActive || outdated > 0 {
+    if isUnplaced, placed >= counts.wanted, isActive || outdated > 0 {
       let text: String = "version \(version ?? 0) cannot be placed" + obstacle
       note(HealthCondition(isActive ? .rollout : .impaired, text))
     }

@@ -40,7 +40,7 @@ public struct PlacementExplanation {
       response.reasons.append(position)
     }
     response.waiting = explanation.allocations.filter { !$0.isTerminal }.flatMap { lostWriters(before: $0, state) }
-    response.waiting += explanation.allocations.compactMap { $0.diskWait(state) }
+    response.waiting += explanation.waitsOfPlacedWork(besides: Set(response.groups.map(\.name)))
     return response
   }
 
@@ -74,14 +74,24 @@ public struct PlacementExplanation {
   private var whyOldVersionRuns: [String] {
     guard allocations.contains(where: { !$0.isTerminal && $0.job.value.version != job.version }) else { return [] }
 
-    if let group = job.taskGroups.first(where: { waits[$0.name].contains { $0.code != .evaluation } }) {
-      return words.sentences(for: waits[group.name], of: group.name).map { "version \(job.version ?? 0): \($0)" }
+    for group in job.taskGroups {
+      let reasons: [WaitReason] = waits[group.name].filter { !$0.isOfPlacedWork }
+      guard reasons.contains(where: { $0.code != .evaluation }) else { continue }
+      return words.sentences(for: reasons, of: group.name).map { "version \(job.version ?? 0): \($0)" }
     }
+
     guard let deployment = state.currentDeployment(ofJob: stored.key) else { return [] }
     if deployment.status == .failed {
       return ["the deployment of version \(deployment.jobVersion) failed, so an earlier version keeps running"]
     }
     return deployment.operatorStep(for: nil, state).map { [$0] } ?? []
+  }
+
+  /// - Parameter explained: the groups that lack allocations, and so list all their reasons already.
+  private func waitsOfPlacedWork(besides explained: Set<String>) -> [String] {
+    job.taskGroups.map(\.name).filter { !explained.contains($0) }.flatMap { group in
+      words.sentences(for: waits[group].filter(\.isOfPlacedWork), of: group)
+    }
   }
 
   /// The writers that were lost after this allocation had been placed to succeed them.

@@ -6,23 +6,7 @@ public import State
 /// The wait reasons of a dry run, for `job plan` and the preview of a drain.
 extension SchedulingResult {
   /// By group.
-  public func waitCodes(in state: StateReader) -> [String: WaitCode] {
-    var codes: [String: WaitCode] = waits.byGroup.compactMapValues { $0.first?.code }
-    for (group, _) in diskWaits(state) where codes[group] == nil || codes[group] == .disruptionBudget {
-      codes[group] = .disk
-    }
-    return codes
-  }
-
-  /// Of the placed allocations whose data the planned version requires too.
-  private func diskWaits(_ state: StateReader) -> [(group: String, sentence: String)] {
-    guard let job = state.job(JobKey(plan.namespace, plan.jobID)) else { return [] }
-
-    return state.allocations(ofJob: job.key).map(\.value).compactMap { allocation in
-      guard job.spec.value.group(named: allocation.groupName)?.requiresData == true else { return nil }
-      return allocation.diskWait(state).map { (allocation.groupName, $0) }
-    }
-  }
+  public var waitCodes: [String: WaitCode] { waits.byGroup.compactMapValues { $0.first?.code } }
 
   /// What keeps groups waiting, as far as the figures of failed placements do not tell it, and volumes that they could mistake.
   /// - Parameter namesJobs: whether the reader may know the other jobs of the namespace.
@@ -33,11 +17,13 @@ extension SchedulingResult {
     let waiting: [String] = waits.byGroup.sorted { $0.key < $1.key }.flatMap { group, reasons in
       let hasFigures: Bool = evaluation.failedTGAllocs[group] != nil
       let untold: [WaitReason] = reasons.filter { !hasFigures || $0.code != .quota && !words.isToldByNodes($0) }
-      return words.sentences(for: untold, of: group).map { "not all of group \"\(group)\" starts at once: \($0)" }
+      let ofMissing: [String] = words.sentences(for: untold.filter { !$0.isOfPlacedWork }, of: group)
+      let ofPlaced: [String] = words.sentences(for: untold.filter(\.isOfPlacedWork), of: group)
+
+      return ofMissing.map { "not all of group \"\(group)\" starts at once: \($0)" }
+        + ofPlaced.map { "group \"\(group)\": \($0)" }
     }
-    let ofDisks: [String] =
-      diskWaits(state).map(\.sentence)
-      + plan.stickyDiskWarnings(of: job.spec.value, state)
+    let ofDisks: [String] = plan.stickyDiskWarnings(of: job.spec.value, state)
     return waiting + ofDisks + job.spec.value.taskGroups.flatMap { $0.twinVolumeWarnings(in: job.spec.value, state) }
   }
 
@@ -47,7 +33,20 @@ extension SchedulingResult {
       return nil
     }
 
-    let words: WaitWords = .init(job: job, state: state, nodeNoun: "other node")
+    let words: WaitWords = .init(job: job, state: state, isOfMove: true)
     return waits[group].first(where: \.isOfPlacement).map { words.sentence(for: $0, of: group) }
+  }
+}
+
+extension StoredJob {
+  /// Why groups cannot begin to leave their draining nodes. Waiting for one's own previous move is no news.
+  public func drainWarnings(_ state: StateReader) -> [String] {
+    let step: DrainStep = .init(of: self, state)
+    let moving: Set<String> = Set(step.moves.compactMap { state.allocation($0)?.value.groupName })
+    let words: WaitWords = .init(job: self, state: state)
+
+    return step.refusals.byGroup.sorted { $0.key < $1.key }.flatMap { group, refusals in
+      words.sentences(for: refusals.filter { $0.code != .disruptionBudget || !moving.contains(group) }, of: group)
+    }
   }
 }

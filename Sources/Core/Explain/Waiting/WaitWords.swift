@@ -16,8 +16,8 @@ struct WaitWords {
   var now: Timestamp?
   /// Whether the reader may know the other jobs of the namespace. Those of other namespaces are never named.
   var namesJobs: Bool = true
-  /// What a node is called, such as "other node".
-  var nodeNoun: String = "node"
+  /// Whether the sentences are about allocations that leave a node which the reader has named.
+  var isOfMove: Bool = false
 
   private var version: UInt64 { job.spec.value.version ?? 0 }
 
@@ -48,7 +48,8 @@ struct WaitWords {
   /// Whether what the nodes lack is all that there is to say.
   func isToldByNodes(_ reason: WaitReason) -> Bool {
     switch reason {
-    case .resources, .constraints: true
+    case .resources: true
+    case .constraints(let shortage): closedNode(of: shortage) == nil
     case .volume(let shortage): shortage.switchingVolume(state) == nil
     default: false
     }
@@ -94,6 +95,10 @@ struct WaitWords {
     case .evaluation(isDue: true): "it is about to be placed"
     case .evaluation(isDue: false): "no evaluation of the job is due; `serai job eval \(job.key.id)` makes one"
 
+    case .lostDisk(let allocation, let loss): allocation.value.sentence(for: .lacksDisk(loss))
+    case .templateHalt(let allocation):
+      "\(names(allocation.value, times)) \(times == 1 ? "is" : "are") not moved before the drain's deadline "
+        + "while the rollout of a template is halted"
     case .disruptionBudget(let unavailable?):
       "no further allocation is stopped until \(name(ofInstance: unavailable.value)) is available"
     case .disruptionBudget(nil): "no further allocation is stopped until the missing ones are placed and available"
@@ -112,8 +117,7 @@ struct WaitWords {
   }
 
   private func lack(_ shortage: Shortage, of group: String) -> String {
-    let figures: String = PlacementFailure(shortage.metric, shortage.job, group: shortage.group.name).sentence(
-      calling: nodeNoun)
+    let figures: String = figures(of: shortage)
 
     if shortage.group.name != group {
       return "it starts together with group \"\(shortage.group.name)\", for which \(figures)"
@@ -124,6 +128,23 @@ struct WaitWords {
       return figures + ", counting the allocations that have to start together"
     }
     return isOfEarlierVersion(shortage) ? "for version \(shortage.job.version ?? 0), \(figures)" : figures
+  }
+
+  /// The scheduler counts only open nodes, so its figures alone would blame those that the job was never meant for.
+  private func closedNode(of shortage: Shortage) -> Node? {
+    isOfMove || shortage.metric.constraintFiltered.isEmpty ? nil : shortage.closedNodes.first?.value
+  }
+
+  private func figures(of shortage: Shortage) -> String {
+    let failure: PlacementFailure = .init(shortage.metric, shortage.job, group: shortage.group.name)
+    guard let node = closedNode(of: shortage) else {
+      return failure.sentence(calling: isOfMove ? "other node" : "node")
+    }
+
+    let count: Int = shortage.closedNodes.count
+    let closures: String = listed(Set(shortage.closedNodes.map(\.value.closure)).sorted(), last: "or")
+    return "node \"\(node.name)\"\(others(count)) \(count == 1 ? "is" : "are") feasible but \(closures); "
+      + failure.sentence(calling: "other node")
   }
 
   private func moving(_ volume: DynamicHostVolume) -> String {

@@ -45,6 +45,8 @@ public struct WaitCode: OpenText {
   public static let deployment: WaitCode = "deployment"
   /// Stopping another instance would leave too few available.
   public static let disruptionBudget: WaitCode = "disruption-budget"
+  /// A halted template rollout keeps an allocation on its draining node.
+  public static let templateHalt: WaitCode = "template-halt"
   /// Nothing is in the way, but the job has not been evaluated yet.
   public static let evaluation: WaitCode = "evaluation"
 }

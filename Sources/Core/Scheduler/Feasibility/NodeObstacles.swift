@@ -112,10 +112,7 @@ package struct NodeObstacles {
 
   private func standing(_ slot: Int, _ node: Node) -> [UnmetRequirement] {
     var found: [UnmetRequirement] = []
-    if !columns.isCandidate(slot) {
-      let closure: String = node.drainStrategy != nil ? "draining" : "ineligible"
-      found.append(.readiness(node.status == .ready ? closure : node.status.rawValue))
-    }
+    if !columns.isCandidate(slot) { found.append(.readiness(node.closure)) }
     if !selection.isInPool(slot, columns) { found.append(.pool) }
     if !selection.isInDatacenter(slot, columns) { found.append(.datacenter) }
     return found
@@ -233,5 +230,13 @@ package struct NodeObstacles {
       }
     }
     return found
+  }
+}
+
+extension Node {
+  /// For a node that takes no work, the word that says why.
+  package var closure: String {
+    guard self.status == .ready else { return self.status.rawValue }
+    return self.drainStrategy != nil ? "draining" : "ineligible"
   }
 }

@@ -172,7 +172,7 @@ extension StoredAllocation {
   }
 
   /// Why it cannot have the `required` disk that it waits for; nil if it can.
-  var missingDisk: DiskLoss? { diskOrder.flatMap { $0.action == .wait ? $0.loss : nil } }
+  package var missingDisk: DiskLoss? { diskOrder.flatMap { $0.action == .wait ? $0.loss : nil } }
 
   /// Whether it runs and nothing is known to be wrong with it.
   public func passes(in state: StateReader) -> Bool { AllocationHealth(self, state).problem == nil }

@@ -5,8 +5,7 @@ package import State
 /// Which allocations of a service may begin to leave their draining nodes now, and why the others may not.
 package struct DrainStep {
   package private(set) var moves: [Identifier] = []
-  /// By group.
-  private(set) var refusals: [String: WaitReason] = [:]
+  package private(set) var refusals: Waits = .init()
 
   package init(of job: StoredJob, _ state: StateReader) {
     guard job.spec.value.type == .service, !job.isStopped else { return }
@@ -15,13 +14,18 @@ package struct DrainStep {
     // CSI plugins leave last, when no volume needs them.
     for group in job.spec.value.taskGroups where !group.runsCSIPlugin {
       let own: [Shared<StoredAllocation>] = all.filter { $0.value.groupName == group.name }
-      let waiting: [Identifier] = own.map(\.value).filter { Self.waitsToLeave($0, state) }.map(\.id)
+      let leaving: [Shared<StoredAllocation>] = own.filter { Self.hasToLeave($0.value, state) }
+      for held in leaving where held.value.isInTemplateHalt { refusals.add(.templateHalt(held), to: group.name) }
+
+      // The move of a volume stops its allocation.
+      let waiting: [Identifier] = leaving.map(\.value).filter { !$0.isInTemplateHalt && !state.followsVolume($0) }.map(
+        \.id)
       if waiting.isEmpty { continue }
 
       var budget: DisruptionBudget = .init(for: .drain, in: group, of: job.spec.value, own, asking: Set(waiting), state)
       for id in waiting.sorted(by: { [budget] in (budget.order(of: $0), $0) < (budget.order(of: $1), $1) }) {
         guard budget.permits(stopping: id, maxParallel: group.parallelMoves) else {
-          refusals[group.name] = budget.waitReason
+          refusals.add(budget.waitReason, to: group.name)
           break
         }
         budget.charge(id)
@@ -30,8 +34,8 @@ package struct DrainStep {
     }
   }
 
-  static func waitsToLeave(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
+  private static func hasToLeave(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
     !allocation.isTerminal && !allocation.isStandby && allocation.desiredTransition.migrate != true
-      && state.isDraining(allocation.nodeID) && !allocation.isInTemplateHalt && !state.followsVolume(allocation)
+      && state.isDraining(allocation.nodeID)
   }
 }

@@ -2,7 +2,7 @@ package import Codec
 package import Model
 package import State
 
-/// Why an allocation is missing. The code that withholds a placement returns it, the queue wakes the job by it
+/// Why an allocation is missing, or cannot start or leave. The code that withholds that step returns it, the queue wakes the job by it
 /// (`WakeConditions`), and the module `Explain` puts it into words.
 package indirect enum WaitReason: Sendable {
   case schedulerPaused
@@ -30,6 +30,10 @@ package indirect enum WaitReason: Sendable {
   case checkpoint(Shared<StoredAllocation>)
   case deployment(DeploymentHold)
   case evaluation(isDue: Bool)
+  /// An allocation is placed, and its `required` disk cannot be reached.
+  case lostDisk(Shared<StoredAllocation>, DiskLoss)
+  /// An allocation stays on its draining node, because a replacement might get the value that it holds back.
+  case templateHalt(Shared<StoredAllocation>)
   /// An allocation keeps running, because too few others are available. Nil if an instance has no allocation at all.
   case disruptionBudget(unavailable: Shared<StoredAllocation>?)
 
@@ -65,7 +69,7 @@ package indirect enum WaitReason: Sendable {
     case .reserved: .reserved
     case .resources: .resources
     case .volume: .volume
-    case .disk: .disk
+    case .disk, .lostDisk: .disk
     case .constraints: .constraints
     case .delay: .delay
     case .notRescheduled: .notRescheduled
@@ -74,6 +78,7 @@ package indirect enum WaitReason: Sendable {
     case .checkpoint: .checkpoint
     case .deployment: .deployment
     case .evaluation: .evaluation
+    case .templateHalt: .templateHalt
     case .disruptionBudget: .disruptionBudget
     }
   }
@@ -89,9 +94,17 @@ package indirect enum WaitReason: Sendable {
     case .disconnected: 5
     case .gang, .deployment: 6
     case .evaluation: 7
-    case .disruptionBudget: 8
+    case .lostDisk: 8
+    case .templateHalt: 9
+    case .disruptionBudget: 10
     }
   }
+
+  /// Whether it keeps an allocation from being stopped.
+  package var isRefusal: Bool { code == .templateHalt || code == .disruptionBudget }
+
+  /// Whether it is about an allocation that has its node.
+  package var isOfPlacedWork: Bool { if case .lostDisk = self { true } else { isRefusal } }
 
   /// Whether the scheduler has tried to place the allocation.
   package var isOfPlacement: Bool { shortage != nil || quotaShortage != nil }
@@ -131,11 +144,32 @@ package struct Shortage: Sendable {
   package var metric: AllocMetric
   /// For a job that runs on every node, those on which it is missing; nil if any node will do.
   var nodes: Set<Identifier>?
+  /// The feasible nodes that take no work now, by name. They are looked for only if no open node is feasible.
+  package private(set) var closedNodes: [Shared<Node>] = []
+
+  init(job: Job, group: TaskGroup, metric: AllocMetric, nodes: Set<Identifier>? = nil) {
+    self.job = job
+    self.group = group
+    self.metric = metric
+    self.nodes = nodes
+  }
 
   /// - Parameter lacksVolume: whether CSI volumes have ruled nodes out.
-  func reason(lacksVolume: Bool, _ state: StateReader) -> WaitReason {
+  func reason(lacksVolume: Bool, _ state: StateReader, _ columns: NodeColumns) -> WaitReason {
     if metric.nodesExhausted > 0 { return .resources(self) }
-    return lacksVolume || switchingVolume(state) != nil ? .volume(self) : .constraints(self)
+    return lacksVolume ? .volume(self) : reasonWithoutFeasibleNode(among: 0..<columns.count, state, columns)
+  }
+
+  func reasonWithoutFeasibleNode(among slots: Range<Int>, _ state: StateReader, _ columns: NodeColumns) -> WaitReason {
+    if switchingVolume(state) != nil { return .volume(self) }
+
+    let suitability: NodeSuitability = .init(job: job, columns: columns)
+    let closed: [Shared<Node>] = slots.filter { !columns.isCandidate($0) }.compactMap { columns.nodes[$0] }
+
+    var shortage: Shortage = self
+    shortage.closedNodes = closed.filter { suitability.suits(group: group, node: $0.value.id) }
+    shortage.closedNodes.sort { $0.value.name < $1.value.name }
+    return .constraints(shortage)
   }
 }
 

@@ -147,7 +147,7 @@ private func planResponse(
     do throws(StateError) {
       let result: SchedulingResult = try dryRun.plan(job, shouldStop: shouldStop)
       response.annotations = result.annotations
-      response.waitReasons = result.waitCodes(in: dryRun.cluster.state.reader)
+      response.waitReasons = result.waitCodes
       response.warnings = result.warnings(in: dryRun.cluster.state.reader, namesJobs: namesJobs).joined(separator: "\n")
       response.failedTGAllocs = result.evaluation.failedTGAllocs
       response.createdEvals = Array(result.plan.evaluations.dropFirst())

@@ -30,6 +30,8 @@ struct DrainRehearsal {
     var update = NodeDrainUpdate()
     (update.node, update.strategy) = (node, DrainStrategy())
     try dryRun.apply(.nodeDrainUpdate(update))
+    let refusals: [String] = spec.deadline < .zero ? [] : refusals(of: own.filter { mayRead($0.jobKey.namespace) })
+
     _ = try move(others.flatMap(running))
     var stranded: [(allocation: StoredAllocation, reason: String)] = own.compactMap { allocation in
       obstacleToVolumes(of: allocation).map { (allocation, $0) }
@@ -44,7 +46,7 @@ struct DrainRehearsal {
 
     var preview = DrainPreview()
     preview.allocations = own.count { mayRead($0.jobKey.namespace) }
-    preview.warnings = twinVolumeWarnings(of: own.filter { mayRead($0.jobKey.namespace) })
+    preview.warnings = refusals + twinVolumeWarnings(of: own.filter { mayRead($0.jobKey.namespace) })
     for (allocation, reason) in stranded.sorted(by: { Self.order($0.allocation) < Self.order($1.allocation) }) {
       var entry = StrandedAllocation()
       (entry.allocationID, entry.name, entry.reason) = (allocation.id, allocation.name, reason)
@@ -65,6 +67,12 @@ struct DrainRehearsal {
       }
     }
     return nil
+  }
+
+  private func refusals(of allocations: [StoredAllocation]) -> [String] {
+    Set(allocations.map(\.jobKey)).sorted().compactMap(state.reader.job).flatMap { job in
+      job.drainWarnings(state.reader).map { "job \"\(job.key.id)\" holds up the drain: \($0)" }
+    }
   }
 
   private func twinVolumeWarnings(of allocations: [StoredAllocation]) -> [String] {

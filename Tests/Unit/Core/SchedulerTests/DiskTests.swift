@@ -103,7 +103,7 @@ import Testing
 
     var dryRun = web.dryRun
     let plan = try dryRun.plan(job("a", migrate: migrates, required: requires))
-    #expect(plan.waitCodes(in: dryRun.cluster.state.reader)["web"] == (requires ? .disk : nil))
+    #expect(plan.waitCodes["web"] == (requires ? .disk : nil))
 
     let ruledOut = plan.evaluation.failedTGAllocs["web"]?.constraintFiltered
     #expect(ruledOut == (requires && !migrates ? ["missing sticky disk": 2] : nil))

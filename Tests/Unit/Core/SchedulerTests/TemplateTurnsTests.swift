@@ -1,4 +1,5 @@
 import Codec
+import Explain
 import Model
 import State
 import Testing
@@ -146,5 +147,28 @@ import Testing
     _ = try decide()
     try cluster.report(ids[1], .complete)
     #expect(avoided.isEmpty)
+  }
+
+  @Test mutating func everyViewNamesTheHaltThatHoldsUpADrain() throws {
+    try report(0) { [change] in ($0.waiting, $0.request, $0.failed) = (change, 1, change) }
+    #expect(try decide().orders.map(\.verdict) == [.halt, .halt, .halt])
+
+    var drain = NodeDrainUpdate()
+    drain.node = identifier(1)
+    drain.strategy = DrainStrategy()
+    try cluster.apply(.nodeDrainUpdate(drain))
+
+    let job = try #require(cluster.reader.job(JobKey("default", "web")))
+    var dryRun = DryRun(ClusterSnapshot(cluster.state, now: cluster.now, features: ServingCluster.features), queue: nil)
+    let waits = WaitReport(dryRun)
+    let health = JobHealth(of: job, in: cluster.reader, waits: waits)
+    let sentence = try #require(job.drainWarnings(cluster.reader).first)
+
+    #expect(health.waitReason == .templateHalt && health.reason.hasSuffix(sentence))
+    #expect(PlacementExplanation.explain(job.key, waits)?.waiting == [sentence])
+    #expect(try dryRun.plan(job.spec.value).waitCodes == ["web": .templateHalt])
+
+    for index in 0..<3 { try report(index) { _ in } }
+    #expect(DrainStep(of: job, cluster.reader).moves.count == 1)
   }
 }

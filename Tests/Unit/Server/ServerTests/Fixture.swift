@@ -1,5 +1,6 @@
 import Codec
 import Glibc
+import JWT
 import Linux
 import Log
 import Model
@@ -42,6 +43,8 @@ final class TestServer: Sendable {
     let directory = try path ?? TemporaryFolder.makePath("server")
     try Files.makeDirectories(directory + "/snapshots", permissions: 0o700)
     var configuration = ServerConfiguration()
+    // An RSA key takes longer to make than most of these tests to run.
+    configuration.identity.algorithm = .edDSA
     configuration.logPath = directory + "/raft.db"
     configuration.snapshotsPath = directory + "/snapshots"
     // Time passes in leaps here, and nobody has stood still.

@@ -3,6 +3,7 @@ import Glibc
 import Model
 import Scheduler
 import State
+import TestKit
 import Testing
 import Transport
 
@@ -11,7 +12,8 @@ import Transport
 /// A seeded property test: whatever numbers a client sends, the server answers and goes on scheduling. A trap ends the test's
 /// process. `SERAI_NUMERIC_ROUNDS` makes it longer.
 @Suite(.timeLimit(.minutes(40))) struct NodeNumbersTests {
-  private static let rounds: UInt64 = getenv("SERAI_NUMERIC_ROUNDS").flatMap { UInt64(String(cString: $0)) } ?? 40
+  private static let rounds: UInt64 =
+    getenv("SERAI_NUMERIC_ROUNDS").flatMap { UInt64(String(cString: $0)) } ?? Sample.size(9, of: 40)
 
   /// A job that makes the scheduler compute with all that a node has.
   private func job(_ id: String, _ type: JobType, cores: Bool) -> Job {

@@ -10,10 +10,14 @@ let jobWhy = Command(
   let bytes = try client.raw("/v1/job/\(identity.id.pathEncoded)/why", namespace: identity.namespace)
   guard let response = try invocation.decode(JobWhyResponse.self, bytes) else { return 0 }
   let terminal = invocation.terminal
+  var waiting: [String] = response.waiting
   if response.groups.isEmpty, response.reasons.isEmpty {
     terminal.print("All groups of job \"\(response.jobID)\" are placed")
     let health: JobHealth? = try? client.get("/v1/job/\(identity.id.pathEncoded)/health", namespace: identity.namespace)
-    if let reason = health?.reason, !reason.isEmpty { terminal.print("* " + reason) }
+    if let reason = health?.reason, !reason.isEmpty {
+      terminal.print("* " + reason)
+      waiting.removeAll { reason.contains($0) }
+    }
   }
   for text in response.reasons { terminal.print("* " + text) }
   for group in response.groups {
@@ -30,7 +34,7 @@ let jobWhy = Command(
       for id in relaxation.examples { terminal.print("    \(id)") }
     }
   }
-  for text in response.waiting { terminal.print("* " + text) }
+  for text in waiting { terminal.print("* " + text) }
   return 0
 }
 

@@ -32,7 +32,7 @@ import Testing
     try cluster.submit(work("first"), work("wide", slots: 4))
 
     var dryRun = cluster.dryRun
-    #expect(try dryRun.plan(file.parsed()).waitCodes(in: cluster.reader)["web"] ?? "" == code)
+    #expect(try dryRun.plan(file.parsed()).waitCodes["web"] ?? "" == code)
     try cluster.submit(file)
     #expect(try reason(of: "new", cluster) == code)
   }

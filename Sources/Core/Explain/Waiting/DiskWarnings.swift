@@ -1,17 +1,6 @@
 import Codec
 import Model
-import Scheduler
 import State
-
-extension StoredAllocation {
-  /// Nil unless it is placed, and waits for a `required` disk that cannot be reached. The scheduler has no part in that wait.
-  func diskWait(_ state: StateReader) -> String? {
-    guard !isTerminal, diskOrder?.loss != nil, let problem = AllocationHealth(self, state).problem,
-      case .lacksDisk = problem
-    else { return nil }
-    return sentence(for: problem)
-  }
-}
 
 extension PlanResult {
   /// The instances that it moves away from a disk that is only `sticky`.
