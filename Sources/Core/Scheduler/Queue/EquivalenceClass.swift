@@ -30,11 +30,17 @@ struct EquivalenceClass: Sendable {
       let hasOwnVolumes: Bool = groups.contains { $0.volumes.values.contains { $0.sticky || $0.perAlloc } }
       let runsCurrentVersion: Bool = !stored.isHeldByDependency && job.multiregion == nil
 
-      // The ended allocations of plain batch work have no say in where the next one goes.
+      // The ended allocations of plain batch work have no say in where the next one goes. One that is still stopping has: it
+      // keeps the job's place within `max_running`.
       let activity: JobActivity? = state.activity[stored.key]
-      let history: Int? = type == .batch && !job.isAllAtOnce ? activity?.liveAllocations : activity?.allocations
+      let hasHistory: Bool =
+        if type == .batch && !job.isAllAtOnce {
+          activity?.liveAllocations != 0 || state.allocations(ofJob: stored.key).contains(where: \.value.holdsResources)
+        } else {
+          activity?.allocations != 0
+        }
 
-      if hasPosition, runsCurrentVersion, history == 0, !hasOwnVolumes, state.disks(ofJob: stored.key).isEmpty,
+      if hasPosition, runsCurrentVersion, !hasHistory, !hasOwnVolumes, state.disks(ofJob: stored.key).isEmpty,
         !groups.isEmpty
       {
         requirements = Binary.encode(Self.essentials(of: job, groups))

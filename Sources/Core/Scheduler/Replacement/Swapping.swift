@@ -13,7 +13,7 @@ extension SchedulingRun {
     guard !isProbe, job?.value.maySwap == true else { return scheduleByType(random: &random) }
 
     let start: SchedulingRun = self
-    let result: SchedulingResult = scheduleByType(random: &random)
+    var result: SchedulingResult = scheduleByType(random: &random)
 
     for swap in possibleSwaps {
       var trial: SchedulingRun = start
@@ -23,7 +23,10 @@ extension SchedulingRun {
 
       // The instances would also be down until anything else on their nodes has stopped, so the swap waits for that first.
       let awaited: [Identifier] = trial.plan.placements.flatMap(\.startsAfter)
-      guard trial.stopped.isSuperset(of: swap.union(awaited)) else { continue }
+      guard trial.stopped.isSuperset(of: swap.union(awaited)) else {
+        result.waits.addQuotaShortages(of: swapResult.waits)
+        continue
+      }
 
       self = trial
       return swapResult
@@ -52,6 +55,15 @@ extension SchedulingRun {
   func preemptionPriority(of job: Job, replacing old: Identifier?) -> Int? {
     if mayPreempt(job) { return job.effectivePriority }
     return old.map(swapped.contains) == true ? 0 : nil
+  }
+}
+
+extension Waits {
+  /// Only the trial of a swap gets as far as the quota, and the job has to wake when that is freed.
+  fileprivate mutating func addQuotaShortages(of trial: Waits) {
+    for (group, reasons) in trial.byGroup where !self[group].contains(where: { $0.quotaShortage != nil }) {
+      if let reason = reasons.first(where: { $0.quotaShortage != nil }) { add(reason, to: group) }
+    }
   }
 }
 
