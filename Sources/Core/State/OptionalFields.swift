@@ -88,7 +88,8 @@ extension DeploymentStatusChange {
 
 extension PlanResult {
   var needsFormat5: Bool {
-    dependencies?.retryIndex != nil || changes.contains { $0.stopReason != nil || $0.awaitsPredecessor != nil }
+    dependencies?.retryIndex != nil
+      || changes.contains { $0.stopReason != nil || $0.awaitsPredecessor != nil || $0.beginsOverlap }
       || placements.contains { $0.awaitsPredecessor || $0.awaitsDisk }
       || deploymentUpdates.contains(where: \.needsFormat5)
   }
@@ -104,6 +105,7 @@ extension PlanResult {
       for place in changes.indices {
         changes[place].stopReason = nil
         changes[place].awaitsPredecessor = nil
+        changes[place].beginsOverlap = false
       }
     }
     for place in deploymentUpdates.indices { deploymentUpdates[place].removeFields(newerThan: format) }

@@ -75,6 +75,21 @@ package struct DisconnectPolicy: Sendable {
   }
 }
 
+extension StopReason {
+  /// Whether the instance goes on in an allocation that has yet to start.
+  fileprivate var isForReplacement: Bool {
+    switch self {
+    case .updated, .migrating, .suspended, .rescheduled, .rescheduleRequested, .gangBroken: true
+    // The instance ends.
+    case .jobStopped, .groupRemoved, .jobReplaced, .countReduced, .drainDeadline, .nodeNoLongerEligible, .leaderEnded:
+      false
+    // The allocation was an extra copy, or has been given up.
+    case .canarySuperseded, .replacementKept, .originalKept, .standbyCancelled, .standbyFailed, .nodeLost, .nodeGone:
+      false
+    }
+  }
+}
+
 extension StoredAllocation {
   /// Whether its job allows no other allocation of its instance while its node is disconnected.
   var forbidsSecondCopy: Bool {
@@ -84,7 +99,7 @@ extension StoredAllocation {
 
   /// It was stopped for a replacement, but its node may never have heard of that.
   var holdsUpReplacement: Bool {
-    let isReplaced: Bool = [.updated, .migrating, .suspended].contains(stopReason) || desiredStatus == .evict
+    let isReplaced: Bool = stopReason?.isForReplacement == true || desiredStatus == .evict
     return !isClientTerminal && isReplaced && forbidsSecondCopy
   }
 

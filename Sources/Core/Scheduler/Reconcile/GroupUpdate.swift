@@ -47,9 +47,7 @@ extension GroupReconciler {
     if needsCanaries || strategy != nil && isHalted || hasUnhealthyAllocation(kept) {
       decision.waiting = outdated.count
     } else {
-      let replaced: [Shared<StoredAllocation>] = outdated.filter { !isLeftToDrain($0.value) }
-      decision.replacements += replaced.map { Replacement(updating: $0, in: group, of: job) }
-      decision.waiting = outdated.count - replaced.count
+      decision.replacements += outdated.map { Replacement(updating: $0, in: group, of: job) }
     }
 
     // A plan shows the size of a step, also when the step has to wait for the budget.
@@ -58,12 +56,6 @@ extension GroupReconciler {
     decision.updates.ignore += UInt64(outdated.count - step)
     decision.updates.inPlaceUpdate = UInt64(decision.inPlace.count)
     return needsCanaries
-  }
-
-  /// A drain's move brings the new version too, and overlaps where an update would leave a gap.
-  private func isLeftToDrain(_ allocation: StoredAllocation) -> Bool {
-    guard let state = history?.state, DrainStep.waitsToLeave(allocation, state) else { return false }
-    return job.allowsOverlap(of: allocation, withVersion: job.version)
   }
 
   /// Whether it is disconnected, and will have to be replaced once its node is back.

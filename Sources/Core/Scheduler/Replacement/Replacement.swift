@@ -73,6 +73,11 @@ struct Replacement: Sendable {
     }
   }
 
+  /// Whether the instance has to leave its node, and may take its time. An update can reach it before its drain does.
+  func isVoluntaryMove(_ state: StateReader) -> Bool {
+    cause == .move || cause == .update && state.isDraining(old.value.nodeID)
+  }
+
   /// The only node that it may go to.
   var targetNode: Identifier? { cause == .move ? old.value.desiredTransition.targetNodeID : nil }
 }

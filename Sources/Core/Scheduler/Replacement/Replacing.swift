@@ -71,7 +71,7 @@ extension SchedulingRun {
       return .needsPlacement
     }
 
-    if !overlaps { stop(replacement.old, replacement.stopReason) }
+    if overlaps { beginOverlap(of: old) } else { stop(replacement.old, replacement.stopReason) }
     release(standby.value, after: old)
     return .underWay
   }
@@ -112,7 +112,8 @@ extension SchedulingRun {
 
   /// Whether the old allocation may run until the new one is available. The job's rules have to hold for both together.
   private func mayOverlap(_ replacement: Replacement, with standby: StoredAllocation, in group: TaskGroup) -> Bool {
-    guard replacement.cause == .move, features.knowsReplacements, standby.nodeID != replacement.old.value.nodeID,
+    guard replacement.isVoluntaryMove(state), features.knowsReplacements,
+      standby.nodeID != replacement.old.value.nodeID,
       let job = job?.value, job.allowsOverlap(of: replacement.old.value, withVersion: standby.job.value.version),
       isWithinQuota(standby, replacing: nil)
     else { return false }
@@ -121,6 +122,13 @@ extension SchedulingRun {
     return GroupRequirement(job: job, group: group).distinctProperties.allSatisfy { rule in
       Set(nodes.map(Operand(rule.text).value(on:))).count == nodes.count
     }
+  }
+
+  private mutating func beginOverlap(of old: StoredAllocation) {
+    var change: AllocationChange = .init()
+    change.id = old.id
+    change.beginsOverlap = true
+    plan.changes.append(change)
   }
 
   private func isWithinQuota(_ standby: StoredAllocation, replacing old: StoredAllocation?) -> Bool {

@@ -265,6 +265,10 @@ extension State {
     if let evaluation = change.followupEvalID { allocation.followupEvalID = evaluation }
     if let ports = change.ports { allocation.ports = ports }
     if change.cancelsMigration { allocation.desiredTransition = DesiredTransition() }
+    if change.beginsOverlap {
+      allocation.desiredTransition.migrate = true
+      allocation.desiredTransition.prepare = true
+    }
     if let awaits = change.awaitsPredecessor { allocation.changeRare { $0.awaitsPredecessor = awaits } }
     if change.releasesStandby, allocation.isStandby {
       (allocation.demand, allocation.isStandby) = (allocation.fullDemand, false)

@@ -167,6 +167,8 @@ public struct AllocationChange: Record {
   public var cancelsMigration: Bool = false
   /// Whether it waits for its instance to stop on another node.
   public var awaitsPredecessor: Bool?
+  /// It runs until its replacement on another node is available, and then leaves as in any voluntary move.
+  public var beginsOverlap: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -185,5 +187,6 @@ public struct AllocationChange: Record {
     v.field(10, "CancelsMigration", &cancelsMigration)
     v.field(11, "StopReason", &stopReason)
     v.field(171, "AwaitsPredecessor", &awaitsPredecessor)
+    v.field(172, "BeginsOverlap", &beginsOverlap)
   }
 }

@@ -321,4 +321,61 @@ import Testing
     let warnings = try web.run(job).warnings(in: web.cluster.reader, namesJobs: true)
     #expect(warnings.joined().contains("starts with an empty disk") == !migrates)
   }
+
+  @Test(arguments: [true, false]) func anUpdateThatComesBeforeTheDrainsMoveOverlapsToo(overlaps: Bool) throws {
+    func job(_ release: String) -> Job {
+      ServingCluster.job(release, count: 1) { if overlaps { Self.overlapping(&$0) } }
+    }
+    var web = try ServingCluster(job("a"))
+    let old = web.live[0]
+
+    try web.beginDrain(old.nodeID)
+    try web.run(job("b"))
+    try web.prepare()
+    try web.evaluate()
+    #expect(web.releases.sorted() == (overlaps ? ["a", "b"] : ["b"]))
+
+    try web.step()
+    #expect(web.releases == ["b"])
+  }
+
+  @Test(arguments: [true, false]) func aRequestedRescheduleKeepsToTheDisconnectBlock(replaces: Bool) throws {
+    var web = try ServingCluster(
+      ServingCluster.job("a", type: .batch, count: 1) { job in
+        job.update = nil
+        job.taskGroups[0].disconnect = DisconnectStrategy()
+        job.taskGroups[0].disconnect?.lostAfter = .hours(1)
+        job.taskGroups[0].disconnect?.replace = replaces
+      })
+    let old = web.live[0]
+
+    try web.cluster.transition([old.id]) { $0.reschedule = true }
+    try web.evaluate()
+    #expect(!web.isLive(old))
+    #expect(Disconnection.longest(on: old.nodeID, web.cluster.reader) == (replaces ? nil : .hours(1)))
+  }
+
+  @Test(arguments: [JobType.service, .system]) func aJobThatIsPinnedToADrainingNodeNamesIt(type: JobType) throws {
+    var pin = Constraint()
+    pin.lTarget = "${node.unique.name}"
+    pin.operand = "="
+    pin.rTarget = "node-2"
+    var web = try ServingCluster(ServingCluster.job("a", type: type, count: 1) { $0.constraints = [pin] })
+
+    for node in [1, 2] as [UInt64] { try web.beginDrain(identifier(node)) }
+    try web.move(web.live.map(\.id))
+    try web.step()
+
+    let health = JobHealth(of: try #require(web.stored), in: web.cluster.reader, waits: WaitReport(web.dryRun))
+    #expect(health.waitReason == .constraints)
+    #expect(health.reason.contains(#"node "node-2" is feasible but draining; 1 other node does not meet"#))
+  }
+
+  @Test func anOverlapThatFindsNoNodeSaysSo() throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 1, Self.overlapping), nodes: 1)
+    try web.drain(identifier(1))
+
+    let health = JobHealth(of: try #require(web.stored), in: web.cluster.reader, waits: WaitReport(web.dryRun))
+    #expect(health.passing == 1 && health.reason.hasPrefix("a replacement cannot be placed: no node is ready"))
+  }
 }

@@ -60,11 +60,15 @@ struct ServingCluster {
 
   /// Begins a drain, and moves what its budget allows.
   mutating func drain(_ node: Identifier) throws {
+    try beginDrain(node)
+    try continueDrain()
+  }
+
+  mutating func beginDrain(_ node: Identifier) throws {
     var payload = NodeDrainUpdate()
     payload.node = node
     payload.strategy = DrainStrategy()
     try cluster.apply(.nodeDrainUpdate(payload))
-    try continueDrain()
   }
 
   mutating func continueDrain() throws {
