@@ -35,6 +35,7 @@ struct NodePass {
   private var closed: Set<Int> = []
   /// Allocations that are replaced on request, by a standby on their node.
   private var restarted: [Shared<StoredAllocation>] = []
+  private var excluded: ExcludedAllocations = .init()
   /// The nodes on which the group was failing before this version. They get it too, but the rollout does not wait for them.
   private var leftOut: Set<Int> = []
   private var verdicts: [UInt64: Bool] = [:]
@@ -87,9 +88,14 @@ struct NodePass {
     outcome.outdated = outdated.count { !isLeftOut($0.value, plan) }
     outcome.nodes = occupied.subtracting(leftOut).subtracting(closed).count
 
+    excluded.successors = current
+    excluded.isOneStopping = allocations.contains { $0.value.isServerTerminal && $0.value.holdsResources }
+    let moving: Int = excluded.records.isEmpty ? 0 : min(excluded.records.count, openNodes(besides: occupied, &plan))
+
     let step: SystemRollout.Step =
       rollout?.step(
-        outdated: outcome.outdated, nodes: outcome.nodes, current: current, isDeployed: isDeployed, now: plan.now)
+        outdated: outcome.outdated + moving, nodes: outcome.nodes + moving, current: current, isDeployed: isDeployed,
+        now: plan.now)
       ?? .init(replacements: outdated.count)
     outcome.canaries = step.canaries
 
@@ -102,10 +108,21 @@ struct NodePass {
     fill(besides: occupied, step, &plan, &random)
     replace(outdated, step, starting: outcome.nodes - running, &plan, &random)
 
+    let leaving: Int = excluded.records.count
+    outcome.outdated += excluded.records.count { !isLeftOut($0.value, plan) }
+    if outcome.nodes > 0 { updates.stop += UInt64(leaving) } else { updates.ignore += UInt64(leaving) }
+
     // Nothing waits for a full node once another with the same value has taken the instance.
     let stillWanted: [Int32] = counts.exhaustedSlots.filter { distinctObstacle(on: Int($0), &plan) == nil }
     counts.exhaustedSlots = stillWanted
-    finish(&plan, runsNowhere: occupied.isEmpty && placed.isEmpty)
+    finish(&plan, runsNowhere: occupied.count == leaving && placed.isEmpty)
+  }
+
+  /// How many nodes could take the group, capacity aside.
+  private mutating func openNodes(besides occupied: Set<Int>, _ plan: inout SchedulingRun) -> Int {
+    selection.slots(plan.columns).map(Int.init).count { slot in
+      !occupied.contains(slot) && suits(slot, plan.columns) && distinctObstacle(on: slot, &plan) == nil
+    }
   }
 
   /// Fills in `before` and `leftOut`.
@@ -154,7 +171,10 @@ struct NodePass {
     var replacements: [Replacement] =
       outdated.map { Replacement(updating: $0, in: group, of: job) }
       + restarted.map { Replacement(moving: $0, in: group, of: job) }
+    replacements += excluded.records.map { Replacement(updating: $0, in: group, of: job) }
     guard !replacements.isEmpty else { return }
+
+    let removed: Set<Identifier> = Set(excluded.records.map(\.value.id))
 
     let ignored: Set<Identifier> = Set(leftOut.compactMap { before[$0]?.value.id })
     var budget: DisruptionBudget = plan.budget(
@@ -162,20 +182,21 @@ struct NodePass {
     var underWay: Int = 0
     var isRefused: Bool = false
 
-    for var replacement in replacements {
+    for var replacement in replacements where !removed.contains(replacement.old.value.id) {
       let old: StoredAllocation = replacement.old.value
       let isUpdate: Bool = replacement.cause == .update
       let isCounted: Bool = !isLeftOut(old, plan)
       guard let slot = plan.columns.slot(of: old.nodeID) else { continue }
 
+      // An outdated allocation gets no standby. The next evaluation gives its node the version that the rollout allows.
       if !isUpdate, !old.runs(job) {
-        if !stopForRestart(replacement, within: &budget, &plan) { isRefused = true }
+        if !stop(replacement, replacement.stopReason, within: &budget, &plan) { isRefused = true }
         continue
       }
 
       let isTooEarly: Bool = step.due != nil && plan.standbys.unclaimed[old.id] == nil
       let isHeld: Bool =
-        isCounted ? underWay >= step.replacements || isTooEarly : step.canaries > 0 || rollout?.isHalted == true
+        isCounted ? underWay >= step.replacements || isTooEarly : !isForAllNodes(step)
       if isUpdate, isHeld {
         updates.ignore += 1
         due = step.due
@@ -205,19 +226,53 @@ struct NodePass {
       }
     }
 
+    let removals: [Replacement] = replacements.filter { removed.contains($0.old.value.id) }
+    if !remove(removals, step, within: &budget, &plan) { isRefused = true }
+
     if isRefused { plan.waits.add(budget.waitReason, to: group.name) }
   }
 
-  /// An outdated allocation gets no standby. The next evaluation gives its node the version that the rollout allows.
-  /// - Returns: false if the budget refuses.
-  private func stopForRestart(
-    _ restart: Replacement, within budget: inout DisruptionBudget, _ plan: inout SchedulingRun
+  /// Stops allocations on excluded nodes.
+  /// - Returns: false if they wait for another instance to be available.
+  private func remove(
+    _ removals: [Replacement], _ step: SystemRollout.Step, within budget: inout DisruptionBudget,
+    _ plan: inout SchedulingRun
   ) -> Bool {
+    guard !removals.isEmpty, rollout?.isHalted != true, !step.isInDoubt else { return true }
     plan.isReplacing = true
-    guard budget.permits(stopping: restart.old.value.id, maxParallel: restart.maxParallel ?? 1) else { return false }
 
-    budget.charge(restart.old.value.id)
-    plan.stop(restart.old, restart.stopReason)
+    let isPromoted: Bool = step.canaries == 0
+    let isProven: Bool = isPromoted && excluded.isNewVersionAvailable(in: group, plan.state)
+    let hasBegun: Bool = !placed.isEmpty || !excluded.successors.isEmpty || updates.inPlaceUpdate > 0
+    let blocker: Identifier? =
+      isPromoted && !hasBegun
+      ? excluded.inTheWay(of: group, lacksQuota: quotaShortage != nil, staysSomewhere: outcome.nodes > 0, plan) : nil
+
+    var hasStopped: Bool = false
+    for removal in removals {
+      let id: Identifier = removal.old.value.id
+      // One that is down would use up the budget that the updates on other nodes need.
+      let holdsUpUpdates: Bool = outcome.outdated > 0 && !budget.serves(id)
+      guard isProven || id == blocker || holdsUpUpdates else { continue }
+      if stop(removal, .nodeNoLongerEligible, within: &budget, &plan) { hasStopped = true }
+    }
+    return hasStopped || !isPromoted || !hasBegun
+  }
+
+  /// False while canaries have to prove the version, and when its deployment is paused or has failed.
+  private func isForAllNodes(_ step: SystemRollout.Step) -> Bool { step.canaries == 0 && rollout?.isHalted != true }
+
+  /// Stops an allocation that has no standby.
+  /// - Returns: false if the budget refuses.
+  private func stop(
+    _ replacement: Replacement, _ reason: StopReason, within budget: inout DisruptionBudget, _ plan: inout SchedulingRun
+  ) -> Bool {
+    let id: Identifier = replacement.old.value.id
+    plan.isReplacing = true
+    guard budget.permits(stopping: id, maxParallel: replacement.maxParallel ?? 1) else { return false }
+
+    budget.charge(id)
+    plan.stop(replacement.old, reason)
     return true
   }
 
@@ -226,7 +281,9 @@ struct NodePass {
     besides occupied: Set<Int>, _ step: SystemRollout.Step, _ plan: inout SchedulingRun, _ random: inout RandomBits
   ) {
     // Not yet proven, failed or halted by hand, a version goes to no further nodes, and those that had another one keep to that.
-    let isForAll = step.canaries == 0 && rollout?.isHalted != true
+    let isForAll: Bool = isForAllNodes(step)
+    // Where too few of its nodes stay, the version proves itself on those that it moves to.
+    var newCanaries: Int = step.areCanaries ? step.replacements - outcome.outdated : 0
     var others: [UInt64: [Int]] = [:]
     let columns = plan.columns
     // In the order of the nodes' ids: slots depend on who registered first.
@@ -236,8 +293,9 @@ struct NodePass {
       if plan.shouldStop() { break }
       let slot = Int(slot32)
       if allowedNodes?.contains(ids[slot]) == false { continue }
-      let last = isForAll ? nil : before[slot]?.value.job.value
-      if !isForAll, last == nil {
+      let isNewCanary: Bool = newCanaries > 0 && !excluded.records.isEmpty && !leftOut.contains(slot)
+      let last: Job? = isForAll || isNewCanary ? nil : before[slot]?.value.job.value
+      if !isForAll, !isNewCanary, last == nil {
         if suits(slot, columns), distinctObstacle(on: slot, &plan) == nil { waitForDeployment(&plan) }
         continue
       }
@@ -250,6 +308,7 @@ struct NodePass {
         continue
       }
       if let reason = distinctObstacle(on: slot, &plan) {
+        excluded.hasMetDistinctRule = true
         counts.filter(reason, slot, columns)
         continue
       }
@@ -258,7 +317,9 @@ struct NodePass {
         others[last.version ?? 0, default: []].append(slot)
         continue
       }
-      if place(on: slot, replacing: nil, isCanary: step.needsCanary(after: before[slot]?.value), &plan, &random) {
+      let isCanary: Bool = isNewCanary || step.needsCanary(after: before[slot]?.value)
+      if place(on: slot, replacing: nil, isCanary: isCanary, &plan, &random) {
+        if isCanary { newCanaries -= 1 }
         updates.place += 1
         if !leftOut.contains(slot) { outcome.nodes += 1 }
       }
@@ -379,11 +440,12 @@ struct NodePass {
       return
     }
     guard occupied.insert(slot).inserted else { return end(allocation, .countReduced, &plan) }
-    if crowded.contains(value.id) {
+    if crowded.contains(value.id) || !letsStay(on: slot, plan.columns) {
       closed.insert(slot)
-      return end(allocation, .nodeNoLongerEligible, &plan)
+      guard value.awaitsRollout(of: job) else { return end(allocation, .nodeNoLongerEligible, &plan) }
+
+      return excluded.records.append(allocation)
     }
-    guard letsStay(on: slot, plan.columns) else { return end(allocation, .nodeNoLongerEligible, &plan) }
     if isCurrent, !value.condition.refusesResize {
       updates.ignore += 1
     } else if needsReplacement(value, on: slot) {
@@ -616,8 +678,8 @@ struct NodePass {
     addWaits(metric, to: &plan)
     if runsNowhere, nameIndex == 0, plan.waits[group.name].isEmpty {
       let shortage: Shortage = .init(job: job, group: group, metric: metric, nodes: [])
-      let isMoving: Bool = shortage.switchingVolume(plan.state) != nil
-      plan.waits.add(isMoving ? .volume(shortage) : .constraints(shortage), to: group.name)
+      let slots: Range<Int> = scope ?? 0..<plan.columns.count
+      plan.waits.add(shortage.reasonWithoutFeasibleNode(among: slots, plan.state, plan.columns), to: group.name)
     }
 
     if !placed.isEmpty {

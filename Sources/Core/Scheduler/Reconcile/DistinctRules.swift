@@ -48,6 +48,15 @@ extension SchedulingRun {
 
     var places: DistinctPlaces = .init()
     let crowded: Set<Identifier> = places.admit(holders.sorted(by: Self.hasBetterClaim), to: job, state)
+
+    // On a node that the new version excludes, its own version's rules hold until the rollout has stopped it.
+    for old in allocations.lazy.map(\.value) where old.awaitsRollout(of: job) && old.isKeptApart {
+      guard old.desiredTransition.migrate != true, job.group(named: old.groupName)?.count != 0,
+        case .available = condition(of: old.nodeID), let node = state.node(old.nodeID)
+      else { continue }
+      places.hold(.init(group: old.groupName, index: Int(old.nameIndex), node: old.nodeID), on: node)
+    }
+
     distinctPlaces = places
     return crowded
   }

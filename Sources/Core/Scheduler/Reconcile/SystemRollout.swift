@@ -55,6 +55,8 @@ struct SystemRollout {
     var areCanaries = false
     /// How many canaries the version has to prove itself on in all; 0 for none.
     var canaries = 0
+    /// Whether an allocation of this version is unhealthy, so that nothing else is put at risk.
+    var isInDoubt: Bool = false
     /// No further node begins before this.
     var due: Timestamp?
 
@@ -77,11 +79,11 @@ struct SystemRollout {
       // Decided when the deployment begins: nodes that join or return later do not move it.
       step.canaries = state.map { max($0.desiredCanaries, 0) } ?? min(max((nodes * percentage + 99) / 100, 1), outdated)
     }
-    if outdated == 0 || isHalted { return step }
 
     // One that has been replaced is its replacement's to make good.
-    let isInDoubt: Bool = current.contains { $0.deploymentStatus?.healthy == false && $0.nextAllocation.isNone }
-    if isDeployed, isInDoubt { return step }
+    step.isInDoubt =
+      isDeployed && current.contains { $0.deploymentStatus?.healthy == false && $0.nextAllocation.isNone }
+    if outdated == 0 || isHalted || step.isInDoubt { return step }
 
     step.replacements = outdated
     if step.canaries > 0 {

@@ -1,4 +1,5 @@
 import Codec
+import Explain
 import Model
 import State
 import Testing
@@ -222,5 +223,111 @@ import Testing
     try web.report(new, passes: false, healthy: false)
     try web.settle()
     #expect(web.releases.sorted() == ["a", "a", "b"])
+  }
+
+  /// A system job on the nodes whose names match.
+  private func agent(on nodes: String, maxParallel: Int = 1) -> Job {
+    var constraint = Constraint()
+    constraint.lTarget = "${node.unique.name}"
+    constraint.operand = "regexp"
+    constraint.rTarget = nodes
+
+    return ServingCluster.job("a", type: .system) { job in
+      job.constraints = [constraint]
+      job.update?.maxParallel = maxParallel
+    }
+  }
+
+  @Test(arguments: [true, false]) func aSystemJobLeavesExcludedNodesOnceItWorksOnTheNewOnes(works: Bool) throws {
+    var web = try ServingCluster(agent(on: "[12]"))
+    let old = web.live
+    #expect(try web.run(agent(on: "3")).waits["web"].map(\.code) == [.disruptionBudget])
+
+    try web.report(try #require(web.live.first { $0.nodeID == identifier(3) }), passes: works, healthy: works)
+    try web.evaluate()
+    #expect(old.count(where: web.isLive) == (works ? 1 : 2))
+
+    if !works { try web.cluster.setDeployment(of: "web", .failed) }
+    try web.settle()
+    #expect(old.count(where: web.isLive) == (works ? 0 : 2))
+  }
+
+  @Test func withoutARolloutASystemJobLeavesExcludedNodesAtOnce() throws {
+    var web = try ServingCluster(agent(on: "[12]"))
+    try web.run(agent(on: "3", maxParallel: 0))
+    #expect(web.live.map(\.nodeID) == [identifier(3)])
+  }
+
+  @Test(arguments: [true, false]) func aDrainIsWarnedOfASickInstance(isSick: Bool) throws {
+    var web = try ServingCluster(ServingCluster.job("a"))
+    let old = web.live
+    try web.report(old[0], passes: !isSick)
+    try web.beginDrain(old[1].nodeID)
+
+    let warning = "no further allocation is stopped until \(old[0].name) is available"
+    #expect(web.stored?.drainWarnings(web.cluster.reader) == (isSick ? [warning] : []))
+  }
+
+  @Test(arguments: ["3", "2", "[23]"]) func aCrashingVersionTakesNoExcludedNodeDown(nodes: String) throws {
+    var web = try ServingCluster(agent(on: "[12]"))
+    var job = agent(on: nodes)
+    job.editTask { $0.env["RELEASE"] = "crashing" }
+    try web.run(job)
+
+    for _ in 0..<4 {
+      try web.prepare()
+      for new in web.live where new.job.value.version == 1 { try web.cluster.report(new.id, .failed) }
+      try web.evaluate()
+    }
+    #expect(web.live.contains { $0.nodeID == identifier(1) })
+  }
+
+  @Test(arguments: [("none", 256, WaitCode.constraints), ("3", 1_000_000, .resources)])
+  func aVersionThatFitsNowhereStopsNothing(nodes: String, memory: Int, code: WaitCode) throws {
+    var web = try ServingCluster(agent(on: "[12]"))
+    let old = web.live
+    var job = agent(on: nodes)
+    job.editTask { $0.resources?.memoryMB = memory }
+
+    #expect(try web.run(job).waitCodes == ["web": code])
+    try web.settle()
+    #expect(old.allSatisfy(web.isLive) && web.cluster.deployment("web")?.status == .running)
+
+    let health = JobHealth(of: try #require(web.stored), in: web.cluster.reader, waits: WaitReport(web.dryRun))
+    #expect(health.waitReason == code && health.reason.hasPrefix("version 1 cannot be placed"))
+  }
+
+  @Test func aSystemJobThatChangesAllItsNodesHasItsCanaryOnANewOne() throws {
+    var web = try ServingCluster(agent(on: "[12]"), nodes: 4)
+    let old = web.live
+    var job = agent(on: "[34]")
+    job.taskGroups[0].update?.canary = 50
+
+    try web.run(job)
+    try web.settle()
+    #expect(old.allSatisfy(web.isLive))
+    #expect(web.live.filter { $0.job.value.version == 1 }.map(\.deploymentStatus?.canary) == [true])
+
+    var promotion = DeploymentPromotion()
+    promotion.deployment = try #require(web.cluster.deployment("web")).id
+    try web.cluster.apply(.deploymentPromotion(promotion))
+    try web.settle()
+    #expect(Set(web.live.map(\.nodeID)) == [identifier(3), identifier(4)])
+    #expect(web.cluster.deployment("web")?.status == .successful)
+  }
+
+  @Test func anExcludedAllocationMakesWayWhereItsDistinctRuleAllowsOnlyOne() throws {
+    var distinct = Constraint()
+    distinct.lTarget = "${node.datacenter}"
+    distinct.operand = "distinct_property"
+
+    var jobs = [agent(on: "1"), agent(on: "2")]
+    for index in jobs.indices { jobs[index].constraints.append(distinct) }
+    var web = try ServingCluster(jobs[0])
+
+    try web.run(jobs[1])
+    #expect(web.live.isEmpty)
+    try web.settle()
+    #expect(web.live.map(\.nodeID) == [identifier(2)])
   }
 }

@@ -1,6 +1,7 @@
 import Codec
 import Model
 import State
+import TestKit
 import Testing
 
 @testable import Scheduler
@@ -18,7 +19,7 @@ import Testing
 
   static let jobs = ["low", "middle", "high", "system"]
 
-  @Test(arguments: Seeds.upTo(80)) func nothingIsEverExceeded(seed: Int) throws {
+  @Test(arguments: Sample.seeds(20, of: 80)) func nothingIsEverExceeded(seed: Int) throws {
     var random = RandomBits(seed: UInt64(seed) &* 7_919)
     let steps = (0..<50).map { _ in
       Step(kind: Int.random(in: 0...11, using: &random), seed: random.next())
@@ -243,7 +244,7 @@ import Testing
   }
 
   /// The same nodes in another order give the same plans, whatever competes.
-  @Test(arguments: Seeds.upTo(25)) func theOrderOfNodesDoesNotMatter(seed: Int) throws {
+  @Test(arguments: Sample.seeds(6, of: 25)) func theOrderOfNodesDoesNotMatter(seed: Int) throws {
     let forward = try Self.makeCluster(seed: seed)
     var first = Cluster(seed: UInt64(seed))
     var second = Cluster(seed: UInt64(seed))

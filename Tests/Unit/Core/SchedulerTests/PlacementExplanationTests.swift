@@ -3,6 +3,7 @@ import Explain
 import Model
 import Scheduler
 import State
+import TestKit
 import Testing
 
 /// The smallest sets of requirements whose relaxation would place a group.
@@ -126,7 +127,7 @@ import Testing
   }
 
   /// Relaxing what is named does place the group, and nothing less does: checked by changing the job so.
-  @Test(arguments: Seeds.upTo(40)) func relaxingASetPlacesTheGroup(seed: Int) throws {
+  @Test(arguments: Sample.seeds(10, of: 40)) func relaxingASetPlacesTheGroup(seed: Int) throws {
     var random = RandomBits(seed: UInt64(seed))
     func draw(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &random) }
     var cluster = Cluster(seed: UInt64(seed))

@@ -1,6 +1,7 @@
 import Codec
 import Model
 import State
+import TestKit
 import Testing
 
 @testable import Scheduler
@@ -8,7 +9,7 @@ import Testing
 /// Whom a job preempts, on which node, with ports and devices that allocations hold one by one: against trying every set of
 /// allocations on every node.
 @Suite struct PreemptionBruteForceTests {
-  @Test(arguments: Seeds.upTo(150)) func nobodyElseCouldGoInstead(seed: Int) throws {
+  @Test(arguments: Sample.seeds(37, of: 150)) func nobodyElseCouldGoInstead(seed: Int) throws {
     var random = RandomBits(seed: UInt64(seed) &* 6_007)
     func draw(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &random) }
     var cluster = Cluster(seed: UInt64(seed))

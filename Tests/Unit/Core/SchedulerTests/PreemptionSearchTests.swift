@@ -1,6 +1,7 @@
 import Codec
 import Model
 import State
+import TestKit
 import Testing
 
 @testable import Scheduler
@@ -47,8 +48,8 @@ import Testing
       priorities: victims.map(\.priority).sorted(by: >), distance: PreemptionCost.distance(ask: ask, freed: freed))
   }
 
-  /// 8,000 generated nodes with up to nine allocations, one to five dimensions short, few and many priorities.
-  @Test(arguments: 0..<8) func theSacrificeIsTheSmallestThereIs(part: Int) {
+  /// In each part, 1,000 generated nodes with up to nine allocations, one to five dimensions short, few and many priorities.
+  @Test(arguments: 0..<Sample.size(1, of: 8)) func theSacrificeIsTheSmallestThereIs(part: Int) {
     var random = RandomBits(seed: UInt64(part) + 100)
     func draw(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &random) }
     var possible = 0

@@ -2,12 +2,13 @@ import Codec
 import Model
 import Scheduler
 import State
+import TestKit
 import Testing
 
 /// Random clusters and histories of jobs; the invariants are checked after each plan (`InvariantCheck`), what follows
 /// from the whole history here. A failure names the seed.
 @Suite struct PropertyTests {
-  @Test(arguments: Seeds.upTo(60)) func histories(seed: Int) throws {
+  @Test(arguments: Sample.seeds(15, of: 60)) func histories(seed: Int) throws {
     var random = RandomBits(seed: UInt64(seed))
     func draw(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &random) }
     var cluster = Cluster(seed: UInt64(seed))
@@ -117,7 +118,7 @@ import Testing
   }
 
   /// The best node by scoring all of them one by one, against what the ranking chose.
-  @Test(arguments: Seeds.upTo(40)) func theBestOfAllNodesIsChosen(seed: Int) throws {
+  @Test(arguments: Sample.seeds(10, of: 40)) func theBestOfAllNodesIsChosen(seed: Int) throws {
     var random = RandomBits(seed: UInt64(seed) &* 31)
     var cluster = Cluster(seed: UInt64(seed))
     try cluster.addNodes(8) { _, node in

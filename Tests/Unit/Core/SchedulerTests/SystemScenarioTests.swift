@@ -276,7 +276,7 @@ import Testing
     #expect(try cluster.work(on: follow).plan.placements.map(\.jobVersion) == [0])
   }
 
-  /// It would be stopped again by the next evaluation, and so on.
+  /// It would only have to be stopped again.
   @Test func anEarlierVersionDoesNotReturnWhereTheNewOneMayNotRun() throws {
     var cluster = Cluster()
     try cluster.addNodes(3)
@@ -287,6 +287,9 @@ import Testing
     next.constraints = [makeConstraint("${node.unique.name}", "!=", "node-3")]
     try cluster.run(next)
     try cluster.settle("s", healthy: true)
+
+    let excluded = try #require(cluster.running("s").first { $0.nodeID == identifier(3) })
+    try cluster.report(excluded.id, .failed)
     #expect(try cluster.evaluate("s").plan.placements.isEmpty)
     #expect(cluster.running("s").count == 2)
   }

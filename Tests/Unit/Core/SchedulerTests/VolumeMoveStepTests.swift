@@ -108,7 +108,7 @@ import Testing
     try enter(.switching, 0, stopping: cluster.reader.allocations(onNode: nodes[0]).map(\.value.id))
     let result = try cluster.evaluate("a", .allocStop)
 
-    #expect(Array(result.waitCodes(in: cluster.reader).values) == [.volume])
+    #expect(Array(result.waitCodes.values) == [.volume])
     #expect(result.warnings(in: cluster.reader, namesJobs: true).joined().contains("\"data\" is being moved"))
   }
 
