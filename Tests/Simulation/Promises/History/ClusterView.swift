@@ -126,6 +126,8 @@ package struct AllocationView: Record {
   package var hasSucceeded: Bool = false
   package var isCanary: Bool = false
   package var isStandby: Bool = false
+  /// The API has the verdict on its `min_healthy_time`.
+  package var isJudged: Bool = false
   /// As on a node that a system job's deployment does not wait for.
   package var isOutsideDeployment: Bool = false
   /// The same for all that one plan has placed.
@@ -147,6 +149,7 @@ package struct AllocationView: Record {
     v.field(11, "Group", &group)
     v.field(12, "CreateIndex", &createIndex)
     v.field(13, "IsOutsideDeployment", &isOutsideDeployment)
+    v.field(14, "IsJudged", &isJudged)
   }
 
   var hasEnded: Bool { clientStatus == "complete" || clientStatus == "failed" || clientStatus == "lost" }

@@ -262,7 +262,14 @@ private struct JobGoal {
   private func delay(of group: Int, in deployment: DeploymentView) -> Violation? {
     let current: [AllocationView] = current(of: group)
     if !stranded(of: group).isEmpty { return unexplained }
-    if deployment.unpromotedGroups.contains(group), !shape.autoPromotes, current.contains(where: serves) {
+
+    // A canary that has been healthy waits for its promotion without a deadline.
+    let hasProvenCanary: Bool = current.contains { canary in
+      serves(canary)
+        || canary.isLive
+          && history.runs(of: canary.id).contains { $0.served(for: JobShape.minHealthyTime, by: view.time) }
+    }
+    if deployment.unpromotedGroups.contains(group), !shape.autoPromotes, hasProvenCanary {
       return unexplained
     }
 

@@ -13,9 +13,7 @@ extension ClusterHistory {
     let start: Milliseconds = horizon(at: decided)
     let group: Int = run.start.group
     let recent: [JobView] = views(from: start, to: time).compactMap { $0.job(run.start.job) }
-    let hasToLeaveNode: Bool =
-      !drains(of: allocation, by: time).isEmpty
-      || recent.contains { excludes(allocation, by: $0) }
+    let hasToLeaveNode: Bool = !drains(of: allocation, by: time).isEmpty
     guard recent.allSatisfy({ $0.count(of: group) > run.start.index }), !(shape.isOnEveryNode && hasToLeaveNode) else {
       return nil
     }
@@ -36,6 +34,10 @@ extension ClusterHistory {
 
     // Its instance is not down while another copy serves.
     if others.contains(where: { instance(of: $0) == instance(of: run) && isRegular($0, at: time) }) { return nil }
+
+    if available == 0, leavesExcludedNode(allocation, in: recent) {
+      return Violation(.outage, at: time, "\(run) leaves its node before the new version serves on another")
+    }
 
     let placed: Int =
       recent.map { job in
@@ -61,14 +63,16 @@ extension ClusterHistory {
     return nil
   }
 
-  /// Whether the constraints of a newer version close the node of an allocation.
-  private func excludes(_ old: AllocationLife, by job: JobView) -> Bool {
-    guard job.version > old.last.version else { return false }
+  /// Whether a system job was stopped for its new constraints, although it had no quota or rack to hand over.
+  private func leavesExcludedNode(_ old: AllocationLife, in recent: [JobView]) -> Bool {
+    let own: JobShape = shape(revision: old.last.revision)
+    guard own.kind == .system, own.distinct != .racks, cluster.quota == 0, let job = recent.last else { return false }
 
-    let new: JobShape = shape(of: job)
-    let node: Int = old.first.node
-    return ClusterShape.rack(of: node) == new.avoidedRack
-      || job.live.contains { $0.node != node && new.separates($0, from: old.first.group, on: node) }
+    let isStopped: Bool = job.allocations.contains { $0.id == old.first.id && $0.desiredStatus != "run" }
+    let wasMovedOnRequest: Bool =
+      wasTarget(old, of: [.moveAllocation], by: old.stoppedAt)
+    let deciding: JobView = views(from: old.stoppedAt, to: old.stoppedAt).first?.job(job.id) ?? job
+    return isStopped && !wasMovedOnRequest && ClusterShape.rack(of: old.first.node) == shape(of: deciding).avoidedRack
   }
 
   private func isRegular(_ run: Run, at time: Milliseconds) -> Bool {

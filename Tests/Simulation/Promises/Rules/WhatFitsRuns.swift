@@ -45,16 +45,45 @@ extension ClusterHistory {
     case "disruption-budget":
       let isMoving: Bool =
         job.live(of: group.number).count { !$0.isCanary } > group.count || own.contains { $0.isStandby && !$0.hasEnded }
-      return !shape.isBatch && (group.passing < group.count || isMoving || shape.isOnEveryNode)
+      let available: Int = min(group.passing, job.live(of: group.number).count(where: \.isJudged))
+      return !shape.isBatch && (available < group.count || isMoving || shape.isOnEveryNode)
+    case "template-halt":
+      return own.contains { held in
+        let isLeaving: Bool = !held.hasEnded && view.node(held.node)?.isDraining == true
+        return isLeaving && self.shape(revision: held.revision).hasTemplate && hasTriedAnotherValue(job, by: view.time)
+      }
     // No scenario has a cause for the others, and `evaluation` must not last.
     default: return false
     }
   }
 
-  /// Whether the sums show a node for what a group lacks. They know only the current version.
+  /// Only a change of the value can halt a rollout.
+  private func hasTriedAnotherValue(_ job: JobView, by time: Milliseconds) -> Bool {
+    Set(runs.filter { $0.start.job == job.id && $0.start.time <= time }.compactMap(\.start.value)).count > 1
+  }
+
+  /// Whether the sums show a node for what a group lacks, in each version that may be the missing one.
   private func fits(_ group: Int, of job: JobView, in view: ClusterView) -> Bool {
-    let mayPlaceEarlier: Bool = job.version > 0 && job.deployment?.status == "failed"
-    guard !mayPlaceEarlier, job.allocations.allSatisfy({ $0.version == job.version }) else { return false }
+    let isMixed: Bool = job.allocations.contains { $0.version != job.version }
+
+    // The sums do not know which node a system job's update has reached, or what a gang keeps of its capacity.
+    if isMixed, shape(of: job).isOnEveryNode || shape(of: job).isGang { return false }
+
+    var revisions: Set<Int> = [job.revision]
+    if isMixed || job.deployment?.status == "failed" {
+      let earlier: [JobView] = views(from: 0, to: view.time).compactMap { $0.job(job.id) }
+      revisions.formUnion(
+        earlier.filter { $0.createIndex == job.createIndex && $0.count(of: group) > 0 }.map(\.revision))
+    }
+
+    return revisions.allSatisfy { revision in
+      var version: JobView = job
+      version.revision = revision
+      return fits(group, ofVersion: version, in: view)
+    }
+  }
+
+  private func fits(_ group: Int, ofVersion job: JobView, in view: ClusterView) -> Bool {
     if shape(of: job).isGang { return arrangement(ofGang: job, in: view) != nil }
 
     // A launch that has finished goes to no further node.

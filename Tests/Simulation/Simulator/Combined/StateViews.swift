@@ -70,6 +70,7 @@ extension AllocationView {
     isCanary = allocation.deploymentStatus?.canary == true
     isStandby = allocation.isStandby
     isOutsideDeployment = allocation.deploymentID.isNone
+    isJudged = allocation.deploymentStatus?.healthy != nil
     createIndex = Int(allocation.createIndex)
   }
 }

@@ -1,27 +1,28 @@
 import Simulation
+import TestKit
 import Testing
 
 /// The simulator itself: `make sim` runs many more seeds.
 @Suite struct SimulationTests {
-  @Test func aHundredAndTwentySeedsFindNothingAndEveryFaultHappens() {
+  @Test func manySeedsFindNothingAndEveryFaultHappens() {
     var coverage = Coverage()
-    for seed in 1...120 as ClosedRange<UInt64> {
+    for seed in 1...Sample.size(20, of: 120) as ClosedRange<UInt64> {
       let result = Simulator(Plan(seed: seed)).run()
       #expect(result.failure == nil, "seed \(seed)")
       #expect(!result.isUndecided, "seed \(seed)")
       coverage.add(result.coverage)
     }
-    #expect(coverage.missing(from: .registers).isEmpty)
+    if Sample.isFull { #expect(coverage.missing(from: .registers).isEmpty) }
   }
 
   @Test func disturbedElectionsFindNothing() {
     var coverage = Coverage()
-    for seed in 1...30 as ClosedRange<UInt64> {
+    for seed in 1...Sample.size(8, of: 30) as ClosedRange<UInt64> {
       let result = Simulator(Plan(elections: seed)).run()
       #expect(result.failure == nil, "seed \(seed)")
       coverage.add(result.coverage)
     }
-    #expect(coverage.missing(from: .elections).isEmpty)
+    if Sample.isFull { #expect(coverage.missing(from: .elections).isEmpty) }
   }
 
   /// Found by the simulator; each was a fault of the core or of the shell once.
@@ -61,12 +62,12 @@ import Testing
 
   @Test func aMinorityInTroubleCostsNobodyItsLeader() {
     var coverage = Coverage()
-    for seed in 1...40 as ClosedRange<UInt64> {
+    for seed in 1...Sample.size(6, of: 40) as ClosedRange<UInt64> {
       let result = Simulator(Plan(minority: seed)).run()
       #expect(result.failure == nil, "seed \(seed)")
       coverage.add(result.coverage)
     }
-    #expect(coverage.missing(from: .minority).isEmpty)
+    if Sample.isFull { #expect(coverage.missing(from: .minority).isEmpty) }
   }
 
   @Test func aSeedReplaysExactly() {
