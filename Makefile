@@ -17,9 +17,11 @@ PACKAGES = $(PACKAGES.lint) $(PACKAGES.test)
 # The compiler runs an eighth faster on jemalloc with huge pages.
 SWIFT_BUILD := LD_PRELOAD=libjemalloc.so.2 MALLOC_CONF=thp:always,metadata_thp:always $(SWIFT) build
 # For what is built once, from nothing. Whole modules without debug information take little more than half the time, but any edit
-# would compile its whole module again. A job of its own for each module's interface would add a tenth.
+# would compile its whole module again. A job of its own for each module's interface would add a tenth, and the compiler's
+# checks of its own output a few percent.
 ONE_BUILD_FLAGS := -debug-info-format none \
-  $(addprefix -Xswiftc ,-wmo -num-threads 1 -no-emit-module-separately-wmo -index-ignore-system-modules)
+  $(addprefix -Xswiftc ,-wmo -num-threads 1 -no-emit-module-separately-wmo -index-ignore-system-modules \
+  -Xfrontend -disable-llvm-verify -Xfrontend -sil-verify-none)
 DEBUG_BUILD := $(SWIFT_BUILD) $(if $(CI),$(ONE_BUILD_FLAGS))
 # A position-dependent program needs no relocation of its 44,000 pointers at every start, and so no private copy of the
 # pages they are in; nobody looks its symbols up.

@@ -429,14 +429,18 @@ let testTargets: [Target] = [
     "Languages/TemplateEngineTests", ["Codec", "TemplateEngine", "TemplateOracleProtocol", "TestKit", "TestOracles"]),
 
   tests("Core/RaftTests", ["Linux", "Promises", "Raft", "Simulation", "TestKit"]),
-  tests("Core/ReplicaTests", ["Codec", "Explain", "Model", "Raft", "Replica", "Scheduler", "State", "TestJobfiles"]),
+  tests(
+    "Core/ReplicaTests",
+    ["Codec", "Explain", "Model", "Raft", "Replica", "Scheduler", "State", "TestJobfiles", "TestKit"]),
   tests("Core/NotifierTests", ["Codec", "Notifier", "TestKit"]),
-  tests("Core/GossipTests", ["Gossip"]),
+  tests("Core/GossipTests", ["Gossip", "TestKit"]),
   tests("Core/ACLTests", ["ACL", "Model"]),
   tests("Core/AutoscalerTests", ["Autoscaler", "Codec", "Model", "Scheduler", "Simulation", "State", "TestJobfiles"]),
   tests("Core/StateTests", ["Codec", "Model", "State", "TestKit"]),
   tests("Core/ModelTests", ["Codec", "Model", "TestKit"]),
-  tests("Core/SchedulerTests", ["Codec", "Explain", "Model", "Scheduler", "State", "TestJobfiles", "TestOracles"]),
+  tests(
+    "Core/SchedulerTests",
+    ["Codec", "Explain", "Model", "Scheduler", "State", "TestJobfiles", "TestKit", "TestOracles"]),
 
   tests("Server/MembershipTests", ["Codec", "Gossip", "Linux", "Log", "Membership", "Model", "TestKit", "Transport"]),
   tests(
@@ -503,7 +507,8 @@ let testTargets: [Target] = [
   tests("Interface/CommandLineTests", ["Codec", "CommandLine", "HTTP", "Linux", "Model", "TLS", "TestKit"]),
   tests("Interface/WebUITests", ["Codec", "HTTP", "WebUI"]),
   tests(
-    "Interface/APITests", ["API", "Codec", "HTTP", "Linux", "Log", "Model", "Server", "State", "TestKit", "Transport"]),
+    "Interface/APITests",
+    ["API", "Codec", "HTTP", "JWT", "Linux", "Log", "Model", "Server", "State", "TestKit", "Transport"]),
   tests(
     "Interface/AgentTests",
     [

@@ -96,7 +96,7 @@ test-make: ## the makefiles, their scripts and .ci/run, with stand-ins for the c
 
 FUZZ_SOURCES := $(wildcard Tests/Fuzz/*/*.swift)
 FUZZ_TARGETS := $(shell echo $(patsubst Tests/Fuzz/%/,fuzz-%,$(dir $(FUZZ_SOURCES))) | tr A-Z a-z)
-LONG_TESTS ?= sim tour tour-nomad test-resolvers test-debuggers \
+LONG_TESTS ?= sim test-seeds tour tour-nomad test-resolvers test-debuggers \
   failover chaos soak race test-mesh test-ingress test-regions test-numbers test-oracles csi-crashes network-leaks test-far \
   test-jobs-nomad test-cni-nomad test-acl-nomad test-metrics-nomad test-regions-nomad test-plugins test-docker test-tutorials volume-moves \
   test-gpu-programs test-pytorch test-upgrade test-old-libraries test-packages test-v2 test-install test-hosts test-terraform $(FUZZ_TARGETS)
@@ -118,6 +118,10 @@ sim: packages-build ## thousands of simulated clusters and runs of the consensus
 	  '--elections --seeds 1..2000' \
 	  '--minority --seeds 1..1000' \
 	  '--autoscaler --seeds 1..2000'
+
+SAMPLED_SUITES := RaftTests|GossipTests|ReplicaTests|SchedulerTests|TemplateEngineTests|ServerTests.NodeNumbersTests
+test-seeds: packages-unit build-tests $(BUILD)/peers ## all seeds of the property tests and simulations, of which `make test` runs a sample
+	SERAI_ALL_SEEDS=1 $(SWIFT_TEST) $(WIDTH) $(or $(PARALLEL),2) --filter '^($(SAMPLED_SUITES))'
 
 sim-bugs: packages-build ## proof that the simulator can fail: every deliberate mistake, and the seeds until it is caught
 	$(SWIFT) build -c release --product serai-sim --scratch-path $(BUILD)/bugs -Xswiftc -DDELIBERATE_BUGS
@@ -184,7 +188,7 @@ test-regions: integration-tests ## two regions of three servers in network names
 	SERAI_REGIONS=1 $(RUN_TESTS) FederationTests
 
 test-numbers: integration-tests ## more extreme values in every number of every route and RPC method; as root
-	SERAI_NUMERIC_ROUNDS=48 $(RUN_TESTS) NumericFieldTests
+	SERAI_ALL_SEEDS=1 SERAI_NUMERIC_ROUNDS=48 $(RUN_TESTS) NumericFieldTests
 
 # The commit of the last release in docs/operate/upgrading.md.
 LAST_RELEASE := f272da44

@@ -130,7 +130,7 @@ import Testing
       let late = try #require(try await ids("prepublished").first)
       let published = try await leader.get("/.well-known/jwks.json")["keys"]?.arrayValue ?? []
       #expect(Set(published.compactMap { $0["kid"]?.stringValue }) == Set(first + [late]))
-      #expect(published.first?["n"] != published.last?["n"])
+      #expect(published.first?["x"] != published.last?["x"])
       #expect(try await ids("active") == first)
 
       try await leader.succeeds("operator", "root", "keyring", "rotate", "-prepublish=2s")

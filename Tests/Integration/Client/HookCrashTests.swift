@@ -81,7 +81,7 @@ import Testing
       /// Starts the client again after each kill.
       func carryOn(until what: String, _ condition: () async throws -> Bool) async throws {
         try await until(what, within: 300, orSay: { String(client.logText.suffix(3000)) }) {
-          try #require(!client.logText.contains("failed to start the agent"))
+          try #require(strstr(client.logText, "failed to start the agent") == nil)
           // The condition may have become true by a kill.
           let holds = try await condition()
           guard try kills().count > restarts else { return holds }

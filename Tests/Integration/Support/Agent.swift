@@ -108,6 +108,10 @@ final class Agent: Sendable {
       let list = others.map { "\"\($0.rpcAddress)\"" }.joined(separator: ", ")
       (server, servers) = (false, "servers = [\(list)]")
     }
+
+    // An RSA key takes as long to make as all the rest of a start. Where a peer verifies identities, the default stays.
+    let all: String = settings + serverSettings
+    let hasVerifier: Bool = ["vault", "consul", "oidc", "identity_algorithm"].contains { all.contains($0) }
     let path = try scratch.write(
       "\(label).hcl",
       """
@@ -123,6 +127,7 @@ final class Agent: Sendable {
       server {
         enabled          = \(server)
         bootstrap_expect = \(expect)
+        \(hasVerifier ? "" : "identity_algorithm = \"EdDSA\"")
         \(serverSettings)
       }
       client {

@@ -1,3 +1,4 @@
+import TestKit
 import Testing
 
 @testable import Gossip
@@ -63,10 +64,10 @@ import Testing
     #expect(failures == 0)
   }
 
-  /// Random faults of every kind, then none: everybody agrees again. 60 seeds.
+  /// Random faults of every kind, then none: everybody agrees again.
   @Test func poolAgreesAgainOnceFaultsStop() throws {
     var times = Figures()
-    for seed in 1...60 as ClosedRange<UInt64> {
+    for seed in 1...Sample.size(15, of: 60) as ClosedRange<UInt64> {
       var random = GossipRandom(seed: seed)
       let size = 3 + random.below(6)
       var simulation = Simulation(size, seed: seed)
@@ -148,7 +149,7 @@ import Testing
       configuration.suspicionMaxFactor = lifeguard ? 6 : 1
       configuration.maxAwareness = lifeguard ? 8 : 0
       var sum = (total: 0, atHealthy: 0)
-      for seed in 1...6 as ClosedRange<UInt64> {
+      for seed in 1...Sample.size(2, of: 6) as ClosedRange<UInt64> {
         var simulation = try pool(24, seed, configuration)
         let slow = Set(0..<4)
         let healthy = Set(4..<24)
@@ -165,7 +166,7 @@ import Testing
     let swim = try falsePositives(lifeguard: false)
     let lifeguard = try falsePositives(lifeguard: true)
     print(
-      "gossip: false failures of healthy members, 6 seeds × 24 members (4 slow) × 67 s: SWIM \(swim.total) "
+      "gossip: false failures of healthy members, 24 members (4 slow) × 67 s: SWIM \(swim.total) "
         + "(\(swim.atHealthy) at healthy ones), Lifeguard \(lifeguard.total) (\(lifeguard.atHealthy))")
     #expect(swim.atHealthy > 20, "the experiment shows nothing")
     #expect(lifeguard.total * 2 <= swim.total && lifeguard.atHealthy * 20 <= swim.atHealthy)

@@ -1,4 +1,5 @@
 import Simulation
+import TestKit
 import Testing
 
 /// Whole clusters: real servers with scheduler and duties, worker nodes, operators. `make sim` runs many more seeds.
@@ -6,13 +7,15 @@ import Testing
   @Test func aFewClustersComeToRestAndFaultsOfWorkersHappen() {
     var coverage = Coverage()
     var acknowledged = 0
-    for seed in 1...8 as ClosedRange<UInt64> {
+    for seed in 1...Sample.size(3, of: 8) as ClosedRange<UInt64> {
       let result = Simulator(Plan(cluster: seed)).run()
       #expect(result.failure == nil, "seed \(seed)")
       #expect(!result.isUndecided, "seed \(seed)")
       coverage.add(result.coverage)
       acknowledged += result.acknowledged
     }
+
+    guard Sample.isFull else { return }
     #expect(acknowledged > 100)
     for what in [Occurrence.machineKilled, .agentKilled, .taskFailed, .wallClockSet, .snapshotTaken, .leaderCrash] {
       #expect(coverage[what] > 0, "\(what)")
@@ -21,12 +24,14 @@ import Testing
 
   /// Found by the simulator; each was a fault of state or scheduler once.
   @Test(
-    arguments: [
-      5,  // a switch of autopilot that was turned off came back on on every server but the leader
-      13,  // what left its place got the new version although canaries had not proven it
-      21,  // a promoted canary and the old allocation of its name both stayed, another went for the count
-      33,  // an allocation that was given up held room again because its client still saw it run
-    ] as [UInt64])
+    arguments: Sample.last(
+      1,
+      of: [
+        5,  // a switch of autopilot that was turned off came back on on every server but the leader
+        13,  // what left its place got the new version although canaries had not proven it
+        21,  // a promoted canary and the old allocation of its name both stayed, another went for the count
+        33,  // an allocation that was given up held room again because its client still saw it run
+      ] as [UInt64]))
   func whatOnceFailed(seed: UInt64) {
     var plan = Plan(cluster: seed)
     plan.changesACLs = false
@@ -37,15 +42,17 @@ import Testing
   }
 
   @Test(
-    arguments: [
-      4,  // the replacement of one that was not heard of was updated, and replaced once more when that one was given up
-      100_197,  // a node that took nothing new held up the rollout of a system job on all nodes behind it
-      20_071,  // a leader that handed over was told without end that its duties were due
-      219,  // a system job's rollout ended for ever when the node that was to prove it was drained
-      365,  // the simulator's own: an answer to a read of an older start
-      220,  // the simulator's own: a node that only a leader of the past had heard of
-      115,  // the simulator's own: a rollout with a failed allocation waits for its progress deadline
-    ] as [UInt64])
+    arguments: Sample.last(
+      1,
+      of: [
+        4,  // the replacement of one that was not heard of was updated, and replaced once more when that one was given up
+        100_197,  // a node that took nothing new held up the rollout of a system job on all nodes behind it
+        20_071,  // a leader that handed over was told without end that its duties were due
+        219,  // a system job's rollout ended for ever when the node that was to prove it was drained
+        365,  // the simulator's own: an answer to a read of an older start
+        220,  // the simulator's own: a node that only a leader of the past had heard of
+        115,  // the simulator's own: a rollout with a failed allocation waits for its progress deadline
+      ] as [UInt64]))
   func whatFailedLater(seed: UInt64) {
     var plan = Plan(cluster: seed)
     plan.changesACLs = false

@@ -1,5 +1,6 @@
 import Promises
 import Simulation
+import TestKit
 import Testing
 
 /// All features together, checked against the promises. `make sim` runs many more seeds.
@@ -7,13 +8,14 @@ import Testing
   @Test func onlyKnownFailuresOccur() {
     var pairs = FeaturePairs()
     // The later ones bring the rarer pairs together.
-    for seed in Array(1...16) + [29, 30, 35, 36] as [UInt64] {
+    for seed in Sample.last(8, of: Array(1...16) + [29, 30, 35, 36] as [UInt64]) {
       let run = CombinedRun(Scenario(seed: seed), seed: seed)
       #expect(run.failure == nil, "seed \(seed)")
       #expect(run.unexpectedViolations.isEmpty, "seed \(seed)")
       pairs.add(run.history)
     }
 
+    guard Sample.isFull else { return }
     for feature in [
       Feature.drain, .reboot, .partition, .restore, .lateReport, .clockStep, .severalGroups, .hostVolume, .device,
       .container,
@@ -24,42 +26,47 @@ import Testing
   }
 
   @Test(
-    arguments: [
-      377,  // Batch work succeeds while its original is disconnected.
-      489,  // The only node that knows of a halt is drained.
-      501,  // A system job waits to be tried again on a node that is drained.
-      525,  // A drain is cancelled whose move has found no node.
-      538,  // A disk is required.
-      691,  // A template changes while a system job recovers from a crash loop.
-      995,  // Two updates of a system job follow each other beside a bad node.
-      1198,  // The second copy of a disconnected allocation moves, and overlaps.
-      1223,  // The second copy of a disconnected allocation fails after a failed deployment.
-      1291,  // Both the capacity and the quota are reserved.
-      1306,  // A finished launch waits for its quota to repeat lost work.
-      2296,  // A restore brings back an allocation whose GPU another has got.
-      2492,  // The first leader after an outage stalls just before it would have marked a silent node.
-      3112,  // A bad node returns during the second of two updates of a system job.
-      4478,  // The second copy of a disconnected allocation uses up its checkpoint attempts.
-      4597,  // The canary is unhealthy, and other allocations of its deployment are healthy.
-      7162,  // A value stops working while other instances wait for their disks.
-      7308,  // A job-wide `distinct_hosts` returns while an outdated allocation has it.
-      9206,  // A node reboots while another one tries a bad value.
-      20500,  // All instances crash in a halt, and a new version follows.
-      21123,  // The node on which a system job has failed is made ineligible, which frees its rack.
-      21579,  // A periodic job keeps preempting a deployment that has a broken instance.
-      21878,  // A group's distinct rule returns while an outdated allocation has one.
-      22056,  // A late report proves the version before a failed deployment.
-      23462,  // A node joins after the only allocation of a launch was preempted.
-      24295,  // The only instance is preempted in a halt.
-      24521,  // A node reboots while another tries a bad value and the servers are down.
-      24645,  // An update reaches an instance that waits for a move that overlaps.
-      24765,  // A node joins while the second group of a launch has its first run.
-      25702,  // A system job is updated beside a bad node while all others are silent.
-      25747,  // Work that forbids a second copy is suspended on a node that is cut off.
-      26547,  // The node of a required disk is reserved for a crashed service.
-      26550,  // A restore forgets the move of an allocation whose node repeats that cause.
-      26926,  // An instance that forbids a second copy is preempted on a node that is cut off.
-    ] as [UInt64]) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
+    arguments: Sample.last(
+      4,
+      of: [
+        377,  // Batch work succeeds while its original is disconnected.
+        489,  // The only node that knows of a halt is drained.
+        501,  // A system job waits to be tried again on a node that is drained.
+        525,  // A drain is cancelled whose move has found no node.
+        538,  // A disk is required.
+        691,  // A template changes while a system job recovers from a crash loop.
+        995,  // Two updates of a system job follow each other beside a bad node.
+        1198,  // The second copy of a disconnected allocation moves, and overlaps.
+        1223,  // The second copy of a disconnected allocation fails after a failed deployment.
+        1291,  // Both the capacity and the quota are reserved.
+        1306,  // A finished launch waits for its quota to repeat lost work.
+        2296,  // A restore brings back an allocation whose GPU another has got.
+        2492,  // The first leader after an outage stalls just before it would have marked a silent node.
+        3112,  // A bad node returns during the second of two updates of a system job.
+        4478,  // The second copy of a disconnected allocation uses up its checkpoint attempts.
+        4597,  // The canary is unhealthy, and other allocations of its deployment are healthy.
+        7162,  // A value stops working while other instances wait for their disks.
+        7308,  // A job-wide `distinct_hosts` returns while an outdated allocation has it.
+        9206,  // A node reboots while another one tries a bad value.
+        20500,  // All instances crash in a halt, and a new version follows.
+        21123,  // The node on which a system job has failed is made ineligible, which frees its rack.
+        21579,  // A periodic job keeps preempting a deployment that has a broken instance.
+        21878,  // A group's distinct rule returns while an outdated allocation has one.
+        22056,  // A late report proves the version before a failed deployment.
+        23462,  // A node joins after the only allocation of a launch was preempted.
+        24295,  // The only instance is preempted in a halt.
+        24521,  // A node reboots while another tries a bad value and the servers are down.
+        24645,  // An update reaches an instance that waits for a move that overlaps.
+        24765,  // A node joins while the second group of a launch has its first run.
+        25702,  // A system job is updated beside a bad node while all others are silent.
+        25747,  // Work that forbids a second copy is suspended on a node that is cut off.
+        26547,  // The node of a required disk is reserved for a crashed service.
+        26550,  // A restore forgets the move of an allocation whose node repeats that cause.
+        26926,  // An instance that forbids a second copy is preempted on a node that is cut off.
+        26623,  // A new version of a system job excludes nodes on which it runs.
+        30265,  // A launch whose allocation is still stopping waits beside others that `max_running` holds back.
+        31086,  // Two groups can swap their ports only when another job has freed some quota.
+      ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
     #expect(run.failure == nil && run.unexpectedViolations.isEmpty)

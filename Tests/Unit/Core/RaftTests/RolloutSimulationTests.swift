@@ -1,4 +1,5 @@
 import Simulation
+import TestKit
 import Testing
 
 /// Clusters with standbys and a changing configuration. `make sim` runs many more seeds.
@@ -8,22 +9,22 @@ import Testing
     // In 5 and 24 a turn took a second instance down beside one that had failed in a deployment.
     // In 148 that deployment had been replaced, and in 52 a rollout waited for an instance that found no room.
     // In 213 a turn passed an unproven instance over, in 349 an update a broken one, and 8 and 450 end in a failed deployment.
-    for seed in [1, 2, 3, 4, 5, 6, 7, 8, 18, 24, 52, 148, 213, 349, 450] as [UInt64] {
+    for seed in Sample.last(3, of: [1, 2, 3, 4, 5, 6, 7, 8, 18, 24, 52, 148, 213, 349, 450] as [UInt64]) {
       let result = Simulator(Plan(.rollouts, seed: seed)).run()
       #expect(result.failure == nil, "seed \(seed)")
       coverage.add(result.coverage)
     }
-    #expect(coverage.missing(from: .rollouts).isEmpty)
+    if Sample.isFull { #expect(coverage.missing(from: .rollouts).isEmpty) }
   }
 
-  @Test(arguments: [ShellBug.beginsStandbys, .takesNoTurns])
+  @Test(arguments: Sample.last(1, of: [ShellBug.takesNoTurns, .beginsStandbys]))
   func deliberateMistakesAreCaught(bug: ShellBug) {
     #expect(
       (1...40 as ClosedRange<UInt64>).contains { Simulator(Plan(.rollouts, seed: $0), bug: bug).run().failure != nil })
   }
 
   @Test func noQuotaIsExceeded() {
-    for seed in 1...6 as ClosedRange<UInt64> {
+    for seed in 1...Sample.size(1, of: 6) as ClosedRange<UInt64> {
       #expect(Simulator(Plan(.quotas, seed: seed)).run().failure == nil, "seed \(seed)")
     }
   }

@@ -1,6 +1,7 @@
 import Codec
 import Glibc
 import HTTP
+import JWT
 import Linux
 import Log
 import Model
@@ -40,6 +41,8 @@ final class TestAPI: Sendable {
     path = try TemporaryFolder.makePath("api")
     try Files.makeDirectories(path + "/snapshots", permissions: 0o700)
     var configuration = ServerConfiguration()
+    // An RSA key takes longer to make than most of these tests to run.
+    configuration.identity.algorithm = .edDSA
     configuration.logPath = path + "/raft.db"
     configuration.snapshotsPath = path + "/snapshots"
     configuration.variableCipher = VariableCipher(seal: { text, _ in text }, open: { text, _ in text })

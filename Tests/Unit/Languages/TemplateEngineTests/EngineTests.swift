@@ -186,7 +186,7 @@ import Testing
       "else",
       "break", "sprig_dict ", "sprig_repeat 9999 ", "toYAML", "parseYAML", "parseJSON ", "loop 9 ", "toTOML ", "split ",
     ]
-    for round in 0..<3_000 {
+    for round in 0..<Sample.size(600, of: 3_000) {
       var bytes: [UInt8] = []
       switch round % 3 {
       case 0: bytes = (0..<random.below(60)).map { _ in UInt8(truncatingIfNeeded: random.next()) }

@@ -1,8 +1,8 @@
 import Codec
-import Glibc
 import Model
 import Scheduler
 import State
+import TestKit
 import Testing
 
 @testable import Replica
@@ -11,13 +11,7 @@ import Testing
 /// are cut off, drains, pauses, changes of the leader. At no moment has a node more than it can, in the state as on its
 /// machine; in the end everything runs that can. A history that goes wrong is made smaller before it is shown.
 @Suite struct HistoryTests {
-  /// `SERAI_HISTORIES=1000-9000` plays others than those of every run.
-  static let seeds: ClosedRange<Int> = {
-    let ends = (getenv("SERAI_HISTORIES").map { String(cString: $0) } ?? "").split(separator: "-").compactMap {
-      Int($0)
-    }
-    return ends.count == 2 && ends[0] <= ends[1] ? ends[0]...ends[1] : 1...60
-  }()
+  static let seeds = Sample.seeds(8, of: 60)
 
   @Test(arguments: seeds) func everythingThatCanRunsInTheEnd(seed: Int) {
     var random = RandomBits(seed: UInt64(seed) &* 104_729)
