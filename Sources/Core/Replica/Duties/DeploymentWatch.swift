@@ -113,9 +113,10 @@ public struct DeploymentWatch: Sendable {
     let needsPromotion = groups.contains { $0.desiredCanaries > 0 && !$0.promoted }
 
     // A system job's total leaves out the nodes that it cannot be placed on. With none left, nothing is proven.
-    let isWaiting: Bool =
-      state.job(JobKey(deployment.namespace, deployment.jobID))?.queued.values.contains { $0 > 0 } == true
-    let isUntried: Bool = isWaiting && groups.allSatisfy { $0.desiredTotal == 0 }
+    let key: JobKey = .init(deployment.namespace, deployment.jobID)
+    let isWaiting: Bool = state.job(key)?.queued.values.contains { $0 > 0 } == true
+    let stillRuns: Bool = state.activity[key]?.liveAllocations ?? 0 > 0 && state.job(key)?.spec.value.type == .system
+    let isUntried: Bool = groups.allSatisfy { $0.desiredTotal == 0 } && (isWaiting || stillRuns)
 
     let isDone = groups.allSatisfy { $0.healthyAllocs >= $0.desiredTotal } && !needsPromotion && !isUntried
     if isDone {

@@ -23,6 +23,23 @@ import Testing
     }
   }
 
+  /// Reports the tasks as running, so that the instances are available and a rollout may stop others.
+  private mutating func serve() throws {
+    var task = TaskState()
+    task.state = .running
+
+    var payload = AllocationClientUpdates()
+    payload.updates = cluster.running("a").map { allocation in
+      var update = AllocationStatusChange()
+      update.id = allocation.id
+      update.clientStatus = .running
+      update.taskStates = ["main": task]
+      return update
+    }
+    try cluster.apply(.allocationClientUpdates(payload))
+    for _ in payload.updates { try cluster.evaluate("a") }
+  }
+
   private mutating func roll(_ file: Jobfile) throws {
     try cluster.run(file)
     for _ in 0..<4 {
@@ -99,6 +116,7 @@ import Testing
     if isAddedLater { try roll(Jobfile(type: type)) }
 
     try roll(Jobfile(type: type, group: Self.racks))
+    try serve()
     #expect(racksInUse == ["a": 1, "b": 1])
     #expect(cluster.allocations("a").count == (isAddedLater ? 4 : 2))
 

@@ -113,4 +113,17 @@ import Testing
     #expect(cluster.started == ["large"])
     #expect(cluster.violations == ["job large@default was placed only by the periodic retry"])
   }
+
+  @Test func aSystemDeploymentThatExcludesAllNodesDoesNotSucceed() throws {
+    var cluster = PlayedCluster.batch()
+    var file = Jobfile(id: "agent", type: "system")
+    try cluster.submit(file)
+    cluster.run(for: .minutes(1))
+
+    file.job += "\nconstraint {\nattribute = \"${node.class}\"\nvalue = \"none\"\n}"
+    try cluster.submit(file)
+    cluster.run(for: .minutes(1))
+    #expect(cluster.stored("agent")?.versions.map(\.stable) == [false, true])
+    #expect(cluster.health("agent").waitReason == .constraints)
+  }
 }
