@@ -45,7 +45,8 @@ import Testing
     arguments: Sample.last(
       1,
       of: [
-        4,  // the replacement of one that was not heard of was updated, and replaced once more when that one was given up
+        // The replacement of one that was not heard of was updated, and replaced once more when that one was given up.
+        4,
         100_197,  // a node that took nothing new held up the rollout of a system job on all nodes behind it
         20_071,  // a leader that handed over was told without end that its duties were due
         219,  // a system job's rollout ended for ever when the node that was to prove it was drained
