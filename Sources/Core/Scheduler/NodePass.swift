@@ -109,7 +109,7 @@ struct NodePass {
     replace(outdated, step, starting: outcome.nodes - running, &plan, &random)
 
     let leaving: Int = excluded.records.count
-    outcome.outdated += excluded.records.count { !isLeftOut($0.value, plan) }
+    outcome.outdated += excluded.records.count { !isLeftOut($0.value, plan) && !plan.stopped.contains($0.value.id) }
     if outcome.nodes > 0 { updates.stop += UInt64(leaving) } else { updates.ignore += UInt64(leaving) }
 
     // Nothing waits for a full node once another with the same value has taken the instance.

@@ -36,9 +36,9 @@ public struct SchedulingResult: Sendable {
     return nil
   }
 
-  /// Whether the plan places or changes an allocation, or sets the timer for the next step of a rollout.
+  /// Whether the plan places or changes an allocation, completes a deployment, or sets the timer for the next step of one.
   public var advances: Bool {
-    !plan.placements.isEmpty || !plan.changes.isEmpty
+    !plan.placements.isEmpty || !plan.changes.isEmpty || plan.deploymentUpdates.contains { $0.status == .successful }
       || plan.evaluations.dropFirst().contains { $0.triggeredBy == .rollingUpdate }
   }
 

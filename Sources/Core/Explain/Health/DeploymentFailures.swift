@@ -133,8 +133,3 @@ public enum DeploymentFailures {
     return (beginsInALine ? "…" : "") + String(decoding: shown, as: UTF8.self)
   }
 }
-
-extension DeploymentState {
-  /// Its canaries have to be promoted before the rest is replaced.
-  package var awaitsPromotion: Bool { desiredCanaries > 0 && !promoted }
-}

@@ -110,16 +110,12 @@ public struct DeploymentWatch: Sendable {
       return failed(deployment, state, waits, LegacyText.progressDeadline, cause: .timedOut, random: &random)
     }
 
-    let needsPromotion = groups.contains { $0.desiredCanaries > 0 && !$0.promoted }
+    if groups.allSatisfy({ $0.healthyAllocs >= $0.desiredTotal && !$0.awaitsPromotion }) {
+      // A system job's total changes with its nodes, so the scheduler decides whether it has been reached.
+      if state.job(JobKey(deployment.namespace, deployment.jobID))?.spec.value.type == .system {
+        return Self.nextEvaluation(deployment, state, &random)
+      }
 
-    // A system job's total leaves out the nodes that it cannot be placed on. With none left, nothing is proven.
-    let key: JobKey = .init(deployment.namespace, deployment.jobID)
-    let isWaiting: Bool = state.job(key)?.queued.values.contains { $0 > 0 } == true
-    let stillRuns: Bool = state.activity[key]?.liveAllocations ?? 0 > 0 && state.job(key)?.spec.value.type == .system
-    let isUntried: Bool = groups.allSatisfy { $0.desiredTotal == 0 } && (isWaiting || stillRuns)
-
-    let isDone = groups.allSatisfy { $0.healthyAllocs >= $0.desiredTotal } && !needsPromotion && !isUntried
-    if isDone {
       var update = DeploymentStatusUpdates()
       update.updates = [DeploymentStatusChange(deployment.id, .successful, "Deployment completed successfully")]
       update.evaluations = Self.evaluations(deployment, state, &random)
@@ -141,8 +137,14 @@ public struct DeploymentWatch: Sendable {
           && $0.healthyAllocs < $0.desiredTotal && $0.preparingAllocs == 0
       })
     else { return nil }
-    var update = EvaluationUpdate()
-    update.evaluations = Self.evaluations(deployment, state, &random)
+    return Self.nextEvaluation(deployment, state, &random)
+  }
+
+  private static func nextEvaluation(_ deployment: Deployment, _ state: StateReader, _ random: inout RandomBits)
+    -> LogEntry?
+  {
+    var update: EvaluationUpdate = .init()
+    update.evaluations = evaluations(deployment, state, &random)
     return update.evaluations.isEmpty ? nil : .evaluationUpdate(update)
   }
 

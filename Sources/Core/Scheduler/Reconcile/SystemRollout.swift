@@ -1,5 +1,5 @@
 import Codec
-import Model
+package import Model
 import State
 
 /// How one group of a system job goes over to a new version: as many nodes at a time as its `update` block allows, each
@@ -34,6 +34,13 @@ struct SystemRollout {
     var outdated = 0
     /// On how many the version proves itself first.
     var canaries = 0
+
+    /// Whether the group's part of the deployment is done.
+    /// - Parameter isQueued: whether some node lacks the capacity for it. Such nodes are not waited for, unless there is no other.
+    func completes(_ state: DeploymentState, isQueued: Bool) -> Bool {
+      let isUntried: Bool = nodes == 0 && isQueued
+      return outdated == 0 && state.healthyAllocs >= nodes && !state.awaitsPromotion && !isUntried
+    }
   }
 
   /// How long a step may take. Waiting for `stagger` is no lack of progress: the time is enough for it and for the next
@@ -139,7 +146,7 @@ extension SchedulingRun {
     return (nil, deployment)
   }
 
-  /// Enters what the groups' passes have found into the deployment.
+  /// Enters what the groups' passes have found into the deployment. Only here does that of a system job succeed.
   mutating func finish(_ known: Deployment?, _ new: Deployment?, _ rollouts: [String: SystemRollout.Outcome]) {
     if var new {
       // Where nothing is placed or updated there is nothing to prove.
@@ -168,12 +175,15 @@ extension SchedulingRun {
         plan.desiredTotals[name] = rollout.nodes
       }
     }
-    let isProven = known.taskGroups.allSatisfy { name, state in
-      guard let rollout = rollouts[name] else { return true }
-      return rollout.outdated == 0 && state.healthyAllocs >= rollout.nodes
-        && (state.desiredCanaries == 0 || state.promoted)
+    let isDone: Bool = known.taskGroups.allSatisfy { name, state in
+      rollouts[name]?.completes(state, isQueued: failed[name] != nil) ?? true
     }
-    guard known.status == .running, isProven, failed.isEmpty else { return }
+    guard known.status == .running, isDone else { return }
     plan.deploymentUpdates.append(DeploymentStatusChange(known.id, .successful, "Deployment completed successfully"))
   }
+}
+
+extension DeploymentState {
+  /// Its canaries have to be promoted before the rest is replaced.
+  package var awaitsPromotion: Bool { desiredCanaries > 0 && !promoted }
 }

@@ -114,13 +114,14 @@ import Testing
     #expect(cluster.violations == ["job large@default was placed only by the periodic retry"])
   }
 
-  @Test func aSystemDeploymentThatExcludesAllNodesDoesNotSucceed() throws {
+  @Test(arguments: ["", Jobfile.group("other")])
+  func aSystemDeploymentWithAGroupThatExcludesAllNodesDoesNotSucceed(otherGroup: String) throws {
     var cluster = PlayedCluster.batch()
-    var file = Jobfile(id: "agent", type: "system")
+    var file = Jobfile(id: "agent", type: "system", more: otherGroup)
     try cluster.submit(file)
     cluster.run(for: .minutes(1))
 
-    file.job += "\nconstraint {\nattribute = \"${node.class}\"\nvalue = \"none\"\n}"
+    file.group += "\nconstraint {\nattribute = \"${node.class}\"\nvalue = \"none\"\n}"
     try cluster.submit(file)
     cluster.run(for: .minutes(1))
     #expect(cluster.stored("agent")?.versions.map(\.stable) == [false, true])
