@@ -171,7 +171,7 @@ extension StoredAllocation {
     templateOrder.flatMap { hasOvercomeHalt || $0.verdict == .wait && !$0.haltedBy.isNone ? $0 : nil }
   }
 
-  fileprivate func isHealthy(with changes: [SourceChange]) -> Bool {
+  func isHealthy(with changes: [SourceChange]) -> Bool {
     let status: TemplateStatus = templates
     return status.phase == .idle && changes.allSatisfy { status.taken.has($0) && !status.failed.has($0) }
   }

@@ -70,12 +70,33 @@ public struct TemplateTurns {
 
     var budget: DisruptionBudget = budget
     for allocation in candidates.sorted(by: { self.budget.order(of: $0.id) < self.budget.order(of: $1.id) }) {
-      if budget.permits(stopping: allocation.id, maxParallel: limit) || isRepair(allocation) {
-        entry.orders.append(allocation.order(.take))
+      if let turn = turn(for: allocation, within: budget) {
+        entry.orders.append(turn)
         budget.charge(allocation.id)
       } else if allocation.wasHalted, allocation.hasNewValueSinceHalt || allocation.isInTemplateHalt {
         entry.orders.append(allocation.order(.wait))
       }
+    }
+  }
+
+  /// Nil while the allocation has to wait.
+  private func turn(for allocation: StoredAllocation, within budget: DisruptionBudget) -> TemplateOrder? {
+    // On a bad node any value would fail, and must not be halted for that. So the other nodes try it first.
+    if budget.leavesOut(allocation) {
+      return isOnTrial(allocation.templates.waiting) ? nil : allocation.unwatchedTurn
+    }
+
+    let mayRestart: Bool = budget.permits(stopping: allocation.id, maxParallel: limit) || isRepair(allocation)
+    return mayRestart ? allocation.order(.take) : nil
+  }
+
+  /// Whether an allocation that counts has yet to show that one of these changes works.
+  private func isOnTrial(_ changes: [SourceChange]) -> Bool {
+    guard !isProven(changes) else { return false }
+
+    return all.contains { other in
+      let pending: [SourceChange] = other.templates.waiting + (other.hasTemplateTurn ? other.templates.taken : [])
+      return !budget.leavesOut(other) && changes.contains(where: pending.has)
     }
   }
 
@@ -87,9 +108,8 @@ public struct TemplateTurns {
   }
 
   private func isProven(_ changes: [SourceChange]) -> Bool {
-    all.lazy.map(\.templates).contains { status in
-      status.phase == .idle && changes.allSatisfy { status.taken.has($0) && !status.failed.has($0) }
-    }
+    // A forced turn is not watched, so it proves nothing.
+    all.contains { $0.templateOrder?.verdict != .force && $0.isHealthy(with: changes) }
   }
 
   /// The failed allocations whose place is still empty.
@@ -147,6 +167,13 @@ extension StoredAllocation {
   public var needsTemplateOrder: Bool { asksForTemplateTurn || hasWithdrawnFromHalt || hasOvercomeHalt }
 
   var templates: TemplateStatus { condition.templates ?? TemplateStatus() }
+
+  /// It names no changes, because those of a forced turn are let through for the whole group.
+  fileprivate var unwatchedTurn: TemplateOrder {
+    var turn: TemplateOrder = order(.force)
+    turn.changes = []
+    return turn
+  }
 
   fileprivate func order(_ verdict: TemplateOrder.Verdict) -> TemplateOrder {
     var order: TemplateOrder = TemplateOrder()

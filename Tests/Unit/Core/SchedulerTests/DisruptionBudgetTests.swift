@@ -130,6 +130,42 @@ import Testing
     #expect(step.batch == (phase == .idle ? [old[1].id] : []))
   }
 
+  @Test(arguments: [true, false]) func aBadNodeGetsAValueUnwatchedAfterTheOthers(valueWorks: Bool) throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system))
+    let all = web.live
+    let change = [SourceChange(template: "t", source: "s", mark: 1)]
+
+    func report(_ index: Int, _ fill: (inout TemplateStatus) -> Void) throws {
+      var status = TemplateStatus()
+      fill(&status)
+      try web.report(all[index], passes: index != 0, healthy: index != 0) { $0.condition?.templates = status }
+    }
+    func decide() throws -> [Identifier: TemplateOrder.Verdict] {
+      var entry = TemplateOrders()
+      TemplateTurns.ofGroups(of: all[0].jobKey, in: web.cluster.reader).first?.decide(into: &entry)
+      try web.cluster.apply(.templateOrders(entry))
+      return entry.orders.reduce(into: [:]) { $0[$1.allocation] = $1.verdict }
+    }
+
+    for index in 0..<3 {
+      try report(index) {
+        $0.waiting = change
+        $0.request = 1
+      }
+    }
+    let first = try decide()
+    #expect(Array(first.values) == [.take] && first[all[0].id] == nil)
+
+    let tried = try #require(all.firstIndex { first[$0.id] != nil })
+    let last = all[3 - tried].id
+    try report(tried) {
+      $0.taken = change
+      $0.failed = valueWorks ? [] : change
+    }
+    #expect(try decide() == (valueWorks ? [all[0].id: .force, last: .take] : [all[0].id: .halt, last: .halt]))
+    #expect(TemplateHalts(web.live).promoted.isEmpty)
+  }
+
   @Test func aRestartOfAnOutdatedSystemAllocationAsksTheBudget() throws {
     var web = try ServingCluster(ServingCluster.job("a", type: .system))
     let old = web.live
