@@ -125,9 +125,14 @@ public struct PlacementExplanation {
     }
 
     let reachable: Int = live.count { $0.isTerminal || !isUnreachable($0) }
-    group.placed = queued > 0 ? max(min(reachable, group.desired - queued), 0) : reachable
+    // What waits to move has its place. It is the replacement that has none.
+    let leaving: [StoredAllocation] = live.filter { $0.awaitsNodeToMoveTo && !isOutdated($0) }
+    let missing: Int = max(queued - leaving.count, 0)
+    group.placed = queued > 0 ? max(min(reachable, group.desired - missing), 0) : reachable
+
     let runsNowhere: Bool = job.runsOnEveryNode && group.desired == 0 && spec.count != 0
-    guard group.placed < group.desired || runsNowhere else { return nil }
+    let cannotMove: Bool = queued > 0 && !leaving.isEmpty
+    guard group.placed < group.desired || runsNowhere || cannotMove else { return nil }
 
     // A sysbatch group may want several allocations on a node.
     let occupants: [StoredAllocation] = job.runsOnEveryNode && spec.count ?? 1 == 1 ? live + ended : []
@@ -147,6 +152,9 @@ public struct PlacementExplanation {
       for: reasons, of: spec.name, nodes: survey.sentences(upTo: farthest, showsNodes: showsNodes))
     if !outdated.isEmpty {
       group.reasons.append("an earlier version keeps running with \(counted(outdated.count, "allocation"))")
+    }
+    if cannotMove {
+      group.reasons.append("the group keeps \(counted(leaving.count, "allocation")) running that cannot move yet")
     }
     return group
   }
@@ -181,5 +189,12 @@ public struct PlacementExplanation {
   private func isOutdated(_ allocation: StoredAllocation) -> Bool {
     !allocation.isTerminal && allocation.job.value.version != job.version
       && UpdateEffect.needsReplacement(group: allocation.groupName, old: allocation.job.value, new: job)
+  }
+}
+
+extension StoredAllocation {
+  /// Whether it has been told to move, and runs on without a successor.
+  fileprivate var awaitsNodeToMoveTo: Bool {
+    !isTerminal && !job.value.runsOnEveryNode && desiredTransition.migrate == true && nextAllocation.isNone
   }
 }

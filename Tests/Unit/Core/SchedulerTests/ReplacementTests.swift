@@ -331,7 +331,10 @@ import Testing
 
     try web.beginDrain(old.nodeID)
     try web.run(job("b"))
-    try web.prepare()
+    let plan = try web.prepare().plan
+    #expect(plan.changes.contains(where: \.beginsOverlap) == overlaps)
+    #expect(LogEntry.planResult(plan).withoutOptionalFields(newerThan: 4).format <= 4)
+
     try web.evaluate()
     #expect(web.releases.sorted() == (overlaps ? ["a", "b"] : ["b"]))
 
@@ -377,5 +380,9 @@ import Testing
 
     let health = JobHealth(of: try #require(web.stored), in: web.cluster.reader, waits: WaitReport(web.dryRun))
     #expect(health.passing == 1 && health.reason.hasPrefix("a replacement cannot be placed: no node is ready"))
+
+    let why = try #require(PlacementExplanation.explain(JobKey("default", "web"), WaitReport(web.dryRun))?.groups.first)
+    #expect(why.placed == 1 && why.desired == 1 && why.waitReason == .constraints)
+    #expect(why.reasons.last == "the group keeps 1 allocation running that cannot move yet")
   }
 }
