@@ -174,6 +174,18 @@ import Testing
     }
   }
 
+  @Test(arguments: [
+    ("constraints", "- WARNING: Not every group has a feasible node."),
+    ("dependency", "- WARNING: Not all tasks would start now"),
+    ("disruption-budget", "- All tasks successfully allocated."),
+  ]) func planReportsSuccessOnlyIfNothingButItsRolloutWaits(code: String, headline: String) async throws {
+    try await withFile(Canned.jobspec) { path in
+      let response = #"{"WaitReasons": {"example": "\#(code)"}}"#
+      let (outcome, _) = try await FakeAgent.run(["plan", path], ["PUT /v1/job/hello/plan": [.init(response)]])
+      #expect(outcome.output.hasPrefix("Scheduler dry-run:\n" + headline))
+    }
+  }
+
   @Test func planShowsDifferencesAndItsExitStatus() async throws {
     let response = """
       {"JobModifyIndex": 7, "Annotations": {"DesiredTGUpdates": {"example": {"DestructiveUpdate": 1, "Ignore": 2}}},

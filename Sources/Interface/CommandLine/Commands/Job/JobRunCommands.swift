@@ -188,10 +188,8 @@ func printPlan(_ response: JobPlanResponse, _ invocation: Invocation) {
         for: diff, annotations: response.annotations))
   }
   terminal.print(terminal.bold("Scheduler dry-run:"))
-  if response.failedTGAllocs.isEmpty, response.waitReasons.values.contains(.schedulerPaused) {
-    terminal.print(terminal.yellow("- WARNING: All tasks would fit, but the scheduler is paused."))
-  } else if response.failedTGAllocs.isEmpty, response.waitReasons.values.contains(.disk) {
-    terminal.print(terminal.yellow("- WARNING: All tasks would fit, but not all have their disks."))
+  if response.failedTGAllocs.isEmpty, let warning = planWarning(for: Array(response.waitReasons.values)) {
+    terminal.print(terminal.yellow("- WARNING: \(warning)"))
   } else if response.failedTGAllocs.isEmpty {
     terminal.print(terminal.green("- All tasks successfully allocated."))
   } else {
@@ -217,6 +215,16 @@ func printPlan(_ response: JobPlanResponse, _ invocation: Invocation) {
   if !response.warnings.isEmpty {
     terminal.print("\n" + terminal.yellow("Job Warnings:\n\(Printed(message: response.warnings))"))
   }
+}
+
+/// The headline of a plan in which no placement has failed; nil if nothing waits but the later steps of a rollout.
+private func planWarning(for codes: [WaitCode]) -> String? {
+  if codes.contains(.schedulerPaused) { return "All tasks would fit, but the scheduler is paused." }
+  if codes.contains(.disk) { return "All tasks would fit, but not all have their disks." }
+  if codes.contains(.constraints) { return "Not every group has a feasible node." }
+
+  let stepsOfRollout: [WaitCode] = [.deployment, .disruptionBudget, .templateHalt, .evaluation]
+  return codes.allSatisfy(stepsOfRollout.contains) ? nil : "Not all tasks would start now; the warnings below say why."
 }
 
 /// One word for a shell, whatever is in it.
