@@ -271,7 +271,14 @@ private final class PeerLink: Sendable {
   private let queue: AsyncStream<Message>.Continuation
   private let way = Mutex(Way())
   private let task = Mutex<Task<Void, Never>?>(nil)
-  private let calls = Mutex<RPCConnection?>(nil)
+  private let calls: Mutex<Calls> = .init(Calls())
+
+  /// The connection for calls.
+  private struct Calls {
+    var connection: RPCConnection?
+    /// Everybody waits for this one. After an election, a handshake for each waiting call would overload the new leader.
+    var attempt: Task<Result<RPCConnection, RPCError>, Never>?
+  }
 
   /// How messages get to the server.
   private struct Way {
@@ -304,7 +311,9 @@ private final class PeerLink: Sendable {
   func close() {
     queue.finish()
     task.withLock { $0 }?.cancel()
-    calls.withLock { $0 }?.close()
+    let open: Calls = calls.withLock { $0 }
+    open.attempt?.cancel()
+    open.connection?.close()
   }
 
   func closeLater() {
@@ -377,7 +386,7 @@ private final class PeerLink: Sendable {
   }
 
   func requireAnswer() async {
-    guard let open = calls.withLock({ $0 }), !open.isClosed else { return }
+    guard let open = calls.withLock({ $0.connection }), !open.isClosed else { return }
     do throws(RPCError) {
       _ = try await open.call(method: ServerRPC.probe, body: [], timeout: PeerLinks.connectTimeout)
     } catch {
@@ -387,15 +396,28 @@ private final class PeerLink: Sendable {
   }
 
   func connection(timeout: Duration) async throws(RPCError) -> RPCConnection {
-    if let open = calls.withLock({ $0 }), !open.isClosed { return open }
-    guard let address = address() else { throw RPCError(.unavailable, "no address of server \(server) is known") }
-    let made = try await endpoint.connect(to: address, timeout: timeout)
-    let kept = calls.withLock { calls in
-      if let first = calls, !first.isClosed { return first }
-      calls = made
-      return made
+    if let open = calls.withLock({ $0.connection }), !open.isClosed { return open }
+
+    let attempt: Task<Result<RPCConnection, RPCError>, Never> = calls.withLock { calls in
+      let attempt = calls.attempt ?? Task { await connect(timeout: timeout) }
+      calls.attempt = attempt
+      return attempt
     }
-    if kept !== made { made.close() }
-    return kept
+    return try await attempt.value.get()
+  }
+
+  private func connect(timeout: Duration) async -> Result<RPCConnection, RPCError> {
+    defer { calls.withLock { $0.attempt = nil } }
+    // Another attempt may have succeeded since the caller looked.
+    if let open = calls.withLock({ $0.connection }), !open.isClosed { return .success(open) }
+
+    do throws(RPCError) {
+      guard let address = address() else { throw RPCError(.unavailable, "no address of server \(server) is known") }
+      let made: RPCConnection = try await endpoint.connect(to: address, timeout: timeout)
+      calls.withLock { $0.connection = made }
+      return .success(made)
+    } catch {
+      return .failure(error)
+    }
   }
 }

@@ -3,6 +3,7 @@ import Glibc
 import Log
 import Model
 import Raft
+import Synchronization
 import TestKit
 import Testing
 import Transport
@@ -107,6 +108,30 @@ import Transport
       }
       return false
     }
+  }
+
+  @Test func callsThatWaitTogetherShareOneHandshake() async throws {
+    let accepted = Mutex(0)
+    let leader = try RPCEndpoint(
+      configuration: RPCConfiguration(ourselves: RPCPeer(role: .server, region: "global", name: "s2.global")),
+      handler: { $0.body }, onConnection: { _ in accepted.withLock { $0 += 1 } })
+    let follower = try Side(1, isNew: true)
+    follower.links.setMembers([ServerID(2): "127.0.0.1:\(try leader.listen(address: "127.0.0.1", port: 0))"])
+
+    for round in 1...2 {
+      try await withThrowingDiscardingTaskGroup { group in
+        for _ in 0..<50 {
+          group.addTask {
+            let connection = try await follower.links.connection(to: ServerID(2), timeout: .seconds(30))
+            #expect(try await connection.call(method: "echo", body: [1], timeout: .seconds(30)) == [1])
+          }
+        }
+      }
+      #expect(accepted.withLock { $0 } == round)
+      try await follower.links.connection(to: ServerID(2)).close()
+    }
+    await follower.close()
+    await leader.close()
   }
 
   @Test(arguments: [true, false]) func messagesGoBackOnTheWayThatTheyCome(isNew: Bool) async throws {
