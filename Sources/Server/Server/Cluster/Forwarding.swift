@@ -22,25 +22,21 @@ extension Subsystem {
   /// Where the leader is now; waits for one to be elected.
   /// - Throws: `.notLeader` when there is none for a while; nothing has been asked then.
   public func leaderPlace(until deadline: ContinuousClock.Instant) async throws(ServerError) -> Place {
-    while true {
-      let mark: Signal.Mark = core.raftStatus.changes.mark
+    var retry: LeaderRetry = retry(until: deadline)
+    repeat {
       let raftStatus = raftStatus
       if raftStatus.isLeading || raftStatus.isTakingOver { return .here }
       if raftStatus.wasTakenOut { break }
       if let leader = raftStatus.leader, leader != id {
         // A leader that can't be reached is about to be replaced.
         if let connection = try? await links.connection(to: ServerID(leader)) { return .there(connection) }
-        guard await pause(until: deadline) else { break }
-      } else {
-        guard await core.raftStatus.changes.wait(after: mark, for: deadline - .now) else { break }
       }
-    }
+    } while await retry.pause()
     throw ServerError(.notLeader, raftStatus.withoutLeader)
   }
 
-  /// The pause before a refused request is tried again; false when the time is over or the task is cancelled.
-  func pause(until deadline: ContinuousClock.Instant) async -> Bool {
-    ContinuousClock.now < deadline ? await sleep(for: .milliseconds(10)) : false
+  func retry(until deadline: ContinuousClock.Instant) -> LeaderRetry {
+    LeaderRetry(until: deadline, after: core.raftStatus.changes)
   }
 
   /// Makes sure that what this server is about to be read is the newest there is.
@@ -49,12 +45,12 @@ extension Subsystem {
   public func confirmRead(isConsistent: Bool) async throws(ServerError) {
     // Nobody can have overtaken the only server.
     if raftStatus.isAlone, raftStatus.isLeading { return }
-    let deadline = ContinuousClock.now + Self.requestTimeout
+    var retry: LeaderRetry = retry(until: .now + Self.requestTimeout)
     while true {
       do throws(ServerError) {
         return try await core.confirmRead(isConsistent ? .linearizable : .lease)
       } catch {
-        guard error.kind == .notLeader, !raftStatus.wasTakenOut, await pause(until: deadline) else {
+        guard error.kind == .notLeader, !raftStatus.wasTakenOut, await retry.pause() else {
           throw error
         }
       }
@@ -92,15 +88,15 @@ extension Subsystem {
     remote: (RPCConnection) async throws -> Answer
   ) async throws -> Answer {
     if isForwarded { return try await local() }
-    let deadline = ContinuousClock.now + Self.requestTimeout
+    var retry: LeaderRetry = retry(until: .now + Self.requestTimeout)
     while true {
       do {
-        switch try await leaderPlace(until: deadline) {
+        switch try await leaderPlace(until: retry.deadline) {
         case .here: return try await local()
         case .there(let connection): return try await remote(connection)
         }
       } catch {
-        guard Self.mayRetry(after: error, isIdempotent: isIdempotent), await pause(until: deadline)
+        guard Self.mayRetry(after: error, isIdempotent: isIdempotent), await retry.pause()
         else { throw error }
       }
     }

@@ -43,13 +43,14 @@ public struct OperatorEndpoints: Subsystem {
     since began: Int64, until deadline: ContinuousClock.Instant,
     _ ask: @Sendable (isolated ServerCore) throws(ServerError) -> Void
   ) async throws(ServerError) {
+    var retry: LeaderRetry = retry(until: deadline)
     while true {
       do throws(ServerError) {
         return try await ask(core)
       } catch {
         // The others answer within a few heartbeats, and another change, such as a new server's vote, is soon through.
         let mayPass = raftStatus.isChanging || core.monotonicNow - began < ServerCore.electionWaitTimeout / 2
-        guard error.kind == .conflict, mayPass, await pause(until: deadline) else { throw error }
+        guard error.kind == .conflict, mayPass, await retry.pause() else { throw error }
       }
     }
   }
@@ -70,13 +71,13 @@ public struct OperatorEndpoints: Subsystem {
       }
     }
     let chosen = try await core.transferLeadership(to: target.map { ServerID($0) })
-    let deadline = ContinuousClock.now + requestTimeout
+    var retry: LeaderRetry = retry(until: .now + requestTimeout)
     while true {
       let raftStatus = raftStatus
       if let leader = raftStatus.leader, leader != self.id { return leader }
       // It may have lost leadership since it was looked at: then somebody is just taking over.
       if raftStatus.leader == self.id, await !core.isHandingOver, self.raftStatus.leader == self.id { break }
-      guard await pause(until: deadline) else { break }
+      guard await retry.pause() else { break }
     }
     let peer = raftStatus.peers.first { $0.serverID == chosen }.map { name(of: $0.id) } ?? "\(chosen)"
     throw ServerError(
