@@ -195,6 +195,11 @@ public final class RPCConnection: Sendable {
     flush()
   }
 
+  /// From now on its input does not wait behind that of other connections. Meant for a few that must never be late.
+  public func makeUrgent() {
+    if let token = state.withLock({ $0.token }) { endpoint.reactor.makeUrgent(token) }
+  }
+
   /// Runs once when the connection is over, with the reason; at once if it is already. It must not block.
   public func onClose(_ action: @escaping @Sendable (RPCError) -> Void) {
     let failure = state.withLock { state in

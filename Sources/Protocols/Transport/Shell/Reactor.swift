@@ -27,6 +27,8 @@ package final class Reactor: Sendable {
 
   fileprivate struct State {
     var sources: [UInt64: any Pollable] = [:]
+    /// The few sources that do not wait for their turn.
+    var urgent: [UInt64] = []
     var lastToken: UInt64 = 0
     var alarms = AlarmQueue()
     /// Until when the thread sleeps if nothing comes; 0 while it is awake and will look at the alarms by itself.
@@ -45,6 +47,7 @@ package final class Reactor: Sendable {
   private static let wakeToken: UInt64 = 0
   /// The thread does not wake up for alarms alone more often than this; one may be late by as much.
   private static let alarmGap: UInt64 = 5_000_000
+  private static let eventsPerTurn: Int32 = 64
   /// What a turn spends on handshakes, so that the servers' own messages are not late.
   private static let handshakeSlice: Int64 = 500_000
 
@@ -97,7 +100,17 @@ package final class Reactor: Sendable {
 
   package func remove(_ token: UInt64, _ descriptor: Int32) {
     _ = serai_net_epoll_control(epoll, 2, descriptor, 0, 0)
-    state.withLock { $0.sources[token] = nil }
+    state.withLock { state in
+      state.sources[token] = nil
+      state.urgent.removeAll { $0 == token }
+    }
+  }
+
+  /// Reads from a source in every turn that leaves others waiting. epoll reports sources in the order in which they became ready.
+  func makeUrgent(_ token: UInt64) {
+    state.withLock { state in
+      if state.sources[token] != nil, !state.urgent.contains(token) { state.urgent.append(token) }
+    }
   }
 
   /// Sees to it that a source is called in time; to be called when its alarm was set to an earlier time.
@@ -143,7 +156,7 @@ package final class Reactor: Sendable {
 
   /// - Parameter isBackupPoller: the reactor's own thread is held up, and this one makes room when it is back.
   private func run(isBackupPoller: Bool = false) {
-    var ready = [serai_net_ready](repeating: serai_net_ready(), count: 64)
+    var ready = [serai_net_ready](repeating: serai_net_ready(), count: Int(Self.eventsPerTurn))
     var buffer = [UInt8](repeating: 0, count: 256 << 10)
     var unfinished: [UInt64] = []
     var handshakes: HandshakeQueue = HandshakeQueue()
@@ -152,8 +165,8 @@ package final class Reactor: Sendable {
     defer { followedThread.store(0, ordering: .relaxed) }
     while true {
       let timeout = isDone ? sleep(notBefore: lastAlarms &+ Self.alarmGap) : 0
-      let count = serai_net_epoll_wait(epoll, &ready, 64, timeout)
-      let again = unfinished
+      let count = serai_net_epoll_wait(epoll, &ready, Self.eventsPerTurn, timeout)
+      let again: [UInt64] = count == Self.eventsPerTurn ? state.withLock { $0.urgent } + unfinished : unfinished
       unfinished = []
       for token in again { serve(token, 0, &buffer, &unfinished) }
       for index in 0..<max(0, Int(count)) {

@@ -12,6 +12,9 @@ extension RPCStream {
       var frames = ClientRPC.FrameReader(maximumBytes: ServerRPC.maximumMessageBytes)
       var hasFirst = false
     }
+    // Behind the input of thousands of clients, a heartbeat would be later than the election timeout.
+    connection.makeUrgent()
+
     let reader = Mutex(Reader())
     setReceiver { [connection, weak self] bytes in
       reader.withLock { reader in

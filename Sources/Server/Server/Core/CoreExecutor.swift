@@ -8,7 +8,7 @@ internal import Synchronization
 /// job takes milliseconds of processor, during which heartbeats and requests elsewhere must go on; and a leader that is
 /// late with its own heartbeats is deposed.
 ///
-/// Work comes in turns: everything that is queued, then the end of the turn, which hands disk and network what came of
+/// Work comes in turns: what is queued, then the end of the turn, which hands disk and network what came of
 /// all of it together.
 ///
 /// To wake a thread takes longer than most turns. So the threads that read the network and write the log, and those who
@@ -64,6 +64,8 @@ final class CoreExecutor: SerialExecutor, Sendable {
   private static let gatheringNanoseconds: Int64 = 5_000_000
   /// Where turns take longer than this, the executor's thread does them, beside the others.
   private static let longestInlineTurn: Int64 = 2_000_000
+  /// Jobs that have not run after this time wait for the next turn, because heartbeats are sent and answered at a turn's end.
+  private static let longestRunOfJobs: Int64 = 5_000_000
   /// The executor's thread may be this late for a turn that is due. Deadlines are computed anew in every turn and differ by
   /// a few nanoseconds each time: without this, most turns of others would wake the thread for nothing.
   private static let toleranceNanoseconds: Int64 = 500_000
@@ -152,7 +154,7 @@ final class CoreExecutor: SerialExecutor, Sendable {
     wakeUp.signal()
   }
 
-  /// Everything that is queued, then the end of the turn. The caller has set `isRunning`.
+  /// What is queued, then the end of the turn. The caller has set `isRunning`.
   private func runTurn(isInline: Bool) {
     let began = Clock.monotonicNanoseconds
     let (jobs, endOfTurn, isGathering) = queue.withLock { queue in
@@ -165,7 +167,7 @@ final class CoreExecutor: SerialExecutor, Sendable {
       return (jobs, queue.endOfTurn, queue.isGathering)
     }
     runner.store(UInt64(pthread_self()), ordering: .releasing)
-    for job in jobs { job.runSynchronously(on: asUnownedSerialExecutor()) }
+    run(jobs, until: began + Self.longestRunOfJobs)
     let turn = endOfTurn?(isInline) ?? Turn(next: .max)
     runner.store(0, ordering: .releasing)
     let ended = Clock.monotonicNanoseconds
@@ -175,6 +177,16 @@ final class CoreExecutor: SerialExecutor, Sendable {
       queue.deadline = isGathering ? min(next, ended + Self.gatheringNanoseconds) : next
       if turn.isBusy { queue.isWoken = true }
     }
+  }
+
+  /// Runs at least one job, and queues again what the time does not allow.
+  private func run(_ jobs: [UnownedJob], until end: Int64) {
+    var rest: ArraySlice<UnownedJob> = jobs[...]
+    while let job = rest.popFirst() {
+      job.runSynchronously(on: asUnownedSerialExecutor())
+      if Clock.monotonicNanoseconds >= end { break }
+    }
+    if !rest.isEmpty { queue.withLock { $0.jobs.insert(contentsOf: rest, at: 0) } }
   }
 
   /// The executor's thread.

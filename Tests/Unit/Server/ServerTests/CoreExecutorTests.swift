@@ -91,6 +91,20 @@ private final class Turns: Sendable {
     }
   }
 
+  @Test func aBacklogOfJobsDoesNotHoldUpTheEndOfTheTurn() async throws {
+    let executor = try CoreExecutor()
+    defer { executor.close() }
+    let turns = Turns(executor)
+    let worker = SlowWorker(executor: executor)
+
+    let seen = await withTaskGroup(of: Int.self) { group in
+      for _ in 0..<60 { group.addTask { await worker.work { turns.count } } }
+      return await group.reduce(into: [Int: Int]()) { $0[$1, default: 0] += 1 }
+    }
+    #expect(seen.values.reduce(0, +) == 60)
+    #expect(seen.values.allSatisfy { $0 <= 5 })
+  }
+
   /// Nothing is lost and nothing runs beside itself, whoever does the turns.
   @Test func inputsOfManyThreadsAreAllTaken() async throws {
     let executor = try CoreExecutor()
@@ -113,6 +127,19 @@ private final class Turns: Sendable {
     }
     try await until("everything is taken") { tally.taken == 80_000 }
     #expect(tally.overlaps == 0)
+  }
+}
+
+/// Each of its jobs takes a millisecond or more.
+private actor SlowWorker {
+  let executor: CoreExecutor
+  nonisolated var unownedExecutor: UnownedSerialExecutor { executor.asUnownedSerialExecutor() }
+
+  init(executor: CoreExecutor) { self.executor = executor }
+
+  func work(_ turn: @Sendable () -> Int) -> Int {
+    usleep(1_000)
+    return turn()
   }
 }
 
