@@ -121,8 +121,7 @@ package struct AllocationLocalState: Record {
   package var firstUserID = 0
   /// The first host id of its high range; 0 for none.
   package var firstHighUserID: Int = 0
-  /// When `max_run_duration` began to count, on the wall clock.
-  package var begunAt: Timestamp = Timestamp(nanoseconds: 0)
+  package var runClock: RunClock = .init()
   package var ranOutOfTime: Bool = false
   package var disk: DiskProgress?
   /// The allocation on this node whose data it has moved, or has begun to move.
@@ -141,12 +140,14 @@ package struct AllocationLocalState: Record {
     v.field(6, "HealthDeadline", &healthDeadline)
     v.field(7, "FirstUserID", &firstUserID)
     // Releases up to 0.3 have used tag 8.
-    v.field(9, "BegunAt", &begunAt)
+    v.field(9, "BegunAt", &runClock.wallBegin)
     v.field(10, "RanOutOfTime", &ranOutOfTime)
     v.field(11, "HookStates", &hookStates)
     v.field(20, "FirstHighUserID", &firstHighUserID)
     v.field(30, "Disk", &disk)
     v.field(31, "DiskMovedFrom", &diskMovedFrom)
+    v.field(32, "SteadyBegin", &runClock.steadyBegin)
+    v.field(33, "BootID", &runClock.bootID)
   }
 }
 

@@ -60,10 +60,7 @@ package actor AllocationRunner: HookContext {
   var handOver: DiskHandOver = .init()
   /// What the allocation took of the disk when it was last measured.
   var diskUse: DiskUse?
-  /// When its tasks were first allowed to begin, on the wall clock; zero before that.
-  var begunAt: Timestamp = .zeroValue
-  /// The same on the steady clock; nil until `max_run_duration` needs it.
-  var steadyBegin: Timestamp?
+  var runClock: RunClock = .init()
   /// Waits for the next change of a task's schedule, or for the end of `max_run_duration`.
   var clockWatch: Task<Void, Never>?
   /// What its tasks left in the host's IPC namespace is being removed.

@@ -104,12 +104,12 @@ extension AllocationRunner {
     machine.finished = stored.local.finished
     watchedDeployment = stored.local.deploymentID
     restoreIDs(stored.local)
-    begunAt = stored.local.begunAt
+    runClock = stored.local.runClock
     restoreHandOver(stored.local)
     machine.ranOutOfTime = stored.local.ranOutOfTime
     let found: [String: FoundTask] = await withStoredHandles(found, stored)
     // The earlier agent may have ended before it had stored the release.
-    if !found.isEmpty || !begunAt.isZero { machine.isStandby = false }
+    if !found.isEmpty || runClock.hasBegun { machine.isStandby = false }
     await restoreHooks(stored, found: found)
     // The earlier agent may have been killed before it had undone everything.
     if machine.finished { beginPostrun() }
@@ -118,7 +118,7 @@ extension AllocationRunner {
     if machine.isStandby { return standBy() }
     adopt(found)
     let hasBegun =
-      !found.isEmpty || !begunAt.isZero
+      !found.isEmpty || runClock.hasBegun
       || stored.states.values.contains { $0.state != .pending || !$0.startedAt.isZero }
     let waitsForOthers = !hasBegun && (previous != nil || !awaited.isEmpty || waitsForServers)
     let isGone = found.values.allSatisfy(\.hasEnded) && !machine.finished && !machine.stopAsked && mayRunElsewhere

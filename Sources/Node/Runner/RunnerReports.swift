@@ -43,7 +43,7 @@ extension AllocationRunner {
     local.healthDeadline = machine.health?.deadline ?? .zeroValue
     local.firstUserID = Int(userIDs?.firstID ?? 0)
     local.firstHighUserID = Int(userIDs?.firstHighID ?? 0)
-    local.begunAt = begunAt
+    local.runClock = runClock
     local.disk = handOver.progress
     // The next agent looks for the data here only if it also finishes the move.
     if [.moving, .inUse].contains(handOver.progress?.phase) { local.diskMovedFrom = handOver.movedFrom }

@@ -46,7 +46,7 @@ extension AllocationRunner {
     followClock()
     for name in machine.order { followSize(of: name) }
     if before.diskOrder != newer.diskOrder { handOver.work?.cancel() }
-    if begunAt.isZero { finishing.notify() }
+    if !runClock.hasBegun { finishing.notify() }
     if isRolledBack && !machine.finished || currentUpdate.disagrees(with: newer) { report(evenIfSame: true) }
   }
 

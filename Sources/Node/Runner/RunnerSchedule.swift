@@ -3,6 +3,7 @@ internal import Codec
 internal import Cron
 internal import Hooks
 package import Lifecycle
+internal import Linux
 internal import Model
 package import Workload
 
@@ -10,10 +11,11 @@ package import Workload
 extension AllocationRunner {
   /// The wall clock may be set, and the host suspended, while a timer runs.
   private static let longestClockWait: Nanoseconds = .seconds(30)
+  private static let bootID: String = (try? Proc.bootID()) ?? ""
 
   /// Runs the allocation hooks and lets the tasks begin, unless their schedules or the time limit say otherwise.
   func begin() {
-    if begunAt.isZero { begunAt = Moment.now.wall }
+    runClock.begin(at: .now, bootID: Self.bootID)
     followClock()
     // With tasks of an earlier agent, a hook that fails must not end them: it runs before the next task's set-up.
     guard handles.isEmpty, !isStopping else { return handle(.begin) }
@@ -27,7 +29,7 @@ extension AllocationRunner {
   func followClock() {
     clockWatch?.cancel()
     clockWatch = nil
-    guard !isDestroyed, !machine.finished, !begunAt.isZero else { return }
+    guard !isDestroyed, !machine.finished, runClock.hasBegun else { return }
     let now = Moment.now.wall
     var waits: [Nanoseconds] = []
     if let limit = plan.group.maxRunDuration, let runTime = plan.runTimeUntilStop, !machine.ranOutOfTime {
@@ -50,18 +52,11 @@ extension AllocationRunner {
     }
   }
 
-  /// How long the allocation has run. The wall clock only carries that over a restart of the agent, so setting it changes nothing.
   private func measureRunTime() -> Nanoseconds {
-    let now: Moment = .now
-    let begin: Timestamp = steadyBegin ?? now.steady + min(begunAt - now.wall, .zero)
-    steadyBegin = begin
-
-    let onWallClock: Timestamp = now.wall + (begin - now.steady)
-    if max(onWallClock - begunAt, begunAt - onWallClock) > .seconds(1) {
-      begunAt = onWallClock
-      store()
-    }
-    return now.steady - begin
+    let before: RunClock = runClock
+    let elapsed: Nanoseconds = runClock.elapsed(at: .now, bootID: Self.bootID)
+    if runClock != before { store() }
+    return elapsed
   }
 
   /// Overrides a task's schedule, or ends the override.

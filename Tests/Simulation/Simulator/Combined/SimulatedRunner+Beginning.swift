@@ -50,7 +50,7 @@ extension SimulatedRunner {
   }
 
   private func begin() {
-    if local.begunAt.isZero { local.begunAt = worker.now.wall }
+    local.runClock.begin(at: worker.now, bootID: worker.bootID)
     followTimeLimit()
     handle(.begin)
   }
@@ -59,7 +59,7 @@ extension SimulatedRunner {
     guard let limit = plan.group.maxRunDuration, let runTime = plan.runTimeUntilStop else { return }
     guard !machine.finished, !machine.ranOutOfTime else { return }
 
-    let elapsed: Nanoseconds = max(worker.now.wall - local.begunAt, .zero)
+    let elapsed: Nanoseconds = local.runClock.elapsed(at: worker.now, bootID: worker.bootID)
     if elapsed >= runTime { return handle(.outOfTime(limit: limit)) }
     after(Milliseconds(runTime - elapsed)) { if !$0.machine.finished { $0.handle(.outOfTime(limit: limit)) } }
   }
@@ -119,7 +119,7 @@ extension SimulatedRunner {
     machine.stopAsked = local.stopAsked || allocation.desiredStatus != .run
     machine.finished = local.finished
     machine.ranOutOfTime = local.ranOutOfTime
-    if !local.begunAt.isZero { machine.isStandby = false }
+    if local.runClock.hasBegun { machine.isStandby = false }
     if machine.isStandby { return standBy() }
 
     let found: [String: SimulatedProcess] = worker.processes[id] ?? [:]
@@ -135,7 +135,7 @@ extension SimulatedRunner {
     let mayBeReplaced: Bool =
       !found.values.contains(where: \.isRunning) && !machine.isStopping && !plan.job.runsOnEveryNode
     let hasBegun: Bool =
-      !found.isEmpty || !local.begunAt.isZero
+      !found.isEmpty || local.runClock.hasBegun
       || stored.tasks.values.contains { $0.state.state != .pending || !$0.state.startedAt.isZero }
     let awaited: [Identifier] = hasBegun && found.isEmpty ? predecessors : []
     when {

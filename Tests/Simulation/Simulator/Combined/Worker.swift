@@ -73,6 +73,8 @@ final class Worker {
   var id: Identifier { registration.id }
   var reachesServers: Bool { agent != nil && cutUntil <= world.now && world.leader != nil }
 
+  var bootID: String { String(bootTime) }
+
   var now: Lifecycle.Moment {
     let real: UInt64 = world.simulator.now
     return .init(
