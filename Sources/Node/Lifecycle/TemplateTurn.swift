@@ -16,6 +16,8 @@ package struct TemplateTurn: Record {
     package var isSingle: Bool = false
     /// Its tasks run and its checks pass.
     package var works: Bool = true
+    /// A task has used up its restarts.
+    package var hasFailedTask: Bool = false
     /// See `HeldValueWatch`.
     package var hasStoppedWorking: Bool = false
     /// Why a task is being set up anyway.
@@ -94,7 +96,8 @@ package struct TemplateTurn: Record {
 
   /// Whether the allocation restarts with the changes now. If its phase is `trying` then, its health is to be watched.
   package mutating func takes(in situation: Situation, now: Moment) -> Bool {
-    if status.waiting.isEmpty { return false }
+    // A failed allocation would never run with the changes, and they would be blamed for its failure.
+    if status.waiting.isEmpty || situation.hasFailedTask { return false }
     if status.request == 0, now.steady >= askAt || situation.restart != nil {
       // By the clock, so that it differs from those before a restart of the host.
       lastRequest = max(lastRequest + 1, UInt64(clamping: now.wall.nanoseconds / 1_000))

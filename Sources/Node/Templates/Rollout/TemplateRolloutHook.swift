@@ -247,6 +247,7 @@ package final class TemplateRolloutHook: AllocationHook {
     (situation.order, situation.restart) = (plan.allocation.templateOrder, restart)
     situation.takesTurns = plan.rollingUpdate != nil && servers.rollsOutTemplates
     (situation.isSingle, situation.works) = (plan.job.type == .service && plan.group.count == 1, works(context))
+    situation.hasFailedTask = context.machine.watchedTasks.contains(where: \.hasFailed)
     situation.hasStoppedWorking = heldValues.hasStoppedWorking(at: now)
     if let since = serversAwaySince, let update = plan.rollingUpdate {
       // Without the servers, allocations go by their numbers.

@@ -114,6 +114,7 @@ extension SimulatedRunner {
     situation.restart = restart
     situation.isSingle = shape.kind == .service && plan.group.count == 1
     situation.works = works
+    situation.hasFailedTask = machine.watchedTasks.contains(where: \.hasFailed)
     situation.hasStoppedWorking = template.heldValues.hasStoppedWorking(at: worker.now)
     let valueWorks: Bool = template.hasWorked || template.turn.isHalted(by: nil)
     guard template.turn.takes(in: situation, now: worker.now) else { return }

@@ -41,6 +41,17 @@ import Testing
     #expect(answers == [false, false, true] && turn.status.phase == .trying && turn.status.taken.map(\.mark) == [2])
   }
 
+  @Test(arguments: [true, false]) mutating func aFailedAllocationTakesNoTurn(hasFailed: Bool) {
+    hold(1)
+    var situation = TemplateTurn.Situation()
+    situation.order = order(.take)
+    situation.hasFailedTask = hasFailed
+
+    let takes = turn.takes(in: situation, now: now)
+    _ = turn.becameUnhealthy("it exited", canRevert: false)
+    #expect(takes == !hasFailed && turn.status.failed.isEmpty == hasFailed)
+  }
+
   @Test mutating func aloneItTakesAnyValueButAHaltedOne() {
     hold(1)
     let halt = order(.halt)
