@@ -6,6 +6,9 @@ import State
 struct Availability {
   /// It runs on a reachable node, passes its checks, and its tasks have not been told to stop or restart.
   let serves: Bool
+  /// It serves, or lacks only the first result of a check, as after a restart of its agent. Others cannot rely on that, but
+  /// stopping it may take something away.
+  let mayServe: Bool
   /// The verdict on its `min_healthy_time` is still to come.
   let isUnproven: Bool
   let isReachable: Bool
@@ -18,6 +21,12 @@ struct Availability {
     let runs: Bool = allocation.clientStatus == .running && !allocation.isTerminal && !allocation.isStandby
     let problem: AllocationHealth.Problem? = runs ? AllocationHealth(allocation, state).problem : nil
     serves = runs && Self.serves(allocation, despite: problem, ignoresChecks)
+
+    if case .check(let check) = problem, check.status == .pending {
+      mayServe = Self.serves(allocation, despite: nil, ignoresChecks)
+    } else {
+      mayServe = serves
+    }
 
     if serves, case .replacesFailing = problem {
       isUnproven = true

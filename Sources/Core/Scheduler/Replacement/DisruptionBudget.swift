@@ -168,7 +168,7 @@ package struct DisruptionBudget {
 
     // In a move that overlaps, it is the replacement that changes.
     let isGranted: Bool = hasStandby || transition.migrate == true && allocation.nextAllocation.isNone
-    if isGranted { return member.availability.serves ? .leaving : .changing }
+    if isGranted { return member.availability.mayServe ? .leaving : .changing }
     return member.availability.isUnproven ? .changing : .steady
   }
 
@@ -190,7 +190,7 @@ package struct DisruptionBudget {
     others.add(member, times: -1)
 
     // What has been granted to a serving instance waits for this one to be repaired, and must not hold that up.
-    guard member.availability.serves else { return others.changing < maxParallel }
+    guard member.availability.mayServe else { return others.changing < maxParallel }
     guard others.changing + others.leaving < maxParallel else { return false }
 
     // After an update in place all instances are unproven. Then it is enough that the others serve.
@@ -217,13 +217,13 @@ package struct DisruptionBudget {
     allocation.job.value.runsOnEveryNode && members[allocation.id] == nil
   }
 
-  /// Whether the allocation takes requests now.
-  package func serves(_ id: Identifier) -> Bool { members[id]?.availability.serves ?? false }
+  /// Whether the allocation takes requests now, or is not known not to.
+  package func serves(_ id: Identifier) -> Bool { members[id]?.availability.mayServe ?? false }
 
   /// Sorts what is least missed first: what does not serve, then what is unproven.
   package func order(of id: Identifier) -> Int {
-    guard let availability = members[id]?.availability, availability.serves else { return 0 }
-    return availability.isUnproven ? 1 : 2
+    guard let availability = members[id]?.availability, availability.mayServe else { return 0 }
+    return availability.isAvailable ? 2 : 1
   }
 
   /// The reason for a refusal.

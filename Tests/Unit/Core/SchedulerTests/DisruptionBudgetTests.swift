@@ -130,6 +130,17 @@ import Testing
     #expect(step.batch == (phase == .idle ? [old[1].id] : []))
   }
 
+  @Test(arguments: [ReportedCheck.Status.pending, .critical])
+  func onlyAFailedCheckShowsThatAStopTakesNothingAway(status: ReportedCheck.Status) throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 3))
+    let old = web.live
+    try web.report(old[0], passes: false)
+    try web.report(old[1]) { $0.condition?.checks[0].status = status }
+
+    let step = RestartStep(of: try #require(web.stored), among: [old[1].id], size: 1, web.cluster.reader)
+    #expect(step.batch == (status == .critical ? [old[1].id] : []))
+  }
+
   @Test(arguments: [true, false]) func aBadNodeGetsAValueUnwatchedAfterTheOthers(valueWorks: Bool) throws {
     var web = try ServingCluster(ServingCluster.job("a", type: .system))
     let all = web.live
