@@ -69,24 +69,20 @@ extension SchedulingRun {
     ]
     guard job.type == .sysbatch, job.parentKey != nil, nodeTriggers.contains(evaluation.triggeredBy) else { return nil }
 
+    let instances: [[StoredAllocation]] = Array(
+      Dictionary(grouping: allocations.map(\.value), by: Instance.init).values)
+
     // A first run that has just been preempted is about to wait.
     let isPreempted: Bool =
-      evaluation.triggeredBy == .preemption
-      && Dictionary(grouping: allocations, by: \.value.nodeID).values.contains {
-        $0.allSatisfy { $0.value.desiredStatus == .evict }
-      }
+      evaluation.triggeredBy == .preemption && instances.contains { $0.allSatisfy { $0.desiredStatus == .evict } }
     if isPreempted { return nil }
 
     let isWaiting: Bool = state.evaluations(ofJob: key).contains {
       $0.value.status == .blocked && $0.value.triggeredBy == .queuedAllocs
     }
 
-    // A second run on one node does not open the launch to others again.
-    let unsuccessful: [StoredAllocation] = allocations.map(\.value).filter { $0.isTerminal && !$0.hasSucceeded }
-    let repeated: Set<Identifier> = Set(unsuccessful.map(\.nodeID))
-    guard !isWaiting, allocations.allSatisfy({ $0.value.isTerminal || repeated.contains($0.value.nodeID) }) else {
-      return nil
-    }
+    // A second run of an instance does not open the launch to other nodes again.
+    guard !isWaiting, instances.allSatisfy({ $0.contains(where: \.isTerminal) }) else { return nil }
     return Set(allocations.map(\.value.nodeID))
   }
 

@@ -66,6 +66,11 @@ import Testing
         26623,  // A new version of a system job excludes nodes on which it runs.
         30265,  // A launch whose allocation is still stopping waits beside others that `max_running` holds back.
         31086,  // Two groups can swap their ports only when another job has freed some quota.
+        41658,  // An allocation gets a template's turn while it fails for another reason.
+        41822,  // A lost run of a launch turns out to have succeeded, after another node has joined.
+        41859,  // A node's clock is set back while its agent is down, under a time limit.
+        41901,  // One group of a launch has finished on a node where another is preempted.
+        42151,  // An agent restarts while a template waits, and its checks have no result yet.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
