@@ -41,7 +41,8 @@ extension ClusterHistory {
     }
 
     // A new version is new work, and a gang starts again as a whole until it is complete.
-    if old.last.version != new.first.version { return true }
+    let oldAtThatTime: AllocationView = old.changes.last { $0.time <= new.placedBy }?.view ?? old.first
+    if oldAtThatTime.version != new.first.version { return true }
     if shape(of: done).isGang {
       return !views(from: done.endedAt, to: new.placedAfter).dropLast().contains {
         $0.job(old.job.id).map { $0.health == "complete" && $0.isSameVersion(as: new.job) } ?? false
