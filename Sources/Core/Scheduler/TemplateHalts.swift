@@ -16,11 +16,11 @@ public struct TemplateHalts {
   private let halts: [TemplateOrder]
 
   /// - Parameter all: the allocations of one group.
-  init(_ all: [StoredAllocation]) {
+  init(_ all: [StoredAllocation], _ state: StateReader) {
     let orders: [TemplateOrder] = all.compactMap(\.templateOrder)
     promoted = orders.filter { $0.verdict == .force }.flatMap(\.changes).distinct
 
-    let failed: [StoredAllocation] = all.filter { !$0.templates.failed.isEmpty }
+    let failed: [StoredAllocation] = Self.witnesses(among: all, state)
     let recovered: [StoredAllocation] = all.filter { $0.overcomeHalt != nil }
     let standing: [StoredAllocation] = recovered.filter { proof in !failed.contains { $0.hasFailed(since: proof) } }
     let standingIDs: Set<Identifier> = Set(standing.map(\.id))
@@ -49,6 +49,22 @@ public struct TemplateHalts {
     }
   }
 
+  /// Those whose failures count against a value. On a system job's bad node any value fails.
+  private static func witnesses(among all: [StoredAllocation], _ state: StateReader) -> [StoredAllocation] {
+    func isOnBadNode(_ allocation: StoredAllocation) -> Bool {
+      allocation.templates.wasFailing && allocation.job.value.runsOnEveryNode
+    }
+
+    let failed: [StoredAllocation] = all.filter { !$0.templates.failed.isEmpty }
+    guard failed.contains(where: isOnBadNode) else { return failed }
+
+    // Where the group works nowhere, it is not the nodes that are bad.
+    let worksSomewhere: Bool = all.contains {
+      $0.hasTemplateTurn ? !$0.templates.wasFailing : Availability(of: $0, ignoresChecks: false, state).serves
+    }
+    return worksSomewhere ? failed.filter { !isOnBadNode($0) } : failed
+  }
+
   /// The values that a task of a group should not start with. What serving allocations report comes first.
   public static func changesToAvoid(inGroup name: String, of key: JobKey, in state: StateReader) -> [SourceChange] {
     let all: [StoredAllocation] = allocations(inGroup: name, of: key, in: state)
@@ -67,7 +83,7 @@ public struct TemplateHalts {
     }
     if known.isEmpty { return [] }
 
-    let found: TemplateHalts = .init(all)
+    let found: TemplateHalts = .init(all, state)
     return known.filter { found.isHalted($0) && !found.promoted.has($0) }
   }
 
@@ -94,7 +110,7 @@ public struct TemplateHalts {
     let settled: [StoredAllocation] = live.filter {
       $0.templates.phase == .idle && Availability(of: $0, ignoresChecks: false, state).isAvailable
     }
-    let promoted: [SourceChange] = TemplateHalts(live).promoted
+    let promoted: [SourceChange] = TemplateHalts(live, state).promoted
 
     var versions: [VariableRevision] = []
     for change in held where !promoted.has(change) {

@@ -23,7 +23,7 @@ public struct TemplateTurns {
     asking = all.filter(\.asksForTemplateTurn).sorted {
       ($0.templateOrder?.index ?? 0, $0.nameIndex, $0.id) < ($1.templateOrder?.index ?? 0, $1.nameIndex, $1.id)
     }
-    halts = TemplateHalts(all)
+    halts = TemplateHalts(all, state)
   }
 
   /// One for each group of a job in which an allocation asks for a turn.
@@ -141,7 +141,8 @@ public struct TemplateTurns {
         return (halted(allocation.templates.waiting, by: halt.haltedBy, halt.reason), halt.haltedBy)
       }
     }
-    if let broken = all.first(where: { !$0.isTerminal && [.broken, .reverting].contains($0.templates.phase) }) {
+    let counted: [StoredAllocation] = all.filter { !$0.isTerminal && !budget.leavesOut($0) }
+    if let broken = counted.first(where: { [.broken, .reverting].contains($0.templates.phase) }) {
       return (halted(broken.templates.taken, by: broken.id, broken.templates.failure), broken.id)
     }
     let taking: [StoredAllocation] = all.filter(\.hasTemplateTurn)

@@ -45,7 +45,7 @@ extension LogEntry {
 extension AllocationStatusChange {
   var needsFormat5: Bool {
     sequence != 0 || endCause != nil || condition?.refusesResize == true || condition?.disk != nil
-      || condition?.templates != condition?.templates?.withoutBases
+      || condition?.templates != condition?.templates?.inFormat4
   }
 
   fileprivate mutating func removeFields(newerThan format: UInt8) {
@@ -54,18 +54,19 @@ extension AllocationStatusChange {
       sequence = 0
       condition?.refusesResize = false
       condition?.disk = nil
-      if let templates = condition?.templates { condition?.templates = templates.withoutBases }
+      if let templates = condition?.templates { condition?.templates = templates.inFormat4 }
       endCause = nil
     }
   }
 }
 
 extension TemplateStatus {
-  fileprivate var withoutBases: TemplateStatus {
+  fileprivate var inFormat4: TemplateStatus {
     var status: TemplateStatus = self
     status.taken = taken.withoutBases
     status.waiting = waiting.withoutBases
     status.failed = failed.withoutBases
+    status.wasFailing = false
     return status
   }
 }

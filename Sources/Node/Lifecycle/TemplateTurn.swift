@@ -96,6 +96,8 @@ package struct TemplateTurn: Record {
 
   /// Whether the allocation restarts with the changes now. If its phase is `trying` then, its health is to be watched.
   package mutating func takes(in situation: Situation, now: Moment) -> Bool {
+    if status.phase == .idle { status.wasFailing = !status.waiting.isEmpty && situation.hasStoppedWorking }
+
     // A failed allocation would never run with the changes, and they would be blamed for its failure.
     if status.waiting.isEmpty || situation.hasFailedTask { return false }
     if status.request == 0, now.steady >= askAt || situation.restart != nil {
@@ -134,7 +136,10 @@ package struct TemplateTurn: Record {
     status.taken = unproven.filter { old in !changes.contains { $0.source == old.source } } + changes
     let tried: [SourceChange] = status.phase == .trying ? superseded + unproven : []
     superseded = tried.filter { !status.taken.has($0) }.suffix(Self.rememberedFailures)
-    if phase == .idle { status.failed.removeAll(where: changes.has) }
+    if phase == .idle {
+      status.failed.removeAll(where: changes.has)
+      status.wasFailing = false
+    }
     (status.phase, status.waiting, status.request, hasReverted) = (phase, [], 0, false)
     return true
   }
@@ -143,6 +148,7 @@ package struct TemplateTurn: Record {
   package mutating func becameHealthy() {
     if !hasReverted { status.failed.removeAll(where: status.taken.has) }
     status.phase = .idle
+    status.wasFailing = false
   }
 
   /// A task has failed, or `healthy_deadline` is over.

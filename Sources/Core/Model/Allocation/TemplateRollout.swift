@@ -97,6 +97,8 @@ public struct TemplateStatus: Record {
   public var failed: [SourceChange] = []
   /// What went wrong with the last of them.
   public var failure: String = ""
+  /// Its earlier values had stopped working before these changes came, and it has not been healthy since.
+  public var wasFailing: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -109,6 +111,7 @@ public struct TemplateStatus: Record {
     v.field(4, "Request", &request)
     v.field(5, "Failed", &failed)
     v.field(6, "Failure", &failure)
+    v.field(7, "WasFailing", &wasFailing, .binaryOnly)
   }
 }
 
@@ -119,7 +122,7 @@ public struct TemplateOrder: Record {
     /// A new value has ended a halt, and others go first.
     case wait
     case take
-    /// An operator lets them through: nothing is watched or reverted.
+    /// Nothing is watched or reverted: an operator lets them through, or the allocation is on a bad node.
     case force
     case halt
   }

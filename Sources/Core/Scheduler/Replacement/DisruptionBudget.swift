@@ -279,6 +279,8 @@ extension StoredAllocation {
     if isTerminal { return clientStatus == .failed }
     guard !Availability(of: self, ignoresChecks: false, state).serves else { return false }
 
+    if templates.wasFailing { return true }
+
     // A new value takes it down on any node. Left out of the budget, it would let that value reach the next one.
     if hasTemplateTurn || isBrokenByTemplate { return false }
 

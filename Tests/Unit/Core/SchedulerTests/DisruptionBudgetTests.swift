@@ -174,7 +174,38 @@ import Testing
       $0.failed = valueWorks ? [] : change
     }
     #expect(try decide() == (valueWorks ? [all[0].id: .force, last: .take] : [all[0].id: .halt, last: .halt]))
-    #expect(TemplateHalts(web.live).promoted.isEmpty)
+    #expect(TemplateHalts(web.live, web.cluster.reader).promoted.isEmpty)
+  }
+
+  @Test(arguments: [(true, true), (true, false), (false, true)])
+  func aFailureHaltsNothingOnANodeThatWasFailingWhileOthersServe(wasFailing: Bool, othersServe: Bool) throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system))
+    let all = web.live
+    var broken = TemplateStatus()
+    broken.phase = .broken
+    broken.failed = [SourceChange(template: "t", source: "s", mark: 1)]
+    broken.wasFailing = wasFailing
+    var asking = TemplateStatus()
+    asking.waiting = broken.failed
+    asking.request = 1
+
+    try web.report(all[0], passes: false) { $0.condition?.templates = broken }
+    for other in all[1...] { try web.report(other, passes: othersServe) { $0.condition?.templates = asking } }
+
+    var entry = TemplateOrders()
+    TemplateTurns.ofGroups(of: all[0].jobKey, in: web.cluster.reader).first?.decide(into: &entry)
+    #expect(entry.orders.map(\.verdict) == (wasFailing && othersServe ? [.take] : [.halt, .halt]))
+  }
+
+  @Test func olderServersAreNotToldThatAnAllocationWasFailing() {
+    var payload = AllocationClientUpdates()
+    payload.updates = [AllocationStatusChange()]
+    payload.updates[0].condition = AllocationCondition()
+    payload.updates[0].condition?.templates = TemplateStatus()
+    payload.updates[0].condition?.templates?.wasFailing = true
+
+    let entry = LogEntry.allocationClientUpdates(payload)
+    #expect(entry.format == 5 && entry.withoutOptionalFields(newerThan: 4).format == 4)
   }
 
   @Test func aRestartOfAnOutdatedSystemAllocationAsksTheBudget() throws {
