@@ -480,7 +480,8 @@ struct NodePass {
     policy.maxDelay = .hours(1)
     policy.unlimited = true
     let history = RescheduleHistory(policy: policy, events: events, failedAt: allocation.value.failureTime)
-    switch history.decide(allocation: allocation.value, now: plan.now, force: events.isEmpty) {
+    let isForced: Bool = events.isEmpty || allocation.value.desiredTransition.forceReschedule == true
+    switch history.decide(allocation: allocation.value, now: plan.now, force: isForced) {
     case .now(let event): retried[slot] = (allocation, history.keptByReplacement + [event])
     case .later(let due):
       occupied.insert(slot)

@@ -197,6 +197,19 @@ import Testing
     #expect(entry.orders.map(\.verdict) == (wasFailing && othersServe ? [.take] : [.halt, .halt]))
   }
 
+  @Test func aForcedRescheduleEndsTheDelayOfASystemAllocation() throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system), nodes: 1)
+    try web.cluster.report(web.live[0].id, .failed)
+    try web.evaluate()
+    let second = web.live[0]
+    try web.cluster.report(second.id, .failed)
+    #expect(try web.evaluate().waits["web"].map(\.code) == [.delay])
+
+    try web.cluster.transition([second.id]) { $0.forceReschedule = true }
+    try web.evaluate()
+    #expect(web.live.map(\.previousAllocation) == [second.id])
+  }
+
   @Test func olderServersAreNotToldThatAnAllocationWasFailing() {
     var payload = AllocationClientUpdates()
     payload.updates = [AllocationStatusChange()]
