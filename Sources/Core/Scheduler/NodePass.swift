@@ -155,7 +155,12 @@ struct NodePass {
     }
 
     let bad: [Shared<StoredAllocation>] = DisruptionBudget.onBadNodes(Array(judged.values), of: job, plan.state)
-    leftOut.formUnion(bad.compactMap { plan.columns.slot(of: $0.value.nodeID) })
+    let all: Set<Int> = leftOut.union(bad.compactMap { plan.columns.slot(of: $0.value.nodeID) })
+
+    // The version has to prove itself somewhere, if need be on a bad node.
+    let hasOtherNode: Bool =
+      !bad.isEmpty && selection.slots(plan.columns).contains { !all.contains(Int($0)) && suits(Int($0), plan.columns) }
+    if hasOtherNode { leftOut = all }
   }
 
   private func isLeftOut(_ allocation: StoredAllocation, _ plan: SchedulingRun) -> Bool {
