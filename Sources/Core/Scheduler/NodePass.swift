@@ -108,6 +108,9 @@ struct NodePass {
     fill(besides: occupied, step, &plan, &random)
     replace(outdated, step, starting: outcome.nodes - running, &plan, &random)
 
+    let others: Int = current.count { !$0.isTerminal && $0.deploymentStatus?.canary != true }
+    outcome.canaryNodes = outcome.nodes - others
+
     let leaving: Int = excluded.records.count
     outcome.outdated += excluded.records.count { !isLeftOut($0.value, plan) && !plan.stopped.contains($0.value.id) }
     if outcome.nodes > 0 { updates.stop += UInt64(leaving) } else { updates.ignore += UInt64(leaving) }

@@ -34,6 +34,8 @@ struct SystemRollout {
     var outdated = 0
     /// On how many the version proves itself first.
     var canaries = 0
+    /// How many nodes have a canary or could get one.
+    var canaryNodes: Int = 0
 
     /// Whether the group's part of the deployment is done.
     /// - Parameter isQueued: whether some node lacks the capacity for it. Such nodes are not waited for, unless there is no other.
@@ -83,7 +85,7 @@ struct SystemRollout {
     let isPromoted: Bool = state?.promoted ?? isReturn
 
     if isDeployed, percentage > 0, !isPromoted {
-      // Decided when the deployment begins: nodes that join or return later do not move it.
+      // Decided when the deployment begins: nodes that join or return later do not raise it.
       step.canaries = state.map { max($0.desiredCanaries, 0) } ?? min(max((nodes * percentage + 99) / 100, 1), outdated)
     }
 
@@ -175,11 +177,24 @@ extension SchedulingRun {
         plan.desiredTotals[name] = rollout.nodes
       }
     }
+    limitCanaries(of: known, to: rollouts)
+
     let isDone: Bool = known.taskGroups.allSatisfy { name, state in
       rollouts[name]?.completes(state, isQueued: failed[name] != nil) ?? true
     }
     guard known.status == .running, isDone else { return }
     plan.deploymentUpdates.append(DeploymentStatusChange(known.id, .successful, "Deployment completed successfully"))
+  }
+
+  /// Nodes may have left since the deployment began. With more canaries than nodes it could never be promoted.
+  private mutating func limitCanaries(of known: Deployment, to rollouts: [String: SystemRollout.Outcome]) {
+    var limited: Deployment = known
+    for (name, state) in known.taskGroups where state.awaitsPromotion {
+      guard let nodes = rollouts[name]?.canaryNodes, nodes > 0, nodes < state.desiredCanaries else { continue }
+
+      limited.taskGroups[name]?.desiredCanaries = nodes
+      plan.deployment = limited
+    }
   }
 }
 

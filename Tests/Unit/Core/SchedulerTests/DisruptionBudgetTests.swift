@@ -210,6 +210,20 @@ import Testing
     #expect(web.live.map(\.previousAllocation) == [second.id])
   }
 
+  @Test func aSystemJobWantsNoMoreCanariesThanItHasNodesLeft() throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system))
+    var canaries: Int? {
+      web.cluster.reader.currentDeployment(ofJob: web.live[0].jobKey)?.taskGroups["web"]?.desiredCanaries
+    }
+    try web.run(ServingCluster.job("b", type: .system) { $0.update?.canary = 100 })
+    try web.settle()
+    #expect(canaries == 3)
+
+    try web.beginDrain(web.live[0].nodeID)
+    try web.move([web.live[0].id])
+    #expect(canaries == 2 && web.releases == ["b", "b"])
+  }
+
   @Test func olderServersAreNotToldThatAnAllocationWasFailing() {
     var payload = AllocationClientUpdates()
     payload.updates = [AllocationStatusChange()]
