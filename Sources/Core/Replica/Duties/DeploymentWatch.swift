@@ -11,7 +11,7 @@ public struct DeploymentWatch: Sendable {
   /// No deployment runs out of time before this; nil when none can. Asked for at every turn of the server, so it is kept and
   /// not searched: what has ended meanwhile makes it too early, and `next` sets that right when the time has come.
   private(set) var nextDeadline: Timestamp?
-  /// When deployments that were paused or blocked began to run again.
+  /// When deployments began to run again that were paused or blocked, or in which a group had nothing left to do.
   private var resumed: [Identifier: Timestamp] = [:]
 
   mutating func begin(_ state: StateReader) {
@@ -21,7 +21,7 @@ public struct DeploymentWatch: Sendable {
 
   mutating func note(_ deployment: Deployment) {
     guard deployment.isActive else { return forget(deployment.id) }
-    if deployment.status == .running, let before = active[deployment.id], before.status != .running {
+    if deployment.status == .running, let before = active[deployment.id], deployment.resumes(after: before) {
       resumed[deployment.id] = Timestamp(nanoseconds: deployment.modifyTime)
     }
     active[deployment.id] = deployment
@@ -245,6 +245,12 @@ public struct DeploymentWatch: Sendable {
 }
 
 extension Deployment {
+  /// Whether there is work again that it could not have done before, as when a system job's only node returns.
+  fileprivate func resumes(after before: Deployment) -> Bool {
+    before.status != .running
+      || taskGroups.contains { name, group in group.isUnfinished && before.taskGroups[name]?.isUnfinished == false }
+  }
+
   /// It does not fail for lack of progress before this; nil for one that has all the time it takes.
   fileprivate var earliestDeadline: Timestamp? {
     guard status == .running else { return nil }

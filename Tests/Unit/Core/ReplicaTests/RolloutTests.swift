@@ -2,6 +2,7 @@ import Codec
 import Model
 import Scheduler
 import State
+import TestJobfiles
 import Testing
 
 @testable import Replica
@@ -37,6 +38,26 @@ import Testing
     cluster.run(for: .minutes(5))
     #expect(cluster.deployment("web")?.status == .successful, "\(String(describing: cluster.deployment("web")))")
     #expect(new(cluster).count == 4)
+  }
+
+  @Test func aSystemDeploymentThatHadNoNodeGetsItsTimeWhenOneReturns() throws {
+    var cluster = PlayedCluster.batch(nodes: 2)
+    var file = Jobfile(id: "web", type: "system")
+    try cluster.submit(file)
+    cluster.run(for: .minutes(1))
+    let node = try #require(cluster.running("web").first)
+
+    file.group = "constraint {\nattribute = \"${node.unique.id}\"\nvalue = \"\(node.nodeID)\"\n}"
+    file.task = "env { V = 2 }"
+    try cluster.submit(file)
+    cluster.run(for: .seconds(2))
+    cluster.disconnect(node.nodeID)
+    cluster.run(for: .minutes(20))
+    #expect(cluster.deployment("web")?.status == .running)
+
+    cluster.reconnect(node.nodeID)
+    cluster.run(for: .minutes(2))
+    #expect(cluster.deployment("web")?.status == .successful)
   }
 
   @Test func whatWasHealthyAndIsLostDoesNotCountForTheRest() throws {
