@@ -106,6 +106,7 @@ struct NodePass {
 
     let running: Int = outcome.nodes
     fill(besides: occupied, step, &plan, &random)
+    countExcludedNodes(plan.columns)
     replace(outdated, step, starting: outcome.nodes - running, &plan, &random)
 
     let others: Int = current.count { !$0.isTerminal && $0.deploymentStatus?.canary != true }
@@ -119,6 +120,19 @@ struct NodePass {
     let stillWanted: [Int32] = counts.exhaustedSlots.filter { distinctObstacle(on: Int($0), &plan) == nil }
     counts.exhaustedSlots = stillWanted
     finish(&plan, runsNowhere: occupied.count == leaving && placed.isEmpty)
+  }
+
+  /// They are occupied, so `fill` has not noted what rules them out.
+  private mutating func countExcludedNodes(_ columns: NodeColumns) {
+    for slot in excluded.records.compactMap({ columns.slot(of: $0.value.nodeID) }) where columns.isCandidate(slot) {
+      guard selection.isInPool(slot, columns), selection.isInDatacenter(slot, columns), let node = columns.nodes[slot],
+        case .filtered(let reason) = feasibility.verdict(
+          class: Int(columns.computedClass[slot]), node: node.value, columns)
+      else { continue }
+
+      counts.evaluated += 1
+      counts.filter(reason, slot, columns)
+    }
   }
 
   /// How many nodes could take the group, capacity aside.

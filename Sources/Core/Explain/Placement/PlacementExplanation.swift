@@ -109,7 +109,9 @@ public struct PlacementExplanation {
     let reasons: [WaitReason] = waits[spec.name]
     guard let first = reasons.first else { return nil }
 
-    let live: [StoredAllocation] = allocations.filter { $0.groupName == spec.name && hasItsPlace($0) }
+    let own: [StoredAllocation] = allocations.filter { $0.groupName == spec.name && hasItsPlace($0) }
+    let excluded: Set<Identifier> = spec.excluded(among: own, in: job, columns)
+    let live: [StoredAllocation] = own.filter { !excluded.contains($0.id) }
     let queued: Int = stored.queued[spec.name] ?? 0
     let canaries: Int = canariesInProof(of: spec.name)
     let outdated: [StoredAllocation] = queued > 0 && canaries == 0 ? live.filter(isOutdated) : []
@@ -150,8 +152,8 @@ public struct PlacementExplanation {
     let farthest: NodeSurvey.Distance = job.runsOnEveryNode && !runsNowhere ? .full : .infeasible
     group.reasons = words.sentences(
       for: reasons, of: spec.name, nodes: survey.sentences(upTo: farthest, showsNodes: showsNodes))
-    if !outdated.isEmpty {
-      group.reasons.append("an earlier version keeps running with \(counted(outdated.count, "allocation"))")
+    if case let earlier = outdated.count + excluded.count, earlier > 0 {
+      group.reasons.append("an earlier version keeps running with \(counted(earlier, "allocation"))")
     }
     if cannotMove {
       group.reasons.append("the group keeps \(counted(leaving.count, "allocation")) running that cannot move yet")

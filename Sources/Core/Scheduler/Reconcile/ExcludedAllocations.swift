@@ -1,6 +1,6 @@
-import Codec
-import Model
-import State
+package import Codec
+package import Model
+package import State
 
 /// The allocations of a system job's group on nodes that its new version excludes.
 ///
@@ -38,5 +38,15 @@ extension StoredAllocation {
   func awaitsRollout(of current: Job) -> Bool {
     guard !isTerminal, job.value.createIndex == current.createIndex, !runs(current) else { return false }
     return current.group(named: groupName).flatMap(current.rollingUpdate) != nil
+  }
+}
+
+extension TaskGroup {
+  /// Those of a system job's allocations that run an earlier version on a node that this one excludes.
+  package func excluded(among all: [StoredAllocation], in job: Job, _ columns: NodeColumns) -> Set<Identifier> {
+    guard job.runsOnEveryNode else { return [] }
+
+    let suitability: NodeSuitability = .init(job: job, columns: columns)
+    return Set(all.filter { $0.awaitsRollout(of: job) && !suitability.suits(group: self, node: $0.nodeID) }.map(\.id))
   }
 }

@@ -54,6 +54,8 @@ struct Monitor {
     } else if !evaluation.blockedEval.isNone {
       let blocked: Evaluation = try client.get("/v1/evaluation/\(evaluation.blockedEval)")
       if blocked.status == .blocked { line("Not all of the job has started: \(blocked.statusDescription)") }
+    } else if evaluation.type == JobType.system.rawValue {
+      nameGroupsWithoutNodes(of: evaluation)
     }
     if !evaluation.nextEval.isNone, evaluation.wait == .zero { return try self.evaluation(evaluation.nextEval) }
     var status: Int32 = failed.isEmpty ? 0 : 2
@@ -61,6 +63,17 @@ struct Monitor {
       status = try deployment(evaluation.deploymentID)
     }
     return status
+  }
+
+  /// That no node is feasible is no failure of a system job's evaluation, but it is rarely meant.
+  private func nameGroupsWithoutNodes(of evaluation: Evaluation) {
+    let path: String = "/v1/job/\(evaluation.jobID.pathEncoded)/why"
+    let why: JobWhyResponse? = try? client.get(path, namespace: evaluation.namespace)
+
+    for group in why?.groups ?? [] where group.waitReason == .constraints {
+      line("Task Group \"\(group.name)\" has no feasible node:")
+      for text in group.reasons.prefix(3) { line("  Why: \(text)") }
+    }
   }
 
   /// Prints until the deployment is over.

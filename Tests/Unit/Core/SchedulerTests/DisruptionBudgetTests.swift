@@ -224,6 +224,16 @@ import Testing
     #expect(canaries == 2 && web.releases == ["b", "b"])
   }
 
+  @Test func aVersionThatExcludesAllNodesHasPlacedNothing() throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system))
+    try web.run(
+      ServingCluster.job("b", type: .system) { $0.constraints = [makeConstraint("${node.class}", "=", "none")] })
+
+    let why = try #require(PlacementExplanation.explain(web.live[0].jobKey, WaitReport(web.dryRun))?.groups.first)
+    #expect(why.placed == 0 && why.waitReason == .constraints && why.metrics?.nodesFiltered == 3)
+    #expect(why.reasons.last == "an earlier version keeps running with 3 allocations")
+  }
+
   @Test func olderServersAreNotToldThatAnAllocationWasFailing() {
     var payload = AllocationClientUpdates()
     payload.updates = [AllocationStatusChange()]

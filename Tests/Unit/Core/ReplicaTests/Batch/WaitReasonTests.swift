@@ -126,5 +126,6 @@ import Testing
     cluster.run(for: .minutes(1))
     #expect(cluster.stored("agent")?.versions.map(\.stable) == [false, true])
     #expect(cluster.health("agent").waitReason == .constraints)
+    #expect(cluster.health("agent").reason.contains("1 node does not meet the constraint"))
   }
 }
