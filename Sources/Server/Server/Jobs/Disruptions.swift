@@ -43,6 +43,7 @@ extension DryRuns {
       var listed: RebalanceResponse.Move = .init()
       listed.allocationID = move.allocation.id
       listed.namespace = move.allocation.jobKey.namespace
+      listed.jobID = move.allocation.jobKey.id
       listed.name = move.allocation.name
       listed.fromNode = move.allocation.nodeName
       listed.toNode = reader.node(move.target)?.value.name ?? ""

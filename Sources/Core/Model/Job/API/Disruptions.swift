@@ -62,6 +62,8 @@ public struct RebalanceResponse: Record {
     public var allocationID: Identifier = .none
     /// Namespace of its job.
     public var namespace: String = ""
+    /// Its job.
+    public var jobID: String = ""
     /// Such as `web.frontend[2]`.
     public var name: String = ""
     /// The name of its node.
@@ -79,6 +81,7 @@ public struct RebalanceResponse: Record {
       v.field(3, "Name", &name)
       v.field(4, "FromNode", &fromNode)
       v.field(5, "ToNode", &toNode)
+      v.field(6, "JobID", &jobID)
     }
   }
 

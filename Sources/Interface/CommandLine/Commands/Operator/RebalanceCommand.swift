@@ -70,20 +70,27 @@ private struct Rebalancing {
   /// Waits until the old allocation has ended and the new one has proven itself.
   /// - Returns: false if the move was given up, or the new allocation is unhealthy.
   private func follow(_ move: RebalanceResponse.Move) throws -> Bool {
-    let next: Identifier = try watch(move.allocationID, in: move.namespace) { old in
-      if old.clientStatus.isTerminal { return old.nextAllocation }
-      return old.desiredStatus == .run && old.desiredTransition.migrate != true ? Identifier.none : nil
-    }
-    let hasMoved: Bool =
-      try !next.isNone && watch(next, in: move.namespace) { $0.isTerminal ? false : $0.deploymentStatus?.healthy }
+    let path: String = "/v1/job/\(move.jobID.pathEncoded)/allocations"
+    let hasMoved: Bool = try invocation.client.watch(path, namespace: move.namespace, until: move.outcome(among:))
 
     let outcome: String = hasMoved ? "runs on" : "did not move to"
     invocation.terminal.print("\(move.name) \(outcome) node \"\(move.toNode)\"")
     return hasMoved
   }
+}
 
-  private func watch<Found>(_ id: Identifier, in namespace: String, until find: (Allocation) -> Found?) throws -> Found
-  {
-    try invocation.client.watch("/v1/allocation/\(id)", namespace: namespace, until: find)
+extension RebalanceResponse.Move {
+  /// Whether it has succeeded; nil while it is under way. An allocation that has ended may have been collected already.
+  func outcome(among all: [AllocationListStub]) -> Bool? {
+    let live: [AllocationListStub] = all.filter { !$0.clientStatus.isTerminal }
+    if let old = live.first(where: { $0.id == allocationID }) {
+      let isGivenUp: Bool = old.desiredStatus == .run && old.desiredTransition.migrate != true
+      return isGivenUp ? false : nil
+    }
+
+    guard let new = live.first(where: { $0.previousAllocation == allocationID && $0.desiredStatus == .run }) else {
+      return false
+    }
+    return new.deploymentStatus?.healthy
   }
 }

@@ -1,0 +1,27 @@
+import Codec
+import Model
+import Testing
+
+@testable import CommandLine
+
+@Suite struct RebalanceTests {
+  @Test func aMoveIsFollowedAlsoWhenItsOldAllocationIsCollected() {
+    var old = AllocationListStub()
+    old.id = Identifier(high: 1, low: 1)
+    var new = AllocationListStub()
+    new.id = Identifier(high: 2, low: 2)
+    new.previousAllocation = old.id
+    var move = RebalanceResponse.Move()
+    move.allocationID = old.id
+    #expect(move.outcome(among: [old]) == false)
+
+    old.desiredTransition.migrate = true
+    #expect(move.outcome(among: [old, new]) == nil)
+    #expect(move.outcome(among: [new]) == nil)
+
+    new.deploymentStatus = AllocDeploymentStatus()
+    new.deploymentStatus?.healthy = true
+    #expect(move.outcome(among: [new]) == true)
+    #expect(move.outcome(among: []) == false)
+  }
+}
