@@ -137,7 +137,10 @@ struct Duties {
     if let entry = drains.next(state.reader, now: now, usesStandbys: features.usesStandbys, random: &random) {
       return .propose(entry)
     }
-    if let entry = templates.next(state.reader, random: &random) { return .propose(entry) }
+    if !templates.isQuiet {
+      let isQueueBusy: Bool = !queue.isQuiet && !state.reader.schedulerConfiguration.pauseEvalBroker
+      if let entry = templates.next(state.reader, isQueueBusy: isQueueBusy, random: &random) { return .propose(entry) }
+    }
     switch launches.next(state.reader, now: now, random: &random) {
     case .launch(let launch)?: return .propose(.childJobLaunch(launch))
     case .skip(let time, let message)?:

@@ -28,8 +28,14 @@ struct TemplateRollouts {
     if !asking.isEmpty { for allocation in state.allocations(onNode: node.id) { note(allocation.value) } }
   }
 
-  mutating func next(_ state: StateReader, random: inout RandomBits) -> LogEntry? {
-    while let key = changed.min() {
+  /// - Parameter isQueueBusy: whether the scheduler has yet to see if waiting work fits now.
+  mutating func next(_ state: StateReader, isQueueBusy: Bool, random: inout RandomBits) -> LogEntry? {
+    // The budget leaves out instances that fit nowhere, and that may just have changed.
+    func isDecidable(_ key: JobKey) -> Bool {
+      !isQueueBusy || state.job(key)?.queued.values.contains { $0 > 0 } != true
+    }
+
+    while let key = changed.filter(isDecidable).min() {
       changed.remove(key)
       // The scheduler goes first: it may replace what has failed, or what would restart in vain.
       let isDue: Bool = state.evaluations(ofJob: key).contains {

@@ -71,6 +71,8 @@ import Testing
         41859,  // A node's clock is set back while its agent is down, under a time limit.
         41901,  // One group of a launch has finished on a node where another is preempted.
         42151,  // An agent restarts while a template waits, and its checks have no result yet.
+        44157,  // A system job's new version can run only on a node where an earlier one has failed.
+        44825,  // A drained instance can return at the moment when the last one wants a template's turn.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
