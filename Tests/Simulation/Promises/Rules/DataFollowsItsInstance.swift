@@ -51,7 +51,7 @@ extension ClusterHistory {
   }
 
   /// Whether an allocation between the two, whose main task never wrote, may have taken the disk to a node that was lost, or
-  /// was placed without it because its node was.
+  /// was placed without it: because its node was lost, or because the disk is only sticky.
   private func wasLostOnTheWay(from old: AllocationLife, to new: AllocationLife, by time: Milliseconds) -> Bool {
     guard !shape(of: new.job).isOnEveryNode else { return false }
 
@@ -59,7 +59,8 @@ extension ClusterHistory {
       let placed: Milliseconds = allocation(between.id)?.placedBy ?? time
       return between.index == new.first.index && !between.isStandby && between.node != new.first.node
         && old.first.createIndex < between.createIndex && between.createIndex < new.first.createIndex
-        && (wasLost(between.node, from: new.placedAfter, to: time) || wasLost(old.first.node, from: placed, to: placed))
+        && (shape(of: new.job).disk == .sticky || wasLost(between.node, from: new.placedAfter, to: time)
+          || wasLost(old.first.node, from: placed, to: placed))
     }
   }
 

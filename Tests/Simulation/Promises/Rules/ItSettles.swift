@@ -345,17 +345,20 @@ private struct JobGoal {
     }
     let worksElsewhere: Bool =
       hadWorkedElsewhere && current(of: group).allSatisfy { $0.node == badNode || !$0.isLive || serves($0) }
-    // A deployment also fails at its progress deadline if any of its groups fits nowhere.
-    let lackedCapacity: Bool = history.views(from: deployedAt, to: view.time).contains { view in
+    // A deployment also fails at its progress deadline if any of its groups fits nowhere, or the node that it waits for is silent.
+    let hadOtherCause: Bool = history.views(from: deployedAt, to: view.time).contains { view in
       guard let then = view.job(job.id), then.deployment?.status == "running" else { return false }
-      return then.groups.contains { ["quota", "resources"].contains($0.waitReason) }
+      let awaitsSilentNode: Bool = then.allocations.contains {
+        $0.version == then.version && $0.isLive && !$0.isJudged && view.node($0.node)?.isReady == false
+      }
+      return awaitsSilentNode || then.groups.contains { ["quota", "resources"].contains($0.waitReason) }
     }
     let updateFits: Bool = job.live(of: group).contains { old in
       let growth: Int = shape.demand(of: group) - history.shape(revision: old.revision).demand(of: group)
       return old.version != job.version && old.node != badNode
         && growth <= min(history.freeCPU(on: old.node, in: view), history.freeQuota(in: view))
     }
-    if updateFits, !lackedCapacity, hasFailedOnBadNode, hadFailedBefore, worksElsewhere,
+    if updateFits, !hadOtherCause, hasFailedOnBadNode, hadFailedBefore, worksElsewhere,
       shape.groups.allSatisfy({ $0.flaw == .sound }),
       !shape.hasCanary, !history.wasRestored(from: deployedAt, to: view.time),
       !history.wasClockWrong(on: badNode ?? 0, from: deployedAt, to: view.time)
