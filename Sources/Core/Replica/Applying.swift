@@ -50,7 +50,7 @@ extension Replica {
       unproposedBytes += bytes.count
       pending.append(Pending(position: Position(index: index, term: core.term), changes: changes, token: token))
       if changes.isRestoration {
-        outages.noteRecovery(index: changes.index, now: instant.monotonic)
+        outages.noteRecovery(index: index, now: instant.monotonic)
         beginDuties()
       } else {
         duties.note(changes, state.reader, columns: state.columns, now: instant.wall)
@@ -81,7 +81,7 @@ extension Replica {
 
   /// Takes in what the core has put out.
   mutating func absorb() {
-    outages.note(core, indexOffset: state.reader.indexOffset, now: last.monotonic)
+    outages.note(core, now: last.monotonic)
     let taken = core.takeOutput()
     output.messages += taken.messages
     output.writes += taken.writes
@@ -187,7 +187,7 @@ extension Replica {
     case .success(let changes):
       // A server that starts also replays restores that are long past.
       if changes.isRestoration, last.wall - time < duties.heartbeats.detectionTime {
-        outages.noteRecovery(index: changes.index, now: last.monotonic)
+        outages.noteRecovery(index: entry.index, now: last.monotonic)
       }
       publish(entry.position, changes, token)
     case .failure(let error):
@@ -259,7 +259,7 @@ extension Replica {
 
     let detectionTime: UInt64 = .init(clamping: duties.heartbeats.detectionTime.count)
     if let index = outages.indexBeforeOutage(now: last.monotonic, detectionTime: detectionTime) {
-      duties.heartbeats.awaitNodes(registeredBy: index, state.reader, now: last.wall)
+      duties.heartbeats.awaitNodes(registeredBy: index + state.reader.indexOffset, state.reader, now: last.wall)
     }
   }
 

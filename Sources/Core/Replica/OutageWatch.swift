@@ -8,7 +8,7 @@ struct OutageWatch: Sendable {
     let term: UInt64
     /// On the monotonic clock.
     let time: UInt64
-    /// The last index of the state from before.
+    /// The last index of the log from before. Its index in the state is known only once a restore in the log has been applied.
     let index: UInt64
   }
 
@@ -29,7 +29,7 @@ struct OutageWatch: Sendable {
   }
 
   /// Looks at the consensus after an input.
-  mutating func note(_ core: borrowing RaftCore, indexOffset: UInt64, now: UInt64) {
+  mutating func note(_ core: borrowing RaftCore, now: UInt64) {
     guard core.leader != nil else { return }
     guard core.term != term else {
       lastQuorum = max(lastQuorum ?? 0, now - min(core.sinceContact, now))
@@ -42,12 +42,15 @@ struct OutageWatch: Sendable {
     term = core.term
     endOfLastTerm = lastQuorum ?? now
     lastQuorum = now
-    if hasVoted, wasLeaderless { noteRecovery(index: core.last.index + indexOffset, now: now) }
+    if hasVoted, wasLeaderless { noteRecovery(index: core.last.index, now: now) }
   }
 
-  mutating func noteRecovery(index: UInt64, now: UInt64) { recovery = Recovery(term: term, time: now, index: index) }
+  mutating func noteRecovery(index: UInt64, now: UInt64) {
+    // A server that has restarted replays an earlier restore only after its election.
+    recovery = Recovery(term: term, time: now, index: max(index, recovery?.index ?? 0))
+  }
 
-  /// For a new leader: the last index before an outage that has just ended; nil after an ordinary election.
+  /// For a new leader: the last log index before an outage that has just ended; nil after an ordinary election.
   /// - Parameter detectionTime: how long a leader takes to mark the nodes that are missing.
   func indexBeforeOutage(now: UInt64, detectionTime: UInt64) -> UInt64? {
     guard let recovery else { return nil }

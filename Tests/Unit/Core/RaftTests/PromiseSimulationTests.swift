@@ -73,6 +73,7 @@ import Testing
         42151,  // An agent restarts while a template waits, and its checks have no result yet.
         44157,  // A system job's new version can run only on a node where an earlier one has failed.
         44825,  // A drained instance can return at the moment when the last one wants a template's turn.
+        46249,  // A node joins after a restore, and is silent when the only server has restarted.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
