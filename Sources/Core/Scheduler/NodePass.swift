@@ -450,10 +450,11 @@ struct NodePass {
     if value.job.value.createIndex != job.createIndex { return end(allocation, .jobReplaced, &plan) }
     if value.desiredTransition.migrate == true {
       updates.migrate += 1
-      if plan.prepares(Replacement(moving: allocation, in: group, of: job)), plan.columns.isCandidate(slot),
-        suits(slot, plan.columns),
-        occupied.insert(slot).inserted
+      // A restart asks the budget, also if its node has been closed since.
+      if plan.prepares(Replacement(moving: allocation, in: group, of: job)), !plan.state.isDraining(value.nodeID),
+        suits(slot, plan.columns), occupied.insert(slot).inserted
       {
+        if !plan.columns.isCandidate(slot) { closed.insert(slot) }
         return restarted.append(allocation)
       }
       plan.stop(allocation, value.desiredTransition.migrateDisablePlacement == true ? .drainDeadline : .migrating)

@@ -234,6 +234,19 @@ import Testing
     #expect(why.reasons.last == "an earlier version keeps running with 3 allocations")
   }
 
+  @Test(arguments: [true, false]) func aRestartOnAnIneligibleNodeAsksTheBudget(othersServe: Bool) throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system))
+    let old = web.live
+    try web.report(old[0], passes: othersServe)
+
+    var closure = NodeEligibilityUpdate()
+    closure.node = old[1].nodeID
+    closure.eligibility = .ineligible
+    try web.cluster.apply(.nodeEligibilityUpdate(closure))
+    try web.move([old[1].id])
+    #expect(web.isLive(old[1]) == !othersServe)
+  }
+
   @Test func olderServersAreNotToldThatAnAllocationWasFailing() {
     var payload = AllocationClientUpdates()
     payload.updates = [AllocationStatusChange()]
