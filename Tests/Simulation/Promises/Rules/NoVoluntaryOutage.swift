@@ -84,7 +84,8 @@ extension ClusterHistory {
     // A signal before the servers' stop is a restart in place.
     let nextView: Milliseconds = views(from: time, to: time).last?.time ?? time
     guard let stopped = old.firstTime({ $0.desiredStatus != "run" }), stopped <= nextView,
-      views(from: stopped, to: stopped).contains(where: { $0.node(old.first.node)?.isDraining == true })
+      views(from: stopped, to: stopped).contains(where: { $0.node(old.first.node)?.isDraining == true }),
+      !drains(of: old, by: time).isEmpty
     else { return false }
 
     let new: AllocationLife? = allocations.last {
