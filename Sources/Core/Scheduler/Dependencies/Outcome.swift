@@ -73,7 +73,8 @@ package enum Outcome: Equatable {
   }
 
   private static func willReport(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
-    allocation.clientStatus == .running && state.node(allocation.nodeID)?.value.status == .ready
+    let mayRun: Bool = allocation.clientStatus == .running || allocation.clientStatus == .unknown
+    return mayRun && state.node(allocation.nodeID)?.value.status == .ready
   }
 
   /// A group without instances has nothing left to do, but scaling it there does not do the work that it had.

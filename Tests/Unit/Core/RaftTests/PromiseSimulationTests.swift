@@ -74,6 +74,7 @@ import Testing
         44157,  // A system job's new version can run only on a node where an earlier one has failed.
         44825,  // A drained instance can return at the moment when the last one wants a template's turn.
         46249,  // A node joins after a restore, and is silent when the only server has restarted.
+        46771,  // A disconnected prerequisite has succeeded, and is stopped by a drain as its node returns.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
