@@ -320,6 +320,11 @@ package final class TemplateRolloutHook: AllocationHook {
       runs: runs, works: runs && works(context), hasFailed: hasFailed, update: context.plan.rollingUpdate, now: now)
 
     guard kept.turn.status.phase != .idle else { return nil }
+
+    // A failure before any task has been set up with the new values is not theirs.
+    let isUntried: Bool = !outdatedTasks.isEmpty && kept.before.keys.allSatisfy(outdatedTasks.contains)
+    if isUntried, problem != nil || context.machine.watchedTasks.contains(where: \.hasFailed) { return nil }
+
     var watch: HealthWatch = health.take() ?? newWatch(now, in: context)
     let hasRestarted: Bool = outdatedTasks.allSatisfy { context.machine.members[$0]?.machine.phase == .paused }
     let passes: Bool = hasRestarted && (context.machine.checksPass || !context.plan.needsChecks)

@@ -140,6 +140,9 @@ extension SimulatedRunner {
       runs: runs, works: runs && works, hasFailed: hasFailed, update: plan.group.update, now: worker.now)
     guard template.turn.status.phase != .idle, let update = plan.group.update else { return }
 
+    let isUntried: Bool = template.rendered != template.current
+    if isUntried, hasFailed || machine.watchedTasks.contains(where: \.hasFailed) { return }
+
     let deadline: Timestamp = worker.now.steady + (update.healthyDeadline ?? .zero)
     var watch: HealthWatch =
       template.health.take() ?? .init(minimumHealthyTime: update.minHealthyTime ?? .zero, deadline: deadline)

@@ -66,6 +66,7 @@ import Testing
         26623,  // A new version of a system job excludes nodes on which it runs.
         30265,  // A launch whose allocation is still stopping waits beside others that `max_running` holds back.
         31086,  // Two groups can swap their ports only when another job has freed some quota.
+        1613,  // A task crashes after it has taken a value, and before it has restarted with it.
         41658,  // An allocation gets a template's turn while it fails for another reason.
         41822,  // A lost run of a launch turns out to have succeeded, after another node has joined.
         41859,  // A node's clock is set back while its agent is down, under a time limit.
