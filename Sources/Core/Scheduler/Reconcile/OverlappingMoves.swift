@@ -19,21 +19,29 @@ extension GroupReconciler {
       let new: StoredAllocation? = position.map { kept[$0].allocation.value }
 
       let ignoresChecks: Bool = group.migrate?.healthCheck == "task_states"
-      let isAvailable: Bool = new.map { Availability(of: $0, ignoresChecks: ignoresChecks, state).isAvailable } ?? false
+      let availability: Availability? = new.map { Availability(of: $0, ignoresChecks: ignoresChecks, state) }
+      let mayOverlap: Bool = job.allowsOverlap(of: old.allocation.value, withVersion: new?.job.value.version)
       let hasFailed: Bool = new.map { $0.clientStatus == .failed || $0.deploymentStatus?.healthy == false } ?? false
 
-      if isAvailable || old.allocation.value.desiredTransition.prepare != true {
+      if availability?.isAvailable == true || old.allocation.value.desiredTransition.prepare != true {
         decision.stops.append((old.allocation, .migrating))
+      } else if let position, !mayOverlap, availability?.mayServe == false {
+        // It has only stood in while the old one was disconnected, and may be waiting for that one's disk. The move begins again.
+        giveUp(kept[position].allocation, into: &decision)
+        kept[position] = old
       } else if hasFailed, let position, !state.isDraining(old.allocation.value.nodeID) {
         // Only a drain has a deadline that would end the overlap. Any other move is given up.
-        let failed: Shared<StoredAllocation> = kept[position].allocation
-        decision.stops.append((failed, .originalKept))
-        decision.delayed.removeAll { $0.allocation === failed }
+        giveUp(kept[position].allocation, into: &decision)
         decision.cancelledMoves.append(old.allocation)
         kept[position] = Kept(allocation: old.allocation, kind: .live, index: old.index)
       } else {
         decision.overlaps = true
       }
     }
+  }
+
+  private func giveUp(_ successor: Shared<StoredAllocation>, into decision: inout GroupDecision) {
+    decision.stops.append((successor, .originalKept))
+    decision.delayed.removeAll { $0.allocation === successor }
   }
 }
