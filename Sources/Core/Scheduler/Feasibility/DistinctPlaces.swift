@@ -70,6 +70,8 @@ struct DistinctPlaces {
     let rules: [GroupRequirement] = job.taskGroups.map { GroupRequirement(job: job, group: $0) }
     let positions: [String: Int] = job.groupPositions
     var refused: Set<Identifier> = []
+    // A service's canary runs beside the allocation of the same name, so the two cannot share a place.
+    var ofCanaries: Set<Place> = []
 
     // What has ended of a long-running job would have to start again, which the rules must allow.
     func isSettled(_ allocation: StoredAllocation) -> Bool {
@@ -80,8 +82,11 @@ struct DistinctPlaces {
       guard let node = state.node(allocation.nodeID), let position = positions[allocation.groupName] else { continue }
 
       let place: Place = .init(group: allocation.groupName, index: Int(allocation.nameIndex), node: allocation.nodeID)
-      if isSettled(allocation) || obstacle(to: place, on: node.value, under: rules[position]) == nil {
+      let isBesideCanary: Bool = rules[position].keepsApart && ofCanaries.contains(place)
+      if isSettled(allocation) || !isBesideCanary && obstacle(to: place, on: node.value, under: rules[position]) == nil
+      {
         hold(place, on: node)
+        if job.type == .service, allocation.deploymentStatus?.canary == true { ofCanaries.insert(place) }
       } else {
         refused.insert(allocation.id)
       }

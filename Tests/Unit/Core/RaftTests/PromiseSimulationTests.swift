@@ -77,6 +77,7 @@ import Testing
         46249,  // A node joins after a restore, and is silent when the only server has restarted.
         46771,  // A disconnected prerequisite has succeeded, and is stopped by a drain as its node returns.
         50099,  // A drained node returns with the disk that its allocation's stand-in waits for.
+        50993,  // A drain moves an earlier version to the node of its canary, under `distinct_hosts`.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
