@@ -167,6 +167,10 @@ extension ClusterHistory {
       // A try that a power cut has ended has no verdict.
       guard tried.outcome == .crashed || tried.signalledAt != nil else { return false }
 
+      // The servers have not heard of the failure.
+      let lastChance: Milliseconds = time - cluster.latency
+      if [tried.endedAt, lastChance].allSatisfy({ wasCutOff(tried.start.node, from: $0, to: $0) }) { return false }
+
       // `job stop` ends a halt.
       let wasStopped: Bool = steps([.stop, .purge], from: tried.start.time, to: time).contains {
         $0.job == run.start.job
