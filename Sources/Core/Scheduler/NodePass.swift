@@ -450,10 +450,7 @@ struct NodePass {
     if value.job.value.createIndex != job.createIndex { return end(allocation, .jobReplaced, &plan) }
     if value.desiredTransition.migrate == true {
       updates.migrate += 1
-      // A restart asks the budget, also if its node has been closed since.
-      if plan.prepares(Replacement(moving: allocation, in: group, of: job)), !plan.state.isDraining(value.nodeID),
-        suits(slot, plan.columns), occupied.insert(slot).inserted
-      {
+      if plan.awaitsRestart(value), suits(slot, plan.columns), occupied.insert(slot).inserted {
         if !plan.columns.isCandidate(slot) { closed.insert(slot) }
         return restarted.append(allocation)
       }

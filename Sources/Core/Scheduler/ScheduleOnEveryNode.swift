@@ -55,6 +55,11 @@ extension SchedulingRun {
     return finish(followUps: followUps, random: &random)
   }
 
+  /// Whether an allocation that was told to migrate runs on until the budget allows its stop, also if its node has been closed since.
+  func awaitsRestart(_ allocation: StoredAllocation) -> Bool {
+    allocation.desiredTransition.prepare == true && isWorthKeeping(allocation) && !state.isDraining(allocation.nodeID)
+  }
+
   private func hasTimer(forStepAt due: Timestamp, among new: [Evaluation]) -> Bool {
     (new + state.evaluations(ofJob: key).map(\.value)).contains {
       $0.triggeredBy == .rollingUpdate && $0.status == .pending && $0.waitUntil == due && $0.id != evaluation.id

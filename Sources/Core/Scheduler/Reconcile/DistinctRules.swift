@@ -78,7 +78,7 @@ extension SchedulingRun {
     if case .down(let since) = condition(of: allocation.nodeID) {
       return DisconnectPolicy(group).verdict(on: allocation, silentSince: since, now: now) != .lost
     }
-    return allocation.desiredTransition.migrate != true || columns.isCandidate(slot)
+    return allocation.desiredTransition.migrate != true || columns.isCandidate(slot) || awaitsRestart(allocation)
   }
 
   /// Those come last that are likely to go anyway: what has ended, canaries, and the indexes that a lower count removes.

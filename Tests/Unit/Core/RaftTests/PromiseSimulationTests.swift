@@ -78,6 +78,7 @@ import Testing
         46771,  // A disconnected prerequisite has succeeded, and is stopped by a drain as its node returns.
         50099,  // A drained node returns with the disk that its allocation's stand-in waits for.
         50993,  // A drain moves an earlier version to the node of its canary, under `distinct_hosts`.
+        51954,  // A system allocation under `distinct_property` waits for its restart on an ineligible node.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
