@@ -94,7 +94,12 @@ import Testing
       try await until("the disk is recorded") { try await agent.get("/v1/job/keeps/disks").arrayValue?.count == 1 }
 
       #expect(try await errors("node drain -self -enable -dry-run").contains("start with an empty one: keeps."))
-      #expect(try await errors("job scale -detach keeps 2") == "")
+
+      // Scaling is refused during a deployment. Without `-detach` the command waits for the one that it begins.
+      try await until("the job is deployed") {
+        try await agent.get("/v1/job/keeps/deployment")["Status"] == "successful"
+      }
+      #expect(try await errors("job scale keeps 2") == "")
       #expect(try await errors("job scale -detach keeps 1").contains("scaled away give up their sticky disks"))
 
       let stop = try await errors("job stop -detach keeps")
