@@ -58,8 +58,11 @@ build: build-inputs ## debug build of everything
 
 # Other flags would compile everything again, so the quick ones are not used on top of an ordinary build.
 HAS_ORDINARY_BUILD = $(shell grep -sL -e '"-wmo"' $(BUILD)/debug.yaml)
+# The compiler says for each module that -wmo overrides two flags of SwiftPM, which looks like a broken set-up.
+WITHOUT_WMO_NOTICES := sed -u '/whole.module.optimization/d'
 run: build-inputs ## build, start a development agent, run the example job, show its status and log, stop
-	SERAI_TARGETS=serai,serai-supervisor $(SWIFT_BUILD) $(if $(HAS_ORDINARY_BUILD),,$(ONE_BUILD_FLAGS))
+	set -o pipefail; SERAI_TARGETS=serai,serai-supervisor $(SWIFT_BUILD) $(if $(HAS_ORDINARY_BUILD),,$(ONE_BUILD_FLAGS)) 2>&1 | \
+	  $(WITHOUT_WMO_NOTICES)
 	Tests/Support/run-example.sh $(BUILD)/debug
 
 docs: build-inputs ## regenerate docs/reference from the tables in the code

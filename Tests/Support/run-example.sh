@@ -32,3 +32,6 @@ id=$(serai job allocs -t '{{range .}}{{.ID}}{{end}}' example)
 say serai alloc status "$id"
 say serai alloc logs "$id"
 say serai job stop -purge example
+
+echo
+echo "This agent stops now. To go on, start your own as root: $bin/serai agent -dev"
