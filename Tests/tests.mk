@@ -78,7 +78,7 @@ endif
 
 # Not in `make unit`: each of them takes longer than all the others together.
 LONG_SUITES := $(COMPUTING_SUITES) ServerTests.DeploymentBehaviourTests ServerTests.DrainBehaviourTests HCLTests.LinearTimeTests
-unit: packages-unit build-tests ## tests that need neither root nor a running agent nor long simulations: under a minute on two free cores
+unit: packages-unit build-tests ## tests that need neither root nor a running agent nor long simulations: under a minute on two free cores, once built
 	$(SWIFT_TEST) $(WIDTH) $(or $(PARALLEL),2) --skip '$(WAITING_TESTS)' $(addprefix --skip ,$(LONG_SUITES))
 
 test-ui: packages-browser build $(UI_TEST_TOOLS) ## the web UI in Chromium against real agents; as root. UI_FILTER=text runs only matching tests
@@ -97,7 +97,7 @@ test-make: ## the makefiles, their scripts and .ci/run, with stand-ins for the c
 FUZZ_SOURCES := $(wildcard Tests/Fuzz/*/*.swift)
 FUZZ_TARGETS := $(shell echo $(patsubst Tests/Fuzz/%/,fuzz-%,$(dir $(FUZZ_SOURCES))) | tr A-Z a-z)
 LONG_TESTS ?= sim test-seeds tour tour-nomad test-resolvers test-debuggers \
-  failover chaos soak race test-mesh test-ingress test-regions test-numbers test-oracles csi-crashes network-leaks test-far \
+  failover chaos soak race leak test-mesh test-ingress test-regions test-numbers test-oracles csi-crashes network-leaks test-far \
   test-jobs-nomad test-cni-nomad test-acl-nomad test-metrics-nomad test-regions-nomad test-plugins test-docker test-tutorials volume-moves \
   test-gpu-programs test-pytorch test-upgrade test-old-libraries test-packages test-v2 test-install test-hosts test-terraform $(FUZZ_TARGETS)
 test-long: ## what takes too long for CI; resumes where it stopped. LONG_TESTS selects parts, LONG_MINUTES limits a sitting; as root

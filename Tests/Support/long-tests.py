@@ -74,6 +74,8 @@ def resume(folder: Path, parts: list[str], deadline: float) -> None:
     results = {part: stored_result(folder, part) for part in parts}
     untried = [part for part, result in results.items() if not result]
     failed = [part for part, result in results.items() if result and not result.has_passed]
+    if passed := len(parts) - len(untried) - len(failed):
+        print(f"{passed} of {len(parts)} parts have passed earlier, and are not run again", flush=True)
 
     # Failed parts come last, or a long one would use up every sitting.
     for part in untried + failed:
