@@ -174,9 +174,12 @@ struct NodePass {
     let bad: [Shared<StoredAllocation>] = DisruptionBudget.onBadNodes(Array(judged.values), of: job, plan.state)
     let all: Set<Int> = leftOut.union(bad.compactMap { plan.columns.slot(of: $0.value.nodeID) })
 
-    // The version has to prove itself somewhere, if need be on a bad node.
-    let hasOtherNode: Bool =
-      !bad.isEmpty && selection.slots(plan.columns).contains { !all.contains(Int($0)) && suits(Int($0), plan.columns) }
+    guard !bad.isEmpty else { return }
+
+    // The version has to prove itself somewhere, if need be on a bad node. A node that is only silent will do.
+    let inUse: [Int] = before.filter { !$0.value.value.isTerminal }.map(\.key)
+    let nodes: [Int] = selection.slots(plan.columns).map(Int.init) + inUse
+    let hasOtherNode: Bool = nodes.contains { !all.contains($0) && suits($0, plan.columns) }
     if hasOtherNode { leftOut = all }
   }
 
