@@ -1,0 +1,211 @@
+import Codec
+import Model
+import State
+
+/// Gives nodes their allocations.
+extension NodePass {
+  /// Places the group on the nodes that lack it.
+  mutating func fill(
+    besides occupied: Set<Int>, _ step: SystemRollout.Step, _ plan: inout SchedulingRun, _ random: inout RandomBits
+  ) {
+    // Not yet proven, failed or halted by hand, a version goes to no further nodes, and those that had another one keep to that.
+    let isForAll: Bool = isForAllNodes(step)
+    // Where too few of its nodes stay, the version proves itself on those that it moves to.
+    var newCanaries: Int = step.areCanaries ? step.replacements - outcome.outdated : 0
+    var others: [UInt64: [Int]] = [:]
+    let columns = plan.columns
+    // In the order of the nodes' ids: slots depend on who registered first.
+    let ids = columns.ids
+    let order = selection.slots(columns, among: scope).sorted { ids[Int($0)] < ids[Int($1)] }
+    for slot32 in order where !occupied.contains(Int(slot32)) {
+      if plan.shouldStop() { break }
+      let slot = Int(slot32)
+      if allowedNodes?.contains(ids[slot]) == false { continue }
+      let isNewCanary: Bool = newCanaries > 0 && !excluded.records.isEmpty && !leftOut.contains(slot)
+      let last: Job? = isForAll || isNewCanary ? nil : before[slot]?.value.job.value
+      if !isForAll, !isNewCanary, last == nil {
+        if suits(slot, columns), distinctObstacle(on: slot, &plan) == nil { waitForDeployment(&plan) }
+        continue
+      }
+      counts.evaluated += 1
+      guard let node = columns.nodes[slot] else { continue }
+      if case .filtered(let reason) = feasibility.verdict(
+        class: Int(columns.computedClass[slot]), node: node.value, columns)
+      {
+        counts.filter(reason, slot, columns)
+        continue
+      }
+      if let reason = distinctObstacle(on: slot, &plan) {
+        excluded.hasMetDistinctRule = true
+        counts.filter(reason, slot, columns)
+        continue
+      }
+      // Only now: where the present version doesn't suit, an earlier one would be stopped again.
+      if let last, last.version != job.version {
+        others[last.version ?? 0, default: []].append(slot)
+        continue
+      }
+      let isCanary: Bool = isNewCanary || step.needsCanary(after: before[slot]?.value)
+      if place(on: slot, replacing: nil, isCanary: isCanary, &plan, &random) {
+        if isCanary { newCanaries -= 1 }
+        updates.place += 1
+        if !leftOut.contains(slot) { outcome.nodes += 1 }
+      }
+    }
+    for version in others.keys.sorted() { resume(version, on: others[version] ?? [], &plan, &random) }
+  }
+
+  private func waitForDeployment(_ plan: inout SchedulingRun) {
+    plan.waits.add(.deployment(.init(rollout?.deployment)), to: group.name)
+  }
+
+  /// Begins an earlier version of the group anew on nodes that had it.
+  private mutating func resume(
+    _ version: UInt64, on slots: [Int], _ plan: inout SchedulingRun, _ random: inout RandomBits
+  ) {
+    // The allocations know their version, also when the job has forgotten it. What was stopped with the job stays so.
+    guard let spec = slots.first.flatMap({ before[$0] })?.value.job.value,
+      let index = spec.taskGroups.firstIndex(where: { $0.name == group.name }),
+      let versions = plan.state.job(plan.key)?.versions,
+      !versions.contains(where: { $0.spec.value.stop == true && ($0.spec.value.version ?? 0) > version })
+    else {
+      for _ in slots { waitForDeployment(&plan) }
+      return
+    }
+    var pass = NodePass(job: spec, group: spec.taskGroups[index], groupIndex: index, deployment: nil, run: plan)
+    pass.counts = counts
+    pass.updates = updates
+    var delayed: Set<Int> = []
+    for slot in slots where distinctObstacle(on: slot, &plan) == nil {
+      guard pass.suits(slot, plan.columns), pass.distinctObstacle(on: slot, &plan) == nil else {
+        waitForDeployment(&plan)
+        continue
+      }
+      if let last = before[slot], !last.value.isServerTerminal, last.value.isClientTerminal,
+        last.value.clientStatus != .lost
+      {
+        pass.retry(last, &delayed, plan)
+      }
+      if delayed.contains(slot) {
+        if !leftOut.contains(slot) { outcome.nodes += 1 }
+      } else if pass.place(on: slot, replacing: nil, &plan, &random) {
+        pass.updates.place += 1
+        if !leftOut.contains(slot) { outcome.nodes += 1 }
+      }
+    }
+    counts = pass.counts
+    updates = pass.updates
+    placed += pass.placed
+    quotaShortage = quotaShortage ?? pass.quotaShortage
+    waiting += pass.waiting
+    resumed.append((spec, pass.group))
+    self.delayed += pass.delayed
+  }
+
+  /// Places the group's allocation on a node where it fits; otherwise counts why it doesn't.
+  @discardableResult
+  mutating func place(
+    on slot: Int, replacing replacement: Replacement?, isCanary: Bool = false, _ plan: inout SchedulingRun,
+    _ random: inout RandomBits
+  ) -> Bool {
+    let incumbent: Shared<StoredAllocation>? = replacement?.old
+    let columns = plan.columns
+    guard columns.isCandidate(slot), let node = columns.nodes[slot] else { return false }
+    if let volumes = plan.csiFeasibility(of: group, index: nameIndex, replacing: incumbent?.value.id),
+      let obstacle = volumes.obstacles(on: node.value).first ?? volumes.obstacles.first
+    {
+      if obstacle.rulesNodeOut {
+        counts.filter(obstacle.reason, slot, columns)
+      } else {
+        counts.exhaust(obstacle.reason, slot)
+        waiting.append((slot, job.version, lacksVolume: true))
+      }
+      return false
+    }
+    let held = incumbent.flatMap { $0.value.holdsResources ? $0.value : nil }
+    let demand = requirement.demand(on: node.value)
+    var choice = GroupRanking.Choice(slot: slot, score: 0, demand: demand, takenOver: held?.demand)
+    choice.startsAfter = held.map { [$0.id] } ?? []
+    var obstacle: (dimension: Dimension?, text: String)?
+    var free = held.map { plan.use.free(slot, replacing: $0.demand) } ?? plan.use.free(slot)
+    if let dimension = free.lacking(demand) {
+      obstacle = (dimension, dimension.text)
+    } else if requirement.asksNamedThings {
+      var holdings = plan.use.holdings(slot)
+      if let held { holdings.give(held) }
+      do throws(PortAssignment.Obstacle) {
+        choice.granted = try requirement.grant(
+          on: node.value, cores: columns.cores[slot], index: 0, from: &holdings, random: &random)
+        if let held { holdings.take(held) }
+        choice.holdings = holdings
+      } catch {
+        obstacle = (nil, error.text)
+      }
+    }
+    if let obstacle {
+      guard let preempting = preempting(on: slot, replacing: held?.id, plan, &random) else {
+        if let dimension = obstacle.dimension {
+          counts.exhausted[dimension.rawValue] += 1
+          counts.exhaustedSlots.append(Int32(slot))
+        } else {
+          counts.exhaust(obstacle.text, slot)
+        }
+        waiting.append((slot, job.version, lacksVolume: false))
+        return false
+      }
+      choice = preempting
+      free = plan.use.free(slot, without: plan.stopped.union(choice.startsAfter))
+    }
+    if let shortage = plan.quotaShortage(of: group, grants: choice.granted.grants, replacing: incumbent) {
+      quotaShortage = shortage
+      counts.exhaust("quota", slot)
+      return false
+    }
+    var placement = Placement()
+    placement.id = Identifier(using: &random)
+    placement.group = groupIndex
+    placement.nameIndex = nameIndex
+    // Outside of the deployment, only a placement that names its version gets the images that the version runs.
+    if job.version != plan.plan.jobVersion || isDeployed && leftOut.contains(slot) {
+      placement.jobVersion = job.version
+    }
+    placement.previous = incumbent?.value.id ?? .none
+    if incumbent == nil, let retried = retried[slot] {
+      placement.previous = retried.allocation.value.id
+      var tracker = RescheduleTracker()
+      tracker.events = retried.events
+      tracker.lastReschedule = "ok"
+      placement.rescheduleTracker = tracker
+    }
+    placement.canary = isCanary
+    placement.outsideDeployment = !isDeployed || leftOut.contains(slot)
+    placement.nodeScore = score(choice.demand, on: slot, free: free, columns)
+    placement.isStandby = replacement.map(plan.prepares) ?? false
+    if let replacement, !placement.isStandby { plan.stop(replacement.old, replacement.stopReason) }
+    placed.append(plan.plan.placements.count)
+    plan.place(placement, group: group, choice: choice)
+    plan.distinctPlaces?.hold(distinctPlace(on: node.value), on: node)
+    plan.claimCSIVolumes(of: group, index: nameIndex, slot: slot)
+    return true
+  }
+
+  /// How full the placement makes its node, in millionths. Nothing is chosen by it: `alloc status -verbose` shows it.
+  private mutating func score(_ demand: Demand, on slot: Int, free: NodeUse.Free, _ columns: NodeColumns) -> Int {
+    let cpu = powers.tenTo(free: free.cpu - demand.cpu, of: columns.cpuTotal[slot])
+    let memory = powers.tenTo(free: free.memory - demand.memory, of: columns.memoryTotal[slot])
+    return Int((FitScore.share(cpu: cpu, memory: memory, usesSpread: usesSpreadAlgorithm) * 1e6).rounded())
+  }
+
+  /// The choice of a node on which allocations of lower priority make room; nil where that is switched off or not enough.
+  private func preempting(
+    on slot: Int, replacing incumbent: Identifier?, _ plan: SchedulingRun, _ random: inout RandomBits
+  ) -> GroupRanking.Choice? {
+    guard let priority = plan.preemptionPriority(of: job, replacing: incumbent) else { return nil }
+    // The predecessor ends, too.
+    let stopped = incumbent.map { plan.ending.union([$0]) } ?? plan.ending
+    var preemption = NodePreemption(
+      requirement: requirement, state: plan.state, priority: priority, own: plan.present)
+    guard let solution = preemption.solve(slot, use: plan.use, stopped: stopped) else { return nil }
+    return preemption.choice(slot, solution, index: 0, use: plan.use, stopped: stopped, random: &random)
+  }
+}
