@@ -76,8 +76,7 @@ extension NodePass {
 
   /// What ends by itself is begun anew on its node: at once, and later each time when it goes on ending. (The `reschedule`
   /// block is not for system jobs; without any delay a task that can't run would fill the state with its attempts.)
-  mutating func retry(_ allocation: Shared<StoredAllocation>, _ occupied: inout Set<Int>, _ plan: SchedulingRun)
-  {
+  mutating func retry(_ allocation: Shared<StoredAllocation>, _ occupied: inout Set<Int>, _ plan: SchedulingRun) {
     guard let slot = plan.columns.slot(of: allocation.value.nodeID), !occupied.contains(slot), retried[slot] == nil
     else {
       return

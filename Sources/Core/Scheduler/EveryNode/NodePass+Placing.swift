@@ -8,19 +8,40 @@ extension NodePass {
   mutating func fill(
     besides occupied: Set<Int>, _ step: SystemRollout.Step, _ plan: inout SchedulingRun, _ random: inout RandomBits
   ) {
+    // In the order of the nodes' ids: slots depend on who registered first.
+    let ids: [Identifier] = plan.columns.ids
+    let empty: [Int] = selection.slots(plan.columns, among: scope).map(Int.init).filter { !occupied.contains($0) }
+
+    // Where too few of its nodes stay, the version proves itself on those that it moves to.
+    let canaries: Int = step.areCanaries ? step.replacements - outcome.outdated : 0
+    fill(empty.sorted { ids[$0] < ids[$1] }, canaries: canaries, step, &plan, &random)
+  }
+
+  /// Places the group on a node whose allocation this plan stops. Left empty until the next evaluation, the node would not
+  /// count against the disruption budget.
+  mutating func refill(
+    _ slot: Int, _ step: SystemRollout.Step, _ plan: inout SchedulingRun, _ random: inout RandomBits
+  ) {
+    guard !closed.contains(slot) else { return }
+
+    if !leftOut.contains(slot) { outcome.nodes -= 1 }
+    fill([slot], canaries: 0, step, &plan, &random)
+  }
+
+  /// - Parameter canaries: how many of these nodes may get a canary although they have no allocation to replace.
+  private mutating func fill(
+    _ slots: [Int], canaries: Int, _ step: SystemRollout.Step, _ plan: inout SchedulingRun, _ random: inout RandomBits
+  ) {
     // Not yet proven, failed or halted by hand, a version goes to no further nodes, and those that had another one keep to that.
     let isForAll: Bool = isForAllNodes(step)
-    // Where too few of its nodes stay, the version proves itself on those that it moves to.
-    var newCanaries: Int = step.areCanaries ? step.replacements - outcome.outdated : 0
+    let columns: NodeColumns = plan.columns
+    var newCanaries: Int = canaries
     var others: [UInt64: [Int]] = [:]
-    let columns = plan.columns
-    // In the order of the nodes' ids: slots depend on who registered first.
-    let ids = columns.ids
-    let order = selection.slots(columns, among: scope).sorted { ids[Int($0)] < ids[Int($1)] }
-    for slot32 in order where !occupied.contains(Int(slot32)) {
+
+    for slot in slots {
       if plan.shouldStop() { break }
-      let slot = Int(slot32)
-      if allowedNodes?.contains(ids[slot]) == false { continue }
+      if allowedNodes?.contains(columns.ids[slot]) == false { continue }
+
       let isNewCanary: Bool = newCanaries > 0 && !excluded.records.isEmpty && !leftOut.contains(slot)
       let last: Job? = isForAll || isNewCanary ? nil : before[slot]?.value.job.value
       if !isForAll, !isNewCanary, last == nil {
@@ -28,10 +49,7 @@ extension NodePass {
         continue
       }
       counts.evaluated += 1
-      guard let node = columns.nodes[slot] else { continue }
-      if case .filtered(let reason) = feasibility.verdict(
-        class: Int(columns.computedClass[slot]), node: node.value, columns)
-      {
+      if let reason = failedConstraint(on: slot, columns) {
         counts.filter(reason, slot, columns)
         continue
       }

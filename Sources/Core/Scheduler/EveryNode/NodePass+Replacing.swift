@@ -30,9 +30,13 @@ extension NodePass {
       let isCounted: Bool = !isLeftOut(old, plan)
       guard let slot = plan.columns.slot(of: old.nodeID) else { continue }
 
-      // An outdated allocation gets no standby. The next evaluation gives its node the version that the rollout allows.
+      // An outdated allocation gets no standby, because it is the rollout that chooses the version for its node.
       if !isUpdate, !old.runs(job) {
-        if !stop(replacement, replacement.stopReason, within: &budget, &plan) { isRefused = true }
+        if stop(replacement, replacement.stopReason, within: &budget, &plan) {
+          refill(slot, step, &plan, &random)
+        } else {
+          isRefused = true
+        }
         continue
       }
 

@@ -7,9 +7,8 @@ extension NodePass {
   /// They are occupied, so `fill` has not noted what rules them out.
   mutating func countExcludedNodes(_ columns: NodeColumns) {
     for slot in excluded.records.compactMap({ columns.slot(of: $0.value.nodeID) }) where columns.isCandidate(slot) {
-      guard selection.isInPool(slot, columns), selection.isInDatacenter(slot, columns), let node = columns.nodes[slot],
-        case .filtered(let reason) = feasibility.verdict(
-          class: Int(columns.computedClass[slot]), node: node.value, columns)
+      guard selection.isInPool(slot, columns), selection.isInDatacenter(slot, columns),
+        let reason = failedConstraint(on: slot, columns)
       else { continue }
 
       counts.evaluated += 1

@@ -147,6 +147,13 @@ struct NodePass {
     (right.value.createIndex, right.value.id) < (left.value.createIndex, left.value.id)
   }
 
+  mutating func failedConstraint(on slot: Int, _ columns: NodeColumns) -> String? {
+    guard let node = columns.nodes[slot]?.value,
+      case .filtered(let reason) = feasibility.verdict(class: Int(columns.computedClass[slot]), node: node, columns)
+    else { return nil }
+    return reason
+  }
+
   mutating func suits(_ slot: Int, _ columns: NodeColumns) -> Bool {
     guard selection.isInPool(slot, columns), selection.isInDatacenter(slot, columns), let node = columns.nodes[slot],
       case .feasible = feasibility.verdict(class: Int(columns.computedClass[slot]), node: node.value, columns)
