@@ -55,15 +55,15 @@ package struct DisruptionBudget {
   private var members: [Identifier: Member] = [:]
   private var tally: Tally = .init()
   private var desired: Int = 0
-  /// Those that are left out of `desired`, but are missing only because of a drain.
-  private var drained: Int = 0
+  /// Those that are left out of `desired`, but are missing only because of a drain or a deployment.
+  private var withheld: Int = 0
   /// A failed allocation whose instance is missing.
   private var failed: Shared<StoredAllocation>?
 
   /// - Parameters:
   ///   - all: the group's allocations, standbys included, without those that a plan in the making stops.
   ///   - asking: those that the caller wants to stop. What was granted to them earlier is asked for again.
-  ///   - starting: the instances of a system job that a plan in the making adds.
+  ///   - starting: the instances that a plan in the making tries to place.
   package init(
     for purpose: Purpose, in group: TaskGroup, of job: Job, _ all: [Shared<StoredAllocation>], asking: Set<Identifier>,
     starting: Int = 0, _ state: StateReader
@@ -106,10 +106,15 @@ package struct DisruptionBudget {
     let delayed: Int = failures.count { state.evaluation($0.value.followupEvalID)?.value.status == .pending }
     let queued: Int = state.job(JobKey(job.namespace ?? "default", job.id))?.queued[group.name] ?? 0
     let unplaceable: Int = max(min(queued, desired - copies.count - delayed), 0)
-    desired -= unplaceable
+
+    // So would one that a deployment does not let be placed. What has failed with a version that is gone is such a one.
+    let versions: Set<UInt64?> = Set(members.values.map(\.allocation.value.job.value.version) + [job.version])
+    let down: Int = max(failures.count { versions.contains($0.value.job.value.version) }, delayed)
+    withheld = max(desired - copies.count - down - max(starting, queued), 0)
+    desired -= unplaceable + withheld
 
     guard unplaceable > 0 else { return }
-    drained = min(all.count { $0.value.isKeptOffItsNode(state) && copies[Instance($0.value)] == nil }, unplaceable)
+    withheld += min(all.count { $0.value.isKeptOffItsNode(state) && copies[Instance($0.value)] == nil }, unplaceable)
   }
 
   /// The allocations that the job has of its instances.
@@ -196,8 +201,8 @@ package struct DisruptionBudget {
     // After an update in place all instances are unproven. Then it is enough that the others serve.
     let remaining: Int = member.availability.isUnproven ? others.serving : others.available
 
-    // A drain and an update must not add up to an outage.
-    if remaining == 0 { return desired + drained <= maxParallel }
+    // Drains and updates must not add up to an outage.
+    if remaining == 0 { return desired + withheld <= maxParallel }
     return remaining >= desired - maxParallel
   }
 

@@ -16,7 +16,8 @@ extension SchedulingRun {
 
       var replacements: [Replacement] = wanted.replacements
       var budget: DisruptionBudget = budget(
-        for: &replacements, in: group, of: job, without: Set(surplus.map(\.allocation.value.id)))
+        for: &replacements, in: group, of: job, without: Set(surplus.map(\.allocation.value.id)),
+        starting: wanted.placements.count { !$0.isCanary })
       var requests: [PlacementRequest] = []
       var isRefused: Bool = false
 

@@ -204,6 +204,9 @@ extension ClusterWorkload {
       let placed: [UInt32] = rollouts.records.merging(after) { _, new in new }.values
         .filter { $0.jobKey.id == RolloutWorld.guarded && !$0.isTerminal && !$0.isStandby }.map(\.nameIndex)
       rollouts.down.formIntersection(placed)
+
+      // The stop of such an instance may still be on its way to the node.
+      rollouts.stoppedWhileRunning.subtract(rollouts.records.filter { !placed.contains($1.nameIndex) }.keys)
     }
     for (id, new) in after.sorted(by: { $0.key < $1.key }) {
       guard let old = rollouts.records[id] else { continue }
@@ -231,6 +234,7 @@ extension ClusterWorkload {
       where run.phase == .running && readsConfiguration(run, on: node.place) {
         if run.rollout.value == rollouts.value, !run.rollout.isRestarting { continue }
         if run.serves, state.lacksInstanceOfFailedDeployment(run.allocation.value.jobKey) { continue }
+        if run.serves, state.isLastOfSeveral(run.allocation.value) { continue }
         return
           "\(run.allocation.value.name) has \(run.rollout.value), not \(rollouts.value)\(account(of: run.allocation.value.jobKey, state))"
       }
@@ -240,12 +244,25 @@ extension ClusterWorkload {
 }
 
 extension StateReader {
+  /// Where a deployment withholds the others and the count exceeds `max_parallel`, the last instance is not restarted.
+  fileprivate func isLastOfSeveral(_ allocation: StoredAllocation) -> Bool {
+    guard let group = job(allocation.jobKey)?.spec.value.group(named: allocation.groupName),
+      let deployment = latestDeployment(ofJob: allocation.jobKey)?.value, deployment.status != .successful
+    else { return false }
+
+    let live: Int = allocations(ofJob: allocation.jobKey).count {
+      $0.value.groupName == group.name && !$0.value.isTerminal && $0.value.deploymentStatus?.canary != true
+    }
+    return live == 1 && group.count ?? 1 > group.update?.maxParallel ?? 1
+  }
+
   /// Such an instance uses up the disruption budget until an operator acts.
   fileprivate func lacksInstanceOfFailedDeployment(_ job: JobKey) -> Bool {
     guard let deployment = latestDeployment(ofJob: job)?.value, deployment.status == .failed else { return false }
 
     return allocations(ofJob: job).map(\.value).contains {
-      $0.deploymentID == deployment.id && $0.clientStatus == .failed && $0.nextAllocation.isNone && !$0.isStandby
+      $0.deploymentID == deployment.id && $0.isClientTerminal && !$0.isServerTerminal && $0.nextAllocation.isNone
+        && !$0.isStandby
     }
   }
 }

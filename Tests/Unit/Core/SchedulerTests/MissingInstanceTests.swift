@@ -1,0 +1,49 @@
+import Codec
+import Model
+import State
+import Testing
+
+@testable import Scheduler
+
+/// Which instances without an allocation count against the disruption budget.
+@Suite struct MissingInstanceTests {
+  private func onePerNode(count: Int) -> Job {
+    ServingCluster.job("a", count: count) { $0.constraints = [makeConstraint("", "distinct_hosts", "true")] }
+  }
+
+  private func mayRestartOne(_ web: ServingCluster) throws -> Bool {
+    !RestartStep(of: try #require(web.stored), among: [web.live[0].id], size: 1, web.cluster.reader).batch.isEmpty
+  }
+
+  @Test(arguments: [1, 2]) func whatAFailedDeploymentHasNotPlacedHoldsUpOnlyTheLastInstance(nodes: Int) throws {
+    var web = try ServingCluster(onePerNode(count: 4), nodes: nodes)
+    try web.cluster.setDeployment(of: "web", .failed)
+    try web.evaluate()
+
+    #expect(web.live.count == nodes && web.stored?.queued["web", default: 0] == 0)
+    #expect(try mayRestartOne(web) == (nodes > 1))
+  }
+
+  @Test func anInstanceThatHasFailedCountsAlsoAfterAFailedDeployment() throws {
+    var web = try ServingCluster(onePerNode(count: 4), nodes: 3)
+    try web.cluster.setDeployment(of: "web", .failed)
+    try web.cluster.report(web.live[2].id, .failed)
+    try web.evaluate()
+
+    #expect(web.live.count == 2)
+    #expect(try !mayRestartOne(web))
+  }
+
+  @Test func thePlanThatMovesAnOutdatedSystemAllocationGivesItsNodeTheNext() throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system))
+    let old = web.live
+    try web.run(ServingCluster.job("b", type: .system))
+    try web.cluster.setDeployment(of: "web", .paused)
+
+    try web.move([old[1].id])
+    #expect(!web.isLive(old[1]) && web.releases == ["a", "a", "a"])
+
+    let step = RestartStep(of: try #require(web.stored), among: [old[2].id], size: 1, web.cluster.reader)
+    #expect(step.batch.isEmpty)
+  }
+}
