@@ -163,6 +163,8 @@ struct GarbageCollection {
   }
 
   private func collectNodes(_ state: StateReader, _ now: Timestamp, _ force: Bool, _ reaping: inout Reaping) {
+    let going: Set<JobKey> = Set(reaping.jobs.map { JobKey($0.namespace, $0.id) })
+
     for (id, record) in state.nodes where record.value.status == .down {
       let age = now.nanoseconds - record.value.statusUpdatedAt * 1_000_000_000
       guard force || age >= configuration.nodeGCThreshold.count else { continue }
@@ -174,6 +176,11 @@ struct GarbageCollection {
       if hasDisk { continue }
       // Removing the node would release the claim, and only an operator can know that the node is off.
       if state.csiClaims(onNode: id).contains(where: state.isLostWriter) { continue }
+      // Without the node, that work would be done again on another.
+      let isEvidence: Bool = state.allocations(onNode: id).lazy.map(\.value).contains {
+        !going.contains($0.jobKey) && $0.marksDistinctValue(state)
+      }
+      if isEvidence { continue }
       reaping.nodes.append(id)
     }
   }

@@ -1,6 +1,6 @@
 import Codec
 import Model
-import State
+package import State
 
 /// Applies `distinct_hosts` and `distinct_property` to the allocations that a job has already.
 extension SchedulingRun {
@@ -88,6 +88,17 @@ extension SchedulingRun {
       return (isLeaving ? 1 : 0, allocation.nameIndex, allocation.groupIndex, allocation.id)
     }
     return rank(left) < rank(right)
+  }
+}
+
+extension StoredAllocation {
+  /// Whether the attributes of its node say for which value of a `distinct_property` a sysbatch job has had its run.
+  package func marksDistinctValue(_ state: StateReader) -> Bool {
+    guard let stored = state.job(jobKey), !stored.isStopped, let group else { return false }
+
+    let current: Job = stored.spec.value
+    guard current.type == .sysbatch, runs(current), clientStatus != .lost else { return false }
+    return !GroupRequirement(job: current, group: group).distinctProperties.isEmpty
   }
 }
 
