@@ -96,6 +96,9 @@ extension Client {
     unreadable.remove(allocation.id)
     if await hasLostDisk(allocation, context) { return abandon(allocation) }
 
+    // After a restored snapshot the servers count on it, and nothing begins while the host shuts down.
+    if isStopping, allocation.clientStatus == .running, unexplained[allocation.id] == nil { return abandon(allocation) }
+
     let tasks = unexplained.removeValue(forKey: allocation.id) ?? []
     do throws(ClientError) {
       let runner = try AllocationRunner(allocation, context: context)

@@ -133,12 +133,16 @@ final class SimulatedAgent {
       value = world.value
       for runner in orderedRunners { runner.followTemplate() }
     }
-    for allocation in added where !allocation.clientStatus.isTerminal && !isShuttingDown { add(allocation) }
+    for allocation in added where !allocation.clientStatus.isTerminal { add(allocation) }
   }
 
   private func add(_ allocation: Allocation) {
     guard allocation.desiredStatus == .run, !allocation.hasUsedItsDisk else {
       return report(allocation.reportOfAbsence)
+    }
+    guard !isShuttingDown else {
+      if allocation.clientStatus == .running { report(allocation.reportOfAbsence) }
+      return
     }
 
     runners[allocation.id] = SimulatedRunner(allocation, of: self)
