@@ -43,6 +43,10 @@ final class Run: CustomStringConvertible {
     service.contains { min($0.to, end) - $0.from >= length }
   }
 
+  func servedThroughout(from start: Milliseconds, to end: Milliseconds) -> Bool {
+    service.contains { $0.from <= start && $0.to >= end }
+  }
+
   /// Whether it served at some moment of this time.
   func served(from start: Milliseconds, to end: Milliseconds) -> Bool {
     service.contains { $0.from <= end && $0.to >= start }

@@ -22,7 +22,7 @@ extension ClusterHistory {
 
     // What has recovered too recently for the servers to know counts as down, and may be repaired.
     let heard: Milliseconds = wasCutOff(run.start.node, from: decided, to: decided) ? start : decided - cluster.latency
-    guard run.served(from: run.start.time, to: heard) else { return nil }
+    guard run.servedThroughout(from: heard, to: time) else { return nil }
 
     // What failed too recently for the servers to know counts as available. What they stopped does not.
     let others: [Run] = runs.filter { other in

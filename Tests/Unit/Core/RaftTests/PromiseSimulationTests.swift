@@ -79,6 +79,10 @@ import Testing
         50099,  // A drained node returns with the disk that its allocation's stand-in waits for.
         50993,  // A drain moves an earlier version to the node of its canary, under `distinct_hosts`.
         51954,  // A system allocation under `distinct_property` waits for its restart on an ineligible node.
+        60106,  // A template's turn is due just after an outdated system allocation was told to move.
+        60391,  // A snapshot with a purged job is restored while its node shuts down.
+        60845,  // An instance recovers just before its move goes on.
+        61187,  // The node on which a sysbatch job has run under `distinct_property` is due for collection.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
