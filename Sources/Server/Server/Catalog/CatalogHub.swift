@@ -100,10 +100,13 @@ struct CatalogHub {
   }
 
   /// What each node is to be sent now, as one batch.
-  mutating func takeBatches(at index: UInt64) -> [Identifier: [Frame]] {
-    defer { unsent = [:] }
+  /// - Parameter node: nil for all.
+  mutating func takeBatches(at index: UInt64, of node: Identifier? = nil) -> [Identifier: [Frame]] {
+    var taken: [Identifier: [Frame]] = [:]
+    if let node { taken[node] = unsent.removeValue(forKey: node) } else { swap(&taken, &unsent) }
+
     let end: Frame = ClientRPC.frame(CatalogMessage.with { $0.index = max(index, 1) })
-    return unsent.mapValues { $0 + [end] }
+    return taken.mapValues { $0 + [end] }
   }
 
   private mutating func checkRights(of nodes: Set<Identifier>, in source: CatalogSource) {

@@ -44,8 +44,6 @@ final class CatalogNews: Sendable {
     arrival.notify()
   }
 
-  var isPending: Bool { contents.withLock { $0.before != nil || $0.haveServersChanged } }
-
   func take() -> Contents {
     contents.withLock { contents in
       defer { contents = Contents(state: contents.state) }

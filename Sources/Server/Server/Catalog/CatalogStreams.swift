@@ -24,11 +24,14 @@ final class CatalogStreams: Subsystem {
 
   /// Hands on changes until the task is cancelled.
   func run() async {
-    let news: CatalogNews = core.catalogNews
-    while await news.arrival.wait(until: { news.isPending }) {
-      await update { _, _ in }
+    let arrival: Signal = core.catalogNews.arrival
+    while true {
+      let mark: Signal.Mark = arrival.mark
+      await update(for: nil) { _, _ in }
+
       // Changes that come in quick succession share a batch.
       guard await sleep(for: .milliseconds(5)) else { return }
+      await arrival.wait(after: mark)
     }
   }
 
@@ -37,7 +40,7 @@ final class CatalogStreams: Subsystem {
     // The client may know more than this server, from another one.
     do throws(ServerError) { try await confirmRead(isConsistent: false) } catch { throw RPCError(error) }
     let outbox: CatalogOutbox = CatalogOutbox(stream)
-    await update { contents, _ in
+    await update(for: node) { contents, _ in
       contents.hub.remove(node)
       contents.outboxes.updateValue(outbox, forKey: node)?.stream.cancel(
         RPCError(.cancelled, "the node has opened another stream"))
@@ -45,7 +48,7 @@ final class CatalogStreams: Subsystem {
     do { try await takeInterests(of: node, outbox) } catch {
       stream.cancel(error as? RPCError ?? RPCError(.invalid, "\(request.method): \(error)"))
     }
-    await update { contents, _ in
+    await update(for: node) { contents, _ in
       guard contents.outboxes[node] === outbox else { return }
       contents.outboxes[node] = nil
       contents.hub.remove(node)
@@ -57,7 +60,7 @@ final class CatalogStreams: Subsystem {
     while let bytes = try await outbox.stream.read() {
       frames.append(bytes)
       while let interest = try frames.next(CatalogInterest.self) {
-        await update { contents, source in
+        await update(for: node) { contents, source in
           if contents.outboxes[node] === outbox { contents.hub.take(interest, of: node, from: source) }
         }
         await outbox.waitUntilTaken()
@@ -66,7 +69,11 @@ final class CatalogStreams: Subsystem {
   }
 
   /// Brings the hub up to date, makes a change, and sends what comes of both.
-  private func update(_ change: @escaping @Sendable (inout Contents, CatalogSource) -> Void) async {
+  /// - Parameter asking: the only node that gets its batch now; nil for all. Nodes ask so often in a busy cluster that the
+  ///   others would get a batch for every log entry.
+  private func update(for asking: Identifier?, _ change: @escaping @Sendable (inout Contents, CatalogSource) -> Void)
+    async
+  {
     await pool.run { [self] in
       contents.withLock { contents in
         let news: CatalogNews.Contents = core.catalogNews.take()
@@ -80,7 +87,7 @@ final class CatalogStreams: Subsystem {
         }
         if news.haveServersChanged { contents.hub.refresh(CatalogTopic(.servers), from: source) }
         change(&contents, source)
-        for (node, batch) in contents.hub.takeBatches(at: source.state.index) {
+        for (node, batch) in contents.hub.takeBatches(at: source.state.index, of: asking) {
           guard let outbox = contents.outboxes[node] else { continue }
           if source.state.node(node) == nil {
             outbox.stream.cancel(RPCError(.notFound, "node \(node) is not registered"))
