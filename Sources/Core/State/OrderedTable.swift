@@ -1,7 +1,7 @@
 /// A sorted map whose copies cost nothing: the tables of the replicated state.
 ///
 /// A B+ tree of value types. Copying the table is copying a reference; after that, a change copies the nodes on its path
-/// (some 20 references a level) and leaves every other copy as it was. So a reader that took a copy can walk it on another
+/// (some 10 references a level) and leaves every other copy as it was. So a reader that took a copy can walk it on another
 /// thread, for as long as it likes, while the state's one writer goes on, and neither waits for the other. Where no copy is
 /// held, changes happen in place.
 ///
@@ -14,8 +14,8 @@
 public struct OrderedTable<Key: Comparable & Sendable, Value: Sendable>: Sendable {
   /// Entries in a leaf and children of an inner node, at most. The entries of a set of identifiers hold no references and are
   /// copied in one piece: there, more entries in a leaf cost less than more leaves.
-  @usableFromInline static var leafCapacity: Int { MemoryLayout<Value>.size == 0 ? 96 : 24 }
-  @usableFromInline static var innerCapacity: Int { 24 }
+  @usableFromInline static var leafCapacity: Int { MemoryLayout<Value>.size == 0 ? 96 : 12 }
+  @usableFromInline static var innerCapacity: Int { 16 }
 
   @usableFromInline struct Entry: Sendable {
     @usableFromInline var key: Key
