@@ -111,9 +111,14 @@ public struct IdentifierPrefix: Sendable, Hashable {
 
   /// Nil when the text can't begin a UUID: a character that is no digit, a hyphen in the wrong place, too long.
   public init?(_ text: some StringProtocol) {
+    // Other modules get no specialised copy of a generic function, and would pay for each byte.
+    self.init(bytes: String(text).utf8)
+  }
+
+  private init?(bytes: String.UTF8View) {
     var words: (UInt64, UInt64) = (0, 0)
     var digits = 0
-    for (position, byte) in text.utf8.enumerated() {
+    for (position, byte) in bytes.enumerated() {
       switch position {
       case 8, 13, 18, 23:
         if byte != 0x2D { return nil }
