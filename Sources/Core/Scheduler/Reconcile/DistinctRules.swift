@@ -32,7 +32,7 @@ extension SchedulingRun {
         .init(group: allocation.groupName, index: Int(allocation.nameIndex), node: allocation.nodeID), on: node)
     }
 
-    return places.admit(staying.sorted(by: Self.hasBetterClaim), to: job, state)
+    return places.admit(Self.byClaim(staying), to: job, state)
   }
 
   /// Fills in `distinctPlaces` for a system or sysbatch job.
@@ -47,7 +47,7 @@ extension SchedulingRun {
     let holders: [StoredAllocation] = allocations.map(\.value).filter { holdsItsNode($0, of: job, suitability) }
 
     var places: DistinctPlaces = .init()
-    let crowded: Set<Identifier> = places.admit(holders.sorted(by: Self.hasBetterClaim), to: job, state)
+    let crowded: Set<Identifier> = places.admit(Self.byClaim(holders), to: job, state)
 
     // On a node that the new version excludes, its own version's rules hold until the rollout has stopped it.
     for old in allocations.lazy.map(\.value) where old.awaitsRollout(of: job) && old.isKeptApart {
@@ -81,13 +81,18 @@ extension SchedulingRun {
     return allocation.desiredTransition.migrate != true || columns.isCandidate(slot) || awaitsRestart(allocation)
   }
 
-  /// Those come last that are likely to go anyway: what has ended, canaries, and the indexes that a lower count removes.
-  private static func hasBetterClaim(_ left: StoredAllocation, _ right: StoredAllocation) -> Bool {
-    func rank(_ allocation: StoredAllocation) -> (Int, UInt32, UInt16, Identifier) {
-      let isLeaving: Bool = allocation.isTerminal || allocation.deploymentStatus?.canary == true
-      return (isLeaving ? 1 : 0, allocation.nameIndex, allocation.groupIndex, allocation.id)
+  /// The order in which allocations get their places.
+  private static func byClaim(_ allocations: [StoredAllocation]) -> [StoredAllocation] {
+    func rank(_ allocation: StoredAllocation) -> (Int, Int, UInt32, UInt16, Identifier) {
+      // These are likely to go anyway, as are the indexes that a lower count removes.
+      let isExtra: Bool = allocation.deploymentStatus?.canary == true && !allocation.job.value.runsOnEveryNode
+      let isLeaving: Bool = allocation.isTerminal || isExtra
+
+      // One that is refused runs on for a while, and the rules of its own version would be broken meanwhile.
+      let hasOwnRules: Bool = allocation.isKeptApart
+      return (isLeaving ? 1 : 0, hasOwnRules ? 0 : 1, allocation.nameIndex, allocation.groupIndex, allocation.id)
     }
-    return rank(left) < rank(right)
+    return allocations.map { (rank($0), $0) }.sorted { $0.0 < $1.0 }.map(\.1)
   }
 }
 
