@@ -36,13 +36,12 @@ struct OutageWatch: Sendable {
       return
     }
 
-    // A server that has missed the election was away itself, and the others may have had a quorum all along.
-    let hasVoted: Bool = core.vote != nil
+    // A server that was away itself cannot know whether the others had a quorum, and a needless hold is the smaller harm.
     let wasLeaderless: Bool = lastQuorum.map { now > $0 + longestElection } ?? true
     term = core.term
     endOfLastTerm = lastQuorum ?? now
     lastQuorum = now
-    if hasVoted, wasLeaderless { noteRecovery(index: core.last.index, now: now) }
+    if wasLeaderless { noteRecovery(index: core.last.index, now: now) }
   }
 
   mutating func noteRecovery(index: UInt64, now: UInt64) {

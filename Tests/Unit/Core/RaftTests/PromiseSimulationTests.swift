@@ -84,6 +84,7 @@ import Testing
         60845,  // An instance recovers just before its move goes on.
         61187,  // The node on which a sysbatch job has run under `distinct_property` is due for collection.
         70965,  // A distinct rule returns while a system job runs one version with it and one without.
+        71088,  // After an outage, the third leader is the first one again, which has restarted.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
