@@ -50,6 +50,10 @@ extension ClusterHistory {
     }
     if let known = old.firstTime(\.hasSucceeded), known <= new.placedAfter { return false }
 
+    // Its poststop task waits for the next boot, so the allocation was not finished.
+    let shutdowns: [Step] = steps([.shutDown], from: done.endedAt, to: done.endedAt + cluster.latency)
+    if shape(of: done).hasLifecycle, shutdowns.contains(where: { $0.node == done.start.node }) { return true }
+
     // The servers did not have the result when they placed the second one.
     return new.placedAfter <= done.endedAt + cluster.latency || wasCutOff(done.start.node, from: done.endedAt, to: time)
   }

@@ -30,7 +30,10 @@ extension ClusterHistory {
     // Either may be the replacement: a node that returns starts its tasks again.
     let replaced: AllocationLife = first.placedBy <= second.placedBy ? first : second
     let replacement: AllocationLife = replaced === first ? second : first
-    guard wasLost(replaced.first.node, from: replacement.placedAfter, to: time) else {
+
+    // What was given up with its node may still be stopping when its replacement is replaced.
+    let givenUp: Milliseconds = replaced.firstTime { $0.clientStatus == "lost" } ?? Run.never
+    guard wasLost(replaced.first.node, from: min(replacement.placedAfter, givenUp), to: time) else {
       return Violation(.overlap, at: time, "\(new) starts while \(old) still runs")
     }
 

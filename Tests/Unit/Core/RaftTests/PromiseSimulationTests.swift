@@ -85,6 +85,8 @@ import Testing
         61187,  // The node on which a sysbatch job has run under `distinct_property` is due for collection.
         70965,  // A distinct rule returns while a system job runs one version with it and one without.
         71088,  // After an outage, the third leader is the first one again, which has restarted.
+        72973,  // A time limit suspends finished work whose poststop task waits for the next boot.
+        73050,  // A replacement is rescheduled while the lost original is still stopping.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
