@@ -172,7 +172,6 @@ package actor AllocationRunner: HookContext {
     countChanges(from: standings, by: input)
     for hook in hooks.all(with: machine.order) { hook.tasksChanged(in: self) }
     store()
-    if let wait = unsettledTasks.values.min() { setTimer(.settled, after: wait) }
     report()
     for effect in effects { perform(effect) }
     updateAttachments(after: input)

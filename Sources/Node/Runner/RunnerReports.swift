@@ -84,6 +84,10 @@ extension AllocationRunner {
 
   func report(evenIfSame: Bool = false) {
     var update = currentUpdate
+
+    // Only time ends a probation, and an update of the record can begin one.
+    if !update.condition.unsettledTasks.isEmpty { setTimer(.settled, after: unsettledTasks.values.min() ?? .zero) }
+
     if !evenIfSame, var last = lastReport {
       last.modifyTime = .zeroValue
       last.deploymentStatus?.modifyIndex = update.deploymentStatus?.modifyIndex ?? 0

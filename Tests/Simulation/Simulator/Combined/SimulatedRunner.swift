@@ -112,7 +112,6 @@ final class SimulatedRunner {
       machine.checksPass = false
     }
     followTemplate()
-    if let wait = unsettledTasks.values.min() { setTimer(.settled, after: wait) }
     report()
 
     for effect in effects {
@@ -205,6 +204,8 @@ final class SimulatedRunner {
 
   func report(evenIfSame: Bool = false) {
     let update: AllocationClientUpdate = currentUpdate
+    if !update.condition.unsettledTasks.isEmpty { setTimer(.settled, after: unsettledTasks.values.min() ?? .zero) }
+
     guard evenIfSame || update != lastReport else { return }
     lastReport = update
     agent.report(update)

@@ -87,6 +87,7 @@ import Testing
         71088,  // After an outage, the third leader is the first one again, which has restarted.
         72973,  // A time limit suspends finished work whose poststop task waits for the next boot.
         73050,  // A replacement is rescheduled while the lost original is still stopping.
+        75409,  // Corrected times put a running allocation on probation.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
