@@ -80,6 +80,8 @@ struct GarbageCollection {
   }
 
   private func collectDeployments(_ state: StateReader, _ now: Timestamp, _ force: Bool, _ reaping: inout Reaping) {
+    let going: Set<Identifier> = Set(reaping.allocations)
+
     for (id, record) in state.deployments {
       let deployment = record.value
       guard !deployment.isActive else { continue }
@@ -91,6 +93,13 @@ struct GarbageCollection {
         if state.latestDeployment(ofJob: key)?.value.id == id { continue }
         // It says why the version that runs is a rollback.
         if !force, deployment.wasRolledBack, job.spec.value.version == deployment.jobVersion &+ 1 { continue }
+        // Without it, a healthy allocation would pass for proof of the version that has failed.
+        let isEvidence: Bool =
+          deployment.status == .failed
+          && state.allocations(ofDeployment: id).contains {
+            $0.value.deploymentStatus?.healthy == true && !going.contains($0.value.id)
+          }
+        if isEvidence { continue }
       }
       if state.allocations(ofDeployment: id).contains(where: { !$0.value.isTerminal }) { continue }
       reaping.deployments.append(id)

@@ -88,6 +88,7 @@ import Testing
         72973,  // A time limit suspends finished work whose poststop task waits for the next boot.
         73050,  // A replacement is rescheduled while the lost original is still stopping.
         75409,  // Corrected times put a running allocation on probation.
+        76354,  // A failed deployment is due for collection before its healthy allocations.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
