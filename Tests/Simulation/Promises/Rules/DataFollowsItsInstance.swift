@@ -57,10 +57,13 @@ extension ClusterHistory {
 
     return new.job.allocations(of: new.first.group).contains { between in
       let placed: Milliseconds = allocation(between.id)?.placedBy ?? time
-      return between.index == new.first.index && !between.isStandby && between.node != new.first.node
-        && old.first.createIndex < between.createIndex && between.createIndex < new.first.createIndex
-        && (shape(of: new.job).disk == .sticky || wasLost(between.node, from: new.placedAfter, to: time)
-          || wasLost(old.first.node, from: placed, to: placed))
+      guard between.index == new.first.index, !between.isStandby, old.first.createIndex < between.createIndex,
+        between.createIndex < new.first.createIndex
+      else { return false }
+      if between.node != old.first.node, wasLost(old.first.node, from: placed, to: placed) { return true }
+
+      return between.node != new.first.node
+        && (shape(of: new.job).disk == .sticky || wasLost(between.node, from: new.placedAfter, to: time))
     }
   }
 

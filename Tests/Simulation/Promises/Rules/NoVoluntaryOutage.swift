@@ -113,7 +113,7 @@ extension ClusterHistory {
     let judged: AllocationLife? = allocations.last { other in
       other.job.id == job.id && other.first.group == allocation.group && other.first.node == allocation.node
         && other.placedBy <= time
-        && (!runs(of: other.first.id).isEmpty || other.last.clientStatus == "failed" && !other.last.isStandby)
+        && (!runs(of: other.first.id).isEmpty || hasFailedToStart(other, by: time))
         && (!isDeployed || other.first.version != job.version)
     }
     guard let judged else { return false }
@@ -126,6 +126,14 @@ extension ClusterHistory {
     let end: Milliseconds = min(judged.stoppedAt, time)
     let wasLongSick: Bool = !own.contains { $0.served(from: end - JobShape.healthyDeadline, to: end) }
     return hasCrashed || !hasWorked || wasLongSick
+  }
+
+  /// A prestart task that a shutdown interrupts has failed.
+  private func hasFailedToStart(_ allocation: AllocationLife, by time: Milliseconds) -> Bool {
+    let wasInterrupted: Bool =
+      shape(of: allocation.job).hasLifecycle
+      && steps([.shutDown], from: allocation.placedAfter, to: time).contains { $0.node == allocation.first.node }
+    return (allocation.last.clientStatus == "failed" || wasInterrupted) && !allocation.last.isStandby
   }
 
   /// An update stops nothing for a standby that cannot start.

@@ -37,7 +37,9 @@ extension ClusterHistory {
       return Violation(.overlap, at: time, "\(new) starts while \(old) still runs")
     }
 
-    guard shape(of: old).forbidsSecondCopy else { return nil }
+    guard shape(of: old).forbidsSecondCopy, !wasCommanded([.stop], replaced, by: replacement.placedBy) else {
+      return nil
+    }
     let rule: Rule = replaced.stoppedAt <= time + cluster.latency ? .overlap : .forbiddenCopy
     return Violation(rule, at: time, "\(new) starts beside \(old), although the job waits for a silent node")
   }

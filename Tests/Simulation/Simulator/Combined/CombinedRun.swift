@@ -15,7 +15,7 @@ package struct CombinedRun {
 
     failure = simulator.run().failure
     history = workload.history
-    violations = failure == nil ? history.violations + history.unsettled : []
+    violations = failure == nil ? history.violations + (workload.isAtRest ? workload.unsettled : history.unsettled) : []
   }
 
   package var unexpectedViolations: [Violation] { violations.filter { !$0.isKnownFailure } }

@@ -31,6 +31,8 @@ final class CombinedWorkload: Workload {
   private var lastToken: UInt64 = 0
   private var lastView: (position: UInt64, view: ClusterView)?
   private(set) var isAtRest: Bool = false
+  /// As of the last view. Tasks go on for a moment after that.
+  private(set) var unsettled: [Violation] = []
 
   private static let requestTimeout: Milliseconds = 600
   private static let viewInterval: Milliseconds = 250
@@ -136,7 +138,7 @@ final class CombinedWorkload: Workload {
 
     let calm: Milliseconds = now - endOfFaults
     if calm >= Self.settlingTime.lowerBound, now.isMultiple(of: 1_000) {
-      let unsettled: [Violation] = history.unsettled
+      unsettled = history.unsettled
       let isHopeless: Bool = calm >= 2 * Self.settlingTime.lowerBound && unsettled.allSatisfy(\.isKnownFailure)
       isAtRest = unsettled.isEmpty || isHopeless || calm >= Self.settlingTime.upperBound
     }

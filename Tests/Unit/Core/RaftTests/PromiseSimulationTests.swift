@@ -89,6 +89,10 @@ import Testing
         73050,  // A replacement is rescheduled while the lost original is still stopping.
         75409,  // Corrected times put a running allocation on probation.
         76354,  // A failed deployment is due for collection before its healthy allocations.
+        75500,  // A task starts in the millisecond of the last view.
+        75619,  // A job that forbids a second copy is stopped and run again while its node is cut off.
+        75785,  // A shutdown interrupts the prestart task of a system job before its update.
+        75879,  // The first allocation with an empty disk is replaced on its node before it starts.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
