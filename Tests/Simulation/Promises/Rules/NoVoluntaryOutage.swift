@@ -43,7 +43,7 @@ extension ClusterHistory {
       recent.map { job in
         let live: [AllocationView] = job.live(of: group)
         return shape.isOnEveryNode
-          ? live.count { !isOnBadNode($0, of: job, at: time) } : min(job.count(of: group), live.count)
+          ? live.count { !isOnBadNode($0, of: job, at: time) } : min(job.count(of: group), live.count { !$0.isCanary })
       }.min() ?? 0
 
     if available < placed - shape.maxParallel {

@@ -2,6 +2,7 @@ import Codec
 import Lifecycle
 import Model
 import Promises
+import Replica
 import State
 
 extension CombinedWorkload {
@@ -37,7 +38,7 @@ extension CombinedWorkload {
 
     case .join: worker?.startAgent()
     case .collectOnNode: worker?.agent?.collectGarbage()
-    case .retire where worker.flatMap({ committed.node($0.id) })?.value.drainStrategy != nil:
+    case .retire where worker.map(isDraining) == true:
       step.time += Self.pollInterval
       if step.time < step.until { after(Self.pollInterval) { [step] in self.play(step) } }
       return
@@ -91,6 +92,11 @@ extension CombinedWorkload {
     case .failCheck: process.failCheck(until: step.until)
     default: process.runner?.restart(reason: LegacyText.userRestart)
     }
+  }
+
+  /// A drain that has only been proposed counts: an operator would still be waiting for its answer.
+  private func isDraining(_ worker: Worker) -> Bool {
+    [committed, leader?.server.replica.state.reader].contains { $0?.node(worker.id)?.value.drainStrategy != nil }
   }
 
   private func harmServers(with step: Step) {

@@ -93,6 +93,8 @@ import Testing
         75619,  // A job that forbids a second copy is stopped and run again while its node is cut off.
         75785,  // A shutdown interrupts the prestart task of a system job before its update.
         75879,  // The first allocation with an empty disk is replaced on its node before it starts.
+        76862,  // A node is to be retired in the millisecond in which its drain is asked for.
+        77145,  // A canary takes the quota that a lost instance needs, in a template rollout.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
