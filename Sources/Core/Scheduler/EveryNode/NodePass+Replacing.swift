@@ -30,8 +30,8 @@ extension NodePass {
       let isCounted: Bool = !isLeftOut(old, plan)
       guard let slot = plan.columns.slot(of: old.nodeID) else { continue }
 
-      // An outdated allocation gets no standby, because it is the rollout that chooses the version for its node.
-      if !isUpdate, !old.runs(job) {
+      // While the rollout holds its version back, a node gets the one that it had, which fits and needs no standby.
+      if !isUpdate, !old.runs(job), !isForAllNodes(step) {
         if stop(replacement, replacement.stopReason, within: &budget, &plan) {
           refill(slot, step, &plan, &random)
         } else {
@@ -59,6 +59,8 @@ extension NodePass {
       }
       if isUpdate, replacement.isCanary { updates.canary += 1 } else if isUpdate { updates.destructiveUpdate += 1 }
 
+      if progress == .needsPlacement { counts.evaluated += 1 }
+
       // Where the new version does not fit, the next node gets its turn, and capacity is waited for.
       if progress == .underWay
         || place(on: slot, replacing: replacement, isCanary: replacement.isCanary, &plan, &random)
@@ -67,7 +69,7 @@ extension NodePass {
         if isUpdate, isCounted { underWay += 1 }
       } else if isUpdate {
         plan.unplacedUpdates.append(old)
-      } else if plan.leavesWithoutPlace(replacement) {
+      } else if closed.contains(slot), plan.leavesWithoutPlace(replacement) {
         plan.stop(replacement.old, replacement.stopReason)
       }
     }

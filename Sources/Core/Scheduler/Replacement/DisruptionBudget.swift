@@ -16,10 +16,8 @@ package struct DisruptionBudget {
   package enum Purpose {
     /// An update, or a restart in place. The `update` block says what counts as healthy.
     case update
-    /// A move whose replacement has a node. The `migrate` block says what counts as healthy.
+    /// A drain, a rebalancing or a restart on another node. The `migrate` block says what counts as healthy.
     case move
-    /// A move whose replacement may find no node.
-    case drain
   }
 
   private struct Member {
@@ -55,7 +53,9 @@ package struct DisruptionBudget {
   private var members: [Identifier: Member] = [:]
   private var tally: Tally = .init()
   private var desired: Int = 0
-  /// Those that are left out of `desired`, but are missing only because of a drain or a deployment.
+  /// Those of `desired` that fit nowhere, or that a deployment does not let be placed.
+  private var unplaced: Int = 0
+  /// Those of `unplaced` that are missing only because of a drain or a deployment.
   private var withheld: Int = 0
   /// A failed allocation whose instance is missing.
   private var failed: Shared<StoredAllocation>?
@@ -101,17 +101,15 @@ package struct DisruptionBudget {
     let running: Int? = members.values.map { $0.allocation.value.group?.count ?? 1 }.max()
     desired = min(group.count ?? 1, running ?? .max)
 
-    // Where the replacement takes the old one's place, an instance that fits nowhere would hold it up for ever.
-    guard purpose != .drain else { return }
     let delayed: Int = failures.count { state.evaluation($0.value.followupEvalID)?.value.status == .pending }
     let queued: Int = state.job(JobKey(job.namespace ?? "default", job.id))?.queued[group.name] ?? 0
     let unplaceable: Int = max(min(queued, desired - copies.count - delayed), 0)
 
-    // So would one that a deployment does not let be placed. What has failed with a version that is gone is such a one.
+    // What has failed with a version that is gone would be placed anew, if the deployment let it.
     let versions: Set<UInt64?> = Set(members.values.map(\.allocation.value.job.value.version) + [job.version])
     let down: Int = max(failures.count { versions.contains($0.value.job.value.version) }, delayed)
     withheld = max(desired - copies.count - down - max(starting, queued), 0)
-    desired -= unplaceable + withheld
+    unplaced = unplaceable + withheld
 
     guard unplaceable > 0 else { return }
     withheld += min(all.count { $0.value.isKeptOffItsNode(state) && copies[Instance($0.value)] == nil }, unplaceable)
@@ -189,21 +187,28 @@ package struct DisruptionBudget {
   }
 
   /// Whether the allocation may be stopped now. One that holds no instance, such as a service's canary, always may.
-  package func permits(stopping id: Identifier, maxParallel: Int) -> Bool {
+  /// - Parameter mayFindNoNode: whether the instance may stay down. Where its replacement has a place, the instances without
+  ///   one do not count, because they would hold it up for ever.
+  package func permits(stopping id: Identifier, maxParallel: Int, mayFindNoNode: Bool = false) -> Bool {
     guard let member = members[id] else { return true }
     var others: Tally = tally
     others.add(member, times: -1)
 
+    // A template's turn ends by itself, so it is no reason to take an instance away for good.
+    let isMissed: Bool = member.availability.mayServe || mayFindNoNode && member.allocation.value.hasTemplateTurn
+
     // What has been granted to a serving instance waits for this one to be repaired, and must not hold that up.
-    guard member.availability.mayServe else { return others.changing < maxParallel }
+    guard isMissed else { return others.changing < maxParallel }
     guard others.changing + others.leaving < maxParallel else { return false }
 
     // After an update in place all instances are unproven. Then it is enough that the others serve.
     let remaining: Int = member.availability.isUnproven ? others.serving : others.available
 
+    if mayFindNoNode { return remaining >= desired - maxParallel }
+
     // Drains and updates must not add up to an outage.
-    if remaining == 0 { return desired + withheld <= maxParallel }
-    return remaining >= desired - maxParallel
+    if remaining == 0 { return desired - unplaced + withheld <= maxParallel }
+    return remaining >= desired - unplaced - maxParallel
   }
 
   /// Counts a stop that was permitted, or that does not need to be.

@@ -22,9 +22,9 @@ package struct DrainStep {
         \.id)
       if waiting.isEmpty { continue }
 
-      var budget: DisruptionBudget = .init(for: .drain, in: group, of: job.spec.value, own, asking: Set(waiting), state)
+      var budget: DisruptionBudget = .init(for: .move, in: group, of: job.spec.value, own, asking: Set(waiting), state)
       for id in waiting.sorted(by: { [budget] in (budget.order(of: $0), $0) < (budget.order(of: $1), $1) }) {
-        guard budget.permits(stopping: id, maxParallel: group.parallelMoves) else {
+        guard budget.permits(stopping: id, maxParallel: group.parallelMoves, mayFindNoNode: true) else {
           refusals.add(budget.waitReason, to: group.name)
           break
         }

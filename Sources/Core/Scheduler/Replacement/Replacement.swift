@@ -41,6 +41,8 @@ struct Replacement: Sendable {
   /// The version that it runs where that is not the job's current one.
   var otherVersion: Shared<Job>?
   var isCanary: Bool = false
+  /// Whether the budget would let the instance stay down.
+  var mayStayDown: Bool = true
 
   /// - Parameter group: of the job's current version, whose rules count.
   init(updating old: Shared<StoredAllocation>, in group: TaskGroup, of job: Job) {

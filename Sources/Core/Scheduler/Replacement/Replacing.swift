@@ -180,7 +180,7 @@ extension SchedulingRun {
   }
 
   /// Whether the old allocation stops even if the new one finds no node. An update never does. A move does, as in Nomad,
-  /// so that a node can be emptied in a full cluster.
+  /// so that a node can be emptied in a full cluster, but only within the budget.
   func leavesWithoutPlace(_ replacement: Replacement) -> Bool {
     switch replacement.cause {
     case .update: return false
@@ -189,7 +189,7 @@ extension SchedulingRun {
     }
 
     let old: StoredAllocation = replacement.old.value
-    guard replacement.targetNode == nil else { return false }
+    guard replacement.targetNode == nil, replacement.mayStayDown else { return false }
     guard prepares(replacement), let drain = state.node(old.nodeID)?.value.drainStrategy else { return true }
 
     // A drain that has had a node for it, or that must fail no request, waits for one until its deadline.

@@ -21,14 +21,17 @@ extension SchedulingRun {
       var requests: [PlacementRequest] = []
       var isRefused: Bool = false
 
-      for replacement in replacements {
+      for var replacement in replacements {
         let isDeployed: Bool = decision.deployment?.taskGroups[group.name] != nil && replacement.otherVersion == nil
 
         switch advance(replacement, in: group, isDeployed: isDeployed, within: &budget) {
         case .underWay: break
         case .refused: isRefused = true
         case .needsPlacement:
-          budget.charge(replacement.old.value.id)
+          let id: Identifier = replacement.old.value.id
+          replacement.mayStayDown =
+            replacement.maxParallel.map { budget.permits(stopping: id, maxParallel: $0, mayFindNoNode: true) } ?? true
+          budget.charge(id)
           requests.append(request(for: replacement))
         }
       }
@@ -64,7 +67,12 @@ extension SchedulingRun {
     for wanted in decision.groups {
       for replacement in wanted.placements.compactMap(\.replacement) where !placed.contains(replacement.old.value.id) {
         if replacement.cause == .update { unplacedUpdates.append(replacement.old.value) }
-        if leavesWithoutPlace(replacement) { stop(replacement.old, replacement.stopReason) }
+        if leavesWithoutPlace(replacement) {
+          stop(replacement.old, replacement.stopReason)
+        } else {
+          // It was charged, but keeps running. What the others wait for is its node, not its health.
+          waits[wanted.name].removeAll { $0.unavailableAllocation?.id == replacement.old.value.id }
+        }
       }
     }
   }

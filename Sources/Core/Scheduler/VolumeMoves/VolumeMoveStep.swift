@@ -63,8 +63,8 @@ package enum VolumeMoveStep: Equatable, Sendable {
     let own: [Shared<StoredAllocation>] = state.allocations(ofJob: allocation.jobKey).filter {
       $0.value.groupName == group.name
     }
-    return DisruptionBudget(for: .drain, in: group, of: job, own, asking: [allocation.id], state)
-      .permits(stopping: allocation.id, maxParallel: group.parallelMoves)
+    return DisruptionBudget(for: .move, in: group, of: job, own, asking: [allocation.id], state)
+      .permits(stopping: allocation.id, maxParallel: group.parallelMoves, mayFindNoNode: true)
   }
 }
 

@@ -124,6 +124,11 @@ package indirect enum WaitReason: Sendable {
     }
   }
 
+  /// The allocation that the disruption budget waits for.
+  var unavailableAllocation: StoredAllocation? {
+    if case .disruptionBudget(let unavailable) = self { unavailable?.value } else { nil }
+  }
+
   /// Nil unless a search for a node has failed.
   package var shortage: Shortage? {
     switch self {

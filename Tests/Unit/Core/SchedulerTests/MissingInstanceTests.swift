@@ -46,4 +46,34 @@ import Testing
     let step = RestartStep(of: try #require(web.stored), among: [old[2].id], size: 1, web.cluster.reader)
     #expect(step.batch.isEmpty)
   }
+
+  @Test(arguments: [JobType.service, .system]) func restartsThatFindNoNodeKeepToTheBudget(type: JobType) throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: type, count: 3))
+    let old = web.live
+    try web.run(ServingCluster.job("b", type: type, count: 3) { $0.editTask { $0.resources?.memoryMB = 1 << 20 } })
+
+    for allocation in old {
+      try web.move([allocation.id])
+      try web.settle()
+    }
+    #expect(old.count(where: web.isLive) == (type == .service ? 2 : 3))
+  }
+
+  @Test func anUpdateThatFitsNowhereDoesNotWaitForAnInstanceThatServes() throws {
+    var web = try ServingCluster(ServingCluster.job("a"))
+    let result = try web.run(ServingCluster.job("b") { $0.editTask { $0.resources?.memoryMB = 1 << 20 } })
+    #expect(result.waits["web"].map(\.code) == [.resources])
+  }
+
+  @Test(arguments: [3, 4]) func aTemplatesTurnLetsNoDrainPassAMissingInstance(nodes: Int) throws {
+    var web = try ServingCluster(onePerNode(count: 4), nodes: nodes)
+    let restarting = web.live[0]
+    try web.beginDrain(restarting.nodeID)
+    try web.report(restarting, passes: false) {
+      $0.condition?.templates = TemplateStatus()
+      $0.condition?.templates?.phase = .trying
+    }
+
+    #expect(DrainStep(of: try #require(web.stored), web.cluster.reader).moves == (nodes == 4 ? [restarting.id] : []))
+  }
 }
