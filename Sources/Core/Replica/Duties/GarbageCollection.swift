@@ -72,6 +72,12 @@ struct GarbageCollection {
   private func canGo(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
     guard allocation.isClientTerminal, !allocation.retainsDisk else { return false }
     guard let job = state.job(allocation.jobKey), !job.isStopped else { return true }
+    // It shows that the version has failed on its node, and not the node itself.
+    if job.spec.value.type == .system, allocation.job.value.version == job.spec.value.version,
+      state.deployment(allocation.deploymentID)?.value.status == .failed
+    {
+      return false
+    }
     // A failed one that has no replacement yet may still be rescheduled.
     if allocation.clientStatus == .failed, allocation.nextAllocation.isNone, allocation.desiredStatus == .run {
       return !allocation.followupEvalID.isNone ? false : allocation.isServerTerminal

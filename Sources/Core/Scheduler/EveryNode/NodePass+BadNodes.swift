@@ -33,7 +33,9 @@ extension NodePass {
       judged[record.value.nodeID] = record
     }
 
-    let bad: [Shared<StoredAllocation>] = DisruptionBudget.onBadNodes(Array(judged.values), of: job, plan.state)
+    // A rollback goes to a version that has proven itself, so no node is needed to try it first.
+    let badNodes: BadNodes = .init(of: job, among: rollout.isReturn ? [] : allocations, plan.state)
+    let bad: [Shared<StoredAllocation>] = badNodes.allocations(among: Array(judged.values))
     let all: Set<Int> = leftOut.union(bad.compactMap { plan.columns.slot(of: $0.value.nodeID) })
 
     guard !bad.isEmpty else { return }

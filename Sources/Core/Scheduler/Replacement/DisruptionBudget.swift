@@ -73,7 +73,8 @@ package struct DisruptionBudget {
       all.lazy.map(\.value).filter { $0.isStandby && !$0.isTerminal }.map(\.previousAllocation))
     var copies: [Instance: Member] = [:]
 
-    for record in Self.instances(of: job, among: all, state) {
+    let badNodes: BadNodes? = job.runsOnEveryNode ? BadNodes(of: job, among: all, state) : nil
+    for record in Self.instances(of: job, among: all, without: badNodes, state) {
       let availability: Availability = .init(of: record.value, ignoresChecks: healthCheck == "task_states", state)
       var member: Member = .init(allocation: record, availability: availability)
       member.role = Self.role(
@@ -87,8 +88,9 @@ package struct DisruptionBudget {
     for member in copies.values where Self.worth(of: member) > 0 { members[member.allocation.value.id]?.counts = true }
     for member in members.values { tally.add(member, times: 1) }
 
-    guard !job.runsOnEveryNode else {
-      desired = copies.count + starting
+    if let victims = badNodes?.victims(among: all) {
+      failed = victims.first
+      desired = copies.count + max(starting, victims.count)
       return
     }
 
@@ -116,7 +118,10 @@ package struct DisruptionBudget {
   }
 
   /// The allocations that the job has of its instances.
-  private static func instances(of job: Job, among all: [Shared<StoredAllocation>], _ state: StateReader)
+  /// - Parameter badNodes: nil unless the job runs on every node.
+  private static func instances(
+    of job: Job, among all: [Shared<StoredAllocation>], without badNodes: BadNodes?, _ state: StateReader
+  )
     -> [Shared<StoredAllocation>]
   {
     let live: [Shared<StoredAllocation>] = all.filter {
@@ -124,38 +129,12 @@ package struct DisruptionBudget {
     }
 
     // A service's canary runs beside the count.
-    guard job.runsOnEveryNode else { return live.filter { $0.value.deploymentStatus?.canary != true } }
+    guard let badNodes else { return live.filter { $0.value.deploymentStatus?.canary != true } }
 
     // A system job can do nothing about a node that is gone, or on which it keeps failing.
     let present: [Shared<StoredAllocation>] = live.filter { [.heard, .silent].contains($0.value.contact(in: state)) }
-    let bad: Set<Identifier> = Set(onBadNodes(present, of: job, state).map(\.value.id))
+    let bad: Set<Identifier> = Set(badNodes.allocations(among: present).map(\.value.id))
     return present.filter { !bad.contains($0.value.id) }
-  }
-
-  /// Those of a system job's allocations that were failing before its present rollout.
-  /// - Parameter last: the group's last allocation on each node.
-  static func onBadNodes(_ last: [Shared<StoredAllocation>], of job: Job, _ state: StateReader)
-    -> [Shared<StoredAllocation>]
-  {
-    // Where the group serves nowhere, it is the version that has failed and not the nodes.
-    let worksSomewhere: Bool = last.map(\.value).contains { allocation in
-      // Updates may just have taken down the only one that served, or its node may have fallen silent.
-      let line: UnfoldFirstSequence<StoredAllocation> = sequence(first: allocation) {
-        state.allocation($0.previousAllocation)?.value
-      }
-      let judged: StoredAllocation? = line.first { $0.hasOutcome(state) }
-      let isSilent: Bool = !allocation.isTerminal && allocation.contact(in: state) != .heard
-      let hasJustServed: Bool =
-        (isSilent || judged?.stopReason == .updated) && judged?.deploymentStatus?.healthy == true
-      return hasJustServed || Availability(of: allocation, ignoresChecks: false, state).serves
-    }
-    guard worksSomewhere else { return [] }
-
-    return last.filter { record in
-      let isInRollout: Bool =
-        record.value.runs(job) && state.deployment(record.value.deploymentID)?.value.isActive == true
-      return !isInRollout && record.value.hasFailedOnItsNode(state)
-    }
   }
 
   private static func role(of member: Member, isAsking: Bool, hasStandby: Bool) -> Member.Role {
@@ -276,30 +255,5 @@ extension StoredAllocation {
   /// Whether it was drained, and could return if its node were made eligible.
   fileprivate func isKeptOffItsNode(_ state: StateReader) -> Bool {
     stopReason == .migrating && nextAllocation.isNone && state.node(nodeID)?.value.schedulingEligibility == .ineligible
-  }
-
-  /// Whether it has shown that it works on its node, or that it does not.
-  func hasOutcome(_ state: StateReader) -> Bool {
-    deploymentStatus?.healthy != nil || hasFailedOnItsNode(state)
-      || Availability(of: self, ignoresChecks: false, state).serves
-  }
-
-  /// Whether it has failed, keeps crashing, has never become healthy, or has failed a check for its `healthy_deadline`.
-  func hasFailedOnItsNode(_ state: StateReader) -> Bool {
-    if isTerminal { return clientStatus == .failed }
-    guard !Availability(of: self, ignoresChecks: false, state).serves else { return false }
-
-    if templates.wasFailing { return true }
-
-    // A new value takes it down on any node. Left out of the budget, it would let that value reach the next one.
-    if hasTemplateTurn || isBrokenByTemplate { return false }
-
-    switch AllocationHealth(self, state).problem {
-    case .crashed: return true
-    // The check's last change was a change of the allocation too.
-    case .check where state.time - modifyTime >= group?.update?.healthyDeadline ?? .minutes(5): return true
-    default: break
-    }
-    return deploymentStatus?.healthy == false || rescheduleTracker != nil && deploymentStatus?.healthy == nil
   }
 }

@@ -76,4 +76,32 @@ import Testing
 
     #expect(DrainStep(of: try #require(web.stored), web.cluster.reader).moves == (nodes == 4 ? [restarting.id] : []))
   }
+
+  @Test(arguments: [true, false]) func eachBadVersionOfASystemJobIsTriedOnTheSameNode(hasEnded: Bool) throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system))
+
+    for release in ["bad", "worse"] {
+      try web.run(ServingCluster.job(release, type: .system))
+      try web.prepare()
+      for attempt in 0..<2 {
+        for new in web.live where new.group?.tasks[0].env["RELEASE"] == release {
+          if hasEnded {
+            try web.cluster.report(new.id, .failed, healthy: false)
+          } else {
+            try web.report(new, passes: false, healthy: false)
+          }
+        }
+        if attempt == 0 { try web.cluster.setDeployment(of: "web", .failed) }
+        try web.evaluate()
+      }
+
+      let serving = web.live.filter { $0.job.value.version == 0 }.map(\.id)
+      #expect(serving.count == 2)
+      #expect(RestartStep(of: try #require(web.stored), among: serving, size: 1, web.cluster.reader).batch.isEmpty)
+    }
+
+    try web.run(ServingCluster.job("good", type: .system))
+    try web.settle()
+    #expect(web.releases == ["good", "good", "good"])
+  }
 }
