@@ -129,7 +129,7 @@ final class GroupStatus {
       let allocation: StoredAllocation = shared.value
       guard seen.insert(Place(node: allocation.nodeID, index: allocation.nameIndex)).inserted else { return false }
       if allocation.clientStatus == .lost || allocation.isServerTerminal {
-        return isBatch && allocation.job.value.version == version
+        return isBatch && allocation.job.value.version == version && allocation.nextAllocation.isNone
       }
       guard allocation.isClientTerminal else { return true }
       guard allocation.job.value.version == version else { return false }

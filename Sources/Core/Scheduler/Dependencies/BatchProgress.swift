@@ -28,6 +28,9 @@ package struct BatchProgress {
       // The next attempt of a gang does the work of all members again.
       if job.gang == true, !allocation.value.nextAllocation.isNone { continue }
 
+      // Under `distinct_property`, another node has taken its work over.
+      if job.runsOnEveryNode, !allocation.value.nextAllocation.isNone, !allocation.value.hasSucceeded { continue }
+
       let instance: Instance = .init(allocation.value)
       if allocation.value.hasSucceeded {
         done.insert(instance)

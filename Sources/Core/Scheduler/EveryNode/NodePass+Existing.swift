@@ -104,6 +104,17 @@ extension NodePass {
     }
   }
 
+  /// - Parameter allocations: the newest first.
+  func runsCutShort(among allocations: [Shared<StoredAllocation>], _ plan: SchedulingRun) -> [StoredAllocation] {
+    var seen: Set<Identifier> = []
+    return allocations.map(\.value).filter { run in
+      guard seen.insert(run.nodeID).inserted, run.runs(job), !run.hasSucceeded, run.nextAllocation.isNone,
+        run.desiredTransition.migrateDisablePlacement != true
+      else { return false }
+      return run.wasInterrupted || run.isServerTerminal || plan.stopped.contains(run.id)
+    }
+  }
+
   /// Nobody stands in for it: its place is on that node.
   private mutating func keepOrLose(
     _ allocation: Shared<StoredAllocation>, silentSince since: Timestamp, _ plan: inout SchedulingRun

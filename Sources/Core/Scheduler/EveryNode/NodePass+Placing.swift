@@ -187,7 +187,7 @@ extension NodePass {
     if job.version != plan.plan.jobVersion || isDeployed && leftOut.contains(slot) {
       placement.jobVersion = job.version
     }
-    placement.previous = incumbent?.value.id ?? .none
+    placement.previous = incumbent?.value.id ?? takeRunCutShort(forNode: node.value, plan.state) ?? .none
     if incumbent == nil, let retried = retried[slot] {
       placement.previous = retried.allocation.value.id
       var tracker = RescheduleTracker()
@@ -205,6 +205,16 @@ extension NodePass {
     plan.distinctPlaces?.hold(distinctPlace(on: node.value), on: node)
     plan.claimCSIVolumes(of: group, index: nameIndex, slot: slot)
     return true
+  }
+
+  /// The run on another node whose work a placement on this one does.
+  private mutating func takeRunCutShort(forNode node: Node, _ state: StateReader) -> Identifier? {
+    let properties: [Operand] = cutShort.isEmpty ? [] : requirement.distinctProperties.map { Operand($0.text) }
+    let position: Int? = cutShort.firstIndex { run in
+      guard run.nodeID != node.id, let other = state.node(run.nodeID)?.value else { return false }
+      return properties.allSatisfy { $0.value(on: other) == $0.value(on: node) }
+    }
+    return position.map { cutShort.remove(at: $0).id }
   }
 
   /// How full the placement makes its node, in millionths. Nothing is chosen by it: `alloc status -verbose` shows it.

@@ -52,6 +52,8 @@ struct NodePass {
   var delayed: [(allocation: Shared<StoredAllocation>, due: Timestamp)] = []
   /// By node, the group's last allocation there; empty where everything is replaced at once.
   var before: [Int: Shared<StoredAllocation>] = [:]
+  /// Sysbatch runs that were cut short, and that another node with the same distinct values may make up for.
+  var cutShort: [StoredAllocation] = []
   /// By node, what is begun anew now, with the attempts so far.
   var retried: [Int: (allocation: Shared<StoredAllocation>, events: [RescheduleEvent])] = [:]
 
@@ -80,6 +82,8 @@ struct NodePass {
     for allocation in ordered.filter(isDone) + ordered.filter({ !isDone($0) }) {
       sort(allocation, &occupied, &outdated, &plan)
     }
+
+    if isBatch, !requirement.distinctProperties.isEmpty { cutShort = runsCutShort(among: ordered, plan) }
 
     // What was told to leave its node, perhaps just now, proves nothing any more: nobody would ask again when it has ended.
     let current: [StoredAllocation] = allocations.map(\.value).filter {

@@ -28,7 +28,9 @@ extension ClusterHistory {
 
     // A sysbatch job's work is that of the nodes on which it has begun.
     let begun: [AllocationView] = job.allocations.filter { $0.revision == job.revision && !runs(of: $0.id).isEmpty }
-    return begun.allSatisfy { work in finished.contains { $0.group == work.group && $0.node == work.node } }
+    func place(_ node: Int) -> String { shape(of: job).distinct == .racks ? ClusterShape.rack(of: node) : String(node) }
+    return begun.allSatisfy { work in finished.contains { $0.group == work.group && place($0.node) == place(work.node) }
+    }
   }
 
   private var falseSuccesses: [Violation] {

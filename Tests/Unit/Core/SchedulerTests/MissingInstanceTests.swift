@@ -104,4 +104,31 @@ import Testing
     try web.settle()
     #expect(web.releases == ["good", "good", "good"])
   }
+
+  @Test(arguments: [true, false]) func anotherNodeOfTheRackMakesUpForLostSysbatchWork(isSameRack: Bool) throws {
+    var cluster = Cluster()
+    func add(_ number: UInt64, rack: String) throws {
+      var node = makeNode(number)
+      node.meta["rack"] = rack
+      try cluster.add(node)
+    }
+    try add(1, rack: "a")
+    let job = makeJob("web", type: .sysbatch, count: 1) {
+      $0.constraints = [makeConstraint("${meta.rack}", "distinct_property", "1")]
+    }
+    try cluster.run(job)
+    try cluster.report(cluster.running("web")[0].id, .lost)
+
+    var closure = NodeEligibilityUpdate()
+    closure.node = identifier(1)
+    closure.eligibility = .ineligible
+    try cluster.apply(.nodeEligibilityUpdate(closure))
+    try add(2, rack: isSameRack ? "a" : "b")
+    try cluster.evaluate("web")
+    try cluster.report(cluster.running("web")[0].id, .complete)
+
+    let stored = try #require(cluster.reader.job(JobKey("default", "web")))
+    let progress = BatchProgress(of: stored.spec.value, cluster.reader.allocations(ofJob: stored.key))
+    #expect(progress.succeeded == 1 && progress.unfinished.count == (isSameRack ? 0 : 1))
+  }
 }
