@@ -148,11 +148,14 @@ public struct TemplateTurns {
     let taking: [StoredAllocation] = all.filter(\.hasTemplateTurn)
     guard let status = (asking + taking).first?.templates else { return nil }
     let changes: [SourceChange] = status.waiting.isEmpty ? status.taken : status.waiting
-    let cause: String =
-      (taking.isEmpty ? budget.unavailable?.value : nil).map {
-        " for allocation \($0.id.description.prefix(8)) to get healthy"
-          + (asking.contains(where: \.wasHalted) ? remedy : "")
-      } ?? ""
+
+    var cause: String = ""
+    if taking.isEmpty, let unavailable = budget.unavailable?.value {
+      cause = " for allocation \(unavailable.id.description.prefix(8)) to get healthy"
+      if asking.contains(where: \.wasHalted) { cause += remedy }
+    } else if taking.isEmpty, let first = asking.first, !budget.permits(stopping: first.id, maxParallel: limit) {
+      cause = " for the missing instances; `serai job promote -templates \(first.jobKey.id)` does not wait"
+    }
     return ("rolling out \(changes.summary): \(taking.count) restarting, \(asking.count) waiting\(cause)", nil)
   }
 }

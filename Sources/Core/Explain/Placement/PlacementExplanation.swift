@@ -130,7 +130,7 @@ public struct PlacementExplanation {
     // What waits to move has its place. It is the replacement that has none.
     let leaving: [StoredAllocation] = live.filter { $0.awaitsNodeToMoveTo && !isOutdated($0) }
     let missing: Int = max(queued - leaving.count, 0)
-    group.placed = queued > 0 ? max(min(reachable, group.desired - missing), 0) : reachable
+    group.placed = queued > 0 ? max(min(reachable - outdated.count, group.desired - missing), 0) : reachable
 
     let runsNowhere: Bool = job.runsOnEveryNode && group.desired == 0 && spec.count != 0
     let cannotMove: Bool = queued > 0 && !leaving.isEmpty
