@@ -45,7 +45,7 @@ extension LogEntry {
 extension AllocationStatusChange {
   var needsFormat5: Bool {
     sequence != 0 || endCause != nil || condition?.refusesResize == true || condition?.disk != nil
-      || condition?.templates != condition?.templates?.inFormat4
+      || condition?.isVerifying == true || condition?.templates != condition?.templates?.inFormat4
   }
 
   fileprivate mutating func removeFields(newerThan format: UInt8) {
@@ -53,6 +53,7 @@ extension AllocationStatusChange {
     if format < 5 {
       sequence = 0
       condition?.refusesResize = false
+      condition?.isVerifying = false
       condition?.disk = nil
       if let templates = condition?.templates { condition?.templates = templates.inFormat4 }
       endCause = nil

@@ -41,6 +41,7 @@ extension AllocationMachine {
     (update.clientStatus, update.clientDescription) = status
     update.endCause = endCause
     update.taskStates = members.mapValues(\.machine.state)
+    update.condition.isVerifying = verification != nil
     addPreparation(to: &update)
 
     // Unfinished work is `complete` only if somebody asked to stop it. Otherwise it is lost, and so replaced at once,

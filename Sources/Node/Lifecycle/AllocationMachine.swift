@@ -43,6 +43,8 @@ package struct AllocationMachine: Sendable {
     case timer(Timer)
     /// A new job version is applied in place: the deployment counts anew.
     case watchHealth(HealthWatch?)
+    /// It has been asked to restart, and does not count as available until this watch has a verdict.
+    case verify(HealthWatch?)
     /// Whether all checks pass that the allocation's health depends on.
     case checks(pass: Bool)
     /// The group's `max_run_duration` is over: all tasks are stopped, and poststop tasks don't start.
@@ -54,6 +56,8 @@ package struct AllocationMachine: Sendable {
   package enum Timer: Hashable, Sendable {
     case task(String, TaskMachine.Timer)
     case minimumHealthyTime, healthyDeadline
+    /// The watch of `Input.verify` may have a verdict.
+    case verification
     /// A task has run long enough after a crash loop.
     case settled
     /// With the time that preparing was allowed.
@@ -75,6 +79,8 @@ package struct AllocationMachine: Sendable {
   package var stopAsked = false
   package var finished = false
   package var health: HealthWatch?
+  /// The watch over a restart. It is not stored: under the next agent the checks begin anew anyway.
+  var verification: HealthWatch?
   package var checksPass = true
   /// It was stopped because of `max_run_duration`.
   package var ranOutOfTime: Bool = false
@@ -147,7 +153,8 @@ package struct AllocationMachine: Sendable {
         tell(name, .kill(event: .setupFailure(problem, at: now.wall), fails: true), now, random, &effects)
       }
     case .timer(.task(let name, let timer)): tell(name, .timer(timer), now, random, &effects)
-    case .timer(.minimumHealthyTime), .timer(.healthyDeadline), .timer(.settled): break
+    case .timer(.minimumHealthyTime), .timer(.healthyDeadline), .timer(.verification), .timer(.settled): break
+    case .verify(let watch): verification = watch
     case .watchHealth(let watch):
       health = watch
       if let watch { effects.append(.setTimer(.healthyDeadline, after: max(watch.deadline - now.steady, .zero))) }
@@ -158,6 +165,7 @@ package struct AllocationMachine: Sendable {
     }
     settle(now, random, &effects)
     watchHealth(now, &effects)
+    effects += continueVerification(now)
     if !finished, !order.isEmpty, all({ _ in true }, \.isDead) {
       finished = true
       effects.append(.finished)

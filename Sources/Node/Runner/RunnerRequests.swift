@@ -73,6 +73,7 @@ extension AllocationRunner {
     }
     if machine.finished { throw ClientError(.conflict, "allocation \(id) has ended") }
     handle(.restart(tasks: names, all: all, reason: LegacyText.userRestart))
+    handle(.verify(plan.restartWatch(now: .now)))
   }
 
   package func signal(task: String?, _ signal: String) throws(ClientError) {

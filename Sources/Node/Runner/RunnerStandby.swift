@@ -21,6 +21,7 @@ extension AllocationRunner {
     guard isReleased, !machine.isReleased else { return }
     predecessorsAtRelease = (previous, awaited)
     handle(.release)
+    handle(.verify(plan.releaseWatch(now: .now)))
   }
 
   func beginAfterRelease() {

@@ -119,7 +119,21 @@ package struct AllocationPlan: Sendable {
         needsChecks: migrate?.healthCheck != "task_states")
     }
     guard let update = group.update ?? job.update, update.healthCheck != "manual" else { return nil }
-    return HealthWatch(
+    return Self.watch(as: update, now: now)
+  }
+
+  /// The watch over a restart that an operator has asked for.
+  package func restartWatch(now: Moment) -> HealthWatch? {
+    job.isLongRunning ? job.rollingUpdate(of: group).map { Self.watch(as: $0, now: now) } : nil
+  }
+
+  /// The same for a standby that takes over. Outside of a deployment, no other watch judges that of a system job.
+  package func releaseWatch(now: Moment) -> HealthWatch? {
+    job.type == .system && allocation.deploymentID.isNone ? restartWatch(now: now) : nil
+  }
+
+  private static func watch(as update: UpdateStrategy, now: Moment) -> HealthWatch {
+    HealthWatch(
       minimumHealthyTime: update.minHealthyTime ?? .seconds(10),
       deadline: now.steady + (update.healthyDeadline ?? .minutes(5)), needsChecks: update.healthCheck != "task_states")
   }

@@ -18,6 +18,8 @@ public struct AllocationCondition: Record {
   public var refusesResize: Bool = false
   /// How far it is with its `DiskOrder`.
   @Indirect public var disk: DiskProgress?
+  /// It was restarted on request, and has not been healthy for `min_healthy_time` since.
+  public var isVerifying: Bool = false
 
   /// What still matters when the allocation has ended: the changes that broke it, and its disk.
   public var afterEnd: AllocationCondition {
@@ -45,6 +47,7 @@ public struct AllocationCondition: Record {
     v.field(6, "Egress", &egress)
     v.field(171, "RefusesResize", &refusesResize)
     v.field(172, "Disk", &_disk)
+    v.field(173, "IsVerifying", &isVerifying)
   }
 }
 

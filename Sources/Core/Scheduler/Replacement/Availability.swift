@@ -30,6 +30,8 @@ struct Availability {
 
     if serves, case .replacesFailing = problem {
       isUnproven = true
+    } else if allocation.condition.isVerifying {
+      isUnproven = true
     } else {
       isUnproven = allocation.deploymentStatus?.healthy == nil && (!serves || Self.getsVerdict(allocation, state))
     }

@@ -90,7 +90,7 @@ extension CombinedWorkload {
     switch step.action {
     case .crashTask: process.crash()
     case .failCheck: process.failCheck(until: step.until)
-    default: process.runner?.restart(reason: LegacyText.userRestart)
+    default: process.runner?.restartOnRequest()
     }
   }
 

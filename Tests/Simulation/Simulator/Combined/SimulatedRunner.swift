@@ -75,7 +75,7 @@ final class SimulatedRunner {
     report(evenIfSame: isRolledBack && !machine.finished || currentUpdate.disagrees(with: newer))
 
     // After the rest of the servers' message, which stops its predecessor.
-    if machine.isStandby, !newer.isStandby { after(0) { $0.handle(.release) } }
+    if machine.isStandby, !newer.isStandby { after(0) { $0.release() } }
   }
 
   /// Whether it may still use resources that the servers count as free.
@@ -87,6 +87,17 @@ final class SimulatedRunner {
   func stop() { handle(.stop) }
 
   func restart(reason: String) { handle(.restart(tasks: [SimulatedProcess.mainTask], all: false, reason: reason)) }
+
+  func restartOnRequest() {
+    restart(reason: LegacyText.userRestart)
+    handle(.verify(plan.restartWatch(now: worker.now)))
+  }
+
+  private func release() {
+    guard !machine.isReleased else { return }
+    handle(.release)
+    handle(.verify(plan.releaseWatch(now: worker.now)))
+  }
 
   func destroy() {
     if isBeingDestroyed { return }

@@ -131,4 +131,18 @@ import Testing
     let progress = BatchProgress(of: stored.spec.value, cluster.reader.allocations(ofJob: stored.key))
     #expect(progress.succeeded == 1 && progress.unfinished.count == (isSameRack ? 0 : 1))
   }
+
+  @Test(arguments: [true, false]) func aRestartedInstanceIsAvailableOnlyWhenItsNodeHasVerifiedIt(isVerifying: Bool)
+    throws
+  {
+    var web = try ServingCluster(ServingCluster.job("a"))
+    try web.report(web.live[1]) { $0.condition?.isVerifying = isVerifying }
+    #expect(try mayRestartOne(web) == !isVerifying)
+
+    var payload = AllocationClientUpdates()
+    payload.updates = [AllocationStatusChange()]
+    payload.updates[0].condition = web.live[1].condition
+    let entry = LogEntry.allocationClientUpdates(payload)
+    #expect(entry.format == (isVerifying ? 5 : 4) && entry.withoutOptionalFields(newerThan: 4).format == 4)
+  }
 }
