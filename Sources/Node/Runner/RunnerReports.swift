@@ -79,6 +79,9 @@ extension AllocationRunner {
     update.condition.unsettledTasks = unsettledTasks.keys.sorted()
     for hook in hooks.all(with: machine.order) { hook.apply(to: &update) }
     update.deploymentStatus = machine.deploymentStatus(for: allocation)
+
+    // It does not run the version that its deployment waits for. Its replacement will.
+    if update.condition.refusesResize, update.deploymentStatus?.healthy == true { update.deploymentStatus = nil }
     return update
   }
 
