@@ -13,7 +13,7 @@ import Testing
     new.previousAllocation = old.id
     var move = RebalanceResponse.Move()
     move.allocationID = old.id
-    #expect(move.outcome(among: [old]) == false)
+    #expect(move.outcome(among: [old]) == .givenUp)
 
     old.desiredTransition.migrate = true
     #expect(move.outcome(among: [old, new]) == nil)
@@ -21,7 +21,7 @@ import Testing
 
     new.deploymentStatus = AllocDeploymentStatus()
     new.deploymentStatus?.healthy = true
-    #expect(move.outcome(among: [new]) == true)
-    #expect(move.outcome(among: []) == false)
+    #expect(move.outcome(among: [new]) == .moved)
+    #expect(move.outcome(among: []) == .failed)
   }
 }

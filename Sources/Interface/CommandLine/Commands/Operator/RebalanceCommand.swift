@@ -37,7 +37,14 @@ private struct Rebalancing {
       show(planned, isDryRun: request.isDryRun)
       if request.isDryRun || invocation.has("detach") { return 0 }
 
-      let left: Int = try planned.moves.count { try !follow($0) }
+      let outcomes: [RebalanceResponse.Move.Outcome] = try planned.moves.map(follow)
+      if case let failed = outcomes.count(where: { $0 == .failed }), failed > 0 {
+        throw CommandFailure(
+          "\(failed) of \(outcomes.count) allocations were stopped, and their replacements are not healthy. "
+            + "`serai job status` lists them")
+      }
+
+      let left: Int = outcomes.count { $0 == .givenUp }
       if left == 0 { return 0 }
 
       guard left < min(planned.moves.count, fewestLeft) else {
@@ -68,29 +75,42 @@ private struct Rebalancing {
   }
 
   /// Waits until the old allocation has ended and the new one has proven itself.
-  /// - Returns: false if the move was given up, or the new allocation is unhealthy.
-  private func follow(_ move: RebalanceResponse.Move) throws -> Bool {
+  private func follow(_ move: RebalanceResponse.Move) throws -> RebalanceResponse.Move.Outcome {
     let path: String = "/v1/job/\(move.jobID.pathEncoded)/allocations"
-    let hasMoved: Bool = try invocation.client.watch(path, namespace: move.namespace, until: move.outcome(among:))
+    let outcome: RebalanceResponse.Move.Outcome = try invocation.client.watch(
+      path, namespace: move.namespace, until: move.outcome(among:))
 
-    let outcome: String = hasMoved ? "runs on" : "did not move to"
-    invocation.terminal.print("\(move.name) \(outcome) node \"\(move.toNode)\"")
-    return hasMoved
+    let verb: String =
+      switch outcome {
+      case .moved: "runs on"
+      case .givenUp: "did not move to"
+      case .failed: "has failed on"
+      }
+    invocation.terminal.print("\(move.name) \(verb) node \"\(move.toNode)\"")
+    return outcome
   }
 }
 
 extension RebalanceResponse.Move {
-  /// Whether it has succeeded; nil while it is under way. An allocation that has ended may have been collected already.
-  func outcome(among all: [AllocationListStub]) -> Bool? {
+  enum Outcome {
+    case moved
+    /// The old allocation keeps running.
+    case givenUp
+    /// The old allocation was stopped, and the new one is unhealthy or gone.
+    case failed
+  }
+
+  /// Nil while it is under way. An allocation that has ended may have been collected already.
+  func outcome(among all: [AllocationListStub]) -> Outcome? {
     let live: [AllocationListStub] = all.filter { !$0.clientStatus.isTerminal }
     if let old = live.first(where: { $0.id == allocationID }) {
       let isGivenUp: Bool = old.desiredStatus == .run && old.desiredTransition.migrate != true
-      return isGivenUp ? false : nil
+      return isGivenUp ? .givenUp : nil
     }
 
     guard let new = live.first(where: { $0.previousAllocation == allocationID && $0.desiredStatus == .run }) else {
-      return false
+      return .failed
     }
-    return new.deploymentStatus?.healthy
+    return new.deploymentStatus?.healthy.map { $0 ? .moved : .failed }
   }
 }
