@@ -175,8 +175,8 @@ extension ClusterHistory {
       // A try that a power cut has ended has no verdict.
       guard tried.outcome == .crashed || tried.signalledAt != nil else { return false }
 
-      // The servers have not heard of the failure.
-      let lastChance: Milliseconds = time - cluster.latency
+      // The servers had not heard of the failure when they gave the turn.
+      let lastChance: Milliseconds = (before?.signalledAt ?? time) - cluster.latency
       if [tried.endedAt, lastChance].allSatisfy({ wasCutOff(tried.start.node, from: $0, to: $0) }) { return false }
 
       // `job stop` ends a halt.

@@ -95,6 +95,7 @@ import Testing
         75879,  // The first allocation with an empty disk is replaced on its node before it starts.
         76862,  // A node is to be retired in the millisecond in which its drain is asked for.
         77145,  // A canary takes the quota that a lost instance needs, in a template rollout.
+        78378,  // A turn is given just after an outage, in which another has failed with the value.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
