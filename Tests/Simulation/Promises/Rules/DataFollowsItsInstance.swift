@@ -69,7 +69,7 @@ extension ClusterHistory {
 
   /// False if the drain was cancelled, has met its deadline, or has ended because its node was lost.
   private func followsCompleteDrain(_ retirement: Step) -> Bool {
-    let commands: [Step] = steps([.drain, .makeEligible], from: 0, to: retirement.time)
+    let commands: [Step] = steps([.drain, .makeEligible], from: 0, to: retirement.time - 1)
     guard let node = retirement.node, let drain = commands.last(where: { $0.node == node }), drain.action == .drain
     else { return false }
 

@@ -2,7 +2,6 @@ import Codec
 import Lifecycle
 import Model
 import Promises
-import Replica
 import State
 
 extension CombinedWorkload {
@@ -38,7 +37,7 @@ extension CombinedWorkload {
 
     case .join: worker?.startAgent()
     case .collectOnNode: worker?.agent?.collectGarbage()
-    case .retire where worker.map(isDraining) == true:
+    case .retire where worker.flatMap({ committed.node($0.id) })?.value.drainStrategy != nil:
       step.time += Self.pollInterval
       if step.time < step.until { after(Self.pollInterval) { [step] in self.play(step) } }
       return
@@ -92,11 +91,6 @@ extension CombinedWorkload {
     case .failCheck: process.failCheck(until: step.until)
     default: process.runner?.restartOnRequest()
     }
-  }
-
-  /// A drain that has only been proposed counts: an operator would still be waiting for its answer.
-  private func isDraining(_ worker: Worker) -> Bool {
-    [committed, leader?.server.replica.state.reader].contains { $0?.node(worker.id)?.value.drainStrategy != nil }
   }
 
   private func harmServers(with step: Step) {
