@@ -155,7 +155,10 @@ extension SchedulingRun {
       let deployed = Set(new.taskGroups.keys)
       let updates = deployed.compactMap { annotations.desiredTGUpdates[$0] }
       let hasBegun: Bool = updates.contains { $0.place + $0.destructiveUpdate + $0.inPlaceUpdate + $0.canary > 0 }
-      guard hasBegun || rollouts.values.contains(where: { $0.outdated > 0 }) else { return }
+
+      // A restart places a standby, which none of those numbers counts.
+      let hasMember: Bool = plan.placements.contains { !$0.outsideDeployment }
+      guard hasBegun || hasMember || rollouts.values.contains(where: { $0.outdated > 0 }) else { return }
       for (name, rollout) in rollouts {
         new.taskGroups[name]?.desiredTotal = rollout.nodes
         new.taskGroups[name]?.desiredCanaries = rollout.canaries

@@ -96,6 +96,7 @@ import Testing
         76862,  // A node is to be retired in the millisecond in which its drain is asked for.
         77145,  // A canary takes the quota that a lost instance needs, in a template rollout.
         78378,  // A turn is given just after an outage, in which another has failed with the value.
+        78436,  // A restart makes the first placement of a new version of a system job.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
