@@ -14,6 +14,8 @@ final class ReplicaServer: SimulatedServer {
 
   /// Things that a leader does in one turn before it looks after something else.
   private static let turn = 200
+  private static let mostStepsWithoutRest: Int = 2_000
+  private var stepsWithoutRest: Int = 0
 
   /// A process begins with what is on its disk.
   init(
@@ -71,7 +73,12 @@ final class ReplicaServer: SimulatedServer {
 
   func takeOutput() -> ServerOutput {
     var steps = 0
-    while steps < Self.turn, replica.work(at: last) { steps += 1 }
+    while steps < Self.turn, stepsWithoutRest < Self.mostStepsWithoutRest, replica.work(at: last) { steps += 1 }
+
+    // Time stands still while the leader works, so an endless loop of its duties would hang the simulation.
+    if steps > 0 { stepsWithoutRest = steps == Self.turn ? stepsWithoutRest + steps : 0 }
+    let isEndless: Bool = stepsWithoutRest >= Self.mostStepsWithoutRest
+
     let urgent = replica.takeUrgentOutput()
     let taken = replica.takeOutput()
     if let order = taken.snapshot { due = order }
@@ -85,7 +92,9 @@ final class ReplicaServer: SimulatedServer {
     return ServerOutput(
       messages: urgent.messages + taken.messages, writes: urgent.writes + taken.writes, tasks: taken.tasks,
       events: taken.events, effects: effects,
-      notices: taken.notices.map(\.message), brokenInvariant: taken.notices.first(where: \.isBrokenInvariant)?.message)
+      notices: taken.notices.map(\.message),
+      brokenInvariant: isEndless
+        ? "the leader does not come to rest" : taken.notices.first(where: \.isBrokenInvariant)?.message)
   }
 
   func propose(_ entry: LogEntry, token: UInt64, at moment: Moment) {
