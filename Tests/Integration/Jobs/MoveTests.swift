@@ -95,4 +95,19 @@ import Testing
       #expect(try #require(signals.max()) > #require(returns.min()))
     }
   }
+
+  @Test func restartsThatFindNoNodeStopOnlyWhatTheBudgetAllows() async throws {
+    try await Scratch.with { scratch in
+      let agent = try await Agent.development(scratch)
+      try await start("web", service("web", count: 3), on: agent)
+      let node = try #require(try await agent.get("/v1/nodes").arrayValue?.first?["ID"]?.stringValue)
+      try await agent.succeeds("node", "eligibility", "-disable", node)
+
+      for expected in ["no replacement could be placed", "it keeps running until a replacement can be placed"] {
+        let refused = try await agent.serai("job", "restart", "-reschedule", "-yes", "-on-error=fail", "web")
+        #expect(refused.code == 1 && "\(refused)".contains(expected), "\(refused)")
+      }
+      #expect(try await agent.serving("web").count == 2)
+    }
+  }
 }

@@ -279,6 +279,23 @@ private func batchSize(_ text: String, of count: Int) throws(UsageError) -> Int 
   return size
 }
 
+/// Fails if the scheduler keeps an allocation running for lack of a node. That could last for ever.
+private func requirePlace(for allocation: AllocationListStub, _ evaluation: Identifier, _ client: APIClient) throws {
+  let done: Evaluation = try client.watch("/v1/evaluation/\(evaluation)", namespace: allocation.namespace) {
+    (seen: Evaluation) in seen.status == .pending ? nil : seen
+  }
+  guard done.failedTGAllocs[allocation.taskGroup] != nil else { return }
+
+  let all: [AllocationListStub] = try client.get(
+    "/v1/job/\(allocation.jobID.pathEncoded)/allocations", namespace: allocation.namespace)
+  let isKept: Bool = all.contains { $0.id == allocation.id && $0.desiredStatus == .run }
+  guard isKept, !all.contains(where: { $0.previousAllocation == allocation.id && $0.desiredStatus == .run }) else {
+    return
+  }
+
+  throw CommandFailure("it keeps running until a replacement can be placed: see serai job why \(allocation.jobID)")
+}
+
 /// Returns when an allocation that was asked to leave is being stopped.
 private func waitForPreparation(of allocation: AllocationListStub, _ invocation: Invocation) throws {
   let isKept: Bool = try invocation.client.watch("/v1/allocation/\(allocation.id)", namespace: allocation.namespace) {
@@ -301,6 +318,7 @@ private func waitForReplacement(
   of allocation: AllocationListStub, _ evaluation: Identifier, _ invocation: Invocation
 ) throws -> Identifier {
   let client = invocation.client
+  try requirePlace(for: allocation, evaluation, client)
   try waitForPreparation(of: allocation, invocation)
   let next =
     allocation.jobType == JobType.system.rawValue
