@@ -129,7 +129,8 @@ final class GroupStatus {
       let allocation: StoredAllocation = shared.value
       guard seen.insert(Place(node: allocation.nodeID, index: allocation.nameIndex)).inserted else { return false }
       if allocation.clientStatus == .lost || allocation.isServerTerminal {
-        return isBatch && allocation.job.value.version == version && allocation.nextAllocation.isNone
+        let isTakenOver: Bool = !allocation.nextAllocation.isNone && !allocation.hasSucceeded
+        return isBatch && allocation.job.value.version == version && !isTakenOver
       }
       guard allocation.isClientTerminal else { return true }
       guard allocation.job.value.version == version else { return false }

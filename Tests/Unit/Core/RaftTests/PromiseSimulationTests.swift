@@ -97,6 +97,7 @@ import Testing
         77145,  // A canary takes the quota that a lost instance needs, in a template rollout.
         78378,  // A turn is given just after an outage, in which another has failed with the value.
         78436,  // A restart makes the first placement of a new version of a system job.
+        79824,  // Lost sysbatch work turns out to have succeeded after its rack has made up for it.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
