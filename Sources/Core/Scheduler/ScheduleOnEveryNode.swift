@@ -13,9 +13,9 @@ extension SchedulingRun {
     for allocation in allocations { byGroup[allocation.value.groupName, default: []].append(allocation) }
     var followUps: [Evaluation] = []
     let crowded: Set<Identifier> = holdDistinctPlaces(of: job.value, allocations)
-    let launchNodes: Set<Identifier>? = nodesOfFinishedLaunch(job.value, allocations)
+    let isOver: Bool = isFinishedLaunch(job.value, allocations)
     // Waiting to make up for a loss does not open a launch to other nodes again.
-    if launchNodes != nil { waitTrigger = .nodeUpdate }
+    if isOver { waitTrigger = .nodeUpdate }
 
     for (index, group) in job.value.taskGroups.enumerated() {
       var byIndex = Dictionary(grouping: byGroup.removeValue(forKey: group.name) ?? []) { Int($0.value.nameIndex) }
@@ -27,10 +27,10 @@ extension SchedulingRun {
         if nameIndex > 0, pass.requirement.distinctHosts != nil { break }
         pass.nameIndex = nameIndex
         pass.crowded = crowded
-        pass.allowedNodes = launchNodes
         pass.updates = annotations.desiredTGUpdates[group.name] ?? DesiredUpdates()
         pass.isDeployed = new?.taskGroups[group.name] != nil || (known?.isActive == true && pass.rollout?.state != nil)
         let existing = byIndex.removeValue(forKey: nameIndex) ?? []
+        if isOver { pass.allowedNodes = Set(existing.map(\.value.nodeID)) }
         // Not earlier: the groups before this one may have taken the capacity or the quota.
         pass.resizable = resizable(among: existing)
         let placedBefore = plan.placements.count
@@ -66,13 +66,15 @@ extension SchedulingRun {
     }
   }
 
-  /// The nodes that a periodic or dispatched launch has run on, if it is over and is only evaluated because of what
-  /// happens on nodes. It may make up for what was lost there, but goes to no other node.
-  private func nodesOfFinishedLaunch(_ job: Job, _ allocations: [Shared<StoredAllocation>]) -> Set<Identifier>? {
+  /// Whether a periodic or dispatched launch is over, and is only evaluated because of what happens on nodes. It may make up
+  /// for an instance that was lost, but begins no other: that first run would open it to all nodes again.
+  private func isFinishedLaunch(_ job: Job, _ allocations: [Shared<StoredAllocation>]) -> Bool {
     let nodeTriggers: [EvaluationTrigger] = [
       .nodeUpdate, .nodeDrain, .reconnect, .maxDisconnectTimeout, .allocFailure, .allocStop, .preemption,
     ]
-    guard job.type == .sysbatch, job.parentKey != nil, nodeTriggers.contains(evaluation.triggeredBy) else { return nil }
+    guard job.type == .sysbatch, job.parentKey != nil, nodeTriggers.contains(evaluation.triggeredBy) else {
+      return false
+    }
 
     let instances: [[StoredAllocation]] = Array(
       Dictionary(grouping: allocations.map(\.value), by: Instance.init).values)
@@ -80,15 +82,14 @@ extension SchedulingRun {
     // A first run that has just been preempted is about to wait.
     let isPreempted: Bool =
       evaluation.triggeredBy == .preemption && instances.contains { $0.allSatisfy { $0.desiredStatus == .evict } }
-    if isPreempted { return nil }
+    if isPreempted { return false }
 
     let isWaiting: Bool = state.evaluations(ofJob: key).contains {
       $0.value.status == .blocked && $0.value.triggeredBy == .queuedAllocs
     }
 
     // A second run of an instance does not open the launch to other nodes again.
-    guard !isWaiting, instances.allSatisfy({ $0.contains(where: \.isTerminal) }) else { return nil }
-    return Set(allocations.map(\.value.nodeID))
+    return !isWaiting && instances.allSatisfy { $0.contains(where: \.isTerminal) }
   }
 
   private mutating func stopAll(_ allocations: [Shared<StoredAllocation>], of group: String, _ reason: StopReason) {

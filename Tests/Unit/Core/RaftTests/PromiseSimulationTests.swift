@@ -98,6 +98,7 @@ import Testing
         78378,  // A turn is given just after an outage, in which another has failed with the value.
         78436,  // A restart makes the first placement of a new version of a system job.
         79824,  // Lost sysbatch work turns out to have succeeded after its rack has made up for it.
+        78758,  // A finished launch makes up for a loss on a node where one of its groups has never run.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
