@@ -103,7 +103,7 @@ import Testing
       let node = try #require(try await agent.get("/v1/nodes").arrayValue?.first?["ID"]?.stringValue)
       try await agent.succeeds("node", "eligibility", "-disable", node)
 
-      for expected in ["no replacement could be placed", "it keeps running until a replacement can be placed"] {
+      for expected in ["no replacement could be placed", "it keeps running, because no node has room"] {
         let refused = try await agent.serai("job", "restart", "-reschedule", "-yes", "-on-error=fail", "web")
         #expect(refused.code == 1 && "\(refused)".contains(expected), "\(refused)")
       }

@@ -71,6 +71,8 @@ extension NodePass {
         plan.unplacedUpdates.append(old)
       } else if closed.contains(slot), plan.leavesWithoutPlace(replacement) {
         plan.stop(replacement.old, replacement.stopReason)
+      } else if plan.giveUpRestart(replacement), old.runs(job) {
+        counts.exhaustedSlots.removeAll { $0 == slot }
       }
     }
 

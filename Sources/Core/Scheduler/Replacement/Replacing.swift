@@ -179,6 +179,16 @@ extension SchedulingRun {
     plan.changes.append(change)
   }
 
+  /// Withdraws a restart whose replacement has found no node. It has no deadline, so it would use the budget for ever.
+  /// - Returns: false if the replacement is for something else.
+  mutating func giveUpRestart(_ replacement: Replacement) -> Bool {
+    let old: StoredAllocation = replacement.old.value
+    guard replacement.cause == .move, replacement.targetNode == nil, !state.isDraining(old.nodeID) else { return false }
+
+    cancelMove(of: old)
+    return true
+  }
+
   /// Whether the old allocation stops even if the new one finds no node. An update never does. A move does, as in Nomad,
   /// so that a node can be emptied in a full cluster, but only within the budget.
   func leavesWithoutPlace(_ replacement: Replacement) -> Bool {

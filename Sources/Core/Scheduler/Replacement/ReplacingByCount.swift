@@ -72,6 +72,7 @@ extension SchedulingRun {
         } else {
           // It was charged, but keeps running. What the others wait for is its node, not its health.
           waits[wanted.name].removeAll { $0.unavailableAllocation?.id == replacement.old.value.id }
+          if giveUpRestart(replacement) { queued[wanted.name] = max(queued[wanted.name, default: 0] - 1, 0) }
         }
       }
     }

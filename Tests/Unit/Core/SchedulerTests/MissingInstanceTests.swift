@@ -57,6 +57,7 @@ import Testing
       try web.settle()
     }
     #expect(old.count(where: web.isLive) == (type == .service ? 2 : 3))
+    #expect(web.live.allSatisfy { $0.desiredTransition.migrate != true })
   }
 
   @Test func anUpdateThatFitsNowhereDoesNotWaitForAnInstanceThatServes() throws {

@@ -279,7 +279,7 @@ private func batchSize(_ text: String, of count: Int) throws(UsageError) -> Int 
   return size
 }
 
-/// Fails if the scheduler keeps an allocation running for lack of a node. That could last for ever.
+/// Fails if the scheduler keeps an allocation running for lack of a node.
 private func requirePlace(for allocation: AllocationListStub, _ evaluation: Identifier, _ client: APIClient) throws {
   let done: Evaluation = try client.watch("/v1/evaluation/\(evaluation)", namespace: allocation.namespace) {
     (seen: Evaluation) in seen.status == .pending ? nil : seen
@@ -293,7 +293,8 @@ private func requirePlace(for allocation: AllocationListStub, _ evaluation: Iden
     return
   }
 
-  throw CommandFailure("it keeps running until a replacement can be placed: see serai job why \(allocation.jobID)")
+  throw CommandFailure(
+    "it keeps running, because no node has room for a replacement: see serai eval status \(evaluation.short)")
 }
 
 /// Returns when an allocation that was asked to leave is being stopped.
