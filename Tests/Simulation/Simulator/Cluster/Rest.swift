@@ -46,7 +46,8 @@ extension ClusterWorkload {
     let spec = job.spec.value
     let key = JobKey("default", spec.id)
     let all = state.allocations(ofJob: key).map(\.value)
-    let live = all.filter { !$0.isTerminal }
+    // The standby of an instance that must not be stopped waits for the operator.
+    let live = all.filter { !$0.isTerminal && !($0.isStandby && state.isLastOfSeveral($0)) }
     if job.isStopped {
       let left = all.filter { !$0.isClientTerminal }
       return left.isEmpty ? nil : "\(spec.id) is stopped and \(left.count) of it run"
