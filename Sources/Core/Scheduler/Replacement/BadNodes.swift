@@ -12,7 +12,7 @@ struct BadNodes {
 
   private let job: Job
   private let state: StateReader
-  /// Where a deployment has tried a version that has been healthy nowhere.
+  /// Where a deployment has tried a version that works nowhere.
   private let trials: Set<Trial>
 
   /// - Parameter all: the group's allocations; none to blame every failure on its node.
@@ -22,7 +22,7 @@ struct BadNodes {
 
     var proven: Set<UInt64?> = Set(
       state.job(JobKey(job.namespace ?? "default", job.id))?.provenVersions.map(\.spec.value.version) ?? [])
-    for record in all where record.value.deploymentStatus?.healthy == true {
+    for record in all where record.value.showsThatItsVersionWorks(state) {
       proven.insert(record.value.job.value.version)
     }
 
@@ -77,6 +77,15 @@ struct BadNodes {
 }
 
 extension StoredAllocation {
+  /// The next version may come before any verdict. Until then a first run that serves will do, but not a crash loop's next run.
+  fileprivate func showsThatItsVersionWorks(_ state: StateReader) -> Bool {
+    if let verdict = deploymentStatus?.healthy { return verdict }
+    guard !isTerminal, rescheduleTracker == nil, taskStates.values.allSatisfy({ $0.restarts == 0 }) else {
+      return false
+    }
+    return Availability(of: self, ignoresChecks: false, state).serves
+  }
+
   /// Whether it has shown that it works on its node, or that it does not.
   func hasOutcome(_ state: StateReader) -> Bool {
     deploymentStatus?.healthy != nil || hasFailedOnItsNode(state)

@@ -146,4 +146,16 @@ import Testing
     let entry = LogEntry.allocationClientUpdates(payload)
     #expect(entry.format == (isVerifying ? 5 : 4) && entry.withoutOptionalFields(newerThan: 4).format == 4)
   }
+
+  @Test func aNodeIsBadAlsoBeforeTheOthersHaveTheirVerdicts() throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system))
+    try web.run(ServingCluster.job("b", type: .system) { $0.update?.maxParallel = 3 })
+    try web.prepare()
+    let tried = web.live
+    for allocation in tried[1...] { try web.report(allocation) }
+    try web.cluster.report(tried[0].id, .failed, healthy: false)
+
+    try web.run(ServingCluster.job("c", type: .system))
+    #expect(web.cluster.deployment("web")?.taskGroups["web"]?.desiredTotal == 2)
+  }
 }
