@@ -25,6 +25,8 @@ package struct TaskMachine: Sendable {
     package var groupShutdownDelay = Nanoseconds.zero
     /// Nil unless a `checkpoint` block applies to the task.
     package var checkpoint: CheckpointNotice?
+    /// Whether its job is a service or a system job.
+    package var isOfLongRunningJob: Bool = false
 
     package init() {}
 
@@ -311,7 +313,8 @@ package struct TaskMachine: Sendable {
       return effects + beginSetUp(now)
     }
 
-    if isInterrupted, !tracker.successEnds {
+    // Only batch work pays for a shutdown with an attempt: its `restart` block says how often it may begin again.
+    if isInterrupted, settings.isOfLongRunningJob || !tracker.successEnds {
       return effects + goAgain(after: .zero, reason: TaskEvent.hostShutdownReason, now)
     }
     // Many programs exit with 0 on their kill signal, with their work half done.

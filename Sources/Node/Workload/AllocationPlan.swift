@@ -54,6 +54,7 @@ package struct AllocationPlan: Sendable {
   package func settings(of task: JobTask, maxKillTimeout: Nanoseconds) -> TaskMachine.Settings {
     var settings = TaskMachine.Settings()
     settings.name = task.name
+    settings.isOfLongRunningJob = job.isLongRunning
     settings.killTimeout = min(task.killTimeout ?? .seconds(5), maxKillTimeout)
     if !task.killSignal.isEmpty || ContainerOptions.drivers.contains(task.driver) {
       settings.killSignal = task.killSignal

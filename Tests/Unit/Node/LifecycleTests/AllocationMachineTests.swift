@@ -141,6 +141,20 @@ private struct Rig {
     #expect(rig.machine.status.status == (attempts == 0 ? .failed : .running))
   }
 
+  @Test(arguments: [false, true]) func anInterruptedPrestartTaskFailsOnlyInABatchJob(isService: Bool) {
+    var rig = Rig()
+    rig.add("init", .prestart, attempts: 0)
+    rig.add("main", batch: !isService)
+    rig.machine.members["init"]?.machine.settings.isOfLongRunningJob = isService
+    rig.handle(.begin)
+    rig.run("init")
+    rig.handle(.hostShutdown)
+
+    rig.exit("init", 0)
+    #expect(rig.phase("init") == (isService ? .backingOff : .dead))
+    #expect(rig.machine.status.status == (isService ? .running : .failed))
+  }
+
   @Test(arguments: [false, true]) func theNextAgentKnowsThatWorkWasInterrupted(isInterrupted: Bool) throws {
     var rig = Rig()
     rig.add("work", batch: true, attempts: 0)
