@@ -10,9 +10,6 @@ struct GarbageCollection {
   private(set) var nextDeadline: Timestamp?
   private(set) var isForced = false
 
-  /// The jobs that the current round keeps as the evidence for a dependency.
-  private var prerequisites: Set<JobKey> = []
-
   init(_ configuration: DutyConfiguration) { self.configuration = configuration }
 
   mutating func begin(now: Timestamp) { nextDeadline = now + configuration.gcInterval }
@@ -39,11 +36,11 @@ struct GarbageCollection {
     isForced = false
     nextDeadline = now + configuration.gcInterval
     var reaping = Reaping()
-    prerequisites = DependencyGate.evidence(in: state)
-    collectEvaluations(state, now, force, &reaping)
-    collectDeployments(state, now, force, &reaping)
-    collectJobs(state, now, force, &reaping)
-    collectNodes(state, now, force, &reaping)
+    let evidence: Evidence = .init(in: state)
+    collectEvaluations(state, now, force, evidence, &reaping)
+    collectDeployments(state, now, force, evidence, &reaping)
+    collectJobs(state, now, force, evidence, &reaping)
+    collectNodes(state, now, force, evidence, &reaping)
     collectCSIPlugins(state, now, force, &reaping)
     let isEmpty =
       reaping.evaluations.isEmpty && reaping.allocations.isEmpty && reaping.deployments.isEmpty && reaping.jobs.isEmpty
@@ -52,7 +49,9 @@ struct GarbageCollection {
   }
 
   /// An evaluation goes when it has ended and all its allocations have, and nothing may be rescheduled from them.
-  private func collectEvaluations(_ state: StateReader, _ now: Timestamp, _ force: Bool, _ reaping: inout Reaping) {
+  private func collectEvaluations(
+    _ state: StateReader, _ now: Timestamp, _ force: Bool, _ evidence: Evidence, _ reaping: inout Reaping
+  ) {
     for (id, record) in state.evaluations {
       let evaluation = record.value
       guard !evaluation.isOpen else { continue }
@@ -61,7 +60,7 @@ struct GarbageCollection {
       guard force || Timestamp(nanoseconds: evaluation.modifyTime) + threshold <= now else { continue }
       let job = state.job(JobKey(evaluation.namespace, evaluation.jobID))
       // A batch job that still exists needs its finished allocations: they say that the work is done.
-      if isBatch, let job, !job.isStopped || prerequisites.contains(job.key) { continue }
+      if isBatch, let job, !job.isStopped || evidence.includes(job.key) { continue }
       let allocations = state.allocations(ofEvaluation: id)
       guard allocations.allSatisfy({ canGo($0.value, state) }) else { continue }
       reaping.evaluations.append(id)
@@ -72,12 +71,6 @@ struct GarbageCollection {
   private func canGo(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
     guard allocation.isClientTerminal, !allocation.retainsDisk else { return false }
     guard let job = state.job(allocation.jobKey), !job.isStopped else { return true }
-    // It shows that the version has failed on its node, and not the node itself.
-    if job.spec.value.type == .system, allocation.job.value.version == job.spec.value.version,
-      state.deployment(allocation.deploymentID)?.value.status == .failed
-    {
-      return false
-    }
     // A failed one that has no replacement yet may still be rescheduled.
     if allocation.clientStatus == .failed, allocation.nextAllocation.isNone, allocation.desiredStatus == .run {
       return !allocation.followupEvalID.isNone ? false : allocation.isServerTerminal
@@ -85,7 +78,9 @@ struct GarbageCollection {
     return true
   }
 
-  private func collectDeployments(_ state: StateReader, _ now: Timestamp, _ force: Bool, _ reaping: inout Reaping) {
+  private func collectDeployments(
+    _ state: StateReader, _ now: Timestamp, _ force: Bool, _ evidence: Evidence, _ reaping: inout Reaping
+  ) {
     let going: Set<Identifier> = Set(reaping.allocations)
 
     for (id, record) in state.deployments {
@@ -94,31 +89,25 @@ struct GarbageCollection {
       guard force || Timestamp(nanoseconds: deployment.modifyTime) + configuration.deploymentGCThreshold <= now else {
         continue
       }
-      let key: JobKey = JobKey(deployment.namespace, deployment.jobID)
-      if let job = state.job(key), !job.isStopped {
-        if state.latestDeployment(ofJob: key)?.value.id == id { continue }
+      if evidence.includes(deployment, without: going) { continue }
+      if let job = state.job(JobKey(deployment.namespace, deployment.jobID)), !job.isStopped {
         // It says why the version that runs is a rollback.
         if !force, deployment.wasRolledBack, job.spec.value.version == deployment.jobVersion &+ 1 { continue }
-        // Without it, a healthy allocation would pass for proof of the version that has failed.
-        let isEvidence: Bool =
-          deployment.status == .failed
-          && state.allocations(ofDeployment: id).contains {
-            $0.value.deploymentStatus?.healthy == true && !going.contains($0.value.id)
-          }
-        if isEvidence { continue }
       }
       if state.allocations(ofDeployment: id).contains(where: { !$0.value.isTerminal }) { continue }
       reaping.deployments.append(id)
     }
   }
 
-  private func collectJobs(_ state: StateReader, _ now: Timestamp, _ force: Bool, _ reaping: inout Reaping) {
+  private func collectJobs(
+    _ state: StateReader, _ now: Timestamp, _ force: Bool, _ evidence: Evidence, _ reaping: inout Reaping
+  ) {
     let goingEvaluations = Set(reaping.evaluations)
     let goingAllocations = Set(reaping.allocations)
     for (key, job) in state.jobs {
       let type = job.spec.value.type
       guard job.status == .dead, job.isStopped || type == .batch || type == .sysbatch else { continue }
-      if prerequisites.contains(key) || job.versions.contains(where: { $0.tag != nil }) { continue }
+      if evidence.includes(key) || job.versions.contains(where: { $0.tag != nil }) { continue }
       let evaluations = state.evaluations(ofJob: key)
       let allocations = state.allocations(ofJob: key)
       // It has been dead since its last allocation ended; evaluations that find nothing to do come later, too.
@@ -177,7 +166,9 @@ struct GarbageCollection {
     }
   }
 
-  private func collectNodes(_ state: StateReader, _ now: Timestamp, _ force: Bool, _ reaping: inout Reaping) {
+  private func collectNodes(
+    _ state: StateReader, _ now: Timestamp, _ force: Bool, _ evidence: Evidence, _ reaping: inout Reaping
+  ) {
     let going: Set<JobKey> = Set(reaping.jobs.map { JobKey($0.namespace, $0.id) })
 
     for (id, record) in state.nodes where record.value.status == .down {
@@ -191,11 +182,7 @@ struct GarbageCollection {
       if hasDisk { continue }
       // Removing the node would release the claim, and only an operator can know that the node is off.
       if state.csiClaims(onNode: id).contains(where: state.isLostWriter) { continue }
-      // Without the node, that work would be done again on another.
-      let isEvidence: Bool = state.allocations(onNode: id).lazy.map(\.value).contains {
-        !going.contains($0.jobKey) && $0.marksDistinctValue(state)
-      }
-      if isEvidence { continue }
+      if evidence.includes(node: id, without: going) { continue }
       reaping.nodes.append(id)
     }
   }

@@ -145,7 +145,7 @@ public struct DependencyGate {
   }
 
   /// The jobs that garbage collection must keep, because a dependency is decided by them.
-  public static func evidence(in state: StateReader) -> Set<JobKey> {
+  static func evidence(in state: StateReader) -> Set<JobKey> {
     var named: Set<JobKey> = []
     var earliestWaits: [JobKey: UInt64] = [:]
     for (key, job) in state.jobs where job.status != .dead {

@@ -1,6 +1,6 @@
 import Codec
 import Model
-package import State
+import State
 
 /// Applies `distinct_hosts` and `distinct_property` to the allocations that a job has already.
 extension SchedulingRun {
@@ -98,7 +98,7 @@ extension SchedulingRun {
 
 extension StoredAllocation {
   /// Whether the attributes of its node say for which value of a `distinct_property` a sysbatch job has had its run.
-  package func marksDistinctValue(_ state: StateReader) -> Bool {
+  func marksDistinctValue(_ state: StateReader) -> Bool {
     guard let stored = state.job(jobKey), !stored.isStopped, let group else { return false }
 
     let current: Job = stored.spec.value
