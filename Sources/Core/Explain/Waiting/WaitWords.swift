@@ -103,7 +103,8 @@ struct WaitWords {
       "no further allocation is stopped until \(name(ofInstance: unavailable.value)) is available"
     case .disruptionBudget(nil) where state.currentDeployment(ofJob: job.key)?.status == .failed:
       "no further allocation is stopped while instances are missing, and only a new version of the job places them"
-    case .disruptionBudget(nil): "no further allocation is stopped until the missing ones are placed and available"
+    case .disruptionBudget(nil):
+      "no further allocation is stopped until the missing ones are placed and available, or `count` is lowered"
     }
   }
 

@@ -24,21 +24,9 @@ extension NodePass {
         || allocations.contains(where: { !$0.value.runs(job) && !$0.value.isTerminal })
     else { return }
 
-    // An earlier version's allocation that had no time to serve or to fail says nothing of its node.
-    var judged: [Identifier: Shared<StoredAllocation>] = [:]
-    for record in allocations where record.value.job.value.createIndex == job.createIndex {
-      guard judged[record.value.nodeID] == nil, record.value.runs(job) || record.value.hasOutcome(plan.state) else {
-        continue
-      }
-      judged[record.value.nodeID] = record
-    }
-
-    // A rollback goes to a version that has proven itself, so no node is needed to try it first.
-    let badNodes: BadNodes = .init(of: job, among: rollout.isReturn ? [] : allocations, plan.state)
-    let bad: [Shared<StoredAllocation>] = badNodes.allocations(among: Array(judged.values))
-    let all: Set<Int> = leftOut.union(bad.compactMap { plan.columns.slot(of: $0.value.nodeID) })
-
+    let bad: Set<Identifier> = BadNodes(of: job, among: allocations, plan.state).ids
     guard !bad.isEmpty else { return }
+    let all: Set<Int> = leftOut.union(bad.compactMap(plan.columns.slot(of:)))
 
     // The version has to prove itself somewhere, if need be on a bad node. A node that is only silent will do.
     let inUse: [Int] = before.filter { !$0.value.value.isTerminal }.map(\.key)

@@ -18,9 +18,10 @@ extension NodePass {
 
     let removed: Set<Identifier> = Set(excluded.records.map(\.value.id))
 
-    let ignored: Set<Identifier> = Set(leftOut.compactMap { before[$0]?.value.id })
-    var budget: DisruptionBudget = plan.budget(
-      for: &replacements, in: group, of: job, without: ignored, starting: starting)
+    let ignored: Set<Identifier> = Set(leftOut.map { plan.columns.ids[$0] })
+    var budget: DisruptionBudget = plan.budget(for: &replacements, in: group, of: job, starting: starting) {
+      ignored.contains($0.nodeID)
+    }
     var underWay: Int = 0
     var isRefused: Bool = false
 

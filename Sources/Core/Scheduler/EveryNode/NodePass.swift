@@ -147,7 +147,7 @@ struct NodePass {
     return plan.distinctPlaces?.obstacle(to: distinctPlace(on: node), on: node, under: requirement)
   }
 
-  private static func newestFirst(_ left: Shared<StoredAllocation>, _ right: Shared<StoredAllocation>) -> Bool {
+  static func newestFirst(_ left: Shared<StoredAllocation>, _ right: Shared<StoredAllocation>) -> Bool {
     (right.value.createIndex, right.value.id) < (left.value.createIndex, left.value.id)
   }
 

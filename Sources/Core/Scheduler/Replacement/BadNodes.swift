@@ -2,98 +2,88 @@ import Codec
 import Model
 import State
 
-/// Tells the nodes on which a system job's group fails from those that a bad version has taken down. The first kind is left
-/// out of the disruption budget. If the second were too, each bad version would take one more node.
+/// The nodes on which a system job's group was failing before the present rollout, through a fault of their own. They are left out
+/// of the disruption budget and of deployments.
+///
+/// Where a version fails that is newer than all that work, the fault may be the version's. One such node is taken for bad, so that it
+/// cannot hold up every update. Several are not, or each bad version would take one more node.
 struct BadNodes {
-  private struct Trial: Hashable {
-    let node: Identifier
-    let version: UInt64?
-  }
+  private(set) var ids: Set<Identifier> = []
+  /// The current version's allocations that have failed on other nodes, and wait for their next attempt.
+  private(set) var victims: [Shared<StoredAllocation>] = []
 
-  private let job: Job
-  private let state: StateReader
-  /// Where a deployment has tried a version that works nowhere.
-  private let trials: Set<Trial>
-
-  /// - Parameter all: the group's allocations; none to blame every failure on its node.
+  /// - Parameter all: the group's allocations.
   init(of job: Job, among all: [Shared<StoredAllocation>], _ state: StateReader) {
-    self.job = job
-    self.state = state
+    let last: [Shared<StoredAllocation>] = Self.lastOnEachNode(of: job, among: all, state)
+    let failing: [Shared<StoredAllocation>] = last.filter { $0.value.hasFailedOnItsNode(state) }
+    guard !failing.isEmpty, let working = last.compactMap({ $0.value.workingVersion(state) }).max() else { return }
 
-    var proven: Set<UInt64?> = Set(
-      state.job(JobKey(job.namespace ?? "default", job.id))?.provenVersions.map(\.spec.value.version) ?? [])
-    for record in all where record.value.showsThatItsVersionWorks(state) {
-      proven.insert(record.value.job.value.version)
+    let earlier: [StoredAllocation] = failing.map(\.value).filter {
+      !$0.runs(job) || state.deployment($0.deploymentID)?.value.isActive != true
     }
+    let doubtful: [StoredAllocation] = earlier.filter { $0.job.value.version ?? 0 > working && $0.isStillTried(state) }
 
-    let deployed: [Shared<StoredAllocation>] = all.filter {
-      !proven.contains($0.value.job.value.version) && !$0.value.deploymentID.isNone && !$0.value.isStandby
-    }
-    trials = Set(deployed.map { Trial(node: $0.value.nodeID, version: $0.value.job.value.version) })
-  }
+    ids = Set(earlier.map(\.nodeID))
+    if doubtful.count > 1 { ids.subtract(doubtful.map(\.nodeID)) }
 
-  private func isOfUnprovenUpdate(_ allocation: StoredAllocation) -> Bool {
-    trials.contains(Trial(node: allocation.nodeID, version: allocation.job.value.version))
-  }
-
-  /// The last allocations of the nodes on which the current version has failed, and that wait for their next attempt.
-  func victims(among all: [Shared<StoredAllocation>]) -> [Shared<StoredAllocation>] {
-    guard !trials.isEmpty else { return [] }
-
-    let served: Set<Identifier> = Set(all.lazy.map(\.value).filter { !$0.isTerminal }.map(\.nodeID))
-    return all.filter { record in
+    victims = failing.filter { [ids] record in
       let allocation: StoredAllocation = record.value
-      guard allocation.runs(job), allocation.clientStatus == .failed, !allocation.isServerTerminal,
-        allocation.nextAllocation.isNone, !served.contains(allocation.nodeID), isOfUnprovenUpdate(allocation),
-        let node = state.node(allocation.nodeID)?.value
-      else { return false }
-      return node.status == .ready && node.schedulingEligibility == .eligible
+      return allocation.isTerminal && allocation.runs(job) && allocation.isStillTried(state)
+        && !ids.contains(allocation.nodeID)
     }
   }
 
-  /// Those that were failing before the present rollout, through a fault of their nodes.
-  /// - Parameter last: the group's last allocation on each node.
-  func allocations(among last: [Shared<StoredAllocation>]) -> [Shared<StoredAllocation>] {
-    // Where the group serves nowhere, it is the version that has failed and not the nodes.
-    let worksSomewhere: Bool = last.map(\.value).contains { allocation in
-      // Updates may just have taken down the only one that served, or its node may have fallen silent.
-      let line: UnfoldFirstSequence<StoredAllocation> = sequence(first: allocation) {
-        state.allocation($0.previousAllocation)?.value
-      }
-      let judged: StoredAllocation? = line.first { $0.hasOutcome(state) }
-      let isSilent: Bool = !allocation.isTerminal && allocation.contact(in: state) != .heard
-      let hasJustServed: Bool =
-        (isSilent || judged?.stopReason == .updated) && judged?.deploymentStatus?.healthy == true
-      return hasJustServed || Availability(of: allocation, ignoresChecks: false, state).serves
+  /// An earlier version's allocation that had no time to serve or to fail says nothing of its node.
+  private static func lastOnEachNode(of job: Job, among all: [Shared<StoredAllocation>], _ state: StateReader)
+    -> [Shared<StoredAllocation>]
+  {
+    let own: [Shared<StoredAllocation>] = all.filter {
+      $0.value.job.value.createIndex == job.createIndex && !$0.value.isStandby
     }
-    guard worksSomewhere else { return [] }
 
-    return last.filter { record in
-      let isInRollout: Bool =
-        record.value.runs(job) && state.deployment(record.value.deploymentID)?.value.isActive == true
-      return !isInRollout && !isOfUnprovenUpdate(record.value) && record.value.hasFailedOnItsNode(state)
+    var seen: Set<Identifier> = []
+    return own.sorted(by: NodePass.newestFirst).filter { record in
+      let allocation: StoredAllocation = record.value
+      guard !seen.contains(allocation.nodeID), allocation.runs(job) || allocation.hasOutcome(state) else {
+        return false
+      }
+
+      seen.insert(allocation.nodeID)
+      return true
     }
   }
 }
 
 extension StoredAllocation {
-  /// The next version may come before any verdict. Until then a first run that serves will do, but not a crash loop's next run.
-  fileprivate func showsThatItsVersionWorks(_ state: StateReader) -> Bool {
-    if let verdict = deploymentStatus?.healthy { return verdict }
-    guard !isTerminal, rescheduleTracker == nil, taskStates.values.allSatisfy({ $0.restarts == 0 }) else {
-      return false
+  /// The version that serves on its node, or did until an update stopped it or the node fell silent.
+  fileprivate func workingVersion(_ state: StateReader) -> UInt64? {
+    if Availability(of: self, ignoresChecks: false, state).serves { return job.value.version }
+
+    let line: UnfoldFirstSequence<StoredAllocation> = sequence(first: self) {
+      state.allocation($0.previousAllocation)?.value
     }
-    return Availability(of: self, ignoresChecks: false, state).serves
+    guard let judged = line.first(where: { $0.hasOutcome(state) }), judged.deploymentStatus?.healthy == true else {
+      return nil
+    }
+
+    let isSilent: Bool = !isTerminal && contact(in: state) != .heard
+    return isSilent || judged.stopReason == .updated ? judged.job.value.version : nil
+  }
+
+  /// Whether it still runs, or its node will get another attempt.
+  fileprivate func isStillTried(_ state: StateReader) -> Bool {
+    guard let node = state.node(nodeID)?.value, node.status == .ready, !isServerTerminal else { return false }
+    return !isClientTerminal || node.schedulingEligibility == .eligible
   }
 
   /// Whether it has shown that it works on its node, or that it does not.
-  func hasOutcome(_ state: StateReader) -> Bool {
+  fileprivate func hasOutcome(_ state: StateReader) -> Bool {
     deploymentStatus?.healthy != nil || hasFailedOnItsNode(state)
       || Availability(of: self, ignoresChecks: false, state).serves
   }
 
   /// Whether it has failed, keeps crashing, has never become healthy, or has failed a check for its `healthy_deadline`.
-  func hasFailedOnItsNode(_ state: StateReader) -> Bool {
+  fileprivate func hasFailedOnItsNode(_ state: StateReader) -> Bool {
     if isTerminal { return clientStatus == .failed }
     guard !Availability(of: self, ignoresChecks: false, state).serves else { return false }
 

@@ -52,13 +52,7 @@ package struct DisruptionBudget {
 
   private var members: [Identifier: Member] = [:]
   private var tally: Tally = .init()
-  private var desired: Int = 0
-  /// Those of `desired` that fit nowhere, or that a deployment does not let be placed.
-  private var unplaced: Int = 0
-  /// Those of `unplaced` that are missing only because of a drain or a deployment.
-  private var withheld: Int = 0
-  /// A failed allocation whose instance is missing.
-  private var failed: Shared<StoredAllocation>?
+  private let headcount: Headcount
 
   /// - Parameters:
   ///   - all: the group's allocations, standbys included, without those that a plan in the making stops.
@@ -73,8 +67,8 @@ package struct DisruptionBudget {
       all.lazy.map(\.value).filter { $0.isStandby && !$0.isTerminal }.map(\.previousAllocation))
     var copies: [Instance: Member] = [:]
 
-    let badNodes: BadNodes? = job.runsOnEveryNode ? BadNodes(of: job, among: all, state) : nil
-    for record in Self.instances(of: job, among: all, without: badNodes, state) {
+    headcount = Headcount(of: group, in: job, all, starting: starting, state)
+    for record in headcount.live {
       let availability: Availability = .init(of: record.value, ignoresChecks: healthCheck == "task_states", state)
       var member: Member = .init(allocation: record, availability: availability)
       member.role = Self.role(
@@ -87,54 +81,6 @@ package struct DisruptionBudget {
 
     for member in copies.values where Self.worth(of: member) > 0 { members[member.allocation.value.id]?.counts = true }
     for member in members.values { tally.add(member, times: 1) }
-
-    if let victims = badNodes?.victims(among: all) {
-      failed = victims.first
-      desired = copies.count + max(starting, victims.count)
-      return
-    }
-
-    let failures: [Shared<StoredAllocation>] = all.filter {
-      $0.value.isUnreplacedService && copies[Instance($0.value)] == nil
-    }
-    failed = failures.max { $0.value.createIndex < $1.value.createIndex }
-
-    // A count that was raised together with a version that has not started is not wanted yet.
-    let running: Int? = members.values.map { $0.allocation.value.group?.count ?? 1 }.max()
-    desired = min(group.count ?? 1, running ?? .max)
-
-    let delayed: Int = failures.count { state.evaluation($0.value.followupEvalID)?.value.status == .pending }
-    let queued: Int = state.job(JobKey(job.namespace ?? "default", job.id))?.queued[group.name] ?? 0
-    let unplaceable: Int = max(min(queued, desired - copies.count - delayed), 0)
-
-    // What has failed with a version that is gone would be placed anew, if the deployment let it.
-    let versions: Set<UInt64?> = Set(members.values.map(\.allocation.value.job.value.version) + [job.version])
-    let down: Int = max(failures.count { versions.contains($0.value.job.value.version) }, delayed)
-    withheld = max(desired - copies.count - down - max(starting, queued), 0)
-    unplaced = unplaceable + withheld
-
-    guard unplaceable > 0 else { return }
-    withheld += min(all.count { $0.value.isKeptOffItsNode(state) && copies[Instance($0.value)] == nil }, unplaceable)
-  }
-
-  /// The allocations that the job has of its instances.
-  /// - Parameter badNodes: nil unless the job runs on every node.
-  private static func instances(
-    of job: Job, among all: [Shared<StoredAllocation>], without badNodes: BadNodes?, _ state: StateReader
-  )
-    -> [Shared<StoredAllocation>]
-  {
-    let live: [Shared<StoredAllocation>] = all.filter {
-      !$0.value.isTerminal && !$0.value.isStandby && $0.value.job.value.createIndex == job.createIndex
-    }
-
-    // A service's canary runs beside the count.
-    guard let badNodes else { return live.filter { $0.value.deploymentStatus?.canary != true } }
-
-    // A system job can do nothing about a node that is gone, or on which it keeps failing.
-    let present: [Shared<StoredAllocation>] = live.filter { [.heard, .silent].contains($0.value.contact(in: state)) }
-    let bad: Set<Identifier> = Set(badNodes.allocations(among: present).map(\.value.id))
-    return present.filter { !bad.contains($0.value.id) }
   }
 
   private static func role(of member: Member, isAsking: Bool, hasStandby: Bool) -> Member.Role {
@@ -183,11 +129,9 @@ package struct DisruptionBudget {
     // After an update in place all instances are unproven. Then it is enough that the others serve.
     let remaining: Int = member.availability.isUnproven ? others.serving : others.available
 
-    if mayFindNoNode { return remaining >= desired - maxParallel }
-
-    // Drains and updates must not add up to an outage.
-    if remaining == 0 { return desired - unplaced + withheld <= maxParallel }
-    return remaining >= desired - unplaced - maxParallel
+    // The last instance that serves waits for the missing ones, whatever keeps them away.
+    let wanted: Int = mayFindNoNode || remaining == 0 ? headcount.desired : headcount.expected
+    return remaining >= wanted - maxParallel
   }
 
   /// Counts a stop that was permitted, or that does not need to be.
@@ -227,33 +171,6 @@ package struct DisruptionBudget {
     let first: Member? = members.values.filter { $0.role != .steady || !$0.availability.isAvailable }
       .min { rank($0) < rank($1) }
     let isDown: Bool = first?.role == .steady
-    return isDown ? first?.allocation : failed ?? first?.allocation
-  }
-}
-
-/// One index of a group, or its work on one node. Allocations come and go as it is replaced.
-struct Instance: Hashable {
-  private let group: String
-  private let index: UInt32
-  private let node: Identifier?
-
-  init(_ allocation: StoredAllocation) {
-    group = allocation.groupName
-    index = allocation.nameIndex
-    node = allocation.job.value.runsOnEveryNode ? allocation.nodeID : nil
-  }
-
-  /// Of a job that runs by count.
-  init(group: String, index: Int) {
-    self.group = group
-    self.index = UInt32(clamping: index)
-    node = nil
-  }
-}
-
-extension StoredAllocation {
-  /// Whether it was drained, and could return if its node were made eligible.
-  fileprivate func isKeptOffItsNode(_ state: StateReader) -> Bool {
-    stopReason == .migrating && nextAllocation.isNone && state.node(nodeID)?.value.schedulingEligibility == .ineligible
+    return isDown ? first?.allocation : headcount.failed ?? first?.allocation
   }
 }

@@ -10,16 +10,16 @@ extension SchedulingRun {
 
   /// The budget for a group's replacements, which it sorts into the order in which they ask.
   /// - Parameters:
-  ///   - ignored: allocations that are none of the group's instances any more.
   ///   - starting: as for `DisruptionBudget`.
+  ///   - isIgnored: whether an allocation is none of the instances that count.
   func budget(
-    for replacements: inout [Replacement], in group: TaskGroup, of job: Job, without ignored: Set<Identifier>,
-    starting: Int = 0
+    for replacements: inout [Replacement], in group: TaskGroup, of job: Job, starting: Int,
+    isIgnored: (StoredAllocation) -> Bool
   ) -> DisruptionBudget {
     let isLimited: Bool = replacements.contains { $0.maxParallel != nil }
     let own: [Shared<StoredAllocation>] =
       (isLimited ? state.allocations(ofJob: key) : []).filter {
-        $0.value.groupName == group.name && !stopped.contains($0.value.id) && !ignored.contains($0.value.id)
+        $0.value.groupName == group.name && !stopped.contains($0.value.id) && !isIgnored($0.value)
       }
     let budget: DisruptionBudget = .init(
       for: replacements.contains { $0.cause == .update } ? .update : .move, in: group, of: job, own,

@@ -10,14 +10,16 @@ extension SchedulingRun {
   /// - Parameter surplus: they stop in the same step, and so are none of the budget's.
   mutating func advanceReplacements(of decision: inout JobReconciler.Decision, beside surplus: [Stop]) {
     guard let job = job?.value else { return }
+    let leaving: Set<Identifier> = Set(surplus.map(\.allocation.value.id))
 
     for (position, wanted) in decision.groups.enumerated() where !wanted.replacements.isEmpty {
       guard let group = wanted.groupIndex.map({ job.taskGroups[$0] }) else { continue }
 
       var replacements: [Replacement] = wanted.replacements
-      var budget: DisruptionBudget = budget(
-        for: &replacements, in: group, of: job, without: Set(surplus.map(\.allocation.value.id)),
-        starting: wanted.placements.count { !$0.isCanary })
+      let starting: Int = wanted.placements.count { !$0.isCanary }
+      var budget: DisruptionBudget = budget(for: &replacements, in: group, of: job, starting: starting) {
+        leaving.contains($0.id)
+      }
       var requests: [PlacementRequest] = []
       var isRefused: Bool = false
 

@@ -78,32 +78,21 @@ import Testing
     #expect(DrainStep(of: try #require(web.stored), web.cluster.reader).moves == (nodes == 4 ? [restarting.id] : []))
   }
 
-  @Test(arguments: [true, false]) func eachBadVersionOfASystemJobIsTriedOnTheSameNode(hasEnded: Bool) throws {
-    var web = try ServingCluster(ServingCluster.job("a", type: .system))
-
-    for release in ["bad", "worse"] {
-      try web.run(ServingCluster.job(release, type: .system))
-      try web.prepare()
-      for attempt in 0..<2 {
-        for new in web.live where new.group?.tasks[0].env["RELEASE"] == release {
-          if hasEnded {
-            try web.cluster.report(new.id, .failed, healthy: false)
-          } else {
-            try web.report(new, passes: false, healthy: false)
-          }
-        }
-        if attempt == 0 { try web.cluster.setDeployment(of: "web", .failed) }
-        try web.evaluate()
-      }
-
-      let serving = web.live.filter { $0.job.value.version == 0 }.map(\.id)
-      #expect(serving.count == 2)
-      #expect(RestartStep(of: try #require(web.stored), among: serving, size: 1, web.cluster.reader).batch.isEmpty)
+  @Test(arguments: [true, false]) func anUpdateSparesTheLastInstanceWhileOthersFitNowhere(addsNode: Bool) throws {
+    func job(_ release: String, count: Int) -> Job {
+      ServingCluster.job(release, count: count) { $0.constraints = [makeConstraint("", "distinct_hosts", "true")] }
     }
+    var web = try ServingCluster(job("a", count: 3), nodes: 1)
 
-    try web.run(ServingCluster.job("good", type: .system))
+    try web.run(job("b", count: 3))
     try web.settle()
-    #expect(web.releases == ["good", "good", "good"])
+    #expect(web.releases == ["a"])
+    #expect(try web.evaluate().waits["web"].contains { $0.code == .disruptionBudget })
+    #expect(try !mayRestartOne(web))
+
+    if addsNode { try web.addNode(2) } else { try web.run(job("b", count: 1)) }
+    try web.settle()
+    #expect(web.releases == (addsNode ? ["b", "b"] : ["b"]))
   }
 
   @Test(arguments: [true, false]) func anotherNodeOfTheRackMakesUpForLostSysbatchWork(isSameRack: Bool) throws {
@@ -145,17 +134,5 @@ import Testing
     payload.updates[0].condition = web.live[1].condition
     let entry = LogEntry.allocationClientUpdates(payload)
     #expect(entry.format == (isVerifying ? 5 : 4) && entry.withoutOptionalFields(newerThan: 4).format == 4)
-  }
-
-  @Test func aNodeIsBadAlsoBeforeTheOthersHaveTheirVerdicts() throws {
-    var web = try ServingCluster(ServingCluster.job("a", type: .system))
-    try web.run(ServingCluster.job("b", type: .system) { $0.update?.maxParallel = 3 })
-    try web.prepare()
-    let tried = web.live
-    for allocation in tried[1...] { try web.report(allocation) }
-    try web.cluster.report(tried[0].id, .failed, healthy: false)
-
-    try web.run(ServingCluster.job("c", type: .system))
-    #expect(web.cluster.deployment("web")?.taskGroups["web"]?.desiredTotal == 2)
   }
 }

@@ -1,0 +1,96 @@
+import Codec
+import Model
+import State
+import Testing
+
+@testable import Scheduler
+
+/// A system job's failures are blamed on their nodes, or on its version.
+@Suite struct BadNodeTests {
+  /// Deploys a version as far as it gets.
+  /// - Parameter hasEnded: whether a failure ends its allocation, or only fails its check.
+  private func deploy(_ release: String, in web: inout ServingCluster, hasEnded: Bool, fails: (Identifier) -> Bool)
+    throws
+  {
+    try web.run(ServingCluster.job(release, type: .system))
+
+    for _ in 0..<6 {
+      try web.prepare()
+      for old in web.cluster.allocations("web") where old.isServerTerminal && !old.isClientTerminal {
+        try web.cluster.report(old.id, .complete)
+      }
+      for new in web.live where new.group?.tasks[0].env["RELEASE"] == release && new.deploymentStatus?.healthy == nil {
+        if !fails(new.nodeID) {
+          try web.report(new, healthy: true)
+        } else if hasEnded {
+          try web.cluster.report(new.id, .failed, healthy: false)
+        } else {
+          try web.report(new, passes: false, healthy: false)
+        }
+      }
+      try web.evaluate()
+    }
+    if web.cluster.deployment("web")?.status == .running { try web.cluster.setDeployment(of: "web", .failed) }
+  }
+
+  @Test(arguments: [true, false], [2, 5]) func aNodeThatGoesBadWithAVersionHoldsUpOnlyThatOne(
+    hasEnded: Bool, nodes: Int
+  )
+    throws
+  {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system), nodes: nodes)
+    let first = web.live.map(\.nodeID).min()
+
+    try deploy("b", in: &web, hasEnded: hasEnded) { $0 == first }
+    #expect(web.releases.count { $0 == "a" } == nodes - 1)
+
+    try deploy("c", in: &web, hasEnded: hasEnded) { $0 == first }
+    #expect(web.cluster.deployment("web")?.status == .successful)
+    #expect(web.releases.allSatisfy { $0 == "c" })
+  }
+
+  @Test(arguments: [true, false]) func badVersionsTakeAtMostTwoNodes(hasEnded: Bool) throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system), nodes: 5)
+    for release in ["b", "c", "d", "e"] { try deploy(release, in: &web, hasEnded: hasEnded) { _ in true } }
+
+    let serving = web.live.filter { $0.job.value.version == 0 }.map(\.id)
+    #expect(serving.count == 3)
+    #expect(RestartStep(of: try #require(web.stored), among: serving, size: 1, web.cluster.reader).batch.isEmpty)
+
+    try deploy("good", in: &web, hasEnded: hasEnded) { _ in false }
+    #expect(web.releases == Array(repeating: "good", count: 5))
+  }
+
+  @Test(arguments: [true, false]) func aBadVersionBesideABadNodeFreezesNothing(hasEnded: Bool) throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system), nodes: 4)
+    let first = web.live.map(\.nodeID).min()
+
+    try deploy("b", in: &web, hasEnded: hasEnded) { $0 == first }
+    try deploy("bad", in: &web, hasEnded: hasEnded) { _ in true }
+
+    for release in ["c", "d"] { try deploy(release, in: &web, hasEnded: hasEnded) { $0 == first } }
+    #expect(web.cluster.deployment("web")?.status == .successful)
+    #expect(web.releases.allSatisfy { $0 == "d" })
+  }
+
+  @Test(arguments: [true, false]) func severalNodesAreBadIfTheirVersionWorksOnAnother(hasEnded: Bool) throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system))
+    for sick in web.live where sick.nodeID != identifier(3) { try web.report(sick, passes: false, healthy: false) }
+
+    try deploy("b", in: &web, hasEnded: hasEnded) { $0 != identifier(3) }
+    #expect(web.cluster.deployment("web")?.status == .successful)
+    #expect(web.releases.allSatisfy { $0 == "b" })
+  }
+
+  @Test func aNodeIsBadAlsoBeforeTheOthersHaveTheirVerdicts() throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system))
+    try web.run(ServingCluster.job("b", type: .system) { $0.update?.maxParallel = 3 })
+    try web.prepare()
+    let tried = web.live
+    for allocation in tried[1...] { try web.report(allocation) }
+    try web.cluster.report(tried[0].id, .failed, healthy: false)
+
+    try web.run(ServingCluster.job("c", type: .system))
+    #expect(web.cluster.deployment("web")?.taskGroups["web"]?.desiredTotal == 2)
+  }
+}
