@@ -292,14 +292,11 @@ private struct JobGoal {
     if isDown, history.group(of: stale).flaw == .sound {
       return broken(.haltNeverEnds, "keeps a value that has stopped working")
     }
-    let hasLeftClosedNode: Bool = history.allocations.contains {
-      $0.job.id == job.id && $0.first.group == group && view.node($0.first.node)?.takesWork == false
-    }
-    let isLastAfterDrain: Bool = running.count == 1 && job.count(of: group) > shape.maxParallel && hasLeftClosedNode
+    let isLastOfSeveral: Bool = running.count == 1 && job.count(of: group) > shape.maxParallel
     let lacksBudget: Bool =
       !job.live(of: group).allSatisfy(serves) || !stranded(of: group).isEmpty
       || isHeld(group) && job.live(of: group).count < job.count(of: group)
-    if hasFailedOnce || isLastAfterDrain || awaitsReschedule(group) || lacksBudget { return unexplained }
+    if hasFailedOnce || isLastOfSeveral || awaitsReschedule(group) || lacksBudget { return unexplained }
 
     let wasHalted: Bool = history.runs.contains {
       $0.start.job == job.id && $0.start.group == group && !history.isValid($0.start.value ?? 0, at: $0.start.time)

@@ -52,6 +52,15 @@ extension ClusterHistory {
         "\(run) is stopped while only \(available) others of \(placed) serve" + circumstances(of: run, at: time))
     }
 
+    // A count that was raised holds only once an update has reached the allocation.
+    let counts: [Int] = views(from: allocation.placedAfter, to: time).compactMap {
+      $0.job(run.start.job)?.count(of: group)
+    }
+    if available == 0, !shape.isOnEveryNode, let count = counts.min(), count > shape.maxParallel {
+      return Violation(
+        .outage, at: time, "\(run) is the last of \(count) that serves" + circumstances(of: run, at: time))
+    }
+
     // The quota has to hold for both copies together.
     let hasQuota: Bool = views(from: start, to: decided).allSatisfy { view in
       let used: Int = demand(in: view) { !$0.hasEnded && !$0.isStandby }
@@ -113,7 +122,7 @@ extension ClusterHistory {
     let judged: AllocationLife? = allocations.last { other in
       other.job.id == job.id && other.first.group == allocation.group && other.first.node == allocation.node
         && other.placedBy <= time
-        && (!runs(of: other.first.id).isEmpty || hasFailedToStart(other, by: time))
+        && (!runs(of: other.first.id).isEmpty || other.last.clientStatus == "failed" && !other.last.isStandby)
         && (!isDeployed || other.first.version != job.version)
     }
     guard let judged else { return false }
@@ -126,14 +135,6 @@ extension ClusterHistory {
     let end: Milliseconds = min(judged.stoppedAt, time)
     let wasLongSick: Bool = !own.contains { $0.served(from: end - JobShape.healthyDeadline, to: end) }
     return hasCrashed || !hasWorked || wasLongSick
-  }
-
-  /// A prestart task that a shutdown interrupts has failed.
-  private func hasFailedToStart(_ allocation: AllocationLife, by time: Milliseconds) -> Bool {
-    let wasInterrupted: Bool =
-      shape(of: allocation.job).hasLifecycle
-      && steps([.shutDown], from: allocation.placedAfter, to: time).contains { $0.node == allocation.first.node }
-    return (allocation.last.clientStatus == "failed" || wasInterrupted) && !allocation.last.isStandby
   }
 
   /// An update stops nothing for a standby that cannot start.

@@ -244,11 +244,9 @@ extension ClusterWorkload {
 }
 
 extension StateReader {
-  /// Where a deployment withholds the others and the count exceeds `max_parallel`, the last instance is not restarted.
+  /// Where the count exceeds `max_parallel`, the last instance is not stopped.
   func isLastOfSeveral(_ allocation: StoredAllocation) -> Bool {
-    guard let group = job(allocation.jobKey)?.spec.value.group(named: allocation.groupName),
-      let deployment = latestDeployment(ofJob: allocation.jobKey)?.value, deployment.status != .successful
-    else { return false }
+    guard let group = job(allocation.jobKey)?.spec.value.group(named: allocation.groupName) else { return false }
 
     let live: Int = allocations(ofJob: allocation.jobKey).count {
       $0.value.groupName == group.name && !$0.value.isTerminal && !$0.value.isStandby
