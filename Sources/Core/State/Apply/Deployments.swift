@@ -58,7 +58,7 @@ extension State {
     }
     // Until now it said that it waits for this.
     let waits = deployment.taskGroups.values.contains { $0.desiredCanaries > 0 && !$0.promoted }
-    if !waits { notePromotion(of: deployment, &changes) }
+    if !waits { notePromotion(of: deployment) }
     if !waits, deployment.status == .running { deployment.statusDescription = "Deployment is running" }
     put(deployment, &changes)
     put(payload.evaluations, &changes)

@@ -89,15 +89,16 @@ extension State {
   /// Earlier releases drop them like any other version. A log of theirs must be applied as they applied it.
   private var keepsProvenVersions: Bool { reader.logFormat >= 5 }
 
-  mutating func notePromotion(of deployment: Deployment, _ changes: inout Changes) {
+  mutating func notePromotion(of deployment: Deployment) {
     let key: JobKey = .init(deployment.namespace, deployment.jobID)
     guard keepsProvenVersions, var stored = reader.jobs[key],
       stored.spec.value.createIndex == deployment.jobCreateIndex,
       let position = stored.versions.firstIndex(where: { $0.spec.value.version == deployment.jobVersion })
     else { return }
 
+    // The API does not show the mark, so the job gets no event.
     stored.versions[position].isPromoted = true
-    put(stored, key, &changes)
+    reader.jobs.set(key, stored)
   }
 
   private func complete(_ spec: inout Job, version: UInt64, createIndex: UInt64, submitTime: Int64?) {
