@@ -217,6 +217,8 @@ def observe(agent: Agent) -> dict[str, Any]:
 
 
 def trial(program: str) -> dict[str, Any]:
+    # Under nohup, Nomad would pass the ignored signal on to the task, whose shell could then not trap it.
+    signal.signal(signal.SIGHUP, signal.SIG_DFL)
     with tempfile.TemporaryDirectory(prefix="serai-plugins-", ignore_cleanup_errors=True) as folder:
         os.environ["TMPDIR"] = folder
         agent = Agent(program, Path(folder))

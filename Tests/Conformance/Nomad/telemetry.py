@@ -212,7 +212,8 @@ def push_problems(serai: Observation, nomad: Observation) -> Iterator[str]:
         return shapes
 
     # Serai has fewer node updates, and does not send the counter of a sleeping task, which has not grown.
-    wanted = {name for name in statsd_names(nomad) if not re.search("node-update|ticks_count", name)}
+    # After the drain it does not evaluate the service again, because no node has become free.
+    wanted = {name for name in statsd_names(nomad) if not re.search("node-update|ticks_count|queued-allocs", name)}
     yield from (f"statsd got no {name}" for name in sorted(wanted - statsd_names(serai)))
     ours, theirs = datadog_shapes(serai), datadog_shapes(nomad)
     for name in sorted(ours.keys() & theirs.keys()):
