@@ -41,9 +41,12 @@ extension NodePass {
     }
     guard let slot = plan.columns.slot(of: value.nodeID) else { return end(allocation, .nodeGone, &plan) }
     if value.job.value.createIndex != job.createIndex { return end(allocation, .jobReplaced, &plan) }
-    if value.desiredTransition.migrate == true {
+    if plan.awaitsRestart(value), crowded.contains(value.id) || !suits(slot, plan.columns) {
+      // Its node could not have a replacement. If the allocation has to leave, that is for the rollout to decide.
+      plan.cancelMove(of: value)
+    } else if value.desiredTransition.migrate == true {
       updates.migrate += 1
-      if plan.awaitsRestart(value), suits(slot, plan.columns), occupied.insert(slot).inserted {
+      if plan.awaitsRestart(value), occupied.insert(slot).inserted {
         if !plan.columns.isCandidate(slot) { closed.insert(slot) }
         return restarted.append(allocation)
       }

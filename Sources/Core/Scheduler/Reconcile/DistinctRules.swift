@@ -32,7 +32,9 @@ extension SchedulingRun {
         .init(group: allocation.groupName, index: Int(allocation.nameIndex), node: allocation.nodeID), on: node)
     }
 
-    return places.admit(Self.byClaim(staying), to: job, state)
+    // One whose move is given up in this evaluation has been given no place either.
+    let moving: [Identifier] = own.filter { !$0.runs(job) && $0.desiredTransition.migrate == true }.map(\.id)
+    return places.admit(Self.byClaim(staying), to: job, state).union(moving)
   }
 
   /// Fills in `distinctPlaces` for a system or sysbatch job.
@@ -51,7 +53,7 @@ extension SchedulingRun {
 
     // On a node that the new version excludes, its own version's rules hold until the rollout has stopped it.
     for old in allocations.lazy.map(\.value) where old.awaitsRollout(of: job) && old.isKeptApart {
-      guard old.desiredTransition.migrate != true, job.group(named: old.groupName)?.count != 0,
+      guard old.desiredTransition.migrate != true || awaitsRestart(old), job.group(named: old.groupName)?.count != 0,
         case .available = condition(of: old.nodeID), let node = state.node(old.nodeID)
       else { continue }
       places.hold(.init(group: old.groupName, index: Int(old.nameIndex), node: old.nodeID), on: node)
