@@ -28,9 +28,7 @@ struct Availability {
       mayServe = serves
     }
 
-    if serves, case .replacesFailing = problem {
-      isUnproven = true
-    } else if allocation.condition.isVerifying {
+    if serves && problem?.isCrash == true || allocation.condition.isVerifying {
       isUnproven = true
     } else {
       isUnproven = allocation.deploymentStatus?.healthy == nil && (!serves || Self.getsVerdict(allocation, state))
@@ -46,8 +44,9 @@ struct Availability {
     case nil, .checksUnreported, .serviceNameClosed, .refusesResize: break
     // A warning, and a check that Consul does not report, do not take an instance out of service.
     case .check(let check) where ignoresChecks || check.status == .warning || check.status == .unknown: break
-    // It may crash like its predecessors, but it takes requests now.
+    // It may crash again, but it takes requests now.
     case .replacesFailing where allocation.hasPassingChecks: break
+    case .crashed(let task) where allocation.hasPassingChecks && allocation.taskStates[task]?.state == .running: break
     case .check, .unreachable, .hostRebooted, .crashed, .deviceFailed, .paused, .notStarted, .mainTasksEnded,
       .replacesFailing, .lacksDisk:
       return false
@@ -61,6 +60,15 @@ struct Availability {
 
     let isManual: Bool = allocation.group?.update?.healthCheck == "manual"
     return !isManual || state.deployment(allocation.deploymentID)?.value.isActive == true
+  }
+}
+
+extension AllocationHealth.Problem {
+  fileprivate var isCrash: Bool {
+    switch self {
+    case .crashed, .replacesFailing: true
+    default: false
+    }
   }
 }
 

@@ -85,6 +85,10 @@ extension StoredAllocation {
   /// Whether it has failed, keeps crashing, has never become healthy, or has failed a check for its `healthy_deadline`.
   fileprivate func hasFailedOnItsNode(_ state: StateReader) -> Bool {
     if isTerminal { return clientStatus == .failed }
+
+    // In a crash loop it may serve between its crashes.
+    let problem: AllocationHealth.Problem? = AllocationHealth(self, state).problem
+    if case .crashed = problem, !hasTemplateTurn, !isBrokenByTemplate { return true }
     guard !Availability(of: self, ignoresChecks: false, state).serves else { return false }
 
     if templates.wasFailing { return true }
@@ -92,12 +96,8 @@ extension StoredAllocation {
     // A new value takes it down on any node. Left out of the budget, it would let that value reach the next one.
     if hasTemplateTurn || isBrokenByTemplate { return false }
 
-    switch AllocationHealth(self, state).problem {
-    case .crashed: return true
     // The check's last change was a change of the allocation too.
-    case .check where state.time - modifyTime >= group?.update?.healthyDeadline ?? .minutes(5): return true
-    default: break
-    }
+    if case .check = problem, state.time - modifyTime >= group?.update?.healthyDeadline ?? .minutes(5) { return true }
     return deploymentStatus?.healthy == false || rescheduleTracker != nil && deploymentStatus?.healthy == nil
   }
 }

@@ -129,8 +129,9 @@ package struct DisruptionBudget {
     // After an update in place all instances are unproven. Then it is enough that the others serve.
     let remaining: Int = member.availability.isUnproven ? others.serving : others.available
 
-    // The last instance that serves waits for the missing ones, whatever keeps them away.
-    let wanted: Int = mayFindNoNode || remaining == 0 ? headcount.desired : headcount.expected
+    // The last instance that serves waits for the missing ones, whatever keeps them away. One that is leaving asks again.
+    let isLast: Bool = remaining + others.leaving == 0
+    let wanted: Int = mayFindNoNode || isLast ? headcount.desired : headcount.expected
     return remaining >= wanted - maxParallel
   }
 

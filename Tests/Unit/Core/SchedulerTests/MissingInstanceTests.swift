@@ -95,6 +95,25 @@ import Testing
     #expect(web.releases == (addsNode ? ["b", "b"] : ["b"]))
   }
 
+  @Test(arguments: [true, false]) func anInstanceServesBetweenItsCrashesIfItPassesItsChecks(passes: Bool) throws {
+    var web = try ServingCluster(onePerNode(count: 2), nodes: 1)
+    try web.report(web.live[0], passes: passes) {
+      $0.taskStates["main"]?.restarts = 2
+      $0.condition?.unsettledTasks = ["main"]
+    }
+    #expect(try mayRestartOne(web) == !passes)
+  }
+
+  @Test func aRestartStopsNothingOnANodeThatTheNewVersionExcludes() throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system))
+    let old = web.live
+    try web.run(
+      ServingCluster.job("b", type: .system) { $0.constraints = [makeConstraint("${node.class}", "=", "none")] })
+
+    try web.move(old.map(\.id))
+    #expect(old.allSatisfy(web.isLive) && web.live.allSatisfy { $0.desiredTransition.migrate != true })
+  }
+
   @Test(arguments: [true, false]) func anotherNodeOfTheRackMakesUpForLostSysbatchWork(isSameRack: Bool) throws {
     var cluster = Cluster()
     func add(_ number: UInt64, rack: String) throws {
