@@ -25,10 +25,11 @@ extension GroupReconciler {
 
       if availability?.isAvailable == true || old.allocation.value.desiredTransition.prepare != true {
         decision.stops.append((old.allocation, .migrating))
-      } else if let position, !mayOverlap, availability?.mayServe == false {
-        // It has only stood in while the old one was disconnected, and may be waiting for that one's disk. The move begins again.
-        giveUp(kept[position].allocation, into: &decision)
-        kept[position] = old
+      } else if !mayOverlap, availability?.mayServe != true {
+        // It has only stood in while the old one was disconnected. Now it may be waiting for that one's disk, or be
+        // disconnected itself. The move begins again.
+        if let position { giveUp(kept.remove(at: position).allocation, into: &decision) }
+        kept.append(old)
       } else if hasFailed, let position, !state.isDraining(old.allocation.value.nodeID) {
         // Only a drain has a deadline that would end the overlap. Any other move is given up.
         giveUp(kept[position].allocation, into: &decision)
