@@ -79,8 +79,15 @@ extension GroupReconciler {
     if isHalted { return }
 
     for item in canaries {
-      guard case .rescheduled(let event, let history) = item.kind else { continue }
-      var request = reschedule(item, because: event, after: history, into: &decision)
+      var request: PlacementRequest
+      switch item.kind {
+      case .rescheduled(let event, let history):
+        request = reschedule(item, because: event, after: history, into: &decision)
+      case .disconnected:
+        request = PlacementRequest(.disconnected, nameIndex: item.index, previous: item.allocation)
+        decision.updates.place += 1
+      case .live, .done, .settled, .lost, .migrating: continue
+      }
       request.isCanary = true
       decision.placements.append(request)
     }

@@ -84,6 +84,7 @@ struct GroupReconciler {
     yieldNames(&kept, into: &decision)
     keepOneCopyOfEachInstance(&kept, into: &decision)
     reduce(&kept, into: &decision)
+    keepOneCopyOfEachCanary(&canaries, into: &decision)
     decision.waits = kept.compactMap(waitReason) + canaries.compactMap(waitReason)
     let needsCanaries = update(kept, into: &decision)
     place(kept, disconnected, canaries: canaries, needsCanaries: needsCanaries, allocations, into: &decision)

@@ -101,6 +101,18 @@ extension GroupReconciler {
     }
   }
 
+  /// Leaves one canary of each name. That is a disconnected one only if it has no second copy yet.
+  func keepOneCopyOfEachCanary(_ canaries: inout [Kept], into decision: inout GroupDecision) {
+    let disconnected: [Kept] = canaries.filter(\.kind.isDisconnected)
+    canaries.removeAll(where: \.kind.isDisconnected)
+    reconcileReturned(&canaries, into: &decision)
+    keepOneCopyOfEachInstance(&canaries, into: &decision)
+
+    var names: Set<Int> = Set(canaries.map(\.index))
+    canaries += disconnected.sorted { isOlder($1.allocation.value, $0.allocation.value) }
+      .filter { names.insert($0.index).inserted }
+  }
+
   /// How far a copy has got with its instance's work, from the least to the most.
   private enum Progress: Comparable {
     case failed, lost, cutShort, unreachable, migrating, running, succeeded

@@ -99,7 +99,10 @@ extension StateReader {
   public func healthyCanaries(_ group: DeploymentState) -> Int {
     group.placedCanaries.count { id in
       guard let canary = allocation(id)?.value else { return false }
-      return !canary.isTerminal && canary.deploymentStatus?.healthy == true
+
+      // A disconnected one and its second copy are one canary.
+      let hasSecondCopy: Bool = allocation(canary.nextAllocation)?.value.isTerminal == false
+      return !canary.isTerminal && canary.deploymentStatus?.healthy == true && !hasSecondCopy
     }
   }
 }
