@@ -15,6 +15,14 @@ package struct Evidence {
   /// A dependency is decided by the job and its allocations.
   package func includes(_ job: JobKey) -> Bool { prerequisites.contains(job) }
 
+  /// The next attempt goes on from one that has failed, or whose delay is running.
+  package func includes(_ allocation: StoredAllocation) -> Bool {
+    guard state.job(allocation.jobKey)?.isStopped == false, allocation.nextAllocation.isNone,
+      allocation.desiredStatus == .run
+    else { return false }
+    return allocation.clientStatus == .failed || state.evaluation(allocation.followupEvalID)?.value.status == .pending
+  }
+
   /// The latest one holds its version back, or lets it go on. Without one that has failed, ``JobHistory`` would take its
   /// healthy allocations for proof of that version.
   /// - Parameter going: the allocations that are collected in the same round.

@@ -62,20 +62,13 @@ struct GarbageCollection {
       // A batch job that still exists needs its finished allocations: they say that the work is done.
       if isBatch, let job, !job.isStopped || evidence.includes(job.key) { continue }
       let allocations = state.allocations(ofEvaluation: id)
-      guard allocations.allSatisfy({ canGo($0.value, state) }) else { continue }
+      let isNeeded: Bool = allocations.lazy.map(\.value).contains {
+        !$0.isClientTerminal || $0.retainsDisk || evidence.includes($0)
+      }
+      if isNeeded { continue }
       reaping.evaluations.append(id)
       reaping.allocations += allocations.map(\.value.id)
     }
-  }
-
-  private func canGo(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
-    guard allocation.isClientTerminal, !allocation.retainsDisk else { return false }
-    guard let job = state.job(allocation.jobKey), !job.isStopped else { return true }
-    // A failed one that has no replacement yet may still be rescheduled.
-    if allocation.clientStatus == .failed, allocation.nextAllocation.isNone, allocation.desiredStatus == .run {
-      return !allocation.followupEvalID.isNone ? false : allocation.isServerTerminal
-    }
-    return true
   }
 
   private func collectDeployments(
