@@ -6,7 +6,9 @@ of docker/answers.txt, or of a real Nomad with --nomad, except where docker/diff
 """
 
 import argparse
+import ctypes
 import json
+import platform
 import subprocess
 import sys
 import tempfile
@@ -22,9 +24,20 @@ import node  # noqa: E402
 import options  # noqa: E402
 from agents import argument_parser, enter_namespaces  # noqa: E402
 
+RT_SIGACTION: dict[str, int] = {"x86_64": 13, "aarch64": 134}
+GLIBC_SIGNALS: tuple[int, ...] = (32, 33)
+
+
+def restore_glibc_signals() -> None:
+    """make starts its commands with these ignored, which Docker would pass on to its containers. glibc refuses to change them."""
+    default_action = (ctypes.c_ulong * 4)()
+    for number in GLIBC_SIGNALS:
+        ctypes.CDLL(None).syscall(RT_SIGACTION[platform.machine()], number, default_action, None, ctypes.c_size_t(8))
+
 
 def run_node(request: Path) -> None:
     """The process of one node: it has namespaces of its own, and leaves its answers beside the request."""
+    restore_glibc_signals()
     enter_namespaces()
     program, peers, name, cases = json.loads(request.read_text())
     views = node.run(Path(program), Path(peers) if peers else None, request.parent, name, {number: case for number, case in cases})
