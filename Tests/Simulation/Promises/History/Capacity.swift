@@ -8,8 +8,11 @@ extension ClusterHistory {
   private func occupants(of node: Int, in view: ClusterView) -> [AllocationView] {
     let listed: [AllocationView] = view.jobs.flatMap { $0.allocations.filter { $0.node == node } }
     let purged: [AllocationLife] = allocations.filter { life in
-      guard life.first.node == node, life.placedBy <= view.time, view.time < life.firstTime(\.hasEnded) ?? Run.never
-      else { return false }
+      guard life.first.node == node, life.placedBy <= view.time else { return false }
+
+      // A restore can take the servers back to before its end.
+      let end: Milliseconds = life.firstTime(\.hasEnded) ?? Run.never
+      guard view.time < end || wasRestored(from: end, to: view.time) else { return false }
       guard !listed.contains(where: { $0.id == life.first.id }), wasCommanded([.purge], life, by: view.time) else {
         return false
       }
@@ -86,7 +89,11 @@ extension ClusterHistory {
     let present: [GroupShape] = occupants(of: node, in: view).map(group(of:))
     let isPortTaken: Bool = wanted.staticPort != 0 && present.contains { $0.staticPort == wanted.staticPort }
     let isVolumeTaken: Bool = present.contains { $0.volume.excludes(wanted.volume) }
-    let brokenGPUs: Int = steps([.breakDevice], from: horizon(at: view.time), to: view.time).count { $0.node == node }
+
+    // A snapshot brings back the faults of its time, until the node has reported.
+    let heard: Milliseconds = horizon(at: view.time)
+    let faults: [Step] = steps([.breakDevice], from: wasRestored(from: heard, to: view.time) ? 0 : heard, to: view.time)
+    let brokenGPUs: Int = faults.count { $0.node == node }
     let freeGPUs: Int = present.reduce(cluster.gpus(of: node) - brokenGPUs) { $0 - $1.gpus }
     return !isPortTaken && !isVolumeTaken && wanted.gpus <= max(freeGPUs, 0)
   }

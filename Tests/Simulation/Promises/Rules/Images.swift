@@ -23,8 +23,11 @@ extension ClusterHistory {
     }
     let gotNoAnswer: Bool =
       time - allocation.placedAfter >= Self.imageAgreementTimeout && wasCutOff(run.start.node, from: time, to: time)
+    // A single instance does not wait for the servers, so they may lose it before they have its digest.
+    let wasNeverHeard: Bool =
+      allocation.wasEver { $0.clientStatus == "lost" } && !allocation.wasEver { $0.clientStatus == "running" }
     let followsTag: Bool = allocation.first.isOutsideDeployment && !isImageKnown(before: allocation)
-    return isDeploying && !gotNoAnswer && !followsTag ? (run, allocation) : nil
+    return isDeploying && !gotNoAnswer && !wasNeverHeard && !followsTag ? (run, allocation) : nil
   }
 
   private func isImageKnown(before new: AllocationLife) -> Bool {

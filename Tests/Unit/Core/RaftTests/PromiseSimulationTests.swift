@@ -99,6 +99,15 @@ import Testing
         78436,  // A restart makes the first placement of a new version of a system job.
         79824,  // Lost sysbatch work turns out to have succeeded after its rack has made up for it.
         78758,  // A finished launch makes up for a loss on a node where one of its groups has never run.
+        81118,  // A system job's allocation is restarted on a node that a new distinct rule closes.
+        473,  // The last instance serves again after two crashes, and an update arrives.
+        81871,  // An allocation that was being moved returns, and its second copy is disconnected.
+        83470,  // A single container is lost before it has reported its image.
+        84245,  // A move is given up while a version with a new distinct rule waits.
+        84570,  // A restore brings back a lost allocation, whose job is then purged.
+        85787,  // An interrupted system allocation is collected while its next start is delayed.
+        86121,  // A healthy canary is disconnected for good.
+        87499,  // A restore brings back the fault of a GPU whose node is off.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
