@@ -258,7 +258,7 @@ extension Replica {
     uncorrectedStep = .zero
 
     let detectionTime: UInt64 = .init(clamping: duties.heartbeats.detectionTime.count)
-    if let index = outages.indexBeforeOutage(now: last.monotonic, detectionTime: detectionTime) {
+    if let index = outages.indexBeforeOutage(detectionTime: detectionTime) {
       duties.heartbeats.awaitNodes(registeredBy: index + state.reader.indexOffset, state.reader, now: last.wall)
     }
   }

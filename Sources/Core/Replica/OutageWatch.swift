@@ -5,11 +5,12 @@ internal import Raft
 /// Followers watch too: the first leader after an outage may lose its office before it has recorded which nodes are missing.
 struct OutageWatch: Sendable {
   private struct Recovery {
-    let term: UInt64
-    /// On the monotonic clock.
-    let time: UInt64
     /// The last index of the log from before. Its index in the state is known only once a restore in the log has been applied.
     let index: UInt64
+    /// Since when the present leader has been listening for nodes, on the monotonic clock. Each one begins anew.
+    var listeningSince: UInt64
+    /// The longest time that an earlier leader has listened.
+    var longestListening: UInt64 = 0
   }
 
   /// An election takes one or two timeouts, and a few more if votes are split.
@@ -19,8 +20,6 @@ struct OutageWatch: Sendable {
   private var term: UInt64
   /// When a leader was last known to have a quorum; nil if none was since this server started.
   private var lastQuorum: UInt64?
-  /// The same for the leader of the term before.
-  private var endOfLastTerm: UInt64 = 0
   private var recovery: Recovery?
 
   init(term: UInt64, limits: Limits) {
@@ -38,24 +37,30 @@ struct OutageWatch: Sendable {
 
     // A server that was away itself cannot know whether the others had a quorum, and a needless hold is the smaller harm.
     let wasLeaderless: Bool = lastQuorum.map { now > $0 + longestElection } ?? true
+    if wasLeaderless {
+      noteRecovery(index: core.last.index, now: now)
+    } else if let open = recovery, let lastQuorum {
+      let listening: UInt64 = lastQuorum - min(open.listeningSince, lastQuorum)
+      recovery = Recovery(
+        index: open.index, listeningSince: now, longestListening: max(open.longestListening, listening))
+    }
+
     term = core.term
-    endOfLastTerm = lastQuorum ?? now
     lastQuorum = now
-    if wasLeaderless { noteRecovery(index: core.last.index, now: now) }
   }
 
   mutating func noteRecovery(index: UInt64, now: UInt64) {
     // A server that has restarted replays an earlier restore only after its election.
-    recovery = Recovery(term: term, time: now, index: max(index, recovery?.index ?? 0))
+    recovery = Recovery(index: max(index, recovery?.index ?? 0), listeningSince: now)
   }
 
   /// For a new leader: the last log index before an outage that has just ended; nil after an ordinary election.
   /// - Parameter detectionTime: how long a leader takes to mark the nodes that are missing.
-  func indexBeforeOutage(now: UInt64, detectionTime: UInt64) -> UInt64? {
+  func indexBeforeOutage(detectionTime: UInt64) -> UInt64? {
     guard let recovery else { return nil }
 
-    // The last leader has also needed a moment to take office, and to commit what it has found.
-    let markedBy: UInt64 = recovery.time + detectionTime + longestElection / Self.timeoutsOfOutage
-    return recovery.term == term || endOfLastTerm < markedBy ? recovery.index : nil
+    // A leader also needs a moment to take office, and to commit what it has found.
+    let needed: UInt64 = detectionTime + longestElection / Self.timeoutsOfOutage
+    return recovery.longestListening < needed ? recovery.index : nil
   }
 }
