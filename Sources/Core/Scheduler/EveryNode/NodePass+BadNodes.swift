@@ -29,7 +29,9 @@ extension NodePass {
     let all: Set<Int> = leftOut.union(bad.compactMap(plan.columns.slot(of:)))
 
     // The version has to prove itself somewhere, if need be on a bad node. A node that is only silent will do.
-    let inUse: [Int] = before.filter { !$0.value.value.isTerminal }.map(\.key)
+    let inUse: [Int] = before.filter { slot, last in
+      !last.value.isTerminal && plan.columns.nodes[slot]?.value.schedulingEligibility == .eligible
+    }.map(\.key)
     let nodes: [Int] = selection.slots(plan.columns).map(Int.init) + inUse
     let hasOtherNode: Bool = nodes.contains { !all.contains($0) && suits($0, plan.columns) }
     if hasOtherNode { leftOut = all }

@@ -82,6 +82,22 @@ import Testing
     #expect(web.releases.allSatisfy { $0 == "b" })
   }
 
+  @Test func aVersionHasToProveItselfOnABadNodeIfTheOthersAreIneligible() throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system), nodes: 2)
+    let old = web.live
+    try web.report(old[0], passes: false, healthy: false)
+
+    var closure = NodeEligibilityUpdate()
+    closure.node = old[1].nodeID
+    closure.eligibility = .ineligible
+    try web.cluster.apply(.nodeEligibilityUpdate(closure))
+
+    try deploy("b", in: &web, hasEnded: false) { _ in true }
+    #expect(web.cluster.deployment("web")?.status == .failed)
+    try deploy("c", in: &web, hasEnded: false) { _ in false }
+    #expect(web.cluster.deployment("web")?.status == .successful)
+  }
+
   @Test func aNodeIsBadAlsoBeforeTheOthersHaveTheirVerdicts() throws {
     var web = try ServingCluster(ServingCluster.job("a", type: .system))
     try web.run(ServingCluster.job("b", type: .system) { $0.update?.maxParallel = 3 })
