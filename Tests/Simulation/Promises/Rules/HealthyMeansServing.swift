@@ -28,13 +28,23 @@ extension ClusterHistory {
       let overstated: GroupView? = job.groups.first { group in
         let claimed: Int = job.health == "healthy" && kind == .service ? max(group.count, group.passing) : group.passing
         let serving: Int = job.allocations(of: group.number).count { allocation in
-          !silences.contains { $0.node == allocation.node }
-            && runs(of: allocation.id).contains { $0.served(from: start, to: view.time) }
+          let heard: Milliseconds = lastReport(of: allocation.node, since: start, by: view.time)
+          return !silences.contains { $0.node == allocation.node }
+            && runs(of: allocation.id).contains { $0.served(from: heard, to: view.time) }
         }
         return claimed > serving
       }
       return overstated.map { "\(job.id).\($0.number) has more passing instances than serve on nodes that are heard" }
     }
+  }
+
+  /// Between two faults a node may have had the time for a heartbeat, but not for its reports.
+  private func lastReport(of node: Int, since start: Milliseconds, by end: Milliseconds) -> Milliseconds {
+    let faults: [Step] = steps(Self.nodeFaults, from: start, to: end).filter { $0.node == node }
+    let unreported: Step? = faults.first { first in
+      faults.contains { $0.time > first.until && $0.time < first.until + cluster.latency }
+    }
+    return min(start, unreported.map { $0.time - cluster.latency } ?? start)
   }
 
   /// After an outage of the servers, nodes have `failover_heartbeat_ttl` to return.

@@ -132,8 +132,8 @@ private struct JobGoal {
     // There is always a launch of a periodic job, and a broken program is rescheduled without end.
     let working: [AllocationView] = job.live.filter { !awaitsOperator($0) }
     if !working.isEmpty {
-      return shape.launch == .periodic || working.allSatisfy { isFlawed($0.group) } || isWorkingOffBacklog
-        ? nil : broken(.unsettled, "still runs")
+      let isBroken: Bool = working.allSatisfy { isFlawed($0.group) || history.group(of: $0).flaw != .sound }
+      return shape.launch == .periodic || isBroken || isWorkingOffBacklog ? nil : broken(.unsettled, "still runs")
     }
 
     if groups.allSatisfy({ done(of: $0) >= job.count(of: $0) }), shape.kind == .batch, !shape.isGang, job.reason.isEmpty
@@ -352,7 +352,7 @@ private struct JobGoal {
     }
     let updateFits: Bool = job.live(of: group).contains { old in
       let growth: Int = shape.demand(of: group) - history.shape(revision: old.revision).demand(of: group)
-      return old.version != job.version && old.node != badNode
+      return old.version != job.version && old.node != badNode && view.node(old.node)?.takesWork == true
         && growth <= min(history.freeCPU(on: old.node, in: view), history.freeQuota(in: view))
     }
     if updateFits, !hadOtherCause, hasFailedOnBadNode, hadFailedBefore, worksElsewhere,

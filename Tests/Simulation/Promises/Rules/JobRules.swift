@@ -109,7 +109,14 @@ extension ClusterHistory {
         }
       let isDelayUnknown: Bool =
         shape.reschedule != .never && wasClockWrong(on: failed.start.node, from: failed.endedAt, to: time)
-      if wasMoving || hasNewValue || isChanged || hasLostMember || isDelayUnknown { return nil }
+      // An original that returns with a checkpoint goes on from it, whatever has become of its second copy.
+      let resumesOriginal: Bool =
+        shape.checkpoints && old.stoppedAt <= new.placedBy
+        && new.job.allocations(of: new.first.group).contains { original in
+          guard original.index == new.first.index, let life = allocation(original.id) else { return false }
+          return life.wasEver { $0.clientStatus == "unknown" } && life.firstTime(\.hasEnded) ?? 0 > failed.endedAt
+        }
+      if resumesOriginal || wasMoving || hasNewValue || isChanged || hasLostMember || isDelayUnknown { return nil }
 
       let rule: Rule = new.first.version == new.job.version ? .rescheduleIgnored : .oldVersionRescheduleIgnored
       return Violation(rule, at: time, "\(next) starts \(time - failed.endedAt) ms after \(failed) has failed")

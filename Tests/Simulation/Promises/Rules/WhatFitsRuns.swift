@@ -144,7 +144,7 @@ extension ClusterHistory {
     let isNewService: Bool = waiter.kind == .service && job.allocations.isEmpty
     let yields: Bool = waiter.kind == .batch || isNewService && (outranks || holder.kind == .service)
     let isQueued: Bool = other.groups.contains { !$0.waitReason.isEmpty }
-    let willEnd: Bool = view.jobs.contains { shape(of: $0).isBatch && $0.allocations.contains { !$0.hasEnded } }
+    let willEnd: Bool = occupants(in: view).contains { shape(revision: $0.revision).isBatch }
     return yields && isQueued && (willEnd || holder.isGang)
   }
 

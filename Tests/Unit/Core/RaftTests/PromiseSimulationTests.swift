@@ -108,6 +108,12 @@ import Testing
         85787,  // An interrupted system allocation is collected while its next start is delayed.
         86121,  // A healthy canary is disconnected for good.
         87499,  // A restore brings back the fault of a GPU whose node is off.
+        88102,  // Two leaders in a row are too short in office to notice a node that an outage has lost.
+        88382,  // A system job's only outdated allocation is on an ineligible node, beside a bad one.
+        89466,  // An original returns out of time while its second copy waits to be rescheduled.
+        90507,  // A broken batch version is rescheduled while the next one waits for a dependency.
+        92057,  // A job reserves the quota that a purged one still holds.
+        90927,  // A held node returns for a heartbeat, and is cut off again before its reports.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
