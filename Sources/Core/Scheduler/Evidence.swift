@@ -15,11 +15,15 @@ package struct Evidence {
   /// A dependency is decided by the job and its allocations.
   package func includes(_ job: JobKey) -> Bool { prerequisites.contains(job) }
 
-  /// The next attempt goes on from one that has failed, or whose delay is running.
+  /// The next attempt goes on from one that has failed, or whose delay is running. ``BadNodes`` asks where a system job's failed
+  /// deployment has tried its version.
   package func includes(_ allocation: StoredAllocation) -> Bool {
-    guard state.job(allocation.jobKey)?.isStopped == false, allocation.nextAllocation.isNone,
-      allocation.desiredStatus == .run
-    else { return false }
+    guard let job = state.job(allocation.jobKey), !job.isStopped else { return false }
+
+    let isTrial: Bool = job.spec.value.type == .system && allocation.runs(job.spec.value)
+    if isTrial, state.deployment(allocation.deploymentID)?.value.status == .failed { return true }
+
+    guard allocation.nextAllocation.isNone, allocation.desiredStatus == .run else { return false }
     return allocation.clientStatus == .failed || state.evaluation(allocation.followupEvalID)?.value.status == .pending
   }
 

@@ -5,32 +5,66 @@ import State
 /// The nodes on which a system job's group was failing before the present rollout, through a fault of their own. They are left out
 /// of the disruption budget and of deployments.
 ///
-/// Where a version fails that is newer than all that work, the fault may be the version's. One such node is taken for bad, so that it
-/// cannot hold up every update. Several are not, or each bad version would take one more node.
+/// Where a deployment has tried a version that is newer than all that work, the fault may be the version's. If that node fails alone,
+/// it is taken for bad, so that it cannot hold up every update. Otherwise it is not, or each bad version would take one more node.
 struct BadNodes {
+  private struct Trial: Hashable {
+    let node: Identifier
+    let version: UInt64?
+
+    init(_ allocation: StoredAllocation) {
+      node = allocation.nodeID
+      version = allocation.job.value.version
+    }
+  }
+
   private(set) var ids: Set<Identifier> = []
   /// The current version's allocations that have failed on other nodes, and wait for their next attempt.
   private(set) var victims: [Shared<StoredAllocation>] = []
 
-  /// - Parameter all: the group's allocations.
+  /// - Parameter all: the group's allocations, standbys included.
   init(of job: Job, among all: [Shared<StoredAllocation>], _ state: StateReader) {
     let last: [Shared<StoredAllocation>] = Self.lastOnEachNode(of: job, among: all, state)
     let failing: [Shared<StoredAllocation>] = last.filter { $0.value.hasFailedOnItsNode(state) }
     guard !failing.isEmpty, let working = last.compactMap({ $0.value.workingVersion(state) }).max() else { return }
 
-    let earlier: [StoredAllocation] = failing.map(\.value).filter {
-      !$0.runs(job) || state.deployment($0.deploymentID)?.value.isActive != true
-    }
-    let doubtful: [StoredAllocation] = earlier.filter { $0.job.value.version ?? 0 > working && $0.isStillTried(state) }
+    let deployed: [StoredAllocation] = all.map(\.value).filter { !$0.deploymentID.isNone }
+    let inRollout: Set<Identifier> = Set(
+      deployed.filter { $0.runs(job) && state.deployment($0.deploymentID)?.value.isActive == true }.map(\.nodeID))
+    ids = Set(failing.map(\.value.nodeID)).subtracting(inRollout)
 
-    ids = Set(earlier.map(\.nodeID))
-    if doubtful.count > 1 { ids.subtract(doubtful.map(\.nodeID)) }
+    // A rollout that has begun while nothing else served learns only later that a node was bad before.
+    let retried: [StoredAllocation] = failing.map(\.value).filter { $0.runs(job) && inRollout.contains($0.nodeID) }
+    if !retried.isEmpty {
+      ids.formUnion(Self.badEarlier(of: job, among: all, last: last, state).intersection(retried.map(\.nodeID)))
+    }
+
+    let doubtful: [StoredAllocation] = failing.map(\.value).filter {
+      $0.job.value.version ?? 0 > working && $0.isStillTried(state)
+    }
+    if doubtful.count > 1 {
+      let tried: Set<Trial> = Set(deployed.filter { !$0.isStandby }.map(Trial.init))
+      ids.subtract(doubtful.filter { tried.contains(Trial($0)) }.map(\.nodeID))
+    }
 
     victims = failing.filter { [ids] record in
       let allocation: StoredAllocation = record.value
       return allocation.isTerminal && allocation.runs(job) && allocation.isStillTried(state)
         && !ids.contains(allocation.nodeID)
     }
+  }
+
+  /// The nodes on which the last earlier version has failed, although that or a later one works on another node.
+  private static func badEarlier(
+    of job: Job, among all: [Shared<StoredAllocation>], last: [Shared<StoredAllocation>], _ state: StateReader
+  ) -> Set<Identifier> {
+    // The current version may serve for a moment before it crashes.
+    let settled: [StoredAllocation] = last.map(\.value).filter { !$0.runs(job) || $0.deploymentStatus?.healthy == true }
+    guard let working = settled.compactMap({ $0.workingVersion(state) }).max() else { return [] }
+
+    let earlier: [StoredAllocation] = lastOnEachNode(of: job, among: all.filter { !$0.value.runs(job) }, state)
+      .map(\.value)
+    return Set(earlier.filter { $0.hasFailedOnItsNode(state) && $0.job.value.version ?? 0 <= working }.map(\.nodeID))
   }
 
   /// An earlier version's allocation that had no time to serve or to fail says nothing of its node.

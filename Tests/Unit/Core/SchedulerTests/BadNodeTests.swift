@@ -61,16 +61,21 @@ import Testing
     #expect(web.releases == Array(repeating: "good", count: 5))
   }
 
-  @Test(arguments: [true, false]) func aBadVersionBesideABadNodeFreezesNothing(hasEnded: Bool) throws {
+  @Test(arguments: [true, false], [true, false])
+  func aBadVersionBesideABadNodeFreezesNothing(hasEnded: Bool, wasBadBefore: Bool) throws {
     var web = try ServingCluster(ServingCluster.job("a", type: .system), nodes: 4)
-    let first = web.live.map(\.nodeID).min()
+    let first = try #require(web.live.min { $0.nodeID < $1.nodeID })
 
-    try deploy("b", in: &web, hasEnded: hasEnded) { $0 == first }
+    if wasBadBefore {
+      try web.report(first, passes: false, healthy: false)
+    } else {
+      try deploy("b", in: &web, hasEnded: hasEnded) { $0 == first.nodeID }
+    }
     try deploy("bad", in: &web, hasEnded: hasEnded) { _ in true }
 
-    for release in ["c", "d"] { try deploy(release, in: &web, hasEnded: hasEnded) { $0 == first } }
+    try deploy("c", in: &web, hasEnded: hasEnded) { $0 == first.nodeID }
     #expect(web.cluster.deployment("web")?.status == .successful)
-    #expect(web.releases.allSatisfy { $0 == "d" })
+    #expect(web.releases.allSatisfy { $0 == "c" })
   }
 
   @Test(arguments: [true, false]) func severalNodesAreBadIfTheirVersionWorksOnAnother(hasEnded: Bool) throws {
