@@ -393,11 +393,19 @@ struct SchedulingRun {
     done.failedTGAllocs = failed
     done.queuedAllocations = queued
     done.quotaLimitReached = failed.values.contains { !$0.quotaExhausted.isEmpty } ? quota?.name ?? "" : ""
-    done.deploymentID = plan.deploymentID
+    done.deploymentID = plan.deploymentID.isNone ? repeatedFailure : plan.deploymentID
     done.modifyTime = now.nanoseconds
     done.status = failure == nil ? .complete : .failed
     done.statusDescription = failure ?? ""
     return done
+  }
+
+  /// The failed deployment of a job that is run again unchanged. `job run` follows it, and must not report a success.
+  private var repeatedFailure: Identifier {
+    guard evaluation.triggeredBy == .jobRegister, let current = state.currentDeployment(ofJob: key) else {
+      return .none
+    }
+    return current.status == .failed ? current.id : .none
   }
 
   /// The plan has the job's own evaluations by now.

@@ -210,7 +210,7 @@ struct WaitWords {
   // MARK: Allocations that have ended or are unreachable
 
   private var failedDeployment: String {
-    "the deployment of version \(version) failed; run a corrected job"
+    "the deployment of version \(version) failed; run a new version of the job"
       + (version == 0 ? "" : ", or `serai job revert` to an earlier version")
   }
 
