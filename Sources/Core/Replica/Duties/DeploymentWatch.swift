@@ -65,16 +65,22 @@ public struct DeploymentWatch: Sendable {
   }
 
   /// Time spent waiting for an operator is no lack of progress. So a group gets its whole `progress_deadline` again when the
-  /// deployment is resumed, and when it loses an allocation that was healthy, such as a canary on a drained node.
+  /// deployment is resumed, when it loses an allocation that was healthy, such as a canary on a drained node, and when it finds
+  /// a node after a wait for capacity.
   private func deadline(of deployment: Deployment, _ state: StateReader, now: Timestamp) -> Timestamp? {
     guard let stored = deployment.earliestDeadline, stored <= now else { return deployment.earliestDeadline }
-    var lost: [String: Timestamp] = [:]
-    for record in state.allocations(ofDeployment: deployment.id) {
-      guard record.value.isTerminal, record.value.deploymentStatus?.healthy == true else { continue }
-      lost[record.value.groupName] = max(lost[record.value.groupName] ?? .zeroValue, record.value.modifyTime)
+
+    let all: [StoredAllocation] = state.allocations(ofDeployment: deployment.id).map(\.value)
+    let late: [String: DeploymentState] = deployment.taskGroups.filter { name, group in
+      group.needsProgress(state) && !deployment.lacksOnlyCapacity(in: name, state)
     }
-    return deployment.taskGroups.filter { $0.value.needsProgress(state) }.map { name, group in
-      let restarts: [Timestamp] = [lost[name], resumed[deployment.id]].compactMap(\.self)
+    return late.map { name, group in
+      let own: [StoredAllocation] = all.filter { $0.groupName == name }
+      let lost: Timestamp? = own.filter { $0.isTerminal && $0.deploymentStatus?.healthy == true }.map(\.modifyTime)
+        .max()
+      let foundNode: Timestamp? = own.map(\.createTime).filter { $0 > group.requireProgressBy }.min()
+
+      let restarts: [Timestamp] = [lost, foundNode, resumed[deployment.id]].compactMap(\.self)
       return restarts.reduce(group.requireProgressBy) { max($0, $1 + group.progressDeadline) }
     }.min()
   }
@@ -111,8 +117,11 @@ public struct DeploymentWatch: Sendable {
     }
 
     if groups.allSatisfy({ $0.healthyAllocs >= $0.desiredTotal && !$0.awaitsPromotion }) {
-      // A system job's total changes with its nodes, so the scheduler decides whether it has been reached.
-      if state.job(JobKey(deployment.namespace, deployment.jobID))?.spec.value.type == .system {
+      // A system job's total changes with its nodes, so the scheduler decides whether it has been reached. It also
+      // knows whether what still runs of an earlier version has to be replaced.
+      if state.job(JobKey(deployment.namespace, deployment.jobID))?.spec.value.type == .system
+        || deployment.hasOutdatedAllocation(in: Array(deployment.taskGroups.keys), state)
+      {
         return Self.nextEvaluation(deployment, state, &random)
       }
 

@@ -95,6 +95,27 @@ import Testing
     #expect(web.releases == (addsNode ? ["b", "b"] : ["b"]))
   }
 
+  @Test func onlyAnUpdateThatHasReplacedAllInstancesWaitsForCapacityWithoutADeadline() throws {
+    func job(_ release: String) -> Job {
+      ServingCluster.job(release, count: 3) { $0.constraints = [makeConstraint("", "distinct_hosts", "true")] }
+    }
+    var web = try ServingCluster(job("a"), nodes: 2)
+    var isWaiting: Bool? { web.cluster.deployment("web")?.lacksOnlyCapacity(in: "web", web.cluster.reader) }
+    #expect(isWaiting == false)
+
+    try web.run(job("b"))
+    try web.prepare()
+    try web.step()
+    #expect(isWaiting == false)
+
+    try web.settle()
+    #expect(isWaiting == true)
+
+    try web.addNode(3)
+    try web.evaluate()
+    #expect(isWaiting == false)
+  }
+
   @Test(arguments: [true, false]) func anInstanceServesBetweenItsCrashesIfItPassesItsChecks(passes: Bool) throws {
     var web = try ServingCluster(onePerNode(count: 2), nodes: 1)
     try web.report(web.live[0], passes: passes) {

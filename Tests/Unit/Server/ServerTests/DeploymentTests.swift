@@ -130,6 +130,36 @@ import Testing
     try await server.remove()
   }
 
+  @Test func anUpdateOutlastsItsDeadlineForAnInstanceThatFitsNowhere() async throws {
+    let server = try await TestServer { $0.duties.minHeartbeatTTL = .hours(20) }
+    let node = try await FakeNode(server, "one")
+    func deploy(cpu: Int) async throws {
+      try await server.run(rolling(cpu, count: 3))
+      for _ in 0..<4 { try await node.runAll(server, healthy: true) }
+      try await server.pass(.minutes(30))
+    }
+
+    // A first deployment fails, and running the same job again names it.
+    try await deploy(cpu: 400)
+    let first = try #require(server.deployment("web"))
+    #expect(first.status == .failed)
+    #expect(try await server.run(rolling(400, count: 3)).deploymentID == first.id)
+
+    try await deploy(cpu: 450)
+    #expect(server.running("web").map { $0.job.value.version } == [1, 1])
+    #expect(server.deployment("web")?.status == .running)
+
+    let other = try await FakeNode(server, "two")
+    try await server.pass(.minutes(1))
+    try await other.runAll(server, healthy: true)
+    #expect(server.running("web").map { $0.job.value.version } == [1, 1, 1])
+    #expect(server.deployment("web")?.status == .successful)
+
+    await other.close()
+    await node.close()
+    try await server.remove()
+  }
+
   @Test func aFailedCanaryIsNotWantedAnyMoreWhenTheJobWentBack() async throws {
     let server = try await TestServer()
     let node = try await deployed(server, rolling(autoRevert: true))
