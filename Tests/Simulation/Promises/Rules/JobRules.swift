@@ -95,7 +95,9 @@ extension ClusterHistory {
       else { return nil }
 
       // It was being replaced anyway, or a new value or version has given it a new chance.
-      let wasMoving: Bool = wasForcedToStop(old, at: time) || !drains(of: old, by: time).isEmpty || new.first.isStandby
+      let wasMoving: Bool =
+        wasForcedToStop(old, at: time) || !drains(of: old, by: time).isEmpty || new.first.isStandby
+        || wasTarget(old, of: [.moveAllocation], by: failed.endedAt) && old.stoppedAt <= new.placedBy
       let hasNewValue: Bool = failed.start.value != next.start.value
       let isChanged: Bool = views(from: failed.endedAt, to: time).contains {
         $0.job(old.job.id)?.version != new.job.version

@@ -10,8 +10,8 @@ extension ClusterHistory {
       guard !allocation.first.isCanary, version != job.version, shape(of: job).kind == .service else { return nil }
 
       let before: [JobView] = views(from: 0, to: allocation.placedAfter - 1).compactMap { $0.job(job.id) }
-      let deployment: DeploymentView? = before.filter { $0.createIndex == job.createIndex }
-        .flatMap(\.deployments).last { $0.version == version }
+        .filter { $0.createIndex == job.createIndex }
+      let deployment: DeploymentView? = before.flatMap(\.deployments).last { $0.version == version }
       guard let deployment, deployment.unpromotedGroups.contains(allocation.first.group), deployment.status != "running"
       else { return nil }
 

@@ -114,6 +114,10 @@ import Testing
         90507,  // A broken batch version is rescheduled while the next one waits for a dependency.
         92057,  // A job reserves the quota that a purged one still holds.
         90927,  // A held node returns for a heartbeat, and is cut off again before its reports.
+        92921,  // An allocation crashes while an operator moves it.
+        94187,  // A job that was purged has only an unpromoted version left in its second life.
+        94945,  // A system update begins while only its bad node is eligible.
+        95208,  // A system update begins while the only good node fails its check.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
