@@ -24,10 +24,10 @@ extension NodePass {
         || allocations.contains(where: { !$0.value.runs(job) && !$0.value.isTerminal })
     else { return }
 
-    let own: [Shared<StoredAllocation>] = plan.state.allocations(ofJob: plan.key).filter {
+    let standbys: [Shared<StoredAllocation>] = plan.standbys.unclaimed.values.filter {
       $0.value.groupName == group.name
     }
-    let bad: Set<Identifier> = BadNodes(of: job, among: own, plan.state).ids
+    let bad: Set<Identifier> = BadNodes(of: job, among: allocations + standbys, plan.state).ids
     guard !bad.isEmpty else { return }
     let all: Set<Int> = leftOut.union(bad.compactMap(plan.columns.slot(of:)))
 
