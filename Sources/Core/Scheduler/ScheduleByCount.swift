@@ -91,11 +91,14 @@ extension SchedulingRun {
     }
   }
 
+  /// As many as three groups have.
+  private static let mostOrdersOfGroups: Int = 6
+
   /// One group can take the only room that suits another, so those that found none go first in a few more attempts.
   private mutating func placeAllAtOnce(_ decision: JobReconciler.Decision, random: inout RandomBits) {
     let unplaced: SchedulingRun = self
     var groups: [GroupDecision] = decision.groups
-    for _ in 0..<min(groups.count, 4) {
+    for _ in 0..<(groups.count <= 2 ? groups.count : Self.mostOrdersOfGroups) {
       self = unplaced
       for group in groups { place(group, deployment: decision.deployment, random: &random) }
       if failed.isEmpty { return }
