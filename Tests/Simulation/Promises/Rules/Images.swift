@@ -23,9 +23,9 @@ extension ClusterHistory {
     }
     let gotNoAnswer: Bool =
       time - allocation.placedAfter >= Self.imageAgreementTimeout && wasCutOff(run.start.node, from: time, to: time)
-    // A single instance does not wait for the servers, so they may lose it before they have its digest.
+    // A single instance does not wait for the servers, so it may end or be lost before they have its digest.
     let wasNeverHeard: Bool =
-      allocation.wasEver { $0.clientStatus == "lost" } && !allocation.wasEver { $0.clientStatus == "running" }
+      allocation.job.count(of: run.start.group) == 1 && !allocation.wasEver { $0.clientStatus == "running" }
     let followsTag: Bool = allocation.first.isOutsideDeployment && !isImageKnown(before: allocation)
     return isDeploying && !gotNoAnswer && !wasNeverHeard && !followsTag ? (run, allocation) : nil
   }

@@ -173,8 +173,10 @@ extension ClusterHistory {
       guard tried.start.job == run.start.job, tried.start.group == run.start.group, tried.start.value == value else {
         return false
       }
-      // A try that a power cut has ended has no verdict.
-      guard tried.outcome == .crashed || tried.signalledAt != nil else { return false }
+      // A try that a power cut or a shutdown has ended has no verdict.
+      guard tried.outcome == .crashed || tried.signalledAt != nil,
+        !steps([.shutDown], from: tried.endedAt, to: tried.endedAt).contains(where: { $0.node == tried.start.node })
+      else { return false }
 
       // The servers had not heard of the failure when they gave the turn.
       let lastChance: Milliseconds = (before?.signalledAt ?? time) - cluster.latency

@@ -118,6 +118,9 @@ import Testing
         94187,  // A job that was purged has only an unpromoted version left in its second life.
         94945,  // A system update begins while only its bad node is eligible.
         95208,  // A system update begins while the only good node fails its check.
+        97364,  // A gang fits only in one order of its three groups.
+        97818,  // A shutdown ends the try of a bad value.
+        98524,  // A single container crashes before it has reported its image.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
