@@ -207,7 +207,7 @@ struct DiskDecision {
 
 extension StoredAllocation {
   /// Whether its tasks may have written to its directory.
-  fileprivate var hasData: Bool {
+  var hasData: Bool {
     if let diskOrder { return diskOrder.action == .use || diskOrder.retains && condition.disk?.phase == .inUse }
 
     // A poststop task also runs in an allocation that was stopped before it had any data.

@@ -6,18 +6,15 @@ import State
 extension GroupReconciler {
   /// Decides between allocations that were heard of again and those that have run in their place.
   func reconcileReturned(_ kept: inout [Kept], into decision: inout GroupDecision) {
-    // A voluntary move of the replacement waits for the original too, which is about to take the instance over.
+    // A voluntary move of the replacement waits for this decision, which may make it needless.
     for (position, item) in kept.enumerated() where item.allocation.value.desiredTransition.prepare == true {
       guard case .migrating = item.kind else { continue }
 
-      let awaitsOriginal: Bool = kept.contains { other in
-        guard case .live = other.kind, Name(other) == Name(item),
-          isOlder(other.allocation.value, item.allocation.value),
-          case .awaitOriginal = verdict(on: other.allocation.value, beside: item.allocation.value)
-        else { return false }
-        return true
+      let hasOriginal: Bool = kept.contains { other in
+        guard case .live = other.kind else { return false }
+        return Name(other) == Name(item) && isOlder(other.allocation.value, item.allocation.value)
       }
-      if awaitsOriginal { kept[position] = Kept(allocation: item.allocation, kind: .live, index: item.index) }
+      if hasOriginal { kept[position] = Kept(allocation: item.allocation, kind: .live, index: item.index) }
     }
 
     var live: [Identifier: Kept] = [:]
@@ -169,8 +166,12 @@ extension GroupReconciler {
   }
 
   private func prefersOriginal(_ original: StoredAllocation, _ replacement: StoredAllocation) -> Bool {
-    // An older version gives way, whatever the strategy.
+    // Whatever the strategy, these give way: an older version, an original that has never had the instance's data, and a
+    // replacement that has to leave its node anyway.
     if isCurrent(original) != isCurrent(replacement) { return isCurrent(original) }
+    if original.diskOrder != nil, !original.hasData, replacement.hasData { return false }
+    if replacement.desiredTransition.migrate == true { return true }
+
     switch DisconnectPolicy(group).reconcile {
     case .keepOriginal: return true
     case .keepReplacement: return false
