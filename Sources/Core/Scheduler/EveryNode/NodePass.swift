@@ -36,6 +36,8 @@ struct NodePass {
   /// Allocations that are replaced on request, by a standby on their node.
   var restarted: [Shared<StoredAllocation>] = []
   var excluded: ExcludedAllocations = .init()
+  /// How many nodes keep an earlier version, because they cannot take this one.
+  var keptBehind: Int = 0
   /// The nodes on which the group was failing before this version. They get it too, but the rollout does not wait for them.
   var leftOut: Set<Int> = []
   var verdicts: [UInt64: Bool] = [:]
@@ -123,7 +125,7 @@ struct NodePass {
     // Nothing waits for a full node once another with the same value has taken the instance.
     let stillWanted: [Int32] = counts.exhaustedSlots.filter { distinctObstacle(on: Int($0), &plan) == nil }
     counts.exhaustedSlots = stillWanted
-    finish(&plan, runsNowhere: occupied.count == leaving && placed.isEmpty)
+    finish(&plan, runsNowhere: occupied.count == leaving + keptBehind && placed.isEmpty)
   }
 
   /// How many nodes could take the group, capacity aside.
