@@ -78,9 +78,9 @@ struct BadNodes {
     var seen: Set<Identifier> = []
     return own.sorted(by: NodePass.newestFirst).filter { record in
       let allocation: StoredAllocation = record.value
-      guard !seen.contains(allocation.nodeID), allocation.runs(job) || allocation.hasOutcome(state) else {
-        return false
-      }
+      // A template's turn hides that it has served.
+      let tells: Bool = allocation.runs(job) || allocation.hasTemplateTurn || allocation.hasOutcome(state)
+      guard tells, !seen.contains(allocation.nodeID) else { return false }
 
       seen.insert(allocation.nodeID)
       return true
