@@ -14,6 +14,9 @@ extension StoredAllocation {
   /// Whether its work would be queued again after a suspension.
   public var mayResume: Bool { checkpointRule.map { earlierAttempts < $0.attempts } ?? false }
 
+  /// Whether its time limit has ended it. A member of a broken gang may reach that limit while it stops, which decides nothing.
+  package var hasRunOutOfTime: Bool { endCause == .timedOut && plannedStopReason != .gangBroken }
+
   /// Whether its work was suspended, or is being suspended.
   public var isSuspended: Bool {
     guard job.value.type == .batch, !hasSucceeded else { return false }
@@ -21,7 +24,7 @@ extension StoredAllocation {
     let isDrained: Bool =
       desiredTransition.migrateDisablePlacement == true && !isTerminal
       || plannedStopReason == .suspended || plannedStopReason == .drainDeadline
-    return (isDrained || desiredStatus == .evict || endCause == .timedOut) && checkpointRule != nil
+    return (isDrained || desiredStatus == .evict || hasRunOutOfTime) && checkpointRule != nil
   }
 }
 

@@ -264,7 +264,7 @@ final class GroupStatus {
     }
 
     let hold: String? = sentence(for: waits.filter { $0.code != .evaluation && !$0.isOfPlacement })
-    if let ended, ended.endCause == .timedOut {
+    if let ended, ended.hasRunOutOfTime {
       note(HealthCondition(.fault, LegacyText.outOfTime, of: ended.id))
     } else if let ended, hasFailed || job.status == .dead {
       note(HealthCondition(.fault, hold ?? Self.end(of: ended), of: ended.id))

@@ -150,8 +150,7 @@ package enum Outcome: Equatable {
     {
       return .impossible("has failed (\(cause.sentence))")
     }
-    return .impossible(
-      last.contains { $0.endCause == .timedOut } ? "exceeded its max_run_duration" : "has failed")
+    return .impossible(last.contains(where: \.hasRunOutOfTime) ? "exceeded its max_run_duration" : "has failed")
   }
 }
 

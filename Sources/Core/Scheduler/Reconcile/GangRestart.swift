@@ -18,7 +18,7 @@ extension JobReconciler {
     }
     let suspended: Shared<StoredAllocation>? = isCurrent ? members.first(where: \.value.isSuspended) : nil
     let isDisplaced: Bool = suspended != nil || members.contains { self.isDisplaced($0.value) }
-    let isOutOfTime: Bool = isCurrent && members.contains { $0.value.endCause == .timedOut }
+    let isOutOfTime: Bool = isCurrent && members.contains(where: \.value.hasRunOutOfTime)
     let endsForGood: Bool = suspended.map { !$0.value.mayResume } ?? isOutOfTime
     let isWhole: Bool =
       failed == nil && !isOutOfTime && !isDisplaced && !members.contains(where: \.value.isServerTerminal)
