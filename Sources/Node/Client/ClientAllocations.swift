@@ -87,17 +87,18 @@ extension Client {
       awaited += garbage(inTheWayOf: allocation, after: awaited)
       await runners[allocation.id]?.release(after: runners[allocation.previousAllocation], awaiting: awaited)
     }
-    for allocation in added where allocation.mayBegin { await add(allocation) }
+    for allocation in added where allocation.mayBegin { await add(allocation, isRolledBack: isRolledBack) }
     if !added.isEmpty { collectBecauseOfNewAllocations() }
   }
 
-  private func add(_ allocation: Allocation) async {
+  private func add(_ allocation: Allocation, isRolledBack: Bool) async {
     guard let context else { return }
     unreadable.remove(allocation.id)
     if await hasLostDisk(allocation, context) { return abandon(allocation) }
 
-    // After a restored snapshot the servers count on it, and nothing begins while the host shuts down.
-    if isStopping, allocation.clientStatus == .running, unexplained[allocation.id] == nil { return abandon(allocation) }
+    // It has ended since the snapshot that was restored. The report of that may still arrive, and would hide a second run.
+    let isGone: Bool = allocation.clientStatus == .running && unexplained[allocation.id] == nil
+    if isRolledBack, isGone { return abandon(allocation) }
 
     let tasks = unexplained.removeValue(forKey: allocation.id) ?? []
     do throws(ClientError) {

@@ -133,17 +133,15 @@ final class SimulatedAgent {
       value = world.value
       for runner in orderedRunners { runner.followTemplate() }
     }
-    for allocation in added where !allocation.clientStatus.isTerminal { add(allocation) }
+    for allocation in added where !allocation.clientStatus.isTerminal { add(allocation, isRolledBack: isRolledBack) }
   }
 
-  private func add(_ allocation: Allocation) {
-    guard allocation.desiredStatus == .run, !allocation.hasUsedItsDisk else {
+  private func add(_ allocation: Allocation, isRolledBack: Bool) {
+    let hasEnded: Bool = isRolledBack && allocation.clientStatus == .running
+    guard allocation.desiredStatus == .run, !allocation.hasUsedItsDisk, !hasEnded else {
       return report(allocation.reportOfAbsence)
     }
-    guard !isShuttingDown else {
-      if allocation.clientStatus == .running { report(allocation.reportOfAbsence) }
-      return
-    }
+    if isShuttingDown { return }
 
     runners[allocation.id] = SimulatedRunner(allocation, of: self)
     runners[allocation.id]?.start()
