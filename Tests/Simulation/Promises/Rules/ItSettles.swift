@@ -324,7 +324,8 @@ private struct JobGoal {
   }
 
   private func systemInstances(of group: Int) -> Violation? {
-    let badNode: Int? = history.steps.first { $0.action == .breakNode }?.node
+    let breakdown: Step? = history.steps.first { $0.action == .breakNode }
+    let badNode: Int? = breakdown?.node
     let hasFailedOnBadNode: Bool = current(of: group).contains { $0.node == badNode && $0.clientStatus == "failed" }
     let isOutdated: Bool = job.live(of: group).contains { $0.version != job.version && $0.node != badNode }
 
@@ -332,7 +333,8 @@ private struct JobGoal {
     let deployedAt: Milliseconds = history.views.last { $0.job(job.id)?.version != job.version }?.time ?? 0
     let hadFailedBefore: Bool = job.allocations(of: group).contains { old in
       let failedAt: Milliseconds? = history.allocation(old.id)?.firstTime { $0.clientStatus == "failed" }
-      return old.node == badNode && old.version < job.version && failedAt ?? Run.never <= deployedAt
+      guard let failedAt, let breakdown, old.node == badNode, old.version < job.version else { return false }
+      return breakdown.time <= failedAt && failedAt <= deployedAt
     }
     // Where the old version served nowhere, nothing has shown that the node is at fault.
     let hadWorkedElsewhere: Bool = job.allocations(of: group).filter { $0.node != badNode }.contains { old in

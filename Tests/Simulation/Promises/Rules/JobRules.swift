@@ -118,6 +118,12 @@ extension ClusterHistory {
           guard original.index == new.first.index, let life = allocation(original.id) else { return false }
           return life.wasEver { $0.clientStatus == "unknown" } && life.firstTime(\.hasEnded) ?? 0 > failed.endedAt
         }
+      // The failed one was the second copy of a move. The first has been lost since, and that is what is replaced.
+      let replacesLostCopy: Bool = new.job.allocations(of: new.first.group).contains { copy in
+        guard copy.index == new.first.index, let life = allocation(copy.id), life !== old else { return false }
+        return life.firstTime { $0.clientStatus == "lost" }.map((failed.endedAt...time).contains) == true
+      }
+      if replacesLostCopy { return nil }
       if resumesOriginal || wasMoving || hasNewValue || isChanged || hasLostMember || isDelayUnknown { return nil }
 
       let rule: Rule = new.first.version == new.job.version ? .rescheduleIgnored : .oldVersionRescheduleIgnored

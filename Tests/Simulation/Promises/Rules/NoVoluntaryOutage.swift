@@ -41,7 +41,7 @@ extension ClusterHistory {
 
     let placed: Int =
       recent.map { job in
-        let live: [AllocationView] = job.live(of: group)
+        let live: [AllocationView] = job.live(of: group).filter { !mayHaveLackedPlace($0, of: job, at: time) }
         return shape.isOnEveryNode
           ? live.count { !isOnBadNode($0, of: job, at: time) } : min(job.count(of: group), live.count { !$0.isCanary })
       }.min() ?? 0
@@ -70,6 +70,15 @@ extension ClusterHistory {
       return Violation(.gapDespiteCanary, at: time, "\(run) is stopped before its replacement serves")
     }
     return nil
+  }
+
+  /// An instance that was lost and placed again between two views may have fitted nowhere at a time between them.
+  private func mayHaveLackedPlace(_ new: AllocationView, of job: JobView, at time: Milliseconds) -> Bool {
+    guard let placedBy = allocation(new.id)?.placedBy, placedBy > time else { return false }
+
+    return job.allocations(of: new.group).contains { old in
+      old.index == new.index && allocation(old.id)?.firstTime { $0.clientStatus == "lost" } == placedBy
+    }
   }
 
   /// Whether a system job was stopped for its new constraints, although it had no quota or rack to hand over.

@@ -121,6 +121,12 @@ import Testing
         97364,  // A gang fits only in one order of its three groups.
         97818,  // A shutdown ends the try of a bad value.
         98524,  // A single container crashes before it has reported its image.
+        100496,  // A serving replacement that was to move gave way to an original that did not serve yet.
+        101805,  // After a restore a node ran an allocation again, and a late report of its end hid that.
+        102252,  // A system job whose new version suited only an ineligible node gave no reason.
+        103916,  // A returned original was waited for, although it could never get the disk.
+        104826,  // During a template's turn an old failure made a node count as bad.
+        107042,  // Members of a broken gang reached their time limit while they stopped, which skipped the delay.
       ] as [UInt64])) func aSeedThatHasFoundAFaultHolds(seed: UInt64)
   {
     let run = CombinedRun(Scenario(seed: seed), seed: seed)
