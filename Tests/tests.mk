@@ -294,7 +294,7 @@ V2_FILTER ?= IsolationTests|SupervisorTests|LinuxTests
 # Emulated without KVM, all of it takes longer than anybody waits for a machine that may hang: so it is run in parts, each in
 # a machine of its own, V2_SECONDS at most. What no part names is the last one.
 V2_PARTS ?= OptionChecks|LifecycleTests|StartTests ViewTests AttemptTests HogTests|RaceTests|CycleTests \
-  SessionTests|SpareTests|UserNamespaceChecks|IsolationChecks rest
+  SessionTests|SpareTests|UserNamespaceChecks|IsolationChecks StrictIsolationTests ProjectQuotaIsolationTests rest
 V2_ACCEL ?= tcg,thread=multi
 V2_SECONDS ?= 1800
 PACKAGES.v2 := $(PACKAGES.integration) qemu-system-x86 busybox-static kmod cpio ibverbs-providers

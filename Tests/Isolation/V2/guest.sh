@@ -2,6 +2,8 @@
 # The second root's PID 1: runs the tests and says how they ended.
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8
 hostname v2
+# The kernel loads what a bridge network needs when that is first used.
+mkdir -p /lib/modules && mount --bind "${modules:?}" /lib/modules
 # Layers of overlays cannot lie on an overlay, and a tmpfs of this kernel cannot map ids: a disk of its own, in memory.
 truncate -s 1200m /mnt/disk && mkfs.ext4 -q -F /mnt/disk && mount -o loop /mnt/disk /var/tmp && chmod 1777 /var/tmp ||
   echo "no disk for the tests: mkfs.ext4 of e2fsprogs is needed"

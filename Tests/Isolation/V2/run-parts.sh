@@ -1,5 +1,5 @@
 #!/bin/bash
-# run-parts.sh FOLDER BUNDLE FILTER PART...: run.sh for each part, which is a pattern for suites of SupervisorTests.
+# run-parts.sh FOLDER BUNDLE FILTER PART...: run.sh for each part, which is a pattern for names of suites.
 # The part `rest` is all that FILTER matches and no other part names.
 set -eu
 folder=$1
@@ -10,11 +10,11 @@ named=$(printf '%s\n' "$@" | grep -vx rest | paste -sd'|')
 
 failed=""
 for part; do
-  filter="SupervisorTests[.]($part)/"
+  filter="(Supervisor|Integration)Tests[.]($part)/"
   skip=""
   if [ "$part" = rest ]; then
     filter=$everything
-    skip="SupervisorTests[.]($named)/"
+    skip="(Supervisor|Integration)Tests[.]($named)/"
   fi
 
   echo "part: $part"

@@ -46,6 +46,7 @@ bundle='$bundle'
 filter='${FILTER:-}'
 skip='${SKIP:-}'
 script='$here/guest.sh'
+modules='$folder/kernel/lib/modules'
 END
 echo "booting Linux $version (${ACCEL:-tcg}); the console goes to $log too"
 # The status comes as a line of the console; a machine that dies, hangs or never says it has failed.
