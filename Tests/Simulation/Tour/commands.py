@@ -16,6 +16,8 @@ TIMEOUT_SECONDS: int = 60
 LEADER_WAIT: Milliseconds = 3_000
 # A node answers these, which may take long or never happen.
 NODE_COMMANDS: set[str] = {"restartAllocation", "collectOnNode"}
+# Jobs with lifecycle hooks have this line. Nomad has the hooks, but prepares no updates.
+STRICT_PREPARATION: str = 'prepare = "strict"\n'
 
 Request = Callable[[], object]
 
@@ -27,6 +29,9 @@ def parse_jobs(cluster: Cluster, jobspecs: dict[str, str]) -> dict[int, Record]:
     def parse_all() -> bool:
         api = API(cluster.leader().address, TIMEOUT_SECONDS)
         for revision, text in jobspecs.items():
+            if cluster.is_nomad:
+                text = text.replace(STRICT_PREPARATION, "")
+
             try:
                 job = api.put("jobs/parse", {"JobHCL": text})
                 problem = api.put("validate/job", {"Job": job})["Error"]
