@@ -47,6 +47,10 @@ def create_bridge() -> None:
     _ip("link add hub address 02:00:00:00:00:fe up type bridge", f"address add {GATEWAY}/24 dev hub")
 
 
+class AgentExit(RuntimeError):
+    """An agent has ended by itself."""
+
+
 class Machine:
     """Its disk, in the round's folder, survives a power cut."""
 
@@ -134,7 +138,7 @@ class Machine:
         agent = self._agent
         if agent and agent.poll() is not None and agent is self._agent:
             log = self._log.read_text(errors="replace")[-2000:]
-            raise RuntimeError(f"the agent of {self.name} exited with status {agent.returncode}:\n{log}")
+            raise AgentExit(f"the agent of {self.name} exited with status {agent.returncode}:\n{log}")
 
     def pause(self) -> None:
         self.is_paused = True

@@ -16,6 +16,7 @@ from cluster import Cluster  # noqa: E402
 from commands import NODE_COMMANDS, Commands, parse_jobs  # noqa: E402
 from faults import Faults  # noqa: E402
 from history import History, Record  # noqa: E402
+from machine import AgentExit  # noqa: E402
 from observer import Observer  # noqa: E402
 from threads import spawn, supervise  # noqa: E402
 from witness import Witness  # noqa: E402
@@ -99,9 +100,14 @@ def main() -> int:
         commands = Commands(cluster, history, observer, witness, jobs)
         play(scenario["Steps"], history, commands, Faults(cluster, history, observer, witness))
         verdict = judge(options.programs / "serai-sim", cluster, history, observer)
-    except Exception:
+    except Exception as error:
         history.copy_to(results / history.path.name)
-        raise
+
+        # Some scenarios make Nomad panic. That is a finding about the peer, like its broken promises.
+        if not (options.nomad and isinstance(error, AgentExit)):
+            raise
+        print(f"  {error}")
+        return BROKEN_PROMISE
     finally:
         for node in cluster.nodes:
             for log in node.disk.glob("client/supervisor.log"):

@@ -57,8 +57,9 @@ extension ClusterHistory {
     }
     guard let failed, !wasRestored(from: failed.placedAfter, to: new.run.start.time) else { return nil }
 
+    // A restored snapshot may lack the digest of what ran before.
     let proven: [Run] = own.filter { $0.wasEver { $0.revision == job.revision } }.flatMap { runs(of: $0.first.id) }
-      .filter { $0.start.time < new.run.start.time }
+      .filter { $0.start.time < new.run.start.time && !wasRestored(from: $0.start.time, to: new.run.start.time) }
     // A version has one digest for a tag, which the first of its groups has found.
     let ofVersion: [Run] = allocations.filter {
       $0.job.createIndex == job.createIndex && $0.first.version < job.version && $0.first.revision == job.revision

@@ -344,13 +344,17 @@ private struct JobGoal {
     }
     let worksElsewhere: Bool =
       hadWorkedElsewhere && current(of: group).allSatisfy { $0.node == badNode || !$0.isLive || serves($0) }
-    // A deployment also fails at its progress deadline if any of its groups fits nowhere, or the node that it waits for is silent.
+    // A deployment also fails if any of its groups fits nowhere, the node that it waits for is silent, or it fails on another.
     let hadOtherCause: Bool = history.views(from: deployedAt, to: view.time).contains { view in
       guard let then = view.job(job.id), then.deployment?.status == "running" else { return false }
       let awaitsSilentNode: Bool = then.allocations.contains {
         $0.version == then.version && $0.isLive && !$0.isJudged && view.node($0.node)?.isReady == false
       }
-      return awaitsSilentNode || then.groups.contains { ["quota", "resources"].contains($0.waitReason) }
+      let hasFailedElsewhere: Bool = then.allocations.contains {
+        $0.version == then.version && $0.node != badNode && $0.clientStatus == "failed"
+      }
+      return awaitsSilentNode || hasFailedElsewhere
+        || then.groups.contains { ["quota", "resources"].contains($0.waitReason) }
     }
     let updateFits: Bool = job.live(of: group).contains { old in
       let growth: Int = shape.demand(of: group) - history.shape(revision: old.revision).demand(of: group)
