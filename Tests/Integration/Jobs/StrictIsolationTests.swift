@@ -1,4 +1,5 @@
 import Codec
+import Glibc
 import IsolationAttempts
 import Linux
 import Testing
@@ -67,7 +68,8 @@ struct StrictIsolationTests {
   }
 
   /// Prints the counts that the manual has; Docker's only where it is unpacked.
-  @Test func theIsolationSuiteFindsOnlyWhatTheManualNames() async throws {
+  @Test(.disabled(if: getenv("SERAI_BORROWED_ROOT") != nil, "a snapshot of /usr over 9p takes too long"))
+  func theIsolationSuiteFindsOnlyWhatTheManualNames() async throws {
     try await Scratch.with { scratch in
       let host = try await NetworkHost(scratch)
       let targets = try Targets(in: scratch.folder + "/targets", name: scratch.name)
