@@ -52,7 +52,8 @@ private struct JobGoal {
     if history.launchesJobs(job) { return launches }
     // An update that could not be prepared stops nothing.
     let isUnprepared: Bool =
-      job.deployment?.status == "failed" && job.allocations.contains { $0.isStandby && $0.version == job.version }
+      job.deployment?.status == "failed"
+      && history.allocations.contains { $0.last.isStandby && $0.job.isSameVersion(as: job) && $0.job.id == job.id }
     if !isUnprepared, job.live.contains(where: { !groups.contains($0.group) }) {
       return broken(.unsettled, "runs a removed group")
     }
@@ -350,8 +351,11 @@ private struct JobGoal {
       let awaitsSilentNode: Bool = then.allocations.contains {
         $0.version == then.version && $0.isLive && !$0.isJudged && view.node($0.node)?.isReady == false
       }
-      let hasFailedElsewhere: Bool = then.allocations.contains {
-        $0.version == then.version && $0.node != badNode && $0.clientStatus == "failed"
+      let hasFailedElsewhere: Bool = then.allocations.contains { other in
+        guard other.version == then.version, other.node != badNode else { return false }
+
+        let isSick: Bool = !history.runs(of: other.id).contains { $0.served(from: view.time, to: view.time) }
+        return other.clientStatus == "failed" || other.isLive && other.isJudged && isSick
       }
       return awaitsSilentNode || hasFailedElsewhere
         || then.groups.contains { ["quota", "resources"].contains($0.waitReason) }

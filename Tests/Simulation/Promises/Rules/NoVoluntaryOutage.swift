@@ -72,12 +72,13 @@ extension ClusterHistory {
     return nil
   }
 
-  /// An instance that was lost and placed again between two views may have fitted nowhere at a time between them.
+  /// What has left one node and come to another between two views may have fitted nowhere at a time between them.
   private func mayHaveLackedPlace(_ new: AllocationView, of job: JobView, at time: Milliseconds) -> Bool {
     guard let placedBy = allocation(new.id)?.placedBy, placedBy > time else { return false }
 
     return job.allocations(of: new.group).contains { old in
-      old.index == new.index && allocation(old.id)?.firstTime { $0.clientStatus == "lost" } == placedBy
+      guard old.index == new.index, old.node != new.node, let life = allocation(old.id) else { return false }
+      return life.stoppedAt == placedBy && (old.clientStatus == "lost" || shape(of: job).isOnEveryNode)
     }
   }
 
@@ -138,8 +139,10 @@ extension ClusterHistory {
 
     let own: [Run] = runs(of: judged.first.id).filter { $0.start.time <= time }
     let hasCrashed: Bool = own.contains { $0.outcome == .crashed && $0.endedAt <= time }
+    // One that has missed its `healthy_deadline` keeps that verdict, and counts only while it serves.
+    let deadline: Milliseconds = min(time, (own.first?.start.time ?? time) + JobShape.healthyDeadline)
     let hasWorked: Bool = own.contains {
-      $0.served(for: JobShape.minHealthyTime, by: time) || $0.served(from: time, to: time)
+      $0.served(for: JobShape.minHealthyTime, by: deadline) || $0.served(from: time, to: time)
     }
     let end: Milliseconds = min(judged.stoppedAt, time)
     let wasLongSick: Bool = !own.contains { $0.served(from: end - JobShape.healthyDeadline, to: end) }
