@@ -107,9 +107,7 @@ static void datagrams(void) {
       error = errno;
       break;
     }
-    // Linux 6.1 lets a packet that arrives exceed the limit, and kills only when the next sockets need memory. With one
-    // packet for each socket, that excess stays far below the limit itself.
-    sendto(sender, block, sizeof block, MSG_DONTWAIT, (struct sockaddr *)&address, length);
+    for (int i = 0; i < 4; i++) sendto(sender, block, sizeof block, MSG_DONTWAIT, (struct sockaddr *)&address, length);
     receivers[count] = fd;
   }
   hold();
