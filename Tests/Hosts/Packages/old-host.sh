@@ -4,7 +4,7 @@ set -euo pipefail
 root=$1.new glibc=$2
 rm -rf "$root"
 libraries=$(sed -n 's/^[^#].*; //p' "$(dirname "$0")/../../../debian/build/libraries.txt" | sed 's/([^)]*)//g; s/|//' | grep -v jemalloc | xargs)
-mmdebstrap --quiet --variant=essential --dpkgopt=force-unsafe-io --include="mount ca-certificates iptables tzdata $libraries" bullseye "$root" \
+mmdebstrap --quiet --variant=essential --dpkgopt=force-unsafe-io --include="mount ca-certificates e2fsprogs iptables tzdata $libraries" bullseye "$root" \
   "$("$(dirname "$0")/../../../debian/build/sources.sh" bullseye)"
 
 # RHEL's loader searches /lib64 and the cache, which names Debian's directories.

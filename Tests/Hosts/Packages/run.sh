@@ -74,7 +74,7 @@ Version: 1
 Release: 1
 Summary: host
 License: none
-Provides: /bin/sh ca-certificates iptables tzdata libcrypt.so.2()(64bit)
+Provides: /bin/sh ca-certificates e2fsprogs iptables tzdata libcrypt.so.2()(64bit)
 Provides: $(find "$root"/{,usr/}lib/"$machine"-linux-gnu -maxdepth 1 -type f -name 'lib*.so*' | "$(rpm --eval '%_rpmconfigdir')/elfdeps" --provides | xargs)
 %description
 %files
