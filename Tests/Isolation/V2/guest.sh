@@ -13,7 +13,7 @@ ip link add roce up type dummy && rdma link add rxe0 type rxe netdev roce
 export SERAI_SOFT_ROCE=1
 # This kernel has them, which those of CI lack.
 export SERAI_PROJECT_QUOTAS=1
-# Its files are those of another machine.
+# Its root is an overlay on another machine's files.
 export SERAI_BORROWED_ROOT=1
 # Process numbers far from those that a task's own pid namespace uses, as on a machine that has been up for a while.
 echo 20000 > /proc/sys/kernel/ns_last_pid
