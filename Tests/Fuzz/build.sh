@@ -46,7 +46,7 @@ mkdir -p "$out/corpus" $modules
 swift="$swift -package-name serai -O -sanitize=fuzzer -enable-testing -I $modules"
 
 imports() { # what the given Swift files import
-  cat "$@" | sed -nE 's/^(@testable |public |internal |package |private )?import (struct |enum |func )?([A-Za-z0-9]+).*/\3/p' | sort -u
+  cat "$@" | sed -nE 's/^(@testable |@_exported public |public |internal |package |private )?import (struct |enum |func )?([A-Za-z0-9]+).*/\3/p' | sort -u
 }
 
 build_c() { # a shim: C sources, or only a header for a library of the system
