@@ -248,7 +248,10 @@ def reboot():
     agent.await_node()
     # This program makes eth0 while the guest boots. That is the one good reason for a start to fail.
     journal = shell("journalctl --no-pager --boot --unit serai")
-    require(int(unit("NRestarts")) <= journal.count("this host has no interface"), f"the agent failed to start:\n{journal}")
+
+    # Not NRestarts, which can rise several times for one failure.
+    failures = journal.count("Failed with result")
+    require(failures <= journal.count("this host has no interface"), f"the agent failed to start:\n{journal}")
     eventually(expect_page)
     agent.running("web")
     expect("the sidecar's page", eventually(lambda: in_web("wget -qO- 127.0.0.1:81")), "sidecar")
